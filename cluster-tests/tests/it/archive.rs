@@ -1,4 +1,4 @@
-//! Old records move from the nodes to the backup store. Queries, exports and `audit verify` still find them.
+//! Old journal (audit log) records move from the nodes to the backup store. Queries, exports and `audit verify` still find them.
 
 use cluster_tests::checks::the_journal_verifies;
 use cluster_tests::processes::{ProcessCluster, learner};
@@ -9,8 +9,8 @@ use proto_client::Client;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-/// Writes secrets about which so much is said that a few of them fill a segment.
-pub(crate) async fn put_long(client: &Client, numbers: std::ops::Range<usize>) {
+/// Writes secrets with so much metadata that a few of them fill a journal segment.
+pub(crate) async fn put_with_large_metadata(client: &Client, numbers: std::ops::Range<usize>) {
     for number in numbers {
         let text = || (0..16).map(|_| format!("{:032x}", rand::random::<u128>())).collect::<String>();
         let entries: BTreeMap<String, String> = (0..64).map(|key| (format!("key-{key}"), text())).collect();
@@ -25,8 +25,8 @@ pub(crate) async fn put_long(client: &Client, numbers: std::ops::Range<usize>) {
     }
 }
 
-pub(crate) async fn until_old_records_have_left(client: &Client) {
-    until("old records have left, and can be read", async || {
+pub(crate) async fn until_old_records_are_archived(client: &Client) {
+    until("old records are archived and still readable", async || {
         client.audit().head(v1::HeadRequest {}).await.is_ok_and(|head| head.held_seq > 20 && head.first_seq == 1)
     })
     .await;
@@ -36,25 +36,25 @@ async fn query(client: &Client, query: v1::QueryRequest) -> Vec<v1::AuditRecord>
     client.audit().query(query).await.unwrap().map(Result::unwrap).collect().await
 }
 
-/// Why the journal cannot be read to its end.
-async fn damage(client: &Client) -> String {
+/// Exports the journal, and returns the error at which the export fails.
+async fn export_error(client: &Client) -> String {
     let mut records = client.audit().export(v1::ExportRequest::default()).await.unwrap();
     while let Some(record) = records.next().await {
         if let Err(error) = record {
             return error.to_string();
         }
     }
-    panic!("the journal passed as whole")
+    panic!("the damaged journal was exported without an error")
 }
 
-fn archived(store: &Path) -> Vec<PathBuf> {
+fn archived_files(store: &Path) -> Vec<PathBuf> {
     let mut files: Vec<PathBuf> = std::fs::read_dir(store.join("journal")).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
     files
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn old_records_leave_the_nodes_and_the_journal_still_verifies_from_end_to_end() {
+async fn old_records_are_archived_and_the_journal_still_verifies_from_end_to_end() {
     let directory = tempfile::tempdir().unwrap();
     let store = directory.path().join("store");
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
@@ -63,14 +63,14 @@ async fn old_records_leave_the_nodes_and_the_journal_still_verifies_from_end_to_
     cluster.start_all();
     cluster.ready().await;
     let client = cluster.client(None).await;
-    put_long(&client, 0..40).await;
+    put_with_large_metadata(&client, 0..40).await;
     for node in 0..3 {
         let client = cluster.client(Some(node)).await;
-        until_old_records_have_left(&client).await;
+        until_old_records_are_archived(&client).await;
         the_journal_verifies(&client).await;
     }
 
-    // A search goes on in the store, in both orders, and says so.
+    // A query continues into the store, in both orders, and marks the records that come from there as archived.
     let puts = v1::QueryRequest { operation: "secret.put".into(), ..v1::QueryRequest::default() };
     let newest_first = query(&client, puts.clone()).await;
     let subjects: Vec<String> = newest_first.iter().map(|record| record.subject.clone()).collect();
@@ -79,26 +79,26 @@ async fn old_records_leave_the_nodes_and_the_journal_still_verifies_from_end_to_
     let oldest = query(&client, v1::QueryRequest { oldest_first: true, limit: 1, ..puts }).await;
     assert_eq!((oldest[0].subject.as_str(), oldest[0].archived), ("app/0", true));
 
-    // A new member has what the others have, and reads the rest from the store.
+    // A new member receives the records that its peers hold, and reads the rest from the store.
     let plan = cluster.lay_out_node();
     settings.iter().for_each(|setting| cluster.set(setting));
     cluster.start(3);
     client.cluster().add_learner(learner(&plan)).await.unwrap();
     let joined = cluster.client(Some(3)).await;
-    until_old_records_have_left(&joined).await;
+    until_old_records_are_archived(&joined).await;
     the_journal_verifies(&joined).await;
 
-    // What is changed or missing in the store is named.
-    let file = archived(&store).remove(0);
+    // The error names a file that was modified in the store or is missing from it.
+    let file = archived_files(&store).remove(0);
     let name = file.file_name().unwrap().to_string_lossy().into_owned();
     let bytes = std::fs::read(&file).unwrap();
     let changed = [&bytes[..1000], &[bytes[1000] ^ 1], &bytes[1001..]].concat();
     std::fs::write(&file, changed).unwrap();
-    let said = damage(&client).await;
-    assert!(said.contains(&name) && said.contains("was changed or damaged:"), "{said}");
+    let error = export_error(&client).await;
+    assert!(error.contains(&name) && error.contains("was changed or damaged:"), "{error}");
     std::fs::remove_file(&file).unwrap();
-    let said = damage(&client).await;
-    assert!(said.contains(&name) && said.contains("is missing there"), "{said}");
+    let error = export_error(&client).await;
+    assert!(error.contains(&name) && error.contains("is missing there"), "{error}");
     std::fs::write(&file, bytes).unwrap();
     the_journal_verifies(&client).await;
 }

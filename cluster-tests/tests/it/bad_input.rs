@@ -1,4 +1,4 @@
-//! Everything wrong that can be given to it: a clear error, a fitting code, nothing lost.
+//! Invalid flags, settings, files and requests produce a clear error and the appropriate code, and lose no data.
 
 use cluster_tests::processes::{ProcessCluster, binary};
 use proto::v1;
@@ -18,35 +18,35 @@ fn stderr(output: &Output) -> String {
     String::from_utf8_lossy(&output.stderr).into_owned()
 }
 
-/// Runs a program that must end by itself.
-fn within(patience: Duration, command: &mut Command) -> Output {
+/// Runs a program that must exit by itself within `timeout`.
+fn run_with_timeout(timeout: Duration, command: &mut Command) -> Output {
     let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-    let deadline = Instant::now() + patience;
+    let deadline = Instant::now() + timeout;
     while child.try_wait().unwrap().is_none() {
         if Instant::now() > deadline {
             child.kill().unwrap();
-            panic!("{command:?} did not end within {patience:?}");
+            panic!("{command:?} did not exit within {timeout:?}");
         }
         std::thread::sleep(Duration::from_millis(10));
     }
     child.wait_with_output().unwrap()
 }
 
-/// Runs a node that must refuse to start; what it says.
-fn refuses_to_start(home: &Path, set: &[&str], code: i32) -> String {
+/// Runs a node that must refuse to start, and returns its standard error.
+fn refuses_to_start(home: &Path, settings: &[&str], code: i32) -> String {
     let config = home.join("holdfast.toml");
     let mut arguments = vec!["server", "--config", config.to_str().unwrap()];
-    for setting in set {
+    for setting in settings {
         arguments.extend(["--set", setting]);
     }
-    let output = within(Duration::from_secs(30), Command::new(binary("holdfastd")).args(&arguments));
+    let output = run_with_timeout(Duration::from_secs(30), Command::new(binary("holdfastd")).args(&arguments));
     assert_eq!(output.status.code(), Some(code), "{}", stderr(&output));
-    let said = stderr(&output);
-    assert!(said.contains("error: "), "{said}");
-    said
+    let message = stderr(&output);
+    assert!(message.contains("error: "), "{message}");
+    message
 }
 
-fn text(size: usize) -> Option<v1::Value> {
+fn value_of_size(size: usize) -> Option<v1::Value> {
     Some(v1::Value { kind: Some(v1::value::Kind::Bytes(vec![b'x'; size].into())) })
 }
 
@@ -54,14 +54,14 @@ fn put(path: &str, value: Option<v1::Value>) -> v1::PutRequest {
     v1::PutRequest { environment: "development".into(), path: path.into(), value, expect: None, metadata: None }
 }
 
-async fn still_works(client: &Client, path: &str) {
-    client.secrets().put(put(path, text(8))).await.unwrap();
+async fn assert_still_works(client: &Client, path: &str) {
+    client.secrets().put(put(path, value_of_size(8))).await.unwrap();
     let get = v1::GetRequest { environment: "development".into(), path: path.into(), version: 0 };
-    assert_eq!(client.secrets().get(get).await.unwrap().value, text(8));
+    assert_eq!(client.secrets().get(get).await.unwrap().value, value_of_size(8));
 }
 
 #[test]
-fn wrong_flags_are_named_with_exit_code_2() {
+fn invalid_flags_are_reported_with_exit_code_2() {
     for arguments in [
         &["serve"][..],
         &["server"],
@@ -78,7 +78,7 @@ fn wrong_flags_are_named_with_exit_code_2() {
 }
 
 #[test]
-fn wrong_settings_are_named_with_exit_code_2() {
+fn invalid_settings_are_named_with_exit_code_2() {
     let directory = tempfile::tempdir().unwrap();
     let cluster = ProcessCluster::prepare(directory.path(), 1);
     let home = cluster.home(0);
@@ -89,46 +89,46 @@ fn wrong_settings_are_named_with_exit_code_2() {
     let config = home.join("holdfast.toml");
     let good = std::fs::read_to_string(&config).unwrap();
     std::fs::write(&config, good.replace("[listen]", "[listen]\ncleint = \"x\"")).unwrap();
-    let said = refuses_to_start(&home, &[], 2);
-    assert!(said.contains("cleint") && said.contains("line"), "{said}");
+    let message = refuses_to_start(&home, &[], 2);
+    assert!(message.contains("cleint") && message.contains("line"), "{message}");
     std::fs::write(&config, "not toml at all").unwrap();
     refuses_to_start(&home, &[], 2);
 }
 
 #[test]
-fn keys_and_data_of_somebody_else_are_refused_and_left_as_they_were() {
+fn keys_and_data_of_another_node_or_cluster_are_refused_and_left_unchanged() {
     let directory = tempfile::tempdir().unwrap();
     let ours = ProcessCluster::prepare(&directory.path().join("ours"), 2);
     let theirs = ProcessCluster::prepare(&directory.path().join("theirs"), 1);
     let home = ours.home(0);
     let other = theirs.home(0);
-    let their = |file: &str| other.join(file).display().to_string();
+    let their_path = |file: &str| other.join(file).display().to_string();
 
-    let said = refuses_to_start(&home, &[&format!("node.data={}", their("data"))], 1);
-    assert!(said.contains("cluster") || said.contains("seal key"), "{said}");
-    let said = refuses_to_start(&home, &[&format!("seal.key_file={}", their("seal.key"))], 1);
-    assert!(said.contains("seal"), "{said}");
-    let said = refuses_to_start(&home, &[&format!("node.data={}", ours.home(1).join("data").display())], 1);
-    assert!(said.contains("node 2"), "{said}");
-    let said = refuses_to_start(&home, &[&format!("tls.peer_certificate={}", ours.home(1).join("tls/peer.pem").display())], 1);
-    assert!(said.contains("certificate"), "{said}");
+    let message = refuses_to_start(&home, &[&format!("node.data={}", their_path("data"))], 1);
+    assert!(message.contains("cluster") || message.contains("seal key"), "{message}");
+    let message = refuses_to_start(&home, &[&format!("seal.key_file={}", their_path("seal.key"))], 1);
+    assert!(message.contains("seal"), "{message}");
+    let message = refuses_to_start(&home, &[&format!("node.data={}", ours.home(1).join("data").display())], 1);
+    assert!(message.contains("node 2"), "{message}");
+    let message = refuses_to_start(&home, &[&format!("tls.peer_certificate={}", ours.home(1).join("tls/peer.pem").display())], 1);
+    assert!(message.contains("certificate"), "{message}");
     let empty = directory.path().join("empty");
     std::fs::create_dir(&empty).unwrap();
-    let said = refuses_to_start(&home, &[&format!("node.data={}", empty.display())], 1);
-    assert!(said.contains("identity"), "a wiped node does not come back as itself: {said}");
+    let message = refuses_to_start(&home, &[&format!("node.data={}", empty.display())], 1);
+    assert!(message.contains("identity"), "a wiped node must not rejoin under its old id: {message}");
 
     let identity = home.join("data/identity.json");
     let good = std::fs::read_to_string(&identity).unwrap();
     std::fs::write(&identity, good.replace("\"format\": 1", "\"format\": 9")).unwrap();
-    let said = refuses_to_start(&home, &[], 1);
-    assert!(said.contains("newer") && said.contains('9'), "{said}");
+    let message = refuses_to_start(&home, &[], 1);
+    assert!(message.contains("newer") && message.contains('9'), "{message}");
     std::fs::write(&identity, "{").unwrap();
     assert!(refuses_to_start(&home, &[], 1).contains("identity"));
     std::fs::write(&identity, good).unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn wrong_requests_get_the_fitting_status_and_change_nothing() {
+async fn invalid_requests_get_the_appropriate_status_and_change_nothing() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     cluster.start_all();
@@ -137,29 +137,29 @@ async fn wrong_requests_get_the_fitting_status_and_change_nothing() {
     let code = |outcome: Result<v1::PutResponse, proto_client::ClientError>| outcome.unwrap_err().code;
 
     for path in ["", "/a", "a//b", "../a", "a b", "a\u{0}b", &"x".repeat(600)] {
-        assert_eq!(code(client.secrets().put(put(path, text(1))).await), Code::InvalidArgument, "{path:?}");
+        assert_eq!(code(client.secrets().put(put(path, value_of_size(1))).await), Code::InvalidArgument, "{path:?}");
     }
-    let elsewhere = v1::PutRequest { environment: "nowhere".into(), ..put("a", text(1)) };
-    assert_eq!(code(client.secrets().put(elsewhere).await), Code::NotFound);
-    let badly_named = v1::PutRequest { environment: "NO".into(), ..put("a", text(1)) };
+    let unknown_environment = v1::PutRequest { environment: "nowhere".into(), ..put("a", value_of_size(1)) };
+    assert_eq!(code(client.secrets().put(unknown_environment).await), Code::NotFound);
+    let badly_named = v1::PutRequest { environment: "NO".into(), ..put("a", value_of_size(1)) };
     assert_eq!(code(client.secrets().put(badly_named).await), Code::InvalidArgument);
     assert_eq!(code(client.secrets().put(put("a", None)).await), Code::InvalidArgument);
-    assert_eq!(code(client.secrets().put(put("a", text((1 << 20) + 1))).await), Code::ResourceExhausted);
-    client.secrets().put(put("largest", text(1 << 20))).await.unwrap();
-    assert!(client.secrets().put(put("a", text(9 << 20))).await.is_err(), "more than a message may hold");
+    assert_eq!(code(client.secrets().put(put("a", value_of_size((1 << 20) + 1))).await), Code::ResourceExhausted);
+    client.secrets().put(put("largest", value_of_size(1 << 20))).await.unwrap();
+    assert!(client.secrets().put(put("a", value_of_size(9 << 20))).await.is_err(), "the value exceeds the message size limit");
     let not_json = v1::Fields { json: [("f".to_owned(), "{".to_owned())].into() };
     let fields = Some(v1::Value { kind: Some(v1::value::Kind::Fields(not_json)) });
     assert_eq!(code(client.secrets().put(put("a", fields)).await), Code::InvalidArgument);
 
-    let stranger = client.with_token(&Token::parse("hf_0000").unwrap()).unwrap();
-    assert_eq!(code(stranger.secrets().put(put("a", text(1))).await), Code::Unauthenticated);
+    let unauthenticated = client.with_token(&Token::parse("hf_0000").unwrap()).unwrap();
+    assert_eq!(code(unauthenticated.secrets().put(put("a", value_of_size(1))).await), Code::Unauthenticated);
     let get = v1::GetRequest { environment: "development".into(), path: "a".into(), version: 0 };
-    assert_eq!(client.secrets().get(get).await.unwrap_err().code, Code::NotFound, "none of it was kept");
-    still_works(&client, "after/requests").await;
+    assert_eq!(client.secrets().get(get).await.unwrap_err().code, Code::NotFound, "no rejected write was stored");
+    assert_still_works(&client, "after/requests").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn garbage_on_the_ports_and_a_wrong_authority_disturb_nobody() {
+async fn garbage_on_the_ports_does_no_harm_and_a_client_with_the_wrong_ca_fails_clearly() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(&directory.path().join("ours"), 3);
     cluster.start_all();
@@ -176,25 +176,25 @@ async fn garbage_on_the_ports_and_a_wrong_authority_disturb_nobody() {
         ] {
             let mut stream = TcpStream::connect(address).unwrap();
             stream.set_write_timeout(Some(Duration::from_secs(2))).unwrap();
-            // The node may hang up in the middle: that is its right.
+            // The node may close the connection during the write.
             drop(stream.write_all(garbage));
         }
     }
-    still_works(&cluster.client(None).await, "after/garbage").await;
+    assert_still_works(&cluster.client(None).await, "after/garbage").await;
 
-    let stranger = ProcessCluster::prepare(&directory.path().join("theirs"), 1);
+    let other_cluster = ProcessCluster::prepare(&directory.path().join("theirs"), 1);
     let mut config = ClientConfig::new([format!("https://{}", addresses[0])]);
-    config.ca_pem = Some(std::fs::read(stranger.kit().join("ca.pem")).unwrap());
+    config.ca_pem = Some(std::fs::read(other_cluster.kit().join("ca.pem")).unwrap());
     config.token = Some(cluster.root_token());
     config.timeout = Duration::from_secs(3);
-    let distrusting = Client::connect(config).await.unwrap();
-    let error = distrusting.cluster().status(v1::StatusRequest {}).await.unwrap_err();
+    let wrong_ca_client = Client::connect(config).await.unwrap();
+    let error = wrong_ca_client.cluster().status(v1::StatusRequest {}).await.unwrap_err();
     assert_eq!(error.code, Code::Unavailable);
     assert!(error.message.contains("certificate") || error.message.contains("UnknownIssuer"), "{}", error.message);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_machine_without_authorities_of_its_own_serves_all_who_need_none() {
+async fn a_node_works_on_a_machine_without_system_ca_certificates() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     let nothing = directory.path().join("nothing").display().to_string();
@@ -202,34 +202,35 @@ async fn a_machine_without_authorities_of_its_own_serves_all_who_need_none() {
     cluster.set_variable("SSL_CERT_DIR", Some(&nothing));
     cluster.start_all();
     cluster.ready().await;
-    still_works(&cluster.client(None).await, "without/authorities").await;
+    assert_still_works(&cluster.client(None).await, "without/authorities").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_data_directory_in_use_and_a_taken_port_are_named() {
+async fn a_data_directory_or_port_in_use_is_reported() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     cluster.start_all();
     cluster.ready().await;
     assert!(refuses_to_start(&cluster.home(0), &[], 1).contains("listen"));
     let free = cluster_tests::ports::plans(1).remove(0);
-    let set = [format!("listen.client={}", free.client), format!("listen.peer={}", free.peer)];
-    let said = refuses_to_start(&cluster.home(0), &[&set[0], &set[1]], 1);
-    assert!(said.contains("use"), "{said}");
-    still_works(&cluster.client(None).await, "after/contention").await;
+    let settings = [format!("listen.client={}", free.client), format!("listen.peer={}", free.peer)];
+    let message = refuses_to_start(&cluster.home(0), &[&settings[0], &settings[1]], 1);
+    assert!(message.contains("use"), "{message}");
+    assert_still_works(&cluster.client(None).await, "after/contention").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn damage_to_the_log_of_a_stopped_node_is_found_when_it_starts_and_nothing_is_thrown_away() {
+async fn damage_to_a_stopped_nodes_log_is_detected_at_startup_and_nothing_is_discarded() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
     cluster.start_all();
     cluster.ready().await;
     let client = cluster.client(None).await;
     for number in 0..40 {
-        client.secrets().put(put(&format!("app/{number}"), text(64))).await.unwrap();
+        client.secrets().put(put(&format!("app/{number}"), value_of_size(64))).await.unwrap();
     }
-    // What of the journal is damaged comes from the other nodes (`self_repair`); what stands in the log this node has promised.
+    // A damaged journal is fetched from the peers (see `self_repair`). The Raft log cannot be, because this node has
+    // acknowledged its entries.
     cluster.signal(2, libc::SIGTERM);
     cluster.wait_ended(2, Duration::from_secs(30));
     let folder = cluster.home(2).join("data/wal");
@@ -238,15 +239,15 @@ async fn damage_to_the_log_of_a_stopped_node_is_found_when_it_starts_and_nothing
     segments.sort();
     let good = std::fs::read(&segments[0]).unwrap();
     let mut damaged = good.clone();
-    // Inside the sealed body of a frame in the middle of what was acknowledged.
-    let frames: Vec<usize> = (0..damaged.len()).step_by(8).filter(|at| damaged[*at..].starts_with(b"HFF1")).collect();
+    // Flip a bit in the encrypted body of a frame in the middle of the acknowledged entries.
+    let frames: Vec<usize> = (0..damaged.len()).step_by(8).filter(|offset| damaged[*offset..].starts_with(b"HFF1")).collect();
     damaged[frames[frames.len() / 2] + 56] ^= 1;
     std::fs::write(&segments[0], &damaged).unwrap();
-    let said = refuses_to_start(&cluster.home(2), &[], 1);
-    assert!(said.contains("damaged") && said.contains(segments[0].to_str().unwrap()), "{said}");
+    let message = refuses_to_start(&cluster.home(2), &[], 1);
+    assert!(message.contains("damaged") && message.contains(segments[0].to_str().unwrap()), "{message}");
     assert_eq!(std::fs::read(&segments[0]).unwrap(), damaged, "nothing was changed");
     std::fs::write(&segments[0], good).unwrap();
-    still_works(&client, "after/damage").await;
+    assert_still_works(&client, "after/damage").await;
     cluster.start(2);
     cluster.ready().await;
 }

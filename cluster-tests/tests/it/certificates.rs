@@ -1,4 +1,4 @@
-//! Certificates change while the nodes run, and no client has to notice.
+//! TLS certificates are replaced while the nodes run, without failing any client call.
 
 use crate::maintenance::{goes_on, no_call_failed};
 use cluster_tests::checks::everything_holds;
@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 const NODES: u64 = 3;
 
-/// Puts files in place of others of a running node, each written beside first.
-fn lay(files: &[(&Path, Vec<u8>)]) {
+/// Replaces files of a running node atomically, by writing a temporary file and renaming it.
+fn replace_files(files: &[(&Path, Vec<u8>)]) {
     for (path, contents) in files {
         let partial = path.with_extension("partial");
         std::fs::write(&partial, contents).unwrap();
@@ -20,22 +20,22 @@ fn lay(files: &[(&Path, Vec<u8>)]) {
     }
 }
 
-/// Waits until a client that trusts the kit's authority as it is now can speak to a node, or cannot.
-async fn shows(cluster: &ProcessCluster, node: usize, trusted: bool) {
+/// Waits until a client that trusts the kit's current `ca.pem` can reach `node` (if `trusted`) or no longer can.
+async fn wait_until_trusted(cluster: &ProcessCluster, node: usize, trusted: bool) {
     let deadline = Instant::now() + Duration::from_secs(30);
     loop {
         let client = cluster.client(Some(node)).await.with_timeout(Duration::from_millis(500));
-        let asked = client.cluster().health(v1::HealthRequest {}).await;
-        if asked.is_ok() == trusted {
+        let response = client.cluster().health(v1::HealthRequest {}).await;
+        if response.is_ok() == trusted {
             return;
         }
-        assert!(Instant::now() < deadline, "node {}: {asked:?}", node + 1);
+        assert!(Instant::now() < deadline, "node {}: {response:?}", node + 1);
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn certificates_that_cannot_be_used_are_left_lying_and_somebody_is_told() {
+async fn unusable_certificates_are_ignored_and_reported_in_health() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     cluster.start_all();
@@ -43,30 +43,31 @@ async fn certificates_that_cannot_be_used_are_left_lying_and_somebody_is_told() 
     let client = cluster.client(None).await;
     let tls = cluster.home(0).join("tls");
     let key = std::fs::read(tls.join("client.key")).unwrap();
-    lay(&[(&tls.join("client.key"), std::fs::read(tls.join("peer.key")).unwrap())]);
-    let says = async |wanted: Option<&str>| {
+    replace_files(&[(&tls.join("client.key"), std::fs::read(tls.join("peer.key")).unwrap())]);
+    let wait_for_indicator = async |expected: Option<&str>| {
         let deadline = Instant::now() + Duration::from_secs(30);
         loop {
             let report = client.cluster().health(v1::HealthRequest {}).await.unwrap();
-            let said = report.indicators.into_iter().find(|indicator| indicator.name == "certificates").map(|found| found.says);
-            if said.as_ref().map(|said| said.contains(wanted.unwrap_or(""))) == wanted.map(|_| true) {
+            let message =
+                report.indicators.into_iter().find(|indicator| indicator.name == "certificates").map(|found| found.says);
+            if message.as_ref().map(|message| message.contains(expected.unwrap_or(""))) == expected.map(|_| true) {
                 return;
             }
-            assert!(Instant::now() < deadline, "{said:?}");
+            assert!(Instant::now() < deadline, "{message:?}");
             tokio::time::sleep(Duration::from_millis(50)).await;
         }
     };
-    says(Some("do not fit together")).await;
-    shows(&cluster, 0, true).await;
-    lay(&[(&tls.join("client.key"), key)]);
-    says(None).await;
+    wait_for_indicator(Some("do not fit together")).await;
+    wait_until_trusted(&cluster, 0, true).await;
+    replace_files(&[(&tls.join("client.key"), key)]);
+    wait_for_indicator(None).await;
 }
 
 mod slow {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread")]
-    async fn every_certificate_and_the_authority_change_under_load_and_no_call_fails() {
+    async fn every_certificate_and_the_ca_are_rotated_under_load_and_no_call_fails() {
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), NODES);
         let other = directory.path().join("other");
@@ -78,7 +79,7 @@ mod slow {
         let both = [old.clone(), new.clone()].concat();
         cluster.start_all();
         cluster.ready().await;
-        lay(&[(&trusted, both.clone())]);
+        replace_files(&[(&trusted, both.clone())]);
         let mut clients = Vec::new();
         for first in 0..cluster.len() {
             clients.push(cluster.client_from(first).await);
@@ -86,9 +87,9 @@ mod slow {
         let workload = Workload::start(&clients, 6, 6, History::default());
         goes_on(&workload, 20).await;
 
-        // Everybody trusts both, then shows the new one, then trusts the new one only.
+        // Every node first trusts both CAs, then presents a certificate from the new CA, and finally trusts only the new CA.
         for node in 0..cluster.len() {
-            lay(&[(&cluster.home(node).join("tls/ca.pem"), both.clone())]);
+            replace_files(&[(&cluster.home(node).join("tls/ca.pem"), both.clone())]);
         }
         for node in 0..cluster.len() {
             let log = |cluster: &ProcessCluster| std::fs::read_to_string(cluster.log(node)).unwrap();
@@ -98,36 +99,36 @@ mod slow {
                 tokio::time::sleep(Duration::from_millis(50)).await;
             }
         }
-        lay(&[(&trusted, new.clone())]);
+        replace_files(&[(&trusted, new.clone())]);
         for node in 0..cluster.len() {
-            shows(&cluster, node, false).await;
+            wait_until_trusted(&cluster, node, false).await;
             let from = kit::node_directory(&other, node as u64 + 1).join("tls");
             let home = cluster.home(node).join("tls");
             let names = ["peer.pem", "peer.key", "client.pem", "client.key"];
             let files: Vec<_> = names.map(|name| (home.join(name), read(&from.join(name)))).into();
-            lay(&files.iter().map(|(path, contents)| (path.as_path(), contents.clone())).collect::<Vec<_>>());
-            shows(&cluster, node, true).await;
+            replace_files(&files.iter().map(|(path, contents)| (path.as_path(), contents.clone())).collect::<Vec<_>>());
+            wait_until_trusted(&cluster, node, true).await;
             goes_on(&workload, 20).await;
         }
         for node in 0..cluster.len() {
-            lay(&[(&cluster.home(node).join("tls/ca.pem"), new.clone())]);
+            replace_files(&[(&cluster.home(node).join("tls/ca.pem"), new.clone())]);
         }
 
-        // Open connections keep what they were made with: all of them are made anew now.
+        // Open connections keep their old certificates, so restart every node to force new handshakes.
         for node in 0..cluster.len() {
             cluster.signal(node, libc::SIGTERM);
-            assert_eq!(cluster.wait_ended(node, Duration::from_secs(20)), Some(0), "a stop that was asked for ends well");
+            assert_eq!(cluster.wait_ended(node, Duration::from_secs(20)), Some(0), "a graceful stop exits with code 0");
             cluster.start(node);
             cluster.ready().await;
             goes_on(&workload, 20).await;
         }
         let history = workload.finish().await;
         no_call_failed(&history);
-        lay(&[(&trusted, old)]);
+        replace_files(&[(&trusted, old)]);
         for node in 0..cluster.len() {
-            shows(&cluster, node, false).await;
+            wait_until_trusted(&cluster, node, false).await;
         }
-        lay(&[(&trusted, new)]);
+        replace_files(&[(&trusted, new)]);
         everything_holds(&cluster, &history).await;
     }
 }

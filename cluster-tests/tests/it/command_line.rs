@@ -1,20 +1,21 @@
-//! The programs as people use them: import, read, compare, prove.
+//! The CLI end to end: import, export, exit codes and audit verification. Also the fixture that other CLI tests share.
 
 use cluster_tests::processes::{ProcessCluster, binary};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
+/// A running cluster and a temporary directory, for tests that run the `holdfast` CLI.
 pub(crate) struct Desk {
     pub(crate) cluster: ProcessCluster,
     pub(crate) directory: tempfile::TempDir,
 }
 
-async fn desk() -> Desk {
+async fn start_three_nodes() -> Desk {
     Desk::start(3).await
 }
 
 impl Desk {
-    /// A cluster that saves snapshots where its settings say.
+    /// Starts a cluster that saves its snapshots to `backups` in the temporary directory.
     pub(crate) async fn start(nodes: u64) -> Desk {
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), nodes);
@@ -24,7 +25,7 @@ impl Desk {
         Desk { cluster, directory }
     }
 
-    /// The program with the settings of this cluster and nothing else of the machine's.
+    /// A `holdfast` command that is configured for this cluster and isolated from the user's own settings.
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(binary("holdfast"));
         command.args(arguments).env("HOLDFAST_CONFIG", self.cluster.kit().join("client.toml")).stdin(Stdio::null());
@@ -38,17 +39,18 @@ impl Desk {
         self.command(arguments).output().unwrap()
     }
 
+    /// Runs `holdfast`, asserts that it succeeds, and returns its standard output.
     pub(crate) fn says(&self, arguments: &[&str]) -> String {
         let output = self.holdfast(arguments);
         assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
-    /// The exit code, and all that was said.
+    /// Runs `holdfast`, and returns its exit code and its standard output followed by its standard error.
     pub(crate) fn exits(&self, arguments: &[&str]) -> (Option<i32>, String) {
         let output = self.holdfast(arguments);
-        let said = [output.stdout, output.stderr].concat();
-        (output.status.code(), String::from_utf8_lossy(&said).into_owned())
+        let printed = [output.stdout, output.stderr].concat();
+        (output.status.code(), String::from_utf8_lossy(&printed).into_owned())
     }
 
     pub(crate) fn file(&self, name: &str) -> PathBuf {
@@ -56,25 +58,26 @@ impl Desk {
     }
 }
 
-fn example() -> PathBuf {
+fn example_dotenv() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../ops/deploy/examples/orders.env")
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dotenv_file_comes_back_from_every_node_as_it_went_in() {
-    let desk = desk().await;
-    let file = example();
-    desk.says(&["import", file.to_str().unwrap(), "--env", "development", "--prefix", "orders/"]);
+async fn an_imported_dotenv_file_is_exported_unchanged_by_every_node() {
+    let fixture = start_three_nodes().await;
+    let file = example_dotenv();
+    fixture.says(&["import", file.to_str().unwrap(), "--env", "development", "--prefix", "orders/"]);
     let addresses: Vec<String> = {
-        let settings = std::fs::read_to_string(desk.cluster.kit().join("client.toml")).unwrap();
+        let settings = std::fs::read_to_string(fixture.cluster.kit().join("client.toml")).unwrap();
         settings.split('"').filter(|part| part.starts_with("https://")).map(str::to_owned).collect()
     };
     assert_eq!(addresses.len(), 3);
     let mut exports = Vec::new();
     for address in &addresses {
-        let value = desk.says(&["--addr", address, "secret", "get", "orders/DB_PASSWORD", "--env", "development", "-o", "raw"]);
+        let value =
+            fixture.says(&["--addr", address, "secret", "get", "orders/DB_PASSWORD", "--env", "development", "-o", "raw"]);
         assert_eq!(value, "p@ss w0rd with $dollar and #hash");
-        exports.push(desk.says(&[
+        exports.push(fixture.says(&[
             "--addr",
             address,
             "export",
@@ -92,79 +95,84 @@ async fn a_dotenv_file_comes_back_from_every_node_as_it_went_in() {
     assert_eq!(exported["UNICODE_GREETING"], "grüß-dich-日本");
     assert_eq!(exported["ENCRYPTION_KEY_OLD"], "");
     assert!(exported["JWT_SIGNING_KEY"].as_str().unwrap().lines().count() == 4);
-    // What is exported imports again, elsewhere, as the same.
-    let dotenv = desk.file("again.env");
-    std::fs::write(&dotenv, desk.says(&["export", "--env", "development", "--prefix", "orders/", "--format", "dotenv"])).unwrap();
-    desk.says(&["import", dotenv.to_str().unwrap(), "--env", "staging", "--prefix", "orders/"]);
-    assert_eq!(desk.says(&["export", "--env", "staging", "--prefix", "orders/", "--format", "json"]), exports[0]);
-    desk.says(&["audit", "verify", "--all-nodes"]);
+    // The export can be imported into another environment without changes.
+    let dotenv = fixture.file("again.env");
+    std::fs::write(&dotenv, fixture.says(&["export", "--env", "development", "--prefix", "orders/", "--format", "dotenv"]))
+        .unwrap();
+    fixture.says(&["import", dotenv.to_str().unwrap(), "--env", "staging", "--prefix", "orders/"]);
+    assert_eq!(fixture.says(&["export", "--env", "staging", "--prefix", "orders/", "--format", "json"]), exports[0]);
+    fixture.says(&["audit", "verify", "--all-nodes"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn exit_codes_say_what_happened() {
-    let desk = Desk::start(1).await;
-    let value = desk.file("value");
+async fn exit_codes_identify_the_kind_of_failure() {
+    let fixture = Desk::start(1).await;
+    let value = fixture.file("value");
     std::fs::write(&value, "secret value").unwrap();
-    let at_value = format!("@{}", value.display());
-    desk.says(&["secret", "put", "db/password", &at_value, "-e", "development"]);
-    assert_eq!(desk.exits(&["secret", "get", "db/none", "-e", "development"]).0, Some(3));
-    let (code, said) = desk.exits(&["secret", "put", "db/password", "plain=value", "-e", "development"]);
-    assert_eq!(code, Some(2), "a value on the command line is refused: {said}");
-    let wrong = desk.file("wrong-token");
+    let value_argument = format!("@{}", value.display());
+    fixture.says(&["secret", "put", "db/password", &value_argument, "-e", "development"]);
+    assert_eq!(fixture.exits(&["secret", "get", "db/none", "-e", "development"]).0, Some(3));
+    let (code, output) = fixture.exits(&["secret", "put", "db/password", "plain=value", "-e", "development"]);
+    assert_eq!(code, Some(2), "a value on the command line is refused: {output}");
+    let wrong = fixture.file("wrong-token");
     std::fs::write(&wrong, "hf_wrong").unwrap();
     let wrong = wrong.display().to_string();
-    assert_eq!(desk.exits(&["--token-file", &wrong, "secret", "get", "db/password", "-e", "development"]).0, Some(5));
-    let (code, said) = desk.exits(&["--addr", "https://127.0.0.1:1", "--timeout", "1s", "cluster", "status"]);
-    assert_eq!(code, Some(7), "{said}");
-    let (code, said) = desk.exits(&["audit", "verify", "--expect-head", &"00".repeat(32)]);
-    assert_eq!(code, Some(8), "{said}");
+    assert_eq!(fixture.exits(&["--token-file", &wrong, "secret", "get", "db/password", "-e", "development"]).0, Some(5));
+    let (code, output) = fixture.exits(&["--addr", "https://127.0.0.1:1", "--timeout", "1s", "cluster", "status"]);
+    assert_eq!(code, Some(7), "{output}");
+    let (code, output) = fixture.exits(&["audit", "verify", "--expect-head", &"00".repeat(32)]);
+    assert_eq!(code, Some(8), "{output}");
 }
 
-/// Cuts a bundle into what stands before its records, the records, and what stands behind them.
-fn records(bundle: &[u8]) -> (Vec<u8>, Vec<Vec<u8>>, Vec<u8>) {
-    let first = (0..bundle.len()).find(|at| bundle[*at..].starts_with(b"HFR1")).unwrap();
-    let mut at = first;
+/// Splits an exported journal (audit log) bundle into its header, its records and its trailer.
+fn split_bundle(bundle: &[u8]) -> (Vec<u8>, Vec<Vec<u8>>, Vec<u8>) {
+    let first = (0..bundle.len()).find(|offset| bundle[*offset..].starts_with(b"HFR1")).unwrap();
+    let mut offset = first;
     let mut records = Vec::new();
-    while bundle[at..].starts_with(b"HFR1") {
-        let length = u32::from_be_bytes(bundle[at + 12..at + 16].try_into().unwrap()) as usize;
-        let end = at + 24 + 32 + length;
-        records.push(bundle[at..end].to_vec());
-        at = end;
+    while bundle[offset..].starts_with(b"HFR1") {
+        let length = u32::from_be_bytes(bundle[offset + 12..offset + 16].try_into().unwrap()) as usize;
+        let end = offset + 24 + 32 + length;
+        records.push(bundle[offset..end].to_vec());
+        offset = end;
     }
-    (bundle[..first].to_vec(), records, bundle[at..].to_vec())
+    (bundle[..first].to_vec(), records, bundle[offset..].to_vec())
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_kind_of_damage_to_an_exported_journal_is_found_and_named() {
-    let desk = desk().await;
-    let file = example();
-    desk.says(&["import", file.to_str().unwrap(), "--env", "development"]);
-    let bundle = desk.file("journal.hfj");
+async fn every_kind_of_damage_to_an_exported_journal_is_detected_and_located() {
+    let fixture = start_three_nodes().await;
+    let file = example_dotenv();
+    fixture.says(&["import", file.to_str().unwrap(), "--env", "development"]);
+    let bundle = fixture.file("journal.hfj");
     let path = bundle.display().to_string();
-    desk.says(&["audit", "export", "--out", &path]);
-    desk.says(&["audit", "verify", "--bundle", &path]);
+    fixture.says(&["audit", "export", "--out", &path]);
+    fixture.says(&["audit", "verify", "--bundle", &path]);
     let good = std::fs::read(&bundle).unwrap();
-    let (head, records, tail) = records(&good);
+    let (head, records, tail) = split_bundle(&good);
     assert!(records.len() > 60);
-    assert_eq!([head.clone(), records.concat(), tail.clone()].concat(), good, "the test cuts bundles rightly");
+    assert_eq!([head.clone(), records.concat(), tail.clone()].concat(), good, "splitting the bundle loses nothing");
 
-    let damaged = |name: &str, records: Vec<Vec<u8>>, named: &str| {
-        let damaged = desk.file(name);
+    let assert_detected = |name: &str, records: Vec<Vec<u8>>, expected: &str| {
+        let damaged = fixture.file(name);
         std::fs::write(&damaged, [head.clone(), records.concat(), tail.clone()].concat()).unwrap();
-        let (code, said) = desk.exits(&["audit", "verify", "--bundle", damaged.to_str().unwrap()]);
-        assert_eq!(code, Some(8), "{name}: {said}");
-        assert!(said.contains(named), "{name} is named as {named:?}: {said}");
+        let (code, output) = fixture.exits(&["audit", "verify", "--bundle", damaged.to_str().unwrap()]);
+        assert_eq!(code, Some(8), "{name}: {output}");
+        assert!(output.contains(expected), "{name}: expected {expected:?}: {output}");
     };
-    let with = |change: fn(&mut Vec<Vec<u8>>)| {
+    let records_with = |change: fn(&mut Vec<Vec<u8>>)| {
         let mut records = records.clone();
         change(&mut records);
         records
     };
-    damaged("flipped", with(|records| records[41][90] ^= 1), "record 42 ");
-    damaged("dropped", with(|records| drop(records.remove(41))), "record 42 is missing");
-    damaged("reordered", with(|records| records.swap(41, 42)), "found record 43 where record 42 should be");
-    damaged("inserted", with(|records| records.insert(41, records[3].clone())), "inserted: it claims to be record 4");
-    let truncated = desk.file("truncated");
+    assert_detected("flipped", records_with(|records| records[41][90] ^= 1), "record 42 ");
+    assert_detected("dropped", records_with(|records| drop(records.remove(41))), "record 42 is missing");
+    assert_detected("reordered", records_with(|records| records.swap(41, 42)), "found record 43 where record 42 should be");
+    assert_detected(
+        "inserted",
+        records_with(|records| records.insert(41, records[3].clone())),
+        "inserted: it claims to be record 4",
+    );
+    let truncated = fixture.file("truncated");
     std::fs::write(&truncated, &good[..good.len() - tail.len() - 10]).unwrap();
-    assert_eq!(desk.exits(&["audit", "verify", "--bundle", truncated.to_str().unwrap()]).0, Some(8));
+    assert_eq!(fixture.exits(&["audit", "verify", "--bundle", truncated.to_str().unwrap()]).0, Some(8));
 }

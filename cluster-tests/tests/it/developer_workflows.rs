@@ -1,27 +1,27 @@
-//! What a developer does all day, with the programs as they are.
+//! A developer's everyday tasks, run through the real `holdfast` CLI.
 
 use crate::command_line::Desk;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
 impl Desk {
-    /// Writes a value from standard input; all that was said.
-    fn put(&self, path: &str, value: &str, more: &[&str]) -> String {
-        let mut command = self.command(&[&["put", path, "-", "-e", "development"], more].concat());
+    /// Writes a value from standard input, and returns the command's standard output and standard error.
+    fn put(&self, path: &str, value: &str, extra: &[&str]) -> String {
+        let mut command = self.command(&[&["put", path, "-", "-e", "development"], extra].concat());
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
         child.stdin.take().unwrap().write_all(value.as_bytes()).unwrap();
         let output = child.wait_with_output().unwrap();
-        let said = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
-        assert!(output.status.success(), "{said}");
-        said
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.success(), "{printed}");
+        printed
     }
 
-    /// Runs a command line in a terminal, in which this is typed.
+    /// Runs a command line in a pseudo-terminal, with `typed` as the keyboard input.
     fn in_a_terminal(&self, command: &str, typed: &str) -> (Option<i32>, String) {
-        let like = self.command(&[]);
+        let template = self.command(&[]);
         let mut terminal = Command::new("script");
-        terminal.args(["-qec", &format!("{} {command}", like.get_program().display()), "/dev/null"]);
-        terminal.envs(like.get_envs().filter_map(|(name, value)| Some((name, value?)))).env_remove("HOLDFAST_TOKEN");
+        terminal.args(["-qec", &format!("{} {command}", template.get_program().display()), "/dev/null"]);
+        terminal.envs(template.get_envs().filter_map(|(name, value)| Some((name, value?)))).env_remove("HOLDFAST_TOKEN");
         terminal.env("HOLDFAST_ENV", "development").stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut child = terminal.spawn().unwrap();
         child.stdin.take().unwrap().write_all(typed.as_bytes()).unwrap();
@@ -29,7 +29,8 @@ impl Desk {
         (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
     }
 
-    fn at_home(&self, arguments: &[&str]) -> (Option<i32>, String) {
+    /// Runs `holdfast` in the development environment, and returns its exit code and all its output.
+    fn try_in_development(&self, arguments: &[&str]) -> (Option<i32>, String) {
         let mut command = self.command(arguments);
         let output = command.env("HOLDFAST_ENV", "development").output().unwrap();
         (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
@@ -37,20 +38,20 @@ impl Desk {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_printed_is_taken_back() {
-    let desk = Desk::start(1).await;
+async fn printed_versions_paths_and_addresses_are_accepted_as_input() {
+    let fixture = Desk::start(1).await;
     for value in ["one", "two", "three"] {
-        desk.put("db/password", value, &[]);
+        fixture.put("db/password", value, &[]);
     }
     let read = [
         (vec!["get", "db/password", "--version", "v1"], "one"),
         (vec!["get", "db/password", "--version", "2"], "two"),
         (vec!["get", "development:db/password"], "three"),
-        // As the journal names it.
+        // The form that the journal (audit log) uses.
         (vec!["get", "db/password@v2"], "two"),
     ];
     for (arguments, value) in read {
-        assert_eq!(desk.at_home(&arguments), (Some(0), value.into()), "{arguments:?}");
+        assert_eq!(fixture.try_in_development(&arguments), (Some(0), value.into()), "{arguments:?}");
     }
     for arguments in [
         vec!["secret", "diff", "db/password", "v1", "v2"],
@@ -58,257 +59,261 @@ async fn what_is_printed_is_taken_back() {
         vec!["secret", "delete", "db/password", "--versions", "v2,3"],
         vec!["ls", "development:db"],
     ] {
-        let (code, said) = desk.at_home(&arguments);
-        assert_eq!(code, Some(0), "{arguments:?}: {said}");
+        let (code, output) = fixture.try_in_development(&arguments);
+        assert_eq!(code, Some(0), "{arguments:?}: {output}");
     }
-    let tokens: serde_json::Value = serde_json::from_str(&desk.says(&["token", "list", "-o", "json"])).unwrap();
+    let tokens: serde_json::Value = serde_json::from_str(&fixture.says(&["token", "list", "-o", "json"])).unwrap();
     let accessor = tokens["tokens"][0]["accessor"].as_str().unwrap().to_owned();
     for shown in [&accessor[..], &accessor[..8]] {
-        assert!(desk.says(&["token", "lookup", shown]).contains(&accessor));
+        assert!(fixture.says(&["token", "lookup", shown]).contains(&accessor));
     }
     let created = tokens["tokens"][0]["created"].as_str().unwrap();
-    desk.says(&["audit", "query", "--since", created, "--limit", "1"]);
+    fixture.says(&["audit", "query", "--since", created, "--limit", "1"]);
     // Tables of members show addresses without https://.
-    let status: serde_json::Value = serde_json::from_str(&desk.says(&["cluster", "status", "-o", "json"])).unwrap();
-    desk.says(&["--addr", status["members"][0]["client_address"].as_str().unwrap(), "env", "list"]);
+    let status: serde_json::Value = serde_json::from_str(&fixture.says(&["cluster", "status", "-o", "json"])).unwrap();
+    fixture.says(&["--addr", status["members"][0]["client_address"].as_str().unwrap(), "env", "list"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_becomes_of_a_value_is_said() {
-    let desk = Desk::start(1).await;
-    let said = desk.put("db/password", "a long enough value", &["--type", "password"]);
-    assert!(said.contains("makes it due for rotation by 20") && said.contains("stays readable"), "{said}");
-    let about = |path: &str| -> serde_json::Value {
-        serde_json::from_str(&desk.says(&["secret", "metadata", path, "-e", "development", "-o", "json"])).unwrap()
+async fn put_reports_expiry_rotation_and_likely_mistakes() {
+    let fixture = Desk::start(1).await;
+    let output = fixture.put("db/password", "a long enough value", &["--type", "password"]);
+    assert!(output.contains("makes it due for rotation by 20") && output.contains("stays readable"), "{output}");
+    let metadata = |path: &str| -> serde_json::Value {
+        serde_json::from_str(&fixture.says(&["secret", "metadata", path, "-e", "development", "-o", "json"])).unwrap()
     };
-    assert!(about("db/password")["expires"].is_null() && about("db/password")["rotation_due"].is_string());
-    let said = desk.put("db/short", "value", &["--ttl", "30d"]);
-    assert!(said.contains("it expires at 20") && said.contains("it cannot be read after that"), "{said}");
-    assert!(about("db/short")["expires"].is_string());
-    assert!(desk.says(&["ls", "db", "-e", "development"]).contains("EXPIRES"));
-    assert!(desk.put("db/short", "value", &[]).contains("the value is the same as before"));
-    assert!(!desk.put("db/short", "another", &[]).contains("same"));
-    for (value, noted) in [
+    assert!(metadata("db/password")["expires"].is_null() && metadata("db/password")["rotation_due"].is_string());
+    let output = fixture.put("db/short", "value", &["--ttl", "30d"]);
+    assert!(output.contains("it expires at 20") && output.contains("it cannot be read after that"), "{output}");
+    assert!(metadata("db/short")["expires"].is_string());
+    assert!(fixture.says(&["ls", "db", "-e", "development"]).contains("EXPIRES"));
+    assert!(fixture.put("db/short", "value", &[]).contains("the value is the same as before"));
+    assert!(!fixture.put("db/short", "another", &[]).contains("same"));
+    for (value, warning) in [
         ("value\n", "ends with a newline, which is kept"),
         ("\u{feff}value", "begins with a byte-order mark, which is kept"),
         ("va\u{200b}lue", "contains an invisible character (U+200B), which is kept"),
     ] {
-        let said = desk.put("db/noted", value, &[]);
-        assert!(said.contains(noted), "{said}");
+        let output = fixture.put("db/noted", value, &[]);
+        assert!(output.contains(warning), "{output}");
     }
-    let (code, said) = desk.at_home(&["put", "db/login", "user=@/dev/null", "password=@/dev/null"]);
-    assert_eq!(code, Some(0), "{said}");
-    let (_, said) = desk.at_home(&["put", "db/login", "user=@/dev/null"]);
-    assert!(said.contains("--patch changes some"), "{said}");
+    let (code, output) = fixture.try_in_development(&["put", "db/login", "user=@/dev/null", "password=@/dev/null"]);
+    assert_eq!(code, Some(0), "{output}");
+    let (_, output) = fixture.try_in_development(&["put", "db/login", "user=@/dev/null"]);
+    assert!(output.contains("--patch changes some"), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_listed_or_read_is_never_a_guess() {
-    let desk = Desk::start(1).await;
-    desk.put("app/one", "first", &[]);
-    desk.put("app/two", "second", &[]);
-    assert!(desk.at_home(&["ls", "app/one"]).1.lines().any(|line| line.starts_with("app/one")), "a secret lists itself");
-    let (code, said) = desk.at_home(&["ls", "nowhere"]);
-    assert!(code == Some(0) && said.contains("there are no secrets below nowhere/ in development"), "{said}");
+async fn ls_and_get_are_explicit_about_empty_and_ambiguous_results() {
+    let fixture = Desk::start(1).await;
+    fixture.put("app/one", "first", &[]);
+    fixture.put("app/two", "second", &[]);
+    assert!(
+        fixture.try_in_development(&["ls", "app/one"]).1.lines().any(|line| line.starts_with("app/one")),
+        "a secret lists itself"
+    );
+    let (code, output) = fixture.try_in_development(&["ls", "nowhere"]);
+    assert!(code == Some(0) && output.contains("there are no secrets below nowhere/ in development"), "{output}");
 
-    let (code, said) = desk.at_home(&["get", "app/one", "app/two"]);
-    assert!(code == Some(2) && said.contains("-o env") && !said.contains("first"), "{said}");
-    let (code, said) = desk.at_home(&["get", "app/one", "app/two", "-o", "env"]);
-    assert!(code == Some(0) && said.contains("ONE=") && said.contains("first") && said.contains("TWO="), "{said}");
+    let (code, output) = fixture.try_in_development(&["get", "app/one", "app/two"]);
+    assert!(code == Some(2) && output.contains("-o env") && !output.contains("first"), "{output}");
+    let (code, output) = fixture.try_in_development(&["get", "app/one", "app/two", "-o", "env"]);
+    assert!(code == Some(0) && output.contains("ONE=") && output.contains("first") && output.contains("TWO="), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_folder_goes_as_one_operation_and_comes_back() {
-    let desk = Desk::start(1).await;
-    // More than one transaction takes.
+async fn a_folder_is_deleted_and_undeleted_with_one_command() {
+    let fixture = Desk::start(1).await;
+    // More secrets than fit in one transaction.
     let document: serde_json::Value =
         (0..130).map(|number| (format!("n{number}"), serde_json::Value::from(format!("value {number}")))).collect();
-    let file = desk.file("many.json");
+    let file = fixture.file("many.json");
     std::fs::write(&file, document.to_string()).unwrap();
-    desk.says(&["import", file.to_str().unwrap(), "-e", "development", "--prefix", "app"]);
-    desk.put("app-billing/stripe", "stays", &[]);
-    let (code, said) = desk.at_home(&["rm", "app/"]);
-    assert!(code == Some(2) && said.contains("app/ is a folder") && said.contains("-r"), "{said}");
-    let (code, said) = desk.at_home(&["rm", "-r", "app"]);
-    assert!(code == Some(2) && said.contains("app/n0") && said.contains("--yes"), "there was no question: {said}");
-    let (code, said) = desk.at_home(&["rm", "-r", "app", "--yes"]);
-    assert!(code == Some(0) && said.contains("deleted 130 secrets"), "{said}");
-    assert!(desk.at_home(&["ls", "-r"]).1.contains("app-billing/stripe"));
-    assert!(!desk.at_home(&["ls", "-r"]).1.contains("app/n0"));
-    let (code, said) = desk.at_home(&["secret", "undelete", "-r", "app"]);
-    assert!(code == Some(0) && said.contains("undeleted 130 secrets"), "{said}");
-    assert_eq!(desk.at_home(&["read", "app/n129"]), (Some(0), "value 129".into()));
-    let (code, said) = desk.at_home(&["rm", "-r", "", "--yes"]);
-    assert!(code == Some(2) && said.contains("an unset variable"), "{said}");
+    fixture.says(&["import", file.to_str().unwrap(), "-e", "development", "--prefix", "app"]);
+    fixture.put("app-billing/stripe", "stays", &[]);
+    let (code, output) = fixture.try_in_development(&["rm", "app/"]);
+    assert!(code == Some(2) && output.contains("app/ is a folder") && output.contains("-r"), "{output}");
+    let (code, output) = fixture.try_in_development(&["rm", "-r", "app"]);
+    assert!(code == Some(2) && output.contains("app/n0") && output.contains("--yes"), "confirmation is required: {output}");
+    let (code, output) = fixture.try_in_development(&["rm", "-r", "app", "--yes"]);
+    assert!(code == Some(0) && output.contains("deleted 130 secrets"), "{output}");
+    assert!(fixture.try_in_development(&["ls", "-r"]).1.contains("app-billing/stripe"));
+    assert!(!fixture.try_in_development(&["ls", "-r"]).1.contains("app/n0"));
+    let (code, output) = fixture.try_in_development(&["secret", "undelete", "-r", "app"]);
+    assert!(code == Some(0) && output.contains("undeleted 130 secrets"), "{output}");
+    assert_eq!(fixture.try_in_development(&["read", "app/n129"]), (Some(0), "value 129".into()));
+    let (code, output) = fixture.try_in_development(&["rm", "-r", "", "--yes"]);
+    assert!(code == Some(2) && output.contains("an unset variable"), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_program_gets_its_secrets_as_variables_and_takes_this_ones_place() {
-    let desk = Desk::start(1).await;
-    desk.put("app/db/api-key", "k3y with $dollar", &[]);
-    desk.put("app/login", "{\"user\":\"ana\",\"port\":5432}", &["--json"]);
-    desk.put("other/key", "not for it", &[]);
-    let run = |more: &[&str]| desk.at_home(&[&["run", "--prefix", "app/"], more].concat());
-    let shown = "printf '%s|%s|%s|%s' \"$DB_API_KEY\" \"$LOGIN_USER\" \"$LOGIN_PORT\" \"$KEY\"";
-    assert_eq!(run(&["--", "sh", "-c", shown]), (Some(0), "k3y with $dollar|ana|5432|".into()));
-    assert_eq!(run(&["--only", "LOGIN_USER", "--", "sh", "-c", shown]), (Some(0), "|ana||".into()));
-    assert_eq!(run(&["--", "sh", "-c", "exit 42"]).0, Some(42), "the exit code is the program's");
-    assert_eq!(run(&["--", "sh", "-c", "kill -TERM $$"]).0, None, "and so is the signal that ended it");
-    assert_eq!(run(&["sh", "-c", "echo --no-color -e x"]).1, "--no-color -e x\n", "its arguments are its own");
+async fn run_execs_the_program_with_secrets_as_environment_variables() {
+    let fixture = Desk::start(1).await;
+    fixture.put("app/db/api-key", "k3y with $dollar", &[]);
+    fixture.put("app/login", "{\"user\":\"ana\",\"port\":5432}", &["--json"]);
+    fixture.put("other/key", "not for it", &[]);
+    let run = |extra: &[&str]| fixture.try_in_development(&[&["run", "--prefix", "app/"], extra].concat());
+    let script = "printf '%s|%s|%s|%s' \"$DB_API_KEY\" \"$LOGIN_USER\" \"$LOGIN_PORT\" \"$KEY\"";
+    assert_eq!(run(&["--", "sh", "-c", script]), (Some(0), "k3y with $dollar|ana|5432|".into()));
+    assert_eq!(run(&["--only", "LOGIN_USER", "--", "sh", "-c", script]), (Some(0), "|ana||".into()));
+    assert_eq!(run(&["--", "sh", "-c", "exit 42"]).0, Some(42), "the program's exit code is passed on");
+    assert_eq!(run(&["--", "sh", "-c", "kill -TERM $$"]).0, None, "the signal that killed the program is passed on");
+    assert_eq!(run(&["sh", "-c", "echo --no-color -e x"]).1, "--no-color -e x\n", "the program's arguments are not parsed");
 
-    let (code, said) = run(&["--", "no-such-program"]);
-    assert!(code == Some(127) && said.contains("there is no such program"), "{said}");
-    let (code, said) = run(&["--only", "NONE", "--", "true"]);
-    assert!(code == Some(2) && said.contains("there is no variable NONE"), "{said}");
-    let (code, said) = desk.at_home(&["run", "--prefix", "nowhere", "--", "echo", "started"]);
-    assert!(code == Some(0) && said.contains("there are no secrets below nowhere") && said.contains("started"), "{said}");
-    desk.put("app/db_api/key", "the same name", &[]);
-    let (code, said) = run(&["--", "true"]);
-    assert!(code == Some(2) && said.contains("app/db/api-key and app/db_api/key would both be DB_API_KEY"), "{said}");
+    let (code, output) = run(&["--", "no-such-program"]);
+    assert!(code == Some(127) && output.contains("there is no such program"), "{output}");
+    let (code, output) = run(&["--only", "NONE", "--", "true"]);
+    assert!(code == Some(2) && output.contains("there is no variable NONE"), "{output}");
+    let (code, output) = fixture.try_in_development(&["run", "--prefix", "nowhere", "--", "echo", "started"]);
+    assert!(code == Some(0) && output.contains("there are no secrets below nowhere") && output.contains("started"), "{output}");
+    fixture.put("app/db_api/key", "the same name", &[]);
+    let (code, output) = run(&["--", "true"]);
+    assert!(code == Some(2) && output.contains("app/db/api-key and app/db_api/key would both be DB_API_KEY"), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_terminal_is_the_programs_own_and_a_value_is_asked_for_there() {
-    let desk = Desk::start(1).await;
-    let (code, said) = desk.in_a_terminal("put app/typed", "typed value\ntyped value\n");
-    assert!(code == Some(0) && said.contains("value again:"), "{said}");
-    assert_eq!(desk.at_home(&["get", "app/typed"]), (Some(0), "typed value".into()));
-    let (code, said) = desk.in_a_terminal("put app/typed", "\n\n");
-    assert!(code == Some(2) && said.contains("nothing was typed"), "{said}");
-    let (code, said) = desk.in_a_terminal("run --prefix app -- sh -c 'test -t 0 && test -t 1 && exit 7'", "");
-    assert_eq!(code, Some(7), "{said}");
+async fn put_prompts_on_a_terminal_and_run_passes_the_terminal_to_the_program() {
+    let fixture = Desk::start(1).await;
+    let (code, output) = fixture.in_a_terminal("put app/typed", "typed value\ntyped value\n");
+    assert!(code == Some(0) && output.contains("value again:"), "{output}");
+    assert_eq!(fixture.try_in_development(&["get", "app/typed"]), (Some(0), "typed value".into()));
+    let (code, output) = fixture.in_a_terminal("put app/typed", "\n\n");
+    assert!(code == Some(2) && output.contains("nothing was typed"), "{output}");
+    let (code, output) = fixture.in_a_terminal("run --prefix app -- sh -c 'test -t 0 && test -t 1 && exit 7'", "");
+    assert_eq!(code, Some(7), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_in_a_file_is_plain_text() {
-    let desk = Desk::start(1).await;
-    let log = std::fs::read(desk.cluster.log(0)).unwrap();
+    let fixture = Desk::start(1).await;
+    let log = std::fs::read(fixture.cluster.log(0)).unwrap();
     assert!(!log.is_empty() && !log.contains(&0x1b), "{}", String::from_utf8_lossy(&log));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_environment_in_front_of_a_path_is_understood_by_every_command() {
-    let desk = Desk::start(1).await;
-    let file = desk.file("one.env");
+async fn every_command_accepts_an_environment_prefix_on_a_path() {
+    let fixture = Desk::start(1).await;
+    let file = fixture.file("one.env");
     std::fs::write(&file, "KEY=value\n").unwrap();
     let file = file.to_str().unwrap();
-    let does = |arguments: &[&str], code: i32, piece: &str| {
-        let (ended, said) = desk.at_home(arguments);
-        assert_eq!(ended, Some(code), "{arguments:?}: {said}");
-        assert!(said.contains(piece), "{arguments:?}: {said}");
+    let check = |arguments: &[&str], code: i32, expected: &str| {
+        let (actual_code, output) = fixture.try_in_development(arguments);
+        assert_eq!(actual_code, Some(code), "{arguments:?}: {output}");
+        assert!(output.contains(expected), "{arguments:?}: {output}");
     };
-    does(&["import", file, "--prefix", "staging:app"], 0, "1 written");
-    does(&["get", "staging:app/KEY"], 0, "value");
-    does(&["get", "app/KEY"], 3, "does not exist");
-    does(&["export", "--prefix", "staging:app", "--format", "json"], 0, "\"KEY\": \"value\"");
-    does(&["secret", "copy", "staging:app/KEY", "staging:app/KEY2"], 0, "app/KEY2");
-    does(&["secret", "move", "staging:app/KEY2", "development:app/KEY2"], 2, "promote plan");
-    does(&["promote", "plan", "--from", "staging", "--to", "development", "--prefix", "staging:app"], 0, "app/KEY");
-    does(&["promote", "plan", "--from", "staging", "--to", "development", "--prefix", "production:app"], 2, "not in staging");
-    // Both ends are named: no other environment has to be.
-    let plan = desk.command(&["promote", "plan", "--from", "staging", "--to", "development", "app/KEY"]).output().unwrap();
+    check(&["import", file, "--prefix", "staging:app"], 0, "1 written");
+    check(&["get", "staging:app/KEY"], 0, "value");
+    check(&["get", "app/KEY"], 3, "does not exist");
+    check(&["export", "--prefix", "staging:app", "--format", "json"], 0, "\"KEY\": \"value\"");
+    check(&["secret", "copy", "staging:app/KEY", "staging:app/KEY2"], 0, "app/KEY2");
+    check(&["secret", "move", "staging:app/KEY2", "development:app/KEY2"], 2, "promote plan");
+    check(&["promote", "plan", "--from", "staging", "--to", "development", "--prefix", "staging:app"], 0, "app/KEY");
+    check(&["promote", "plan", "--from", "staging", "--to", "development", "--prefix", "production:app"], 2, "not in staging");
+    // With `--from` and `--to`, no default environment is needed.
+    let plan = fixture.command(&["promote", "plan", "--from", "staging", "--to", "development", "app/KEY"]).output().unwrap();
     assert!(plan.status.success(), "{}", String::from_utf8_lossy(&plan.stderr));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_given_twice_or_misspelt_takes_nothing_away() {
-    let desk = Desk::start(1).await;
-    desk.put("app", "the secret app", &[]);
-    desk.put("app/old", "deleted on purpose", &[]);
-    desk.put("app/x", "in the folder", &[]);
-    let ends = |arguments: &[&str]| desk.at_home(arguments);
-    assert_eq!(ends(&["rm", "app/old", "--yes"]).0, Some(0));
-    let (code, said) = ends(&["rm", "-r", "app", "--yes"]);
-    assert!(code == Some(0) && said.contains("undelete -e development app/x`"), "{said}");
-    let (code, said) = ends(&["rm", "-r", "app", "--yes"]);
-    assert!(code == Some(3) && said.contains("below it"), "{said}");
-    assert_eq!(ends(&["get", "app"]), (Some(0), "the secret app".into()));
+async fn a_repeated_or_misspelt_command_destroys_nothing() {
+    let fixture = Desk::start(1).await;
+    fixture.put("app", "the secret app", &[]);
+    fixture.put("app/old", "deleted on purpose", &[]);
+    fixture.put("app/x", "in the folder", &[]);
+    let run = |arguments: &[&str]| fixture.try_in_development(arguments);
+    assert_eq!(run(&["rm", "app/old", "--yes"]).0, Some(0));
+    let (code, output) = run(&["rm", "-r", "app", "--yes"]);
+    assert!(code == Some(0) && output.contains("undelete -e development app/x`"), "{output}");
+    let (code, output) = run(&["rm", "-r", "app", "--yes"]);
+    assert!(code == Some(3) && output.contains("below it"), "{output}");
+    assert_eq!(run(&["get", "app"]), (Some(0), "the secret app".into()));
 
-    let file = desk.file("good.env");
+    let file = fixture.file("good.env");
     std::fs::write(&file, "A=1\n").unwrap();
-    let (code, said) = ends(&["export", "--prefix", "typo", "--out", file.to_str().unwrap(), "--overwrite"]);
-    assert!(code == Some(3) && said.contains("there is no secret below typo/"), "{said}");
+    let (code, output) = run(&["export", "--prefix", "typo", "--out", file.to_str().unwrap(), "--overwrite"]);
+    assert!(code == Some(3) && output.contains("there is no secret below typo/"), "{output}");
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "A=1\n");
-    assert_eq!(ends(&["get", "app", "--version", "0"]).0, Some(2));
+    assert_eq!(run(&["get", "app", "--version", "0"]).0, Some(2));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_value_comes_back_byte_for_byte_and_after_its_deletion() {
-    let desk = Desk::start(1).await;
-    let file = desk.file("large");
+async fn a_value_round_trips_byte_for_byte_and_can_be_undeleted() {
+    let fixture = Desk::start(1).await;
+    let file = fixture.file("large");
     let bytes: Vec<u8> = (0..1 << 20).map(|at: u32| (at % 251) as u8).collect();
     std::fs::write(&file, &bytes).unwrap();
-    let does = |arguments: &[&str]| {
-        let (code, said) = desk.at_home(arguments);
-        assert_eq!(code, Some(0), "{arguments:?}: {said}");
-        said
+    let check = |arguments: &[&str]| {
+        let (code, output) = fixture.try_in_development(arguments);
+        assert_eq!(code, Some(0), "{arguments:?}: {output}");
+        output
     };
-    does(&["put", "large", &format!("@{}", file.display())]);
-    assert!(desk.command(&["get", "large", "-e", "development"]).output().unwrap().stdout == bytes);
-    let (code, said) = desk.at_home(&["put", "large", &format!("@{}", file.display()), "--if-version", "v7"]);
-    assert!(code == Some(6) && said.contains("large is at v1, not v7"), "{said}");
+    check(&["put", "large", &format!("@{}", file.display())]);
+    assert!(fixture.command(&["get", "large", "-e", "development"]).output().unwrap().stdout == bytes);
+    let (code, output) = fixture.try_in_development(&["put", "large", &format!("@{}", file.display()), "--if-version", "v7"]);
+    assert!(code == Some(6) && output.contains("large is at v1, not v7"), "{output}");
 
     for value in ["one", "two"] {
-        desk.put("db/key", value, &[]);
+        fixture.put("db/key", value, &[]);
     }
-    does(&["rm", "db/key"]);
-    assert_eq!(desk.at_home(&["get", "db/key"]).0, Some(6));
-    does(&["secret", "undelete", "db/key"]);
-    assert_eq!(does(&["get", "db/key"]), "two");
-    does(&["secret", "rollback", "db/key", "1"]);
-    assert_eq!(does(&["get", "db/key"]), "one");
-    assert!(does(&["secret", "diff", "db/key", "1", "3"]).contains("no difference"));
-    does(&["rm", "-f", "db/key"]);
-    desk.put("db/key", "anew", &["--if-absent"]);
-    assert_eq!(does(&["get", "db/key"]), "anew");
+    check(&["rm", "db/key"]);
+    assert_eq!(fixture.try_in_development(&["get", "db/key"]).0, Some(6));
+    check(&["secret", "undelete", "db/key"]);
+    assert_eq!(check(&["get", "db/key"]), "two");
+    check(&["secret", "rollback", "db/key", "1"]);
+    assert_eq!(check(&["get", "db/key"]), "one");
+    assert!(check(&["secret", "diff", "db/key", "1", "3"]).contains("no difference"));
+    check(&["rm", "-f", "db/key"]);
+    fixture.put("db/key", "anew", &["--if-absent"]);
+    assert_eq!(check(&["get", "db/key"]), "anew");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn thousands_of_names_are_imported_listed_and_exported() {
-    const NAMES: usize = 2_500;
-    let desk = Desk::start(1).await;
-    let file = desk.file("many.env");
-    let text: String = (0..NAMES).map(|number| format!("K{number}=v{number}\n")).collect();
+async fn thousands_of_secrets_are_imported_listed_and_exported() {
+    const SECRET_COUNT: usize = 2_500;
+    let fixture = Desk::start(1).await;
+    let file = fixture.file("many.env");
+    let text: String = (0..SECRET_COUNT).map(|number| format!("K{number}=v{number}\n")).collect();
     std::fs::write(&file, &text).unwrap();
-    desk.says(&["import", file.to_str().unwrap(), "-e", "development", "--prefix", "app", "-q"]);
-    let listed: serde_json::Value = serde_json::from_str(&desk.says(&["ls", "app", "-e", "development", "-o", "json"])).unwrap();
-    assert_eq!(listed["entries"].as_array().unwrap().len(), NAMES);
-    let exported = desk.says(&["export", "--prefix", "app", "-e", "development", "-q"]);
+    fixture.says(&["import", file.to_str().unwrap(), "-e", "development", "--prefix", "app", "-q"]);
+    let listed: serde_json::Value =
+        serde_json::from_str(&fixture.says(&["ls", "app", "-e", "development", "-o", "json"])).unwrap();
+    assert_eq!(listed["entries"].as_array().unwrap().len(), SECRET_COUNT);
+    let exported = fixture.says(&["export", "--prefix", "app", "-e", "development", "-q"]);
     assert_eq!(exported.lines().collect::<std::collections::BTreeSet<_>>(), text.lines().collect());
 }
 
-/// What a shell offers, as bash asks for it.
-fn offered(desk: &Desk, words: &[&str]) -> Vec<String> {
-    let mut command = desk.command(&[&["--", "holdfast"], words].concat());
+/// The completions for `words`, requested the way bash does.
+fn completions(fixture: &Desk, words: &[&str]) -> Vec<String> {
+    let mut command = fixture.command(&[&["--", "holdfast"], words].concat());
     command.envs([("HOLDFAST_COMPLETE", "bash"), ("_CLAP_IFS", "\n"), ("_CLAP_COMPLETE_COMP_TYPE", "9")]);
     command.env("_CLAP_COMPLETE_SPACE", "false").env("_CLAP_COMPLETE_INDEX", words.len().to_string());
-    let output = command.env("HOLDFAST_ENV", "development").current_dir(desk.file("")).output().unwrap();
+    let output = command.env("HOLDFAST_ENV", "development").current_dir(fixture.file("")).output().unwrap();
     String::from_utf8(output.stdout).unwrap().lines().map(str::to_owned).collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_shell_completes_names_of_the_cluster_and_of_this_machine() {
-    let desk = Desk::start(1).await;
-    desk.put("app/db/password", "x", &[]);
-    desk.says(&["transit", "create", "api", "-e", "development"]);
-    std::fs::write(desk.file("server.key"), "x").unwrap();
+async fn shell_completion_offers_cluster_names_and_local_files() {
+    let fixture = Desk::start(1).await;
+    fixture.put("app/db/password", "x", &[]);
+    fixture.says(&["transit", "create", "api", "-e", "development"]);
+    std::fs::write(fixture.file("server.key"), "x").unwrap();
     for (words, expected) in [
         (&["get", "ap"][..], &["app/"][..]),
         (&["rm", "app/db/"], &["app/db/password"]),
         (&["run", "--prefix", "a"], &["app/"]),
         (&["ls", "ap"], &["app/"]),
-        // Names of keys and of leases are no folders of secrets.
+        // Transit keys and leases are not completed with folders of secrets.
         (&["transit", "list", "ap"], &["api"]),
         (&["lease", "list", "ap"], &[]),
         (&["ls", "-e", "st"], &["staging"]),
         (&["import", "serv"], &["server.key"]),
         (&["put", "tls/key", "@serv"], &["@server.key"]),
-        // bash takes the @ for a word of its own.
+        // bash treats the @ as a separate word.
         (&["put", "tls/key", "@", "serv"], &["server.key"]),
         (&["put", "tls/key", "serv"], &[]),
         (&["run", "--", "cat", "serv"], &["server.key"]),
     ] {
-        assert_eq!(offered(&desk, words), expected, "{words:?}");
+        assert_eq!(completions(&fixture, words), expected, "{words:?}");
     }
-    assert!(offered(&desk, &["run", "--", "ca"]).contains(&"cat".to_owned()));
+    assert!(completions(&fixture, &["run", "--", "ca"]).contains(&"cat".to_owned()));
 }

@@ -1,4 +1,4 @@
-//! `holdfastd dev` right after its start, on a machine that is too busy to run it for a while, or whose disk fills up.
+//! `holdfastd dev` right after it starts, while it is starved of CPU time, and when its disk fills up.
 
 use chaos_rig::Server;
 use cluster_tests::processes::{READY, binary};
@@ -10,14 +10,14 @@ use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
-/// A base port whose six ports are all given to this test, so that no other test gets one of them.
+/// Finds a base port whose six derived ports are all reserved for this test, so that no other test uses one of them.
 fn base_port() -> u16 {
-    let mut given = BTreeSet::new();
+    let mut reserved = BTreeSet::new();
     loop {
         let port = cluster_tests::ports::free();
-        given.insert(port);
+        reserved.insert(port);
         let base = port - 103;
-        if [1, 2, 3, 101, 102].iter().all(|offset| given.contains(&(base + offset))) {
+        if [1, 2, 3, 101, 102].iter().all(|offset| reserved.contains(&(base + offset))) {
             return base;
         }
     }
@@ -43,12 +43,12 @@ async fn a_development_cluster_has_raised_its_feature_level_when_it_is_ready() {
     let mut command = Command::new(binary("holdfast"));
     command.args(["audit", "query", "--operation", "level.raised", "-o", "json"]);
     let output = command.env("HOLDFAST_CONFIG", data.join("client.toml")).env_remove("HOLDFAST_TOKEN").output().unwrap();
-    let answer: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(answer["records"].as_array().map(Vec::len), Some(1));
+    let response: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(response["records"].as_array().map(Vec::len), Some(1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_development_cluster_keeps_its_leader_while_it_gets_no_processor() {
+async fn a_development_cluster_keeps_its_leader_while_it_is_suspended() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("dev");
     let log = directory.path().join("log");
@@ -64,7 +64,7 @@ async fn a_development_cluster_keeps_its_leader_while_it_gets_no_processor() {
     };
     until("the cluster answers", async || term().is_some()).await;
     let before = term();
-    // The pauses are what is tested: each is several election timeouts of a production cluster.
+    // These sleeps are the injected fault. Each lasts several election timeouts of a production cluster.
     for _ in 0..3 {
         assert!(server.signal(Signal::STOP));
         tokio::time::sleep(Duration::from_millis(1500)).await;
@@ -85,7 +85,7 @@ async fn a_development_cluster_pauses_on_a_full_disk_and_resumes_with_its_secret
     let data = disk.path().join("dev");
     let log = directory.path().join("log");
     let mut server = start(&data, &log).await;
-    let has_said = |text: &str| std::fs::read_to_string(&log).unwrap().contains(text);
+    let has_logged = |text: &str| std::fs::read_to_string(&log).unwrap().contains(text);
     let holdfast = |line: &str| {
         let mut command = Command::new(binary("holdfast"));
         command.args(line.split(' ')).env("HOLDFAST_CONFIG", data.join("client.toml")).env_remove("HOLDFAST_TOKEN");
@@ -101,11 +101,11 @@ async fn a_development_cluster_pauses_on_a_full_disk_and_resumes_with_its_secret
         while fallocate(&filler, FallocateFlags::empty(), filler.metadata().unwrap().len(), 1 << 20).is_ok() {}
         std::io::copy(&mut std::io::repeat(7), &mut rest).unwrap_err();
         holdfast("--timeout 1s put more --generate 1024");
-        has_said("is paused: No space left on device")
+        has_logged("is paused: No space left on device")
     })
     .await;
     filler.set_len(0).unwrap();
-    until("the cluster resumes", async || has_said("the cluster has resumed")).await;
+    until("the cluster resumes", async || has_logged("the cluster has resumed")).await;
     until("it accepts a write", async || holdfast("--timeout 1s put more --generate 16").status.success()).await;
     assert_eq!((before.len(), holdfast("get kept -o raw").stdout), (16, before));
     assert!(server.signal(Signal::TERM));

@@ -1,6 +1,6 @@
 //! A full disk pauses a node. It resumes by itself when there is space.
 
-use crate::archive::{put_long, until_old_records_have_left};
+use crate::archive::{put_with_large_metadata, until_old_records_are_archived};
 use crate::seal::{get, put};
 use cluster_tests::checks::the_journal_verifies;
 use cluster_tests::disks::LoopDisk;
@@ -13,7 +13,7 @@ use std::fs::File;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// `count` nodes, of which the last has a small disk of its own.
+/// Prepares `count` nodes. The last one has its own small disk.
 fn cluster_with_small_disk(directory: &Path, count: usize) -> Option<(LoopDisk, ProcessCluster)> {
     let disk = match LoopDisk::create(directory, "small", 96) {
         Ok(disk) => disk,
@@ -71,36 +71,36 @@ async fn a_full_disk_pauses_the_leader_and_it_resumes_with_all_data_and_without_
     let address = start_with_health_port(&mut cluster);
     cluster.ready().await;
     let client = cluster.client(None).await;
-    let own = cluster.client(Some(2)).await;
-    until("the node with the small disk leads", async || {
+    let small_disk_client = cluster.client(Some(2)).await;
+    until("the node with the small disk is the leader", async || {
         let _ = client.cluster().transfer_leader(v1::MemberRequest { node_id: 3, even_so: false }).await;
         cluster.ready().await == 2
     })
     .await;
     std::fs::remove_file(cluster.home(2).join("seal.key")).unwrap();
 
-    // First more than the log has allocated ahead, then so little that only the databases lack space.
+    // First write more than the log has preallocated, then so little that only the databases lack space.
     for (count, bytes) in [(20_u8, 200 << 10), (1, 10)] {
         let filler = fill(&disk);
-        let value = |at: u8| vec![at; bytes];
-        for at in 0..count {
-            put(&client, &format!("app/{at}"), &value(at)).await;
+        let value = |number: u8| vec![number; bytes];
+        for number in 0..count {
+            put(&client, &format!("app/{number}"), &value(number)).await;
         }
         until_health(&address, |health| health["role"] == "paused").await;
         let paused = health(&address).await;
         assert_eq!((paused["live"].as_bool(), paused["ready"].as_bool()), (Some(true), Some(false)), "{paused}");
-        let brief = own.with_timeout(Duration::from_secs(2));
-        let refused = brief.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap_err();
+        let short_timeout_client = small_disk_client.with_timeout(Duration::from_secs(2));
+        let refused = short_timeout_client.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap_err();
         assert_eq!(refused.code, tonic::Code::Unavailable, "{refused}");
-        assert!(brief.seal().seal(v1::SealRequest {}).await.is_err(), "it still has its keys");
+        assert!(short_timeout_client.seal().seal(v1::SealRequest {}).await.is_err(), "it still has its keys");
         put(&client, "meanwhile", &value(count)).await;
 
         std::fs::remove_file(filler).unwrap();
         until_health(&address, |health| health["ready"] == true).await;
-        for at in 0..count {
-            assert!(get(&own, &format!("app/{at}")).await == value(at), "app/{at}");
+        for number in 0..count {
+            assert!(get(&small_disk_client, &format!("app/{number}")).await == value(number), "app/{number}");
         }
-        assert!(get(&own, "meanwhile").await == value(count));
+        assert!(get(&small_disk_client, "meanwhile").await == value(count));
     }
     assert_eq!(cluster.ended(), [0; 0]);
     assert!(std::fs::read_to_string(cluster.log(2)).unwrap().contains("node 3 is paused: No space left on device"));
@@ -140,7 +140,7 @@ async fn a_node_starts_on_a_full_disk_survives_a_stuck_database_and_stops_while_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_archives_young_records_only_when_its_own_disk_is_low() {
+async fn a_follower_archives_recent_records_only_when_its_own_disk_is_low() {
     let directory = tempfile::tempdir().unwrap();
     let Some((disk, mut cluster)) = cluster_with_small_disk(directory.path(), 3) else { return };
     let store = directory.path().join("store");
@@ -150,27 +150,27 @@ async fn a_follower_archives_young_records_only_when_its_own_disk_is_low() {
     cluster.start_all();
     cluster.ready().await;
     let other = cluster.client(Some(0)).await;
-    let own = cluster.client(Some(2)).await;
-    put_long(&other, 0..40).await;
+    let small_disk_client = cluster.client(Some(2)).await;
+    put_with_large_metadata(&other, 0..40).await;
     assert!(!store.join("journal").exists(), "there is enough space");
 
     cluster.kill(2);
     release(&fill(&disk), 16 << 20);
     cluster.start(2);
-    until_old_records_have_left(&own).await;
-    the_journal_verifies(&own).await;
+    until_old_records_are_archived(&small_disk_client).await;
+    the_journal_verifies(&small_disk_client).await;
     assert_eq!(other.audit().head(v1::HeadRequest {}).await.unwrap().held_seq, 1);
     cluster.kill_all();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_paused_node_makes_room_once_its_backup_location_returns() {
+async fn a_paused_node_frees_space_once_its_backup_location_is_available_again() {
     let directory = tempfile::tempdir().unwrap();
     let Some((disk, mut cluster)) = cluster_with_small_disk(directory.path(), 1) else { return };
     cluster.set("storage.segment_bytes=262144");
     cluster.start_all();
     cluster.ready().await;
-    put_long(&cluster.client(None).await, 0..160).await;
+    put_with_large_metadata(&cluster.client(None).await, 0..160).await;
     cluster.kill_all();
 
     // A file in place of the directory makes the location unavailable.
@@ -180,7 +180,7 @@ async fn a_paused_node_makes_room_once_its_backup_location_returns() {
     cluster.set(&format!("backup.to={}", store.display()));
     cluster.set("journal.keep_ms=1");
     cluster.start(0);
-    until("the node says why it stays paused", async || {
+    until("the node logs why it stays paused", async || {
         std::fs::read_to_string(cluster.log(0)).unwrap().contains("cannot free more space")
     })
     .await;
@@ -190,7 +190,7 @@ async fn a_paused_node_makes_room_once_its_backup_location_returns() {
     cluster.ready().await;
     std::fs::remove_file(filler).unwrap();
     let client = cluster.client(None).await;
-    until_old_records_have_left(&client).await;
+    until_old_records_are_archived(&client).await;
     the_journal_verifies(&client).await;
     assert!(std::fs::read_to_string(cluster.log(0)).unwrap().contains("to free disk space"));
     cluster.kill_all();

@@ -1,34 +1,35 @@
-//! `holdfast transit`: files that are encrypted and signed by keys of the cluster.
+//! `holdfast transit`: encrypting and signing files with keys that the cluster holds.
 
 use crate::command_line::Desk;
 use std::fs::{read_to_string, write};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_is_encrypted_and_signed_and_comes_back() {
-    let desk = Desk::start(1).await;
-    let kept = |name: &str, text: &str| {
-        write(desk.file(name), text).unwrap();
-        format!("@{}", desk.file(name).display())
+async fn a_file_is_encrypted_decrypted_signed_and_verified() {
+    let fixture = Desk::start(1).await;
+    let file_argument = |name: &str, text: &str| {
+        write(fixture.file(name), text).unwrap();
+        format!("@{}", fixture.file(name).display())
     };
     let text = "4111 1111\n1111 1111\n";
-    let order = kept("order", text);
-    desk.says(&["transit", "create", "cards", "-e", "production"]);
-    let sealed = desk.says(&["transit", "encrypt", "cards", &order, "-e", "production"]);
-    assert!(sealed.starts_with("vault:v1:") && sealed.lines().count() == 1, "{sealed}");
-    desk.says(&["transit", "rotate", "cards", "-e", "production"]);
-    let opened = desk.says(&["transit", "decrypt", "cards", &kept("sealed", &sealed), "-e", "production"]);
-    assert_eq!(opened, text);
-    let (code, said) = desk.exits(&["transit", "encrypt", "cards", "4111", "-e", "production"]);
-    assert!(code == Some(2) && said.contains("a value was given on the command line"), "{said}");
+    let order = file_argument("order", text);
+    fixture.says(&["transit", "create", "cards", "-e", "production"]);
+    let ciphertext = fixture.says(&["transit", "encrypt", "cards", &order, "-e", "production"]);
+    assert!(ciphertext.starts_with("vault:v1:") && ciphertext.lines().count() == 1, "{ciphertext}");
+    fixture.says(&["transit", "rotate", "cards", "-e", "production"]);
+    let plaintext = fixture.says(&["transit", "decrypt", "cards", &file_argument("sealed", &ciphertext), "-e", "production"]);
+    assert_eq!(plaintext, text);
+    let (code, output) = fixture.exits(&["transit", "encrypt", "cards", "4111", "-e", "production"]);
+    assert!(code == Some(2) && output.contains("a value was given on the command line"), "{output}");
 
-    desk.says(&["transit", "create", "letters", "--type", "ed25519", "-e", "production"]);
-    let shown = desk.says(&["transit", "show", "letters", "-e", "production"]);
+    fixture.says(&["transit", "create", "letters", "--type", "ed25519", "-e", "production"]);
+    let shown = fixture.says(&["transit", "show", "letters", "-e", "production"]);
     assert!(shown.contains("ed25519") && shown.contains("v1"), "{shown}");
-    assert_eq!(desk.says(&["transit", "list", "-e", "production"]).lines().count(), 3);
-    kept("signature", &desk.says(&["transit", "sign", "letters", &order, "-e", "production"]));
-    let signature = desk.file("signature").display().to_string();
-    let verify = |text: &str| desk.exits(&["transit", "verify", "letters", text, "--signature", &signature, "-e", "production"]);
+    assert_eq!(fixture.says(&["transit", "list", "-e", "production"]).lines().count(), 3);
+    file_argument("signature", &fixture.says(&["transit", "sign", "letters", &order, "-e", "production"]));
+    let signature = fixture.file("signature").display().to_string();
+    let verify =
+        |text: &str| fixture.exits(&["transit", "verify", "letters", text, "--signature", &signature, "-e", "production"]);
     assert_eq!(verify(&order).0, Some(0));
-    assert_eq!(verify(&kept("other", "4111 1111")).0, Some(6));
+    assert_eq!(verify(&file_argument("other", "4111 1111")).0, Some(6));
     assert!(read_to_string(&signature).unwrap().starts_with("vault:v1:"));
 }

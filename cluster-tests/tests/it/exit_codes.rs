@@ -1,22 +1,22 @@
-//! Each class of refusal has its exit code. 1 is left for what nobody expects.
+//! Each class of error has its own exit code. Exit code 1 is reserved for unexpected errors.
 
 use crate::command_line::Desk;
 use cluster_tests::processes::ProcessCluster;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_class_of_refusal_has_its_exit_code() {
-    let mut desk = Desk::start(1).await;
-    let path = |name: &str| desk.file(name).display().to_string();
+async fn each_class_of_error_has_its_own_exit_code() {
+    let mut fixture = Desk::start(1).await;
+    let path = |name: &str| fixture.file(name).display().to_string();
     let folder = path("");
     let file = path("a.env");
     let token = path("token");
-    let weak = path("weak");
+    let list_only_token = path("weak");
     std::fs::write(&file, "A=1\n").unwrap();
     std::fs::write(&token, "hf_unknown").unwrap();
-    desk.says(&["import", &file, "-e", "development"]);
-    desk.says(&["policy", "put", "lists", "--allow", "development:*:list"]);
-    std::fs::write(&weak, desk.says(&["token", "create", "ana", "--policy", "lists", "-o", "raw"])).unwrap();
-    let many: String = (0..200).map(|at| format!("K{at}=1\n")).collect();
+    fixture.says(&["import", &file, "-e", "development"]);
+    fixture.says(&["policy", "put", "lists", "--allow", "development:*:list"]);
+    std::fs::write(&list_only_token, fixture.says(&["token", "create", "ana", "--policy", "lists", "-o", "raw"])).unwrap();
+    let many: String = (0..200).map(|number| format!("K{number}=1\n")).collect();
     std::fs::write(path("many.env"), many).unwrap();
     let cases: [(&[&str], i32); 11] = [
         (&["get", "a b"], 2),
@@ -26,22 +26,22 @@ async fn each_class_of_refusal_has_its_exit_code() {
         (&["export", "--out", &format!("{file}/b.env")], 2),
         (&["snapshot", "save", "--to", &format!("{file}/b")], 2),
         (&["get", "missing"], 3),
-        (&["get", "A", "--token-file", &weak], 4),
+        (&["get", "A", "--token-file", &list_only_token], 4),
         (&["get", "A", "--token-file", &token], 5),
         (&["import", &file], 6),
         (&["import", &path("many.env"), "--atomic"], 2),
     ];
     for (arguments, expected) in cases {
-        let output = desk.command(arguments).env("HOLDFAST_ENV", "development").output().unwrap();
+        let output = fixture.command(arguments).env("HOLDFAST_ENV", "development").output().unwrap();
         assert_eq!(output.status.code(), Some(expected), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
     }
 
-    desk.cluster.kill_all();
-    assert_eq!(desk.exits(&["env", "list", "--timeout", "1s"]).0, Some(7));
-    desk.cluster.set("limits.requests_per_second=1");
-    desk.cluster.set("limits.burst=1");
-    desk.cluster.start_all();
-    let mut codes = (0..200).map(|_| desk.exits(&["env", "list", "--timeout", "500ms"]).0);
+    fixture.cluster.kill_all();
+    assert_eq!(fixture.exits(&["env", "list", "--timeout", "1s"]).0, Some(7));
+    fixture.cluster.set("limits.requests_per_second=1");
+    fixture.cluster.set("limits.burst=1");
+    fixture.cluster.start_all();
+    let mut codes = (0..200).map(|_| fixture.exits(&["env", "list", "--timeout", "500ms"]).0);
     assert_eq!(codes.find(|code| ![Some(0), Some(7)].contains(code)), Some(Some(10)), "the rate limit outlasts the timeout");
 }
 
@@ -53,10 +53,10 @@ async fn a_node_that_has_not_joined_its_cluster_is_unavailable_and_not_faulty() 
     let log = cluster.log(1);
     cluster_tests::waiting::until("the node runs", async || std::fs::read_to_string(&log).unwrap().contains("node started"))
         .await;
-    let desk = Desk { cluster, directory };
+    let fixture = Desk { cluster, directory };
     // Both encrypt with the system key, which the node does not have yet.
     for arguments in [&["alert", "sink", "put", "ops", "--log"][..], &["user", "totp", "enrol", "ana"]] {
-        let (code, said) = desk.exits(&[arguments, &["--timeout", "3s"]].concat());
-        assert_eq!(code, Some(7), "{arguments:?}: {said}");
+        let (code, output) = fixture.exits(&[arguments, &["--timeout", "3s"]].concat());
+        assert_eq!(code, Some(7), "{arguments:?}: {output}");
     }
 }

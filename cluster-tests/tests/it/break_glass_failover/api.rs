@@ -5,19 +5,19 @@ use cluster_tests::waiting::found;
 use serde_json::Value;
 use std::time::Duration;
 
-/// One call. Every attempt has the same idempotency key, as the retries of a client have.
+/// An HTTP call. Every attempt has the same idempotency key, like a client's retries.
 pub(super) struct Call {
     token: String,
-    verb: &'static str,
+    method: &'static str,
     path: String,
     body: Value,
-    key: String,
+    idempotency_key: String,
 }
 
-/// A path without a leading slash is below `/api/v1`.
-pub(super) fn call(token: &str, verb: &'static str, path: &str, body: Value) -> Call {
+/// A path without a leading slash is relative to `/api/v1`.
+pub(super) fn call(token: &str, method: &'static str, path: &str, body: Value) -> Call {
     let path = if path.starts_with('/') { path.to_owned() } else { format!("/api/v1/{path}") };
-    Call { token: token.to_owned(), verb, path, body, key: uuid::Uuid::new_v4().to_string() }
+    Call { token: token.to_owned(), method, path, body, idempotency_key: uuid::Uuid::new_v4().to_string() }
 }
 
 pub(super) struct Api {
@@ -30,19 +30,19 @@ impl Api {
     pub(super) async fn start(mut cluster: ProcessCluster) -> Api {
         cluster.start_all();
         cluster.ready().await;
-        let authority = reqwest::Certificate::from_pem(&std::fs::read(cluster.kit().join("ca.pem")).unwrap()).unwrap();
-        let client = node_adapters::http_client::builder().tls_certs_only([authority]).no_proxy().build().unwrap();
+        let ca = reqwest::Certificate::from_pem(&std::fs::read(cluster.kit().join("ca.pem")).unwrap()).unwrap();
+        let client = node_adapters::http_client::builder().tls_certs_only([ca]).no_proxy().build().unwrap();
         Api { cluster, client, kills: 0 }
     }
 
-    /// The status and the body; `None` if the node gave no definite answer.
+    /// Returns the status and the body, or `None` if the outcome is indeterminate (a transport error or a 5xx status).
     pub(super) async fn attempt(&self, node: usize, call: &Call) -> Option<(u16, Value)> {
         let address = format!("https://{}{}", self.cluster.client_address(node), call.path);
-        let mut request = self.client.request(call.verb.parse().unwrap(), address).bearer_auth(&call.token);
+        let mut request = self.client.request(call.method.parse().unwrap(), address).bearer_auth(&call.token);
         if !call.body.is_null() {
             request = request
                 .header("content-type", "application/json")
-                .header("idempotency-key", &call.key)
+                .header("idempotency-key", &call.idempotency_key)
                 .body(call.body.to_string());
         }
         let response = request.send().await.ok()?;
@@ -51,7 +51,7 @@ impl Api {
         (status < 500).then(|| (status, serde_json::from_str(&text).unwrap_or(Value::Null)))
     }
 
-    /// Tries one node after the other until one answers.
+    /// Tries the nodes in turn until one responds.
     pub(super) async fn send(&self, call: &Call) -> (u16, Value) {
         let mut node = 0;
         found("a node answers", async || {
@@ -63,7 +63,7 @@ impl Api {
 
     pub(super) async fn ok(&self, call: &Call) -> Value {
         let (status, body) = self.send(call).await;
-        assert!(status < 300, "{} {}: {status} {body}", call.verb, call.path);
+        assert!(status < 300, "{} {}: {status} {body}", call.method, call.path);
         body
     }
 
@@ -76,7 +76,7 @@ impl Api {
             self.cluster.signal(leader, libc::SIGKILL);
         };
         let (first, ()) = tokio::join!(self.attempt(leader, call), kill);
-        println!("{} {}: the killed leader answered {:?}", call.verb, call.path, first.map(|(status, _)| status));
+        println!("{} {}: the killed leader answered {:?}", call.method, call.path, first.map(|(status, _)| status));
         self.cluster.kill(leader);
         let body = self.ok(call).await;
         self.cluster.start(leader);

@@ -18,6 +18,7 @@ use std::process::{Command, Stdio};
 const PASSWORD: &str = "correct horse battery staple";
 const SECRET: &str = "environments/production/secrets/db/password";
 
+/// The tokens of the requester (ana) and the two approvers.
 struct Team {
     ana: String,
     ben: String,
@@ -25,37 +26,37 @@ struct Team {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn with_the_leader_killed_at_each_step_a_grant_starts_once_ends_on_time_and_is_cleaned_up() {
+async fn with_the_leader_killed_at_each_step_a_grant_activates_once_expires_on_time_and_is_cleaned_up() {
     let directory = tempfile::tempdir().unwrap();
     let keys = directory.path();
     let mut api = Api::start(ProcessCluster::prepare(keys, 3).with_shipped_defaults()).await;
     let team = set_up(&api, keys).await;
 
-    let asked = json!({ "profile": "db", "reason": "the orders database is down" });
-    let id = api.ok_while_killing_the_leader(&call(&team.ana, "POST", "break-glass/requests", asked)).await["id"].clone();
+    let body = json!({ "profile": "db", "reason": "the orders database is down" });
+    let id = api.ok_while_killing_the_leader(&call(&team.ana, "POST", "break-glass/requests", body)).await["id"].clone();
     check_bad_signatures(&api, &team, &id, keys).await;
     for (name, token) in [("ben", &team.ben), ("cat", &team.cat)] {
         let approval = signed_approval(&api, name, token, &id, keys).await;
         api.ok_while_killing_the_leader(&approval).await;
     }
-    let activation = step(&team.ana, &id, "activate", json!({}));
+    let activation = post_action(&team.ana, &id, "activate", json!({}));
     let grant = text(&api.ok_while_killing_the_leader(&activation).await["token"]);
     assert_eq!(api.ok(&activation).await["token"], grant, "a retry after a lost response returns the same token");
-    assert_eq!(api.send(&step(&team.ana, &id, "activate", json!({}))).await.1["reason"], "conflict");
+    assert_eq!(api.send(&post_action(&team.ana, &id, "activate", json!({}))).await.1["reason"], "conflict");
     assert_eq!(
         records(&api, "break-glass.activate").await.iter().filter(|record| record.detail.contains("approved_by")).count(),
         1
     );
     assert_eq!(api.ok_while_killing_the_leader(&call(&grant, "GET", SECRET, Value::Null)).await["value"], "hunter2");
 
-    check_that_every_api_ends(&mut api, &team, &id, &grant).await;
-    let report = cleaned_up(&api, &team, &id).await;
+    check_revocation_in_every_api(&mut api, &team, &id, &grant).await;
+    let report = wait_for_cleanup(&api, &team, &id).await;
     check_report(&report, keys);
     let root = api.cluster.root_token();
     assert_ne!(api.ok(&call(root.expose(), "GET", SECRET, Value::Null)).await["value"], "hunter2");
     let inbox = api.ok(&call(&team.ben, "GET", "approvals", Value::Null)).await;
     assert_eq!((&inbox["items"][0]["kind"], &inbox["items"][0]["actionable"]), (&json!("break-glass-review"), &json!(true)));
-    let review = step(&team.ben, &id, "review", json!({ "notes": "as expected" }));
+    let review = post_action(&team.ben, &id, "review", json!({ "notes": "as expected" }));
     assert_eq!(api.ok_while_killing_the_leader(&review).await["state"], "reviewed");
 
     check_expiry_without_a_leader(&mut api, &team, keys).await;
@@ -65,7 +66,7 @@ async fn with_the_leader_killed_at_each_step_a_grant_starts_once_ends_on_time_an
 
 async fn set_up(api: &Api, keys: &Path) -> Team {
     let root = api.cluster.root_token();
-    let admin = |verb, path: &str, body| call(root.expose(), verb, path, body);
+    let admin = |method, path: &str, body| call(root.expose(), method, path, body);
     let rules = json!([
         { "environment": "production", "path": "*", "capabilities": ["read", "list", "update"] },
         { "environment": "*", "path": "*", "capabilities": ["tokens", "policies"] },
@@ -100,7 +101,7 @@ async fn set_up(api: &Api, keys: &Path) -> Team {
 }
 
 async fn check_bad_signatures(api: &Api, team: &Team, id: &Value, keys: &Path) {
-    let to_sign = text(&api.ok(&show(&team.ben, id, "")).await["text_to_sign"]);
+    let to_sign = text(&api.ok(&get_request(&team.ben, id, "")).await["text_to_sign"]);
     let cases = [
         (sign(keys, "cat", "approval@holdfast", &to_sign), "does not list the signing key for ben"),
         (sign(keys, "ben", "git", &to_sign), "another namespace"),
@@ -112,13 +113,13 @@ async fn check_bad_signatures(api: &Api, team: &Team, id: &Value, keys: &Path) {
         (String::new(), "requires an SSH signature"),
     ];
     for (signature, cause) in cases {
-        let (status, body) = api.send(&step(&team.ben, id, "approve", json!({ "signature": signature }))).await;
+        let (status, body) = api.send(&post_action(&team.ben, id, "approve", json!({ "signature": signature }))).await;
         assert!(status >= 400 && body.to_string().contains(cause), "{cause}: {status} {body}");
     }
 }
 
-/// Uses the grant through each API and derived credential, ends it, and tries them all again on every node.
-async fn check_that_every_api_ends(api: &mut Api, team: &Team, id: &Value, grant: &str) {
+/// Uses the grant through each API and derived credential, revokes it, and checks that every node then refuses them.
+async fn check_revocation_in_every_api(api: &mut Api, team: &Team, id: &Value, grant: &str) {
     let child = api.ok(&call(grant, "POST", "tokens", json!({ "principal": "ana", "policies": ["emergency"] }))).await;
     let child = text(&child["token"]);
     let vendor = "environments/production/secrets/vendor/key";
@@ -138,9 +139,9 @@ async fn check_that_every_api_ends(api: &mut Api, team: &Team, id: &Value, grant
     let watch = v1::WatchRequest { environment: "production".into(), prefix: String::new(), after_index: 0 };
     let mut watch = grpc.secrets().raw().watch(watch).await.unwrap().into_inner();
 
-    assert_eq!(api.ok_while_killing_the_leader(&step(&team.ana, id, "end", json!({}))).await["state"], "ended");
+    assert_eq!(api.ok_while_killing_the_leader(&post_action(&team.ana, id, "end", json!({}))).await["state"], "ended");
     while let Some(Ok(event)) = watch.next().await {
-        assert!(event.path.is_empty(), "the watch saw a change after the end: {event:?}");
+        assert!(event.path.is_empty(), "the watch saw a change after the revocation: {event:?}");
     }
     assert!(grpc.secrets().get(get()).await.is_err());
     for node in 0..3 {
@@ -154,35 +155,38 @@ async fn check_that_every_api_ends(api: &mut Api, team: &Team, id: &Value, grant
     assert_eq!(api.send(&unwrap).await.0, 401);
 }
 
-/// Reads without pause while the leader dies and the grant expires. The audit log's own times are the judge.
+/// Reads continuously while the leader is killed and the grant expires. The audit log's timestamps show if a read was late.
 async fn check_expiry_without_a_leader(api: &mut Api, team: &Team, keys: &Path) {
-    let asked = json!({ "profile": "db", "reason": "it is down again", "ttl_ms": 2000 });
-    let id = api.ok(&call(&team.ana, "POST", "break-glass/requests", asked)).await["id"].clone();
+    let body = json!({ "profile": "db", "reason": "it is down again", "ttl_ms": 2000 });
+    let id = api.ok(&call(&team.ana, "POST", "break-glass/requests", body)).await["id"].clone();
     for (approver, token) in [("ben", &team.ben), ("cat", &team.cat)] {
         api.ok(&signed_approval(api, approver, token, &id, keys).await).await;
     }
     let leader = api.cluster.ready().await;
-    let activated = api.ok(&step(&team.ana, &id, "activate", json!({}))).await;
+    let activated = api.ok(&post_action(&team.ana, &id, "activate", json!({}))).await;
     let read = call(&text(&activated["token"]), "GET", SECRET, Value::Null);
     api.send(&read).await;
     api.cluster.kill(leader);
     until("the grant is refused", async || api.send(&read).await.0 == 401).await;
     api.cluster.start(leader);
-    api.ok_while_killing_the_leader(&show(&team.ana, &id, "")).await;
-    let report = cleaned_up(api, team, &id).await;
+    api.ok_while_killing_the_leader(&get_request(&team.ana, &id, "")).await;
+    let report = wait_for_cleanup(api, team, &id).await;
     let mut grpc = BreakGlassClient::new(api.cluster.checking_client(Some(api.cluster.ready().await)).await.service());
     let request = grpc.get(v1::GetBreakGlassRequest { id: number(&id) }).await.unwrap().into_inner();
     let tag = text(&report["audit_tag"]);
     let reads: Vec<_> = records(api, "secret.read").await.into_iter().filter(|record| record.source.ends_with(&tag)).collect();
-    assert!(reads.iter().all(|record| record.stamp_ms <= request.ends_at_ms), "a read after the end: {reads:?}");
+    assert!(
+        reads.iter().all(|record| record.stamp_ms <= request.ends_at_ms),
+        "a read succeeded after the grant expired: {reads:?}"
+    );
     let reported: u64 = report["exposures"].as_array().into_iter().flatten().map(|exposure| number(&exposure["reads"])).sum();
     assert_eq!((reported, request.close_reason.as_str()), (reads.len() as u64, "its time was up"));
 }
 
-/// The report, once no rotation is outstanding.
-async fn cleaned_up(api: &Api, team: &Team, id: &Value) -> Value {
+/// Waits until no rotation is outstanding, and returns the report.
+async fn wait_for_cleanup(api: &Api, team: &Team, id: &Value) -> Value {
     found("the clean-up finishes", async || {
-        let report = api.ok(&show(&team.ana, id, "/report")).await;
+        let report = api.ok(&get_request(&team.ana, id, "/report")).await;
         let mut states = report["exposures"].as_array().into_iter().flatten().map(|exposure| text(&exposure["state"]));
         let is_done =
             report["request"]["cleaned_up_at"].is_string() && states.all(|state| !["exposed", "rotating"].contains(&&*state));
@@ -192,8 +196,11 @@ async fn cleaned_up(api: &Api, team: &Team, id: &Value) -> Value {
 }
 
 fn check_report(report: &Value, keys: &Path) {
-    let exposures =
-        report["exposures"].as_array().unwrap().iter().map(|known| format!("{} {}", text(&known["path"]), text(&known["state"])));
+    let exposures = report["exposures"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|exposure| format!("{} {}", text(&exposure["path"]), text(&exposure["state"])));
     assert_eq!(exposures.collect::<Vec<_>>(), ["db/password rotated", "vendor/key needs-replacement"]);
     let undo = "holdfast secret rollback vendor/key v1 -e production";
     let change = report["changes"].as_array().unwrap().iter().find(|change| change["undo_command"] == undo);
@@ -212,10 +219,10 @@ fn check_report(report: &Value, keys: &Path) {
 }
 
 async fn signed_approval(api: &Api, name: &str, token: &str, id: &Value, keys: &Path) -> Call {
-    let to_sign = text(&api.ok(&show(token, id, "")).await["text_to_sign"]);
+    let to_sign = text(&api.ok(&get_request(token, id, "")).await["text_to_sign"]);
     // As an editor on Windows would save it.
     let signature = sign(keys, name, "approval@holdfast", &to_sign).replace('\n', "\r\n");
-    step(token, id, "approve", json!({ "signature": signature }))
+    post_action(token, id, "approve", json!({ "signature": signature }))
 }
 
 async fn records(api: &Api, operation: &str) -> Vec<v1::AuditRecord> {
@@ -223,12 +230,12 @@ async fn records(api: &Api, operation: &str) -> Vec<v1::AuditRecord> {
     api.cluster.checking_client(None).await.audit().query(query).await.unwrap().try_collect().await.unwrap()
 }
 
-fn step(token: &str, id: &Value, verb: &str, body: Value) -> Call {
-    call(token, "POST", &format!("break-glass/requests/{}/{verb}", number(id)), body)
+fn post_action(token: &str, id: &Value, action: &str, body: Value) -> Call {
+    call(token, "POST", &format!("break-glass/requests/{}/{action}", number(id)), body)
 }
 
-fn show(token: &str, id: &Value, part: &str) -> Call {
-    call(token, "GET", &format!("break-glass/requests/{}{part}", number(id)), Value::Null)
+fn get_request(token: &str, id: &Value, suffix: &str) -> Call {
+    call(token, "GET", &format!("break-glass/requests/{}{suffix}", number(id)), Value::Null)
 }
 
 fn sign(keys: &Path, name: &str, namespace: &str, text: &str) -> String {
@@ -247,7 +254,7 @@ fn ssh_keygen(directory: &Path, arguments: &[&str], input: &str) -> Result<Strin
 
 #[track_caller]
 fn text(value: &Value) -> String {
-    value.as_str().unwrap_or_else(|| panic!("{value} is not a text")).to_owned()
+    value.as_str().unwrap_or_else(|| panic!("{value} is not a string")).to_owned()
 }
 
 #[track_caller]

@@ -1,96 +1,96 @@
-//! Damaged snapshots are refused, with keys and without, before anything is touched.
+//! Damaged snapshots fail verification, with or without the seal keys, and a restore refuses them before it writes anything.
 
 use super::*;
 
-/// Every page of a file.
-const STEP: usize = 4096;
+/// Each file is damaged once per page.
+const PAGE_BYTES: usize = 4096;
 
-/// A set with a full snapshot and an increment, and an empty node to restore.
-async fn set_of_two() -> Desk {
-    let mut desk = Desk::start(1).await;
-    let client = desk.cluster.client(None).await;
-    write(&client, "app", 60).await;
-    desk.save(&[]);
-    write(&client, "more", 20).await;
-    let increment = desk.save(&["--incremental"]);
+/// Prepares a backup set with a full snapshot and an increment, and an empty node to restore.
+async fn prepare_backups() -> Fixture {
+    let mut fixture = Fixture::start(1).await;
+    let client = fixture.cluster.client(None).await;
+    write_secrets(&client, "app", 60).await;
+    fixture.save_snapshot(&[]);
+    write_secrets(&client, "more", 20).await;
+    let increment = fixture.save_snapshot(&["--incremental"]);
     assert_eq!(increment["snapshot"]["kind"], "increment", "{increment}");
-    desk.lose_everything();
-    desk.cluster.lay_out_node();
-    desk
+    fixture.destroy_all_nodes();
+    fixture.cluster.lay_out_node();
+    fixture
 }
 
-fn verified(desk: &Desk, with_keys: bool) -> (Option<i32>, String) {
-    let set = desk.set();
-    let home = desk.cluster.home(1);
+fn verify(fixture: &Fixture, with_keys: bool) -> (Option<i32>, String) {
+    let backups = fixture.backup_dir();
+    let home = fixture.cluster.home(1);
     let seal = home.join("seal.json");
     let key = home.join("seal.key");
-    let mut arguments = vec!["snapshot", "verify", set.to_str().unwrap()];
+    let mut arguments = vec!["snapshot", "verify", backups.to_str().unwrap()];
     if with_keys {
         arguments.extend(["--seal-file", seal.to_str().unwrap(), "--seal-key-file", key.to_str().unwrap()]);
     }
-    desk.exits("holdfast", &arguments)
+    fixture.code_and_output("holdfast", &arguments)
 }
 
-/// Refused by everybody, and the node is as empty as before.
-fn assert_refused(desk: &Desk, what: &str) {
+/// Asserts that verification and the restore both fail, and that the node's data directory is unchanged.
+fn assert_refused(fixture: &Fixture, case: &str) {
     for with_keys in [false, true] {
-        let (code, said) = verified(desk, with_keys);
-        assert_eq!(code, Some(8), "{what}, keys {with_keys}: {said}");
+        let (code, output) = verify(fixture, with_keys);
+        assert_eq!(code, Some(8), "{case}, keys {with_keys}: {output}");
     }
-    let before = files(&desk.cluster.home(1).join("data"));
-    let (code, said) = desk.exits("holdfastd", &refs(&desk.restore(1, &[])));
-    assert_eq!(code, Some(1), "{what} was restored: {said}");
-    assert_eq!(files(&desk.cluster.home(1).join("data")), before, "{what}: the node was touched");
+    let before = sorted_files(&fixture.cluster.home(1).join("data"));
+    let (code, output) = fixture.code_and_output("holdfastd", &as_strs(&fixture.restore_arguments(1, &[])));
+    assert_eq!(code, Some(1), "{case} was restored: {output}");
+    assert_eq!(sorted_files(&fixture.cluster.home(1).join("data")), before, "{case}: the data directory was modified");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_cut_and_every_flipped_page_of_every_file_is_refused_before_anything_is_touched() {
-    let desk = set_of_two().await;
+async fn truncation_or_a_bit_flip_in_any_page_of_any_file_is_refused_before_anything_is_written() {
+    let fixture = prepare_backups().await;
     for with_keys in [false, true] {
-        let (code, said) = verified(&desk, with_keys);
-        assert_eq!(code, Some(0), "{said}");
+        let (code, output) = verify(&fixture, with_keys);
+        assert_eq!(code, Some(0), "{output}");
     }
     let mut tried = 0;
-    for file in files(&desk.set()) {
+    for file in sorted_files(&fixture.backup_dir()) {
         let name = file.file_name().unwrap().to_string_lossy().into_owned();
-        let whole = std::fs::read(&file).unwrap();
-        for at in (0..whole.len()).step_by(STEP) {
-            std::fs::write(&file, &whole[..at]).unwrap();
-            assert_refused(&desk, &format!("{name} cut at {at}"));
-            let mut flipped = whole.clone();
-            let byte = (at + (at / STEP * 97) % STEP).min(whole.len() - 1);
-            flipped[byte] ^= 1 << (at / STEP % 8);
+        let original = std::fs::read(&file).unwrap();
+        for offset in (0..original.len()).step_by(PAGE_BYTES) {
+            std::fs::write(&file, &original[..offset]).unwrap();
+            assert_refused(&fixture, &format!("{name} truncated at {offset}"));
+            let mut flipped = original.clone();
+            let byte = (offset + (offset / PAGE_BYTES * 97) % PAGE_BYTES).min(original.len() - 1);
+            flipped[byte] ^= 1 << (offset / PAGE_BYTES % 8);
             std::fs::write(&file, &flipped).unwrap();
-            assert_refused(&desk, &format!("{name} flipped at {byte}"));
+            assert_refused(&fixture, &format!("{name} flipped at {byte}"));
             tried += 2;
         }
-        std::fs::write(&file, &whole).unwrap();
+        std::fs::write(&file, &original).unwrap();
     }
-    println!("{tried} damages of {} files refused", files(&desk.set()).len());
-    assert_eq!(verified(&desk, true).0, Some(0));
+    println!("{tried} corruptions of {} files were refused", sorted_files(&fixture.backup_dir()).len());
+    assert_eq!(verify(&fixture, true).0, Some(0));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_set_of_another_signer_is_refused() {
-    let desk = set_of_two().await;
-    let set = desk.set();
-    let stranger = "00".repeat(31) + "01";
-    let arguments = ["snapshot", "verify", set.to_str().unwrap(), "--signer", &stranger];
-    let (code, said) = desk.exits("holdfast", &arguments);
+async fn a_backup_set_from_another_signer_is_refused() {
+    let fixture = prepare_backups().await;
+    let backups = fixture.backup_dir();
+    let other_signer = "00".repeat(31) + "01";
+    let arguments = ["snapshot", "verify", backups.to_str().unwrap(), "--signer", &other_signer];
+    let (code, output) = fixture.code_and_output("holdfast", &arguments);
     assert_eq!(code, Some(8));
-    assert!(said.contains("is signed by"), "{said}");
+    assert!(output.contains("is signed by"), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_increment_whose_full_snapshot_is_gone_is_no_way_back() {
-    let desk = set_of_two().await;
-    for file in files(&desk.set()) {
+async fn an_increment_without_its_full_snapshot_cannot_be_restored() {
+    let fixture = prepare_backups().await;
+    for file in sorted_files(&fixture.backup_dir()) {
         if file.to_string_lossy().contains(".full") {
             std::fs::remove_file(file).unwrap();
         }
     }
-    assert_eq!(verified(&desk, false).0, Some(8));
-    let (code, said) = desk.exits("holdfastd", &refs(&desk.restore(1, &[])));
+    assert_eq!(verify(&fixture, false).0, Some(8));
+    let (code, output) = fixture.code_and_output("holdfastd", &as_strs(&fixture.restore_arguments(1, &[])));
     assert_eq!(code, Some(1));
-    assert!(said.contains("there is no full snapshot"), "{said}");
+    assert!(output.contains("there is no full snapshot"), "{output}");
 }

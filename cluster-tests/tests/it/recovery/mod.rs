@@ -1,4 +1,4 @@
-//! Losing everything, and coming back.
+//! Disaster recovery: snapshots, restores, drills, and recovery after the loss of a quorum.
 
 mod damaged_snapshots;
 mod drill;
@@ -17,25 +17,24 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 
-/// Where the secrets of these tests are.
 const ENVIRONMENT: &str = "production";
 
-/// A cluster, a directory for snapshots, and what was written.
-struct Desk {
+/// A cluster, and the temporary directory that holds its nodes and its backups.
+struct Fixture {
     cluster: ProcessCluster,
     directory: tempfile::TempDir,
 }
 
-impl Desk {
-    async fn start(nodes: u64) -> Desk {
+impl Fixture {
+    async fn start(nodes: u64) -> Fixture {
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), nodes);
         cluster.start_all();
         cluster.ready().await;
-        Desk { cluster, directory }
+        Fixture { cluster, directory }
     }
 
-    fn set(&self) -> PathBuf {
+    fn backup_dir(&self) -> PathBuf {
         self.directory.path().join("backups")
     }
 
@@ -49,46 +48,46 @@ impl Desk {
         self.command(program, arguments).output().unwrap()
     }
 
-    /// A program that goes on while other things happen.
-    fn begin(&self, program: &str, arguments: &[&str]) -> Child {
+    /// Starts a program in the background.
+    fn spawn(&self, program: &str, arguments: &[&str]) -> Child {
         self.command(program, arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }
 
-    /// What a program says that succeeds.
-    fn says(&self, program: &str, arguments: &[&str]) -> String {
+    /// Runs a program, asserts that it succeeds, and returns its standard output.
+    fn stdout_of(&self, program: &str, arguments: &[&str]) -> String {
         let output = self.run(program, arguments);
         assert!(output.status.success(), "{program} {arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
-    /// The exit code of a program, and all that it says.
-    fn exits(&self, program: &str, arguments: &[&str]) -> (Option<i32>, String) {
+    /// Runs a program, and returns its exit code and its standard output followed by its standard error.
+    fn code_and_output(&self, program: &str, arguments: &[&str]) -> (Option<i32>, String) {
         let output = self.run(program, arguments);
         (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
     }
 
-    fn save(&self, more: &[&str]) -> serde_json::Value {
-        let set = self.set();
-        let arguments = [&["snapshot", "save", "-o", "json", "--to", set.to_str().unwrap()], more].concat();
-        serde_json::from_str(&self.says("holdfast", &arguments)).unwrap()
+    fn save_snapshot(&self, extra: &[&str]) -> serde_json::Value {
+        let backups = self.backup_dir();
+        let arguments = [&["snapshot", "save", "-o", "json", "--to", backups.to_str().unwrap()], extra].concat();
+        serde_json::from_str(&self.stdout_of("holdfast", &arguments)).unwrap()
     }
 
-    /// The arguments of a restore of this node from the set.
-    fn restore(&self, node: usize, more: &[&str]) -> Vec<String> {
-        self.restore_from(&self.set().display().to_string(), node, more)
+    /// The `holdfastd` arguments that restore `node` from the backup directory.
+    fn restore_arguments(&self, node: usize, extra: &[&str]) -> Vec<String> {
+        self.restore_arguments_from(&self.backup_dir().display().to_string(), node, extra)
     }
 
-    /// The arguments of a restore of this node from another place.
-    fn restore_from(&self, place: &str, node: usize, more: &[&str]) -> Vec<String> {
+    /// The `holdfastd` arguments that restore `node` from the given backup location.
+    fn restore_arguments_from(&self, location: &str, node: usize, extra: &[&str]) -> Vec<String> {
         let config = self.cluster.home(node).join("holdfast.toml");
         let fixed = ["restore", "--json", "--config"].map(str::to_owned);
-        let place = ["--from".to_owned(), place.to_owned()];
-        let more = more.iter().map(|&more| more.to_owned());
-        fixed.into_iter().chain([config.display().to_string()]).chain(place).chain(more).collect()
+        let location = ["--from".to_owned(), location.to_owned()];
+        let extra = extra.iter().map(|&extra| extra.to_owned());
+        fixed.into_iter().chain([config.display().to_string()]).chain(location).chain(extra).collect()
     }
 
-    /// Every node and its data are gone; the operator's kit, with the seal, is left.
-    fn lose_everything(&mut self) {
+    /// Kills every node and deletes its data. The operator's kit (CA and client settings) and the seal remain.
+    fn destroy_all_nodes(&mut self) {
         self.cluster.kill_all();
         for node in 0..self.cluster.len() {
             std::fs::remove_dir_all(self.cluster.home(node).join("data")).unwrap();
@@ -96,7 +95,7 @@ impl Desk {
     }
 }
 
-fn refs(arguments: &[String]) -> Vec<&str> {
+fn as_strs(arguments: &[String]) -> Vec<&str> {
     arguments.iter().map(String::as_str).collect()
 }
 
@@ -114,8 +113,8 @@ async fn read(client: &Client, path: &str) -> String {
     }
 }
 
-/// Writes `count` secrets and says what was written.
-async fn write(client: &Client, folder: &str, count: usize) -> BTreeMap<String, String> {
+/// Writes `count` secrets, and returns their values by path.
+async fn write_secrets(client: &Client, folder: &str, count: usize) -> BTreeMap<String, String> {
     let mut written = BTreeMap::new();
     for number in 0..count {
         let path = format!("{folder}/{number}");
@@ -130,7 +129,7 @@ async fn status(client: &Client) -> v1::StatusResponse {
     client.cluster().status(v1::StatusRequest {}).await.unwrap()
 }
 
-fn files(directory: &Path) -> Vec<PathBuf> {
+fn sorted_files(directory: &Path) -> Vec<PathBuf> {
     let mut files: Vec<_> = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.sort();
     files

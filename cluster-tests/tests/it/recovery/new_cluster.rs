@@ -1,64 +1,69 @@
-//! A cluster of which nothing is left but its snapshots and its seal comes back on new nodes.
+//! Restoring a cluster on new nodes when only its snapshots and its seal are left.
 
 use super::*;
 use proto_record::leaf::Leaf;
 
-/// Brings three new nodes of the kit up from the set; the position of the one that was restored.
-pub(super) async fn come_back(desk: &mut Desk, more: &[&str]) -> (usize, serde_json::Value) {
-    let place = desk.set().display().to_string();
-    come_back_from(desk, &place, more).await
+/// Restores a new node from the backup directory and starts it together with two more new nodes.
+/// Returns the index of the restored node and the restore report.
+pub(super) async fn restore_new_cluster(fixture: &mut Fixture, extra: &[&str]) -> (usize, serde_json::Value) {
+    let location = fixture.backup_dir().display().to_string();
+    restore_new_cluster_from(fixture, &location, extra).await
 }
 
-/// As [`come_back`], from another place.
-pub(super) async fn come_back_from(desk: &mut Desk, place: &str, more: &[&str]) -> (usize, serde_json::Value) {
-    let first = desk.cluster.len();
+/// Like [`restore_new_cluster`], but from the given backup location.
+pub(super) async fn restore_new_cluster_from(
+    fixture: &mut Fixture,
+    location: &str,
+    extra: &[&str],
+) -> (usize, serde_json::Value) {
+    let first = fixture.cluster.len();
     for _ in 0..3 {
-        desk.cluster.lay_out_node();
+        fixture.cluster.lay_out_node();
     }
-    let kit = desk.cluster.kit().display().to_string();
-    let arguments = desk.restore_from(place, first, &[&["--kit", &kit], more].concat());
-    let report = serde_json::from_str(&desk.says("holdfastd", &refs(&arguments))).unwrap();
-    let token = std::fs::read_to_string(desk.cluster.home(first).join("root-token")).unwrap();
-    desk.cluster.keep_root_token(&token);
-    (first..first + 3).for_each(|node| desk.cluster.start(node));
-    desk.cluster.ready().await;
+    let kit = fixture.cluster.kit().display().to_string();
+    let arguments = fixture.restore_arguments_from(location, first, &[&["--kit", &kit], extra].concat());
+    let report = serde_json::from_str(&fixture.stdout_of("holdfastd", &as_strs(&arguments))).unwrap();
+    let token = std::fs::read_to_string(fixture.cluster.home(first).join("root-token")).unwrap();
+    fixture.cluster.keep_root_token(&token);
+    (first..first + 3).for_each(|node| fixture.cluster.start(node));
+    fixture.cluster.ready().await;
     (first, report)
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_comes_back_on_new_nodes_from_a_snapshot_and_its_seal() {
-    let mut desk = Desk::start(3).await;
-    let client = desk.cluster.client(None).await;
-    let written = write(&client, "app", 40).await;
+async fn a_cluster_is_restored_on_new_nodes_from_a_snapshot_and_its_seal() {
+    let mut fixture = Fixture::start(3).await;
+    let client = fixture.cluster.client(None).await;
+    let written = write_secrets(&client, "app", 40).await;
     put(&client, "app/0", "the newest").await;
-    let saved = desk.save(&[]);
-    let before = desk.cluster.root_token();
+    let saved = fixture.save_snapshot(&[]);
+    let old_token = fixture.cluster.root_token();
     put(&client, "lost", "written after the snapshot").await;
-    desk.lose_everything();
+    fixture.destroy_all_nodes();
 
-    let (first, report) = come_back(&mut desk, &[]).await;
+    let (first, report) = restore_new_cluster(&mut fixture, &[]).await;
     assert_eq!(report["secrets"], 40);
     assert_eq!(report["values"], 41);
     assert_eq!(report["revision"], saved["snapshot"]["revision"]);
-    let client = desk.cluster.client(None).await;
+    let client = fixture.cluster.client(None).await;
     for (path, value) in &written {
         let expected = if path == "app/0" { "the newest" } else { value };
         assert_eq!(&read(&client, path).await, expected, "{path}");
     }
-    let gone = v1::GetRequest { environment: ENVIRONMENT.into(), path: "lost".into(), ..v1::GetRequest::default() };
-    assert!(client.secrets().get(gone).await.is_err());
-    assert_eq!(put(&client, "app/0", "life goes on").await, 3, "versions go on where they were");
+    let get_lost = v1::GetRequest { environment: ENVIRONMENT.into(), path: "lost".into(), ..v1::GetRequest::default() };
+    assert!(client.secrets().get(get_lost).await.is_err());
+    assert_eq!(put(&client, "app/0", "life goes on").await, 3, "version numbers continue from the snapshot");
 
-    // Nobody gets in with what was lent before.
-    let old = client.with_token(&before).unwrap();
+    // Tokens that were issued before the restore are no longer valid.
+    let old = client.with_token(&old_token).unwrap();
     let refused = old.cluster().status(v1::StatusRequest {}).await.unwrap_err();
     assert_eq!(refused.code, tonic::Code::Unauthenticated, "{refused:?}");
 
-    // The journal goes on behind the snapshot, and its first record says where it came from.
+    // The journal (audit log) continues after the snapshot's revision, and its first record describes the restore.
     let epoch = u32::try_from(report["epoch"].as_u64().unwrap()).unwrap();
     assert!(epoch > 1);
     for node in first..first + 3 {
-        let client = desk.cluster.client(Some(node)).await;
+        let client = fixture.cluster.client(Some(node)).await;
         assert_eq!(status(&client).await.epoch, epoch);
         let revision = report["revision"].as_u64().unwrap();
         let mut records = client.audit().export(v1::ExportRequest { from_seq: 0, to_seq: 0 }).await.unwrap();
@@ -69,29 +74,29 @@ async fn a_cluster_comes_back_on_new_nodes_from_a_snapshot_and_its_seal() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_destroyed_while_a_snapshot_was_written_stays_destroyed() {
-    let mut desk = Desk::start(1).await;
-    desk.cluster.kill_all();
-    desk.cluster.set_variable("HOLDFAST_FAULT", Some("snapshot: values are read late"));
-    desk.cluster.start(0);
-    desk.cluster.ready().await;
-    let client = desk.cluster.client(None).await;
-    write(&client, "app", 5).await;
+async fn a_version_destroyed_while_a_snapshot_is_written_stays_destroyed() {
+    let mut fixture = Fixture::start(1).await;
+    fixture.cluster.kill_all();
+    fixture.cluster.set_variable("HOLDFAST_FAULT", Some("snapshot: values are read late"));
+    fixture.cluster.start(0);
+    fixture.cluster.ready().await;
+    let client = fixture.cluster.client(None).await;
+    write_secrets(&client, "app", 5).await;
     put(&client, "app/0", "the newest").await;
 
-    let saving = desk.begin("holdfast", &["snapshot", "save", "-o", "json", "--to", desk.set().to_str().unwrap()]);
+    let saving = fixture.spawn("holdfast", &["snapshot", "save", "-o", "json", "--to", fixture.backup_dir().to_str().unwrap()]);
     tokio::time::sleep(std::time::Duration::from_millis(1500)).await;
     let destroy = v1::VersionsRequest { environment: ENVIRONMENT.into(), path: "app/0".into(), versions: vec![1], all: false };
     client.secrets().destroy(destroy).await.unwrap();
     let saved = saving.wait_with_output().unwrap();
-    let said = String::from_utf8_lossy(&saved.stderr);
-    assert!(saved.status.success(), "{said}");
-    desk.lose_everything();
-    desk.cluster.set_variable("HOLDFAST_FAULT", None);
+    let stderr = String::from_utf8_lossy(&saved.stderr);
+    assert!(saved.status.success(), "{stderr}");
+    fixture.destroy_all_nodes();
+    fixture.cluster.set_variable("HOLDFAST_FAULT", None);
 
-    let (_, report) = come_back(&mut desk, &[]).await;
+    let (_, report) = restore_new_cluster(&mut fixture, &[]).await;
     assert_eq!((&report["values"], &report["values_gone"]), (&6.into(), &1.into()));
-    let client = desk.cluster.client(None).await;
+    let client = fixture.cluster.client(None).await;
     assert_eq!(read(&client, "app/0").await, "the newest");
     assert_eq!(read(&client, "app/4").await, "app value 4");
     let first = v1::GetRequest { environment: ENVIRONMENT.into(), path: "app/0".into(), version: 1 };
@@ -100,97 +105,102 @@ async fn what_was_destroyed_while_a_snapshot_was_written_stays_destroyed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_dry_run_says_what_would_come_back_and_writes_nothing() {
-    let mut desk = Desk::start(1).await;
-    let client = desk.cluster.client(None).await;
-    write(&client, "app", 5).await;
-    desk.save(&[]);
-    desk.lose_everything();
-    desk.cluster.lay_out_node();
-    let before = files(&desk.cluster.home(1).join("data"));
+async fn a_dry_run_reports_what_would_be_restored_and_writes_nothing() {
+    let mut fixture = Fixture::start(1).await;
+    let client = fixture.cluster.client(None).await;
+    write_secrets(&client, "app", 5).await;
+    fixture.save_snapshot(&[]);
+    fixture.destroy_all_nodes();
+    fixture.cluster.lay_out_node();
+    let before = sorted_files(&fixture.cluster.home(1).join("data"));
     let report: serde_json::Value =
-        serde_json::from_str(&desk.says("holdfastd", &refs(&desk.restore(1, &["--dry-run"])))).unwrap();
+        serde_json::from_str(&fixture.stdout_of("holdfastd", &as_strs(&fixture.restore_arguments(1, &["--dry-run"])))).unwrap();
     assert_eq!((&report["secrets"], &report["dry_run"]), (&5.into(), &true.into()));
-    assert_eq!(files(&desk.cluster.home(1).join("data")), before);
-    assert!(!desk.cluster.home(1).join("root-token").exists());
+    assert_eq!(sorted_files(&fixture.cluster.home(1).join("data")), before);
+    assert!(!fixture.cluster.home(1).join("root-token").exists());
 
-    let nowhere = desk.directory.path().join("not-mounted");
-    let (code, said) = desk.exits("holdfastd", &refs(&desk.restore_from(nowhere.to_str().unwrap(), 1, &["--dry-run"])));
-    assert!(code == Some(1) && said.contains("is its volume mounted?"), "{said}");
-    assert!(!nowhere.exists());
+    let unmounted = fixture.directory.path().join("not-mounted");
+    let (code, output) = fixture
+        .code_and_output("holdfastd", &as_strs(&fixture.restore_arguments_from(unmounted.to_str().unwrap(), 1, &["--dry-run"])));
+    assert!(code == Some(1) && output.contains("is its volume mounted?"), "{output}");
+    assert!(!unmounted.exists());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_holds_something_or_had_this_number_before_is_not_restored_over() {
-    let mut desk = Desk::start(1).await;
-    let client = desk.cluster.client(None).await;
-    write(&client, "app", 2).await;
-    desk.save(&[]);
-    desk.cluster.kill_all();
-    let (code, said) = desk.exits("holdfastd", &refs(&desk.restore(0, &[])));
+async fn a_restore_refuses_a_reused_node_id_and_a_non_empty_data_directory() {
+    let mut fixture = Fixture::start(1).await;
+    let client = fixture.cluster.client(None).await;
+    write_secrets(&client, "app", 2).await;
+    fixture.save_snapshot(&[]);
+    fixture.cluster.kill_all();
+    let (code, output) = fixture.code_and_output("holdfastd", &as_strs(&fixture.restore_arguments(0, &[])));
     assert_eq!(code, Some(1));
-    assert!(said.contains("node 1 was a member of the cluster when the snapshot was made"), "{said}");
-    desk.cluster.lay_out_node();
-    std::fs::create_dir(desk.cluster.home(1).join("data/wal")).unwrap();
-    let (code, said) = desk.exits("holdfastd", &refs(&desk.restore(1, &[])));
+    assert!(output.contains("node 1 was a member of the cluster when the snapshot was made"), "{output}");
+    fixture.cluster.lay_out_node();
+    std::fs::create_dir(fixture.cluster.home(1).join("data/wal")).unwrap();
+    let (code, output) = fixture.code_and_output("holdfastd", &as_strs(&fixture.restore_arguments(1, &[])));
     assert_eq!(code, Some(1));
-    assert!(said.contains("a restore needs an empty data directory"), "{said}");
+    assert!(output.contains("a restore needs an empty data directory"), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_was_left_out_of_a_restore_is_not_listened_to() {
-    let mut desk = Desk::start(3).await;
-    let client = desk.cluster.client(None).await;
-    write(&client, "app", 10).await;
-    desk.save(&[]);
-    desk.cluster.kill_all();
-    let (first, report) = come_back(&mut desk, &[]).await;
-    let client = desk.cluster.client(Some(first)).await;
+async fn nodes_from_before_a_restore_do_not_affect_the_restored_cluster() {
+    let mut fixture = Fixture::start(3).await;
+    let client = fixture.cluster.client(None).await;
+    write_secrets(&client, "app", 10).await;
+    fixture.save_snapshot(&[]);
+    fixture.cluster.kill_all();
+    let (first, report) = restore_new_cluster(&mut fixture, &[]).await;
+    let client = fixture.cluster.client(Some(first)).await;
     put(&client, "after", "the restore").await;
-    // The old nodes come back, with a majority of their own: they go on by themselves, in their own epoch, and change nothing here.
-    (0..3).for_each(|node| desk.cluster.start(node));
+    // The old nodes restart and form their own majority. They stay in the old epoch and do not affect the restored cluster.
+    (0..3).for_each(|node| fixture.cluster.start(node));
     tokio::time::sleep(std::time::Duration::from_secs(3)).await;
     assert_eq!(read(&client, "after").await, "the restore");
     assert_eq!(status(&client).await.epoch, report["epoch"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn records_from_before_a_restore_are_not_taken_for_lost_while_a_new_node_is_away() {
-    let mut desk = Desk::start(1).await;
-    let client = desk.cluster.client(None).await;
-    write(&client, "app", 5).await;
-    desk.save(&[]);
-    desk.lose_everything();
-    desk.cluster.set_variable("HOLDFAST_FAULT", Some("repair: look often"));
-    let (first, _) = come_back(&mut desk, &[]).await;
-    desk.cluster.kill(first + 2);
-    // Longer than a node looks for records before it says that nobody has them: six times, twice a second.
+async fn records_from_before_a_restore_are_not_reported_as_lost_while_a_new_node_is_down() {
+    let mut fixture = Fixture::start(1).await;
+    let client = fixture.cluster.client(None).await;
+    write_secrets(&client, "app", 5).await;
+    fixture.save_snapshot(&[]);
+    fixture.destroy_all_nodes();
+    fixture.cluster.set_variable("HOLDFAST_FAULT", Some("repair: look often"));
+    let (first, _) = restore_new_cluster(&mut fixture, &[]).await;
+    fixture.cluster.kill(first + 2);
+    // Outlast the search for missing records: a node reports them as lost after six checks, 500 ms apart.
     tokio::time::sleep(std::time::Duration::from_secs(10)).await;
-    let client = desk.cluster.client(Some(first)).await;
+    let client = fixture.cluster.client(Some(first)).await;
     let status = status(&client).await;
     assert!(status.damages.is_empty(), "{:?}", status.damages);
     let query = v1::QueryRequest { operation: "repair.began".into(), ..v1::QueryRequest::default() };
-    let began = client.audit().query(query).await.unwrap();
-    let began: Vec<_> = futures::StreamExt::collect(began).await;
-    assert!(began.is_empty(), "{began:?}");
+    let repairs = client.audit().query(query).await.unwrap();
+    let repairs: Vec<_> = futures::StreamExt::collect(repairs).await;
+    assert!(repairs.is_empty(), "{repairs:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn clusters_that_save_to_one_place_come_back_each_by_itself() {
-    let mut desk = Desk::start(1).await;
-    let other = Desk::start(1).await;
-    write(&desk.cluster.client(None).await, "app", 3).await;
-    write(&other.cluster.client(None).await, "app", 7).await;
-    desk.save(&[]);
-    let place = desk.set().display().to_string();
-    other.says("holdfast", &["snapshot", "save", "--to", &place]);
-    other.says("holdfast", &["snapshot", "prune", "--keep", "1", "--from", &place, "--yes"]);
-    assert_eq!(desk.save(&["--incremental"])["snapshot"]["kind"], "increment", "it goes on from this cluster's own");
-    let seal = ["seal.json", "seal.key"].map(|name| desk.cluster.home(0).join(name).display().to_string());
-    desk.says("holdfast", &["snapshot", "verify", &place, "--seal-file", &seal[0], "--seal-key-file", &seal[1]]);
-    desk.lose_everything();
-    desk.cluster.lay_out_node();
+async fn clusters_that_share_a_backup_location_are_restored_independently() {
+    let mut fixture = Fixture::start(1).await;
+    let other = Fixture::start(1).await;
+    write_secrets(&fixture.cluster.client(None).await, "app", 3).await;
+    write_secrets(&other.cluster.client(None).await, "app", 7).await;
+    fixture.save_snapshot(&[]);
+    let location = fixture.backup_dir().display().to_string();
+    other.stdout_of("holdfast", &["snapshot", "save", "--to", &location]);
+    other.stdout_of("holdfast", &["snapshot", "prune", "--keep", "1", "--from", &location, "--yes"]);
+    assert_eq!(
+        fixture.save_snapshot(&["--incremental"])["snapshot"]["kind"],
+        "increment",
+        "it is based on this cluster's snapshot"
+    );
+    let seal = ["seal.json", "seal.key"].map(|name| fixture.cluster.home(0).join(name).display().to_string());
+    fixture.stdout_of("holdfast", &["snapshot", "verify", &location, "--seal-file", &seal[0], "--seal-key-file", &seal[1]]);
+    fixture.destroy_all_nodes();
+    fixture.cluster.lay_out_node();
     let report: serde_json::Value =
-        serde_json::from_str(&desk.says("holdfastd", &refs(&desk.restore(1, &["--dry-run"])))).unwrap();
+        serde_json::from_str(&fixture.stdout_of("holdfastd", &as_strs(&fixture.restore_arguments(1, &["--dry-run"])))).unwrap();
     assert_eq!(report["secrets"], 3);
 }

@@ -1,100 +1,103 @@
-//! sled opens well, and is damaged deeper down, as it may be after a power cut: nothing shows before somebody reads or writes there.
+//! A sled database that opens but has damaged pages, as after a power failure. The damage shows only when they are accessed.
 
 use super::*;
 use cluster_tests::processes::copy_directory;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-/// sled writes in segments of this length, and the pages of a disk have this one.
-const SEGMENT: usize = 512 * 1024;
-const PAGE: usize = 4096;
-/// So many values are some segments.
-const VALUES: usize = 900;
+/// The size of a sled segment.
+const SEGMENT_BYTES: usize = 512 * 1024;
+/// The size of a disk page.
+const PAGE_BYTES: usize = 4096;
+/// Enough values to fill several segments.
+const VALUE_COUNT: usize = 900;
 
-/// Stops a node in order, so that all it has is in its databases.
+/// Stops a node gracefully, so that all its data is flushed to its databases.
 fn stop(cluster: &mut ProcessCluster, node: usize) {
     cluster.signal(node, libc::SIGTERM);
-    assert_eq!(cluster.wait_ended(node, PATIENCE), Some(0));
+    assert_eq!(cluster.wait_ended(node, REPAIR_TIMEOUT), Some(0));
 }
 
 fn open(database: &Path) -> sled::Result<sled::Db> {
     sled::Config::default().path(database).flush_every_ms(None).open()
 }
 
-/// What is looked at when a database is opened: its rows with a key of one byte.
-fn opens_well(database: &Path) -> bool {
+/// Whether the database opens and the rows that a node reads at startup, those with one-byte keys, are readable.
+fn can_open(database: &Path) -> bool {
     let opened = catch_unwind(AssertUnwindSafe(|| {
         open(database).is_ok_and(|db| [0xFE, 0xFF].iter().all(|key| matches!(db.get([*key]), Ok(Some(_)))))
     }));
     opened.unwrap_or(false)
 }
 
-fn reads_well(database: &Path) -> bool {
+fn can_scan(database: &Path) -> bool {
     let read = catch_unwind(AssertUnwindSafe(|| open(database).is_ok_and(|db| db.iter().all(|row| row.is_ok()))));
     read.unwrap_or(false)
 }
 
-/// The bytes of the database with one segment damaged so that it opens and cannot be read.
-fn damaged_deeper_down(database: &Path) -> Vec<u8> {
-    let whole = std::fs::read(database.join("db")).unwrap();
+/// The contents of the database file with one segment damaged, so that it still opens but a full scan fails.
+fn with_latent_damage(database: &Path) -> Vec<u8> {
+    let original = std::fs::read(database.join("db")).unwrap();
     // If every segment has a page that is read on opening, only a part of one is damaged.
-    let spans = |length: usize| (0..whole.len()).step_by(length).map(move |start| (start, length));
-    let damages = [SEGMENT, SEGMENT / 8].into_iter().flat_map(spans).map(|(start, length)| {
-        let mut bytes = whole.clone();
-        for page in (start..whole.len().min(start + length)).step_by(PAGE).skip(2) {
-            bytes[(page + PAGE / 2).min(whole.len() - 1)] ^= 1;
+    let spans = |length: usize| (0..original.len()).step_by(length).map(move |start| (start, length));
+    let candidates = [SEGMENT_BYTES, SEGMENT_BYTES / 8].into_iter().flat_map(spans).map(|(start, length)| {
+        let mut bytes = original.clone();
+        for page in (start..original.len().min(start + length)).step_by(PAGE_BYTES).skip(2) {
+            bytes[(page + PAGE_BYTES / 2).min(original.len() - 1)] ^= 1;
         }
         bytes
     });
-    let mut fitting = damages.filter(|bytes| {
-        let tried = tempfile::tempdir().unwrap();
+    let mut suitable = candidates.filter(|bytes| {
+        let scratch = tempfile::tempdir().unwrap();
         let copy = || {
-            let copy = tempfile::tempdir_in(&tried).unwrap().keep();
+            let copy = tempfile::tempdir_in(&scratch).unwrap().keep();
             copy_directory(database, &copy);
             std::fs::write(copy.join("db"), bytes).unwrap();
             copy
         };
-        opens_well(&copy()) && !reads_well(&copy())
+        can_open(&copy()) && !can_scan(&copy())
     });
-    fitting.next().expect("some segment is not looked at when sled opens")
+    suitable.next().expect("sled does not read every segment when it opens")
 }
 
 /// Concurrent writes share their entries in the log, which makes them much cheaper.
 async fn put_values(client: &Client) {
-    futures::future::join_all((0..VALUES).step_by(50).map(|first| put_all(client, first..VALUES.min(first + 50)))).await;
+    futures::future::join_all((0..VALUE_COUNT).step_by(50).map(|first| put_all(client, first..VALUE_COUNT.min(first + 50))))
+        .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_database_that_opens_well_and_cannot_be_used_is_built_anew_while_the_process_lives_on() {
+async fn a_database_that_opens_but_is_unreadable_is_rebuilt_without_the_process_exiting() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = cluster(directory.path()).await;
+    let mut cluster = start_cluster(directory.path()).await;
     let client = cluster.client(None).await;
     put_values(&client).await;
     snapshot_all(&cluster).await;
     let victim = (cluster.ready().await + 1) % 3;
     stop(&mut cluster, victim);
-    // Started once more, sled knows where everything lies, and looks at little the next time.
+    // After one more restart, sled has recorded where its pages are, and reads few of them the next time it opens.
     cluster.start(victim);
     cluster.ready().await;
     stop(&mut cluster, victim);
     let database = cluster.home(victim).join("data/state").join(ENVIRONMENT);
-    std::fs::write(database.join("db"), damaged_deeper_down(&database)).unwrap();
+    std::fs::write(database.join("db"), with_latent_damage(&database)).unwrap();
 
     cluster.start(victim);
     cluster.ready().await;
     put_values(&client).await;
     let log = cluster.log(victim);
-    let again = "this node is restarting to repair its copy of the state";
-    until("the node starts again", || async { std::fs::read_to_string(&log).unwrap().contains(again) }).await;
+    let restart_message = "this node is restarting to repair its copy of the state";
+    until("the node restarts in its process", || async { std::fs::read_to_string(&log).unwrap().contains(restart_message) })
+        .await;
     cluster.ready().await;
-    every_value_is_right(&cluster.client(Some(victim)).await, 0..VALUES).await;
-    every_journal_is_whole(&cluster).await;
-    assert!(cluster.ended().is_empty(), "no process ended");
-    assert!(!cluster.home(victim).join("data/state/.unusable").exists(), "the mark is gone with what it stood for");
-    // And once more, from what was built anew.
+    assert_values(&cluster.client(Some(victim)).await, 0..VALUE_COUNT).await;
+    assert_journals_complete(&cluster).await;
+    assert!(cluster.ended().is_empty(), "no process exited");
+    assert!(!cluster.home(victim).join("data/state/.unusable").exists(), "the rebuild removes the marker file");
+    // The node also restarts from the rebuilt database.
     cluster.kill(victim);
     cluster.start(victim);
     cluster.ready().await;
-    every_value_is_right(&cluster.client(Some(victim)).await, 0..VALUES).await;
-    let said = std::fs::read_to_string(&log).unwrap();
-    assert_eq!(said.matches(again).count(), 1, "{said}");
+    assert_values(&cluster.client(Some(victim)).await, 0..VALUE_COUNT).await;
+    let logged = std::fs::read_to_string(&log).unwrap();
+    assert_eq!(logged.matches(restart_message).count(), 1, "{logged}");
 }

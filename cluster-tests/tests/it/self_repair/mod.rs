@@ -1,5 +1,5 @@
-//! Damage on one node's disk: what can be had from the others comes back by itself, what cannot keeps the node out, and nobody is ever
-//! given a wrong value.
+//! Corruption on one node's disk. The node repairs what it can fetch from its peers, stays out of the cluster otherwise,
+//! and never returns a wrong value.
 
 mod bit_flips;
 mod databases;
@@ -18,10 +18,10 @@ use std::time::{Duration, Instant};
 
 const ENVIRONMENT: &str = "development";
 /// How long a repair may take on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(60);
+const REPAIR_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// Three nodes that snapshot often and keep a short log, so that every kind of file has something in it.
-async fn cluster(directory: &Path) -> ProcessCluster {
+/// Starts three nodes with small segments and a short log, so that every kind of file contains data.
+async fn start_cluster(directory: &Path) -> ProcessCluster {
     let mut cluster = ProcessCluster::prepare(directory, 3);
     cluster.set("storage.segment_bytes=1048576");
     cluster.set("replication.entries_kept=20");
@@ -43,37 +43,37 @@ async fn put_all(client: &Client, numbers: std::ops::Range<usize>) {
             expect: None,
             metadata: None,
         };
-        client.secrets().put(put).await.expect("the cluster takes a write");
+        client.secrets().put(put).await.expect("the cluster accepts a write");
     }
 }
 
 async fn get(client: &Client, number: usize) -> String {
     let get = v1::GetRequest { environment: ENVIRONMENT.into(), path: format!("app/{number}"), version: 0 };
-    match client.secrets().get(get).await.expect("a value is answered").value.and_then(|value| value.kind) {
+    match client.secrets().get(get).await.expect("the read succeeds").value.and_then(|value| value.kind) {
         Some(v1::value::Kind::Bytes(bytes)) => String::from_utf8_lossy(&bytes).into_owned(),
         other => panic!("{other:?}"),
     }
 }
 
-/// Every value is what was put.
-async fn every_value_is_right(client: &Client, numbers: std::ops::Range<usize>) {
-    // Single reads have their own path to a damaged value.
+/// Asserts that every secret has the value that `put_all` wrote.
+async fn assert_values(client: &Client, numbers: std::ops::Range<usize>) {
+    // Single reads handle a damaged value in a different code path than batch reads.
     for number in numbers.clone().step_by(25) {
         assert_eq!(get(client, number).await, value(number), "app/{number}");
     }
     values_are(client, ENVIRONMENT, numbers.map(|number| (format!("app/{number}"), value(number).into_bytes()))).await;
 }
 
-/// Snapshots on every node, so that the logs are purged and the rows of values lie in the databases alone.
+/// Takes a snapshot on every node, so that the logs are purged and the values exist only in the databases.
 async fn snapshot_all(cluster: &ProcessCluster) {
     for node in 0..cluster.len() {
-        let taken = cluster.client(Some(node)).await.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await;
-        assert!(taken.expect("a node takes a snapshot").index > 0);
+        let snapshot = cluster.client(Some(node)).await.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await;
+        assert!(snapshot.expect("a node takes a snapshot").index > 0);
     }
 }
 
-/// The files of one kind in a node's data, sorted.
-fn files(cluster: &ProcessCluster, node: usize, kind: &str, extension: &str) -> Vec<PathBuf> {
+/// The files with this extension in the subdirectory `kind` of a node's data directory, sorted.
+fn data_files(cluster: &ProcessCluster, node: usize, kind: &str, extension: &str) -> Vec<PathBuf> {
     let directory = cluster.home(node).join("data").join(kind);
     let mut files: Vec<PathBuf> = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
     files.retain(|path| path.extension().is_some_and(|found| found == extension));
@@ -81,23 +81,23 @@ fn files(cluster: &ProcessCluster, node: usize, kind: &str, extension: &str) -> 
     files
 }
 
-/// Flips one bit in each of `places`.
-fn flip(file: &Path, places: impl IntoIterator<Item = usize>) {
+/// Flips one bit at each of the byte offsets.
+fn flip_bits(file: &Path, offsets: impl IntoIterator<Item = usize>) {
     let mut bytes = std::fs::read(file).unwrap();
-    for at in places {
-        bytes[at] ^= 1 << (at % 8);
+    for offset in offsets {
+        bytes[offset] ^= 1 << (offset % 8);
     }
     std::fs::write(file, bytes).unwrap();
 }
 
-/// How much of a pre-written file holds something.
-fn used(file: &Path) -> usize {
+/// The length of a preallocated file without its trailing zeros.
+fn used_bytes(file: &Path) -> usize {
     let bytes = std::fs::read(file).unwrap();
     bytes.iter().rposition(|byte| *byte != 0).map_or(0, |last| last + 1)
 }
 
-/// Operations on the journal that say something of a repair: `repair.began node-2`, oldest first.
-async fn repairs(client: &Client) -> Vec<String> {
+/// The repair records in the journal (audit log), such as `repair.began node-2`, oldest first for each operation.
+async fn repair_records(client: &Client) -> Vec<String> {
     let mut found = Vec::new();
     for operation in ["repair.began", "repair.done", "repair.failed"] {
         let query = v1::QueryRequest { operation: operation.into(), oldest_first: true, ..Default::default() };
@@ -111,19 +111,19 @@ async fn repairs(client: &Client) -> Vec<String> {
     found
 }
 
-/// Waits until a node has said that it began a repair, and that it is done.
+/// Waits until the journal records that a repair of `node` began and finished.
 async fn until_repaired(client: &Client, node: usize) {
     let began = format!("repair.began node-{}", node + 1);
     let done = format!("repair.done node-{}", node + 1);
-    until("the repair is done, and the journal says so", || async {
-        let found = repairs(client).await;
+    until("the journal records the finished repair", || async {
+        let found = repair_records(client).await;
         found.contains(&began) && found.contains(&done)
     })
     .await;
 }
 
-/// Waits until every node holds the journal from its first record, and checks each to its head.
-async fn every_journal_is_whole(cluster: &ProcessCluster) {
+/// Waits until every node has the journal from its first record, then checks that the nodes agree and each journal verifies.
+async fn assert_journals_complete(cluster: &ProcessCluster) {
     let mut clients = Vec::new();
     for node in 0..cluster.len() {
         clients.push(cluster.client(Some(node)).await);
@@ -140,7 +140,7 @@ async fn every_journal_is_whole(cluster: &ProcessCluster) {
     }
 }
 
-async fn damage_alerts(client: &Client) -> usize {
+async fn damage_alert_count(client: &Client) -> usize {
     let alerts = client.alerts().list(v1::ListAlertsRequest::default()).await.unwrap().alerts;
     alerts.iter().filter(|alert| alert.kind == "damage").count()
 }

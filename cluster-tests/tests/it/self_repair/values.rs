@@ -1,11 +1,11 @@
-//! A value whose row is damaged is answered all the same.
+//! Reads of a value whose database row is damaged or unavailable.
 
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_row_is_answered_from_another_node_and_put_back() {
+async fn a_damaged_row_is_fetched_from_another_node_and_repaired() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cluster = cluster(directory.path()).await;
+    let mut cluster = start_cluster(directory.path()).await;
     let client = cluster.client(None).await;
     put_all(&client, 0..40).await;
     snapshot_all(&cluster).await;
@@ -15,14 +15,14 @@ async fn a_damaged_row_is_answered_from_another_node_and_put_back() {
     cluster.start(victim);
     cluster.set_variable("HOLDFAST_FAULT", None);
     cluster.ready().await;
-    let back = cluster.client(Some(victim)).await;
-    every_value_is_right(&back, 0..40).await;
+    let victim_client = cluster.client(Some(victim)).await;
+    assert_values(&victim_client, 0..40).await;
     until_repaired(&client, victim).await;
-    assert_eq!(damage_alerts(&client).await, 1);
+    assert_eq!(damage_alert_count(&client).await, 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_row_that_nobody_else_has_is_refused_in_words() {
+async fn a_damaged_row_without_a_good_replica_fails_with_a_clear_error() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     cluster.set("replication.entries_kept=5");
@@ -38,8 +38,10 @@ async fn a_damaged_row_that_nobody_else_has_is_refused_in_words() {
     let get = v1::GetRequest { environment: ENVIRONMENT.into(), path: "app/1".into(), version: 0 };
     let refusal = client.secrets().get(get).await.unwrap_err();
     assert!(refusal.message.contains("this node's copy is damaged, and no other member provided a good one"), "{refusal:?}");
-    until("the journal says that it failed", || async { repairs(&client).await.contains(&"repair.failed node-1".to_owned()) })
-        .await;
+    until("the journal records the failed repair", || async {
+        repair_records(&client).await.contains(&"repair.failed node-1".to_owned())
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -59,8 +61,8 @@ async fn a_full_disk_fails_only_those_reads_of_a_stream_that_need_the_disk() {
     let stream = client.secrets().get_stream(64).await.unwrap();
     let cases = [("app/0", tonic::Code::Unavailable), ("app/none", tonic::Code::NotFound)].repeat(8);
     let get = |path: &str| v1::GetRequest { environment: ENVIRONMENT.into(), path: path.into(), version: 0 };
-    let answers = futures::future::join_all(cases.iter().map(|case| stream.read(get(case.0)))).await;
-    for (answer, (path, code)) in answers.into_iter().zip(cases) {
-        assert_eq!(answer.unwrap_err().code, code, "{path}");
+    let responses = futures::future::join_all(cases.iter().map(|case| stream.read(get(case.0)))).await;
+    for (response, (path, code)) in responses.into_iter().zip(cases) {
+        assert_eq!(response.unwrap_err().code, code, "{path}");
     }
 }

@@ -1,6 +1,6 @@
-//! What of values, tokens and keys is left in memory: a core file of a node is searched for them.
+//! Searches a node's core dump for values, tokens and keys that were left in memory.
 //!
-//! `holdfastd` leaves none. A control that is allowed to (`unguarded-node`, the same node by the same allocator) is made to.
+//! `holdfastd` disables core dumps, so the dump comes from `unguarded-node`: the same node and allocator with dumps enabled.
 
 use crate::planted::{Planted, hits, random_text};
 use cluster_tests::processes::ProcessCluster;
@@ -19,17 +19,17 @@ use storage_crypto::seal_key::SealKey;
 use storage_crypto::sealed::{self, Binding, Purpose};
 use storage_crypto::value::ValueScope;
 
-const HOME: &str = "production";
-/// Values are gone from the heap within this after the last answer, and with the last connection.
-const GONE_AFTER: Duration = Duration::from_secs(1);
+const ENVIRONMENT: &str = "production";
+/// Values must be wiped from the heap within this time after the last response and the close of the last connection.
+const WIPE_DELAY: Duration = Duration::from_secs(1);
 
-fn core_in(directory: &Path) -> Option<PathBuf> {
+fn find_core_file(directory: &Path) -> Option<PathBuf> {
     let entries = std::fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path());
     entries.into_iter().find(|path| path.file_name().is_some_and(|name| name.to_string_lossy().starts_with("core")))
 }
 
-/// Whether the kernel writes core files into the directory of the process that dies.
-fn cores_are_files() -> bool {
+/// Whether the kernel writes core files to the working directory of the crashed process.
+fn core_dumps_are_local_files() -> bool {
     let pattern = std::fs::read_to_string("/proc/sys/kernel/core_pattern").unwrap_or_default();
     pattern.starts_with("core")
 }
@@ -41,16 +41,21 @@ struct Secrets {
     token: String,
 }
 
-/// Writes and reads through the first node, and is refused by it.
-async fn use_it(cluster: &ProcessCluster) -> Secrets {
+/// Sends writes, reads and one denied request through the first node, and returns the secrets that they contained.
+async fn send_requests(cluster: &ProcessCluster) -> Secrets {
     let client = cluster.client(Some(0)).await;
     let value = random_text("value");
     let second = random_text("second");
     let field = random_text("field");
     let text = |value: &str| Some(v1::Value { kind: Some(v1::value::Kind::Bytes(value.as_bytes().to_vec().into())) });
-    let put =
-        |path: &str, value| v1::PutRequest { environment: HOME.into(), path: path.into(), value, expect: None, metadata: None };
-    let get = |path: &str| v1::GetRequest { environment: HOME.into(), path: path.into(), version: 0 };
+    let put = |path: &str, value| v1::PutRequest {
+        environment: ENVIRONMENT.into(),
+        path: path.into(),
+        value,
+        expect: None,
+        metadata: None,
+    };
+    let get = |path: &str| v1::GetRequest { environment: ENVIRONMENT.into(), path: path.into(), version: 0 };
     let secrets = client.secrets();
     secrets.put(put("plain", text(&value))).await.unwrap();
     secrets.put(put("plain", text(&second))).await.unwrap();
@@ -69,9 +74,9 @@ async fn use_it(cluster: &ProcessCluster) -> Secrets {
     Secrets { value, second, field, token }
 }
 
-/// Every key that a node of this kit will hold: read from the kit before its node uses up what founds the cluster.
-fn keys_of(cluster: &ProcessCluster) -> Vec<Planted> {
-    /// What the kit leaves for the founding, as the node has it.
+/// Every key that the first node will hold. Call it before the node starts, because bootstrapping consumes the bootstrap file.
+fn cluster_keys(cluster: &ProcessCluster) -> Vec<Planted> {
+    /// The contents of the bootstrap file. Mirrors the node's own type.
     #[derive(serde::Deserialize)]
     struct Bootstrap {
         #[allow(dead_code)]
@@ -109,8 +114,8 @@ fn keys_of(cluster: &ProcessCluster) -> Vec<Planted> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_core_file_of_a_node_holds_no_value_token_or_key() {
-    if !cores_are_files() {
-        eprintln!("NOT CHECKED: this system does not write core files beside the process that dies");
+    if !core_dumps_are_local_files() {
+        eprintln!("NOT CHECKED: this system does not write core files to the working directory of a crashed process");
         return;
     }
     let directory = tempfile::tempdir().unwrap();
@@ -118,21 +123,24 @@ async fn a_core_file_of_a_node_holds_no_value_token_or_key() {
     let marker = random_text("marker");
     let reversed: String = marker.chars().rev().collect();
     cluster.run_by(0, &["unguarded-node", "--marker", &reversed]);
-    let keys = keys_of(&cluster);
+    let keys = cluster_keys(&cluster);
     cluster.start_all();
     cluster.ready().await;
-    let used = use_it(&cluster).await;
-    tokio::time::sleep(GONE_AFTER).await;
+    let used = send_requests(&cluster).await;
+    tokio::time::sleep(WIPE_DELAY).await;
     let root = cluster.root_token();
 
     for node in [0, 1] {
         cluster.signal(node, libc::SIGABRT);
         cluster.wait_ended(node, Duration::from_secs(60));
     }
-    assert_eq!(core_in(&cluster.home(1)), None, "holdfastd leaves no core file");
-    let core = core_in(&cluster.home(0)).expect("the control leaves a core file");
-    let there = [core];
-    assert!(!hits(&there, &[Planted::new("marker", &marker)]).is_empty(), "the search finds what is held");
+    assert_eq!(find_core_file(&cluster.home(1)), None, "holdfastd leaves no core file");
+    let core = find_core_file(&cluster.home(0)).expect("unguarded-node leaves a core file");
+    let core_files = [core];
+    assert!(
+        !hits(&core_files, &[Planted::new("marker", &marker)]).is_empty(),
+        "the search finds a marker that is known to be in memory"
+    );
     let planted = [
         Planted::new("value", &used.value),
         Planted::new("second value", &used.second),
@@ -140,6 +148,6 @@ async fn a_core_file_of_a_node_holds_no_value_token_or_key() {
         Planted::new("token", &used.token),
         Planted::new("root token", root.expose()),
     ];
-    assert_eq!(hits(&there, &planted), Vec::<String>::new());
-    assert_eq!(hits(&there, &keys), Vec::<String>::new());
+    assert_eq!(hits(&core_files, &planted), Vec::<String>::new());
+    assert_eq!(hits(&core_files, &keys), Vec::<String>::new());
 }

@@ -1,4 +1,4 @@
-//! A disk from an earlier day put back under a node while the leader that it had acknowledged more to goes on leading.
+//! A follower restarts from an older copy of its disk, while the leader to which it acknowledged newer entries still leads.
 
 use cluster_tests::checks::{all_nodes_agree, the_journal_verifies};
 use cluster_tests::processes::{PATIENT, ProcessCluster, READY, copy_directory};
@@ -6,7 +6,7 @@ use proto::v1;
 use proto_client::Client;
 use std::time::{Duration, Instant};
 
-async fn put_some(client: &Client, from: u32, to: u32) {
+async fn put_range(client: &Client, from: u32, to: u32) {
     for number in from..to {
         let request = v1::PutRequest {
             environment: "production".into(),
@@ -18,8 +18,8 @@ async fn put_some(client: &Client, from: u32, to: u32) {
     }
 }
 
-/// Waits until an alert about a node's disk is there.
-async fn alerted(client: &Client) -> v1::Alert {
+/// Waits for an alert about a node's disk.
+async fn wait_for_node_alert(client: &Client) -> v1::Alert {
     let deadline = Instant::now() + READY;
     loop {
         let alerts = client.alerts().list(v1::ListAlertsRequest::default()).await.unwrap().alerts;
@@ -32,16 +32,16 @@ async fn alerted(client: &Client) -> v1::Alert {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_older_disk_under_a_running_leader_ends_that_node_for_good_and_nobody_else() {
+async fn a_follower_with_a_rolled_back_disk_exits_permanently_and_the_others_continue() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
-    // What finds it is the memory of a leader that leads on.
+    // Only the leader's memory of earlier acknowledgements reveals the rollback, so the leader must not change.
     PATIENT.iter().for_each(|setting| cluster.set(setting));
     cluster.start_all();
     let leader = cluster.ready().await;
     let node = (leader + 1) % cluster.len();
     let client = cluster.client(None).await;
-    put_some(&client, 0, 20).await;
+    put_range(&client, 0, 20).await;
     let data = cluster.home(node).join("data");
     let older = directory.path().join("older");
     let newer = directory.path().join("newer");
@@ -49,40 +49,40 @@ async fn an_older_disk_under_a_running_leader_ends_that_node_for_good_and_nobody
     copy_directory(&data, &older);
     cluster.start(node);
     assert_eq!(cluster.ready().await, leader, "the leader never changed");
-    put_some(&client, 20, 70).await;
+    put_range(&client, 20, 70).await;
 
     cluster.kill(node);
     copy_directory(&data, &newer);
     std::fs::remove_dir_all(&data).unwrap();
     copy_directory(&older, &data);
     cluster.start(node);
-    assert_eq!(cluster.wait_ended(node, READY), Some(1), "it ends by itself");
+    assert_eq!(cluster.wait_ended(node, READY), Some(1), "the node exits by itself");
     let log = std::fs::read_to_string(cluster.log(node)).unwrap();
     assert!(log.contains("its disk is an older one") && log.contains("under a new node id"), "{log}");
     cluster.start(node);
-    assert_eq!(cluster.wait_ended(node, READY), Some(1), "nor does it start again");
+    assert_eq!(cluster.wait_ended(node, READY), Some(1), "the node refuses to restart");
     let log = std::fs::read_to_string(cluster.log(node)).unwrap();
     assert!(log.contains("lost-log says"), "{log}");
 
-    put_some(&client, 70, 90).await;
-    let alert = alerted(&client).await;
+    put_range(&client, 70, 90).await;
+    let alert = wait_for_node_alert(&client).await;
     assert!(
         alert.severity == "critical" && alert.text.contains(&format!("the log of node {} ends before", node + 1)),
         "{alert:?}"
     );
-    assert_eq!(cluster.ready().await, leader, "the leader leads on");
+    assert_eq!(cluster.ready().await, leader, "the leader has not changed");
     assert!(cluster.ended().is_empty());
     for other in 0..cluster.len() {
         let log = std::fs::read_to_string(cluster.log(other)).unwrap();
         assert!(!log.contains("panicked"), "node {}: {log}", other + 1);
     }
 
-    // The right disk is none the worse for it.
+    // With its up-to-date disk restored, the node rejoins.
     std::fs::remove_dir_all(&data).unwrap();
     copy_directory(&newer, &data);
     cluster.start(node);
     cluster.ready().await;
-    put_some(&client, 90, 95).await;
+    put_range(&client, 90, 95).await;
     let mut clients = Vec::new();
     for node in 0..cluster.len() {
         clients.push(cluster.client(Some(node)).await);

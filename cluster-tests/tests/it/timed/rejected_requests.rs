@@ -1,4 +1,4 @@
-//! Asking too much, too long or the wrong thing: whoever may do nothing takes nothing from those who may.
+//! Requests that are too frequent, too large or invalid are rejected cheaply, and do not affect other callers.
 
 use cluster_tests::processes::{PATIENT, ProcessCluster, binary};
 use futures::StreamExt;
@@ -7,31 +7,31 @@ use proto_client::{Client, Token};
 use std::process::{Command, Stdio};
 use tonic::Code;
 
-struct World {
+struct Fixture {
     cluster: ProcessCluster,
     root: Client,
     _directory: tempfile::TempDir,
 }
 
-async fn world_of(nodes: u64, settings: &[&str]) -> World {
+async fn start(nodes: u64, settings: &[&str]) -> Fixture {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), nodes).with_shipped_defaults();
     settings.iter().for_each(|setting| cluster.set(setting));
     cluster.start_all();
     cluster.ready().await;
     let root = cluster.client(None).await;
-    World { cluster, root, _directory: directory }
+    Fixture { cluster, root, _directory: directory }
 }
 
-impl World {
-    /// A client of whoever may read under `app/` in development, and nothing else.
+impl Fixture {
+    /// A client that may read, list and promote under `app/` in development, and nothing else.
     async fn reader(&self) -> Client {
         let capabilities = vec!["read".to_owned(), "list".to_owned(), "promote".to_owned()];
         let rule = v1::Rule { environment: "development".into(), path: "app/*".into(), capabilities, ..Default::default() };
         let policy = v1::Policy { name: "reader".into(), rules: vec![rule], ..Default::default() };
         self.root.policies().put(v1::PutPolicyRequest { policy: Some(policy), expect: None }).await.unwrap();
-        let wish = v1::CreateTokenRequest { principal: "eve".into(), policies: vec!["reader".into()], ..Default::default() };
-        let token = self.root.tokens().create(wish).await.unwrap().token;
+        let request = v1::CreateTokenRequest { principal: "eve".into(), policies: vec!["reader".into()], ..Default::default() };
+        let token = self.root.tokens().create(request).await.unwrap().token;
         self.root.with_token(&Token::parse(token).unwrap()).unwrap()
     }
 
@@ -42,19 +42,19 @@ impl World {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_refused_stands_short_in_the_journal_and_disturbs_nobody() {
-    // Only what is asked makes the leader change, not a machine that is busy.
-    let world = world_of(3, &PATIENT).await;
-    let eve = world.reader().await;
-    let before = world.root.cluster().status(v1::StatusRequest {}).await.unwrap();
+async fn large_rejected_requests_leave_short_journal_records_and_cause_no_election() {
+    // Use long election timeouts, so that a busy machine cannot cause an election and only the requests could.
+    let fixture = start(3, &PATIENT).await;
+    let eve = fixture.reader().await;
+    let before = fixture.root.cluster().status(v1::StatusRequest {}).await.unwrap();
     let regex = format!("planted({}", "[ab]".repeat(4000));
     let rule = v1::ValueRule { name: "r".into(), regex, ..Default::default() };
     let jwks = format!("{{\"keys\": \"planted{}\"}}", "x".repeat(3 << 20));
     let keys = Some(v1::issuer::Keys::Jwks(jwks));
     let issuer = v1::Issuer { name: "i".into(), url: "u".into(), audience: "a".into(), keys, ..Default::default() };
     let rules = (0..100).map(|_| async {
-        // Root asks, because the expression is tried only for callers who may put rules.
-        let refused = world.root.value_rules().put(v1::PutValueRuleRequest { rule: Some(rule.clone()) }).await.unwrap_err();
+        // Root sends these, because the regex is compiled only for callers who may write rules.
+        let refused = fixture.root.value_rules().put(v1::PutValueRuleRequest { rule: Some(rule.clone()) }).await.unwrap_err();
         assert_eq!(refused.code, Code::InvalidArgument, "{refused}");
     });
     let issuers = (0..8).map(|_| async {
@@ -62,11 +62,11 @@ async fn what_is_refused_stands_short_in_the_journal_and_disturbs_nobody() {
         assert_eq!(refused.code, Code::InvalidArgument, "{refused}");
     });
     tokio::join!(futures::future::join_all(rules), futures::future::join_all(issuers));
-    let after = world.root.cluster().status(v1::StatusRequest {}).await.unwrap();
+    let after = fixture.root.cluster().status(v1::StatusRequest {}).await.unwrap();
     assert_eq!((before.term, before.leader_id), (after.term, after.leader_id), "the leader has changed");
     for operation in ["rule.put", "issuer.put"] {
         let query = v1::QueryRequest { operation: operation.into(), limit: 1000, ..Default::default() };
-        let records = world.records(query).await;
+        let records = fixture.records(query).await;
         assert!(records.len() >= 8, "{operation}: {}", records.len());
         for record in records {
             assert!(record.reason.len() < 300 && !record.reason.contains("planted"), "{}", record.reason);
@@ -75,9 +75,9 @@ async fn what_is_refused_stands_short_in_the_journal_and_disturbs_nobody() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_request_that_repeats_itself_without_end_is_refused_before_any_work() {
-    let world = world_of(1, &[]).await;
-    let eve = world.reader().await;
+async fn a_request_with_too_many_list_items_is_rejected_before_any_work() {
+    let fixture = start(1, &[]).await;
+    let eve = fixture.reader().await;
     let plan = |count| {
         let from = "development".into();
         let to = "staging".into();
@@ -99,24 +99,26 @@ async fn a_request_that_repeats_itself_without_end_is_refused_before_any_work() 
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn whoever_asks_too_much_leaves_no_record_of_looking_and_many_reads_count_as_many() {
-    let world = world_of(3, &["limits.requests_per_second=1", "limits.burst=40"]).await;
-    let nobody =
-        world.cluster.client(Some(0)).await.with_token(&Token::parse(format!("hf_{}", "0".repeat(64))).unwrap()).unwrap();
+async fn throttled_calls_leave_no_catch_up_records_and_a_batch_is_charged_per_read() {
+    let fixture = start(3, &["limits.requests_per_second=1", "limits.burst=40"]).await;
+    let unauthenticated =
+        fixture.cluster.client(Some(0)).await.with_token(&Token::parse(format!("hf_{}", "0".repeat(64))).unwrap()).unwrap();
     let put = v1::PutRequest {
         environment: "development".into(),
         path: "app/a".into(),
         value: Some(v1::Value { kind: Some(v1::value::Kind::Bytes("x".into())) }),
         ..Default::default()
     };
-    let asked = futures::future::join_all((0..200).map(|_| async { nobody.secrets().raw().put(put.clone()).await })).await;
-    let throttled = asked.iter().filter(|answer| answer.as_ref().is_err_and(|error| error.code() == Code::ResourceExhausted));
-    assert!(throttled.count() > 100, "most of them were too many");
+    let responses =
+        futures::future::join_all((0..200).map(|_| async { unauthenticated.secrets().raw().put(put.clone()).await })).await;
+    let throttled =
+        responses.iter().filter(|response| response.as_ref().is_err_and(|error| error.code() == Code::ResourceExhausted));
+    assert!(throttled.count() > 100, "most calls are throttled");
     let query = v1::QueryRequest { operation: "door.catch-up".into(), limit: 1000, ..Default::default() };
-    let looked = world.records(query).await.len();
-    assert!(looked < 60, "{looked} records of looking");
-    // One call of many reads takes as much as they do.
-    let eve = world.reader().await;
+    let catch_ups = fixture.records(query).await.len();
+    assert!(catch_ups < 60, "{catch_ups} catch-up records");
+    // A batch read is charged against the rate limit once for each item.
+    let eve = fixture.reader().await;
     let eve = eve.each_node().remove(0).1;
     let item = v1::GetManyItem { path: "app/a".into(), version: 0 };
     let many = v1::GetManyRequest { environment: "development".into(), items: vec![item; 256] };
@@ -125,27 +127,27 @@ async fn whoever_asks_too_much_leaves_no_record_of_looking_and_many_reads_count_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_in_the_place_of_its_accessor_stands_in_no_record() {
-    let world = world_of(1, &[]).await;
+async fn a_token_passed_instead_of_its_accessor_is_never_recorded() {
+    let fixture = start(1, &[]).await;
     let pasted = format!("hf_{}", "0123456789abcdef".repeat(4));
     for arguments in [["token", "revoke", &pasted], ["token", "lookup", &pasted]] {
-        let mut program = Command::new(binary("holdfast"));
-        program.args(arguments).env("HOLDFAST_CONFIG", world.cluster.kit().join("client.toml")).stdin(Stdio::null());
-        let said = program.output().unwrap();
-        let text = String::from_utf8_lossy(&said.stderr);
-        assert_eq!(said.status.code(), Some(2), "{text}");
-        assert!(text.contains("accessor") && !text.contains("0123456789"), "{text}");
+        let mut command = Command::new(binary("holdfast"));
+        command.args(arguments).env("HOLDFAST_CONFIG", fixture.cluster.kit().join("client.toml")).stdin(Stdio::null());
+        let output = command.output().unwrap();
+        let stderr = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.code(), Some(2), "{stderr}");
+        assert!(stderr.contains("accessor") && !stderr.contains("0123456789"), "{stderr}");
     }
-    // A program that does not look is answered in the same way.
+    // The server gives the same error to a client that does not check the argument itself.
     let accessor = || pasted.clone();
-    let refused = world.root.tokens().revoke(v1::RevokeTokenRequest { accessor: accessor() }).await.unwrap_err();
+    let refused = fixture.root.tokens().revoke(v1::RevokeTokenRequest { accessor: accessor() }).await.unwrap_err();
     assert_eq!(refused.code, Code::InvalidArgument, "{refused}");
-    world.root.tokens().lookup(v1::LookupTokenRequest { accessor: accessor() }).await.unwrap_err();
+    fixture.root.tokens().lookup(v1::LookupTokenRequest { accessor: accessor() }).await.unwrap_err();
     let secret_id = v1::RevokeSecretIdRequest { name: "ci".into(), accessor: accessor() };
-    world.root.machines().revoke_secret_id(secret_id).await.unwrap_err();
+    fixture.root.machines().revoke_secret_id(secret_id).await.unwrap_err();
     let get = v1::GetRequest { environment: "development".into(), path: accessor(), version: 0 };
-    world.root.secrets().get(get).await.unwrap_err();
-    let records = world.records(v1::QueryRequest { limit: 1000, ..Default::default() }).await;
-    assert!(records.iter().any(|record| record.operation == "machine.revoke-secret-id"), "they stand there");
-    assert!(!format!("{records:?}").contains("0123456789"), "a token stands in the journal");
+    fixture.root.secrets().get(get).await.unwrap_err();
+    let records = fixture.records(v1::QueryRequest { limit: 1000, ..Default::default() }).await;
+    assert!(records.iter().any(|record| record.operation == "machine.revoke-secret-id"), "the rejected calls are recorded");
+    assert!(!format!("{records:?}").contains("0123456789"), "the journal contains a token");
 }

@@ -21,6 +21,6 @@ async fn a_leader_waits_for_its_followers_until_the_election_timeout() {
         signal_followers(libc::SIGCONT);
     };
     let mut without_retries = client.environments().raw();
-    let (answer, ()) = tokio::join!(without_retries.list(v1::ListEnvironmentsRequest {}), resume);
-    assert!(!answer.unwrap().into_inner().environments.is_empty());
+    let (response, ()) = tokio::join!(without_retries.list(v1::ListEnvironmentsRequest {}), resume);
+    assert!(!response.unwrap().into_inner().environments.is_empty());
 }
