@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::trouble::Trouble;
+use crate::error::Trouble;
 
 /// sled panics where a file is not what it expects, most of all after a power cut; the server catches that and rebuilds the database.
 const CAUGHT: &str = "/sled-";

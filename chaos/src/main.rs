@@ -29,24 +29,24 @@
 //! ends a process that it did not start, sets the machine's clock, or changes a network that is not its own.
 
 mod areas;
-mod ending;
-mod floors;
+mod checks;
+mod cluster;
+mod error;
+mod fault_kind;
+mod final_state;
 mod fork;
-mod judgement;
-mod kind;
 mod logs;
+mod minimum_work;
 mod nemesis;
-mod order;
+mod observations;
+mod options;
 mod plan;
-mod played;
 mod profile;
 mod recorder;
 mod report;
 mod run;
 mod shell;
-mod stage;
-mod trouble;
-mod watch;
+mod supervisor;
 mod workload;
 
 use std::{
@@ -60,12 +60,12 @@ use clap::{Args, Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
-    kind::Kind,
+    cluster::capabilities::Means,
+    error::Trouble,
+    fault_kind::Kind,
     nemesis::Hooks,
-    order::{ENVIRONMENT, Order},
+    options::{ENVIRONMENT, Order},
     plan::{BUILT_IN, Plan, Span},
-    stage::means::Means,
-    trouble::Trouble,
 };
 
 /// Exit code of a run that found something, or proves nothing.
@@ -231,7 +231,7 @@ fn check(path: &Path) -> Result<bool, Trouble> {
         let why = "there is no operation in it: name the history.jsonl that a run left";
         return Err(Trouble::unusable(path.display().to_string(), why));
     }
-    let mut verdicts = judgement::of_a_history(&operations);
+    let mut verdicts = checks::of_a_history(&operations);
     verdicts.push(chaos_history::exactly_once(&operations, &[]));
     for verdict in &verdicts {
         show(&verdict.to_string());

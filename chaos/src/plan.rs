@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{kind::Kind, stage::means::Need, trouble::Trouble};
+use crate::{cluster::capabilities::Need, error::Trouble, fault_kind::Kind};
 
 /// Plans that come with the program, by name.
 pub(crate) const BUILT_IN: &[(&str, &str)] = &[

@@ -14,7 +14,7 @@ use std::{
 use chaos_history::{Operation, Outcome, line_of};
 use tokio::{sync::mpsc, task::JoinHandle};
 
-use crate::trouble::Trouble;
+use crate::error::Trouble;
 
 /// Takes operations as they end. Cloning is cheap.
 #[derive(Clone, Debug)]

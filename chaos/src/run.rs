@@ -12,26 +12,25 @@ use proto_client::Client;
 
 use crate::{
     areas::Areas,
-    ending::{self, Journal},
-    fork,
-    judgement::{self, Seen},
-    kind::Skipped,
-    logs,
+    checks::{self, Seen},
+    cluster::{
+        Stage,
+        capabilities::{Means, Need, command_line},
+        cpu::Window,
+    },
+    error::Trouble,
+    fault_kind::Skipped,
+    final_state::{self, Journal},
+    fork, logs,
     nemesis::{self, Members, Owed, Scene, Strike, Trial},
-    order::Order,
+    observations::{End, Played},
+    options::Order,
     plan::{FaultPlan, Plan, Span},
-    played::{End, Played},
     profile,
     recorder::{self, Recorder},
     report::{self, Report},
     say, shell,
-    stage::{
-        Stage,
-        cpu::Window,
-        means::{Means, Need, command_line},
-    },
-    trouble::Trouble,
-    watch::Watch,
+    supervisor::Watch,
     workload::{Keys, Workload},
 };
 
@@ -197,7 +196,7 @@ async fn play(
     // What is still owed after this is told when the run ends.
     let _ = owed.settle().await;
     let healed_at_ms = recorder.now_ms();
-    let alive = ending::liveness(&client, &keys, &recorder).await;
+    let alive = final_state::liveness(&client, &keys, &recorder).await;
     tokio::time::sleep(COOL_DOWN).await;
     workload.stop().await;
     let busy = match (&stage, window) {
@@ -325,7 +324,7 @@ async fn read_back(
     if let Some(stage) = stage {
         stage.all_answer().await?;
     }
-    let secrets = ending::final_secrets(client, keys, recorder).await?;
+    let secrets = final_state::final_secrets(client, keys, recorder).await?;
     let nodes = nodes_of(client, stage).await?;
     let clients: Vec<Client> = nodes.iter().map(|(_, client)| client.clone()).collect();
     let standings = evidence::standings(&clients).await?;
@@ -388,8 +387,8 @@ fn judge(order: &Order, faults: &[FaultPlan], skipped: &[Skipped], played: &Play
         deaths: &played.deaths,
         trials: &played.trials,
     };
-    let mut verdicts = judgement::of_the_cluster(&seen);
-    verdicts.extend(judgement::of_the_run(order, faults, skipped, &played.strikes, &played.operations));
+    let mut verdicts = checks::of_the_cluster(&seen);
+    verdicts.extend(checks::of_the_run(order, faults, skipped, &played.strikes, &played.operations));
     verdicts
 }
 

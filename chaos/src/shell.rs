@@ -4,7 +4,7 @@ use std::{ffi::OsStr, process::Stdio};
 
 use tokio::process::Command;
 
-use crate::trouble::Trouble;
+use crate::error::Trouble;
 
 /// Runs a program to its end; what it wrote to its standard output.
 pub(crate) async fn run<S: AsRef<OsStr>>(program: &str, arguments: impl IntoIterator<Item = S>) -> Result<String, Trouble> {

@@ -7,7 +7,7 @@ use uuid::Uuid;
 use crate::{
     journal::Record,
     operation::{Call, Operation, Outcome},
-    verdict::{Finding, Verdict},
+    result::{Finding, Verdict},
 };
 
 /// No request made two versions, no version was made by two requests, no value stands at two versions, and no request has two

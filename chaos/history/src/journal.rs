@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use crate::{
     operation::{Call, Operation, Outcome},
-    verdict::{Finding, Verdict},
+    result::{Finding, Verdict},
 };
 
 /// Operation numbers of the journal that a history knows.

@@ -18,27 +18,27 @@
 //! # This crate never
 //! waits, reads a clock, or touches a disk or a socket: the same history has the same verdict everywhere.
 
-mod acknowledged;
 mod exactly_once;
+mod final_state;
 mod journal;
+mod json_lines;
 mod linearizable;
-mod lines;
 mod operation;
 mod refusal;
 mod register;
 mod replicas;
+mod result;
 mod stale;
-mod verdict;
 
 pub use crate::{
-    acknowledged::{FinalRegister, FinalVersion, Held, nothing_acknowledged_is_lost, nothing_is_made_up},
     exactly_once::exactly_once,
+    final_state::{FinalRegister, FinalVersion, Held, nothing_acknowledged_is_lost, nothing_is_made_up},
     journal::{Record, RecordOutcome, RecordedOperation, journal_is_the_history, nothing_revealed_without_record},
+    json_lines::{BadLine, line_of, operations_of},
     linearizable::{BUDGET_DEFAULT, linearizable},
-    lines::{BadLine, line_of, operations_of},
     operation::{Call, Expect, Operation, Outcome},
     refusal::version_named,
     replicas::{Standing, replicas_are_equal},
+    result::{Finding, Judgement, Verdict},
     stale::never_stale,
-    verdict::{Finding, Judgement, Verdict},
 };

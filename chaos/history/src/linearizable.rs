@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use crate::{
     operation::{Call, Expect, Operation, Outcome},
     register::{Register, Values},
-    verdict::{Finding, Verdict},
+    result::{Finding, Verdict},
 };
 
 /// Places looked at for one secret before the search is given up.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::verdict::{Finding, Verdict};
+use crate::result::{Finding, Verdict};
 
 /// Where one node stood.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

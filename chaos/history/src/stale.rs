@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use crate::{
     operation::{Operation, Outcome},
-    verdict::{Finding, Verdict},
+    result::{Finding, Verdict},
 };
 
 /// No answer names a version older than one that had been acknowledged, or shown, to anybody before the question left.

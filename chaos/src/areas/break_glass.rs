@@ -11,7 +11,7 @@ use super::{
     calls::{Cluster, call, refused, remembered},
     require,
 };
-use crate::trouble::Trouble;
+use crate::error::Trouble;
 
 /// The name of the profile and of its policy.
 const NAME: &str = "chaos-emergency";

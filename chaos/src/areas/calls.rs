@@ -7,7 +7,7 @@ use tonic::Code;
 use uuid::Uuid;
 
 use super::Failure;
-use crate::trouble::Trouble;
+use crate::error::Trouble;
 
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);

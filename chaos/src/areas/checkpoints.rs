@@ -10,9 +10,9 @@ use super::{
     require,
 };
 use crate::{
+    cluster::{Stage, capabilities::command_line},
+    error::Trouble,
     shell,
-    stage::{Stage, means::command_line},
-    trouble::Trouble,
 };
 
 const FLAGS: [&str; 3] = ["--keys", "--checkpoint", "--proof"];

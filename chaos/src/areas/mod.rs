@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 use proto_client::Client;
 use tokio::{sync::watch, task::JoinSet};
 
-use crate::{nemesis::Trial, recorder::Recorder, stage::Stage, trouble::Trouble};
+use crate::{cluster::Stage, error::Trouble, nemesis::Trial, recorder::Recorder};
 use calls::Cluster;
 
 /// How long an area may take to work again after healing. A store's circuit breaker alone waits up to 30 s.

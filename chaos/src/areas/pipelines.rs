@@ -11,7 +11,7 @@ use super::{
     calls::{Cluster, call, refused, remembered},
     require,
 };
-use crate::trouble::Trouble;
+use crate::error::Trouble;
 
 /// The name of the pipeline, of its signing key and of its job.
 const NAME: &str = "chaos-ci";

@@ -17,7 +17,7 @@ use super::{
     calls::{Cluster, call},
     require,
 };
-use crate::{stage::Stage, trouble::Trouble};
+use crate::{cluster::Stage, error::Trouble};
 
 /// The name of the store and of its route.
 const NAME: &str = "chaos-store";

@@ -12,9 +12,9 @@ use serde::Deserialize;
 
 use super::{Blow, Scene};
 use crate::{
+    cluster::{Stage, capabilities::command_line},
+    error::Trouble,
     shell,
-    stage::{Stage, means::command_line},
-    trouble::Trouble,
 };
 
 /// What must come out well.

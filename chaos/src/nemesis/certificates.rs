@@ -7,7 +7,7 @@ use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
 use super::{Blow, Scene, process::name};
-use crate::{stage::node::Node, trouble::Trouble};
+use crate::{cluster::node::Node, error::Trouble};
 
 /// What must come out well.
 const PROMISE: &str = "a node takes new certificates while it runs, and shows them to whoever connects";

@@ -8,8 +8,8 @@ use rand_chacha::ChaCha8Rng;
 
 use super::{Blow, Scene, process::name};
 use crate::{
-    stage::{means::CLOCK_OFFSET, node::Node},
-    trouble::Trouble,
+    cluster::{capabilities::CLOCK_OFFSET, node::Node},
+    error::Trouble,
 };
 
 /// What a debug build of the server says when it took the offset, whether it leads or not.

@@ -15,8 +15,8 @@ use super::{
     process::{name, start_all},
 };
 use crate::{
-    stage::{disk::LoopDisk, node::Node},
-    trouble::Trouble,
+    cluster::{disk::LoopDisk, node::Node},
+    error::Trouble,
 };
 
 /// What must come out well.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use proto_client::v1;
 
-use crate::{shell, trouble::Trouble};
+use crate::{error::Trouble, shell};
 
 /// The flags that name them.
 pub(crate) const STOP: &str = "--exec-stop";

@@ -11,9 +11,9 @@ use uuid::Uuid;
 
 use super::{Blow, Scene, network};
 use crate::{
-    ending::JUDGE,
-    stage::wire::{Link, Port},
-    trouble::Trouble,
+    cluster::network::{Link, Port},
+    error::Trouble,
+    final_state::JUDGE,
     workload::{change, outcome},
 };
 

@@ -18,31 +18,31 @@
 //! Each fault must have an observable effect, such as dropped frames, rejected writes or a leader with a skewed clock. Otherwise
 //! it is reported as missed.
 
+mod administration;
+mod attached;
 mod backup;
 mod certificates;
+mod cleanup;
 mod clock;
-mod cluster;
-mod conductor;
+mod context;
 mod disk;
 mod hooks;
 mod late_attempts;
 mod network;
-mod owed;
 mod process;
 mod regions;
-mod scene;
-mod staging;
+mod scheduler;
 
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::{
-    conductor::conduct,
+    cleanup::Owed,
+    context::{Members, Scene, Trial},
     hooks::{Hooks, START, STOP},
-    owed::Owed,
     regions::add_standby,
-    scene::{Members, Scene, Trial},
+    scheduler::conduct,
 };
-use crate::kind::Kind;
+use crate::fault_kind::Kind;
 
 /// A fault that struck, or tried to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -8,8 +8,8 @@ use tokio::time::Instant;
 
 use super::{Blow, Scene};
 use crate::{
-    stage::wire::{Link, Port, Tally, Wire},
-    trouble::Trouble,
+    cluster::network::{Link, Port, Tally, Wire},
+    error::Trouble,
 };
 
 /// The clients' side of the switch.

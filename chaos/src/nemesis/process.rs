@@ -11,8 +11,8 @@ use proto_client::v1;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::{Blow, Scene, scene::Back, staging};
-use crate::{stage::node::Node, trouble::Trouble};
+use super::{Blow, Scene, attached, context::Back};
+use crate::{cluster::node::Node, error::Trouble};
 
 /// What must come out well.
 const STOPS: &str = "a node that is asked to stop stops, and in order";
@@ -23,7 +23,7 @@ const COMING_UP: Duration = Duration::from_secs(5);
 
 pub(super) async fn kill(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
     if scene.stage.is_none() {
-        return staging::stop_one(scene, lasts, chance).await;
+        return attached::stop_one(scene, lasts, chance).await;
     }
     let mut node = scene.one_node(chance).await?;
     let process = node.process().unwrap_or_default();
@@ -35,7 +35,7 @@ pub(super) async fn kill(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng
 
 pub(super) async fn kill_all(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
     if scene.stage.is_none() {
-        return staging::stop_all(scene, lasts).await;
+        return attached::stop_all(scene, lasts).await;
     }
     let mut nodes = scene.all_nodes().await?;
     tokio::time::sleep(Duration::from_millis(chance.random_range(0..400))).await;
@@ -90,7 +90,7 @@ fn stands_still(process: u32) -> bool {
 
 pub(super) async fn restart(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
     if scene.stage.is_none() {
-        return staging::stop_one(scene, lasts, chance).await;
+        return attached::stop_one(scene, lasts, chance).await;
     }
     let mut node = scene.one_node(chance).await?;
     let how = stop(scene, &mut node).await?;
@@ -101,7 +101,7 @@ pub(super) async fn restart(scene: &Scene, lasts: Duration, chance: &mut ChaCha8
 
 pub(super) async fn rolling_restart(scene: &Scene, lasts: Duration) -> Result<Blow, Trouble> {
     if scene.stage.is_none() {
-        return staging::restart_each(scene, lasts).await;
+        return attached::restart_each(scene, lasts).await;
     }
     let mut told = Vec::new();
     for (id, node) in scene.stage()?.nodes() {

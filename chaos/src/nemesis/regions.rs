@@ -16,10 +16,10 @@ use tokio::{
 
 use super::{Blow, Scene};
 use crate::{
+    cluster::{READY, Stage, capabilities::command_line, node::Node},
+    error::Trouble,
     fork::Fork,
     shell,
-    stage::{READY, Stage, means::command_line, node::Node},
-    trouble::Trouble,
 };
 
 const SWITCH: &str = "an interrupted switch can be run again, and leaves the votes with the standbys";

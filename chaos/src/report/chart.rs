@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::{Report, series::Series};
-use crate::{kind::Kind, nemesis::Strike};
+use crate::{fault_kind::Kind, nemesis::Strike};
 
 const WIDTH: f64 = 1_080.0;
 const LEFT: f64 = 130.0;

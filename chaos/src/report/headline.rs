@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{FaultCount, Report, Skipped};
-use crate::kind::Kind;
+use crate::fault_kind::Kind;
 
 /// Whether everything was kept, and of how many kinds of faults that holds.
 pub(super) fn of(report: &Report) -> String {

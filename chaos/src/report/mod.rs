@@ -12,13 +12,13 @@ use chaos_history::{Operation, Outcome, Verdict, operations_of};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    kind::{Kind, Skipped},
+    cluster::cpu::Busy,
+    error::Trouble,
+    fault_kind::{Kind, Skipped},
     nemesis::Strike,
-    order::Order,
+    observations::Played,
+    options::Order,
     plan::{FaultPlan, Plan, Span},
-    played::Played,
-    stage::cpu::Busy,
-    trouble::Trouble,
 };
 
 /// The names of a run's files.

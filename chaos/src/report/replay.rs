@@ -2,7 +2,7 @@
 
 use crate::{
     nemesis::{START, STOP},
-    order::{ENVIRONMENT, Order},
+    options::{ENVIRONMENT, Order},
     plan::Span,
 };
 

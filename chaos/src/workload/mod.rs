@@ -2,7 +2,7 @@
 
 pub(crate) mod change;
 pub(crate) mod outcome;
-mod pace;
+mod rate_limit;
 mod worker;
 
 use std::sync::{
@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use crate::{
     plan::WorkloadPlan,
     recorder::Recorder,
-    workload::{pace::Pace, worker::Worker},
+    workload::{rate_limit::Pace, worker::Worker},
 };
 
 /// Which secrets a run uses: no other run uses them.

@@ -16,7 +16,7 @@ use rand_chacha::ChaCha8Rng;
 use tonic::Code;
 use uuid::Uuid;
 
-use super::{Keys, change, outcome, pace::Pace};
+use super::{Keys, change, outcome, rate_limit::Pace};
 use crate::recorder::Recorder;
 
 /// Secrets read by one call for many.

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     operation::{Call, Operation, Outcome},
-    verdict::{Finding, Verdict},
+    result::{Finding, Verdict},
 };
 
 /// A secret as it stands when everything is quiet.

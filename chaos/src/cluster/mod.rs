@@ -1,11 +1,11 @@
 //! The stage: a new cluster of real processes, each with an address and a disk of its own, and everything needed to take it down again.
 
+pub(crate) mod capabilities;
 pub(crate) mod cpu;
 pub(crate) mod disk;
-pub(crate) mod means;
+pub(crate) mod network;
 pub(crate) mod node;
 pub(crate) mod throttle;
-pub(crate) mod wire;
 
 use std::{
     collections::BTreeMap,
@@ -18,15 +18,15 @@ use chaos_rig::{Signal, kit, ports};
 use proto_client::{Client, ClientConfig, v1};
 
 use crate::{
-    shell,
-    stage::{
+    cluster::{
+        capabilities::{Means, Need},
         disk::LoopDisk,
-        means::{Means, Need},
+        network::{Port, Wire},
         node::{Node, Place},
         throttle::Throttle,
-        wire::{Port, Wire},
     },
-    trouble::Trouble,
+    error::Trouble,
+    shell,
 };
 
 /// How long a cluster may take until every node answers, on a busy machine.
@@ -100,7 +100,7 @@ impl Stage {
             let tap = format!("{}h", self.name);
             wire.plug(HOST, &tap)?;
             let address = self.address(HOST_ADDRESS);
-            shell::words(&format!("ip link set {tap} address {} mtu {}", wire::mac(HOST), wire::MTU)).await?;
+            shell::words(&format!("ip link set {tap} address {} mtu {}", network::mac(HOST), network::MTU)).await?;
             shell::words(&format!("ip addr add {address}/24 dev {tap}")).await?;
             shell::words(&format!("ip link set {tap} up")).await?;
         }
@@ -159,7 +159,7 @@ impl Stage {
         shell::words(&format!("ip netns add {namespace}")).await?;
         shell::words(&format!("ip link set {tap} netns {namespace}")).await?;
         let within = format!("ip -n {namespace}");
-        shell::words(&format!("{within} link set {tap} address {} mtu {}", wire::mac(port), wire::MTU)).await?;
+        shell::words(&format!("{within} link set {tap} address {} mtu {}", network::mac(port), network::MTU)).await?;
         shell::words(&format!("{within} addr add {address}/24 dev {tap}")).await?;
         shell::words(&format!("{within} link set {tap} up")).await?;
         shell::words(&format!("{within} link set lo up")).await?;

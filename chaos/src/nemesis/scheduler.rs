@@ -10,8 +10,10 @@ use rand::{RngExt, SeedableRng, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use tokio::{task::JoinSet, time::Instant};
 
-use super::{Blow, Kind, Scene, Strike, backup, certificates, clock, cluster, disk, late_attempts, network, process, regions};
-use crate::{plan::FaultPlan, trouble::Trouble};
+use super::{
+    Blow, Kind, Scene, Strike, administration, backup, certificates, clock, disk, late_attempts, network, process, regions,
+};
+use crate::{error::Trouble, plan::FaultPlan};
 
 /// What a run has seen so far, for whoever watches.
 type Told = Arc<dyn Fn(&Strike) + Send + Sync>;
@@ -164,11 +166,11 @@ async fn blow(scene: &Scene, kind: Kind, lasts: Duration, chance: &mut ChaCha8Rn
         Kind::HungDisk => disk::hung(scene, lasts, chance).await,
         Kind::FullDisk => disk::full(scene, lasts, chance).await,
         Kind::FailingDisk => disk::failing(scene, lasts, chance).await,
-        Kind::HandOver => cluster::hand_over(scene).await,
-        Kind::Snapshot => cluster::snapshot(scene, chance).await,
-        Kind::Member => cluster::member(scene, lasts, chance).await,
-        Kind::RotateKey => cluster::rotate_key(scene).await,
-        Kind::SealEnvironment => cluster::seal_environment(scene, lasts).await,
+        Kind::HandOver => administration::hand_over(scene).await,
+        Kind::Snapshot => administration::snapshot(scene, chance).await,
+        Kind::Member => administration::member(scene, lasts, chance).await,
+        Kind::RotateKey => administration::rotate_key(scene).await,
+        Kind::SealEnvironment => administration::seal_environment(scene, lasts).await,
         Kind::Certificates => certificates::certificates(scene, lasts, chance).await,
         Kind::SaveAndRestore => backup::save_and_restore(scene).await,
         Kind::RegionSwitch => regions::switch(scene, lasts, chance).await,

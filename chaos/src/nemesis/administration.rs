@@ -7,7 +7,7 @@ use rand::{RngExt, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 
 use super::{Blow, Scene, process::leader_known};
-use crate::{stage::node::Place, trouble::Trouble};
+use crate::{cluster::node::Place, error::Trouble};
 
 /// How long a change of members may take while other faults strike.
 const MEMBER_CHANGE: Duration = Duration::from_secs(30);

@@ -8,7 +8,7 @@ use std::{
     time::Duration,
 };
 
-use crate::{shell, trouble::Trouble};
+use crate::{error::Trouble, shell};
 
 /// `EXT4_IOC_SHUTDOWN`, which is `_IOR('X', 125, __u32)`.
 const EXT4_IOC_SHUTDOWN: libc::c_ulong = 0x8004_587d;

@@ -8,7 +8,7 @@ use std::{collections::HashSet, time::Duration};
 
 use chaos_history::{Operation, Outcome};
 
-use crate::{ending::JUDGE, nemesis::Strike, order::Order};
+use crate::{final_state::JUDGE, nemesis::Strike, options::Order};
 
 /// Of the calls that a plan wants answered, one in so many is a change that was acknowledged, at least, …
 const CHANGES: u64 = 20;
@@ -98,7 +98,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        kind::Kind,
+        fault_kind::Kind,
         plan::{Plan, Span},
     };
 

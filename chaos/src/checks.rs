@@ -27,13 +27,13 @@ use chaos_history::{
 };
 
 use crate::{
-    ending::{ALIVE, Journal},
-    floors::Answered,
-    kind::Skipped,
+    fault_kind::Skipped,
+    final_state::{ALIVE, Journal},
+    minimum_work::Answered,
     nemesis::{Strike, Trial},
-    order::Order,
+    observations::End,
+    options::Order,
     plan::FaultPlan,
-    played::End,
 };
 
 /// Everything that was seen.
@@ -168,7 +168,7 @@ fn said(promise: &str, findings: &[String]) -> Verdict {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{kind::Kind, plan::Plan};
+    use crate::{fault_kind::Kind, plan::Plan};
 
     fn order() -> Order {
         Order::of_plan("smoke", Plan::find("smoke").unwrap())

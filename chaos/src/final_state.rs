@@ -9,8 +9,8 @@ use proto_client::{Client, v1};
 use uuid::Uuid;
 
 use crate::{
+    error::Trouble,
     recorder::Recorder,
-    trouble::Trouble,
     workload::{Keys, outcome},
 };
 

@@ -9,9 +9,9 @@ use std::{
 use tokio::{sync::oneshot, task::JoinHandle};
 
 use crate::{
+    cluster::{self, Stage},
     recorder::Recorder,
     say,
-    stage::{self, Stage},
 };
 
 const LOOK: Duration = Duration::from_millis(500);
@@ -68,7 +68,7 @@ async fn look(stage: &Stage, recorder: &Recorder, deaths: &Deaths, started: &mut
         deaths.lock().unwrap_or_else(PoisonError::into_inner).push(told);
         // A fault that missed may have left its disk as it was.
         if let Some(disk) = node.disk.clone()
-            && let Err(trouble) = stage::mend(&mut node, &disk).await
+            && let Err(trouble) = cluster::mend(&mut node, &disk).await
         {
             say(&format!("the disk of node {id}: {trouble}"));
         }

@@ -10,7 +10,7 @@ use std::{
 use proto_client::{Client, v1};
 
 use super::hooks::{Hooks, START};
-use crate::{say, trouble::Trouble};
+use crate::{error::Trouble, say};
 
 /// How often a node is started that was stopped.
 const TRIES: u32 = 3;

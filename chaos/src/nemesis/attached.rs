@@ -8,7 +8,7 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
 use super::{Blow, Scene};
-use crate::trouble::Trouble;
+use crate::error::Trouble;
 
 const ASKED: Duration = Duration::from_millis(800);
 /// How long a node may go on answering after the command that stops it has ended well, …

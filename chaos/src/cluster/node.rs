@@ -9,7 +9,7 @@ use std::{
 use chaos_rig::{Server, Signal, last_lines, node_arguments};
 
 use super::{cpu::Meter, disk::LoopDisk, throttle::Throttle};
-use crate::trouble::Trouble;
+use crate::error::Trouble;
 
 /// Where a node's parts are.
 #[derive(Clone, Debug)]

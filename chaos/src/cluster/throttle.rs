@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::trouble::Trouble;
+use crate::error::Trouble;
 
 const ROOT: &str = "/sys/fs/cgroup/blkio";
 const RATE: &str = "blkio.throttle.write_iops_device";

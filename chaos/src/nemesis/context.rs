@@ -10,12 +10,12 @@ use rand::{RngExt, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use super::owed::Owed;
+use super::cleanup::Owed;
 use crate::{
+    cluster::{Stage, node::Node},
+    error::Trouble,
     fork::Fork,
     recorder::Recorder,
-    stage::{Stage, node::Node},
-    trouble::Trouble,
     workload::Keys,
 };
 

@@ -3,9 +3,9 @@
 use chaos_history::Operation;
 
 use crate::{
-    ending::Journal,
+    cluster::cpu::Busy,
+    final_state::Journal,
     nemesis::{Strike, Trial},
-    stage::cpu::Busy,
 };
 
 /// Everything that a run saw.
