@@ -1,4 +1,4 @@
-//! Why a run came to nothing. What a run finds out about the cluster is no trouble: it is the result.
+//! Why a run came to nothing. What a run finds out about the cluster is no error: it is the result.
 
 use std::{
     io,
@@ -9,7 +9,7 @@ use proto_client::ClientError;
 
 /// Why there is no result.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Trouble {
+pub(crate) enum RunError {
     /// A file or the system refused.
     #[error("{doing} {}: {cause}", path.display())]
     Io {
@@ -30,7 +30,7 @@ pub(crate) enum Trouble {
     },
     /// A plan, settings or a history that cannot be used.
     #[error("{what}: {why}")]
-    Unusable {
+    Invalid {
         /// Which one.
         what: String,
         /// What is wrong with it.
@@ -52,25 +52,25 @@ pub(crate) enum Trouble {
     Interrupted,
 }
 
-impl Trouble {
-    pub(crate) fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Trouble + use<> {
+impl RunError {
+    pub(crate) fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> RunError + use<> {
         let path = path.to_owned();
-        move |cause| Trouble::Io { doing, path, cause }
+        move |cause| RunError::Io { doing, path, cause }
     }
 
-    pub(crate) fn cluster<E: std::fmt::Display>(doing: &'static str) -> impl FnOnce(E) -> Trouble {
-        move |error| Trouble::Cluster { doing, why: error.to_string() }
+    pub(crate) fn cluster<E: std::fmt::Display>(doing: &'static str) -> impl FnOnce(E) -> RunError {
+        move |error| RunError::Cluster { doing, why: error.to_string() }
     }
 
     /// A call that was refused or lost: its code, and what the cluster said.
-    pub(crate) fn call<E: std::borrow::Borrow<ClientError>>(doing: &'static str) -> impl FnOnce(E) -> Trouble {
+    pub(crate) fn call<E: std::borrow::Borrow<ClientError>>(doing: &'static str) -> impl FnOnce(E) -> RunError {
         move |error| {
             let ClientError { code, message, endpoint, .. } = error.borrow();
-            Trouble::Cluster { doing, why: format!("{code:?} at {endpoint}: {message}") }
+            RunError::Cluster { doing, why: format!("{code:?} at {endpoint}: {message}") }
         }
     }
 
-    pub(crate) fn unusable(what: impl Into<String>, why: impl ToString) -> Trouble {
-        Trouble::Unusable { what: what.into(), why: why.to_string() }
+    pub(crate) fn invalid(what: impl Into<String>, why: impl ToString) -> RunError {
+        RunError::Invalid { what: what.into(), why: why.to_string() }
     }
 }

@@ -2,12 +2,12 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::cluster::capabilities::{Means, Need};
+use crate::cluster::capabilities::{Capabilities, Requirement};
 
 /// Something that goes wrong in the field.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Kind {
+pub(crate) enum FaultKind {
     /// `kill -9` of one node.
     Kill,
     /// `kill -9` of all nodes at once.
@@ -68,134 +68,144 @@ pub(crate) enum Kind {
     RegionLoss,
 }
 
-impl Kind {
-    pub(crate) const ALL: &[Kind] = &[
-        Kind::Kill,
-        Kind::KillAll,
-        Kind::Pause,
-        Kind::Restart,
-        Kind::RollingRestart,
-        Kind::PowerCut,
-        Kind::PowerCutAll,
-        Kind::Isolate,
-        Kind::IsolateOneWay,
-        Kind::Ring,
-        Kind::Flap,
-        Kind::Delay,
-        Kind::Loss,
-        Kind::LateRequest,
-        Kind::LateForward,
-        Kind::SlowDisk,
-        Kind::HungDisk,
-        Kind::FullDisk,
-        Kind::FailingDisk,
-        Kind::HandOver,
-        Kind::Snapshot,
-        Kind::Member,
-        Kind::RotateKey,
-        Kind::SealEnvironment,
-        Kind::Certificates,
-        Kind::SaveAndRestore,
-        Kind::Clock,
-        Kind::RegionSwitch,
-        Kind::RegionLoss,
+impl FaultKind {
+    pub(crate) const ALL: &[FaultKind] = &[
+        FaultKind::Kill,
+        FaultKind::KillAll,
+        FaultKind::Pause,
+        FaultKind::Restart,
+        FaultKind::RollingRestart,
+        FaultKind::PowerCut,
+        FaultKind::PowerCutAll,
+        FaultKind::Isolate,
+        FaultKind::IsolateOneWay,
+        FaultKind::Ring,
+        FaultKind::Flap,
+        FaultKind::Delay,
+        FaultKind::Loss,
+        FaultKind::LateRequest,
+        FaultKind::LateForward,
+        FaultKind::SlowDisk,
+        FaultKind::HungDisk,
+        FaultKind::FullDisk,
+        FaultKind::FailingDisk,
+        FaultKind::HandOver,
+        FaultKind::Snapshot,
+        FaultKind::Member,
+        FaultKind::RotateKey,
+        FaultKind::SealEnvironment,
+        FaultKind::Certificates,
+        FaultKind::SaveAndRestore,
+        FaultKind::Clock,
+        FaultKind::RegionSwitch,
+        FaultKind::RegionLoss,
     ];
 
     /// The word in plans and reports.
-    pub(crate) fn word(self) -> &'static str {
+    pub(crate) fn name(self) -> &'static str {
         match self {
-            Kind::Kill => "kill",
-            Kind::KillAll => "kill-all",
-            Kind::Pause => "pause",
-            Kind::Restart => "restart",
-            Kind::RollingRestart => "rolling-restart",
-            Kind::PowerCut => "power-cut",
-            Kind::PowerCutAll => "power-cut-all",
-            Kind::Isolate => "isolate",
-            Kind::IsolateOneWay => "isolate-one-way",
-            Kind::Ring => "ring",
-            Kind::Flap => "flap",
-            Kind::Delay => "delay",
-            Kind::Loss => "loss",
-            Kind::LateRequest => "late-request",
-            Kind::LateForward => "late-forward",
-            Kind::SlowDisk => "slow-disk",
-            Kind::HungDisk => "hung-disk",
-            Kind::FullDisk => "full-disk",
-            Kind::FailingDisk => "failing-disk",
-            Kind::HandOver => "hand-over",
-            Kind::Snapshot => "snapshot",
-            Kind::Member => "member",
-            Kind::RotateKey => "rotate-key",
-            Kind::SealEnvironment => "seal-environment",
-            Kind::Certificates => "certificates",
-            Kind::SaveAndRestore => "save-and-restore",
-            Kind::Clock => "clock",
-            Kind::RegionSwitch => "region-switch",
-            Kind::RegionLoss => "region-loss",
+            FaultKind::Kill => "kill",
+            FaultKind::KillAll => "kill-all",
+            FaultKind::Pause => "pause",
+            FaultKind::Restart => "restart",
+            FaultKind::RollingRestart => "rolling-restart",
+            FaultKind::PowerCut => "power-cut",
+            FaultKind::PowerCutAll => "power-cut-all",
+            FaultKind::Isolate => "isolate",
+            FaultKind::IsolateOneWay => "isolate-one-way",
+            FaultKind::Ring => "ring",
+            FaultKind::Flap => "flap",
+            FaultKind::Delay => "delay",
+            FaultKind::Loss => "loss",
+            FaultKind::LateRequest => "late-request",
+            FaultKind::LateForward => "late-forward",
+            FaultKind::SlowDisk => "slow-disk",
+            FaultKind::HungDisk => "hung-disk",
+            FaultKind::FullDisk => "full-disk",
+            FaultKind::FailingDisk => "failing-disk",
+            FaultKind::HandOver => "hand-over",
+            FaultKind::Snapshot => "snapshot",
+            FaultKind::Member => "member",
+            FaultKind::RotateKey => "rotate-key",
+            FaultKind::SealEnvironment => "seal-environment",
+            FaultKind::Certificates => "certificates",
+            FaultKind::SaveAndRestore => "save-and-restore",
+            FaultKind::Clock => "clock",
+            FaultKind::RegionSwitch => "region-switch",
+            FaultKind::RegionLoss => "region-loss",
         }
     }
 
     /// What it does, in words.
     pub(crate) fn about(self) -> &'static str {
         match self {
-            Kind::Kill => "kill -9 of one node",
-            Kind::KillAll => "kill -9 of all nodes at once",
-            Kind::Pause => "one process stands still (SIGSTOP) and goes on",
-            Kind::Restart => "one node is asked to stop and comes back",
-            Kind::RollingRestart => "each node in turn is asked to stop and comes back",
-            Kind::PowerCut => "one node loses its power, and what it had not synced",
-            Kind::PowerCutAll => "all nodes lose their power at once, and what they had not synced",
-            Kind::Isolate => "one node is cut off, both ways",
-            Kind::IsolateOneWay => "one node hears the others, they do not hear it",
-            Kind::Ring => "nodes reach their neighbours on a line only",
-            Kind::Flap => "one node is cut off and joined again several times a second",
-            Kind::Delay => "messages between nodes are slow and overtake each other",
-            Kind::Loss => "packets between nodes are lost or come twice",
-            Kind::LateRequest => "a client's first attempt arrives after its retry was answered",
-            Kind::LateForward => "an attempt that a follower forwards arrives after its retry was answered",
-            Kind::SlowDisk => "one disk serves few writes a second",
-            Kind::HungDisk => "one disk does not answer",
-            Kind::FullDisk => "one disk has no space left",
-            Kind::FailingDisk => "syncs of one node fail (EIO)",
-            Kind::HandOver => "the leader hands over",
-            Kind::Snapshot => "a node takes a snapshot",
-            Kind::Member => "a new node joins, votes, and is taken out again",
-            Kind::RotateKey => "the environment gets another key",
-            Kind::SealEnvironment => "the environment is sealed for a while",
-            Kind::Certificates => "nodes get new certificates while they run",
-            Kind::SaveAndRestore => "a snapshot is saved, verified, and restored beside the cluster",
-            Kind::Clock => "one node's clock is minutes off (debug builds of the server)",
-            Kind::RegionSwitch => "the votes move to the standbys; a node is killed meanwhile",
-            Kind::RegionLoss => "all voters are lost, and the standbys are promoted; one is killed meanwhile",
+            FaultKind::Kill => "kill -9 of one node",
+            FaultKind::KillAll => "kill -9 of all nodes at once",
+            FaultKind::Pause => "one process stands still (SIGSTOP) and goes on",
+            FaultKind::Restart => "one node is asked to stop and comes back",
+            FaultKind::RollingRestart => "each node in turn is asked to stop and comes back",
+            FaultKind::PowerCut => "one node loses its power, and what it had not synced",
+            FaultKind::PowerCutAll => "all nodes lose their power at once, and what they had not synced",
+            FaultKind::Isolate => "one node is cut off, both ways",
+            FaultKind::IsolateOneWay => "one node hears the others, they do not hear it",
+            FaultKind::Ring => "nodes reach their neighbours on a line only",
+            FaultKind::Flap => "one node is cut off and joined again several times a second",
+            FaultKind::Delay => "messages between nodes are slow and overtake each other",
+            FaultKind::Loss => "packets between nodes are lost or come twice",
+            FaultKind::LateRequest => "a client's first attempt arrives after its retry was answered",
+            FaultKind::LateForward => "an attempt that a follower forwards arrives after its retry was answered",
+            FaultKind::SlowDisk => "one disk serves few writes a second",
+            FaultKind::HungDisk => "one disk does not answer",
+            FaultKind::FullDisk => "one disk has no space left",
+            FaultKind::FailingDisk => "syncs of one node fail (EIO)",
+            FaultKind::HandOver => "the leader hands over",
+            FaultKind::Snapshot => "a node takes a snapshot",
+            FaultKind::Member => "a new node joins, votes, and is taken out again",
+            FaultKind::RotateKey => "the environment gets another key",
+            FaultKind::SealEnvironment => "the environment is sealed for a while",
+            FaultKind::Certificates => "nodes get new certificates while they run",
+            FaultKind::SaveAndRestore => "a snapshot is saved, verified, and restored beside the cluster",
+            FaultKind::Clock => "one node's clock is minutes off (debug builds of the server)",
+            FaultKind::RegionSwitch => "the votes move to the standbys; a node is killed meanwhile",
+            FaultKind::RegionLoss => "all voters are lost, and the standbys are promoted; one is killed meanwhile",
         }
     }
 
     /// What has to be there for it to strike.
-    pub(crate) fn needs(self) -> &'static [Need] {
+    pub(crate) fn needs(self) -> &'static [Requirement] {
         match self {
-            Kind::Kill | Kind::KillAll | Kind::RollingRestart | Kind::Restart => &[Need::Processes],
-            Kind::Pause | Kind::Member | Kind::Certificates => &[Need::OwnProcesses],
-            Kind::SaveAndRestore | Kind::RegionSwitch | Kind::RegionLoss => &[Need::OwnProcesses, Need::CommandLine],
-            Kind::Clock => &[Need::OwnProcesses, Need::ClockOffset],
-            Kind::PowerCut | Kind::PowerCutAll | Kind::HungDisk | Kind::FullDisk => &[Need::Disks],
-            Kind::SlowDisk => &[Need::Disks, Need::Throttle],
-            Kind::FailingDisk => &[Need::OwnProcesses, Need::Strace],
-            Kind::Isolate | Kind::IsolateOneWay | Kind::Ring | Kind::Flap | Kind::Delay | Kind::Loss | Kind::LateForward => {
-                &[Need::Network]
+            FaultKind::Kill | FaultKind::KillAll | FaultKind::RollingRestart | FaultKind::Restart => &[Requirement::Processes],
+            FaultKind::Pause | FaultKind::Member | FaultKind::Certificates => &[Requirement::OwnProcesses],
+            FaultKind::SaveAndRestore | FaultKind::RegionSwitch | FaultKind::RegionLoss => {
+                &[Requirement::OwnProcesses, Requirement::CommandLine]
             }
-            Kind::HandOver | Kind::Snapshot | Kind::RotateKey | Kind::SealEnvironment | Kind::LateRequest => &[],
+            FaultKind::Clock => &[Requirement::OwnProcesses, Requirement::ClockOffset],
+            FaultKind::PowerCut | FaultKind::PowerCutAll | FaultKind::HungDisk | FaultKind::FullDisk => &[Requirement::Disks],
+            FaultKind::SlowDisk => &[Requirement::Disks, Requirement::Throttle],
+            FaultKind::FailingDisk => &[Requirement::OwnProcesses, Requirement::Strace],
+            FaultKind::Isolate
+            | FaultKind::IsolateOneWay
+            | FaultKind::Ring
+            | FaultKind::Flap
+            | FaultKind::Delay
+            | FaultKind::Loss
+            | FaultKind::LateForward => &[Requirement::Network],
+            FaultKind::HandOver
+            | FaultKind::Snapshot
+            | FaultKind::RotateKey
+            | FaultKind::SealEnvironment
+            | FaultKind::LateRequest => &[],
         }
     }
 
     /// Whether it needs a plan with standbys.
     pub(crate) fn is_regional(self) -> bool {
-        matches!(self, Kind::RegionSwitch | Kind::RegionLoss)
+        matches!(self, FaultKind::RegionSwitch | FaultKind::RegionLoss)
     }
 
     /// Why it cannot strike here.
-    pub(crate) fn lack(self, means: &Means) -> Option<String> {
-        let lacking = self.needs().iter().find_map(|need| means.lack(*need).map(|why| (need, why)));
+    pub(crate) fn lack(self, capabilities: &Capabilities) -> Option<String> {
+        let lacking = self.needs().iter().find_map(|need| capabilities.lack(*need).map(|why| (need, why)));
         lacking.map(|(need, why)| format!("{why} ({})", need.about()))
     }
 }
@@ -203,6 +213,6 @@ impl Kind {
 /// A fault that can not strike here.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Skipped {
-    pub(crate) kind: Kind,
+    pub(crate) kind: FaultKind,
     pub(crate) why: String,
 }

@@ -2,14 +2,14 @@
 
 use std::time::{Duration, Instant};
 
-use chaos_history::{Call, FinalRegister, Held, Operation, Outcome};
+use chaos_history::{Call, FinalSecret, Operation, Outcome, VersionContent};
 use chaos_rig::evidence;
 use futures::{StreamExt, stream};
 use proto_client::{Client, v1};
 use uuid::Uuid;
 
 use crate::{
-    error::Trouble,
+    error::RunError,
     recorder::Recorder,
     workload::{Keys, outcome},
 };
@@ -25,10 +25,10 @@ const CALL: Duration = Duration::from_secs(30);
 /// Calls under way while everything is read back.
 const AT_ONCE: usize = 16;
 /// Clients of a plan have smaller numbers.
-pub(crate) const JUDGE: u32 = 1_000;
+pub(crate) const CHECKER_CLIENT: u32 = 1_000;
 
 /// Writes until a write succeeds; how long that took.
-pub(crate) async fn liveness(client: &Client, keys: &Keys, recorder: &Recorder) -> Result<Duration, Trouble> {
+pub(crate) async fn liveness(client: &Client, keys: &Keys, recorder: &Recorder) -> Result<Duration, RunError> {
     let began = Instant::now();
     let key = format!("{}alive", keys.prefix);
     loop {
@@ -43,7 +43,7 @@ pub(crate) async fn liveness(client: &Client, keys: &Keys, recorder: &Recorder) 
             metadata: None,
         };
         let asked = client.with_timeout(Duration::from_secs(2)).with_request_id(request).secrets().put(put).await;
-        let (outcome, words) = match &asked {
+        let (outcome, message) = match &asked {
             Ok(answer) => (Outcome::Written { version: answer.version }, String::new()),
             Err(error) => (outcome::failed(error, &key), error.to_string()),
         };
@@ -51,7 +51,7 @@ pub(crate) async fn liveness(client: &Client, keys: &Keys, recorder: &Recorder) 
         let returned_ns = recorder.now_ns();
         let record = None;
         recorder.record(Operation {
-            client: JUDGE,
+            client: CHECKER_CLIENT,
             request,
             record,
             called_ns,
@@ -59,18 +59,18 @@ pub(crate) async fn liveness(client: &Client, keys: &Keys, recorder: &Recorder) 
             key: key.clone(),
             call,
             outcome,
-            words,
+            message,
         });
         match asked {
             Ok(_) => return Ok(began.elapsed()),
-            Err(error) if began.elapsed() > ALIVE_AFTER_ALL => return Err(Trouble::call("write after healing")(error)),
+            Err(error) if began.elapsed() > ALIVE_AFTER_ALL => return Err(RunError::call("write after healing")(error)),
             Err(_) => tokio::time::sleep(ASK_AGAIN).await,
         }
     }
 }
 
 /// Every secret of the run as it stands. Reading them is told to the recorder too: the history ends with what is there.
-pub(crate) async fn final_secrets(client: &Client, keys: &Keys, recorder: &Recorder) -> Result<Vec<FinalRegister>, Trouble> {
+pub(crate) async fn final_secrets(client: &Client, keys: &Keys, recorder: &Recorder) -> Result<Vec<FinalSecret>, RunError> {
     let client = client.with_timeout(CALL);
     let mut paths = Vec::new();
     let mut cursor = String::new();
@@ -83,7 +83,7 @@ pub(crate) async fn final_secrets(client: &Client, keys: &Keys, recorder: &Recor
             include_deleted: true,
             ..Default::default()
         };
-        let page = client.secrets().list(request).await.map_err(Trouble::call("list what is there"))?;
+        let page = client.secrets().list(request).await.map_err(RunError::call("list what is there"))?;
         paths.extend(page.entries.into_iter().filter(|entry| entry.secret.is_some()).map(|entry| entry.path));
         cursor = page.next_cursor;
         if cursor.is_empty() {
@@ -91,11 +91,11 @@ pub(crate) async fn final_secrets(client: &Client, keys: &Keys, recorder: &Recor
         }
     }
     let read = paths.into_iter().map(|path| final_secret(&client, keys, recorder, path));
-    let read: Vec<Result<FinalRegister, Trouble>> = stream::iter(read).buffer_unordered(AT_ONCE).collect().await;
+    let read: Vec<Result<FinalSecret, RunError>> = stream::iter(read).buffer_unordered(AT_ONCE).collect().await;
     read.into_iter().collect()
 }
 
-async fn final_secret(client: &Client, keys: &Keys, recorder: &Recorder, path: String) -> Result<FinalRegister, Trouble> {
+async fn final_secret(client: &Client, keys: &Keys, recorder: &Recorder, path: String) -> Result<FinalSecret, RunError> {
     let environment = keys.environment.clone();
     let request = Uuid::new_v4();
     let called_ns = recorder.now_ns();
@@ -107,15 +107,15 @@ async fn final_secret(client: &Client, keys: &Keys, recorder: &Recorder, path: S
     let returned_ns = recorder.now_ns();
     let key = path.clone();
     let call = Call::Get;
-    let words = String::new();
+    let message = String::new();
     let record = None;
-    recorder.record(Operation { client: JUDGE, request, record, called_ns, returned_ns, key, call, outcome, words });
+    recorder.record(Operation { client: CHECKER_CLIENT, request, record, called_ns, returned_ns, key, call, outcome, message });
 
     // A node that is mending its copy of a value may not have it for a moment.
     let deadline = Instant::now() + READABLE;
     loop {
         let secret = evidence::secret(client, &environment, &path, outcome::name_of).await?;
-        let unreadable = secret.versions.iter().any(|version| matches!(version.held, Held::Unreadable(_)));
+        let unreadable = secret.versions.iter().any(|version| matches!(version.content, VersionContent::Unreadable(_)));
         if !unreadable || Instant::now() > deadline {
             return Ok(secret);
         }

@@ -2,7 +2,7 @@
 
 use chaos_history::{Operation, Outcome};
 
-pub(crate) const PROMISE: &str = "a promotion loses at most the last 5 s of the lost region";
+pub(crate) const INVARIANT: &str = "a promotion loses at most the last 5 s of the lost region";
 const LOSS_NS_MAX: u64 = 5_000_000_000;
 
 /// One promotion. Times are those of the recorder.
@@ -32,7 +32,7 @@ impl Fork {
             }
             lost.outcome = Outcome::Unknown;
             lost.record = None;
-            lost.words = format!("answered by a region that was lost after record {}", self.record);
+            lost.message = format!("answered by a region that was lost after record {}", self.record);
         }
         verdict
     }
@@ -50,8 +50,8 @@ mod tests {
         let outcome = Outcome::Refused { found: None };
         let called_ns = second * SECOND;
         let key = String::new();
-        let words = String::new();
-        Operation { client: 1, request, record, called_ns, returned_ns: called_ns + 1, key, call, outcome, words }
+        let message = String::new();
+        Operation { client: 1, request, record, called_ns, returned_ns: called_ns + 1, key, call, outcome, message }
     }
 
     #[test]

@@ -2,16 +2,16 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::error::Trouble;
+use crate::error::RunError;
 
 /// sled panics where a file is not what it expects, most of all after a power cut; the server catches that and rebuilds the database.
 const CAUGHT: &str = "/sled-";
 
 /// A panic in a node's log is a bug, even where the node went on, or was taken out of the cluster later.
-pub(crate) fn panics(directory: &Path) -> Result<Vec<String>, Trouble> {
+pub(crate) fn panics(directory: &Path) -> Result<Vec<String>, RunError> {
     let mut found = Vec::new();
     for path in logs(directory)? {
-        let log = std::fs::read(&path).map_err(Trouble::io("read", &path))?;
+        let log = std::fs::read(&path).map_err(RunError::io("read", &path))?;
         let node = path.file_stem().map_or_else(String::new, |stem| stem.to_string_lossy().into_owned());
         found.extend(panics_in(&String::from_utf8_lossy(&log)).map(|line| format!("{node}: {line}")));
     }
@@ -19,9 +19,9 @@ pub(crate) fn panics(directory: &Path) -> Result<Vec<String>, Trouble> {
 }
 
 /// The logs of all nodes that ever ran in it.
-fn logs(directory: &Path) -> Result<Vec<PathBuf>, Trouble> {
+fn logs(directory: &Path) -> Result<Vec<PathBuf>, RunError> {
     let listed = std::fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>);
-    let paths = listed.map_err(Trouble::io("list", directory))?.into_iter().map(|entry| entry.path());
+    let paths = listed.map_err(RunError::io("list", directory))?.into_iter().map(|entry| entry.path());
     let is_log = |path: &PathBuf| {
         let name = path.file_name().map(|name| name.to_string_lossy());
         name.is_some_and(|name| name.starts_with("node") && name.ends_with(".log"))

@@ -1,4 +1,4 @@
-//! `holdfast-chaos`: breaks a real cluster on purpose, and checks that it kept every promise.
+//! `holdfast-chaos`: breaks a real cluster on purpose, and checks that it kept every invariant.
 //!
 //! A run starts real servers (each with a network and a disk of its own where the machine lets it), has clients work, strikes by a
 //! plan, heals, and judges what clients were told, what the journal says and what the nodes hold. It runs against a staging cluster of
@@ -55,16 +55,16 @@ use std::{
     process::ExitCode,
 };
 
-use chaos_history::operations_of;
+use chaos_history::parse_history;
 use clap::{Args, Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
-    cluster::capabilities::Means,
-    error::Trouble,
-    fault_kind::Kind,
+    cluster::capabilities::Capabilities,
+    error::RunError,
+    fault_kind::FaultKind,
     nemesis::Hooks,
-    options::{ENVIRONMENT, Order},
+    options::{ENVIRONMENT, RunOptions},
     plan::{BUILT_IN, Plan, Span},
 };
 
@@ -75,7 +75,7 @@ const USAGE: u8 = 2;
 /// Exit code for everything else that kept a run from its end.
 const TROUBLE: u8 = 3;
 
-/// Breaks a real cluster on purpose, and checks that it kept every promise.
+/// Breaks a real cluster on purpose, and checks that it kept every invariant.
 #[derive(Parser)]
 #[command(name = "holdfast-chaos", version, after_help = EXAMPLES)]
 struct Arguments {
@@ -89,7 +89,7 @@ const EXAMPLES: &str = "Examples:
   holdfast-chaos run staging --attach client.toml --environment staging --i-know-this-is-not-production
   holdfast-chaos check chaos-out/history.jsonl       judge a history again, without a cluster
 
-Exit codes: 0 every promise was kept, 1 one was not or the run proves nothing, 2 usage, 3 the run did not come to its end.";
+Exit codes: 0 every invariant was kept, 1 one was not or the run proves nothing, 2 usage, 3 the run did not come to its end.";
 
 #[derive(Subcommand)]
 enum Subcommands {
@@ -113,7 +113,7 @@ enum Subcommands {
 struct RunArguments {
     /// A plan that comes with this program (see `plans`), or a file
     plan: String,
-    /// Decides which fault strikes whom and when; chosen by chance where it is not given
+    /// Decides which fault strikes whom and when; chosen by rng where it is not given
     #[arg(long)]
     seed: Option<u64>,
     /// How long faults strike, such as 90s or 30m; the plan says where this does not
@@ -131,7 +131,7 @@ struct RunArguments {
     /// The server to run; the one beside this program where it is not given
     #[arg(long, value_name = "PROGRAM", conflicts_with = "attach")]
     holdfastd: Option<PathBuf>,
-    /// Strike a running cluster instead, by its client.toml; only faults that go over the wire or by the commands below
+    /// FaultEvent a running cluster instead, by its client.toml; only faults that go over the wire or by the commands below
     #[arg(long, value_name = "CLIENT.TOML", requires = "i_know_this_is_not_production")]
     attach: Option<PathBuf>,
     /// Faults hit everybody who uses the cluster: say that nobody relies on it
@@ -151,7 +151,7 @@ struct RunArguments {
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let runtime = runtime.map_err(Trouble::io("start the runtime of", Path::new("this program")));
+    let runtime = runtime.map_err(RunError::io("start the runtime of", Path::new("this program")));
     let done = runtime.and_then(|runtime| match arguments.command {
         Subcommands::Run(arguments) => runtime.block_on(run(arguments)),
         Subcommands::Plans => {
@@ -167,14 +167,14 @@ fn main() -> ExitCode {
     match done {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::from(FOUND),
-        Err(trouble) => {
-            say(&format!("error: {trouble}"));
-            ExitCode::from(if matches!(trouble, Trouble::Unusable { .. }) { USAGE } else { TROUBLE })
+        Err(error) => {
+            progress(&format!("error: {error}"));
+            ExitCode::from(if matches!(error, RunError::Invalid { .. }) { USAGE } else { TROUBLE })
         }
     }
 }
 
-async fn run(arguments: RunArguments) -> Result<bool, Trouble> {
+async fn run(arguments: RunArguments) -> Result<bool, RunError> {
     let plan = Plan::find(&arguments.plan)?;
     let seed = arguments.seed.unwrap_or_else(|| rand::random::<u32>().into());
     let binary = match arguments.attach {
@@ -183,7 +183,7 @@ async fn run(arguments: RunArguments) -> Result<bool, Trouble> {
     };
     let name = Path::new(&arguments.plan).file_stem().map_or(arguments.plan.clone(), |stem| stem.to_string_lossy().into_owned());
     let out = arguments.out.unwrap_or_else(|| PathBuf::from(format!("chaos-{name}-{seed}")));
-    let order = Order {
+    let options = RunOptions {
         lasts: arguments.lasts.unwrap_or(plan.lasts).0,
         plan,
         name: arguments.plan,
@@ -197,50 +197,50 @@ async fn run(arguments: RunArguments) -> Result<bool, Trouble> {
         attach: arguments.attach,
         hooks: Hooks { stop: arguments.exec_stop, start: arguments.exec_start },
     };
-    say(&format!("seed {seed}; the report will be in {}", order.out.display()));
-    let report = run::run(&order, interrupted()).await?;
-    show(&report::summary(&report, &order.out));
+    progress(&format!("seed {seed}; the report will be in {}", options.out.display()));
+    let report = run::run(&options, interrupted()).await?;
+    show(&report::summary(&report, &options.out));
     Ok(report.passed)
 }
 
 fn plans() -> String {
-    let means = Means::of_this_machine();
+    let capabilities = Capabilities::of_this_machine();
     let mut text = String::new();
     for (name, source) in BUILT_IN {
         let plan = Plan::parse(name, source).expect("plans that come with the program are tested");
         text.push_str(&format!("{name}: {} ({} nodes, {})\n", plan.about, plan.nodes, plan.lasts));
         for fault in &plan.fault {
-            let lack = fault.kind.lack(&means).map(|why| format!(" [not here: {why}]")).unwrap_or_default();
-            text.push_str(&format!("    {:<18} {} for {}{lack}\n", fault.kind.word(), fault.kind.about(), fault.lasts));
+            let lack = fault.kind.lack(&capabilities).map(|why| format!(" [not here: {why}]")).unwrap_or_default();
+            text.push_str(&format!("    {:<18} {} for {}{lack}\n", fault.kind.name(), fault.kind.about(), fault.lasts));
         }
     }
     text.push_str("Faults for plans of your own:\n");
-    for kind in Kind::ALL {
+    for kind in FaultKind::ALL {
         let needs: Vec<&str> = kind.needs().iter().map(|need| need.about()).collect();
         let needs = if needs.is_empty() { "nothing but the cluster".to_owned() } else { needs.join("; ") };
-        text.push_str(&format!("    {:<18} needs {needs}\n", kind.word()));
+        text.push_str(&format!("    {:<18} needs {needs}\n", kind.name()));
     }
     text.pop();
     text
 }
 
-fn check(path: &Path) -> Result<bool, Trouble> {
-    let text = std::fs::read_to_string(path).map_err(Trouble::io("read", path))?;
-    let operations = operations_of(&text).map_err(|error| Trouble::unusable(path.display().to_string(), error))?;
+fn check(path: &Path) -> Result<bool, RunError> {
+    let text = std::fs::read_to_string(path).map_err(RunError::io("read", path))?;
+    let operations = parse_history(&text).map_err(|error| RunError::invalid(path.display().to_string(), error))?;
     if operations.is_empty() {
         let why = "there is no operation in it: name the history.jsonl that a run left";
-        return Err(Trouble::unusable(path.display().to_string(), why));
+        return Err(RunError::invalid(path.display().to_string(), why));
     }
     let mut verdicts = checks::of_a_history(&operations);
     verdicts.push(chaos_history::exactly_once(&operations, &[]));
     for verdict in &verdicts {
         show(&verdict.to_string());
     }
-    Ok(verdicts.iter().all(chaos_history::Verdict::is_kept))
+    Ok(verdicts.iter().all(chaos_history::CheckResult::holds))
 }
 
 /// What a person who waits wants to know.
-fn say(text: &str) {
+fn progress(text: &str) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 

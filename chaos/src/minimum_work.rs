@@ -8,7 +8,7 @@ use std::{collections::HashSet, time::Duration};
 
 use chaos_history::{Operation, Outcome};
 
-use crate::{final_state::JUDGE, nemesis::Strike, options::Order};
+use crate::{final_state::CHECKER_CLIENT, nemesis::FaultEvent, options::RunOptions};
 
 /// Of the calls that a plan wants answered, one in so many is a change that was acknowledged, at least, …
 const CHANGES: u64 = 20;
@@ -31,12 +31,12 @@ pub(crate) struct Answered {
 }
 
 impl Answered {
-    pub(crate) fn of(operations: &[Operation], strikes: &[Strike]) -> Answered {
+    pub(crate) fn of(operations: &[Operation], strikes: &[FaultEvent]) -> Answered {
         let times = times(strikes);
         let mut answered = Answered { faults_ms: times.iter().map(|(from, to)| to - from).sum(), ..Answered::default() };
         let mut calls = HashSet::new();
         // What is asked to judge says nothing of how clients fared.
-        for operation in operations.iter().filter(|operation| operation.client < JUDGE && operation.is_answered()) {
+        for operation in operations.iter().filter(|operation| operation.client < CHECKER_CLIENT && operation.is_answered()) {
             answered.changes += u64::from(operation.changed_version().is_some());
             answered.reads += u64::from(matches!(operation.outcome, Outcome::Found { .. }));
             // Reads on a stream have no request: each is a call.
@@ -49,9 +49,9 @@ impl Answered {
     }
 
     /// What is less than a run of this plan, for so long, must have.
-    pub(crate) fn lacks(&self, order: &Order) -> Vec<String> {
-        let wanted = share(order.plan.operations_min, order.lasts, order.plan.lasts.0);
-        let under_faults = share(order.plan.operations_min, Duration::from_millis(self.faults_ms), order.plan.lasts.0);
+    pub(crate) fn lacks(&self, options: &RunOptions) -> Vec<String> {
+        let wanted = share(options.plan.operations_min, options.lasts, options.plan.lasts.0);
+        let under_faults = share(options.plan.operations_min, Duration::from_millis(self.faults_ms), options.plan.lasts.0);
         let floors = [
             ("calls were answered", self.calls, wanted),
             ("changes were acknowledged", self.changes, wanted / CHANGES),
@@ -70,7 +70,7 @@ fn share(wanted: u64, lasts: Duration, of: Duration) -> u64 {
 }
 
 /// When at least one fault was under way, in milliseconds, in order and apart.
-fn times(strikes: &[Strike]) -> Vec<(u64, u64)> {
+fn times(strikes: &[FaultEvent]) -> Vec<(u64, u64)> {
     let mut all: Vec<(u64, u64)> =
         strikes.iter().filter(|strike| strike.fired).map(|strike| (strike.began_ms, strike.ended_ms)).collect();
     all.sort_unstable();
@@ -98,20 +98,20 @@ mod tests {
 
     use super::*;
     use crate::{
-        fault_kind::Kind,
+        fault_kind::FaultKind,
         plan::{Plan, Span},
     };
 
     /// A plan that wants a hundred calls in ten seconds.
-    fn order(lasts: u64) -> Order {
+    fn order(lasts: u64) -> RunOptions {
         let plan = Plan { operations_min: 100, lasts: Span(Duration::from_secs(10)), ..Plan::find("smoke").unwrap() };
-        Order { lasts: Duration::from_secs(lasts), ..Order::of_plan("smoke", plan) }
+        RunOptions { lasts: Duration::from_secs(lasts), ..RunOptions::of_plan("smoke", plan) }
     }
 
-    fn strike(began_ms: u64, ended_ms: u64) -> Strike {
+    fn strike(began_ms: u64, ended_ms: u64) -> FaultEvent {
         let target = String::new();
         let evidence = String::new();
-        Strike { kind: Kind::Kill, target, began_ms, ended_ms, fired: true, evidence }
+        FaultEvent { kind: FaultKind::Kill, target, began_ms, ended_ms, fired: true, evidence }
     }
 
     fn answer(request: u128, at_ms: u64, call: Call, outcome: Outcome) -> Operation {
@@ -119,8 +119,8 @@ mod tests {
         let returned_ns = (at_ms + 1) * 1_000_000;
         let request = Uuid::from_u128(request);
         let key = "k".to_owned();
-        let words = String::new();
-        Operation { client: 1, request, record: None, called_ns, returned_ns, key, call, outcome, words }
+        let message = String::new();
+        Operation { client: 1, request, record: None, called_ns, returned_ns, key, call, outcome, message }
     }
 
     fn put(number: u64) -> Operation {
@@ -148,7 +148,7 @@ mod tests {
 
     #[test]
     fn a_listing_is_one_call_however_many_secrets_it_shows() {
-        let look = |_| answer(7, 20, Call::Look, Outcome::Seen { version: 1, live: true });
+        let look = |_| answer(7, 20, Call::List, Outcome::Listed { version: 1, live: true });
         let listed: Vec<Operation> = (0..500).map(look).collect();
         assert_eq!(Answered::of(&listed, &[]).calls, 1);
         assert!(lacks(&listed)[0].starts_with("1 calls were answered, this run wants 100"));
@@ -189,7 +189,7 @@ mod tests {
     fn a_shorter_run_must_have_less_and_what_the_judge_asks_does_not_count() {
         assert!(Answered::of(&healthy(), &[]).lacks(&order(40))[0].starts_with("200 calls were answered, this run wants 400"));
         assert_eq!(Answered::of(&healthy()[..40], &[]).lacks(&order(4)), [""; 0]);
-        let judge = Operation { client: JUDGE, ..get(1) };
+        let judge = Operation { client: CHECKER_CLIENT, ..get(1) };
         assert_eq!(Answered::of(&[judge], &[]), Answered::default());
     }
 }

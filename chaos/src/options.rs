@@ -9,7 +9,7 @@ pub(crate) const ENVIRONMENT: &str = "development";
 
 /// What the command line asks for.
 #[derive(Clone, Debug)]
-pub(crate) struct Order {
+pub(crate) struct RunOptions {
     pub(crate) plan: Plan,
     pub(crate) name: String,
     pub(crate) seed: u64,
@@ -29,10 +29,10 @@ pub(crate) struct Order {
 }
 
 #[cfg(test)]
-impl Order {
+impl RunOptions {
     /// Nothing but a plan, by seed 7.
-    pub(crate) fn of_plan(name: &str, plan: Plan) -> Order {
-        Order {
+    pub(crate) fn of_plan(name: &str, plan: Plan) -> RunOptions {
+        RunOptions {
             lasts: plan.lasts.0,
             plan,
             name: name.to_owned(),

@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::{cluster::capabilities::Need, error::Trouble, fault_kind::Kind};
+use crate::{cluster::capabilities::Requirement, error::RunError, fault_kind::FaultKind};
 
 /// Plans that come with the program, by name.
 pub(crate) const BUILT_IN: &[(&str, &str)] = &[
@@ -76,7 +76,7 @@ pub(crate) struct WorkloadPlan {
 #[serde(deny_unknown_fields)]
 pub(crate) struct FaultPlan {
     /// What strikes.
-    pub(crate) kind: Kind,
+    pub(crate) kind: FaultKind,
     /// How long each time.
     pub(crate) lasts: Span,
     /// How often it must really have struck, or the run fails.
@@ -98,7 +98,7 @@ fn once() -> u32 {
 
 impl Plan {
     /// A plan that comes with the program, or one in a file.
-    pub(crate) fn find(name: &str) -> Result<Plan, Trouble> {
+    pub(crate) fn find(name: &str) -> Result<Plan, RunError> {
         if let Some((_, text)) = BUILT_IN.iter().find(|(known, _)| *known == name) {
             return Plan::parse(name, text);
         }
@@ -106,14 +106,14 @@ impl Plan {
         if !path.exists() {
             let known: Vec<&str> = BUILT_IN.iter().map(|(name, _)| *name).collect();
             let why = format!("neither a file nor one of {}", known.join(", "));
-            return Err(Trouble::unusable(format!("plan {name}"), why));
+            return Err(RunError::invalid(format!("plan {name}"), why));
         }
-        Plan::parse(name, &std::fs::read_to_string(path).map_err(Trouble::io("read", path))?)
+        Plan::parse(name, &std::fs::read_to_string(path).map_err(RunError::io("read", path))?)
     }
 
     /// A plan as text.
-    pub(crate) fn parse(name: &str, text: &str) -> Result<Plan, Trouble> {
-        let wrong = |why: String| Trouble::unusable(format!("plan {name}"), why);
+    pub(crate) fn parse(name: &str, text: &str) -> Result<Plan, RunError> {
+        let wrong = |why: String| RunError::invalid(format!("plan {name}"), why);
         let plan: Plan = toml::from_str(text).map_err(|error| wrong(error.to_string().trim().to_owned()))?;
         let workload = &plan.workload;
         if plan.nodes == 0 || plan.nodes > 9 || plan.hands == 0 || plan.hands > 4 {
@@ -125,12 +125,14 @@ impl Plan {
         if plan.fault.is_empty() {
             return Err(wrong("name at least one fault".into()));
         }
-        let has = |is_so: fn(Kind) -> bool| plan.fault.iter().any(|fault| is_so(fault.kind));
-        if plan.standbys > 9 || (has(Kind::is_regional) && (plan.standbys == 0 || plan.hands > 1)) {
+        let has = |is_so: fn(FaultKind) -> bool| plan.fault.iter().any(|fault| is_so(fault.kind));
+        if plan.standbys > 9 || (has(FaultKind::is_regional) && (plan.standbys == 0 || plan.hands > 1)) {
             return Err(wrong("use at most 9 standbys; faults of a region need at least one, and one hand".into()));
         }
         // The checks of `areas` allow no lost change, and a replacement cannot take over an address in another network namespace.
-        if has(|kind| kind == Kind::RegionLoss) && (workload.areas || has(|kind| kind.needs().contains(&Need::Network))) {
+        if has(|kind| kind == FaultKind::RegionLoss)
+            && (workload.areas || has(|kind| kind.needs().contains(&Requirement::Network)))
+        {
             return Err(wrong("region-loss cannot be combined with `areas` or with network faults".into()));
         }
         Ok(plan)
@@ -199,7 +201,7 @@ mod tests {
 
     #[test]
     fn the_plan_with_everything_has_every_fault_of_one_region() {
-        for kind in Kind::ALL {
+        for kind in FaultKind::ALL {
             let plan = Plan::find(if kind.is_regional() { "regions" } else { "everything" }).unwrap();
             assert!(plan.fault.iter().any(|fault| fault.kind == *kind), "{kind:?} is missing");
         }

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use proto_client::{ClientConfig, Token};
 use serde::Deserialize;
 
-use crate::error::Trouble;
+use crate::error::RunError;
 
 /// What the file may say; more in it belongs to the command line.
 #[derive(Deserialize)]
@@ -18,14 +18,14 @@ struct Profile {
 
 /// Reads the settings and the files that they name, relative to the settings' own directory. `HOLDFAST_TOKEN` stands in for a token
 /// file.
-pub(crate) fn read(file: &Path) -> Result<ClientConfig, Trouble> {
-    let wrong = |why: String| Trouble::unusable(format!("settings {}", file.display()), why);
-    let text = std::fs::read_to_string(file).map_err(Trouble::io("read", file))?;
+pub(crate) fn read(file: &Path) -> Result<ClientConfig, RunError> {
+    let wrong = |why: String| RunError::invalid(format!("settings {}", file.display()), why);
+    let text = std::fs::read_to_string(file).map_err(RunError::io("read", file))?;
     let profile: Profile = toml::from_str(&text).map_err(|error| wrong(error.to_string().trim().to_owned()))?;
     let home = file.parent().unwrap_or(Path::new("."));
     let contents = |named: PathBuf| {
         let path = home.join(named);
-        std::fs::read(&path).map_err(Trouble::io("read", &path))
+        std::fs::read(&path).map_err(RunError::io("read", &path))
     };
     let token = match profile.token_file {
         Some(path) => Some(String::from_utf8_lossy(&contents(path)?).into_owned()),

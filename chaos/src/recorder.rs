@@ -11,10 +11,10 @@ use std::{
     time::Instant,
 };
 
-use chaos_history::{Operation, Outcome, line_of};
+use chaos_history::{Operation, Outcome, to_json_line};
 use tokio::{sync::mpsc, task::JoinHandle};
 
-use crate::error::Trouble;
+use crate::error::RunError;
 
 /// Takes operations as they end. Cloning is cheap.
 #[derive(Clone, Debug)]
@@ -46,12 +46,12 @@ impl Drop for PowerFails {
 /// Keeps what the recorder takes, until nobody can say anything any more.
 #[derive(Debug)]
 pub(crate) struct Kept {
-    task: JoinHandle<Result<Vec<Operation>, Trouble>>,
+    task: JoinHandle<Result<Vec<Operation>, RunError>>,
 }
 
 /// A recorder that writes to `path`, and its other end.
-pub(crate) fn start(path: &Path) -> Result<(Recorder, Kept), Trouble> {
-    let file = File::create(path).map_err(Trouble::io("make", path))?;
+pub(crate) fn start(path: &Path) -> Result<(Recorder, Kept), RunError> {
+    let file = File::create(path).map_err(RunError::io("make", path))?;
     let (sender, operations) = mpsc::unbounded_channel();
     let task = tokio::spawn(keep(operations, BufWriter::new(file), path.to_owned()));
     let recorder = Recorder { began: Instant::now(), sender, shared: Arc::default() };
@@ -62,20 +62,20 @@ async fn keep(
     mut operations: mpsc::UnboundedReceiver<Operation>,
     mut file: BufWriter<File>,
     path: PathBuf,
-) -> Result<Vec<Operation>, Trouble> {
+) -> Result<Vec<Operation>, RunError> {
     let mut kept = Vec::new();
     while let Some(operation) = operations.recv().await {
-        writeln!(file, "{}", line_of(&operation)).map_err(Trouble::io("write", &path))?;
+        writeln!(file, "{}", to_json_line(&operation)).map_err(RunError::io("write", &path))?;
         kept.push(operation);
     }
-    file.flush().map_err(Trouble::io("write", &path))?;
+    file.flush().map_err(RunError::io("write", &path))?;
     Ok(kept)
 }
 
 impl Kept {
     /// All operations, once every recorder has been dropped.
-    pub(crate) async fn all(self) -> Result<Vec<Operation>, Trouble> {
-        self.task.await.map_err(|error| Trouble::unusable("the history", error))?
+    pub(crate) async fn all(self) -> Result<Vec<Operation>, RunError> {
+        self.task.await.map_err(|error| RunError::invalid("the history", error))?
     }
 }
 
@@ -94,7 +94,7 @@ impl Recorder {
     pub(crate) fn record(&self, mut operation: Operation) {
         if self.shared.power_is_failing.load(Ordering::SeqCst) && operation.is_answered() {
             operation.outcome = Outcome::Unknown;
-            operation.words = "answered while the power was failing".to_owned();
+            operation.message = "answered while the power was failing".to_owned();
             self.shared.doubted.fetch_add(1, Ordering::Relaxed);
         }
         if operation.is_answered() {
@@ -143,19 +143,19 @@ mod tests {
         let record = None;
         let called_ns = 1;
         let returned_ns = 2;
-        let words = String::new();
-        Operation { client, request, record, called_ns, returned_ns, key, call: Call::Get, outcome, words }
+        let message = String::new();
+        Operation { client, request, record, called_ns, returned_ns, key, call: Call::Get, outcome, message }
     }
 
     #[tokio::test]
     async fn answers_count_again_once_the_fault_is_over_even_where_it_broke_off() {
         let directory = tempfile::tempdir().unwrap();
         let (recorder, kept) = start(&directory.path().join("history.jsonl")).unwrap();
-        let broken_off = || -> Result<(), Trouble> {
+        let broken_off = || -> Result<(), RunError> {
             let _dark = recorder.power_fails();
             assert_eq!(recorder.power_epoch(), None);
             recorder.record(found());
-            Err(Trouble::unusable("a disk", "it does not unmount"))
+            Err(RunError::invalid("a disk", "it does not unmount"))
         };
         broken_off().unwrap_err();
         assert_eq!(recorder.power_epoch(), Some(1));

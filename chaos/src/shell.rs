@@ -4,20 +4,20 @@ use std::{ffi::OsStr, process::Stdio};
 
 use tokio::process::Command;
 
-use crate::error::Trouble;
+use crate::error::RunError;
 
 /// Runs a program to its end; what it wrote to its standard output.
-pub(crate) async fn run<S: AsRef<OsStr>>(program: &str, arguments: impl IntoIterator<Item = S>) -> Result<String, Trouble> {
+pub(crate) async fn run<S: AsRef<OsStr>>(program: &str, arguments: impl IntoIterator<Item = S>) -> Result<String, RunError> {
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::null());
     output(command).await
 }
 
 /// Runs a prepared command. Dropping the future kills it.
-pub(crate) async fn output(mut command: Command) -> Result<String, Trouble> {
+pub(crate) async fn output(mut command: Command) -> Result<String, RunError> {
     command.kill_on_drop(true);
     let told = shown(&command);
-    let failed = |why: String| Trouble::Program { command: told.clone(), why };
+    let failed = |why: String| RunError::Program { command: told.clone(), why };
     let output = command.output().await.map_err(|error| failed(error.to_string()))?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
@@ -27,14 +27,14 @@ pub(crate) async fn output(mut command: Command) -> Result<String, Trouble> {
 }
 
 /// Runs a line of words, none of which holds a space.
-pub(crate) async fn words(line: &str) -> Result<String, Trouble> {
+pub(crate) async fn words(line: &str) -> Result<String, RunError> {
     let mut words = line.split(' ');
     let program = words.next().unwrap_or_default();
     run(program, words).await
 }
 
 /// Runs a line of an operator's by the shell.
-pub(crate) async fn line(line: &str) -> Result<String, Trouble> {
+pub(crate) async fn line(line: &str) -> Result<String, RunError> {
     run("sh", ["-c", line]).await
 }
 

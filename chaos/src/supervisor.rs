@@ -9,9 +9,9 @@ use std::{
 use tokio::{sync::oneshot, task::JoinHandle};
 
 use crate::{
-    cluster::{self, Stage},
+    cluster::{self, LocalCluster},
+    progress,
     recorder::Recorder,
-    say,
 };
 
 const LOOK: Duration = Duration::from_millis(500);
@@ -22,14 +22,14 @@ const COME_BACK: Duration = Duration::from_secs(5);
 type Deaths = Arc<Mutex<Vec<String>>>;
 
 /// The running watch.
-pub(crate) struct Watch {
+pub(crate) struct Supervisor {
     deaths: Deaths,
     stop: oneshot::Sender<()>,
     task: JoinHandle<()>,
 }
 
-impl Watch {
-    pub(crate) fn start(stage: Arc<Stage>, recorder: Recorder) -> Watch {
+impl Supervisor {
+    pub(crate) fn start(stage: Arc<LocalCluster>, recorder: Recorder) -> Supervisor {
         let deaths = Deaths::default();
         let (stop, mut stopped) = oneshot::channel();
         let seen = deaths.clone();
@@ -42,7 +42,7 @@ impl Watch {
                 }
             }
         });
-        Watch { deaths, stop, task }
+        Supervisor { deaths, stop, task }
     }
 
     /// Ends it; who had ended by itself.
@@ -55,26 +55,26 @@ impl Watch {
 }
 
 /// A node that a fault has at the moment is the fault's.
-async fn look(stage: &Stage, recorder: &Recorder, deaths: &Deaths, started: &mut HashMap<u64, Instant>) {
+async fn look(stage: &LocalCluster, recorder: &Recorder, deaths: &Deaths, started: &mut HashMap<u64, Instant>) {
     for (id, node) in stage.nodes() {
         let Ok(mut node) = node.try_lock() else { continue };
         let came_back = started.get(&id).is_none_or(|started| started.elapsed() > COME_BACK);
-        if !node.is_meant_to_run || node.is_running() || !came_back {
+        if !node.should_run || node.is_running() || !came_back {
             continue;
         }
         let at = recorder.now_ms() as f64 / 1e3;
-        let told = format!("node {id} ended by itself at {at:.1} s: {}", node.last_words(2).replace('\n', " / "));
-        say(&told);
+        let told = format!("node {id} ended by itself at {at:.1} s: {}", node.log_tail(2).replace('\n', " / "));
+        progress(&told);
         deaths.lock().unwrap_or_else(PoisonError::into_inner).push(told);
         // A fault that missed may have left its disk as it was.
         if let Some(disk) = node.disk.clone()
-            && let Err(trouble) = cluster::mend(&mut node, &disk).await
+            && let Err(error) = cluster::mend(&mut node, &disk).await
         {
-            say(&format!("the disk of node {id}: {trouble}"));
+            progress(&format!("the disk of node {id}: {error}"));
         }
         started.insert(id, Instant::now());
-        if let Err(trouble) = node.start() {
-            say(&format!("node {id} was not started again: {trouble}"));
+        if let Err(error) = node.start() {
+            progress(&format!("node {id} was not started again: {error}"));
         }
     }
 }

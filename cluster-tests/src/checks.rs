@@ -2,10 +2,10 @@
 
 use crate::processes::ProcessCluster;
 use crate::workload::{ENVIRONMENT, History};
-use chaos_history::{FinalRegister, Operation, Record, Verdict};
+use chaos_history::{CheckResult, FinalSecret, Operation, Record};
 use chaos_history::{
-    exactly_once, journal_is_the_history, never_stale, nothing_acknowledged_is_lost, nothing_is_made_up,
-    nothing_revealed_without_record, replicas_are_equal,
+    every_read_is_audited, exactly_once, journal_matches_history, no_lost_writes, no_phantom_values, no_stale_reads,
+    replicas_agree,
 };
 use chaos_rig::evidence;
 use proto::v1;
@@ -18,14 +18,14 @@ use proto_client::Client;
 pub async fn the_journal_verifies(client: &Client) -> Vec<Record> {
     let journal = evidence::journal(client, 1).await.expect("a node exports its journal");
     assert_eq!(journal.first_seq, 1, "the journal is whole");
-    assert_eq!(journal.flaw, None);
+    assert_eq!(journal.violation, None);
     // With no operations, this checks only that numbers have no gap and that stamps increase.
-    is_kept(&journal_is_the_history(&[], &journal.records));
+    holds(&journal_matches_history(&[], &journal.records));
     journal.records
 }
 
 /// The secrets of the writers as they stand, each with the versions that are kept.
-async fn final_secrets(client: &Client, history: &History) -> Vec<FinalRegister> {
+async fn final_secrets(client: &Client, history: &History) -> Vec<FinalSecret> {
     let mut secrets = Vec::new();
     for writes in history.writes.iter().filter(|writes| writes.iter().any(Operation::is_answered)) {
         let secret = evidence::secret(client, ENVIRONMENT, &writes[0].key, evidence::text).await;
@@ -41,7 +41,7 @@ async fn final_secrets(client: &Client, history: &History) -> Vec<FinalRegister>
 pub async fn all_nodes_agree(clients: &[Client]) {
     // The judge wants two nodes to compare, and a cluster may have one.
     if clients.len() > 1 {
-        is_kept(&replicas_are_equal(&evidence::standings(clients).await.expect("each node tells where it stands")));
+        holds(&replicas_agree(&evidence::replica_states(clients).await.expect("each node tells where it stands")));
     }
 }
 
@@ -57,19 +57,19 @@ pub async fn everything_holds(cluster: &ProcessCluster, history: &History) {
     all_nodes_agree(&clients).await;
     let operations: Vec<Operation> = history.writes.iter().flatten().chain(&history.reads).cloned().collect();
     let secrets = final_secrets(&clients[0], history).await;
-    is_kept(&nothing_acknowledged_is_lost(&operations, &secrets));
-    is_kept(&nothing_is_made_up(&operations, &secrets));
-    is_kept(&never_stale(&operations));
+    holds(&no_lost_writes(&operations, &secrets));
+    holds(&no_phantom_values(&operations, &secrets));
+    holds(&no_stale_reads(&operations));
     for client in &clients {
         let records = the_journal_verifies(client).await;
-        is_kept(&exactly_once(&operations, &records));
-        is_kept(&nothing_revealed_without_record(&operations, &records));
-        is_kept(&journal_is_the_history(&operations, &records));
+        holds(&exactly_once(&operations, &records));
+        holds(&every_read_is_audited(&operations, &records));
+        holds(&journal_matches_history(&operations, &records));
     }
 }
 
-fn is_kept(verdict: &Verdict) {
-    assert!(verdict.is_kept(), "{verdict}");
+fn holds(verdict: &CheckResult) {
+    assert!(verdict.holds(), "{verdict}");
 }
 
 /// Checks that each path has its value. It reads in batches, which cost the cluster a fraction of single reads.

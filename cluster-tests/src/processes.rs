@@ -145,7 +145,7 @@ impl ProcessCluster {
     pub fn ended(&mut self) -> Vec<usize> {
         let mut ended = Vec::new();
         for (node, slot) in self.children.iter_mut().enumerate() {
-            if slot.as_mut().is_some_and(|child| child.ended().is_some()) {
+            if slot.as_mut().is_some_and(|child| child.exit_status().is_some()) {
                 *slot = None;
                 ended.push(node);
             }
@@ -350,7 +350,7 @@ impl ProcessCluster {
     /// # Panics
     /// When it is not running or runs on.
     pub fn wait_ended(&mut self, node: usize, patience: Duration) -> Option<i32> {
-        let ended = self.children[node].as_mut().expect("only a running node ends").blocking_ends_within(patience);
+        let ended = self.children[node].as_mut().expect("only a running node ends").blocking_wait_for_exit(patience);
         let status = ended.unwrap_or_else(|error| panic!("{error}{}", self.log_tails()));
         self.children[node] = None;
         status.code()

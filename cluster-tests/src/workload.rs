@@ -154,7 +154,7 @@ fn begun(client: usize, writer: usize, call: Call) -> Operation {
         key: path_of(writer),
         call,
         outcome: Outcome::Unknown,
-        words: String::new(),
+        message: String::new(),
     }
 }
 

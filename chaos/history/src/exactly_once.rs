@@ -7,14 +7,14 @@ use uuid::Uuid;
 use crate::{
     journal::Record,
     operation::{Call, Operation, Outcome},
-    result::{Finding, Verdict},
+    result::{CheckResult, Finding},
 };
 
 /// No request made two versions, no version was made by two requests, no value stands at two versions, and no request has two
 /// records that changed something. Without the journal at hand, `records` is empty.
 #[must_use]
-pub fn exactly_once(operations: &[Operation], records: &[Record]) -> Verdict {
-    let mut verdict = Verdict::of("a request is done once, however often it was sent", operations.len() + records.len());
+pub fn exactly_once(operations: &[Operation], records: &[Record]) -> CheckResult {
+    let mut verdict = CheckResult::of("a request is done once, however often it was sent", operations.len() + records.len());
     one_version_a_request(operations, &mut verdict);
     one_request_a_version(operations, &mut verdict);
     one_version_a_value(operations, &mut verdict);
@@ -22,7 +22,7 @@ pub fn exactly_once(operations: &[Operation], records: &[Record]) -> Verdict {
     verdict
 }
 
-fn one_version_a_request(operations: &[Operation], verdict: &mut Verdict) {
+fn one_version_a_request(operations: &[Operation], verdict: &mut CheckResult) {
     let mut told: HashMap<(Uuid, &str), &Operation> = HashMap::new();
     for operation in operations.iter().filter(|operation| operation.changed_version().is_some()) {
         let first = *told.entry((operation.request, &operation.key)).or_insert(operation);
@@ -33,7 +33,7 @@ fn one_version_a_request(operations: &[Operation], verdict: &mut Verdict) {
     }
 }
 
-fn one_request_a_version(operations: &[Operation], verdict: &mut Verdict) {
+fn one_request_a_version(operations: &[Operation], verdict: &mut CheckResult) {
     let mut makers: HashMap<(&str, u64), &Operation> = HashMap::new();
     for operation in operations {
         let Outcome::Written { version } = operation.outcome else { continue };
@@ -45,7 +45,7 @@ fn one_request_a_version(operations: &[Operation], verdict: &mut Verdict) {
     }
 }
 
-fn one_version_a_value(operations: &[Operation], verdict: &mut Verdict) {
+fn one_version_a_value(operations: &[Operation], verdict: &mut CheckResult) {
     let mut places: HashMap<(&str, &str), (u64, &Operation)> = HashMap::new();
     for operation in operations {
         let (value, version) = match (&operation.call, &operation.outcome) {
@@ -61,7 +61,7 @@ fn one_version_a_value(operations: &[Operation], verdict: &mut Verdict) {
     }
 }
 
-fn one_change_a_request(operations: &[Operation], records: &[Record], verdict: &mut Verdict) {
+fn one_change_a_request(operations: &[Operation], records: &[Record], verdict: &mut CheckResult) {
     let mut changes: HashMap<(Uuid, &str), u64> = HashMap::new();
     for record in records.iter().filter(|record| record.is_change()) {
         if let Some(first) = changes.insert((record.request, &record.subject), record.seq) {

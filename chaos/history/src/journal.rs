@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use crate::{
     operation::{Call, Operation, Outcome},
-    result::{Finding, Verdict},
+    result::{CheckResult, Finding},
 };
 
 /// Operation numbers of the journal that a history knows.
@@ -102,7 +102,7 @@ impl Record {
 /// Every value that somebody was given has a record of its own that says so: the request, the secret and the version. Where the
 /// answer names its record, it is that one.
 #[must_use]
-pub fn nothing_revealed_without_record(operations: &[Operation], records: &[Record]) -> Verdict {
+pub fn every_read_is_audited(operations: &[Operation], records: &[Record]) -> CheckResult {
     let mut recorded: HashMap<(Uuid, &str, u64), usize> = HashMap::new();
     let mut by_seq: HashMap<u64, &Record> = HashMap::new();
     for record in records.iter().filter(|record| record.is_revelation()) {
@@ -110,7 +110,7 @@ pub fn nothing_revealed_without_record(operations: &[Operation], records: &[Reco
         by_seq.insert(record.seq, record);
     }
     let revealed = operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Found { .. }));
-    let mut verdict = Verdict::of("no value was revealed without its record", revealed.clone().count());
+    let mut verdict = CheckResult::of("no value was revealed without its record", revealed.clone().count());
     for operation in revealed {
         let Outcome::Found { version, .. } = operation.outcome else { continue };
         let own = (operation.request, operation.key.as_str(), version);
@@ -138,8 +138,8 @@ pub fn nothing_revealed_without_record(operations: &[Operation], records: &[Reco
 /// the history; no record stands before one that was answered before it was asked for; and the changes, in the journal's order, make
 /// the versions that they say. `records` are those made while the history was, without a gap.
 #[must_use]
-pub fn journal_is_the_history(operations: &[Operation], records: &[Record]) -> Verdict {
-    let mut verdict = Verdict::of("the journal is the history", operations.len() + records.len());
+pub fn journal_matches_history(operations: &[Operation], records: &[Record]) -> CheckResult {
+    let mut verdict = CheckResult::of("the journal is the history", operations.len() + records.len());
     records_follow_each_other(records, &mut verdict);
     let places = Places::of(records);
     for operation in operations {
@@ -153,7 +153,7 @@ pub fn journal_is_the_history(operations: &[Operation], records: &[Record]) -> V
     verdict
 }
 
-fn records_follow_each_other(records: &[Record], verdict: &mut Verdict) {
+fn records_follow_each_other(records: &[Record], verdict: &mut CheckResult) {
     for pair in records.windows(2) {
         if pair[1].seq != pair[0].seq + 1 {
             verdict.violated(Finding::new(format!("record {} follows record {}", pair[1].seq, pair[0].seq), []));
@@ -184,7 +184,7 @@ impl<'a> Places<'a> {
         let own = self.records(operation.request).iter().filter(|record| record.subject == operation.key);
         let changes: Vec<_> = own.clone().filter(|record| record.is_change()).collect();
         match operation.outcome {
-            Outcome::Written { version } | Outcome::Hidden { version } => match changes.as_slice() {
+            Outcome::Written { version } | Outcome::Deleted { version } => match changes.as_slice() {
                 [] => Some("it was acknowledged, and no record says so".to_owned()),
                 [record] if record.version != version => {
                     Some(format!("v{version} was acknowledged, and record {} says v{}", record.seq, record.version))
@@ -200,7 +200,7 @@ impl<'a> Places<'a> {
             }
             Outcome::Unknown if changes.len() > 1 => Some(format!("{} records say that it was done", changes.len())),
             // A listing's record names its prefix.
-            Outcome::Seen { .. } if self.records(operation.request).is_empty() => {
+            Outcome::Listed { .. } if self.records(operation.request).is_empty() => {
                 Some("it was listed, and no record says so".to_owned())
             }
             _ => None,
@@ -208,7 +208,7 @@ impl<'a> Places<'a> {
     }
 }
 
-fn nobody_else_changed(operations: &[Operation], records: &[Record], verdict: &mut Verdict) {
+fn nobody_else_changed(operations: &[Operation], records: &[Record], verdict: &mut CheckResult) {
     let keys: HashSet<&str> = operations.iter().map(|operation| operation.key.as_str()).collect();
     let asked: HashSet<(Uuid, &str)> = operations
         .iter()
@@ -225,7 +225,7 @@ fn nobody_else_changed(operations: &[Operation], records: &[Record], verdict: &m
 
 /// An operation that was asked for after another had been answered has a later record. Where it was sent several times, any of its
 /// records may be the one that was answered.
-fn order_agrees_with_real_time(operations: &[Operation], places: &Places<'_>, verdict: &mut Verdict) {
+fn order_agrees_with_real_time(operations: &[Operation], places: &Places<'_>, verdict: &mut CheckResult) {
     struct Placed<'a> {
         operation: &'a Operation,
         first: u64,
@@ -236,7 +236,7 @@ fn order_agrees_with_real_time(operations: &[Operation], places: &Places<'_>, ve
             return Some(Placed { operation, first: seq, last: seq });
         }
         let records = places.records(operation.request);
-        let own = records.iter().filter(|record| record.subject == operation.key || matches!(operation.call, Call::Look));
+        let own = records.iter().filter(|record| record.subject == operation.key || matches!(operation.call, Call::List));
         let own = own.filter(|record| operation.changed_version().is_none() || record.is_change());
         let seqs: Vec<u64> = own.map(|record| record.seq).collect();
         Some(Placed { operation, first: *seqs.first()?, last: *seqs.last()? })
@@ -264,7 +264,7 @@ fn order_agrees_with_real_time(operations: &[Operation], places: &Places<'_>, ve
 }
 
 /// Replays the records of secrets that began within them. Reads of the history are of the newest version; others may be of any.
-fn versions_count_up(records: &[Record], operations: &[Operation], verdict: &mut Verdict) {
+fn versions_count_up(records: &[Record], operations: &[Operation], verdict: &mut CheckResult) {
     let keys: HashSet<&str> = operations.iter().map(|operation| operation.key.as_str()).collect();
     let found = || operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Found { .. }));
     let requests: HashSet<Uuid> = found().map(|operation| operation.request).collect();

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use crate::{
     operation::{Call, Expect, Operation, Outcome},
     register::{Register, Values},
-    result::{Finding, Verdict},
+    result::{CheckResult, Finding},
 };
 
 /// Places looked at for one secret before the search is given up.
@@ -25,8 +25,8 @@ const CONTEXT: usize = 6;
 /// Whether each secret has an order of its operations that explains all answers and agrees with real time. `budget` bounds the places
 /// looked at for one secret.
 #[must_use]
-pub fn linearizable(operations: &[Operation], budget: usize) -> Verdict {
-    let mut verdict = Verdict::of("each secret has one order of its operations that explains every answer", operations.len());
+pub fn linearizable(operations: &[Operation], budget: usize) -> CheckResult {
+    let mut verdict = CheckResult::of("each secret has one order of its operations that explains every answer", operations.len());
     let mut by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for operation in operations {
         by_key.entry(&operation.key).or_default().push(operation);

@@ -27,8 +27,8 @@ pub struct Operation {
     /// What came of it.
     pub outcome: Outcome,
     /// What the cluster said besides, where it refused or was lost.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub words: String,
+    #[serde(rename = "words", default, skip_serializing_if = "String::is_empty")]
+    pub message: String,
 }
 
 /// What was asked of one secret.
@@ -45,7 +45,8 @@ pub enum Call {
     /// Read the newest version.
     Get,
     /// Look at it in a listing that shows hidden ones too.
-    Look,
+    #[serde(rename = "look")]
+    List,
     /// Hide the newest version.
     Delete,
 }
@@ -79,14 +80,16 @@ pub enum Outcome {
         value: String,
     },
     /// A listing showed this.
-    Seen {
+    #[serde(rename = "seen")]
+    Listed {
         /// The newest version; 0 where the secret was not listed.
         version: u64,
         /// Whether it was not hidden.
         live: bool,
     },
     /// A delete hid this version.
-    Hidden {
+    #[serde(rename = "hidden")]
+    Deleted {
         /// Its number.
         version: u64,
     },
@@ -118,7 +121,7 @@ impl Operation {
     #[must_use]
     pub fn changed_version(&self) -> Option<u64> {
         match self.outcome {
-            Outcome::Written { version } | Outcome::Hidden { version } => Some(version),
+            Outcome::Written { version } | Outcome::Deleted { version } => Some(version),
             _ => None,
         }
     }
@@ -135,16 +138,16 @@ impl fmt::Display for Operation {
             Call::Put { value, expect: Expect::Absent } => write!(formatter, "put {key} {value} where absent")?,
             Call::Put { value, expect: Expect::Version(version) } => write!(formatter, "put {key} {value} over v{version}")?,
             Call::Get => write!(formatter, "get {key}")?,
-            Call::Look => write!(formatter, "list {key}")?,
+            Call::List => write!(formatter, "list {key}")?,
             Call::Delete => write!(formatter, "delete {key}")?,
         }
         match &self.outcome {
             Outcome::Written { version } => write!(formatter, " → v{version}")?,
             Outcome::Found { version, value } => write!(formatter, " → v{version} {value}")?,
-            Outcome::Seen { version: 0, .. } => write!(formatter, " → not there")?,
-            Outcome::Seen { version, live: true } => write!(formatter, " → v{version}")?,
-            Outcome::Seen { version, live: false } => write!(formatter, " → v{version}, hidden")?,
-            Outcome::Hidden { version } => write!(formatter, " → hid v{version}")?,
+            Outcome::Listed { version: 0, .. } => write!(formatter, " → not there")?,
+            Outcome::Listed { version, live: true } => write!(formatter, " → v{version}")?,
+            Outcome::Listed { version, live: false } => write!(formatter, " → v{version}, hidden")?,
+            Outcome::Deleted { version } => write!(formatter, " → hid v{version}")?,
             Outcome::Refused { found: Some(found) } => write!(formatter, " → refused, at v{found}")?,
             Outcome::Refused { found: None } => write!(formatter, " → refused")?,
             Outcome::NotDone => write!(formatter, " → not done")?,

@@ -52,8 +52,8 @@ impl Register {
                 (self.live && self.newest == *version && self.value == values.found).then_some(self)
             }
             (Call::Get | Call::Delete, Outcome::Refused { found }) => (!self.live && self.is_what_was(*found)).then_some(self),
-            (Call::Look, Outcome::Seen { version, live }) => (self.newest == *version && self.live == *live).then_some(self),
-            (Call::Delete, Outcome::Hidden { version }) => {
+            (Call::List, Outcome::Listed { version, live }) => (self.newest == *version && self.live == *live).then_some(self),
+            (Call::Delete, Outcome::Deleted { version }) => {
                 (self.live && self.newest == *version).then_some(Register { live: false, ..self })
             }
             (Call::Delete, Outcome::Unknown) => self.live.then_some(Register { live: false, ..self }),

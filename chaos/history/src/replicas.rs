@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::result::{Finding, Verdict};
+use crate::result::{CheckResult, Finding};
 
 /// Where one node stood.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Standing {
+pub struct ReplicaState {
     /// Which node.
     pub node: u64,
     /// The newest record that it had applied.
@@ -21,15 +21,16 @@ pub struct Standing {
 
 /// Nodes at the same record agree. That no record was seen at two nodes decides nothing.
 #[must_use]
-pub fn replicas_are_equal(standings: &[Standing]) -> Verdict {
-    let mut verdict = Verdict::of("nodes at the same record stand at the same chain and the same state", standings.len());
-    let mut by_seq: BTreeMap<u64, Vec<&Standing>> = BTreeMap::new();
-    for standing in standings {
+pub fn replicas_agree(replica_states: &[ReplicaState]) -> CheckResult {
+    let mut verdict =
+        CheckResult::of("nodes at the same record stand at the same chain and the same state", replica_states.len());
+    let mut by_seq: BTreeMap<u64, Vec<&ReplicaState>> = BTreeMap::new();
+    for standing in replica_states {
         by_seq.entry(standing.seq).or_default().push(standing);
     }
     let mut compared = 0;
-    for (seq, standings) in by_seq {
-        for pair in standings.windows(2).filter(|pair| pair[0].node != pair[1].node) {
+    for (seq, replica_states) in by_seq {
+        for pair in replica_states.windows(2).filter(|pair| pair[0].node != pair[1].node) {
             compared += 1;
             let one = pair[0];
             let other = pair[1];

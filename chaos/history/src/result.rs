@@ -11,27 +11,31 @@ const FINDINGS_MAX: usize = 20;
 /// Operations shown with one finding.
 const OPERATIONS_MAX: usize = 24;
 
-/// How a promise was kept.
+/// How a invariant was kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum Judgement {
+pub enum Status {
     /// It was.
-    Kept,
+    #[serde(rename = "kept")]
+    Holds,
     /// It was broken.
     Violated,
     /// The search was given up: as bad as a violation, because nobody knows.
     Undecided,
 }
 
-/// One promise, judged.
+/// One invariant, judged.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Verdict {
-    /// The promise in words.
-    pub promise: String,
+pub struct CheckResult {
+    /// The invariant in words.
+    #[serde(rename = "promise")]
+    pub invariant: String,
     /// Whether it was kept.
-    pub judgement: Judgement,
+    #[serde(rename = "judgement")]
+    pub status: Status,
     /// How many things were looked at.
-    pub looked_at: usize,
+    #[serde(rename = "looked_at")]
+    pub examined: usize,
     /// What was found, the first twenty.
     pub findings: Vec<Finding>,
     /// All findings, those that are not shown included.
@@ -42,7 +46,8 @@ pub struct Verdict {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
     /// What is wrong, in words.
-    pub what: String,
+    #[serde(rename = "what")]
+    pub description: String,
     /// The operations concerned, in the order in which they were asked for.
     pub operations: Vec<Operation>,
 }
@@ -52,25 +57,25 @@ impl Finding {
         let mut operations: Vec<Operation> = operations.into_iter().collect();
         operations.sort_by_key(|operation| operation.called_ns);
         operations.truncate(OPERATIONS_MAX);
-        Finding { what: what.into(), operations }
+        Finding { description: what.into(), operations }
     }
 }
 
-impl Verdict {
-    pub(crate) fn of(promise: &str, looked_at: usize) -> Verdict {
-        let promise = promise.to_owned();
-        Verdict { promise, judgement: Judgement::Kept, looked_at, findings: Vec::new(), findings_total: 0 }
+impl CheckResult {
+    pub(crate) fn of(invariant: &str, examined: usize) -> CheckResult {
+        let invariant = invariant.to_owned();
+        CheckResult { invariant, status: Status::Holds, examined, findings: Vec::new(), findings_total: 0 }
     }
 
     pub(crate) fn violated(&mut self, finding: Finding) {
-        self.judgement = Judgement::Violated;
+        self.status = Status::Violated;
         self.add(finding);
     }
 
     /// A violation that was found elsewhere outweighs a doubt.
     pub(crate) fn undecided(&mut self, finding: Finding) {
-        if self.judgement == Judgement::Kept {
-            self.judgement = Judgement::Undecided;
+        if self.status == Status::Holds {
+            self.status = Status::Undecided;
         }
         self.add(finding);
     }
@@ -82,23 +87,23 @@ impl Verdict {
         }
     }
 
-    /// Whether the promise was kept. An undecided search was not a proof.
+    /// Whether the invariant was kept. An undecided search was not a proof.
     #[must_use]
-    pub fn is_kept(&self) -> bool {
-        self.judgement == Judgement::Kept
+    pub fn holds(&self) -> bool {
+        self.status == Status::Holds
     }
 }
 
-impl fmt::Display for Verdict {
+impl fmt::Display for CheckResult {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let word = match self.judgement {
-            Judgement::Kept => "kept",
-            Judgement::Violated => "VIOLATED",
-            Judgement::Undecided => "UNDECIDED",
+        let word = match self.status {
+            Status::Holds => "kept",
+            Status::Violated => "VIOLATED",
+            Status::Undecided => "UNDECIDED",
         };
-        write!(formatter, "{word}: {} ({} looked at)", self.promise, self.looked_at)?;
+        write!(formatter, "{word}: {} ({} looked at)", self.invariant, self.examined)?;
         for finding in &self.findings {
-            write!(formatter, "\n  {}", finding.what)?;
+            write!(formatter, "\n  {}", finding.description)?;
             for operation in &finding.operations {
                 write!(formatter, "\n    {operation}")?;
             }

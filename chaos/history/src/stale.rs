@@ -6,13 +6,13 @@ use std::collections::BTreeMap;
 
 use crate::{
     operation::{Operation, Outcome},
-    result::{Finding, Verdict},
+    result::{CheckResult, Finding},
 };
 
 /// No answer names a version older than one that had been acknowledged, or shown, to anybody before the question left.
 #[must_use]
-pub fn never_stale(operations: &[Operation]) -> Verdict {
-    let mut verdict = Verdict::of("no answer is older than what was known before it was asked for", operations.len());
+pub fn no_stale_reads(operations: &[Operation]) -> CheckResult {
+    let mut verdict = CheckResult::of("no answer is older than what was known before it was asked for", operations.len());
     let mut by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for operation in operations.iter().filter(|operation| newest_named(operation).is_some()) {
         by_key.entry(&operation.key).or_default().push(operation);
@@ -49,8 +49,8 @@ fn newest_named(operation: &Operation) -> Option<u64> {
     match operation.outcome {
         Outcome::Written { version }
         | Outcome::Found { version, .. }
-        | Outcome::Seen { version, .. }
-        | Outcome::Hidden { version } => Some(version),
+        | Outcome::Listed { version, .. }
+        | Outcome::Deleted { version } => Some(version),
         Outcome::Refused { found } => found,
         Outcome::NotDone | Outcome::Unknown => None,
     }

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use chaos_history::{FinalRegister, FinalVersion, Held, Record, Standing, replicas_are_equal};
+use chaos_history::{FinalSecret, FinalVersion, Record, ReplicaState, VersionContent, replicas_agree};
 use futures::StreamExt;
 use proto_client::{Client, v1};
 use proto_record::{chain, leaf::Leaf};
@@ -38,7 +38,7 @@ pub async fn secret(
     environment: &str,
     path: &str,
     name_of: fn(Option<&v1::Value>) -> String,
-) -> Result<FinalRegister, RigError> {
+) -> Result<FinalSecret, RigError> {
     let asked = v1::HistoryRequest { environment: environment.to_owned(), path: path.to_owned() };
     let history = client.secrets().history(asked).await.map_err(RigError::call("look at a secret's versions"))?;
     let kept = history.versions;
@@ -46,18 +46,18 @@ pub async fn secret(
     let request = v1::GetManyRequest { environment: environment.to_owned(), items };
     let answers = client.secrets().get_many(request).await.map_err(RigError::call("read a secret's versions"))?;
     let versions = kept.into_iter().zip(answers.results).map(|(kept, result)| {
-        let held = match result.result {
-            Some(v1::get_many_result::Result::Found(found)) => Held::Value(name_of(found.value.as_ref())),
-            _ if kept.state() != v1::VersionState::Live => Held::Hidden,
-            Some(v1::get_many_result::Result::Refused(refused)) => Held::Unreadable(refused.message),
-            None => Held::Unreadable("it was not answered".to_owned()),
+        let content = match result.result {
+            Some(v1::get_many_result::Result::Found(found)) => VersionContent::Value(name_of(found.value.as_ref())),
+            _ if kept.state() != v1::VersionState::Live => VersionContent::Deleted,
+            Some(v1::get_many_result::Result::Refused(refused)) => VersionContent::Unreadable(refused.message),
+            None => VersionContent::Unreadable("it was not answered".to_owned()),
         };
-        FinalVersion { version: kept.version, held }
+        FinalVersion { version: kept.version, content }
     });
     let secret = history.secret.unwrap_or_default();
     let newest = secret.newest_version;
     let versions_kept = u64::from(secret.max_versions);
-    Ok(FinalRegister { key: path.to_owned(), newest, versions_kept, versions: versions.collect() })
+    Ok(FinalSecret { key: path.to_owned(), newest, versions_kept, versions: versions.collect() })
 }
 
 /// Where the nodes stand, at one record. Each client asks one node. They are asked until they agree or a minute is over, and what
@@ -65,13 +65,13 @@ pub async fn secret(
 ///
 /// # Errors
 /// When one does not answer in that time.
-pub async fn standings(nodes: &[Client]) -> Result<Vec<Standing>, RigError> {
+pub async fn replica_states(nodes: &[Client]) -> Result<Vec<ReplicaState>, RigError> {
     let deadline = Instant::now() + SETTLE;
     loop {
-        let standings = stand(nodes).await;
-        let equal = standings.as_ref().is_ok_and(|standings| replicas_are_equal(standings).is_kept());
+        let replica_states = stand(nodes).await;
+        let equal = replica_states.as_ref().is_ok_and(|replica_states| replicas_agree(replica_states).holds());
         if equal || Instant::now() > deadline {
-            return standings;
+            return replica_states;
         }
         tokio::time::sleep(ASK_AGAIN).await;
     }
@@ -79,23 +79,23 @@ pub async fn standings(nodes: &[Client]) -> Result<Vec<Standing>, RigError> {
 
 /// Each question is itself a record, so nodes are compared at the lowest record that one of them named. States do not move with
 /// questions, so their digests are compared as they are.
-async fn stand(nodes: &[Client]) -> Result<Vec<Standing>, RigError> {
+async fn stand(nodes: &[Client]) -> Result<Vec<ReplicaState>, RigError> {
     let mut statuses = Vec::new();
     for client in nodes {
         let status = client.with_timeout(CALL).cluster().status(v1::StatusRequest {}).await;
         statuses.push(status.map_err(RigError::call("ask a node where it stands"))?);
     }
     let lowest = statuses.iter().map(|status| status.seq).min().unwrap_or(0);
-    let mut standings = Vec::new();
+    let mut replica_states = Vec::new();
     for (client, status) in nodes.iter().zip(statuses) {
         let node = status.node_id;
         let request = v1::ExportRequest { from_seq: lowest, to_seq: lowest };
         let mut records = client.audit().export(request).await.map_err(RigError::call("read one record"))?;
         let record = records.next().await.and_then(Result::ok);
         let record = record.ok_or_else(|| RigError::new(format!("node {node}"), format!("it has no record {lowest}")))?;
-        standings.push(Standing { node, seq: lowest, chain: hex(&record.chain), digest: hex(&status.state_digest) });
+        replica_states.push(ReplicaState { node, seq: lowest, chain: hex(&record.chain), digest: hex(&status.state_digest) });
     }
-    Ok(standings)
+    Ok(replica_states)
 }
 
 /// One node's journal, checked link by link.
@@ -106,7 +106,7 @@ pub struct Journal {
     /// From there to the head.
     pub records: Vec<Record>,
     /// The first thing that does not fit.
-    pub flaw: Option<String>,
+    pub violation: Option<String>,
 }
 
 /// Exports a node's journal from `from_seq`, or from the first record that it holds, and recomputes its chain up to its head.
@@ -140,7 +140,7 @@ impl Walk {
         let first_seq = head.first_seq.max(from_seq);
         let cluster: [u8; 16] = head.cluster_id.as_ref().try_into().unwrap_or_default();
         let link = (first_seq == 1).then(|| chain::genesis(&cluster));
-        Walk { journal: Journal { first_seq, records: Vec::new(), flaw: None }, next: first_seq, link }
+        Walk { journal: Journal { first_seq, records: Vec::new(), violation: None }, next: first_seq, link }
     }
 
     fn step(&mut self, seq: u64, leaf: &[u8], link: &[u8]) {
@@ -168,8 +168,8 @@ impl Walk {
         self.journal
     }
 
-    fn flawed(&mut self, flaw: String) {
-        self.journal.flaw.get_or_insert(flaw);
+    fn flawed(&mut self, violation: String) {
+        self.journal.violation.get_or_insert(violation);
     }
 }
 
@@ -219,17 +219,17 @@ mod tests {
         (records, v1::HeadResponse { cluster_id, chain, first_seq: 1, seq: numbers.len() as u64, ..Default::default() })
     }
 
-    fn flaw(records: &[Exported], head: &v1::HeadResponse, from_seq: u64) -> Option<String> {
+    fn violation(records: &[Exported], head: &v1::HeadResponse, from_seq: u64) -> Option<String> {
         let mut walk = Walk::begin(head, from_seq);
         records.iter().for_each(|(seq, leaf, link)| walk.step(*seq, leaf, link));
-        walk.end(head).flaw
+        walk.end(head).violation
     }
 
     #[test]
     fn a_whole_journal_has_no_flaw_wherever_it_is_read_from() {
         let (records, head) = chained(&[1, 2, 3]);
-        assert_eq!(flaw(&records, &head, 1), None);
-        assert_eq!(flaw(&records[1..], &head, 2), None);
+        assert_eq!(violation(&records, &head, 1), None);
+        assert_eq!(violation(&records[1..], &head, 2), None);
     }
 
     #[test]
@@ -237,10 +237,10 @@ mod tests {
         let (records, head) = chained(&[1, 2, 3]);
         let mut changed = records.clone();
         changed[1].1 = leaf(2, "b");
-        assert_eq!(flaw(&changed, &head, 1).unwrap(), "record 2 does not have the link that its place gives it");
-        assert_eq!(flaw(&records[2..], &head, 2).unwrap(), "record 3 stands where record 2 belongs");
-        assert!(flaw(&records[..2], &head, 1).unwrap().starts_with("it ends at record 2, its head is at 3"));
+        assert_eq!(violation(&changed, &head, 1).unwrap(), "record 2 does not have the link that its place gives it");
+        assert_eq!(violation(&records[2..], &head, 2).unwrap(), "record 3 stands where record 2 belongs");
+        assert!(violation(&records[..2], &head, 1).unwrap().starts_with("it ends at record 2, its head is at 3"));
         let (records, head) = chained(&[1, 3, 3]);
-        assert_eq!(flaw(&records, &head, 1).unwrap(), "record 2 has the leaf of record 3");
+        assert_eq!(violation(&records, &head, 1).unwrap(), "record 2 has the leaf of record 3");
     }
 }

@@ -26,7 +26,7 @@ pub fn home(kit: &Path, id: u64) -> PathBuf {
 ///
 /// # Errors
 /// When it refuses.
-pub async fn lay_out(
+pub async fn create(
     server: &Path,
     kit: &Path,
     options: &[&str],

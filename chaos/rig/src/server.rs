@@ -69,7 +69,7 @@ impl Server {
     }
 
     /// How it ended, where it has.
-    pub fn ended(&mut self) -> Option<ExitStatus> {
+    pub fn exit_status(&mut self) -> Option<ExitStatus> {
         self.end = self.end.or_else(|| self.child.try_wait().ok().flatten());
         self.end
     }
@@ -78,8 +78,8 @@ impl Server {
     ///
     /// # Errors
     /// When it has ended.
-    pub fn runs(&mut self) -> Result<(), RigError> {
-        let Some(status) = self.ended() else { return Ok(()) };
+    pub fn check_running(&mut self) -> Result<(), RigError> {
+        let Some(status) = self.exit_status() else { return Ok(()) };
         Err(RigError::new(&self.name, format!("it ended ({status}): {}", last_lines(&self.log, 3).replace('\n', " / "))))
     }
 
@@ -87,33 +87,33 @@ impl Server {
     ///
     /// # Errors
     /// When it runs on.
-    pub async fn ends_within(&mut self, patience: Duration) -> Result<ExitStatus, RigError> {
+    pub async fn wait_for_exit(&mut self, timeout: Duration) -> Result<ExitStatus, RigError> {
         let since = Instant::now();
         loop {
-            match self.look(since, patience)? {
+            match self.look(since, timeout)? {
                 Some(status) => return Ok(status),
                 None => tokio::time::sleep(LOOK).await,
             }
         }
     }
 
-    /// As [`ends_within`](Server::ends_within), but blocks the thread.
+    /// As [`wait_for_exit`](Server::wait_for_exit), but blocks the thread.
     ///
     /// # Errors
     /// When it runs on.
-    pub fn blocking_ends_within(&mut self, patience: Duration) -> Result<ExitStatus, RigError> {
+    pub fn blocking_wait_for_exit(&mut self, timeout: Duration) -> Result<ExitStatus, RigError> {
         let since = Instant::now();
         loop {
-            match self.look(since, patience)? {
+            match self.look(since, timeout)? {
                 Some(status) => return Ok(status),
                 None => std::thread::sleep(LOOK),
             }
         }
     }
 
-    fn look(&mut self, since: Instant, patience: Duration) -> Result<Option<ExitStatus>, RigError> {
-        match self.ended() {
-            None if since.elapsed() > patience => Err(RigError::new(&self.name, format!("it did not end within {patience:?}"))),
+    fn look(&mut self, since: Instant, timeout: Duration) -> Result<Option<ExitStatus>, RigError> {
+        match self.exit_status() {
+            None if since.elapsed() > timeout => Err(RigError::new(&self.name, format!("it did not end within {timeout:?}"))),
             ended => Ok(ended),
         }
     }
@@ -124,7 +124,7 @@ impl Server {
     /// When a disk holds it back for half a minute.
     pub async fn kill(&mut self) -> Result<(), RigError> {
         self.signal(Signal::KILL);
-        self.ends_within(GONE).await.map(drop)
+        self.wait_for_exit(GONE).await.map(drop)
     }
 
     /// As [`kill`](Server::kill), but blocks the thread.
@@ -133,7 +133,7 @@ impl Server {
     /// When a disk holds it back for half a minute.
     pub fn blocking_kill(&mut self) -> Result<(), RigError> {
         self.signal(Signal::KILL);
-        self.blocking_ends_within(GONE).map(drop)
+        self.blocking_wait_for_exit(GONE).map(drop)
     }
 }
 
@@ -161,10 +161,10 @@ mod tests {
     async fn one_that_ends_by_itself_is_told_of_with_the_last_words_of_all_its_lives() {
         let directory = tempfile::tempdir().unwrap();
         let log = directory.path().join("log");
-        shell("echo one >&2; echo two >&2", &log).ends_within(SOON).await.unwrap();
+        shell("echo one >&2; echo two >&2", &log).wait_for_exit(SOON).await.unwrap();
         let mut server = shell("echo three >&2; echo four >&2; exit 3", &log);
-        assert_eq!(server.ends_within(SOON).await.unwrap().code(), Some(3));
-        assert_eq!(server.runs().unwrap_err().to_string(), "a shell: it ended (exit status: 3): two / three / four");
+        assert_eq!(server.wait_for_exit(SOON).await.unwrap().code(), Some(3));
+        assert_eq!(server.check_running().unwrap_err().to_string(), "a shell: it ended (exit status: 3): two / three / four");
         assert!(!server.signal(Signal::TERM), "its id may be another process's by now");
     }
 
@@ -173,10 +173,10 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let mut server = shell("exec sleep 60", &directory.path().join("log"));
         assert!(server.signal(Signal::STOP));
-        assert!(server.blocking_ends_within(Duration::from_millis(20)).is_err());
-        server.runs().unwrap();
+        assert!(server.blocking_wait_for_exit(Duration::from_millis(20)).is_err());
+        server.check_running().unwrap();
         server.blocking_kill().unwrap();
-        assert_eq!(server.ended().unwrap().signal(), Some(Signal::KILL.as_raw()));
+        assert_eq!(server.exit_status().unwrap().signal(), Some(Signal::KILL.as_raw()));
     }
 
     #[test]

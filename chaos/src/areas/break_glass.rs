@@ -11,7 +11,7 @@ use super::{
     calls::{Cluster, call, refused, remembered},
     require,
 };
-use crate::error::Trouble;
+use crate::error::RunError;
 
 /// The name of the profile and of its policy.
 const NAME: &str = "chaos-emergency";
@@ -37,7 +37,7 @@ pub(super) struct Grant {
 }
 
 impl BreakGlass {
-    pub(super) async fn set_up(cluster: Cluster) -> Result<BreakGlass, Trouble> {
+    pub(super) async fn set_up(cluster: Cluster) -> Result<BreakGlass, RunError> {
         put_policy(&cluster, NAME, SECRET).await?;
         put_policy(&cluster, USER_POLICY, "chaos-areas/nothing").await?;
         let requester = log_in(&cluster, REQUESTER).await?;
@@ -49,14 +49,14 @@ impl BreakGlass {
             approvers: APPROVERS.map(|name| v1::BreakGlassApprover { name: name.to_owned(), ssh_keys: Vec::new() }).into(),
             ..Default::default()
         };
-        call!(cluster.root, break_glass.put_profile, profile).map_err(Trouble::call("write a break-glass profile"))?;
+        call!(cluster.root, break_glass.put_profile, profile).map_err(RunError::call("write a break-glass profile"))?;
         Ok(BreakGlass { cluster, requester, approvers })
     }
 
     /// Closes what an incomplete round has left open, because that would block the next request.
-    async fn close_leftovers(&self) -> Result<(), Trouble> {
+    async fn close_leftovers(&self) -> Result<(), RunError> {
         let open = v1::ListBreakGlassRequest { open_only: true, ..Default::default() };
-        for request in call!(self.requester, break_glass.list, open).map_err(Trouble::call("list requests"))?.requests {
+        for request in call!(self.requester, break_glass.list, open).map_err(RunError::call("list requests"))?.requests {
             let close = v1::CloseBreakGlassRequest { id: request.id, reason: String::new() };
             let closed = match request.state() {
                 Some(v1::BreakGlassState::Pending | v1::BreakGlassState::Approved) => {
@@ -66,7 +66,7 @@ impl BreakGlass {
                 Some(v1::BreakGlassState::Ended) => call!(self.approvers[0], break_glass.review, review(request.id)),
                 _ => continue,
             };
-            closed.map_err(Trouble::call("close an earlier request"))?;
+            closed.map_err(RunError::call("close an earlier request"))?;
         }
         Ok(())
     }
@@ -82,7 +82,7 @@ impl Area for BreakGlass {
         self.close_leftovers().await?;
         self.cluster.put(SECRET, ("password", Uuid::new_v4().to_string()), None).await?;
         let request = v1::CreateBreakGlassRequest { profile: NAME.into(), reason: "chaos run".into(), ..Default::default() };
-        let id = call!(self.requester, break_glass.request, request).map_err(Trouble::call("request access"))?.id;
+        let id = call!(self.requester, break_glass.request, request).map_err(RunError::call("request access"))?.id;
         let approval = v1::ApproveBreakGlassRequest { id, ..Default::default() };
         let activation = v1::ActivateBreakGlassRequest { id };
         remembered(call!(self.approvers[0], break_glass.approve, approval.clone()), Code::NotFound, "approve")?;
@@ -92,11 +92,11 @@ impl Area for BreakGlass {
         let approved = call!(self.requester, break_glass.get, v1::GetBreakGlassRequest { id });
         let approvals = remembered(approved, Code::NotFound, "get a request")?.approvals.len();
         require(approvals == APPROVERS.len(), || format!("request {id} was approved twice, and has {approvals} approvals"))?;
-        let token = call!(self.requester, break_glass.activate, activation).map_err(Trouble::call("activate"))?.token;
+        let token = call!(self.requester, break_glass.activate, activation).map_err(RunError::call("activate"))?.token;
         let client = self.cluster.with_token(&token)?;
         let version_read = remembered(self.cluster.read(&client, SECRET).await, Code::Unauthenticated, "read under a grant")?;
         let close = v1::CloseBreakGlassRequest { id, reason: String::new() };
-        call!(self.requester, break_glass.end, close).map_err(Trouble::call("end a grant"))?;
+        call!(self.requester, break_glass.end, close).map_err(RunError::call("end a grant"))?;
         let grant = Grant { id, client, version_read };
         self.recheck(&grant).await?;
         Ok(grant)
@@ -105,11 +105,11 @@ impl Area for BreakGlass {
     async fn recheck(&self, grant: &Grant) -> Result<(), Failure> {
         self.cluster.is_revoked(&grant.client, SECRET, &format!("grant {}", grant.id)).await?;
         let report = call!(self.cluster.root, break_glass.report, v1::GetBreakGlassRequest { id: grant.id });
-        check_report(&report.map_err(Trouble::call("get the report of a grant"))?, grant.version_read)
+        check_report(&report.map_err(RunError::call("get the report of a grant"))?, grant.version_read)
     }
 }
 
-async fn put_policy(cluster: &Cluster, name: &str, readable: &str) -> Result<(), Trouble> {
+async fn put_policy(cluster: &Cluster, name: &str, readable: &str) -> Result<(), RunError> {
     let rule = v1::Rule {
         environment: cluster.environment.clone(),
         path: readable.to_owned(),
@@ -119,16 +119,16 @@ async fn put_policy(cluster: &Cluster, name: &str, readable: &str) -> Result<(),
     let policy = Some(v1::Policy { name: name.to_owned(), rules: vec![rule], ..Default::default() });
     call!(cluster.root, policies.put, v1::PutPolicyRequest { policy, expect: None })
         .map(drop)
-        .map_err(Trouble::call("write a policy"))
+        .map_err(RunError::call("write a policy"))
 }
 
-async fn log_in(cluster: &Cluster, name: &str) -> Result<Client, Trouble> {
+async fn log_in(cluster: &Cluster, name: &str) -> Result<Client, RunError> {
     let password = Uuid::new_v4().to_string();
     let grants = Some(v1::Grants { policies: vec![USER_POLICY.to_owned()], ttl_ms: LOGIN_TTL_MS, ..Default::default() });
     let user = v1::CreateUserRequest { name: name.to_owned(), password: password.clone(), grants, requires_totp: false };
-    call!(cluster.root, users.create, user).map_err(Trouble::call("create a user"))?;
+    call!(cluster.root, users.create, user).map_err(RunError::call("create a user"))?;
     let login = v1::LoginPasswordRequest { user: name.to_owned(), password, code: String::new() };
-    cluster.with_token(&call!(cluster.root, login.password, login).map_err(Trouble::call("log in"))?.token)
+    cluster.with_token(&call!(cluster.root, login.password, login).map_err(RunError::call("log in"))?.token)
 }
 
 fn review(id: u64) -> v1::ReviewBreakGlassRequest {

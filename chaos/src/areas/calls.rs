@@ -7,7 +7,7 @@ use tonic::Code;
 use uuid::Uuid;
 
 use super::Failure;
-use crate::error::Trouble;
+use crate::error::RunError;
 
 pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(200);
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -48,16 +48,16 @@ pub(super) fn refused<T>(outcome: Result<T, ClientError>, code: Code, violation:
     match outcome {
         Ok(_) => Err(Failure::Violated(violation)),
         Err(error) if error.code == code => Ok(()),
-        Err(error) => Err(Trouble::call("send a call that must be refused")(error).into()),
+        Err(error) => Err(RunError::call("send a call that must be refused")(error).into()),
     }
 }
 
-/// Passes on the response to a call that depends on an acknowledged step. The error `lost` means that the cluster has forgotten that step.
+/// Passes on the response to a call that depends on an acknowledged step. The error `lost` capabilities that the cluster has forgotten that step.
 pub(super) fn remembered<T>(outcome: Result<T, ClientError>, lost: Code, doing: &'static str) -> Result<T, Failure> {
     outcome.map_err(|error| {
         let is_lost = error.code == lost;
-        let trouble = Trouble::call(doing)(error);
-        if is_lost { Failure::Violated(format!("an acknowledged step was lost: {trouble}")) } else { trouble.into() }
+        let error = RunError::call(doing)(error);
+        if is_lost { Failure::Violated(format!("an acknowledged step was lost: {error}")) } else { error.into() }
     })
 }
 
@@ -69,13 +69,13 @@ pub(super) struct Cluster {
 }
 
 impl Cluster {
-    pub(super) fn with_token(&self, token: &str) -> Result<Client, Trouble> {
-        let token = Token::parse(token).map_err(Trouble::cluster("read a token"))?;
-        self.root.with_token(&token).map_err(Trouble::cluster("use a token"))
+    pub(super) fn with_token(&self, token: &str) -> Result<Client, RunError> {
+        let token = Token::parse(token).map_err(RunError::cluster("read a token"))?;
+        self.root.with_token(&token).map_err(RunError::cluster("use a token"))
     }
 
     /// Writes a secret with one field, and returns its version.
-    pub(super) async fn put(&self, path: &str, field: (&str, String), expect: Option<v1::Expectation>) -> Result<u64, Trouble> {
+    pub(super) async fn put(&self, path: &str, field: (&str, String), expect: Option<v1::Expectation>) -> Result<u64, RunError> {
         let fields = v1::Fields { json: [(field.0.to_owned(), serde_json::Value::from(field.1).to_string())].into() };
         let request = v1::PutRequest {
             environment: self.environment.clone(),
@@ -84,7 +84,7 @@ impl Cluster {
             expect,
             metadata: None,
         };
-        Ok(call!(self.root, secrets.put, request).map_err(Trouble::call("write a secret"))?.version)
+        Ok(call!(self.root, secrets.put, request).map_err(RunError::call("write a secret"))?.version)
     }
 
     /// Reads a secret as `client`, and returns its newest version.

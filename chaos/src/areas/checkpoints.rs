@@ -10,8 +10,8 @@ use super::{
     require,
 };
 use crate::{
-    cluster::{Stage, capabilities::command_line},
-    error::Trouble,
+    cluster::{LocalCluster, capabilities::cli_path},
+    error::RunError,
     shell,
 };
 
@@ -25,11 +25,11 @@ pub(super) struct Checkpoints {
 }
 
 impl Checkpoints {
-    pub(super) fn set_up(cluster: Cluster, stage: &Stage) -> Result<Checkpoints, Trouble> {
-        let verifier = command_line(&stage.binary);
+    pub(super) fn set_up(cluster: Cluster, stage: &LocalCluster) -> Result<Checkpoints, RunError> {
+        let verifier = cli_path(&stage.binary);
         if !verifier.exists() {
             let why = "it verifies checkpoints; build it beside the server, or set `areas = false` in the plan";
-            return Err(Trouble::unusable(format!("program {}", verifier.display()), why));
+            return Err(RunError::invalid(format!("program {}", verifier.display()), why));
         }
         let files = ["audit.keys", "old.checkpoint", "consistency.proof"].map(|name| stage.aside(name));
         Ok(Checkpoints { cluster, verifier: verifier.display().to_string(), files })
@@ -42,9 +42,9 @@ impl Area for Checkpoints {
 
     async fn round(&self) -> Result<v1::Checkpoint, Failure> {
         let root = &self.cluster.root;
-        let head = call!(root, audit.head, v1::HeadRequest::default()).map_err(Trouble::call("get the newest record"))?.seq;
+        let head = call!(root, audit.head, v1::HeadRequest::default()).map_err(RunError::call("get the newest record"))?.seq;
         let checkpoint = call!(root, proofs.create_checkpoint, v1::CreateCheckpointRequest {});
-        let checkpoint = checkpoint.map_err(Trouble::call("sign a checkpoint"))?;
+        let checkpoint = checkpoint.map_err(RunError::call("sign a checkpoint"))?;
         check_signed(&checkpoint, head)?;
         Ok(checkpoint)
     }
@@ -52,15 +52,15 @@ impl Area for Checkpoints {
     async fn recheck(&self, old: &v1::Checkpoint) -> Result<(), Failure> {
         let request = v1::ProveConsistencyRequest { old_checkpoint: old.text.clone(), new_checkpoint: String::new() };
         let proof = call!(self.cluster.root, proofs.prove_consistency, request);
-        let proof = proof.map_err(Trouble::call("prove that a checkpoint is extended"))?.text;
+        let proof = proof.map_err(RunError::call("prove that a checkpoint is extended"))?.text;
         let keys = call!(self.cluster.root, proofs.get_keys, v1::GetCheckpointKeysRequest {});
-        let keys = keys.map_err(Trouble::call("get the public keys"))?.text;
+        let keys = keys.map_err(RunError::call("get the public keys"))?.text;
         // Rounds are rechecked concurrently, so each needs its own files.
         let id = uuid::Uuid::new_v4().to_string();
         let files = self.files.each_ref().map(|file| file.with_added_extension(&id));
         let mut arguments = vec![OsStr::new("audit"), OsStr::new("verify")];
         for ((flag, file), text) in FLAGS.iter().zip(&files).zip([&keys, &old.text, &proof]) {
-            std::fs::write(file, text).map_err(Trouble::io("write", file))?;
+            std::fs::write(file, text).map_err(RunError::io("write", file))?;
             arguments.extend([OsStr::new(flag), file.as_os_str()]);
         }
         let verified = shell::run(&self.verifier, arguments).await;

@@ -23,7 +23,7 @@ use std::time::{Duration, Instant};
 use proto_client::Client;
 use tokio::{sync::watch, task::JoinSet};
 
-use crate::{cluster::Stage, error::Trouble, nemesis::Trial, recorder::Recorder};
+use crate::{cluster::LocalCluster, error::RunError, nemesis::Assertion, recorder::Recorder};
 use calls::Cluster;
 
 /// How long an area may take to work again after healing. A store's circuit breaker alone waits up to 30 s.
@@ -37,14 +37,14 @@ const RECHECKED_AT_ONCE: usize = 8;
 #[derive(Debug)]
 enum Failure {
     /// The cluster did not respond, or refused what it may refuse during a fault.
-    Incomplete(Trouble),
+    Incomplete(RunError),
     /// The cluster did what it must never do.
     Violated(String),
 }
 
-impl From<Trouble> for Failure {
-    fn from(trouble: Trouble) -> Failure {
-        Failure::Incomplete(trouble)
+impl From<RunError> for Failure {
+    fn from(error: RunError) -> Failure {
+        Failure::Incomplete(error)
     }
 }
 
@@ -71,12 +71,17 @@ trait Area: Send + Sync + 'static {
 /// The running workloads.
 pub(crate) struct Areas {
     healed: watch::Sender<bool>,
-    tasks: JoinSet<Vec<Trial>>,
+    tasks: JoinSet<Vec<Assertion>>,
 }
 
 impl Areas {
     /// Creates the users, the pipeline and the store, and starts the rounds. No fault may strike before it returns.
-    pub(crate) async fn start(stage: &Stage, client: &Client, environment: &str, recorder: &Recorder) -> Result<Areas, Trouble> {
+    pub(crate) async fn start(
+        stage: &LocalCluster,
+        client: &Client,
+        environment: &str,
+        recorder: &Recorder,
+    ) -> Result<Areas, RunError> {
         let cluster = Cluster { root: client.clone(), environment: environment.to_owned() };
         let (break_glass, pipelines, sync) = tokio::try_join!(
             break_glass::BreakGlass::set_up(cluster.clone()),
@@ -93,15 +98,15 @@ impl Areas {
     }
 
     /// Ends the rounds once the cluster is healed, and returns one trial for each round that finished or violated its invariant.
-    pub(crate) async fn finish(self) -> Vec<Trial> {
+    pub(crate) async fn finish(self) -> Vec<Assertion> {
         self.healed.send_replace(true);
         self.tasks.join_all().await.into_iter().flatten().collect()
     }
 }
 
-async fn exercise<A: Area>(area: A, recorder: Recorder, mut is_healed: watch::Receiver<bool>) -> Vec<Trial> {
+async fn exercise<A: Area>(area: A, recorder: Recorder, mut is_healed: watch::Receiver<bool>) -> Vec<Assertion> {
     let mut rounds = Vec::new();
-    let mut flaws = Vec::new();
+    let mut violations = Vec::new();
     while !*is_healed.borrow() {
         let before = recorder.power_epoch();
         let outcome = area.round().await;
@@ -109,30 +114,30 @@ async fn exercise<A: Area>(area: A, recorder: Recorder, mut is_healed: watch::Re
         if before.is_some() && before == recorder.power_epoch() {
             match outcome {
                 Ok(round) => rounds.push(round),
-                Err(Failure::Violated(flaw)) => flaws.push(Some(flaw)),
+                Err(Failure::Violated(violation)) => violations.push(Some(violation)),
                 Err(Failure::Incomplete(_)) => {}
             }
         }
         let _ = tokio::time::timeout(A::PAUSE, is_healed.changed()).await;
     }
-    flaws.extend(conclude(&area, rounds, Instant::now() + RECOVERY).await);
-    flaws.into_iter().map(|flaw| Trial { promise: A::INVARIANT, flaw }).collect()
+    violations.extend(conclude(&area, rounds, Instant::now() + RECOVERY).await);
+    violations.into_iter().map(|violation| Assertion { invariant: A::INVARIANT, violation }).collect()
 }
 
 /// Runs the last round, and returns what is wrong with each round.
 async fn conclude<A: Area>(area: &A, mut rounds: Vec<A::Round>, deadline: Instant) -> Vec<Option<String>> {
     match eventually(deadline, || area.round()).await {
         Ok(round) => rounds.push(round),
-        Err(flaw) => return vec![Some(flaw)],
+        Err(violation) => return vec![Some(violation)],
     }
     let unchecked = rounds.len().saturating_sub(RECHECKED_MAX);
-    let mut flaws = vec![None; unchecked];
+    let mut violations = vec![None; unchecked];
     for batch in rounds[unchecked..].chunks(RECHECKED_AT_ONCE) {
         let checks: Vec<_> = batch.iter().map(|round| eventually(deadline, move || area.recheck(round))).collect();
-        flaws.extend(futures::future::join_all(checks).await.into_iter().map(Result::err));
+        violations.extend(futures::future::join_all(checks).await.into_iter().map(Result::err));
     }
-    crate::say(&format!("checked {} rounds again: {}", rounds.len() - unchecked, A::INVARIANT));
-    flaws
+    crate::progress(&format!("checked {} rounds again: {}", rounds.len() - unchecked, A::INVARIANT));
+    violations
 }
 
 /// Repeats what is incomplete until the deadline. A violation is final.
@@ -140,8 +145,8 @@ async fn eventually<T, F: Future<Output = Result<T, Failure>>>(deadline: Instant
     loop {
         match attempt().await {
             Ok(value) => return Ok(value),
-            Err(Failure::Violated(flaw)) => return Err(flaw),
-            Err(Failure::Incomplete(trouble)) if Instant::now() >= deadline => return Err(format!("after healing: {trouble}")),
+            Err(Failure::Violated(violation)) => return Err(violation),
+            Err(Failure::Incomplete(error)) if Instant::now() >= deadline => return Err(format!("after healing: {error}")),
             Err(Failure::Incomplete(_)) => tokio::time::sleep(calls::RETRY_PAUSE).await,
         }
     }
@@ -153,7 +158,7 @@ mod tests {
 
     pub(super) fn violation(outcome: Result<(), Failure>) -> String {
         match outcome {
-            Err(Failure::Violated(flaw)) => flaw,
+            Err(Failure::Violated(violation)) => violation,
             other => panic!("no violation: {other:?}"),
         }
     }
@@ -168,7 +173,7 @@ mod tests {
         const INVARIANT: &'static str = "scripted";
 
         async fn round(&self) -> Result<bool, Failure> {
-            if self.works { Ok(true) } else { Err(Trouble::unusable("the area", "it is down").into()) }
+            if self.works { Ok(true) } else { Err(RunError::invalid("the area", "it is down").into()) }
         }
 
         async fn recheck(&self, is_true: &bool) -> Result<(), Failure> {
@@ -178,13 +183,13 @@ mod tests {
 
     #[tokio::test]
     async fn a_round_that_is_no_longer_true_at_the_end_is_a_violation() {
-        let flaws = conclude(&Scripted { works: true }, vec![true, false], Instant::now()).await;
-        assert_eq!(flaws, [None, Some("it was lost".to_owned()), None]);
+        let violations = conclude(&Scripted { works: true }, vec![true, false], Instant::now()).await;
+        assert_eq!(violations, [None, Some("it was lost".to_owned()), None]);
     }
 
     #[tokio::test]
     async fn an_area_that_does_not_work_after_healing_is_a_violation() {
-        let flaws = conclude(&Scripted { works: false }, vec![true], Instant::now()).await;
-        assert_eq!(flaws, [Some("after healing: the area: it is down".to_owned())]);
+        let violations = conclude(&Scripted { works: false }, vec![true], Instant::now()).await;
+        assert_eq!(violations, [Some("after healing: the area: it is down".to_owned())]);
     }
 }

@@ -11,7 +11,7 @@ use super::{
     calls::{Cluster, call, refused, remembered},
     require,
 };
-use crate::error::Trouble;
+use crate::error::RunError;
 
 /// The name of the pipeline, of its signing key and of its job.
 const NAME: &str = "chaos-ci";
@@ -34,7 +34,7 @@ pub(super) struct Run {
 }
 
 impl Pipelines {
-    pub(super) async fn set_up(cluster: Cluster) -> Result<Pipelines, Trouble> {
+    pub(super) async fn set_up(cluster: Cluster) -> Result<Pipelines, RunError> {
         let environment = cluster.environment.clone();
         cluster.put(SECRET, ("key", Uuid::new_v4().to_string()), None).await?;
         let key = v1::CreateTransitKeyRequest {
@@ -43,7 +43,7 @@ impl Pipelines {
             r#type: "ed25519".to_owned(),
             ..Default::default()
         };
-        let mut key = call!(cluster.root, transit.create, key).map_err(Trouble::call("create a signing key"))?;
+        let mut key = call!(cluster.root, transit.create, key).map_err(RunError::call("create a signing key"))?;
         let public = url_safe(&key.versions.pop().unwrap_or_default().public_key);
         let pipeline = v1::PutPipelineRequest {
             name: NAME.to_owned(),
@@ -55,11 +55,11 @@ impl Pipelines {
             read_folders: vec![FOLDER.to_owned()],
             ..Default::default()
         };
-        call!(cluster.root, pipelines.put, pipeline).map_err(Trouble::call("write a pipeline"))?;
+        call!(cluster.root, pipelines.put, pipeline).map_err(RunError::call("write a pipeline"))?;
         Ok(Pipelines { cluster })
     }
 
-    async fn identity_token(&self) -> Result<String, Trouble> {
+    async fn identity_token(&self) -> Result<String, RunError> {
         let now = jiff::Timestamp::now().as_second();
         let jti = Uuid::new_v4().to_string();
         let iat = now - VALID_SECONDS;
@@ -74,7 +74,7 @@ impl Pipelines {
             items: vec![v1::SignedText { text: signed.clone().into(), ..Default::default() }],
             ..Default::default()
         };
-        let mut response = call!(self.cluster.root, transit.sign, request).map_err(Trouble::call("sign an identity token"))?;
+        let mut response = call!(self.cluster.root, transit.sign, request).map_err(RunError::call("sign an identity token"))?;
         let signature = response.items.pop().unwrap_or_default().signature;
         Ok(format!("{signed}.{}", url_safe(signature.rsplit(':').next().unwrap_or_default())))
     }
@@ -88,8 +88,8 @@ impl Area for Pipelines {
         let root = &self.cluster.root;
         let jwt = self.identity_token().await?;
         let request = begin(&jwt);
-        let opened = call!(root, pipelines.begin, request.clone()).map_err(Trouble::call("open a run"))?;
-        let retried = call!(root, pipelines.begin, request).map_err(Trouble::call("open a run again"))?;
+        let opened = call!(root, pipelines.begin, request.clone()).map_err(RunError::call("open a run"))?;
+        let retried = call!(root, pipelines.begin, request).map_err(RunError::call("open a run again"))?;
         let id = same_run(&opened, &retried)?;
         let client = self.cluster.with_token(&opened.token)?;
         remembered(self.cluster.read(&client, SECRET).await, Code::Unauthenticated, "read in a run")?;
@@ -105,7 +105,7 @@ impl Area for Pipelines {
         let replayed = call!(self.cluster.root, pipelines.begin, begin(jwt));
         refused(replayed, Code::Unauthenticated, format!("the identity token of run {id} opened another run"))?;
         let run = call!(self.cluster.root, pipelines.get_run, v1::PipelineRunRequest { id: *id });
-        check_ended(&run.map_err(Trouble::call("get a run"))?)
+        check_ended(&run.map_err(RunError::call("get a run"))?)
     }
 }
 

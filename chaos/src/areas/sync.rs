@@ -17,7 +17,7 @@ use super::{
     calls::{Cluster, call},
     require,
 };
-use crate::{cluster::Stage, error::Trouble};
+use crate::{cluster::LocalCluster, error::RunError};
 
 /// The name of the store and of its route.
 const NAME: &str = "chaos-store";
@@ -42,14 +42,14 @@ pub(super) struct Written {
 }
 
 impl StoreSync {
-    pub(super) async fn set_up(cluster: Cluster, stage: &Stage) -> Result<StoreSync, Trouble> {
+    pub(super) async fn set_up(cluster: Cluster, stage: &LocalCluster) -> Result<StoreSync, RunError> {
         let kit = stage.aside("store");
         let address = format!("{}:{}", stage.host(), ports::free()?);
         let server = start_store(stage, &kit, &address).await?;
         let store = Client::connect(kit::client_config(&kit, [address.clone()])?).await;
-        let store = store.map_err(Trouble::cluster("connect to the store"))?;
-        call!(store, tokens.lookup_self, v1::LookupSelfRequest {}).map_err(Trouble::call("wait for the store"))?;
-        let read = |name: &str| std::fs::read_to_string(kit.join(name)).map_err(Trouble::io("read", &kit.join(name)));
+        let store = store.map_err(RunError::cluster("connect to the store"))?;
+        call!(store, tokens.lookup_self, v1::LookupSelfRequest {}).map_err(RunError::call("wait for the store"))?;
+        let read = |name: &str| std::fs::read_to_string(kit.join(name)).map_err(RunError::io("read", &kit.join(name)));
         cluster.put(CREDENTIAL, ("token", read("root-token")?.trim().to_owned()), None).await?;
         let environment = cluster.environment.clone();
         let name = NAME.to_owned();
@@ -62,9 +62,9 @@ impl StoreSync {
             node_identity: false,
             options: [("ca-cert".to_owned(), read("ca.pem")?)].into(),
         };
-        call!(cluster.root, stores.put, definition).map_err(Trouble::call("write a store"))?;
+        call!(cluster.root, stores.put, definition).map_err(RunError::call("write a store"))?;
         let route = v1::PutRouteRequest { environment, name, to: NAME.into(), prefix: FOLDER.into(), ..Default::default() };
-        call!(cluster.root, routes.put, route).map_err(Trouble::call("write a route"))?;
+        call!(cluster.root, routes.put, route).map_err(RunError::call("write a route"))?;
         Ok(StoreSync { cluster, store, rounds: AtomicUsize::new(0), _server: server })
     }
 
@@ -72,18 +72,18 @@ impl StoreSync {
     async fn checked_copy(&self, path: &str) -> Result<v1::StoreCopy, Failure> {
         let environment = self.cluster.environment.clone();
         let request = v1::ListStoreCopiesRequest { environment, prefix: path.to_owned(), ..Default::default() };
-        let mut listed = call!(self.cluster.root, routes.list_copies, request).map_err(Trouble::call("list copies"))?;
+        let mut listed = call!(self.cluster.root, routes.list_copies, request).map_err(RunError::call("list copies"))?;
         let copy = listed.copies.pop().unwrap_or_default();
         check_copy(&copy, self.stored_version(path).await?)?;
         Ok(copy)
     }
 
     /// The version whose value the store has; 0 if it has none.
-    async fn stored_version(&self, path: &str) -> Result<u64, Trouble> {
+    async fn stored_version(&self, path: &str) -> Result<u64, RunError> {
         let request = v1::GetRequest { environment: STORE_ENVIRONMENT.to_owned(), path: path.to_owned(), version: 0 };
         let value = match call!(self.store, secrets.get, request) {
             Err(error) if error.code == Code::NotFound => None,
-            outcome => outcome.map_err(Trouble::call("read the store"))?.value,
+            outcome => outcome.map_err(RunError::call("read the store"))?.value,
         };
         let Some(v1::value::Kind::Fields(fields)) = value.and_then(|value| value.kind) else { return Ok(0) };
         Ok(fields.json.get(FIELD).and_then(|text| text.trim_matches('"').parse().ok()).unwrap_or(0))
@@ -100,7 +100,7 @@ impl Area for StoreSync {
         let (newest, kind) = match self.cluster.read(&self.cluster.root, &path).await {
             Ok(version) => (version, v1::expectation::Kind::Version(version)),
             Err(error) if error.code == Code::NotFound => (0, v1::expectation::Kind::Absent(true)),
-            Err(error) => return Err(Trouble::call("read a synced secret")(error).into()),
+            Err(error) => return Err(RunError::call("read a synced secret")(error).into()),
         };
         let expect = Some(v1::Expectation { kind: Some(kind) });
         let version = self.cluster.put(&path, (FIELD, (newest + 1).to_string()), expect).await?;
@@ -113,9 +113,9 @@ impl Area for StoreSync {
     }
 }
 
-async fn start_store(stage: &Stage, kit: &Path, address: &str) -> Result<Server, Trouble> {
+async fn start_store(stage: &LocalCluster, kit: &Path, address: &str) -> Result<Server, RunError> {
     let peer = format!("127.0.0.1:{}", ports::free()?);
-    kit::lay_out(&stage.binary, kit, &[], [(1, (address.to_owned(), peer))]).await?;
+    kit::create(&stage.binary, kit, &[], [(1, (address.to_owned(), peer))]).await?;
     let mut command = Command::new(&stage.binary);
     command.arg("server").args(node_arguments(&kit::home(kit, 1), ["log.level=warn"]));
     Ok(Server::start("the store", command, &stage.aside("store.log"))?)
@@ -127,11 +127,11 @@ fn check_copy(v1::StoreCopy { path, version, drift, .. }: &v1::StoreCopy, stored
     require(drift.is_empty(), || format!("{path} has drifted ({drift})"))
 }
 
-fn has_arrived(copy: &v1::StoreCopy, Written { path, version }: &Written) -> Result<(), Trouble> {
+fn has_arrived(copy: &v1::StoreCopy, Written { path, version }: &Written) -> Result<(), RunError> {
     if copy.state() == Some(v1::CopyState::Synced) && copy.version >= *version {
         return Ok(());
     }
-    Err(Trouble::unusable(path, format!("v{version} has not arrived; the copy is {} at v{}", copy.state, copy.version)))
+    Err(RunError::invalid(path, format!("v{version} has not arrived; the copy is {} at v{}", copy.state, copy.version)))
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ pub(crate) const CLOCK_OFFSET: &str = "HOLDFAST_CLOCK_OFFSET_MS";
 /// Something that a fault needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Need {
+pub(crate) enum Requirement {
     /// Nodes that are processes of ours, or that hooks stop and start.
     Processes,
     /// Nodes that are processes of ours: their environment and signals.
@@ -36,84 +36,89 @@ pub(crate) enum Need {
     CommandLine,
 }
 
-impl Need {
+impl Requirement {
     /// What a person has to provide.
     pub(crate) fn about(self) -> &'static str {
         match self {
-            Need::Processes => "nodes to stop and start",
-            Need::OwnProcesses => "nodes that this program started",
-            Need::Network => "root, ip and /dev/net/tun",
-            Need::Disks => "root, loop devices and mkfs.ext4",
-            Need::Throttle => "the block controller of control groups, version 1",
-            Need::Strace => "root and strace",
-            Need::ClockOffset => "a debug build of the server",
-            Need::CommandLine => "the program holdfast beside the server",
+            Requirement::Processes => "nodes to stop and start",
+            Requirement::OwnProcesses => "nodes that this program started",
+            Requirement::Network => "root, ip and /dev/net/tun",
+            Requirement::Disks => "root, loop devices and mkfs.ext4",
+            Requirement::Throttle => "the block controller of control groups, version 1",
+            Requirement::Strace => "root and strace",
+            Requirement::ClockOffset => "a debug build of the server",
+            Requirement::CommandLine => "the program holdfast beside the server",
         }
     }
 }
 
 /// What is there.
 #[derive(Clone, Debug)]
-pub(crate) struct Means {
+pub(crate) struct Capabilities {
     /// Needs that are not met, with why.
-    missing: Vec<(Need, String)>,
+    missing: Vec<(Requirement, String)>,
 }
 
-impl Means {
+impl Capabilities {
     /// Looks around on this machine.
-    pub(crate) fn of_this_machine() -> Means {
+    pub(crate) fn of_this_machine() -> Capabilities {
         let mut missing = Vec::new();
         let powerless = powerless();
-        let mut want = |need: Need, met: bool, why: &str| {
+        let mut want = |need: Requirement, met: bool, why: &str| {
             if powerless.is_some() || !met {
                 missing.push((need, powerless.unwrap_or(why).to_owned()));
             }
         };
         let tun = File::options().read(true).write(true).open("/dev/net/tun").is_ok();
-        want(Need::Network, tun && has_program("ip") && has_program("nsenter"), "there is no /dev/net/tun, no ip or no nsenter");
-        want(Need::Network, goes("unshare", &["--net", "true"]), "this machine allows no network namespaces");
+        want(
+            Requirement::Network,
+            tun && has_program("ip") && has_program("nsenter"),
+            "there is no /dev/net/tun, no ip or no nsenter",
+        );
+        want(Requirement::Network, goes("unshare", &["--net", "true"]), "this machine allows no network namespaces");
         let tools = ["mkfs.ext4", "mount", "umount", "mountpoint", "fsfreeze", "fallocate", "df"];
         let disks = Path::new("/dev/loop-control").exists() && tools.iter().all(|tool| has_program(tool));
-        want(Need::Disks, disks, "there are no loop devices, or no mkfs.ext4");
+        want(Requirement::Disks, disks, "there are no loop devices, or no mkfs.ext4");
         // In a mount namespace of its own, which ends with it.
         let mounts = goes("unshare", &["--mount", "mount", "-t", "tmpfs", "none", "/tmp"]) && goes("losetup", &["--find"]);
-        want(Need::Disks, mounts, "this machine allows no mounts, or no loop devices");
-        want(Need::Throttle, disks && mounts && Throttle::is_possible(), "there is no block controller that may be used");
-        want(Need::Strace, has_program("strace"), "there is no strace");
-        Means { missing }
+        want(Requirement::Disks, mounts, "this machine allows no mounts, or no loop devices");
+        want(Requirement::Throttle, disks && mounts && Throttle::is_possible(), "there is no block controller that may be used");
+        want(Requirement::Strace, has_program("strace"), "there is no strace");
+        Capabilities { missing }
     }
 
     /// A cluster that somebody else runs.
-    pub(crate) fn of_a_running_cluster(hooks: bool) -> Means {
-        use Need::{ClockOffset, CommandLine, Disks, Network, OwnProcesses, Strace, Throttle};
+    pub(crate) fn of_a_running_cluster(hooks: bool) -> Capabilities {
+        use Requirement::{ClockOffset, CommandLine, Disks, Network, OwnProcesses, Strace, Throttle};
         let ours = [OwnProcesses, Network, Disks, Throttle, Strace, ClockOffset, CommandLine];
-        let mut missing: Vec<(Need, String)> = ours.map(|need| (need, "the cluster is not ours".to_owned())).into();
+        let mut missing: Vec<(Requirement, String)> = ours.map(|need| (need, "the cluster is not ours".to_owned())).into();
         if !hooks {
-            missing.push((Need::Processes, "no --exec-stop and --exec-start were given".to_owned()));
+            missing.push((Requirement::Processes, "no --exec-stop and --exec-start were given".to_owned()));
         }
-        Means { missing }
+        Capabilities { missing }
     }
 
     /// The same, for this server: a release build does not name the variable that puts its clock off.
-    pub(crate) async fn with_server(self, binary: &Path) -> Means {
+    pub(crate) async fn with_server(self, binary: &Path) -> Capabilities {
         let named = shell::run("grep", ["-qF".as_ref(), CLOCK_OFFSET.as_ref(), binary.as_os_str()]).await.is_ok();
-        let means = if named { self } else { self.without(Need::ClockOffset, "this build of the server takes no offset") };
-        let is_there = command_line(binary).exists();
-        if is_there { means } else { means.without(Need::CommandLine, "there is no such program there") }
+        let capabilities =
+            if named { self } else { self.without(Requirement::ClockOffset, "this build of the server takes no offset") };
+        let is_there = cli_path(binary).exists();
+        if is_there { capabilities } else { capabilities.without(Requirement::CommandLine, "there is no such program there") }
     }
 
     /// Why a need is not met.
-    pub(crate) fn lack(&self, need: Need) -> Option<&str> {
+    pub(crate) fn lack(&self, need: Requirement) -> Option<&str> {
         self.missing.iter().find(|(missing, _)| *missing == need).map(|(_, why)| why.as_str())
     }
 
     /// Whether it is met.
-    pub(crate) fn meets(&self, need: Need) -> bool {
+    pub(crate) fn meets(&self, need: Requirement) -> bool {
         self.lack(need).is_none()
     }
 
     /// The same without something.
-    pub(crate) fn without(mut self, need: Need, why: &str) -> Means {
+    pub(crate) fn without(mut self, need: Requirement, why: &str) -> Capabilities {
         self.missing.push((need, why.to_owned()));
         self
     }
@@ -138,7 +143,7 @@ fn has_capabilities(status: &str) -> bool {
 }
 
 /// The command line that was built with a server.
-pub(crate) fn command_line(binary: &Path) -> PathBuf {
+pub(crate) fn cli_path(binary: &Path) -> PathBuf {
     binary.with_file_name("holdfast")
 }
 

@@ -19,13 +19,13 @@ use proto_client::{Client, ClientConfig, v1};
 
 use crate::{
     cluster::{
-        capabilities::{Means, Need},
+        capabilities::{Capabilities, Requirement},
         disk::LoopDisk,
-        network::{Port, Wire},
-        node::{Node, Place},
+        network::{Network, Port},
+        node::{Node, NodeSpec},
         throttle::Throttle,
     },
-    error::Trouble,
+    error::RunError,
     shell,
 };
 
@@ -48,7 +48,7 @@ pub(crate) type SharedNode = Arc<tokio::sync::Mutex<Node>>;
 
 /// The cluster of one run.
 #[derive(Debug)]
-pub(crate) struct Stage {
+pub(crate) struct LocalCluster {
     directory: PathBuf,
     kit: PathBuf,
     pub(crate) binary: PathBuf,
@@ -56,10 +56,10 @@ pub(crate) struct Stage {
     /// CPU time of nodes that were taken away.
     cpu_of_gone: Mutex<Duration>,
     /// The network, where nodes have one of their own.
-    pub(crate) wire: OnceLock<Wire>,
+    pub(crate) wire: OnceLock<Network>,
     /// What was made in the system so far, and is to be undone however far the run came.
     made: Mutex<Made>,
-    means: Means,
+    capabilities: Capabilities,
     settings: Vec<String>,
     /// Begins the names of everything that we make in the system.
     name: String,
@@ -74,11 +74,11 @@ struct Made {
     disks: Vec<LoopDisk>,
 }
 
-impl Stage {
+impl LocalCluster {
     /// A stage in `directory` on which nothing stands yet.
-    pub(crate) fn empty(directory: &Path, binary: &Path, means: &Means, settings: &[String]) -> Stage {
+    pub(crate) fn empty(directory: &Path, binary: &Path, capabilities: &Capabilities, settings: &[String]) -> LocalCluster {
         let process = std::process::id();
-        Stage {
+        LocalCluster {
             directory: directory.to_owned(),
             kit: directory.join("kit"),
             binary: binary.to_owned(),
@@ -86,7 +86,7 @@ impl Stage {
             cpu_of_gone: Mutex::default(),
             wire: OnceLock::new(),
             made: Mutex::default(),
-            means: means.clone(),
+            capabilities: capabilities.clone(),
             settings: settings.to_vec(),
             name: format!("hfc{process}"),
             subnet: u8::try_from(process % 250).unwrap_or(0) + 1,
@@ -94,9 +94,9 @@ impl Stage {
     }
 
     /// Lays everything out for so many nodes, and starts none yet.
-    pub(crate) async fn set_up(&self, count: u64, seed: u64) -> Result<(), Trouble> {
-        if self.means.meets(Need::Network) {
-            let wire = self.wire.get_or_init(|| Wire::new(seed));
+    pub(crate) async fn set_up(&self, count: u64, seed: u64) -> Result<(), RunError> {
+        if self.capabilities.meets(Requirement::Network) {
+            let wire = self.wire.get_or_init(|| Network::new(seed));
             let tap = format!("{}h", self.name);
             wire.plug(HOST, &tap)?;
             let address = self.address(HOST_ADDRESS);
@@ -128,9 +128,9 @@ impl Stage {
         if self.wire.get().is_some() { self.address(HOST_ADDRESS) } else { "127.0.0.1".to_owned() }
     }
 
-    async fn place(&self, id: u64) -> Result<Place, Trouble> {
+    async fn place(&self, id: u64) -> Result<NodeSpec, RunError> {
         let port = Port::try_from(id).ok().filter(|port| *port < HOST_ADDRESS);
-        let port = port.ok_or_else(|| Trouble::unusable("a node", "this network is full"))?;
+        let port = port.ok_or_else(|| RunError::invalid("a node", "this network is full"))?;
         let (namespace, client, peer) = match self.wire.get() {
             Some(wire) => {
                 let address = self.address(port);
@@ -139,7 +139,7 @@ impl Stage {
             }
             None => (None, free_address()?, free_address()?),
         };
-        Ok(Place {
+        Ok(NodeSpec {
             id,
             zone: kit::zone(id),
             client,
@@ -151,7 +151,7 @@ impl Stage {
         })
     }
 
-    async fn lay_cable(&self, wire: &Wire, port: Port, address: &str) -> Result<String, Trouble> {
+    async fn lay_cable(&self, wire: &Network, port: Port, address: &str) -> Result<String, RunError> {
         let namespace = format!("{}-n{port}", self.name);
         let tap = format!("{}n{port}", self.name);
         wire.plug(port, &tap)?;
@@ -166,17 +166,17 @@ impl Stage {
         Ok(namespace)
     }
 
-    async fn make_kit(&self, places: &[Place], options: &[&str]) -> Result<(), Trouble> {
+    async fn make_kit(&self, places: &[NodeSpec], options: &[&str]) -> Result<(), RunError> {
         let nodes: Vec<_> = places.iter().map(|place| (place.id, (place.client.clone(), place.peer.clone()))).collect();
-        Ok(kit::lay_out(&self.binary, &self.kit, options, nodes).await?)
+        Ok(kit::create(&self.binary, &self.kit, options, nodes).await?)
     }
 
     /// Gives a node its disk, with what the kit laid out for it.
-    async fn furnish(&self, place: Place) -> Result<SharedNode, Trouble> {
+    async fn furnish(&self, place: NodeSpec) -> Result<SharedNode, RunError> {
         let mut settings = vec!["log.level=info".to_owned()];
         settings.extend(self.settings.iter().cloned());
         let mut disk = None;
-        if self.means.meets(Need::Disks) {
+        if self.capabilities.meets(Requirement::Disks) {
             let made = LoopDisk::new(&self.directory, &format!("disk{}", place.id));
             self.made().disks.push(made.clone());
             made.create(DISK_MEBIBYTES).await?;
@@ -187,7 +187,7 @@ impl Stage {
             settings.push(format!("node.data={}", data.display()));
             disk = Some(made);
         }
-        let throttle = match self.means.meets(Need::Throttle) {
+        let throttle = match self.capabilities.meets(Requirement::Throttle) {
             true => Some(Throttle::create(&format!("{}-n{}", self.name, place.id))?),
             false => None,
         };
@@ -199,7 +199,7 @@ impl Stage {
 
     /// Lays out and starts one more node, which the cluster still has to be told of. Ids are never used twice.
     /// It can take over the `client` address of a node that is gone.
-    pub(crate) async fn add_node(&self, id: u64, client: Option<String>) -> Result<(SharedNode, Place), Trouble> {
+    pub(crate) async fn add_node(&self, id: u64, client: Option<String>) -> Result<(SharedNode, NodeSpec), RunError> {
         let mut place = self.place(id).await?;
         self.make_kit(std::slice::from_ref(&place), &["--add"]).await?;
         place.client = client.unwrap_or(place.client);
@@ -213,12 +213,12 @@ impl Stage {
     pub(crate) async fn expect_end(&self, id: u64) {
         let node = self.nodes().into_iter().find(|(known, _)| *known == id);
         if let Some((_, node)) = node {
-            node.lock().await.is_meant_to_run = false;
+            node.lock().await.should_run = false;
         }
     }
 
     /// Takes a node away that the cluster has let go of.
-    pub(crate) async fn take_away(&self, id: u64) -> Result<(), Trouble> {
+    pub(crate) async fn remove_node(&self, id: u64) -> Result<(), RunError> {
         let node = self.nodes.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
         let Some(node) = node else { return Ok(()) };
         let mut node = node.lock().await;
@@ -228,7 +228,7 @@ impl Stage {
             disk.unmount().await?;
             self.made().disks.retain(|made| made.path() != disk.path());
         }
-        if let Some(namespace) = &node.place.namespace {
+        if let Some(namespace) = &node.spec.namespace {
             shell::words(&format!("ip netns del {namespace}")).await?;
             self.made().namespaces.retain(|made| made != namespace);
         }
@@ -242,7 +242,7 @@ impl Stage {
     }
 
     /// New certificates for a node, by the kit's authority, in place of those that it shows.
-    pub(crate) async fn renew_certificates(&self, id: u64) -> Result<(), Trouble> {
+    pub(crate) async fn renew_certificates(&self, id: u64) -> Result<(), RunError> {
         let kit = self.kit.display().to_string();
         let id = id.to_string();
         shell::run(&self.binary.display().to_string(), ["kit", "--out", &kit, "--renew", "--id", &id]).await.map(drop)
@@ -273,24 +273,24 @@ impl Stage {
     }
 
     /// How to talk to the cluster, or to one of its nodes.
-    pub(crate) async fn settings(&self, only: Option<u64>) -> Result<ClientConfig, Trouble> {
+    pub(crate) async fn settings(&self, only: Option<u64>) -> Result<ClientConfig, RunError> {
         let mut addresses = Vec::new();
         for (id, node) in self.nodes() {
             if only.is_none_or(|only| only == id) {
-                addresses.push(node.lock().await.place.client.clone());
+                addresses.push(node.lock().await.spec.client.clone());
             }
         }
         self.settings_for(addresses)
     }
 
     /// How to talk to the nodes at these addresses.
-    pub(crate) fn settings_for(&self, addresses: impl IntoIterator<Item = String>) -> Result<ClientConfig, Trouble> {
+    pub(crate) fn settings_for(&self, addresses: impl IntoIterator<Item = String>) -> Result<ClientConfig, RunError> {
         Ok(kit::client_config(&self.kit, addresses)?)
     }
 
     /// A client of all nodes, or of one.
-    pub(crate) async fn client(&self, only: Option<u64>) -> Result<Client, Trouble> {
-        Client::connect(self.settings(only).await?).await.map_err(Trouble::cluster("connect to the cluster"))
+    pub(crate) async fn client(&self, only: Option<u64>) -> Result<Client, RunError> {
+        Client::connect(self.settings(only).await?).await.map_err(RunError::cluster("connect to the cluster"))
     }
 
     /// Where the command line finds the cluster.
@@ -300,7 +300,7 @@ impl Stage {
 
     /// Undoes whatever a fault may have left behind: links, frozen, full, slow and unmounted disks, processes that stand still or
     /// do not run.
-    pub(crate) async fn heal(&self) -> Result<(), Trouble> {
+    pub(crate) async fn heal(&self) -> Result<(), RunError> {
         if let Some(wire) = self.wire.get() {
             wire.heal();
         }
@@ -318,7 +318,7 @@ impl Stage {
     }
 
     /// Starts what does not run, and waits until every node answers.
-    pub(crate) async fn all_answer(&self) -> Result<(), Trouble> {
+    pub(crate) async fn wait_until_ready(&self) -> Result<(), RunError> {
         for (_, node) in self.nodes() {
             let mut node = node.lock().await;
             if !node.is_running() {
@@ -332,15 +332,15 @@ impl Stage {
         Ok(())
     }
 
-    async fn answers(&self, id: u64, node: &SharedNode, client: &Client) -> Result<(), Trouble> {
+    async fn answers(&self, id: u64, node: &SharedNode, client: &Client) -> Result<(), RunError> {
         let deadline = Instant::now() + READY;
         while let Err(error) = client.tokens().lookup_self(v1::LookupSelfRequest {}).await {
             let mut node = node.lock().await;
             let running = node.is_running();
             if !running || Instant::now() > deadline {
                 let state = if running { "does not answer" } else { "has ended" };
-                let why = format!("node {id} {state}: {error}\n{}", node.last_words(8));
-                return Err(Trouble::Cluster { doing: "wait for the cluster", why });
+                let why = format!("node {id} {state}: {error}\n{}", node.log_tail(8));
+                return Err(RunError::Cluster { doing: "wait for the cluster", why });
             }
             drop(node);
             tokio::time::sleep(ASKED_AGAIN).await;
@@ -349,7 +349,7 @@ impl Stage {
     }
 
     /// Ends every process, unmounts every disk and removes every namespace. What cannot be undone is told.
-    pub(crate) async fn take_down(&mut self, keep: bool) -> Vec<String> {
+    pub(crate) async fn tear_down(&mut self, keep: bool) -> Vec<String> {
         let mut left = Vec::new();
         for (_, node) in self.nodes() {
             let mut node = node.lock().await;
@@ -381,7 +381,7 @@ impl Stage {
 }
 
 /// Undoes what a fault may have done to a disk.
-pub(crate) async fn mend(node: &mut Node, disk: &LoopDisk) -> Result<(), Trouble> {
+pub(crate) async fn mend(node: &mut Node, disk: &LoopDisk) -> Result<(), RunError> {
     // What is not frozen cannot be thawed, and says so.
     let _ = disk.thaw().await;
     match disk.device().await {
@@ -397,6 +397,6 @@ pub(crate) async fn mend(node: &mut Node, disk: &LoopDisk) -> Result<(), Trouble
     Ok(())
 }
 
-fn free_address() -> Result<String, Trouble> {
+fn free_address() -> Result<String, RunError> {
     Ok(format!("127.0.0.1:{}", ports::free()?))
 }

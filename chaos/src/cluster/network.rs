@@ -24,7 +24,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
-use crate::error::Trouble;
+use crate::error::RunError;
 
 /// `TUNSETIFF`, which is `_IOW('T', 202, int)`.
 const TUNSETIFF: libc::c_ulong = 0x4004_54ca;
@@ -69,17 +69,17 @@ pub(crate) struct Counts {
 
 /// The same, at one moment.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Tally {
+pub(crate) struct FrameCounts {
     pub(crate) passed: u64,
     pub(crate) lost: u64,
     pub(crate) delayed: u64,
     pub(crate) doubled: u64,
 }
 
-impl Tally {
+impl FrameCounts {
     /// What was done since an earlier moment.
-    pub(crate) fn since(self, before: Tally) -> Tally {
-        Tally {
+    pub(crate) fn since(self, before: FrameCounts) -> FrameCounts {
+        FrameCounts {
             passed: self.passed - before.passed,
             lost: self.lost - before.lost,
             delayed: self.delayed - before.delayed,
@@ -92,7 +92,7 @@ type Links = BTreeMap<(Port, Port), Link>;
 
 /// The switch. It ends, and its taps with it, when it is dropped.
 #[derive(Debug)]
-pub(crate) struct Wire {
+pub(crate) struct Network {
     links: Arc<Mutex<Links>>,
     counts: Arc<Counts>,
     taps: Option<mpsc::Sender<(Port, File)>>,
@@ -100,9 +100,9 @@ pub(crate) struct Wire {
     thread: Option<JoinHandle<()>>,
 }
 
-impl Wire {
+impl Network {
     /// A switch without taps.
-    pub(crate) fn new(seed: u64) -> Wire {
+    pub(crate) fn new(seed: u64) -> Network {
         let (taps, plugged) = mpsc::channel();
         let links = Arc::<Mutex<Links>>::default();
         let counts = Arc::<Counts>::default();
@@ -110,21 +110,21 @@ impl Wire {
         let switch = Switch {
             links: links.clone(),
             counts: counts.clone(),
-            chance: ChaCha8Rng::seed_from_u64(seed),
+            rng: ChaCha8Rng::seed_from_u64(seed),
             taps: BTreeMap::new(),
             waiting: BinaryHeap::new(),
             number: 0,
         };
         let stopped = stop.clone();
         let thread = std::thread::spawn(move || switch.run(&plugged, &stopped));
-        Wire { links, counts, taps: Some(taps), stop, thread: Some(thread) }
+        Network { links, counts, taps: Some(taps), stop, thread: Some(thread) }
     }
 
     /// Makes the tap `name` and plugs it in. The interface exists as long as the switch does.
-    pub(crate) fn plug(&self, port: Port, name: &str) -> Result<(), Trouble> {
-        let tap = tap(name).map_err(Trouble::io("make a tap by", Path::new("/dev/net/tun")))?;
-        let sender = self.taps.as_ref().ok_or_else(|| Trouble::unusable("the switch", "it has ended"))?;
-        sender.send((port, tap)).map_err(|_| Trouble::unusable("the switch", "it has ended"))
+    pub(crate) fn plug(&self, port: Port, name: &str) -> Result<(), RunError> {
+        let tap = tap(name).map_err(RunError::io("make a tap by", Path::new("/dev/net/tun")))?;
+        let sender = self.taps.as_ref().ok_or_else(|| RunError::invalid("the switch", "it has ended"))?;
+        sender.send((port, tap)).map_err(|_| RunError::invalid("the switch", "it has ended"))
     }
 
     /// Changes the link from one port to another, in this direction.
@@ -138,14 +138,14 @@ impl Wire {
     }
 
     /// What has been done to frames so far.
-    pub(crate) fn tally(&self) -> Tally {
+    pub(crate) fn tally(&self) -> FrameCounts {
         let count = |count: &AtomicU64| count.load(Ordering::Relaxed);
         let Counts { passed, lost, delayed, doubled } = &*self.counts;
-        Tally { passed: count(passed), lost: count(lost), delayed: count(delayed), doubled: count(doubled) }
+        FrameCounts { passed: count(passed), lost: count(lost), delayed: count(delayed), doubled: count(doubled) }
     }
 }
 
-impl Drop for Wire {
+impl Drop for Network {
     fn drop(&mut self) {
         self.stop.store(true, Ordering::Relaxed);
         self.taps = None;
@@ -192,7 +192,7 @@ struct Waiting {
 struct Switch {
     links: Arc<Mutex<Links>>,
     counts: Arc<Counts>,
-    chance: ChaCha8Rng,
+    rng: ChaCha8Rng,
     taps: BTreeMap<Port, File>,
     waiting: BinaryHeap<Reverse<Waiting>>,
     number: u64,
@@ -218,10 +218,10 @@ impl Switch {
     /// The ports with something to read, or none when it is time for something else.
     fn wait(&mut self) -> Vec<Port> {
         let due = self.waiting.peek().map(|Reverse(first)| first.due.saturating_duration_since(Instant::now()));
-        let patience = due.unwrap_or(LOOK_AROUND).min(LOOK_AROUND);
-        let patience = Timespec { tv_sec: 0, tv_nsec: i64::from(patience.subsec_nanos()) };
+        let timeout = due.unwrap_or(LOOK_AROUND).min(LOOK_AROUND);
+        let timeout = Timespec { tv_sec: 0, tv_nsec: i64::from(timeout.subsec_nanos()) };
         let mut asked: Vec<PollFd<'_>> = self.taps.values().map(|tap| PollFd::new(tap, PollFlags::IN)).collect();
-        if poll(&mut asked, Some(&patience)).is_err() {
+        if poll(&mut asked, Some(&timeout)).is_err() {
             return Vec::new();
         }
         let with = |flag| -> Vec<Port> {
@@ -258,7 +258,7 @@ impl Switch {
             self.counts.doubled.fetch_add(1, Ordering::Relaxed);
         }
         for _ in 0..copies {
-            let wait = link.delay + link.jitter.mul_f64(self.chance.random());
+            let wait = link.delay + link.jitter.mul_f64(self.rng.random());
             if wait.is_zero() {
                 self.counts.passed.fetch_add(1, Ordering::Relaxed);
                 self.send(to, frame);
@@ -272,7 +272,7 @@ impl Switch {
     }
 
     fn strikes(&mut self, percent: u32) -> bool {
-        percent > 0 && self.chance.random_range(0..100) < percent
+        percent > 0 && self.rng.random_range(0..100) < percent
     }
 
     fn deliver_due(&mut self) {

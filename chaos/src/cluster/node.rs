@@ -9,11 +9,11 @@ use std::{
 use chaos_rig::{Server, Signal, last_lines, node_arguments};
 
 use super::{cpu::Meter, disk::LoopDisk, throttle::Throttle};
-use crate::error::Trouble;
+use crate::error::RunError;
 
 /// Where a node's parts are.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
+pub(crate) struct NodeSpec {
     pub(crate) id: u64,
     pub(crate) zone: String,
     /// `address:port` for clients, and for other nodes.
@@ -32,7 +32,7 @@ pub(crate) struct Place {
 /// A node, running or not.
 #[derive(Debug)]
 pub(crate) struct Node {
-    pub(crate) place: Place,
+    pub(crate) spec: NodeSpec,
     pub(crate) disk: Option<LoopDisk>,
     pub(crate) throttle: Option<Throttle>,
     /// Settings over those of the file.
@@ -46,21 +46,21 @@ pub(crate) struct Node {
     log_before: u64,
     cpu: Meter,
     /// Whether it was ended on purpose, so that its end is no news.
-    pub(crate) is_meant_to_run: bool,
+    pub(crate) should_run: bool,
 }
 
 impl Node {
-    pub(crate) fn new(place: Place, disk: Option<LoopDisk>, throttle: Option<Throttle>, settings: Vec<String>) -> Node {
+    pub(crate) fn new(spec: NodeSpec, disk: Option<LoopDisk>, throttle: Option<Throttle>, settings: Vec<String>) -> Node {
         let variables = Vec::new();
         let server = None;
         let born = Instant::now();
         let cpu = Meter::default();
-        Node { place, disk, throttle, settings, variables, server, born, log_before: 0, cpu, is_meant_to_run: false }
+        Node { spec, disk, throttle, settings, variables, server, born, log_before: 0, cpu, should_run: false }
     }
 
     /// Starts it.
-    pub(crate) fn start(&mut self) -> Result<(), Trouble> {
-        let place = &self.place;
+    pub(crate) fn start(&mut self) -> Result<(), RunError> {
+        let place = &self.spec;
         let mut command = match &place.namespace {
             Some(namespace) => {
                 // Not `ip netns exec`: that gives it mounts of its own, which keep a disk alive whose power was cut.
@@ -80,7 +80,7 @@ impl Node {
         self.server = Some(server);
         self.born = Instant::now();
         self.log_before = log_before;
-        self.is_meant_to_run = true;
+        self.should_run = true;
         Ok(())
     }
 
@@ -98,7 +98,7 @@ impl Node {
     pub(crate) fn is_running(&mut self) -> bool {
         // Once somebody has waited for it, nobody knows any more what it took.
         self.cpu.look(self.process());
-        let runs = self.server.as_mut().is_some_and(|server| server.ended().is_none());
+        let runs = self.server.as_mut().is_some_and(|server| server.exit_status().is_none());
         if !runs {
             self.end_life();
         }
@@ -123,13 +123,13 @@ impl Node {
 
     /// `kill -9`, without waiting.
     pub(crate) fn begin_to_kill(&mut self) {
-        self.is_meant_to_run = false;
+        self.should_run = false;
         self.cpu.look(self.process());
         self.signal(Signal::KILL);
     }
 
     /// `kill -9`, and waits until it is gone.
-    pub(crate) async fn kill(&mut self) -> Result<(), Trouble> {
+    pub(crate) async fn kill(&mut self) -> Result<(), RunError> {
         self.begin_to_kill();
         if let Some(server) = &mut self.server {
             server.kill().await?;
@@ -139,22 +139,22 @@ impl Node {
     }
 
     /// Waits until it has ended; how, where it ran.
-    pub(crate) async fn ended_within(&mut self, patience: Duration) -> Result<Option<ExitStatus>, Trouble> {
+    pub(crate) async fn ended_within(&mut self, timeout: Duration) -> Result<Option<ExitStatus>, RunError> {
         self.cpu.look(self.process());
         let Some(server) = &mut self.server else { return Ok(None) };
-        let status = server.ends_within(patience).await?;
+        let status = server.wait_for_exit(timeout).await?;
         self.end_life();
         Ok(Some(status))
     }
 
     /// The last lines that it wrote.
-    pub(crate) fn last_words(&self, lines: usize) -> String {
-        last_lines(&self.place.log, lines)
+    pub(crate) fn log_tail(&self, lines: usize) -> String {
+        last_lines(&self.spec.log, lines)
     }
 
     /// Bytes of its log so far, to look at what comes after.
     pub(crate) fn log_bytes(&self) -> u64 {
-        std::fs::metadata(&self.place.log).map_or(0, |file| file.len())
+        std::fs::metadata(&self.spec.log).map_or(0, |file| file.len())
     }
 
     /// What it wrote since it was last started.
@@ -164,7 +164,7 @@ impl Node {
 
     /// Its log after so many bytes.
     pub(crate) fn log_after(&self, bytes: u64) -> String {
-        let text = std::fs::read(&self.place.log).unwrap_or_default();
+        let text = std::fs::read(&self.spec.log).unwrap_or_default();
         String::from_utf8_lossy(text.get(usize::try_from(bytes).unwrap_or(0)..).unwrap_or_default()).into_owned()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::error::Trouble;
+use crate::error::RunError;
 
 const ROOT: &str = "/sys/fs/cgroup/blkio";
 const RATE: &str = "blkio.throttle.write_iops_device";
@@ -20,19 +20,19 @@ impl Throttle {
     }
 
     /// A new group.
-    pub(crate) fn create(name: &str) -> Result<Throttle, Trouble> {
+    pub(crate) fn create(name: &str) -> Result<Throttle, RunError> {
         let path = Path::new(ROOT).join(name);
-        std::fs::create_dir_all(&path).map_err(Trouble::io("make", &path))?;
+        std::fs::create_dir_all(&path).map_err(RunError::io("make", &path))?;
         Ok(Throttle(path))
     }
 
     /// Takes a process in, with all that it starts from now on.
-    pub(crate) fn take(&self, process: u32) -> Result<(), Trouble> {
+    pub(crate) fn take(&self, process: u32) -> Result<(), RunError> {
         self.write("cgroup.procs", &process.to_string())
     }
 
     /// So many writes a second reach `device`; 0 lifts the limit.
-    pub(crate) fn writes_per_second(&self, device: &str, writes: u32) -> Result<(), Trouble> {
+    pub(crate) fn writes_per_second(&self, device: &str, writes: u32) -> Result<(), RunError> {
         self.write(RATE, &format!("{device} {writes}"))
     }
 
@@ -43,9 +43,9 @@ impl Throttle {
         line.and_then(|line| line.rsplit(' ').next()?.parse().ok()).unwrap_or(0)
     }
 
-    fn write(&self, file: &str, text: &str) -> Result<(), Trouble> {
+    fn write(&self, file: &str, text: &str) -> Result<(), RunError> {
         let path = self.0.join(file);
-        std::fs::write(&path, text).map_err(Trouble::io("write", &path))
+        std::fs::write(&path, text).map_err(RunError::io("write", &path))
     }
 }
 

@@ -7,8 +7,8 @@ use proto_client::{Client, v1};
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 
-use super::{Blow, Scene};
-use crate::error::Trouble;
+use super::{FaultContext, Injection};
+use crate::error::RunError;
 
 const ASKED: Duration = Duration::from_millis(800);
 /// How long a node may go on answering after the command that stops it has ended well, …
@@ -25,56 +25,59 @@ struct Target {
     alone: Client,
 }
 
-pub(super) async fn stop_one(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let targets = targets(scene).await?;
-    let target = targets.choose(chance).ok_or_else(|| Trouble::unusable("a target", "the cluster names no member"))?;
-    let stopped = target.stop(scene).await;
+pub(super) async fn stop_one(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let targets = targets(context).await?;
+    let target = targets.choose(rng).ok_or_else(|| RunError::invalid("a target", "the cluster names no member"))?;
+    let stopped = target.stop(context).await;
     if stopped.is_ok() {
         tokio::time::sleep(lasts).await;
     }
     // Whatever the first command did: the node is to run again.
-    let back = target.start(scene).await;
+    let back = target.start(context).await;
     stopped?;
     let evidence = format!("it did not answer once it was stopped, and answered {} ms after its start", back?.as_millis());
-    Ok(Blow::of(format!("node {}", target.member.node_id), evidence))
+    Ok(Injection::of(format!("node {}", target.member.node_id), evidence))
 }
 
-pub(super) async fn stop_all(scene: &Scene, lasts: Duration) -> Result<Blow, Trouble> {
-    let targets = targets(scene).await?;
+pub(super) async fn stop_all(context: &FaultContext, lasts: Duration) -> Result<Injection, RunError> {
+    let targets = targets(context).await?;
     let mut stopped = Ok(());
     for target in &targets {
-        stopped = stopped.and(target.stop(scene).await);
+        stopped = stopped.and(target.stop(context).await);
     }
     tokio::time::sleep(lasts).await;
     // None is waited for before all are started: together they are a quorum.
     let mut started = Ok(());
     for target in &targets {
-        started = started.and(scene.owed.start(&target.member).await);
+        started = started.and(context.cleanup.start(&target.member).await);
     }
     started?;
     for target in &targets {
         target.answers().await?;
     }
     stopped?;
-    Ok(Blow::of("all nodes", format!("none of {} nodes answered once they were stopped, and all answer again", targets.len())))
+    Ok(Injection::of(
+        "all nodes",
+        format!("none of {} nodes answered once they were stopped, and all answer again", targets.len()),
+    ))
 }
 
-pub(super) async fn restart_each(scene: &Scene, lasts: Duration) -> Result<Blow, Trouble> {
-    let targets = targets(scene).await?;
+pub(super) async fn restart_each(context: &FaultContext, lasts: Duration) -> Result<Injection, RunError> {
+    let targets = targets(context).await?;
     for target in &targets {
-        let stopped = target.stop(scene).await;
-        let back = target.start(scene).await;
+        let stopped = target.stop(context).await;
+        let back = target.start(context).await;
         stopped?;
         back?;
         tokio::time::sleep(lasts).await;
     }
-    Ok(Blow::of("all nodes, one by one", format!("{} nodes did not answer once stopped, and answer again", targets.len())))
+    Ok(Injection::of("all nodes, one by one", format!("{} nodes did not answer once stopped, and answer again", targets.len())))
 }
 
 /// Members that answer, with a way to ask each. One that the settings do not lead to could be stopped without anybody seeing it.
-async fn targets(scene: &Scene) -> Result<Vec<Target>, Trouble> {
+async fn targets(context: &FaultContext) -> Result<Vec<Target>, RunError> {
     let mut alone = Vec::new();
-    for (_, client) in scene.client.each_node() {
+    for (_, client) in context.client.each_node() {
         let client = client.with_timeout(ASKED);
         if let Ok(health) = client.cluster().health(v1::HealthRequest {}).await {
             alone.push((health.node_id, client));
@@ -82,10 +85,10 @@ async fn targets(scene: &Scene) -> Result<Vec<Target>, Trouble> {
     }
     let target = |member: v1::Member| {
         let found = alone.iter().find(|(id, _)| *id == member.node_id).map(|(_, client)| client.clone());
-        let lost = || Trouble::unusable(format!("node {}", member.node_id), "no address of the settings was answered by it");
+        let lost = || RunError::invalid(format!("node {}", member.node_id), "no address of the settings was answered by it");
         Ok(Target { alone: found.ok_or_else(lost)?, member })
     };
-    scene.status().await?.members.into_iter().map(target).collect()
+    context.status().await?.members.into_iter().map(target).collect()
 }
 
 impl Target {
@@ -94,8 +97,8 @@ impl Target {
     }
 
     /// Stops it, and sees that it does not answer.
-    async fn stop(&self, scene: &Scene) -> Result<(), Trouble> {
-        scene.owed.stop(&self.member).await?;
+    async fn stop(&self, context: &FaultContext) -> Result<(), RunError> {
+        context.cleanup.stop(&self.member).await?;
         let deadline = Instant::now() + STOPS;
         let mut silent = 0;
         while silent < SILENT {
@@ -109,12 +112,12 @@ impl Target {
     }
 
     /// Starts it, and sees that it answers; how long that took.
-    async fn start(&self, scene: &Scene) -> Result<Duration, Trouble> {
-        scene.owed.start(&self.member).await?;
+    async fn start(&self, context: &FaultContext) -> Result<Duration, RunError> {
+        context.cleanup.start(&self.member).await?;
         self.answers().await
     }
 
-    async fn answers(&self) -> Result<Duration, Trouble> {
+    async fn answers(&self) -> Result<Duration, RunError> {
         let began = Instant::now();
         while self.is_silent().await {
             if began.elapsed() > STARTS {
@@ -125,7 +128,7 @@ impl Target {
         Ok(began.elapsed())
     }
 
-    fn missed(&self, why: &str) -> Trouble {
-        Trouble::unusable(format!("node {}", self.member.node_id), why)
+    fn missed(&self, why: &str) -> RunError {
+        RunError::invalid(format!("node {}", self.member.node_id), why)
     }
 }

@@ -10,15 +10,15 @@ use futures::StreamExt;
 use proto_client::v1;
 use serde::Deserialize;
 
-use super::{Blow, Scene};
+use super::{FaultContext, Injection};
 use crate::{
-    cluster::{Stage, capabilities::command_line},
-    error::Trouble,
+    cluster::{LocalCluster, capabilities::cli_path},
+    error::RunError,
     shell,
 };
 
 /// What must come out well.
-const PROMISE: &str =
+const INVARIANT: &str =
     "a snapshot that was saved under way verifies, and comes back with the chain of its record and the state that it names";
 /// A number that no cluster gives its nodes.
 const SCRATCH_ID: u64 = 1 << 40;
@@ -33,24 +33,24 @@ const ASKED: Duration = Duration::from_secs(2);
 const ASK_AGAIN: Duration = Duration::from_millis(200);
 
 /// Saves, verifies and restores. A save that is refused is a miss: others strike. What was saved has to come back.
-pub(super) async fn save_and_restore(scene: &Scene) -> Result<Blow, Trouble> {
-    let desk = Desk::new(scene.stage()?, scene.recorder.now_ms())?;
+pub(super) async fn save_and_restore(context: &FaultContext) -> Result<Injection, RunError> {
+    let desk = Desk::new(context.stage()?, context.recorder.now_ms())?;
     let began = Instant::now();
     let brought = match desk.save().await {
-        Ok(saved) => desk.bring_back(scene, &saved).await.map(|brought| (saved.revision, brought)),
-        Err(trouble) => Err(trouble),
+        Ok(saved) => desk.bring_back(context, &saved).await.map(|brought| (saved.revision, brought)),
+        Err(error) => Err(error),
     };
     // What is wrong is left to be looked at.
     if !matches!(brought, Ok((_, Err(_)))) {
         desk.clear()?;
     }
     let (revision, brought) = brought?;
-    scene.tried(PROMISE, brought.as_ref().err().cloned());
+    context.record_assertion(INVARIANT, brought.as_ref().err().cloned());
     let took = began.elapsed().as_millis();
     let told = |Came { secrets, values, .. }| {
         format!("{secrets} secrets and {values} values, saved, verified and restored in {took} ms")
     };
-    Ok(Blow::of(format!("record {revision}"), brought.map_or_else(|flaw| flaw, told)))
+    Ok(Injection::of(format!("record {revision}"), brought.map_or_else(|violation| violation, told)))
 }
 
 /// What `holdfast snapshot save` says.
@@ -79,19 +79,19 @@ struct Came {
 
 /// Where one snapshot is put, and brought back.
 struct Desk<'a> {
-    stage: &'a Stage,
+    stage: &'a LocalCluster,
     directory: PathBuf,
 }
 
 impl Desk<'_> {
-    fn new(stage: &Stage, at_ms: u64) -> Result<Desk<'_>, Trouble> {
+    fn new(stage: &LocalCluster, at_ms: u64) -> Result<Desk<'_>, RunError> {
         let directory = stage.aside(&format!("save-and-restore-{at_ms}"));
-        std::fs::create_dir(&directory).map_err(Trouble::io("make", &directory))?;
+        std::fs::create_dir(&directory).map_err(RunError::io("make", &directory))?;
         Ok(Desk { stage, directory })
     }
 
-    fn clear(&self) -> Result<(), Trouble> {
-        std::fs::remove_dir_all(&self.directory).map_err(Trouble::io("remove", &self.directory))
+    fn clear(&self) -> Result<(), RunError> {
+        std::fs::remove_dir_all(&self.directory).map_err(RunError::io("remove", &self.directory))
     }
 
     /// Where something of it lies, as a word of a command.
@@ -99,25 +99,25 @@ impl Desk<'_> {
         self.directory.join(name).display().to_string()
     }
 
-    async fn save(&self) -> Result<Entry, Trouble> {
+    async fn save(&self) -> Result<Entry, RunError> {
         let said = self.holdfast(&["snapshot", "save", "-o", "json", "--to", &self.at(SET)]).await?;
         read::<Saved>("holdfast snapshot save", &said).map(|saved| saved.snapshot)
     }
 
-    /// What came back of it; or what is wrong with it. Trouble only where nothing can be said.
-    async fn bring_back(&self, scene: &Scene, saved: &Entry) -> Result<Result<Came, String>, Trouble> {
-        if let Err(trouble) = self.verify().await {
-            return Ok(Err(format!("it was saved, but does not verify: {trouble}")));
+    /// What came back of it; or what is wrong with it. RunError only where nothing can be said.
+    async fn bring_back(&self, context: &FaultContext, saved: &Entry) -> Result<Result<Came, String>, RunError> {
+        if let Err(error) = self.verify().await {
+            return Ok(Err(format!("it was saved, but does not verify: {error}")));
         }
         self.lay_out().await?;
         let came = match self.restore().await {
             Ok(came) => came,
-            Err(trouble) => return Ok(Err(format!("it verifies, but does not come back: {trouble}"))),
+            Err(error) => return Ok(Err(format!("it verifies, but does not come back: {error}"))),
         };
-        if let Some(flaw) = differs(saved, &came) {
-            return Ok(Err(flaw));
+        if let Some(violation) = differs(saved, &came) {
+            return Ok(Err(violation));
         }
-        let chain = chain_at(scene, saved.revision).await?;
+        let chain = chain_at(context, saved.revision).await?;
         if chain != came.chain {
             return Ok(Err(format!("it came back with chain {}, the journal has {chain} at its record", came.chain)));
         }
@@ -125,7 +125,7 @@ impl Desk<'_> {
     }
 
     /// Opens everything with the cluster's keys.
-    async fn verify(&self) -> Result<(), Trouble> {
+    async fn verify(&self) -> Result<(), RunError> {
         let key = |name: &str| self.stage.seal().join(name).display().to_string();
         let file = key("seal.json");
         let opens = key("seal.key");
@@ -134,13 +134,13 @@ impl Desk<'_> {
     }
 
     /// One new node around the cluster's seal. It is never started: where it would listen does not matter.
-    async fn lay_out(&self) -> Result<(), Trouble> {
+    async fn lay_out(&self) -> Result<(), RunError> {
         let seal = self.stage.seal().display().to_string();
         let node = format!("id={SCRATCH_ID},zone=scratch,client=127.0.0.1:7100,peer=127.0.0.1:7200");
         self.holdfastd(&["kit", "--out", &self.at(KIT), "--around", &seal, "--node", &node]).await.map(drop)
     }
 
-    async fn restore(&self) -> Result<Came, Trouble> {
+    async fn restore(&self) -> Result<Came, RunError> {
         let kit = self.at(KIT);
         let token = self.at("root-token");
         let config = self.at(&format!("{KIT}/node{SCRATCH_ID}/holdfast.toml"));
@@ -151,25 +151,25 @@ impl Desk<'_> {
     }
 
     /// The command line, for this cluster.
-    async fn holdfast(&self, arguments: &[&str]) -> Result<String, Trouble> {
+    async fn holdfast(&self, arguments: &[&str]) -> Result<String, RunError> {
         let settings = format!("HOLDFAST_CONFIG={}", self.stage.client_toml().display());
-        let program = command_line(&self.stage.binary).display().to_string();
+        let program = cli_path(&self.stage.binary).display().to_string();
         in_time(shell::run("env", [settings.as_str(), &program].iter().chain(arguments))).await
     }
 
     /// The server's program.
-    async fn holdfastd(&self, arguments: &[&str]) -> Result<String, Trouble> {
+    async fn holdfastd(&self, arguments: &[&str]) -> Result<String, RunError> {
         in_time(shell::run(&self.stage.binary.display().to_string(), arguments)).await
     }
 }
 
-async fn in_time(ran: impl Future<Output = Result<String, Trouble>>) -> Result<String, Trouble> {
-    let late = |_| Trouble::unusable("a program", format!("it did not end within {PATIENCE:?}"));
+async fn in_time(ran: impl Future<Output = Result<String, RunError>>) -> Result<String, RunError> {
+    let late = |_| RunError::invalid("a program", format!("it did not end within {PATIENCE:?}"));
     tokio::time::timeout(PATIENCE, ran).await.map_err(late)?
 }
 
-fn read<T: for<'a> Deserialize<'a>>(program: &str, said: &str) -> Result<T, Trouble> {
-    serde_json::from_str(said).map_err(|error| Trouble::unusable(program, format!("it says what cannot be read: {error}")))
+fn read<T: for<'a> Deserialize<'a>>(program: &str, said: &str) -> Result<T, RunError> {
+    serde_json::from_str(said).map_err(|error| RunError::invalid(program, format!("it says what cannot be read: {error}")))
 }
 
 /// What came back otherwise than it was saved.
@@ -179,10 +179,10 @@ fn differs(saved: &Entry, came: &Came) -> Option<String> {
 }
 
 /// The journal's chain at a record, from the first node that has it.
-async fn chain_at(scene: &Scene, record: u64) -> Result<String, Trouble> {
+async fn chain_at(context: &FaultContext, record: u64) -> Result<String, RunError> {
     let deadline = Instant::now() + JOURNAL;
     loop {
-        for (_, client) in scene.client.each_node() {
+        for (_, client) in context.client.each_node() {
             let request = v1::ExportRequest { from_seq: record, to_seq: record };
             let Ok(mut records) = client.with_timeout(ASKED).audit().export(request).await else { continue };
             if let Some(Ok(exported)) = records.next().await
@@ -192,7 +192,7 @@ async fn chain_at(scene: &Scene, record: u64) -> Result<String, Trouble> {
             }
         }
         if Instant::now() > deadline {
-            return Err(Trouble::unusable(format!("record {record}"), "no node said what the journal's chain is at it"));
+            return Err(RunError::invalid(format!("record {record}"), "no node said what the journal's chain is at it"));
         }
         tokio::time::sleep(ASK_AGAIN).await;
     }

@@ -6,11 +6,11 @@ use proto_client::{Client, v1};
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::{Blow, Scene, process::name};
-use crate::{cluster::node::Node, error::Trouble};
+use super::{FaultContext, Injection, process::name};
+use crate::{cluster::node::Node, error::RunError};
 
 /// What must come out well.
-const PROMISE: &str = "a node takes new certificates while it runs, and shows them to whoever connects";
+const INVARIANT: &str = "a node takes new certificates while it runs, and shows them to whoever connects";
 /// What a node says when it has read the certificates of its start, …
 const STARTED: &str = "node started";
 /// … and when it has taken others.
@@ -23,62 +23,62 @@ const ASKED: Duration = Duration::from_secs(2);
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
 /// One node gets new certificates, or all do, one after the other.
-pub(super) async fn certificates(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    if chance.random_bool(0.5) {
-        let mut node = scene.one_node(chance).await?;
-        let evidence = renew(scene, &mut node).await?;
-        return Ok(Blow::of(name(&node), evidence));
+pub(super) async fn certificates(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    if rng.random_bool(0.5) {
+        let mut node = context.one_node(rng).await?;
+        let evidence = renew(context, &mut node).await?;
+        return Ok(Injection::of(name(&node), evidence));
     }
     let mut told = Vec::new();
-    let mut missed = Err(Trouble::unusable("certificates", "no node runs"));
-    for (_, node) in scene.stage()?.nodes() {
+    let mut missed = Err(RunError::invalid("certificates", "no node runs"));
+    for (_, node) in context.stage()?.nodes() {
         let mut node = node.lock_owned().await;
-        match renew(scene, &mut node).await {
+        match renew(context, &mut node).await {
             Ok(evidence) => told.push(format!("{}: {evidence}", name(&node))),
-            Err(trouble) => missed = Err(trouble),
+            Err(error) => missed = Err(error),
         }
         drop(node);
         tokio::time::sleep(lasts).await;
     }
-    if told.is_empty() { missed } else { Ok(Blow::of("all nodes, one by one", told.join("; "))) }
+    if told.is_empty() { missed } else { Ok(Injection::of("all nodes, one by one", told.join("; "))) }
 }
 
 /// Nobody else does anything to a node whose lock is held; the network may be broken all the same.
-async fn renew(scene: &Scene, node: &mut Node) -> Result<String, Trouble> {
+async fn renew(context: &FaultContext, node: &mut Node) -> Result<String, RunError> {
     if !node.is_running() || !node.log_of_this_life().contains(STARTED) {
-        return Err(Trouble::unusable(name(node), "it is only just coming up"));
+        return Err(RunError::invalid(name(node), "it is only just coming up"));
     }
     let before = node.log_bytes();
     let began = Instant::now();
-    scene.stage()?.renew_certificates(node.place.id).await?;
+    context.stage()?.renew_certificates(node.spec.id).await?;
     while !node.log_after(before).contains(REPLACED) {
         if !node.is_running() {
-            return Err(Trouble::unusable(name(node), "it ended before it could take new certificates"));
+            return Err(RunError::invalid(name(node), "it ended before it could take new certificates"));
         }
         if began.elapsed() > TAKES {
-            let flaw = format!("{} has not taken them after {TAKES:?}: {}", name(node), node.last_words(2));
-            scene.tried(PROMISE, Some(flaw.clone()));
-            return Ok(flaw);
+            let violation = format!("{} has not taken them after {TAKES:?}: {}", name(node), node.log_tail(2));
+            context.record_assertion(INVARIANT, Some(violation.clone()));
+            return Ok(violation);
         }
         tokio::time::sleep(LOOK_AGAIN).await;
     }
     let taken = format!("new certificates taken after {} ms", began.elapsed().as_millis());
-    let shown = shown(scene, node).await?;
-    scene.tried(PROMISE, shown.as_ref().err().cloned());
+    let shown = shown(context, node).await?;
+    context.record_assertion(INVARIANT, shown.as_ref().err().cloned());
     let (Ok(shown) | Err(shown)) = shown;
     Ok(format!("{taken}; {shown}"))
 }
 
 /// Whether somebody who has no connection yet can make one. Where the network is broken, nothing can be said.
-async fn shown(scene: &Scene, node: &mut Node) -> Result<Result<String, String>, Trouble> {
-    let Ok(_quiet) = scene.network.try_lock() else {
+async fn shown(context: &FaultContext, node: &mut Node) -> Result<Result<String, String>, RunError> {
+    let Ok(_quiet) = context.network.try_lock() else {
         return Ok(Ok("the network was broken meanwhile".to_owned()));
     };
-    let config = scene.stage()?.settings_for([node.place.client.clone()])?;
+    let config = context.stage()?.settings_for([node.spec.client.clone()])?;
     let deadline = Instant::now() + SHOWS;
     loop {
         // A client keeps its connection: each try is a new one's.
-        let client = Client::connect(config.clone()).await.map_err(Trouble::cluster("connect to a node"))?;
+        let client = Client::connect(config.clone()).await.map_err(RunError::cluster("connect to a node"))?;
         match client.with_timeout(ASKED).cluster().health(v1::HealthRequest {}).await {
             Ok(_) => return Ok(Ok("a new connection is answered".to_owned())),
             Err(_) if !node.is_running() => return Ok(Ok("it ended before a new connection was made".to_owned())),

@@ -10,7 +10,7 @@ use std::{
 use proto_client::{Client, v1};
 
 use super::hooks::{Hooks, START};
-use crate::{error::Trouble, say};
+use crate::{error::RunError, progress};
 
 /// How often a node is started that was stopped.
 const TRIES: u32 = 3;
@@ -20,7 +20,7 @@ const ASKED: Duration = Duration::from_secs(5);
 const TRY_AGAIN: Duration = Duration::from_millis(200);
 
 /// Kept from before the act, so that it is known however far the act came.
-pub(crate) struct Owed {
+pub(crate) struct Cleanup {
     client: Client,
     pub(crate) environment: String,
     pub(crate) hooks: Hooks,
@@ -35,25 +35,25 @@ struct Debts {
     sealed: bool,
 }
 
-impl Owed {
-    pub(crate) fn new(client: &Client, environment: &str, hooks: &Hooks) -> Owed {
+impl Cleanup {
+    pub(crate) fn new(client: &Client, environment: &str, hooks: &Hooks) -> Cleanup {
         let client = client.with_timeout(ASKED);
         let environment = environment.to_owned();
-        Owed { client, environment, hooks: hooks.clone(), debts: Mutex::default() }
+        Cleanup { client, environment, hooks: hooks.clone(), debts: Mutex::default() }
     }
 
     fn debts(&self) -> MutexGuard<'_, Debts> {
         self.debts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Stops a node by the operator's command; from before, it is owed its start.
-    pub(super) async fn stop(&self, member: &v1::Member) -> Result<(), Trouble> {
+    /// Stops a node by the operator's command; from before, it is cleanup its start.
+    pub(super) async fn stop(&self, member: &v1::Member) -> Result<(), RunError> {
         self.debts().stopped.insert(member.node_id, member.clone());
         self.hooks.stop(member).await
     }
 
     /// Starts it again.
-    pub(super) async fn start(&self, member: &v1::Member) -> Result<(), Trouble> {
+    pub(super) async fn start(&self, member: &v1::Member) -> Result<(), RunError> {
         self.hooks.start(member).await?;
         self.debts().stopped.remove(&member.node_id);
         Ok(())
@@ -74,17 +74,17 @@ impl Owed {
         let mut left = Vec::new();
         let stopped: Vec<v1::Member> = self.debts().stopped.values().cloned().collect();
         for member in stopped {
-            say(&format!("starting node {} again", member.node_id));
-            left.extend(self.start_at_last(&member).await.err().map(|trouble| left_stopped(&member, &trouble)));
+            progress(&format!("starting node {} again", member.node_id));
+            left.extend(self.start_at_last(&member).await.err().map(|error| left_stopped(&member, &error)));
         }
         if self.debts().sealed {
-            say(&format!("unsealing environment {} again", self.environment));
-            left.extend(self.unseal().await.err().map(|trouble| left_sealed(&self.environment, &trouble)));
+            progress(&format!("unsealing environment {} again", self.environment));
+            left.extend(self.unseal().await.err().map(|error| left_sealed(&self.environment, &error)));
         }
         left
     }
 
-    async fn start_at_last(&self, member: &v1::Member) -> Result<(), Trouble> {
+    async fn start_at_last(&self, member: &v1::Member) -> Result<(), RunError> {
         for _ in 1..TRIES {
             if self.start(member).await.is_ok() {
                 return Ok(());
@@ -94,13 +94,13 @@ impl Owed {
         self.start(member).await
     }
 
-    async fn unseal(&self) -> Result<(), Trouble> {
+    async fn unseal(&self) -> Result<(), RunError> {
         let deadline = Instant::now() + UNSEAL;
         loop {
             let request = v1::SealEnvironmentRequest { environment: self.environment.clone() };
             match self.client.keys().unseal_environment(request).await {
                 Ok(_) => break,
-                Err(error) if Instant::now() > deadline => return Err(Trouble::call("unseal the environment")(error)),
+                Err(error) if Instant::now() > deadline => return Err(RunError::call("unseal the environment")(error)),
                 Err(_) => tokio::time::sleep(TRY_AGAIN).await,
             }
         }
@@ -109,14 +109,14 @@ impl Owed {
     }
 }
 
-fn left_stopped(member: &v1::Member, trouble: &Trouble) -> String {
+fn left_stopped(member: &v1::Member, error: &RunError) -> String {
     let id = member.node_id;
     let host = super::hooks::host(member);
-    format!("node {id} may be stopped ({trouble}): run the command of {START} by hand, with {{id}} = {id} and {{host}} = {host}")
+    format!("node {id} may be stopped ({error}): run the command of {START} by hand, with {{id}} = {id} and {{host}} = {host}")
 }
 
-fn left_sealed(environment: &str, trouble: &Trouble) -> String {
-    format!("environment {environment} may be sealed ({trouble}): holdfast env unseal {environment}")
+fn left_sealed(environment: &str, error: &RunError) -> String {
+    format!("environment {environment} may be sealed ({error}): holdfast env unseal {environment}")
 }
 
 #[cfg(test)]
@@ -129,9 +129,9 @@ mod tests {
         v1::Member { node_id: 2, client_address: "two.example:7100".into(), ..Default::default() }
     }
 
-    async fn owed(hooks: Hooks) -> Owed {
+    async fn cleanup(hooks: Hooks) -> Cleanup {
         let client = Client::connect(ClientConfig::new(["http://127.0.0.1:1".to_owned()])).await.unwrap();
-        Owed::new(&client, "staging", &hooks)
+        Cleanup::new(&client, "staging", &hooks)
     }
 
     fn commands(stop: String, start: String) -> Hooks {
@@ -142,24 +142,24 @@ mod tests {
     async fn a_node_whose_stop_failed_half_way_is_started_again() {
         let directory = tempfile::tempdir().unwrap();
         let there = directory.path().join("started");
-        let owed = owed(commands("exit 3".into(), format!("echo {{id}} {{host}} > {}", there.display()))).await;
-        owed.stop(&member()).await.unwrap_err();
-        assert!(owed.settle().await.is_empty());
+        let cleanup = cleanup(commands("exit 3".into(), format!("echo {{id}} {{host}} > {}", there.display()))).await;
+        cleanup.stop(&member()).await.unwrap_err();
+        assert!(cleanup.settle().await.is_empty());
         assert_eq!(std::fs::read_to_string(&there).unwrap(), "2 two.example\n");
         std::fs::remove_file(&there).unwrap();
-        assert!(owed.settle().await.is_empty());
-        assert!(!there.exists(), "nothing is owed any more");
+        assert!(cleanup.settle().await.is_empty());
+        assert!(!there.exists(), "nothing is cleanup any more");
     }
 
     #[tokio::test]
     async fn what_cannot_be_undone_is_named_with_what_mends_it_and_without_the_command() {
-        let owed = owed(commands("true".into(), "echo hfs.token > /dev/null; exit 7".into())).await;
-        owed.stop(&member()).await.unwrap();
-        let left = owed.settle().await;
+        let cleanup = cleanup(commands("true".into(), "echo hfs.token > /dev/null; exit 7".into())).await;
+        cleanup.stop(&member()).await.unwrap();
+        let left = cleanup.settle().await;
         assert_eq!(left.len(), 1);
         assert!(left[0].contains("node 2 may be stopped") && left[0].contains("--exec-start"), "{left:?}");
         assert!(left[0].contains("{host} = two.example") && !left[0].contains("hfs.token"), "{left:?}");
-        let sealed = left_sealed("staging", &Trouble::Interrupted);
+        let sealed = left_sealed("staging", &RunError::Interrupted);
         assert!(sealed.ends_with("holdfast env unseal staging"), "{sealed}");
     }
 }

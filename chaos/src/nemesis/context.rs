@@ -10,10 +10,10 @@ use rand::{RngExt, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use super::cleanup::Owed;
+use super::cleanup::Cleanup;
 use crate::{
-    cluster::{Stage, node::Node},
-    error::Trouble,
+    cluster::{LocalCluster, node::Node},
+    error::RunError,
     fork::Fork,
     recorder::Recorder,
     workload::Keys,
@@ -44,32 +44,32 @@ impl std::fmt::Display for Back {
 }
 
 /// Everything that a fault may touch.
-pub(crate) struct Scene {
+pub(crate) struct FaultContext {
     /// Our own cluster; nothing where it is somebody else's.
-    pub(crate) stage: Option<Arc<Stage>>,
+    pub(crate) stage: Option<Arc<LocalCluster>>,
     pub(crate) client: Client,
     pub(crate) recorder: Recorder,
     /// The secrets whose history is checked.
     pub(crate) secrets: Keys,
     /// What is to be undone in a cluster that outlives the run; it knows the environment, too.
-    pub(crate) owed: Arc<Owed>,
+    pub(crate) cleanup: Arc<Cleanup>,
     /// One fault at a time changes the network, …
     pub(crate) network: Mutex<()>,
     /// … the members, and the keys of the environment.
     pub(crate) members: Mutex<Members>,
     pub(crate) keys: Mutex<()>,
     /// How that came out which must not go wrong whatever else goes on.
-    pub(crate) trials: StdMutex<Vec<Trial>>,
+    pub(crate) assertions: StdMutex<Vec<Assertion>>,
     /// The promotions so far, oldest first.
     pub(crate) forks: Mutex<Vec<Fork>>,
 }
 
 /// Something that operators do under way, and that must come out well: what went wrong is no miss, it fails the run.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Trial {
-    pub(crate) promise: &'static str,
+pub(crate) struct Assertion {
+    pub(crate) invariant: &'static str,
     /// What went wrong; nothing where it was kept.
-    pub(crate) flaw: Option<String>,
+    pub(crate) violation: Option<String>,
 }
 
 /// Who has been a member beyond those at the start.
@@ -81,20 +81,20 @@ pub(crate) struct Members {
     pub(crate) extra: Vec<u64>,
 }
 
-impl Scene {
+impl FaultContext {
     /// Our own cluster.
-    pub(crate) fn stage(&self) -> Result<&Arc<Stage>, Trouble> {
-        self.stage.as_ref().ok_or_else(|| Trouble::unusable("this fault", "the cluster is not ours"))
+    pub(crate) fn stage(&self) -> Result<&Arc<LocalCluster>, RunError> {
+        self.stage.as_ref().ok_or_else(|| RunError::invalid("this fault", "the cluster is not ours"))
     }
 
     /// Notes how something came out that is judged.
-    pub(crate) fn tried(&self, promise: &'static str, flaw: Option<String>) {
-        self.trials.lock().unwrap_or_else(PoisonError::into_inner).push(Trial { promise, flaw });
+    pub(crate) fn record_assertion(&self, invariant: &'static str, violation: Option<String>) {
+        self.assertions.lock().unwrap_or_else(PoisonError::into_inner).push(Assertion { invariant, violation });
     }
 
     /// Everything that was tried so far.
-    pub(crate) fn trials(&self) -> Vec<Trial> {
-        self.trials.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub(crate) fn assertions(&self) -> Vec<Assertion> {
+        self.assertions.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// A client that does not wait for long.
@@ -103,9 +103,9 @@ impl Scene {
     }
 
     /// What the cluster, or the first node that answers, says of itself.
-    pub(crate) async fn status(&self) -> Result<v1::StatusResponse, Trouble> {
+    pub(crate) async fn status(&self) -> Result<v1::StatusResponse, RunError> {
         let status = self.asking().cluster().status(v1::StatusRequest {}).await;
-        status.map_err(Trouble::call("ask where the cluster stands"))
+        status.map_err(RunError::call("ask where the cluster stands"))
     }
 
     /// Who leads, where anybody knows.
@@ -115,10 +115,10 @@ impl Scene {
     }
 
     /// A node for one fault alone: half of the time the leader. None where others have all of them.
-    pub(crate) async fn one_node(&self, chance: &mut ChaCha8Rng) -> Result<OwnedMutexGuard<Node>, Trouble> {
+    pub(crate) async fn one_node(&self, rng: &mut ChaCha8Rng) -> Result<OwnedMutexGuard<Node>, RunError> {
         let mut nodes = self.stage()?.nodes();
-        nodes.shuffle(chance);
-        if chance.random_bool(0.5)
+        nodes.shuffle(rng);
+        if rng.random_bool(0.5)
             && let Some(leader) = self.leader().await
             && let Some(at) = nodes.iter().position(|(id, _)| *id == leader)
         {
@@ -131,11 +131,11 @@ impl Scene {
                 return Ok(node);
             }
         }
-        Err(Trouble::unusable("a target", "other faults have every node"))
+        Err(RunError::invalid("a target", "other faults have every node"))
     }
 
     /// All nodes for one fault alone, by id; waits for the others to let go.
-    pub(crate) async fn all_nodes(&self) -> Result<Vec<OwnedMutexGuard<Node>>, Trouble> {
+    pub(crate) async fn all_nodes(&self) -> Result<Vec<OwnedMutexGuard<Node>>, RunError> {
         let mut locked = Vec::new();
         for (_, node) in self.stage()?.nodes() {
             locked.push(node.lock_owned().await);
@@ -144,12 +144,12 @@ impl Scene {
     }
 
     /// Starts a node and waits until it answers, but not for ever: the cluster may be without a quorum.
-    pub(crate) async fn start_and_wait(&self, node: &mut Node) -> Result<Back, Trouble> {
+    pub(crate) async fn start_and_wait(&self, node: &mut Node) -> Result<Back, RunError> {
         node.start()?;
         self.wait_until_it_answers(node).await
     }
 
-    pub(crate) async fn wait_until_it_answers(&self, node: &mut Node) -> Result<Back, Trouble> {
+    pub(crate) async fn wait_until_it_answers(&self, node: &mut Node) -> Result<Back, RunError> {
         let client = self.client_of(node).await?;
         let deadline = Instant::now() + BACK;
         while Instant::now() < deadline {
@@ -157,23 +157,23 @@ impl Scene {
                 return Ok(Back::Answers);
             }
             if !node.is_running() {
-                let words = node.last_words(3);
-                return Err(Trouble::unusable(format!("node {}", node.place.id), format!("it did not come back: {words}")));
+                let words = node.log_tail(3);
+                return Err(RunError::invalid(format!("node {}", node.spec.id), format!("it did not come back: {words}")));
             }
             tokio::time::sleep(LOOK_AGAIN).await;
         }
         Ok(Back::Silent)
     }
 
-    async fn client_of(&self, node: &Node) -> Result<Client, Trouble> {
-        let address = format!("https://{}", node.place.client);
+    async fn client_of(&self, node: &Node) -> Result<Client, RunError> {
+        let address = format!("https://{}", node.spec.client);
         let known = self.client.each_node().into_iter().find(|(known, _)| *known == address);
         match known {
             Some((_, client)) => Ok(client.with_timeout(ASKED_ONE)),
             // A node that joined later; its lock is ours, so its address is taken from here.
             None => {
-                let config = self.stage()?.settings_for([node.place.client.clone()])?;
-                let client = Client::connect(config).await.map_err(Trouble::cluster("connect to a node"))?;
+                let config = self.stage()?.settings_for([node.spec.client.clone()])?;
+                let client = Client::connect(config).await.map_err(RunError::cluster("connect to a node"))?;
                 Ok(client.with_timeout(ASKED_ONE))
             }
         }

@@ -11,12 +11,12 @@ use rand_chacha::ChaCha8Rng;
 use tokio::process::{Child, Command};
 
 use super::{
-    Blow, Scene,
+    FaultContext, Injection,
     process::{name, start_all},
 };
 use crate::{
     cluster::{disk::LoopDisk, node::Node},
-    error::Trouble,
+    error::RunError,
 };
 
 /// What must come out well.
@@ -38,12 +38,12 @@ const GIVING_UP: Duration = Duration::from_secs(4);
 const VALUES_WAIT: Duration = Duration::from_secs(6);
 const LOOK_AGAIN: Duration = Duration::from_millis(50);
 
-fn disk(node: &Node) -> Result<LoopDisk, Trouble> {
-    node.disk.clone().ok_or_else(|| Trouble::unusable(name(node), "it has no disk of its own"))
+fn disk(node: &Node) -> Result<LoopDisk, RunError> {
+    node.disk.clone().ok_or_else(|| RunError::invalid(name(node), "it has no disk of its own"))
 }
 
-pub(super) async fn power_cut(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let mut node = scene.one_node(chance).await?;
+pub(super) async fn power_cut(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let mut node = context.one_node(rng).await?;
     let disk = disk(&node)?;
     disk.cut_power()?;
     let dead = disk.is_dead();
@@ -51,19 +51,19 @@ pub(super) async fn power_cut(scene: &Scene, lasts: Duration, chance: &mut ChaCh
     disk.unmount().await?;
     tokio::time::sleep(lasts).await;
     disk.mount().await?;
-    let back = scene.start_and_wait(&mut node).await?;
+    let back = context.start_and_wait(&mut node).await?;
     if !dead {
-        return Err(Trouble::unusable(name(&node), "its disk went on after the cut"));
+        return Err(RunError::invalid(name(&node), "its disk went on after the cut"));
     }
-    Ok(Blow::of(name(&node), format!("the disk refused writes after the cut, was mounted again, and the node {back}")))
+    Ok(Injection::of(name(&node), format!("the disk refused writes after the cut, was mounted again, and the node {back}")))
 }
 
-pub(super) async fn power_cut_all(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let mut nodes = scene.all_nodes().await?;
+pub(super) async fn power_cut_all(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let mut nodes = context.all_nodes().await?;
     let disks = nodes.iter().map(|node| disk(node)).collect::<Result<Vec<_>, _>>()?;
-    tokio::time::sleep(Duration::from_millis(chance.random_range(0..700))).await;
+    tokio::time::sleep(Duration::from_millis(rng.random_range(0..700))).await;
     // From before the first cut: a sync under way while a file system dies may still report success.
-    let dark = scene.recorder.power_fails();
+    let dark = context.recorder.power_fails();
     for disk in &disks {
         disk.cut_power()?;
     }
@@ -83,62 +83,63 @@ pub(super) async fn power_cut_all(scene: &Scene, lasts: Duration, chance: &mut C
     for disk in &disks {
         disk.mount().await?;
     }
-    let back = start_all(scene, &mut nodes).await?;
+    let back = start_all(context, &mut nodes).await?;
     if !dead {
-        return Err(Trouble::unusable("the disks", "one went on after the cut"));
+        return Err(RunError::invalid("the disks", "one went on after the cut"));
     }
-    Ok(Blow::of("all nodes", format!("{} disks refused writes after the cut; {back}", disks.len())))
+    Ok(Injection::of("all nodes", format!("{} disks refused writes after the cut; {back}", disks.len())))
 }
 
-pub(super) async fn slow(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let node = scene.one_node(chance).await?;
+pub(super) async fn slow(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let node = context.one_node(rng).await?;
     let device = disk(&node)?.device().await?;
-    let throttle = node.throttle.as_ref().ok_or_else(|| Trouble::unusable(name(&node), "nothing slows its disk down"))?;
-    let rate = chance.random_range(5..30);
+    let throttle = node.throttle.as_ref().ok_or_else(|| RunError::invalid(name(&node), "nothing slows its disk down"))?;
+    let rate = rng.random_range(5..30);
     let before = throttle.served(&device);
     throttle.writes_per_second(&device, rate)?;
     tokio::time::sleep(lasts).await;
     throttle.writes_per_second(&device, 0)?;
     let served = throttle.served(&device) - before;
     if served == 0 {
-        return Err(Trouble::unusable(name(&node), "it wrote nothing meanwhile"));
+        return Err(RunError::invalid(name(&node), "it wrote nothing meanwhile"));
     }
-    Ok(Blow::of(name(&node), format!("{served} writes in {lasts:?}, at most {rate} a second")))
+    Ok(Injection::of(name(&node), format!("{served} writes in {lasts:?}, at most {rate} a second")))
 }
 
-pub(super) async fn hung(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let mut node = scene.one_node(chance).await?;
+pub(super) async fn hung(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let mut node = context.one_node(rng).await?;
     let disk = disk(&node)?;
     disk.freeze().await?;
     tokio::time::sleep(lasts).await;
     disk.thaw().await?;
-    let after = see_it_through(scene, &mut node, GIVING_UP).await?;
-    Ok(Blow::of(name(&node), format!("the file system was frozen for {lasts:?}; the node {after}")))
+    let after = see_it_through(context, &mut node, GIVING_UP).await?;
+    Ok(Injection::of(name(&node), format!("the file system was frozen for {lasts:?}; the node {after}")))
 }
 
-pub(super) async fn full(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let mut node = scene.one_node(chance).await?;
+pub(super) async fn full(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let mut node = context.one_node(rng).await?;
     let disk = disk(&node)?;
-    let spare_kib = [0, 64, 1_024][chance.random_range(0..3)];
+    let spare_kib = [0, 64, 1_024][rng.random_range(0..3)];
     let before = node.log_bytes();
     let filled = fill(&disk, spare_kib, lasts).await;
     disk.empty()?;
     let has_ended = !outlasts(&mut node, VALUES_WAIT + GIVING_UP).await;
-    let last_words = node.last_words(3);
-    let back = if has_ended { scene.start_and_wait(&mut node).await? } else { scene.wait_until_it_answers(&mut node).await? };
+    let log_tail = node.log_tail(3);
+    let back =
+        if has_ended { context.start_and_wait(&mut node).await? } else { context.wait_until_it_answers(&mut node).await? };
     let after = format!("{} and {back}", if has_ended { "had ended" } else { "kept running" });
-    scene.tried(PAUSES, has_ended.then(|| format!("{} ended on a full disk: {last_words}", name(&node))));
+    context.record_assertion(PAUSES, has_ended.then(|| format!("{} ended on a full disk: {log_tail}", name(&node))));
     let (taken, left) = filled?;
     let said = node.log_after(before).contains(ENOSPC);
     if !said && left > NO_ROOM_KIB {
-        return Err(Trouble::unusable(name(&node), format!("{left} KiB were left at least, and it never lacked space")));
+        return Err(RunError::invalid(name(&node), format!("{left} KiB were left at least, and it never lacked space")));
     }
     let met = if said { "it was refused space" } else { "there was no room for it" };
-    Ok(Blow::of(name(&node), format!("{taken} KiB were taken, {left} KiB were left at least, and {met}; the node {after}")))
+    Ok(Injection::of(name(&node), format!("{taken} KiB were taken, {left} KiB were left at least, and {met}; the node {after}")))
 }
 
 /// Takes the space and waits; how much was taken, and the least that was left then.
-async fn fill(disk: &LoopDisk, spare_kib: u64, lasts: Duration) -> Result<(u64, u64), Trouble> {
+async fn fill(disk: &LoopDisk, spare_kib: u64, lasts: Duration) -> Result<(u64, u64), RunError> {
     let taken = disk.fill(spare_kib).await?;
     let deadline = Instant::now() + lasts;
     let mut least = disk.free_kib().await?;
@@ -159,18 +160,18 @@ async fn outlasts(node: &mut Node, time: Duration) -> bool {
 }
 
 /// Waits until it is clear whether a node survives what its disk did, and starts it again where it does not.
-async fn see_it_through(scene: &Scene, node: &mut Node, patience: Duration) -> Result<String, Trouble> {
-    if outlasts(node, patience).await {
+async fn see_it_through(context: &FaultContext, node: &mut Node, timeout: Duration) -> Result<String, RunError> {
+    if outlasts(node, timeout).await {
         return Ok("goes on".to_owned());
     }
-    let back = scene.start_and_wait(node).await?;
+    let back = context.start_and_wait(node).await?;
     Ok(format!("had ended, and {back}"))
 }
 
 /// Every sync fails from now on. The first failure is terminal for a node: it must not acknowledge, and must not try again.
-pub(super) async fn failing(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let mut node = scene.one_node(chance).await?;
-    let trace = node.place.log.with_extension("strace");
+pub(super) async fn failing(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let mut node = context.one_node(rng).await?;
+    let trace = node.spec.log.with_extension("strace");
     let mut strace = fail_syncs(&node, &trace)?;
     let deadline = Instant::now() + lasts.max(MET);
     let mut latched = None;
@@ -187,32 +188,33 @@ pub(super) async fn failing(scene: &Scene, lasts: Duration, chance: &mut ChaCha8
     let of_log = of_the_log(&calls);
     // One whose log failed only just before it was killed had no time to end.
     if of_log > 0 && (ended || latched.is_some()) {
-        let flaw = || format!("{} went on for {LATCHED:?} after a sync of its log failed: {}", name(&node), node.last_words(3));
-        scene.tried(ENDS, (!ended).then(flaw));
+        let violation =
+            || format!("{} went on for {LATCHED:?} after a sync of its log failed: {}", name(&node), node.log_tail(3));
+        context.record_assertion(ENDS, (!ended).then(violation));
     }
     tokio::time::sleep(Duration::from_millis(200)).await;
-    let back = scene.start_and_wait(&mut node).await?;
+    let back = context.start_and_wait(&mut node).await?;
     if failed == 0 {
-        return Err(Trouble::unusable(name(&node), "no sync was made to fail"));
+        return Err(RunError::invalid(name(&node), "no sync was made to fail"));
     }
     let how = if ended { "ended by itself" } else { "had not ended and was killed" };
-    Ok(Blow::of(
+    Ok(Injection::of(
         name(&node),
         format!("{failed} syncs failed, {of_log} of them of its log or journal; the node {how}, and {back}"),
     ))
 }
 
 /// Makes every sync of a node fail, and writes each to `trace` with the path of its file.
-fn fail_syncs(node: &Node, trace: &Path) -> Result<Child, Trouble> {
+fn fail_syncs(node: &Node, trace: &Path) -> Result<Child, RunError> {
     let process = node.process().unwrap_or_default().to_string();
     // What an earlier fault wrote there is no evidence of this one.
-    std::fs::write(trace, "").map_err(Trouble::io("empty", trace))?;
+    std::fs::write(trace, "").map_err(RunError::io("empty", trace))?;
     let calls = "fdatasync,fsync";
     let mut strace = Command::new("strace");
     strace.args(["-f", "-qq", "-y", "-p", &process, "-e", &format!("trace={calls}"), "-e"]);
     strace.arg(format!("inject={calls}:error=EIO")).arg("-o").arg(trace);
     strace.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-    strace.spawn().map_err(|error| Trouble::Program { command: "strace".into(), why: error.to_string() })
+    strace.spawn().map_err(|error| RunError::Program { command: "strace".into(), why: error.to_string() })
 }
 
 fn calls(trace: &Path) -> String {

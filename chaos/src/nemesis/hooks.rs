@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use proto_client::v1;
 
-use crate::{error::Trouble, shell};
+use crate::{error::RunError, shell};
 
 /// The flags that name them.
 pub(crate) const STOP: &str = "--exec-stop";
@@ -27,11 +27,11 @@ impl std::fmt::Debug for Hooks {
 }
 
 impl Hooks {
-    pub(super) async fn stop(&self, member: &v1::Member) -> Result<(), Trouble> {
+    pub(super) async fn stop(&self, member: &v1::Member) -> Result<(), RunError> {
         run(STOP, self.stop.as_deref(), member, PATIENCE).await
     }
 
-    pub(super) async fn start(&self, member: &v1::Member) -> Result<(), Trouble> {
+    pub(super) async fn start(&self, member: &v1::Member) -> Result<(), RunError> {
         run(START, self.start.as_deref(), member, PATIENCE).await
     }
 }
@@ -41,15 +41,15 @@ pub(super) fn host(member: &v1::Member) -> &str {
     member.client_address.rsplit_once(':').map_or("", |(host, _)| host)
 }
 
-async fn run(flag: &str, command: Option<&str>, member: &v1::Member, patience: Duration) -> Result<(), Trouble> {
-    let command = command.ok_or_else(|| Trouble::unusable("this fault", format!("no {flag} was given")))?;
+async fn run(flag: &str, command: Option<&str>, member: &v1::Member, timeout: Duration) -> Result<(), RunError> {
+    let command = command.ok_or_else(|| RunError::invalid("this fault", format!("no {flag} was given")))?;
     let line = command.replace("{id}", &member.node_id.to_string()).replace("{host}", host(member));
-    let failed = |why: String| Trouble::Program { command: format!("{flag} of node {}", member.node_id), why };
-    match tokio::time::timeout(patience, shell::line(&line)).await {
+    let failed = |why: String| RunError::Program { command: format!("{flag} of node {}", member.node_id), why };
+    match tokio::time::timeout(timeout, shell::line(&line)).await {
         Ok(Ok(_)) => Ok(()),
-        Ok(Err(Trouble::Program { why, .. })) => Err(failed(why)),
-        Ok(Err(trouble)) => Err(trouble),
-        Err(_) => Err(failed(format!("it did not end within {patience:?} and was killed"))),
+        Ok(Err(RunError::Program { why, .. })) => Err(failed(why)),
+        Ok(Err(error)) => Err(error),
+        Err(_) => Err(failed(format!("it did not end within {timeout:?} and was killed"))),
     }
 }
 

@@ -9,11 +9,11 @@ use rand_chacha::ChaCha8Rng;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::{Blow, Scene, network};
+use super::{FaultContext, Injection, network};
 use crate::{
     cluster::network::{Link, Port},
-    error::Trouble,
-    final_state::JUDGE,
+    error::RunError,
+    final_state::CHECKER_CLIENT,
     workload::{change, outcome},
 };
 
@@ -26,75 +26,76 @@ struct Request {
 }
 
 impl Request {
-    fn new(scene: &Scene, chance: &mut ChaCha8Rng) -> Request {
+    fn new(context: &FaultContext, rng: &mut ChaCha8Rng) -> Request {
         let id = Uuid::new_v4();
         let put = Call::Put { value: format!("late-{id}"), expect: Expect::Version(1) };
-        let call = if chance.random_bool(0.5) { Call::Delete } else { put };
-        Request { id, called_ns: scene.recorder.now_ns(), key: format!("{}late/{id}", scene.secrets.prefix), call }
+        let call = if rng.random_bool(0.5) { Call::Delete } else { put };
+        Request { id, called_ns: context.recorder.now_ns(), key: format!("{}late/{id}", context.secrets.prefix), call }
     }
 
     /// Sends one attempt. An answer that says nothing about the secret leaves the other attempt open.
-    async fn send(&self, scene: &Scene, client: &Client) -> Operation {
+    async fn send(&self, context: &FaultContext, client: &Client) -> Operation {
         let client = client.with_request_id(self.id);
-        let (record, outcome, words) = match change::send(&client, &scene.secrets.environment, &self.key, &self.call, 0).await {
+        let (record, outcome, message) = match change::send(&client, &context.secrets.environment, &self.key, &self.call, 0).await
+        {
             Ok((record, outcome)) => (Some(record), outcome, String::new()),
             Err(error) => (None, outcome::failed(&error, &self.key), error.to_string()),
         };
         let outcome = if outcome == Outcome::NotDone { Outcome::Unknown } else { outcome };
         let called_ns = self.called_ns;
-        let returned_ns = scene.recorder.now_ns();
+        let returned_ns = context.recorder.now_ns();
         let key = self.key.clone();
         let call = self.call.clone();
-        Operation { client: JUDGE + 1, request: self.id, record, called_ns, returned_ns, key, call, outcome, words }
+        Operation { client: CHECKER_CLIENT + 1, request: self.id, record, called_ns, returned_ns, key, call, outcome, message }
     }
 
-    async fn send_and_record(&self, scene: &Scene, client: &Client) -> Result<(), Trouble> {
-        let operation = self.send(scene, client).await;
+    async fn send_and_record(&self, context: &FaultContext, client: &Client) -> Result<(), RunError> {
+        let operation = self.send(context, client).await;
         let answered = answered(&operation);
-        scene.recorder.record(operation);
+        context.recorder.record(operation);
         answered
     }
 
     /// The retry, and then another client's write.
-    async fn overtake(&self, scene: &Scene, client: &Client) -> Result<(), Trouble> {
-        self.send_and_record(scene, client).await?;
+    async fn overtake(&self, context: &FaultContext, client: &Client) -> Result<(), RunError> {
+        self.send_and_record(context, client).await?;
         let call = Call::Put { value: format!("overtaking-{}", self.id), expect: Expect::Anything };
-        let write = Request { id: Uuid::new_v4(), called_ns: scene.recorder.now_ns(), key: self.key.clone(), call };
-        write.send_and_record(scene, client).await
+        let write = Request { id: Uuid::new_v4(), called_ns: context.recorder.now_ns(), key: self.key.clone(), call };
+        write.send_and_record(context, client).await
     }
 }
 
-fn answered(operation: &Operation) -> Result<(), Trouble> {
-    if operation.is_answered() { Ok(()) } else { Err(Trouble::unusable("the cluster", operation.words.clone())) }
+fn answered(operation: &Operation) -> Result<(), RunError> {
+    if operation.is_answered() { Ok(()) } else { Err(RunError::invalid("the cluster", operation.message.clone())) }
 }
 
-pub(super) async fn of_client(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let request = Request::new(scene, chance);
-    request.overtake(scene, &scene.asking()).await?;
+pub(super) async fn of_client(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let request = Request::new(context, rng);
+    request.overtake(context, &context.asking()).await?;
     tokio::time::sleep(lasts).await;
-    let nodes = scene.asking().each_node();
-    let (address, node) = nodes.choose(chance).ok_or_else(|| Trouble::unusable("a target", "there is no node"))?;
-    let late = request.send(scene, node).await;
-    answered(&late).map(|()| Blow::of(address.clone(), format!("the late attempt got {:?}", late.outcome)))
+    let nodes = context.asking().each_node();
+    let (address, node) = nodes.choose(rng).ok_or_else(|| RunError::invalid("a target", "there is no node"))?;
+    let late = request.send(context, node).await;
+    answered(&late).map(|()| Injection::of(address.clone(), format!("the late attempt got {:?}", late.outcome)))
 }
 
-pub(super) async fn of_follower(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let _alone = scene.network.lock().await;
-    let wire = network::wire(scene)?;
-    let ports = network::ports(scene, chance).await?;
-    let leader = scene.leader().await.and_then(|id| Port::try_from(id).ok());
-    let leader = leader.ok_or_else(|| Trouble::unusable("a target", "there is no leader"))?;
+pub(super) async fn of_follower(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let _alone = context.network.lock().await;
+    let wire = network::wire(context)?;
+    let ports = network::ports(context, rng).await?;
+    let leader = context.leader().await.and_then(|id| Port::try_from(id).ok());
+    let leader = leader.ok_or_else(|| RunError::invalid("a target", "there is no leader"))?;
     let follower = if ports[0] == leader { ports[1] } else { ports[0] };
-    let slow = scene.stage()?.client(Some(follower.into())).await?;
-    let fast = scene.stage()?.client(Some(leader.into())).await?;
-    let request = Request::new(scene, chance);
+    let slow = context.stage()?.client(Some(follower.into())).await?;
+    let fast = context.stage()?.client(Some(leader.into())).await?;
+    let request = Request::new(context, rng);
     let began = Instant::now();
     wire.set(follower, leader, Link { delay: lasts, ..Link::default() });
-    let meanwhile = async { request.overtake(scene, &fast).await.map(|()| began.elapsed()) };
-    let (late, overtaken_after) = tokio::join!(request.send(scene, &slow), meanwhile);
+    let meanwhile = async { request.overtake(context, &fast).await.map(|()| began.elapsed()) };
+    let (late, overtaken_after) = tokio::join!(request.send(context, &slow), meanwhile);
     wire.heal();
     if overtaken_after? >= lasts {
-        return Err(Trouble::unusable("the leader", "it answered too slowly to overtake the delayed attempt"));
+        return Err(RunError::invalid("the leader", "it answered too slowly to overtake the delayed attempt"));
     }
-    answered(&late).map(|()| Blow::of(format!("node {follower}"), format!("the late attempt got {:?}", late.outcome)))
+    answered(&late).map(|()| Injection::of(format!("node {follower}"), format!("the late attempt got {:?}", late.outcome)))
 }

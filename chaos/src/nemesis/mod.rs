@@ -36,19 +36,19 @@ mod scheduler;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::{
-    cleanup::Owed,
-    context::{Members, Scene, Trial},
+    cleanup::Cleanup,
+    context::{Assertion, FaultContext, Members},
     hooks::{Hooks, START, STOP},
     regions::add_standby,
-    scheduler::conduct,
+    scheduler::run_schedule,
 };
-use crate::fault_kind::Kind;
+use crate::fault_kind::FaultKind;
 
 /// A fault that struck, or tried to.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Strike {
+pub(crate) struct FaultEvent {
     /// What.
-    pub(crate) kind: Kind,
+    pub(crate) kind: FaultKind,
     /// Whom.
     pub(crate) target: String,
     /// When it began and when everything was as before, in milliseconds of the run.
@@ -62,13 +62,13 @@ pub(crate) struct Strike {
 
 /// What a fault says of itself when it has struck.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Blow {
+pub(crate) struct Injection {
     pub(crate) target: String,
     pub(crate) evidence: String,
 }
 
-impl Blow {
-    pub(crate) fn of(target: impl Into<String>, evidence: impl Into<String>) -> Blow {
-        Blow { target: target.into(), evidence: evidence.into() }
+impl Injection {
+    pub(crate) fn of(target: impl Into<String>, evidence: impl Into<String>) -> Injection {
+        Injection { target: target.into(), evidence: evidence.into() }
     }
 }

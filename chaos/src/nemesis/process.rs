@@ -11,8 +11,8 @@ use proto_client::v1;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 
-use super::{Blow, Scene, attached, context::Back};
-use crate::{cluster::node::Node, error::Trouble};
+use super::{FaultContext, Injection, attached, context::Back};
+use crate::{cluster::node::Node, error::RunError};
 
 /// What must come out well.
 const STOPS: &str = "a node that is asked to stop stops, and in order";
@@ -21,24 +21,24 @@ const STOP: Duration = Duration::from_secs(30);
 /// A process that was started so recently may not listen for signals yet, and SIGTERM itself ends it then.
 const COMING_UP: Duration = Duration::from_secs(5);
 
-pub(super) async fn kill(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    if scene.stage.is_none() {
-        return attached::stop_one(scene, lasts, chance).await;
+pub(super) async fn kill(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    if context.stage.is_none() {
+        return attached::stop_one(context, lasts, rng).await;
     }
-    let mut node = scene.one_node(chance).await?;
+    let mut node = context.one_node(rng).await?;
     let process = node.process().unwrap_or_default();
     node.kill().await?;
     tokio::time::sleep(lasts).await;
-    let back = scene.start_and_wait(&mut node).await?;
-    Ok(Blow::of(name(&node), format!("process {process} was killed, process {} {back}", node.process().unwrap_or_default())))
+    let back = context.start_and_wait(&mut node).await?;
+    Ok(Injection::of(name(&node), format!("process {process} was killed, process {} {back}", node.process().unwrap_or_default())))
 }
 
-pub(super) async fn kill_all(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    if scene.stage.is_none() {
-        return attached::stop_all(scene, lasts).await;
+pub(super) async fn kill_all(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    if context.stage.is_none() {
+        return attached::stop_all(context, lasts).await;
     }
-    let mut nodes = scene.all_nodes().await?;
-    tokio::time::sleep(Duration::from_millis(chance.random_range(0..400))).await;
+    let mut nodes = context.all_nodes().await?;
+    tokio::time::sleep(Duration::from_millis(rng.random_range(0..400))).await;
     for node in &mut nodes {
         node.begin_to_kill();
     }
@@ -46,19 +46,22 @@ pub(super) async fn kill_all(scene: &Scene, lasts: Duration, chance: &mut ChaCha
         node.kill().await?;
     }
     tokio::time::sleep(lasts).await;
-    let back = start_all(scene, &mut nodes).await?;
-    Ok(Blow::of("all nodes", format!("{} processes were killed; {back}", nodes.len())))
+    let back = start_all(context, &mut nodes).await?;
+    Ok(Injection::of("all nodes", format!("{} processes were killed; {back}", nodes.len())))
 }
 
 /// Starts all nodes; how they came back.
-pub(super) async fn start_all(scene: &Scene, nodes: &mut [tokio::sync::OwnedMutexGuard<Node>]) -> Result<String, Trouble> {
+pub(super) async fn start_all(
+    context: &FaultContext,
+    nodes: &mut [tokio::sync::OwnedMutexGuard<Node>],
+) -> Result<String, RunError> {
     for node in nodes.iter_mut() {
         node.start()?;
     }
     let mut told = Vec::new();
     for node in nodes {
-        let back = scene.wait_until_it_answers(node).await?;
-        told.push((node.place.id, back));
+        let back = context.wait_until_it_answers(node).await?;
+        told.push((node.spec.id, back));
     }
     Ok(all_back(&told))
 }
@@ -70,16 +73,16 @@ fn all_back(nodes: &[(u64, Back)]) -> String {
     nodes.iter().map(|(id, back)| format!("node {id} {back}")).collect::<Vec<_>>().join(", ")
 }
 
-pub(super) async fn pause(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let node = scene.one_node(chance).await?;
+pub(super) async fn pause(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let node = context.one_node(rng).await?;
     let stopped = node.signal(Signal::STOP);
     tokio::time::sleep(lasts).await;
     let stood_still = node.process().is_some_and(stands_still);
     node.signal(Signal::CONT);
     if !stopped || !stood_still {
-        return Err(Trouble::unusable(name(&node), "the process did not stand still"));
+        return Err(RunError::invalid(name(&node), "the process did not stand still"));
     }
-    Ok(Blow::of(name(&node), format!("the process stood still for {lasts:?}")))
+    Ok(Injection::of(name(&node), format!("the process stood still for {lasts:?}")))
 }
 
 /// What the kernel says of a process: `T` is stopped.
@@ -88,41 +91,41 @@ fn stands_still(process: u32) -> bool {
     stat.rsplit_once(") ").is_some_and(|(_, rest)| rest.starts_with('T'))
 }
 
-pub(super) async fn restart(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    if scene.stage.is_none() {
-        return attached::stop_one(scene, lasts, chance).await;
+pub(super) async fn restart(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    if context.stage.is_none() {
+        return attached::stop_one(context, lasts, rng).await;
     }
-    let mut node = scene.one_node(chance).await?;
-    let how = stop(scene, &mut node).await?;
+    let mut node = context.one_node(rng).await?;
+    let how = stop(context, &mut node).await?;
     tokio::time::sleep(lasts).await;
-    let back = scene.start_and_wait(&mut node).await?;
-    Ok(Blow::of(name(&node), format!("{how}, and {back}")))
+    let back = context.start_and_wait(&mut node).await?;
+    Ok(Injection::of(name(&node), format!("{how}, and {back}")))
 }
 
-pub(super) async fn rolling_restart(scene: &Scene, lasts: Duration) -> Result<Blow, Trouble> {
-    if scene.stage.is_none() {
-        return attached::restart_each(scene, lasts).await;
+pub(super) async fn rolling_restart(context: &FaultContext, lasts: Duration) -> Result<Injection, RunError> {
+    if context.stage.is_none() {
+        return attached::restart_each(context, lasts).await;
     }
     let mut told = Vec::new();
-    for (id, node) in scene.stage()?.nodes() {
+    for (id, node) in context.stage()?.nodes() {
         let mut node = node.lock_owned().await;
         if !node.is_running() {
             continue;
         }
-        let how = stop(scene, &mut node).await?;
-        let back = scene.start_and_wait(&mut node).await?;
+        let how = stop(context, &mut node).await?;
+        let back = context.start_and_wait(&mut node).await?;
         told.push(format!("node {id}: {how}, and {back}"));
         drop(node);
         tokio::time::sleep(lasts).await;
     }
-    Ok(Blow::of("all nodes, one by one", told.join("; ")))
+    Ok(Injection::of("all nodes, one by one", told.join("; ")))
 }
 
-/// Asks a node to stop, and waits until it has. One that does not, or not in order, has broken a promise.
-async fn stop(scene: &Scene, node: &mut Node) -> Result<String, Trouble> {
+/// Asks a node to stop, and waits until it has. One that does not, or not in order, has broken a invariant.
+async fn stop(context: &FaultContext, node: &mut Node) -> Result<String, RunError> {
     let age = node.age();
     let asked = Instant::now();
-    node.is_meant_to_run = false;
+    node.should_run = false;
     node.signal(Signal::TERM);
     let stopped = match node.ended_within(STOP).await {
         Ok(ended) => how_it_stopped(ended, age, asked.elapsed()),
@@ -131,7 +134,10 @@ async fn stop(scene: &Scene, node: &mut Node) -> Result<String, Trouble> {
             Err(format!("it did not stop within {STOP:?} and was killed"))
         }
     };
-    scene.tried(STOPS, stopped.as_ref().err().map(|flaw| format!("{}: {flaw}: {}", name(node), node.last_words(3))));
+    context.record_assertion(
+        STOPS,
+        stopped.as_ref().err().map(|violation| format!("{}: {violation}: {}", name(node), node.log_tail(3))),
+    );
     let (Ok(how) | Err(how)) = stopped;
     Ok(how)
 }
@@ -149,14 +155,14 @@ fn how_it_stopped(ended: Option<ExitStatus>, age: Duration, took: Duration) -> R
 }
 
 pub(super) fn name(node: &Node) -> String {
-    format!("node {}", node.place.id)
+    format!("node {}", node.spec.id)
 }
 
 /// Waits until somebody leads, as the cluster has it.
-pub(super) async fn leader_known(scene: &Scene, patience: Duration) -> Option<u64> {
-    let deadline = Instant::now() + patience;
+pub(super) async fn leader_known(context: &FaultContext, timeout: Duration) -> Option<u64> {
+    let deadline = Instant::now() + timeout;
     loop {
-        let status = scene.asking().cluster().status(v1::StatusRequest {}).await;
+        let status = context.asking().cluster().status(v1::StatusRequest {}).await;
         if let Ok(status) = status
             && status.leader_id > 0
         {

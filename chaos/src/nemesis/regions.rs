@@ -14,10 +14,10 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use super::{Blow, Scene};
+use super::{FaultContext, Injection};
 use crate::{
-    cluster::{READY, Stage, capabilities::command_line, node::Node},
-    error::Trouble,
+    cluster::{LocalCluster, READY, capabilities::cli_path, node::Node},
+    error::RunError,
     fork::Fork,
     shell,
 };
@@ -29,40 +29,40 @@ const RUN_AGAIN: Duration = Duration::from_millis(300);
 type Region = Vec<OwnedMutexGuard<Node>>;
 
 /// Starts a new standby, and waits until it answers. It can take over the `client` address of a lost node.
-pub(crate) async fn add_standby(stage: &Stage, id: u64, client: Option<String>) -> Result<(), Trouble> {
+pub(crate) async fn add_standby(stage: &LocalCluster, id: u64, client: Option<String>) -> Result<(), RunError> {
     let operator = Operator { stage, addresses: stage.settings(None).await?.endpoints.join(",") };
     let (_, place) = stage.add_node(id, client).await?;
     let add = format!("add {id} --zone {} --peer-address {} --client-address {}", place.zone, place.peer, place.client);
     operator.until_done(&add).await?;
-    stage.all_answer().await
+    stage.wait_until_ready().await
 }
 
 /// Interrupts the switch `within` this time.
-pub(super) async fn switch(scene: &Scene, within: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let (mut nodes, standbys) = regions(scene).await?;
+pub(super) async fn switch(context: &FaultContext, within: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let (mut nodes, standbys) = regions(context).await?;
     let to = ids(&standbys);
     nodes.extend(standbys);
     let switched = async {
-        let operator = Operator::of(scene.stage()?, &nodes);
-        let evidence = operator.interrupt(&format!("switch --to {to}"), &mut nodes, within, chance).await?;
-        expect_voters(scene, &to).await.map(|()| evidence)
+        let operator = Operator::of(context.stage()?, &nodes);
+        let evidence = operator.interrupt(&format!("switch --to {to}"), &mut nodes, within, rng).await?;
+        expect_voters(context, &to).await.map(|()| evidence)
     };
     let switched = switched.await;
-    scene.tried(SWITCH, switched.as_ref().err().map(Trouble::to_string));
-    Ok(Blow::of(format!("to nodes {to}"), switched?))
+    context.record_assertion(SWITCH, switched.as_ref().err().map(RunError::to_string));
+    Ok(Injection::of(format!("to nodes {to}"), switched?))
 }
 
 /// Promotes after the outage `lasts`, interrupts that within the same time, and replaces the old voters with new standbys.
-pub(super) async fn lose(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
-    let stage = scene.stage()?;
-    let mut members = scene.members.lock().await;
-    let (mut voters, standbys) = regions(scene).await?;
-    let promoted = fail_over(scene, &mut voters, standbys, lasts, chance).await;
-    scene.tried(PROMOTION, promoted.as_ref().err().map(Trouble::to_string));
-    let blow = Blow::of(format!("nodes {}", ids(&voters)), promoted?);
-    let lost: Vec<_> = voters.into_iter().map(|node| node.place.clone()).collect();
+pub(super) async fn lose(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let stage = context.stage()?;
+    let mut members = context.members.lock().await;
+    let (mut voters, standbys) = regions(context).await?;
+    let promoted = fail_over(context, &mut voters, standbys, lasts, rng).await;
+    context.record_assertion(PROMOTION, promoted.as_ref().err().map(RunError::to_string));
+    let blow = Injection::of(format!("nodes {}", ids(&voters)), promoted?);
+    let lost: Vec<_> = voters.into_iter().map(|node| node.spec.clone()).collect();
     for place in &lost {
-        stage.take_away(place.id).await?;
+        stage.remove_node(place.id).await?;
     }
     for place in lost {
         members.next_id += 1;
@@ -72,34 +72,34 @@ pub(super) async fn lose(scene: &Scene, lasts: Duration, chance: &mut ChaCha8Rng
 }
 
 async fn fail_over(
-    scene: &Scene,
+    context: &FaultContext,
     voters: &mut Region,
     mut standbys: Region,
     lasts: Duration,
-    chance: &mut ChaCha8Rng,
-) -> Result<String, Trouble> {
-    let lost_ns = scene.recorder.now_ns();
+    rng: &mut ChaCha8Rng,
+) -> Result<String, RunError> {
+    let lost_ns = context.recorder.now_ns();
     voters.iter_mut().for_each(|node| node.begin_to_kill());
     for node in voters.iter_mut() {
         node.kill().await?;
     }
     sleep(lasts).await;
-    let operator = Operator::of(scene.stage()?, &standbys);
-    let promoted_ns = scene.recorder.now_ns();
-    let evidence = operator.interrupt("promote --i-accept-loss", &mut standbys, lasts, chance).await?;
+    let operator = Operator::of(context.stage()?, &standbys);
+    let promoted_ns = context.recorder.now_ns();
+    let evidence = operator.interrupt("promote --i-accept-loss", &mut standbys, lasts, rng).await?;
 
-    let stream = scene.client.with_timeout(READY).audit().tail(v1::TailRequest::default()).await;
-    let timeline = stream.map_err(Trouble::call("ask for the new timeline"))?.timeline();
-    let record = timeline.ok_or_else(|| Trouble::unusable("the promoted cluster", "it names no timeline"))?.fork_record;
-    scene.forks.lock().await.push(Fork { record, lost_ns, promoted_ns });
-    expect_voters(scene, &ids(&standbys)).await?;
+    let stream = context.client.with_timeout(READY).audit().tail(v1::TailRequest::default()).await;
+    let timeline = stream.map_err(RunError::call("ask for the new timeline"))?.timeline();
+    let record = timeline.ok_or_else(|| RunError::invalid("the promoted cluster", "it names no timeline"))?.fork_record;
+    context.forks.lock().await.push(Fork { record, lost_ns, promoted_ns });
+    expect_voters(context, &ids(&standbys)).await?;
 
     voters.iter_mut().try_for_each(|node| node.start())?;
     for node in voters.iter_mut() {
         let began = std::time::Instant::now();
         while !node.log_of_this_life().contains("this node is fenced") {
             if began.elapsed() > READY {
-                return Err(Trouble::unusable(format!("node {} was not fenced", node.place.id), node.last_words(3)));
+                return Err(RunError::invalid(format!("node {} was not fenced", node.spec.id), node.log_tail(3)));
             }
             sleep(Duration::from_millis(100)).await;
         }
@@ -109,51 +109,51 @@ async fn fail_over(
 }
 
 /// The voters and the standbys, for one fault alone.
-async fn regions(scene: &Scene) -> Result<(Region, Region), Trouble> {
-    scene.stage()?.all_answer().await?;
-    let voters = voters(scene).await?;
+async fn regions(context: &FaultContext) -> Result<(Region, Region), RunError> {
+    context.stage()?.wait_until_ready().await?;
+    let voters = voters(context).await?;
     let (voters, standbys): (Region, Region) =
-        scene.all_nodes().await?.into_iter().partition(|node| voters.contains(&node.place.id));
-    if standbys.is_empty() { Err(Trouble::unusable("this fault", "there is no standby")) } else { Ok((voters, standbys)) }
+        context.all_nodes().await?.into_iter().partition(|node| voters.contains(&node.spec.id));
+    if standbys.is_empty() { Err(RunError::invalid("this fault", "there is no standby")) } else { Ok((voters, standbys)) }
 }
 
-async fn voters(scene: &Scene) -> Result<Vec<u64>, Trouble> {
-    let status = scene.client.with_timeout(READY).cluster().status(v1::StatusRequest {}).await;
-    let members = status.map_err(Trouble::call("ask for the voters"))?.members;
+async fn voters(context: &FaultContext) -> Result<Vec<u64>, RunError> {
+    let status = context.client.with_timeout(READY).cluster().status(v1::StatusRequest {}).await;
+    let members = status.map_err(RunError::call("ask for the voters"))?.members;
     Ok(members.iter().filter(|member| member.voter).map(|member| member.node_id).collect())
 }
 
-async fn expect_voters(scene: &Scene, expected: &str) -> Result<(), Trouble> {
-    let found = voters(scene).await?.iter().map(u64::to_string).collect::<Vec<_>>().join(",");
-    if found == expected { Ok(()) } else { Err(Trouble::unusable("the voters", format!("they are {found}, not {expected}"))) }
+async fn expect_voters(context: &FaultContext, expected: &str) -> Result<(), RunError> {
+    let found = voters(context).await?.iter().map(u64::to_string).collect::<Vec<_>>().join(",");
+    if found == expected { Ok(()) } else { Err(RunError::invalid("the voters", format!("they are {found}, not {expected}"))) }
 }
 
 fn ids(nodes: &[OwnedMutexGuard<Node>]) -> String {
-    nodes.iter().map(|node| node.place.id.to_string()).collect::<Vec<_>>().join(",")
+    nodes.iter().map(|node| node.spec.id.to_string()).collect::<Vec<_>>().join(",")
 }
 
 /// Runs `holdfast cluster standby …` against some nodes, with the seal key on standard input.
 struct Operator<'a> {
-    stage: &'a Stage,
+    stage: &'a LocalCluster,
     addresses: String,
 }
 
 impl<'a> Operator<'a> {
-    fn of(stage: &'a Stage, nodes: &[OwnedMutexGuard<Node>]) -> Operator<'a> {
-        Operator { stage, addresses: nodes.iter().map(|node| node.place.client.as_str()).collect::<Vec<_>>().join(",") }
+    fn of(stage: &'a LocalCluster, nodes: &[OwnedMutexGuard<Node>]) -> Operator<'a> {
+        Operator { stage, addresses: nodes.iter().map(|node| node.spec.client.as_str()).collect::<Vec<_>>().join(",") }
     }
 
-    async fn run(&self, words: &str) -> Result<(), Trouble> {
-        let mut command = Command::new(command_line(&self.stage.binary));
+    async fn run(&self, words: &str) -> Result<(), RunError> {
+        let mut command = Command::new(cli_path(&self.stage.binary));
         let key = self.stage.seal().join("seal.key");
         command.args(["--yes", "--addr", self.addresses.as_str(), "cluster", "standby"]).args(words.split(' '));
         command.env("HOLDFAST_CONFIG", self.stage.client_toml()).env("XDG_STATE_HOME", self.stage.aside("state"));
-        command.stdin(File::open(&key).map_err(Trouble::io("read", &key))?);
+        command.stdin(File::open(&key).map_err(RunError::io("read", &key))?);
         shell::output(command).await.map(drop)
     }
 
     /// Commands are refused while a node starts or catches up.
-    async fn until_done(&self, words: &str) -> Result<(), Trouble> {
+    async fn until_done(&self, words: &str) -> Result<(), RunError> {
         let deadline = Instant::now() + READY;
         loop {
             match self.run(words).await {
@@ -169,10 +169,10 @@ impl<'a> Operator<'a> {
         words: &str,
         nodes: &mut Region,
         within: Duration,
-        chance: &mut ChaCha8Rng,
-    ) -> Result<String, Trouble> {
-        let after = within.mul_f64(chance.random_range(0.0..1.0));
-        let victim = chance.random_range(0..nodes.len());
+        rng: &mut ChaCha8Rng,
+    ) -> Result<String, RunError> {
+        let after = within.mul_f64(rng.random_range(0.0..1.0));
+        let victim = rng.random_range(0..nodes.len());
         let moment = match timeout(after, self.run(words)).await {
             Ok(Ok(())) => "after the command had finished".to_owned(),
             Ok(Err(refusal)) => format!("after the command had failed ({refusal})"),
@@ -182,6 +182,6 @@ impl<'a> Operator<'a> {
         victim.kill().await?;
         victim.start()?;
         self.until_done(words).await?;
-        Ok(format!("node {} was killed {moment}", victim.place.id))
+        Ok(format!("node {} was killed {moment}", victim.spec.id))
     }
 }

@@ -11,12 +11,13 @@ use rand_chacha::ChaCha8Rng;
 use tokio::{task::JoinSet, time::Instant};
 
 use super::{
-    Blow, Kind, Scene, Strike, administration, backup, certificates, clock, disk, late_attempts, network, process, regions,
+    FaultContext, FaultEvent, FaultKind, Injection, administration, backup, certificates, clock, disk, late_attempts, network,
+    process, regions,
 };
-use crate::{error::Trouble, plan::FaultPlan};
+use crate::{error::RunError, plan::FaultPlan};
 
 /// What a run has seen so far, for whoever watches.
-type Told = Arc<dyn Fn(&Strike) + Send + Sync>;
+type Told = Arc<dyn Fn(&FaultEvent) + Send + Sync>;
 
 /// What is still missing when the time is up has as much time again, but no less than it takes every fault of a short run to have its
 /// turn on a busy machine, …
@@ -25,32 +26,32 @@ const EXTRA_TIME_MIN: Duration = Duration::from_secs(60);
 const EXTRA_TIME_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// Strikes until the time is up, and on for a while where a fault has struck too rarely; every strike, in order.
-pub(crate) async fn conduct(
-    scene: &Arc<Scene>,
+pub(crate) async fn run_schedule(
+    context: &Arc<FaultContext>,
     faults: &[FaultPlan],
     hands: usize,
     rest: Duration,
     lasts: Duration,
     seed: u64,
     told: Told,
-) -> Vec<Strike> {
+) -> Vec<FaultEvent> {
     let up = Instant::now() + lasts;
     let extra = lasts.clamp(EXTRA_TIME_MIN, EXTRA_TIME_MAX);
     let time = Time { up, over: up + extra };
     let bag = Arc::new(Mutex::new(Bag::of(faults.to_vec(), seed)));
     let mut running = JoinSet::new();
     for hand in 0..hands {
-        let scene = scene.clone();
+        let context = context.clone();
         let bag = bag.clone();
         let told = told.clone();
-        let chance = ChaCha8Rng::seed_from_u64(seed ^ (hand as u64 + 1).rotate_left(32));
-        running.spawn(async move { one_hand(&scene, &bag, rest, time, chance, &*told).await });
+        let rng = ChaCha8Rng::seed_from_u64(seed ^ (hand as u64 + 1).rotate_left(32));
+        running.spawn(async move { one_hand(&context, &bag, rest, time, rng, &*told).await });
     }
     let mut strikes = Vec::new();
     while let Some(hand) = running.join_next().await {
         strikes.extend(hand.unwrap_or_default());
     }
-    strikes.sort_by_key(|strike: &Strike| strike.began_ms);
+    strikes.sort_by_key(|strike: &FaultEvent| strike.began_ms);
     strikes
 }
 
@@ -61,9 +62,9 @@ const MISSES_MAX: u32 = 3;
 struct Bag {
     faults: Vec<FaultPlan>,
     left: Vec<FaultPlan>,
-    misses: HashMap<Kind, u32>,
-    struck: HashMap<Kind, u32>,
-    chance: ChaCha8Rng,
+    misses: HashMap<FaultKind, u32>,
+    struck: HashMap<FaultKind, u32>,
+    rng: ChaCha8Rng,
 }
 
 /// When faults end.
@@ -77,8 +78,8 @@ struct Time {
 
 impl Bag {
     fn of(faults: Vec<FaultPlan>, seed: u64) -> Bag {
-        let chance = ChaCha8Rng::seed_from_u64(seed);
-        Bag { faults, left: Vec::new(), misses: HashMap::new(), struck: HashMap::new(), chance }
+        let rng = ChaCha8Rng::seed_from_u64(seed);
+        Bag { faults, left: Vec::new(), misses: HashMap::new(), struck: HashMap::new(), rng }
     }
 
     fn take(&mut self, is_up: bool) -> Option<FaultPlan> {
@@ -89,7 +90,7 @@ impl Bag {
         if self.left.is_empty() {
             self.misses.clear();
             self.left = self.faults.iter().filter(|fault| !is_up || self.lacks(fault)).cloned().collect();
-            self.left.shuffle(&mut self.chance);
+            self.left.shuffle(&mut self.rng);
         }
         self.left.pop()
     }
@@ -107,75 +108,75 @@ impl Bag {
         let misses = self.misses.entry(fault.kind).or_default();
         *misses += 1;
         if *misses < MISSES_MAX {
-            let at = self.chance.random_range(0..=self.left.len());
+            let at = self.rng.random_range(0..=self.left.len());
             self.left.insert(at, fault);
         }
     }
 }
 
 async fn one_hand(
-    scene: &Scene,
+    context: &FaultContext,
     bag: &Mutex<Bag>,
     rest: Duration,
     time: Time,
-    mut chance: ChaCha8Rng,
-    told: &(dyn Fn(&Strike) + Send + Sync),
-) -> Vec<Strike> {
+    mut rng: ChaCha8Rng,
+    told: &(dyn Fn(&FaultEvent) + Send + Sync),
+) -> Vec<FaultEvent> {
     let mut strikes = Vec::new();
     while Instant::now() < time.over {
         let is_up = Instant::now() > time.up;
         let Some(fault) = bag.lock().unwrap_or_else(PoisonError::into_inner).take(is_up) else { break };
-        let strike = strike(scene, &fault, &mut chance).await;
+        let strike = strike(context, &fault, &mut rng).await;
         told(&strike);
         bag.lock().unwrap_or_else(PoisonError::into_inner).note(fault, strike.fired);
         strikes.push(strike);
-        tokio::time::sleep(rest.mul_f64(chance.random_range(0.5..1.5))).await;
+        tokio::time::sleep(rest.mul_f64(rng.random_range(0.5..1.5))).await;
     }
     strikes
 }
 
-async fn strike(scene: &Scene, fault: &FaultPlan, chance: &mut ChaCha8Rng) -> Strike {
-    let began_ms = scene.recorder.now_ms();
-    let outcome = blow(scene, fault.kind, fault.lasts.0, chance).await;
-    let ended_ms = scene.recorder.now_ms();
+async fn strike(context: &FaultContext, fault: &FaultPlan, rng: &mut ChaCha8Rng) -> FaultEvent {
+    let began_ms = context.recorder.now_ms();
+    let outcome = blow(context, fault.kind, fault.lasts.0, rng).await;
+    let ended_ms = context.recorder.now_ms();
     let kind = fault.kind;
     match outcome {
-        Ok(Blow { target, evidence }) => Strike { kind, target, began_ms, ended_ms, fired: true, evidence },
-        Err(trouble) => Strike { kind, target: String::new(), began_ms, ended_ms, fired: false, evidence: trouble.to_string() },
+        Ok(Injection { target, evidence }) => FaultEvent { kind, target, began_ms, ended_ms, fired: true, evidence },
+        Err(error) => FaultEvent { kind, target: String::new(), began_ms, ended_ms, fired: false, evidence: error.to_string() },
     }
 }
 
-async fn blow(scene: &Scene, kind: Kind, lasts: Duration, chance: &mut ChaCha8Rng) -> Result<Blow, Trouble> {
+async fn blow(context: &FaultContext, kind: FaultKind, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
     match kind {
-        Kind::Kill => process::kill(scene, lasts, chance).await,
-        Kind::KillAll => process::kill_all(scene, lasts, chance).await,
-        Kind::Pause => process::pause(scene, lasts, chance).await,
-        Kind::Restart => process::restart(scene, lasts, chance).await,
-        Kind::RollingRestart => process::rolling_restart(scene, lasts).await,
-        Kind::PowerCut => disk::power_cut(scene, lasts, chance).await,
-        Kind::PowerCutAll => disk::power_cut_all(scene, lasts, chance).await,
-        Kind::Isolate => network::isolate(scene, lasts, chance).await,
-        Kind::IsolateOneWay => network::isolate_one_way(scene, lasts, chance).await,
-        Kind::Ring => network::ring(scene, lasts, chance).await,
-        Kind::Flap => network::flap(scene, lasts, chance).await,
-        Kind::Delay => network::delay(scene, lasts, chance).await,
-        Kind::Loss => network::loss(scene, lasts, chance).await,
-        Kind::LateRequest => late_attempts::of_client(scene, lasts, chance).await,
-        Kind::LateForward => late_attempts::of_follower(scene, lasts, chance).await,
-        Kind::SlowDisk => disk::slow(scene, lasts, chance).await,
-        Kind::HungDisk => disk::hung(scene, lasts, chance).await,
-        Kind::FullDisk => disk::full(scene, lasts, chance).await,
-        Kind::FailingDisk => disk::failing(scene, lasts, chance).await,
-        Kind::HandOver => administration::hand_over(scene).await,
-        Kind::Snapshot => administration::snapshot(scene, chance).await,
-        Kind::Member => administration::member(scene, lasts, chance).await,
-        Kind::RotateKey => administration::rotate_key(scene).await,
-        Kind::SealEnvironment => administration::seal_environment(scene, lasts).await,
-        Kind::Certificates => certificates::certificates(scene, lasts, chance).await,
-        Kind::SaveAndRestore => backup::save_and_restore(scene).await,
-        Kind::RegionSwitch => regions::switch(scene, lasts, chance).await,
-        Kind::RegionLoss => regions::lose(scene, lasts, chance).await,
-        Kind::Clock => clock::clock(scene, lasts, chance).await,
+        FaultKind::Kill => process::kill(context, lasts, rng).await,
+        FaultKind::KillAll => process::kill_all(context, lasts, rng).await,
+        FaultKind::Pause => process::pause(context, lasts, rng).await,
+        FaultKind::Restart => process::restart(context, lasts, rng).await,
+        FaultKind::RollingRestart => process::rolling_restart(context, lasts).await,
+        FaultKind::PowerCut => disk::power_cut(context, lasts, rng).await,
+        FaultKind::PowerCutAll => disk::power_cut_all(context, lasts, rng).await,
+        FaultKind::Isolate => network::isolate(context, lasts, rng).await,
+        FaultKind::IsolateOneWay => network::isolate_one_way(context, lasts, rng).await,
+        FaultKind::Ring => network::ring(context, lasts, rng).await,
+        FaultKind::Flap => network::flap(context, lasts, rng).await,
+        FaultKind::Delay => network::delay(context, lasts, rng).await,
+        FaultKind::Loss => network::loss(context, lasts, rng).await,
+        FaultKind::LateRequest => late_attempts::of_client(context, lasts, rng).await,
+        FaultKind::LateForward => late_attempts::of_follower(context, lasts, rng).await,
+        FaultKind::SlowDisk => disk::slow(context, lasts, rng).await,
+        FaultKind::HungDisk => disk::hung(context, lasts, rng).await,
+        FaultKind::FullDisk => disk::full(context, lasts, rng).await,
+        FaultKind::FailingDisk => disk::failing(context, lasts, rng).await,
+        FaultKind::HandOver => administration::hand_over(context).await,
+        FaultKind::Snapshot => administration::snapshot(context, rng).await,
+        FaultKind::Member => administration::member(context, lasts, rng).await,
+        FaultKind::RotateKey => administration::rotate_key(context).await,
+        FaultKind::SealEnvironment => administration::seal_environment(context, lasts).await,
+        FaultKind::Certificates => certificates::certificates(context, lasts, rng).await,
+        FaultKind::SaveAndRestore => backup::save_and_restore(context).await,
+        FaultKind::RegionSwitch => regions::switch(context, lasts, rng).await,
+        FaultKind::RegionLoss => regions::lose(context, lasts, rng).await,
+        FaultKind::Clock => clock::clock(context, lasts, rng).await,
     }
 }
 
@@ -193,7 +194,7 @@ mod tests {
     fn every_fault_comes_once_before_any_comes_twice() {
         let mut bag = bag();
         let count = bag.faults.len();
-        let mut seen: Vec<Kind> = (0..count).map(|_| bag.take(false).unwrap().kind).collect();
+        let mut seen: Vec<FaultKind> = (0..count).map(|_| bag.take(false).unwrap().kind).collect();
         seen.sort_unstable();
         seen.dedup();
         assert_eq!(seen.len(), count);

@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use super::{Report, series::Series};
-use crate::{fault_kind::Kind, nemesis::Strike};
+use crate::{fault_kind::FaultKind, nemesis::FaultEvent};
 
 const WIDTH: f64 = 1_080.0;
 const LEFT: f64 = 130.0;
@@ -27,7 +27,7 @@ impl Scale {
 pub(super) fn draw(report: &Report, series: &Series) -> String {
     let end_ms = (series.slices.len() as u64 * series.slice_ms).max(report.healed_at_ms).max(1) as f64;
     let scale = Scale { end_ms };
-    let mut kinds: Vec<Kind> = report.strikes.iter().map(|strike| strike.kind).collect();
+    let mut kinds: Vec<FaultKind> = report.strikes.iter().map(|strike| strike.kind).collect();
     kinds.sort_unstable();
     kinds.dedup();
     let lanes = kinds.len() as f64 * ROW;
@@ -37,7 +37,7 @@ pub(super) fn draw(report: &Report, series: &Series) -> String {
     let mut svg = format!(r#"<svg viewBox="0 0 {WIDTH} {height}" role="img" aria-label="faults, calls and times of the run">"#);
     for (lane, kind) in kinds.iter().enumerate() {
         let top = lane as f64 * ROW;
-        text(&mut svg, LEFT - 8.0, top + 12.0, "end", kind.word());
+        text(&mut svg, LEFT - 8.0, top + 12.0, "end", kind.name());
         for strike in report.strikes.iter().filter(|strike| strike.kind == *kind) {
             bar(&mut svg, &scale, top, strike);
         }
@@ -50,11 +50,11 @@ pub(super) fn draw(report: &Report, series: &Series) -> String {
     svg
 }
 
-fn bar(svg: &mut String, scale: &Scale, top: f64, strike: &Strike) {
+fn bar(svg: &mut String, scale: &Scale, top: f64, strike: &FaultEvent) {
     let from = scale.x(strike.began_ms as f64);
     let to = scale.x(strike.ended_ms as f64);
     let class = if strike.fired { "struck" } else { "missed" };
-    let told = escape(&format!("{} {} – {}", strike.kind.word(), strike.target, strike.evidence));
+    let told = escape(&format!("{} {} – {}", strike.kind.name(), strike.target, strike.evidence));
     put(
         svg,
         format_args!(

@@ -8,16 +8,16 @@ mod series;
 
 use std::{collections::BTreeMap, path::Path};
 
-use chaos_history::{Operation, Outcome, Verdict, operations_of};
+use chaos_history::{CheckResult, Operation, Outcome, parse_history};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     cluster::cpu::Busy,
-    error::Trouble,
-    fault_kind::{Kind, Skipped},
-    nemesis::Strike,
-    observations::Played,
-    options::Order,
+    error::RunError,
+    fault_kind::{FaultKind, Skipped},
+    nemesis::FaultEvent,
+    observations::Observations,
+    options::RunOptions,
     plan::{FaultPlan, Plan, Span},
 };
 
@@ -29,7 +29,7 @@ const PAGE: &str = "report.html";
 /// Everything that a run came to, but the history.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Report {
-    /// Whether every promise was kept, and the run meant something.
+    /// Whether every invariant was kept, and the run meant something.
     pub(crate) passed: bool,
     /// The plan's name, and the plan.
     pub(crate) name: String,
@@ -45,7 +45,7 @@ pub(crate) struct Report {
     pub(crate) healed_at_ms: u64,
     /// Whose cluster.
     pub(crate) cluster: String,
-    pub(crate) strikes: Vec<Strike>,
+    pub(crate) strikes: Vec<FaultEvent>,
     /// Faults of the plan that can not strike here, and whether they fail the run.
     pub(crate) skipped: Vec<Skipped>,
     #[serde(default)]
@@ -61,13 +61,13 @@ pub(crate) struct Report {
     pub(crate) deaths: Vec<String>,
     /// Operations by what they were and what came of them.
     pub(crate) operations: BTreeMap<String, BTreeMap<String, u64>>,
-    pub(crate) verdicts: Vec<Verdict>,
+    pub(crate) verdicts: Vec<CheckResult>,
 }
 
 /// How often a fault struck.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FaultCount {
-    pub(crate) kind: Kind,
+    pub(crate) kind: FaultKind,
     pub(crate) struck: usize,
     pub(crate) missed: usize,
     /// How often the plan wants it.
@@ -76,40 +76,40 @@ pub(crate) struct FaultCount {
 
 /// The report of a run.
 pub(crate) fn of_run(
-    order: &Order,
+    options: &RunOptions,
     faults: &[FaultPlan],
     skipped: Vec<Skipped>,
-    played: &Played,
-    verdicts: Vec<Verdict>,
+    observations: &Observations,
+    verdicts: Vec<CheckResult>,
 ) -> Report {
     let count = |fault: &FaultPlan| {
-        let of_kind = || played.strikes.iter().filter(|strike| strike.kind == fault.kind);
+        let of_kind = || observations.strikes.iter().filter(|strike| strike.kind == fault.kind);
         let struck = of_kind().filter(|strike| strike.fired).count();
         FaultCount { kind: fault.kind, struck, missed: of_kind().count() - struck, wanted: fault.times_min }
     };
     Report {
-        passed: verdicts.iter().all(Verdict::is_kept),
-        name: order.name.clone(),
-        plan: order.plan.clone(),
-        seed: order.seed,
-        replay: replay::of(order),
-        began: played.began.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
-        lasted: Span(order.lasts),
-        took_ms: played.took_ms,
-        healed_at_ms: played.healed_at_ms,
-        cluster: if order.attach.is_some() {
+        passed: verdicts.iter().all(CheckResult::holds),
+        name: options.name.clone(),
+        plan: options.plan.clone(),
+        seed: options.seed,
+        replay: replay::of(options),
+        began: observations.began.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
+        lasted: Span(options.lasts),
+        took_ms: observations.took_ms,
+        healed_at_ms: observations.healed_at_ms,
+        cluster: if options.attach.is_some() {
             "a running cluster".into()
         } else {
-            format!("{} new nodes on this machine", order.plan.nodes)
+            format!("{} new nodes on this machine", options.plan.nodes)
         },
-        strikes: played.strikes.clone(),
+        strikes: observations.strikes.clone(),
         skipped,
-        strict: order.strict,
-        busy: played.busy,
-        doubted: played.doubted,
+        strict: options.strict,
+        busy: observations.busy,
+        doubted: observations.doubted,
         faults: faults.iter().map(count).collect(),
-        deaths: played.deaths.clone(),
-        operations: by_outcome(&played.operations),
+        deaths: observations.deaths.clone(),
+        operations: by_outcome(&observations.operations),
         verdicts,
     }
 }
@@ -118,7 +118,7 @@ fn by_outcome(operations: &[Operation]) -> BTreeMap<String, BTreeMap<String, u64
     let mut counts: BTreeMap<String, BTreeMap<String, u64>> = BTreeMap::new();
     for operation in operations {
         let outcome = match operation.outcome {
-            Outcome::Written { .. } | Outcome::Found { .. } | Outcome::Seen { .. } | Outcome::Hidden { .. } => "done",
+            Outcome::Written { .. } | Outcome::Found { .. } | Outcome::Listed { .. } | Outcome::Deleted { .. } => "done",
             Outcome::Refused { .. } => "refused",
             Outcome::NotDone => "not done",
             Outcome::Unknown => "unknown",
@@ -126,7 +126,7 @@ fn by_outcome(operations: &[Operation]) -> BTreeMap<String, BTreeMap<String, u64
         let call = match operation.call {
             chaos_history::Call::Put { .. } => "put",
             chaos_history::Call::Get => "get",
-            chaos_history::Call::Look => "list",
+            chaos_history::Call::List => "list",
             chaos_history::Call::Delete => "delete",
         };
         *counts.entry(call.to_owned()).or_default().entry(outcome.to_owned()).or_default() += 1;
@@ -135,22 +135,22 @@ fn by_outcome(operations: &[Operation]) -> BTreeMap<String, BTreeMap<String, u64
 }
 
 /// Writes the report into a run's directory.
-pub(crate) fn write(directory: &Path, report: &Report, operations: &[Operation]) -> Result<(), Trouble> {
-    let json = serde_json::to_vec_pretty(report).map_err(|error| Trouble::unusable("the report", error))?;
+pub(crate) fn write(directory: &Path, report: &Report, operations: &[Operation]) -> Result<(), RunError> {
+    let json = serde_json::to_vec_pretty(report).map_err(|error| RunError::invalid("the report", error))?;
     let path = directory.join(JSON);
-    std::fs::write(&path, json).map_err(Trouble::io("write", &path))?;
+    std::fs::write(&path, json).map_err(RunError::io("write", &path))?;
     let path = directory.join(PAGE);
-    std::fs::write(&path, page::of(report, operations)).map_err(Trouble::io("write", &path))
+    std::fs::write(&path, page::of(report, operations)).map_err(RunError::io("write", &path))
 }
 
 /// Makes the page of a run's directory anew; the report.
-pub(crate) fn again(directory: &Path) -> Result<Report, Trouble> {
+pub(crate) fn again(directory: &Path) -> Result<Report, RunError> {
     let path = directory.join(JSON);
-    let text = std::fs::read_to_string(&path).map_err(Trouble::io("read", &path))?;
-    let report: Report = serde_json::from_str(&text).map_err(|error| Trouble::unusable(path.display().to_string(), error))?;
+    let text = std::fs::read_to_string(&path).map_err(RunError::io("read", &path))?;
+    let report: Report = serde_json::from_str(&text).map_err(|error| RunError::invalid(path.display().to_string(), error))?;
     let history = directory.join(HISTORY);
-    let operations = operations_of(&std::fs::read_to_string(&history).map_err(Trouble::io("read", &history))?);
-    let operations = operations.map_err(|error| Trouble::unusable(history.display().to_string(), error))?;
+    let operations = parse_history(&std::fs::read_to_string(&history).map_err(RunError::io("read", &history))?);
+    let operations = operations.map_err(|error| RunError::invalid(history.display().to_string(), error))?;
     write(directory, &report, &operations)?;
     Ok(report)
 }
@@ -168,14 +168,14 @@ pub(crate) fn summary(report: &Report, directory: &Path) -> String {
         .sum();
     text.push_str(&format!("{answered} operations answered, {struck} faults struck\n"));
     for fault in &report.faults {
-        text.push_str(&format!("  {:<18} {:>4} times", fault.kind.word(), fault.struck));
+        text.push_str(&format!("  {:<18} {:>4} times", fault.kind.name(), fault.struck));
         if fault.missed > 0 {
             text.push_str(&format!(", missed {}", fault.missed));
         }
         text.push('\n');
     }
     for Skipped { kind, why } in &report.skipped {
-        text.push_str(&format!("  {:<18} skipped: {why}\n", kind.word()));
+        text.push_str(&format!("  {:<18} skipped: {why}\n", kind.name()));
     }
     if let Some(busy) = &report.busy {
         text.push_str(&format!("{busy}\n"));

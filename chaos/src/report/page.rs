@@ -1,6 +1,6 @@
 //! The report as one page that needs nothing else: no script, no font, no picture from elsewhere.
 
-use chaos_history::{Judgement, Operation, Verdict};
+use chaos_history::{CheckResult, Operation, Status};
 
 use super::{
     Report, Skipped,
@@ -71,30 +71,30 @@ fn heading(report: &Report) -> String {
     )
 }
 
-fn verdicts(verdicts: &[Verdict]) -> String {
-    let row = |verdict: &Verdict| {
-        let (class, word) = match verdict.judgement {
-            Judgement::Kept => ("kept", "kept"),
-            Judgement::Violated => ("violated", "violated"),
-            Judgement::Undecided => ("undecided", "undecided"),
+fn verdicts(verdicts: &[CheckResult]) -> String {
+    let row = |verdict: &CheckResult| {
+        let (class, word) = match verdict.status {
+            Status::Holds => ("kept", "kept"),
+            Status::Violated => ("violated", "violated"),
+            Status::Undecided => ("undecided", "undecided"),
         };
         let mut findings = String::new();
         for finding in &verdict.findings {
             let operations: String = finding.operations.iter().map(|operation| format!("\n  {operation}")).collect();
-            findings.push_str(&format!("<pre>{}</pre>", escape(&format!("{}{operations}", finding.what))));
+            findings.push_str(&format!("<pre>{}</pre>", escape(&format!("{}{operations}", finding.description))));
         }
         let more = verdict.findings_total - verdict.findings.len();
         if more > 0 {
             findings.push_str(&format!("and {more} more"));
         }
-        let promise = escape(&verdict.promise);
+        let invariant = escape(&verdict.invariant);
         format!(
-            "<tr><td class=\"{class}\">{word}</td><td>{promise}{findings}</td><td class=\"number\">{}</td></tr>",
-            verdict.looked_at
+            "<tr><td class=\"{class}\">{word}</td><td>{invariant}{findings}</td><td class=\"number\">{}</td></tr>",
+            verdict.examined
         )
     };
     let rows: String = verdicts.iter().map(row).collect();
-    format!("<table><tr><th>verdict</th><th>promise</th><th class=\"number\">looked at</th></tr>{rows}</table>")
+    format!("<table><tr><th>verdict</th><th>invariant</th><th class=\"number\">looked at</th></tr>{rows}</table>")
 }
 
 fn faults(report: &Report) -> String {
@@ -103,7 +103,7 @@ fn faults(report: &Report) -> String {
         let missed = if fault.missed > 0 { format!(", missed {}", fault.missed) } else { String::new() };
         rows.push_str(&format!(
             "<tr><td>{}</td><td>{}</td><td class=\"number\">{}{missed}</td><td class=\"number\">{}</td></tr>",
-            fault.kind.word(),
+            fault.kind.name(),
             escape(fault.kind.about()),
             fault.struck,
             fault.wanted
@@ -112,7 +112,7 @@ fn faults(report: &Report) -> String {
     for Skipped { kind, why } in &report.skipped {
         rows.push_str(&format!(
             "<tr><td>{}</td><td>{}<br>skipped: {}</td><td class=\"number\">–</td><td class=\"number\">–</td></tr>",
-            kind.word(),
+            kind.name(),
             escape(kind.about()),
             escape(why)
         ));
@@ -156,7 +156,7 @@ fn strikes(report: &Report) -> String {
             "<tr><td class=\"number\">{:.1}</td><td class=\"number\">{:.1}</td><td>{}</td><td>{}</td><td>{missed}{}</td></tr>",
             seconds(strike.began_ms),
             seconds(strike.ended_ms),
-            strike.kind.word(),
+            strike.kind.name(),
             escape(&strike.target),
             escape(&strike.evidence)
         ));

@@ -2,7 +2,7 @@
 
 use crate::{
     nemesis::{START, STOP},
-    options::{ENVIRONMENT, Order},
+    options::{ENVIRONMENT, RunOptions},
     plan::Span,
 };
 
@@ -10,20 +10,20 @@ use crate::{
 const HOOKS: [(&str, &str); 2] = [(STOP, "EXEC_STOP"), (START, "EXEC_START")];
 
 /// The command that does it again, with everything that was given and that decides what happens.
-pub(super) fn of(order: &Order) -> String {
-    let mut words = vec!["holdfast-chaos".to_owned(), "run".to_owned(), order.name.clone()];
+pub(super) fn of(options: &RunOptions) -> String {
+    let mut words = vec!["holdfast-chaos".to_owned(), "run".to_owned(), options.name.clone()];
     let mut option =
         |name: &str, value: Option<String>| words.extend(value.into_iter().flat_map(|value| [name.to_owned(), value]));
-    option("--seed", Some(order.seed.to_string()));
-    option("--for", Some(Span(order.lasts).to_string()));
-    option("--holdfastd", order.named_binary.as_ref().map(|path| path.display().to_string()));
-    option("--attach", order.attach.as_ref().map(|path| path.display().to_string()));
-    let is_said = order.attach.is_some() || order.environment != ENVIRONMENT;
-    option("--environment", is_said.then(|| order.environment.clone()));
-    let flags = [("--strict", order.strict), ("--i-know-this-is-not-production", order.attach.is_some())];
+    option("--seed", Some(options.seed.to_string()));
+    option("--for", Some(Span(options.lasts).to_string()));
+    option("--holdfastd", options.named_binary.as_ref().map(|path| path.display().to_string()));
+    option("--attach", options.attach.as_ref().map(|path| path.display().to_string()));
+    let is_said = options.attach.is_some() || options.environment != ENVIRONMENT;
+    option("--environment", is_said.then(|| options.environment.clone()));
+    let flags = [("--strict", options.strict), ("--i-know-this-is-not-production", options.attach.is_some())];
     words.extend(flags.into_iter().filter(|(_, given)| *given).map(|(flag, _)| flag.to_owned()));
     let mut line = words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ");
-    let given = [&order.hooks.stop, &order.hooks.start];
+    let given = [&options.hooks.stop, &options.hooks.start];
     let given: Vec<(&str, &str)> =
         HOOKS.into_iter().zip(given).filter(|(_, given)| given.is_some()).map(|(hook, _)| hook).collect();
     for (flag, variable) in &given {
@@ -50,8 +50,8 @@ mod tests {
     use super::*;
     use crate::{nemesis::Hooks, plan::Plan};
 
-    fn order() -> Order {
-        Order::of_plan("smoke", Plan::find("smoke").unwrap())
+    fn order() -> RunOptions {
+        RunOptions::of_plan("smoke", Plan::find("smoke").unwrap())
     }
 
     #[test]
@@ -61,7 +61,7 @@ mod tests {
 
     #[test]
     fn everything_that_was_given_is_given_again() {
-        let order = Order {
+        let options = RunOptions {
             attach: Some("my cluster/client.toml".into()),
             environment: "staging".into(),
             hooks: Hooks { stop: Some("curl -H 'Token: hfs.secret'".into()), start: Some("ssh {host} start".into()) },
@@ -69,12 +69,12 @@ mod tests {
             ..order()
         };
         let wanted = r#"holdfast-chaos run smoke --seed 7 --for 40s --attach 'my cluster/client.toml' --environment staging --strict --i-know-this-is-not-production --exec-stop "$EXEC_STOP" --exec-start "$EXEC_START" # set EXEC_STOP to the command of --exec-stop and EXEC_START to the command of --exec-start first: they are not shown, for they may hold a token"#;
-        assert_eq!(of(&order), wanted);
+        assert_eq!(of(&options), wanted);
     }
 
     #[test]
     fn another_server_and_another_environment_are_part_of_it() {
-        let order = Order { named_binary: Some("old/holdfastd".into()), environment: "test".into(), ..order() };
-        assert!(of(&order).ends_with("--holdfastd old/holdfastd --environment test"));
+        let options = RunOptions { named_binary: Some("old/holdfastd".into()), environment: "test".into(), ..order() };
+        assert!(of(&options).ends_with("--holdfastd old/holdfastd --environment test"));
     }
 }

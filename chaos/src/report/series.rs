@@ -78,7 +78,7 @@ mod tests {
             key: "k".into(),
             call: Call::Get,
             outcome,
-            words: String::new(),
+            message: String::new(),
         };
         let found = || Outcome::Refused { found: None };
         let series = of(&[operation(1, 500, found()), operation(1, 500, found()), operation(2, 2_500, Outcome::Unknown)]);

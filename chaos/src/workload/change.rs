@@ -1,4 +1,4 @@
-//! Sends one put or delete, and says what its answer means in the history.
+//! Sends one put or delete, and says what its answer capabilities in the history.
 
 use chaos_history::{Call, Expect, Outcome};
 use proto_client::{Client, ClientError, v1};
@@ -17,7 +17,7 @@ pub(crate) async fn send(
     let path = key.to_owned();
     let Call::Put { value, expect } = call else {
         let answer = client.secrets().delete(v1::VersionsRequest { environment, path, ..Default::default() }).await?;
-        return Ok((answer.index, Outcome::Hidden { version: answer.versions.last().copied().unwrap_or(0) }));
+        return Ok((answer.index, Outcome::Deleted { version: answer.versions.last().copied().unwrap_or(0) }));
     };
     let kind = match expect {
         Expect::Anything => None,

@@ -18,7 +18,7 @@ use tokio::task::JoinSet;
 use crate::{
     plan::WorkloadPlan,
     recorder::Recorder,
-    workload::{rate_limit::Pace, worker::Worker},
+    workload::{rate_limit::RateLimiter, worker::Worker},
 };
 
 /// Which secrets a run uses: no other run uses them.
@@ -60,7 +60,7 @@ impl Workload {
     /// Starts the plan's clients. Some know all nodes, the others one each: those stay with a node that is cut off.
     pub(crate) fn start(client: &Client, plan: &WorkloadPlan, keys: &Keys, recorder: &Recorder, seed: u64) -> Workload {
         let stop = Arc::new(AtomicBool::new(false));
-        let pace = Arc::new(Pace::new(plan.rate));
+        let pace = Arc::new(RateLimiter::new(plan.rate));
         let alone = client.each_node();
         let mut tasks = JoinSet::new();
         for number in 0..plan.clients {
@@ -73,7 +73,7 @@ impl Workload {
                 client: client.with_timeout(plan.timeout.0),
                 keys: keys.clone(),
                 recorder: recorder.clone(),
-                chance: ChaCha8Rng::seed_from_u64(seed ^ u64::from(number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)),
+                rng: ChaCha8Rng::seed_from_u64(seed ^ u64::from(number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)),
                 value_bytes_max: plan.value_bytes_max,
                 pace: pace.clone(),
                 stop: stop.clone(),

@@ -33,7 +33,7 @@ pub(crate) fn found(answer: &v1::GetResponse) -> Outcome {
     Outcome::Found { version, value: name_of(answer.value.as_ref()) }
 }
 
-/// What a failure means, in the history's words.
+/// What a failure capabilities, in the history's words.
 pub(crate) fn failed(error: &ClientError, key: &str) -> Outcome {
     if error.outcome_unknown { Outcome::Unknown } else { refused(error.code, &error.message, key) }
 }

@@ -9,14 +9,14 @@ const ARREARS_MAX: Duration = Duration::from_millis(100);
 
 /// Gives turns.
 #[derive(Debug)]
-pub(crate) struct Pace {
+pub(crate) struct RateLimiter {
     every: Duration,
     next: Mutex<Instant>,
 }
 
-impl Pace {
-    pub(crate) fn new(calls_per_second: u32) -> Pace {
-        Pace { every: Duration::from_secs(1) / calls_per_second.max(1), next: Mutex::new(Instant::now()) }
+impl RateLimiter {
+    pub(crate) fn new(calls_per_second: u32) -> RateLimiter {
+        RateLimiter { every: Duration::from_secs(1) / calls_per_second.max(1), next: Mutex::new(Instant::now()) }
     }
 
     /// Waits for the caller's turn.

@@ -16,7 +16,7 @@ use rand_chacha::ChaCha8Rng;
 use tonic::Code;
 use uuid::Uuid;
 
-use super::{Keys, change, outcome, rate_limit::Pace};
+use super::{Keys, change, outcome, rate_limit::RateLimiter};
 use crate::recorder::Recorder;
 
 /// Secrets read by one call for many.
@@ -31,9 +31,9 @@ pub(super) struct Worker {
     pub(super) client: Client,
     pub(super) keys: Keys,
     pub(super) recorder: Recorder,
-    pub(super) chance: ChaCha8Rng,
+    pub(super) rng: ChaCha8Rng,
     pub(super) value_bytes_max: usize,
-    pub(super) pace: Arc<Pace>,
+    pub(super) pace: Arc<RateLimiter>,
     pub(super) stop: Arc<AtomicBool>,
     /// Values made so far: each has a number of its own.
     pub(super) values: u64,
@@ -54,12 +54,12 @@ struct Told {
     outcome: Outcome,
     /// The record that the answer names.
     record: Option<u64>,
-    words: String,
+    message: String,
 }
 
 impl Told {
     fn at(record: u64, outcome: Outcome) -> Told {
-        Told { outcome, record: Some(record), words: String::new() }
+        Told { outcome, record: Some(record), message: String::new() }
     }
 
     fn found(answer: &v1::GetResponse) -> Told {
@@ -78,7 +78,7 @@ impl Worker {
                 self.known.clear();
             }
             let keys = self.keys.in_use(now_ms);
-            match self.chance.random_range(0..100) {
+            match self.rng.random_range(0..100) {
                 0..20 => self.put(&keys, Expect::Anything).await,
                 20..42 => self.put_if(&keys).await,
                 42..46 => self.put(&keys, Expect::Absent).await,
@@ -96,11 +96,11 @@ impl Worker {
     }
 
     fn pick(&mut self, keys: &[String]) -> String {
-        keys.choose(&mut self.chance).cloned().unwrap_or_default()
+        keys.choose(&mut self.rng).cloned().unwrap_or_default()
     }
 
     fn tell(&mut self, asked: &Asked, key: &str, call: Call, told: Told) {
-        let Told { outcome, record, words } = told;
+        let Told { outcome, record, message } = told;
         if let Outcome::Written { version } | Outcome::Found { version, .. } | Outcome::Refused { found: Some(version) } = outcome
         {
             self.known.insert(key.to_owned(), version);
@@ -114,12 +114,12 @@ impl Worker {
             key: key.to_owned(),
             call,
             outcome,
-            words,
+            message,
         });
     }
 
     fn tell_failure(&mut self, asked: &Asked, key: &str, call: Call, error: &ClientError) {
-        self.tell(asked, key, call, Told { outcome: outcome::failed(error, key), record: None, words: error.to_string() });
+        self.tell(asked, key, call, Told { outcome: outcome::failed(error, key), record: None, message: error.to_string() });
     }
 
     /// Mostly over what this client knows to be the newest, so that many win and many lose.
@@ -137,7 +137,7 @@ impl Worker {
     async fn put_to(&mut self, key: String, expect: Expect) {
         self.values += 1;
         let name = format!("c{}-{}", self.number, self.values);
-        let bytes = self.chance.random_range(0..=self.value_bytes_max);
+        let bytes = self.rng.random_range(0..=self.value_bytes_max);
         self.change(&key, Call::Put { value: name, expect }, bytes).await;
     }
 
@@ -169,7 +169,7 @@ impl Worker {
     }
 
     async fn get_many(&mut self, keys: &[String]) {
-        let chosen: Vec<String> = keys.sample(&mut self.chance, MANY.min(keys.len())).cloned().collect();
+        let chosen: Vec<String> = keys.sample(&mut self.rng, MANY.min(keys.len())).cloned().collect();
         let items = chosen.iter().map(|key| v1::GetManyItem { path: key.clone(), version: 0 }).collect();
         let request = v1::GetManyRequest { environment: self.keys.environment.clone(), items };
         let asked = self.ask();
@@ -180,9 +180,9 @@ impl Worker {
                         Some(v1::get_many_result::Result::Found(found)) => Told::found(&found),
                         Some(v1::get_many_result::Result::Refused(refusal)) => {
                             let outcome = outcome::refused(Code::from(refusal.code), &refusal.message, key);
-                            Told { outcome, record: None, words: refusal.message }
+                            Told { outcome, record: None, message: refusal.message }
                         }
-                        None => Told { outcome: Outcome::NotDone, record: None, words: "answered with nothing".to_owned() },
+                        None => Told { outcome: Outcome::NotDone, record: None, message: "answered with nothing".to_owned() },
                     };
                     self.tell(&asked, key, Call::Get, told);
                 }
@@ -211,14 +211,14 @@ impl Worker {
                 let listed: HashMap<String, v1::SecretSummary> =
                     answer.entries.into_iter().filter_map(|entry| Some((entry.path, entry.secret?))).collect();
                 for key in keys {
-                    let outcome = listed.get(key).map_or(Outcome::Seen { version: 0, live: false }, |secret| Outcome::Seen {
+                    let outcome = listed.get(key).map_or(Outcome::Listed { version: 0, live: false }, |secret| Outcome::Listed {
                         version: secret.newest_version,
                         live: !secret.deleted,
                     });
-                    self.tell(&asked, key, Call::Look, Told::at(answer.index, outcome));
+                    self.tell(&asked, key, Call::List, Told::at(answer.index, outcome));
                 }
             }
-            Err(error) => self.tell_failure(&asked, folder, Call::Look, &error),
+            Err(error) => self.tell_failure(&asked, folder, Call::List, &error),
         }
     }
 
@@ -230,7 +230,7 @@ impl Worker {
                 Err(_) => return,
             },
         };
-        let chosen: Vec<String> = keys.sample(&mut self.chance, STREAM_WINDOW.min(keys.len())).cloned().collect();
+        let chosen: Vec<String> = keys.sample(&mut self.rng, STREAM_WINDOW.min(keys.len())).cloned().collect();
         let asked = Asked { request: Uuid::nil(), called_ns: self.recorder.now_ns() };
         let answers = join_all(chosen.iter().map(|key| stream.read(self.question(key)))).await;
         let mut broken = false;

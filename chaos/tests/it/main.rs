@@ -7,7 +7,7 @@ use std::{
     process::{Command, Output},
 };
 
-use chaos_history::{Call, Expect, Operation, Outcome, line_of};
+use chaos_history::{Call, Expect, Operation, Outcome, to_json_line};
 use uuid::Uuid;
 
 fn chaos<const N: usize>(arguments: [&str; N]) -> Output {
@@ -28,7 +28,7 @@ fn put(at: u64, version: u64) -> Operation {
         key: "k".into(),
         call: Call::Put { value: format!("w{at}"), expect: Expect::Anything },
         outcome: Outcome::Written { version },
-        words: String::new(),
+        message: String::new(),
     }
 }
 
@@ -42,7 +42,7 @@ fn check(directory: &Path, text: &str) -> (Option<i32>, String) {
 #[test]
 fn a_history_is_judged_again_without_a_cluster() {
     let directory = tempfile::tempdir().unwrap();
-    let line = |operation: &Operation| line_of(operation) + "\n";
+    let line = |operation: &Operation| to_json_line(operation) + "\n";
     let good = line(&put(10, 1)) + &line(&put(20, 2));
     let (code, told) = check(directory.path(), &good);
     assert_eq!(code, Some(0), "{told}");

@@ -51,7 +51,7 @@ struct Shared {
 struct Told {
     outcome: Outcome,
     record: Option<u64>,
-    words: String,
+    message: String,
 }
 
 /// A request whose outcome is not in the history yet.
@@ -110,7 +110,7 @@ impl Callers {
     /// Asks for a change again, with the same request id; what is said now.
     pub(super) async fn again(&self, node: u64, first: &Operation) -> Outcome {
         let again = self.attempt(node, first.request, &first.key, &first.call).await.outcome;
-        let is_told = matches!(again, Outcome::Written { .. } | Outcome::Hidden { .. } | Outcome::Refused { .. });
+        let is_told = matches!(again, Outcome::Written { .. } | Outcome::Deleted { .. } | Outcome::Refused { .. });
         if is_told && first.is_answered() && again != first.outcome {
             let found = format!("{first}, and when it was asked for again node {node} answered {again:?}");
             self.shared.lock().watch.found(found);
@@ -154,7 +154,7 @@ impl Callers {
         attempts: u64,
     ) -> Operation {
         let Begun { request, called_ns, mut doubt } = begun;
-        let mut told = Told { outcome: Outcome::NotDone, record: None, words: String::new() };
+        let mut told = Told { outcome: Outcome::NotDone, record: None, message: String::new() };
         for attempt in 1..=attempts {
             told = self.attempt(node, request, &key, &call).await;
             doubt |= told.outcome == Outcome::Unknown;
@@ -167,9 +167,9 @@ impl Callers {
         if doubt && told.outcome == Outcome::NotDone {
             told.outcome = Outcome::Unknown;
         }
-        let Told { outcome, record, words } = told;
+        let Told { outcome, record, message } = told;
         let returned_ns = self.now_ns();
-        let operation = Operation { client, request, record, called_ns, returned_ns, key, call, outcome, words };
+        let operation = Operation { client, request, record, called_ns, returned_ns, key, call, outcome, message };
         let mut shared = self.shared.lock();
         if let Outcome::Written { version } | Outcome::Found { version, .. } | Outcome::Refused { found: Some(version) } =
             operation.outcome
@@ -210,7 +210,7 @@ impl Callers {
 
     async fn attempt(&self, node: u64, id: Uuid, key: &str, call: &Call) -> Told {
         let Some((routes, life)) = self.door(node) else {
-            return Told { outcome: Outcome::NotDone, record: None, words: format!("node {node} is down") };
+            return Told { outcome: Outcome::NotDone, record: None, message: format!("node {node} is down") };
         };
         let answered = async {
             let told = self.call(SecretsClient::new(routes), id, key, call).await;
@@ -224,7 +224,7 @@ impl Callers {
                 failed(&status, key)
             })
         };
-        let unknown = |words: &str| Told { outcome: Outcome::Unknown, record: None, words: words.to_owned() };
+        let unknown = |message: &str| Told { outcome: Outcome::Unknown, record: None, message: message.to_owned() };
         tokio::select! {
             biased;
             () = life.ended() => unknown("the node ended"),
@@ -235,7 +235,7 @@ impl Callers {
     async fn call(&self, mut secrets: SecretsClient<Routes>, id: Uuid, key: &str, call: &Call) -> Result<Told, Status> {
         let environment = ENVIRONMENT.to_owned();
         let path = key.to_owned();
-        let told = |record, outcome| Told { outcome, record: Some(record), words: String::new() };
+        let told = |record, outcome| Told { outcome, record: Some(record), message: String::new() };
         match call {
             Call::Put { value, expect } => {
                 let kind = match expect {
@@ -258,14 +258,14 @@ impl Callers {
             Call::Delete => {
                 let delete = v1::VersionsRequest { environment, path, versions: Vec::new(), all: false };
                 let answer = secrets.delete(self.request(delete, id)).await?.into_inner();
-                Ok(told(answer.index, Outcome::Hidden { version: answer.versions.last().copied().unwrap_or(0) }))
+                Ok(told(answer.index, Outcome::Deleted { version: answer.versions.last().copied().unwrap_or(0) }))
             }
-            Call::Look => {
+            Call::List => {
                 let prefix = path.rsplit_once('/').map_or(String::new(), |(folder, _)| format!("{folder}/"));
                 let list = v1::ListRequest { environment, prefix, recursive: true, include_deleted: true, ..Default::default() };
                 let answer = secrets.list(self.request(list, id)).await?.into_inner();
                 let found = answer.entries.into_iter().find(|entry| entry.path == key).and_then(|entry| entry.secret);
-                let seen = found.map_or(Outcome::Seen { version: 0, live: false }, |secret| Outcome::Seen {
+                let seen = found.map_or(Outcome::Listed { version: 0, live: false }, |secret| Outcome::Listed {
                     version: secret.newest_version,
                     live: !secret.deleted,
                 });
@@ -294,5 +294,5 @@ fn failed(status: &Status, key: &str) -> Told {
         }
         _ => Outcome::NotDone,
     };
-    Told { outcome, record: None, words: format!("{:?}: {}", status.code(), status.message()) }
+    Told { outcome, record: None, message: format!("{:?}: {}", status.code(), status.message()) }
 }

@@ -5,9 +5,8 @@ use super::clients::{Callers, ENVIRONMENT, text_of};
 use super::operators::Operating;
 use super::walk::Walk;
 use chaos_history::{
-    BUDGET_DEFAULT, Call, Expect, FinalRegister, FinalVersion, Held, Operation, Record, Standing, exactly_once,
-    journal_is_the_history, linearizable, never_stale, nothing_acknowledged_is_lost, nothing_revealed_without_record,
-    replicas_are_equal,
+    BUDGET_DEFAULT, Call, Expect, FinalSecret, FinalVersion, Operation, Record, ReplicaState, VersionContent,
+    every_read_is_audited, exactly_once, journal_matches_history, linearizable, no_lost_writes, no_stale_reads, replicas_agree,
 };
 use proto::v1;
 use proto::v1::audit_client::AuditClient;
@@ -36,8 +35,8 @@ pub(super) async fn judge(walk: &mut Walk) -> Result<Vec<String>, String> {
         Ok(()) => return Ok(Vec::new()),
         Err(late) => return Ok(vec![late]),
     }
-    let standings = match equal(walk).await {
-        Ok(standings) => standings,
+    let replica_states = match equal(walk).await {
+        Ok(replica_states) => replica_states,
         Err(late) => return Ok(vec![late]),
     };
     let deadline = Instant::now() + EQUAL;
@@ -73,19 +72,19 @@ pub(super) async fn judge(walk: &mut Walk) -> Result<Vec<String>, String> {
     let secrets = secrets(&walk.callers, &routes, &told).await?;
     let records = records(&walk.callers, &routes).await?;
     let told = walk.callers.told();
-    walk.trace.line(walk.now_ms(), format!("{} records, {} secrets, {:?}", records.len(), secrets.len(), standings.first()));
-    let mut equal_replicas = replicas_are_equal(&standings);
-    if standings.len() < 2 {
+    walk.trace.line(walk.now_ms(), format!("{} records, {} secrets, {:?}", records.len(), secrets.len(), replica_states.first()));
+    let mut equal_replicas = replicas_agree(&replica_states);
+    if replica_states.len() < 2 {
         // One alone has nobody to differ from.
-        equal_replicas.judgement = chaos_history::Judgement::Kept;
+        equal_replicas.status = chaos_history::Status::Holds;
     }
     let mut findings = broken(&[
-        never_stale(&told),
+        no_stale_reads(&told),
         linearizable(&told, BUDGET_DEFAULT),
         exactly_once(&told, &records),
-        nothing_acknowledged_is_lost(&told, &secrets),
-        nothing_revealed_without_record(&told, &records),
-        journal_is_the_history(&told, &records),
+        no_lost_writes(&told, &secrets),
+        every_read_is_audited(&told, &records),
+        journal_matches_history(&told, &records),
         equal_replicas,
     ]);
     findings.extend(super::reload::check(walk).await);
@@ -147,20 +146,20 @@ pub(super) async fn alive(walk: &mut Walk) -> Result<(), String> {
 }
 
 /// Where all stand, once they stand at the same place.
-async fn equal(walk: &mut Walk) -> Result<Vec<Standing>, String> {
+async fn equal(walk: &mut Walk) -> Result<Vec<ReplicaState>, String> {
     let deadline = Instant::now() + EQUAL;
     loop {
         let hex = |bytes: [u8; 32]| storage_crypto::hex::encode(&bytes);
-        let standings = walk.world.up().into_iter().map(|(id, node)| {
+        let replica_states = walk.world.up().into_iter().map(|(id, node)| {
             let (seq, chain, digest) = node.applied_state();
-            Standing { node: id, seq, chain: hex(chain), digest: hex(digest) }
+            ReplicaState { node: id, seq, chain: hex(chain), digest: hex(digest) }
         });
-        let standings: Vec<Standing> = standings.collect();
-        if standings.windows(2).all(|pair| pair[0].seq == pair[1].seq) {
-            return Ok(standings);
+        let replica_states: Vec<ReplicaState> = replica_states.collect();
+        if replica_states.windows(2).all(|pair| pair[0].seq == pair[1].seq) {
+            return Ok(replica_states);
         }
         if Instant::now() > deadline {
-            return Err(format!("nodes do not come to stand at the same record within {EQUAL:?}: {standings:?}"));
+            return Err(format!("nodes do not come to stand at the same record within {EQUAL:?}: {replica_states:?}"));
         }
         tokio::time::sleep(LOOK).await;
     }
@@ -179,7 +178,7 @@ fn members_are_these(walk: &Walk) -> Result<(), String> {
 }
 
 /// Every secret that somebody asked for, as it stands.
-async fn secrets(callers: &Callers, routes: &Routes, told: &[Operation]) -> Result<Vec<FinalRegister>, String> {
+async fn secrets(callers: &Callers, routes: &Routes, told: &[Operation]) -> Result<Vec<FinalSecret>, String> {
     let mut keys: Vec<&str> = told.iter().map(|operation| operation.key.as_str()).collect();
     keys.sort_unstable();
     keys.dedup();
@@ -195,17 +194,17 @@ async fn secrets(callers: &Callers, routes: &Routes, told: &[Operation]) -> Resu
         let mut versions = Vec::new();
         for kept in &history.versions {
             let get = v1::GetRequest { environment: ENVIRONMENT.to_owned(), path: key.to_owned(), version: kept.version };
-            let held = match client.get(callers.request(get, Uuid::new_v4())).await {
-                Ok(found) => Held::Value(text_of(found.into_inner().value)),
-                Err(_) if kept.state() != v1::VersionState::Live => Held::Hidden,
-                Err(status) => Held::Unreadable(status.to_string()),
+            let content = match client.get(callers.request(get, Uuid::new_v4())).await {
+                Ok(found) => VersionContent::Value(text_of(found.into_inner().value)),
+                Err(_) if kept.state() != v1::VersionState::Live => VersionContent::Deleted,
+                Err(status) => VersionContent::Unreadable(status.to_string()),
             };
-            versions.push(FinalVersion { version: kept.version, held });
+            versions.push(FinalVersion { version: kept.version, content });
         }
         let secret = history.secret.unwrap_or_default();
         let newest = secret.newest_version;
         let versions_kept = u64::from(secret.max_versions);
-        secrets.push(FinalRegister { key: key.to_owned(), newest, versions_kept, versions });
+        secrets.push(FinalSecret { key: key.to_owned(), newest, versions_kept, versions });
     }
     Ok(secrets)
 }

@@ -66,7 +66,7 @@ mod walk;
 mod watch;
 mod world;
 
-use chaos_history::Verdict;
+use chaos_history::CheckResult;
 
 pub use scenario::{Line, Scenario, Told};
 pub use steps::Without;
@@ -139,6 +139,6 @@ fn in_a_world(seed: u64, run: impl Future<Output = Result<Outcome, String>>) -> 
 }
 
 /// Verdicts that are no praise, as text.
-fn broken(verdicts: &[Verdict]) -> Vec<String> {
-    verdicts.iter().filter(|verdict| !verdict.is_kept()).map(ToString::to_string).collect()
+fn broken(verdicts: &[CheckResult]) -> Vec<String> {
+    verdicts.iter().filter(|verdict| !verdict.holds()).map(ToString::to_string).collect()
 }

@@ -301,7 +301,7 @@ impl Walk {
             }
             46..=50 => self.put(Expect::Absent),
             51..=56 => Call::Delete,
-            57..=62 => Call::Look,
+            57..=62 => Call::List,
             _ => Call::Get,
         };
         let callers = self.callers.clone();

@@ -72,7 +72,7 @@ async fn a_development_cluster_keeps_its_leader_while_it_is_suspended() {
         assert_eq!(term(), before);
     }
     assert!(server.signal(Signal::TERM));
-    assert!(server.blocking_ends_within(READY).unwrap().success());
+    assert!(server.blocking_wait_for_exit(READY).unwrap().success());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -109,5 +109,5 @@ async fn a_development_cluster_pauses_on_a_full_disk_and_resumes_with_its_secret
     until("it accepts a write", async || holdfast("--timeout 1s put more --generate 16").status.success()).await;
     assert_eq!((before.len(), holdfast("get kept -o raw").stdout), (16, before));
     assert!(server.signal(Signal::TERM));
-    assert!(server.blocking_ends_within(READY).unwrap().success());
+    assert!(server.blocking_wait_for_exit(READY).unwrap().success());
 }

@@ -1,20 +1,20 @@
 //! What no honest cluster tells.
 
-use chaos_history::{BUDGET_DEFAULT, Judgement, exactly_once, linearizable, never_stale, operations_of};
+use chaos_history::{BUDGET_DEFAULT, Status, exactly_once, linearizable, no_stale_reads, parse_history};
 
 use crate::script::history;
 
 #[track_caller]
 fn assert_no_order(text: &str) {
     let verdict = linearizable(&history(text), BUDGET_DEFAULT);
-    assert_eq!(verdict.judgement, Judgement::Violated, "{verdict}");
+    assert_eq!(verdict.status, Status::Violated, "{verdict}");
     assert!(!verdict.findings[0].operations.is_empty(), "a finding shows the operations concerned");
 }
 
 #[track_caller]
 fn assert_has_order(text: &str) {
     let verdict = linearizable(&history(text), BUDGET_DEFAULT);
-    assert!(verdict.is_kept(), "{verdict}");
+    assert!(verdict.holds(), "{verdict}");
 }
 
 #[test]
@@ -23,7 +23,7 @@ fn a_stale_read() {
                20 30 put k b -> v2
                40 50 get k -> v1 a";
     assert_no_order(bad);
-    assert!(never_stale(&history(bad)).findings[0].what.contains("v1 was told although v2 was known"));
+    assert!(no_stale_reads(&history(bad)).findings[0].description.contains("v1 was told although v2 was known"));
 }
 
 #[test]
@@ -60,10 +60,10 @@ fn a_write_done_twice() {
     let bad = "0 10 put k a -> v1
                20 30 get k -> v2 a";
     assert_no_order(bad);
-    assert!(!exactly_once(&history(bad), &[]).is_kept());
+    assert!(!exactly_once(&history(bad), &[]).holds());
     let by_retry = "0 10 put k a -> v1 #7
                     20 30 put k a -> v2 #7";
-    assert!(!exactly_once(&history(by_retry), &[]).is_kept());
+    assert!(!exactly_once(&history(by_retry), &[]).holds());
 }
 
 #[test]
@@ -230,14 +230,14 @@ fn secrets_are_judged_one_by_one() {
         BUDGET_DEFAULT,
     );
     assert_eq!(verdict.findings_total, 1);
-    assert!(verdict.findings[0].what.starts_with("bad: "), "{verdict}");
+    assert!(verdict.findings[0].description.starts_with("bad: "), "{verdict}");
 }
 
 #[test]
 fn a_search_that_is_given_up_is_no_proof() {
     let verdict = linearizable(&history("0 10 put k a -> v1"), 0);
-    assert_eq!(verdict.judgement, Judgement::Undecided);
-    assert!(!verdict.is_kept());
+    assert_eq!(verdict.status, Status::Undecided);
+    assert!(!verdict.holds());
 }
 
 #[test]
@@ -247,8 +247,8 @@ fn a_history_reads_back_from_its_lines_and_a_bad_line_is_named() {
          20 30 put k b over v1 -> refused v3
          40 50 list k -> v3 hidden",
     );
-    let text: String = history.iter().map(|operation| chaos_history::line_of(operation) + "\n").collect();
-    assert_eq!(operations_of(&text).unwrap(), history);
+    let text: String = history.iter().map(|operation| chaos_history::to_json_line(operation) + "\n").collect();
+    assert_eq!(parse_history(&text).unwrap(), history);
     let cut = &text[..text.len() - 20];
-    assert!(operations_of(cut).unwrap_err().to_string().starts_with("line 3 is no operation"));
+    assert!(parse_history(cut).unwrap_err().to_string().starts_with("line 3 is no operation"));
 }

@@ -1,8 +1,6 @@
 //! A journal that is not the history.
 
-use chaos_history::{
-    Record, RecordOutcome, RecordedOperation, exactly_once, journal_is_the_history, nothing_revealed_without_record,
-};
+use chaos_history::{Record, RecordOutcome, RecordedOperation, every_read_is_audited, exactly_once, journal_matches_history};
 use uuid::Uuid;
 
 use crate::script::history;
@@ -37,35 +35,32 @@ fn good() -> Vec<Record> {
 }
 
 #[track_caller]
-fn assert_wrong(records: &[Record], words: &str) {
+fn assert_wrong(records: &[Record], message: &str) {
     let history = history(HISTORY);
-    let verdicts = [
-        journal_is_the_history(&history, records),
-        nothing_revealed_without_record(&history, records),
-        exactly_once(&history, records),
-    ];
-    let found = verdicts.iter().flat_map(|verdict| &verdict.findings).any(|finding| finding.what.contains(words));
-    assert!(found, "{words}: {verdicts:?}");
+    let verdicts =
+        [journal_matches_history(&history, records), every_read_is_audited(&history, records), exactly_once(&history, records)];
+    let found = verdicts.iter().flat_map(|verdict| &verdict.findings).any(|finding| finding.description.contains(message));
+    assert!(found, "{message}: {verdicts:?}");
 }
 
 #[test]
 fn a_journal_that_holds_each_answer_is_the_history_with_or_without_the_unknown_write() {
     let with = [good(), vec![record(5, 5, RecordedOperation::Put, 2)]].concat();
     for records in [good(), with] {
-        assert!(journal_is_the_history(&history(HISTORY), &records).is_kept());
-        assert!(nothing_revealed_without_record(&history(HISTORY), &records).is_kept());
-        assert!(exactly_once(&history(HISTORY), &records).is_kept());
+        assert!(journal_matches_history(&history(HISTORY), &records).holds());
+        assert!(every_read_is_audited(&history(HISTORY), &records).holds());
+        assert!(exactly_once(&history(HISTORY), &records).holds());
     }
 }
 
 #[test]
 fn an_answer_without_its_record() {
-    for (missing, words) in
+    for (missing, message) in
         [(0, "was acknowledged, and no record"), (1, "was revealed"), (2, "no record"), (3, "was refused, and no")]
     {
         let mut records = good();
         records.remove(missing);
-        assert_wrong(&records, words);
+        assert_wrong(&records, message);
     }
 }
 
@@ -75,24 +70,24 @@ fn one_record_for_two_revelations() {
         "0 10 get k -> v1 a #2
          0 10 get k -> v1 a #2",
     );
-    assert!(!nothing_revealed_without_record(&history, &good()).is_kept());
+    assert!(!every_read_is_audited(&history, &good()).holds());
 }
 
 #[test]
 fn an_answer_that_names_a_record_is_held_to_that_one() {
     let mut history = history("0 10 get k -> v1 a #2");
     history[0].record = Some(2);
-    assert!(nothing_revealed_without_record(&history, &good()).is_kept());
+    assert!(every_read_is_audited(&history, &good()).holds());
     history[0].record = Some(1);
-    assert!(!nothing_revealed_without_record(&history, &good()).is_kept());
+    assert!(!every_read_is_audited(&history, &good()).holds());
     // Reads on a stream: the journal has request ids of its own for them.
     history[0].request = Uuid::nil();
     history[0].record = Some(2);
-    assert!(nothing_revealed_without_record(&history, &good()).is_kept());
+    assert!(every_read_is_audited(&history, &good()).holds());
     let twice = [history[0].clone(), history[0].clone()];
-    assert!(!nothing_revealed_without_record(&twice, &good()).is_kept());
+    assert!(!every_read_is_audited(&twice, &good()).holds());
     history[0].key = "other".into();
-    assert!(!nothing_revealed_without_record(&history, &good()).is_kept());
+    assert!(!every_read_is_audited(&history, &good()).holds());
 }
 
 #[test]
@@ -143,5 +138,5 @@ fn records_whose_versions_do_not_follow() {
     assert_wrong(&hidden_read, "leave the secret at v1, hidden");
     // Somebody who is not in the history reads what he likes.
     let old_version = [good(), vec![record(5, 6, RecordedOperation::Read, 1)]].concat();
-    assert!(journal_is_the_history(&history(HISTORY), &old_version).is_kept());
+    assert!(journal_matches_history(&history(HISTORY), &old_version).holds());
 }

@@ -1,6 +1,6 @@
 //! The search against one that tries every order, and against histories that are good by construction.
 
-use chaos_history::{BUDGET_DEFAULT, Call, Expect, Judgement, Operation, Outcome, exactly_once, linearizable, never_stale};
+use chaos_history::{BUDGET_DEFAULT, Call, Expect, Operation, Outcome, Status, exactly_once, linearizable, no_stale_reads};
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
@@ -11,29 +11,29 @@ fn every_honest_history_is_accepted() {
     for seed in 0..300 {
         let shape = Shape { operations: 120, keys: 3, clients: 6, unknown_percent: (seed % 4) as u32 * 8 };
         let history = honest(seed, shape);
-        for verdict in [linearizable(&history, BUDGET_DEFAULT), never_stale(&history), exactly_once(&history, &[])] {
-            assert!(verdict.is_kept(), "seed {seed}: {verdict}");
+        for verdict in [linearizable(&history, BUDGET_DEFAULT), no_stale_reads(&history), exactly_once(&history, &[])] {
+            assert!(verdict.holds(), "seed {seed}: {verdict}");
         }
     }
 }
 
 /// Changes one answer, as a bug would.
-fn bend(history: &mut [Operation], chance: &mut ChaCha8Rng) {
-    let at = chance.random_range(0..history.len());
-    let step = |version: u64, chance: &mut ChaCha8Rng| match chance.random_range(0..2) {
+fn bend(history: &mut [Operation], rng: &mut ChaCha8Rng) {
+    let at = rng.random_range(0..history.len());
+    let step = |version: u64, rng: &mut ChaCha8Rng| match rng.random_range(0..2) {
         0 => version + 1,
         _ => version.saturating_sub(1),
     };
     let outcome = match history[at].outcome.clone() {
-        Outcome::Written { version } => match chance.random_range(0..3) {
+        Outcome::Written { version } => match rng.random_range(0..3) {
             0 => Outcome::Refused { found: Some(version) },
             1 => Outcome::NotDone,
-            _ => Outcome::Written { version: step(version, chance) },
+            _ => Outcome::Written { version: step(version, rng) },
         },
-        Outcome::Found { version, value } => Outcome::Found { version: step(version, chance), value },
-        Outcome::Seen { version, live } => Outcome::Seen { version: step(version, chance), live: !live },
-        Outcome::Hidden { version } => Outcome::Hidden { version: step(version, chance) },
-        Outcome::Refused { found } => Outcome::Refused { found: found.map(|found| step(found, chance)) },
+        Outcome::Found { version, value } => Outcome::Found { version: step(version, rng), value },
+        Outcome::Listed { version, live } => Outcome::Listed { version: step(version, rng), live: !live },
+        Outcome::Deleted { version } => Outcome::Deleted { version: step(version, rng) },
+        Outcome::Refused { found } => Outcome::Refused { found: found.map(|found| step(found, rng)) },
         other => other,
     };
     history[at].outcome = outcome;
@@ -41,20 +41,20 @@ fn bend(history: &mut [Operation], chance: &mut ChaCha8Rng) {
 
 #[test]
 fn the_search_agrees_with_one_that_tries_every_order() {
-    let mut chance = ChaCha8Rng::seed_from_u64(7);
+    let mut rng = ChaCha8Rng::seed_from_u64(7);
     let mut kept = 0;
     let mut violated = 0;
     for seed in 0..6_000 {
         let shape = Shape { operations: 7, keys: 1, clients: 4, unknown_percent: 20 };
         let mut history = honest(seed, shape);
         if seed % 3 > 0 {
-            bend(&mut history, &mut chance);
+            bend(&mut history, &mut rng);
         }
         let verdict = linearizable(&history, BUDGET_DEFAULT);
-        let expected = if any_order_explains(&history) { Judgement::Kept } else { Judgement::Violated };
-        assert_eq!(verdict.judgement, expected, "seed {seed}: {verdict}\n{history:#?}");
+        let expected = if any_order_explains(&history) { Status::Holds } else { Status::Violated };
+        assert_eq!(verdict.status, expected, "seed {seed}: {verdict}\n{history:#?}");
         match expected {
-            Judgement::Kept => kept += 1,
+            Status::Holds => kept += 1,
             _ => violated += 1,
         }
     }
@@ -115,8 +115,8 @@ fn naive_step(stand: &Stand, operation: &Operation) -> Option<Stand> {
         (Call::Put { expect, .. }, Outcome::Unknown) => met(*expect),
         (Call::Put { expect, .. }, Outcome::Refused { found }) => !met(*expect) && refused(*found),
         (Call::Get, Outcome::Found { version, value }) => stand.live && *version == stand.newest && *value == stand.value,
-        (Call::Look, Outcome::Seen { version, live }) => *version == stand.newest && *live == stand.live,
-        (Call::Delete, Outcome::Hidden { version }) => stand.live && *version == stand.newest,
+        (Call::List, Outcome::Listed { version, live }) => *version == stand.newest && *live == stand.live,
+        (Call::Delete, Outcome::Deleted { version }) => stand.live && *version == stand.newest,
         (Call::Delete, Outcome::Unknown) => stand.live,
         (Call::Get | Call::Delete, Outcome::Refused { found }) => !stand.live && refused(*found),
         _ => false,
@@ -124,7 +124,7 @@ fn naive_step(stand: &Stand, operation: &Operation) -> Option<Stand> {
     if !fits {
         return None;
     }
-    let changes = matches!(operation.outcome, Outcome::Written { .. } | Outcome::Hidden { .. } | Outcome::Unknown);
+    let changes = matches!(operation.outcome, Outcome::Written { .. } | Outcome::Deleted { .. } | Outcome::Unknown);
     Some(match &operation.call {
         Call::Put { value, .. } if changes => Stand { newest: stand.newest + 1, live: true, value: value.clone() },
         Call::Delete if changes => Stand { live: false, ..stand.clone() },

@@ -4,7 +4,7 @@ use chaos_history::version_named;
 
 #[test]
 fn a_refusal_tells_where_the_secret_stands() {
-    let at = |words| version_named(words, "a/k");
+    let at = |message| version_named(message, "a/k");
     assert_eq!(at("secret a/k does not exist"), Some(0));
     assert_eq!(at("a/k is at v12, not v2"), Some(12));
     assert_eq!(at("a/k is at absent, not v2"), Some(0));
@@ -16,9 +16,9 @@ fn a_refusal_tells_where_the_secret_stands() {
 
 #[test]
 fn a_refusal_for_another_reason_says_nothing_of_the_secret() {
-    for words in
+    for message in
         ["development is sealed: unseal it", "v3 was destroyed meanwhile", "a/k v3 is expired since 3 ms", "b/k is at v3"]
     {
-        assert_eq!(version_named(words, "a/k"), None, "{words}");
+        assert_eq!(version_named(message, "a/k"), None, "{message}");
     }
 }

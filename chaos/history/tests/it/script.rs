@@ -23,7 +23,7 @@ fn operation(at: usize, line: &str) -> Operation {
         ["put", _, value, "absent"] => Call::Put { value: value.into(), expect: Expect::Absent },
         ["put", _, value, "over", over] => Call::Put { value: value.into(), expect: Expect::Version(version(over)) },
         ["get", _] => Call::Get,
-        ["list", _] => Call::Look,
+        ["list", _] => Call::List,
         ["delete", _] => Call::Delete,
         _ => panic!("what is {line}"),
     };
@@ -33,10 +33,10 @@ fn operation(at: usize, line: &str) -> Operation {
         (_, ["refused"]) => Outcome::Refused { found: None },
         (_, ["refused", found]) => Outcome::Refused { found: Some(version(found)) },
         (Call::Put { .. }, [made]) => Outcome::Written { version: version(made) },
-        (Call::Delete, [hid]) => Outcome::Hidden { version: version(hid) },
+        (Call::Delete, [hid]) => Outcome::Deleted { version: version(hid) },
         (Call::Get, [found, value]) => Outcome::Found { version: version(found), value: (*value).into() },
-        (Call::Look, [found, "hidden"]) => Outcome::Seen { version: version(found), live: false },
-        (Call::Look, [found]) => Outcome::Seen { version: version(found), live: version(found) > 0 },
+        (Call::List, [found, "hidden"]) => Outcome::Listed { version: version(found), live: false },
+        (Call::List, [found]) => Outcome::Listed { version: version(found), live: version(found) > 0 },
         _ => panic!("what came of {line}"),
     };
     Operation {
@@ -48,7 +48,7 @@ fn operation(at: usize, line: &str) -> Operation {
         key: asked[3].into(),
         call,
         outcome,
-        words: String::new(),
+        message: String::new(),
     }
 }
 

@@ -32,50 +32,50 @@ struct Asked {
 
 /// A history that an honest cluster told.
 pub(crate) fn honest(seed: u64, shape: Shape) -> Vec<Operation> {
-    let mut chance = ChaCha8Rng::seed_from_u64(seed);
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let mut asked: Vec<Asked> = Vec::new();
     let mut free_at = vec![0_u64; shape.clients as usize];
     let mut newest_guess: BTreeMap<String, u64> = BTreeMap::new();
     for at in 0..shape.operations {
-        let client = chance.random_range(0..shape.clients);
+        let client = rng.random_range(0..shape.clients);
         let free = &mut free_at[client as usize];
-        let called = *free + chance.random_range(1..20);
-        let returned = called + chance.random_range(2..60);
+        let called = *free + rng.random_range(1..20);
+        let returned = called + rng.random_range(2..60);
         *free = returned;
-        let key = format!("k{}", chance.random_range(0..shape.keys));
+        let key = format!("k{}", rng.random_range(0..shape.keys));
         let guess = newest_guess.entry(key.clone()).or_default();
-        let call = call(&mut chance, at, guess);
-        let lost = chance.random_range(0..100) < shape.unknown_percent;
+        let call = call(&mut rng, at, guess);
+        let lost = rng.random_range(0..100) < shape.unknown_percent;
         let happens = match lost {
-            true if chance.random_range(0..3) == 0 => None,
-            true => Some(called + chance.random_range(1..2_000)),
-            false => Some(chance.random_range(called + 1..returned)),
+            true if rng.random_range(0..3) == 0 => None,
+            true => Some(called + rng.random_range(1..2_000)),
+            false => Some(rng.random_range(called + 1..returned)),
         };
         let outcome = if lost { Outcome::Unknown } else { Outcome::NotDone };
         let request = Uuid::from_u128(at as u128 + 1);
         let called_ns = called;
         let returned_ns = returned;
-        let words = String::new();
-        let operation = Operation { client, request, record: None, called_ns, returned_ns, key, call, outcome, words };
+        let message = String::new();
+        let operation = Operation { client, request, record: None, called_ns, returned_ns, key, call, outcome, message };
         asked.push(Asked { operation, happens });
     }
     answer(asked)
 }
 
-fn call(chance: &mut ChaCha8Rng, at: usize, guess: &mut u64) -> Call {
+fn call(rng: &mut ChaCha8Rng, at: usize, guess: &mut u64) -> Call {
     let value = format!("w{at}");
-    match chance.random_range(0..10) {
+    match rng.random_range(0..10) {
         0..3 => {
             *guess += 1;
             Call::Put { value, expect: Expect::Anything }
         }
         3..5 => {
-            let expect = Expect::Version(guess.saturating_sub(chance.random_range(0..2)));
+            let expect = Expect::Version(guess.saturating_sub(rng.random_range(0..2)));
             Call::Put { value, expect }
         }
         5 => Call::Put { value, expect: Expect::Absent },
         6 => Call::Delete,
-        7 => Call::Look,
+        7 => Call::List,
         _ => Call::Get,
     }
 }
@@ -115,9 +115,9 @@ fn happen(secret: &mut Secret, call: &Call) -> Outcome {
         Call::Get if secret.live => Outcome::Found { version: secret.newest, value: secret.value.clone() },
         Call::Delete if secret.live => {
             secret.live = false;
-            Outcome::Hidden { version: secret.newest }
+            Outcome::Deleted { version: secret.newest }
         }
-        Call::Look => Outcome::Seen { version: secret.newest, live: secret.live },
+        Call::List => Outcome::Listed { version: secret.newest, live: secret.live },
         Call::Get | Call::Delete => refused,
     }
 }

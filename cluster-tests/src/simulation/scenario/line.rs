@@ -139,7 +139,7 @@ impl Told {
         match (self, outcome) {
             (
                 Told::Version(wanted),
-                Outcome::Written { version } | Outcome::Found { version, .. } | Outcome::Hidden { version },
+                Outcome::Written { version } | Outcome::Found { version, .. } | Outcome::Deleted { version },
             ) => wanted == *version,
             (Told::Refused, Outcome::Refused { .. })
             | (Told::NotDone | Told::Unanswered, Outcome::NotDone)

@@ -123,10 +123,10 @@ impl Player<'_> {
             }
             Line::SameState(nodes) => {
                 let up = walk.world.up();
-                let standings: Vec<_> =
+                let replica_states: Vec<_> =
                     up.iter().filter(|(id, _)| nodes.contains(id)).map(|(_, node)| node.applied_state()).collect();
-                let same = standings.len() == nodes.len() && standings.windows(2).all(|pair| pair[0] == pair[1]);
-                return Ok(if same { Ok(()) } else { Err(format!("they stand at {standings:?}")) });
+                let same = replica_states.len() == nodes.len() && replica_states.windows(2).all(|pair| pair[0] == pair[1]);
+                return Ok(if same { Ok(()) } else { Err(format!("they stand at {replica_states:?}")) });
             }
         }
         Ok(Ok(()))
@@ -223,6 +223,6 @@ fn pairs<'a>(one: &'a [u64], other: &'a [u64]) -> impl Iterator<Item = (u64, u64
     one.iter().flat_map(|from| other.iter().map(|to| (*from, *to)))
 }
 
-fn one_revision(standings: &[(u64, [u8; 32], [u8; 32])]) -> bool {
-    standings.windows(2).all(|pair| pair[0].0 == pair[1].0)
+fn one_revision(replica_states: &[(u64, [u8; 32], [u8; 32])]) -> bool {
+    replica_states.windows(2).all(|pair| pair[0].0 == pair[1].0)
 }

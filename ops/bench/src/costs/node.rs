@@ -35,7 +35,7 @@ impl Node {
     ) -> Result<Node, Fault> {
         std::mem::take(processes).clear().await;
         let directory = processes.directory_in(plan.directory.as_deref())?.join("kit");
-        kit::lay_out(server, &directory, &[], (1..).zip(Ports::from(plan.port).addresses(1)?)).await?;
+        kit::create(server, &directory, &[], (1..).zip(Ports::from(plan.port).addresses(1)?)).await?;
         let config = settings::read(&directory.join("client.toml"))?;
         let client = Client::connect(config.clone()).await.map_err(Fault::cluster("connect to the node"))?;
         let overrides = ["log.level=warn"].iter().chain(overrides).map(|setting| (*setting).to_owned()).collect();

@@ -2,8 +2,8 @@
 //! has the same journal.
 
 use chaos_history::{
-    Verdict, exactly_once, journal_is_the_history, never_stale, nothing_acknowledged_is_lost, nothing_is_made_up,
-    nothing_revealed_without_record, replicas_are_equal,
+    CheckResult, every_read_is_audited, exactly_once, journal_matches_history, no_lost_writes, no_phantom_values, no_stale_reads,
+    replicas_agree,
 };
 use chaos_rig::evidence::{self, Journal};
 use proto_client::v1;
@@ -39,37 +39,37 @@ impl Findings {
         self.complaints.extend(complaints.take(SHOWN - self.complaints.len()));
     }
 
-    fn judged(&mut self, verdict: Verdict) {
-        self.add(verdict.findings_total, verdict.findings.into_iter().map(|finding| finding.what));
+    fn judged(&mut self, verdict: CheckResult) {
+        self.add(verdict.findings_total, verdict.findings.into_iter().map(|finding| finding.description));
     }
 
-    fn judged_at(&mut self, node: usize, verdict: Verdict) {
-        self.add(verdict.findings_total, verdict.findings.iter().map(|finding| format!("node {node}: {}", finding.what)));
+    fn judged_at(&mut self, node: usize, verdict: CheckResult) {
+        self.add(verdict.findings_total, verdict.findings.iter().map(|finding| format!("node {node}: {}", finding.description)));
     }
 }
 
 /// Checks everything.
 pub(super) async fn all(stage: &Stage, told: &Told) -> Result<Findings, Fault> {
     let operations = &told.operations;
-    let standings = evidence::standings(stage.each()).await?;
-    let mut findings = Findings { records: standings.first().map_or(0, |standing| standing.seq), ..Findings::default() };
-    findings.judged(replicas_are_equal(&standings));
+    let replica_states = evidence::replica_states(stage.each()).await?;
+    let mut findings = Findings { records: replica_states.first().map_or(0, |standing| standing.seq), ..Findings::default() };
+    findings.judged(replicas_agree(&replica_states));
     for (node, client) in (1..).zip(stage.each()) {
         say(&format!("reading the journal of node {node}: {} records", findings.records));
-        let Journal { first_seq, records, flaw } = evidence::journal(client, 1).await?;
-        let flaw = flaw.or_else(|| (first_seq != 1).then(|| format!("its journal begins at record {first_seq}")));
-        findings.add(flaw.iter().len(), flaw.iter().map(|flaw| format!("node {node}: {flaw}")));
+        let Journal { first_seq, records, violation } = evidence::journal(client, 1).await?;
+        let violation = violation.or_else(|| (first_seq != 1).then(|| format!("its journal begins at record {first_seq}")));
+        findings.add(violation.iter().len(), violation.iter().map(|violation| format!("node {node}: {violation}")));
         findings.judged_at(node, exactly_once(operations, &records));
-        findings.judged_at(node, nothing_revealed_without_record(operations, &records));
-        findings.judged_at(node, journal_is_the_history(operations, &records));
+        findings.judged_at(node, every_read_is_audited(operations, &records));
+        findings.judged_at(node, journal_matches_history(operations, &records));
     }
-    findings.judged(never_stale(operations));
+    findings.judged(no_stale_reads(operations));
     let mut secrets = Vec::new();
     for writer in (0..told.written.len()).filter(|writer| told.written[*writer] > 0) {
         secrets.push(evidence::secret(stage.client(), ENVIRONMENT, &path_of(writer), evidence::text).await?);
     }
-    findings.judged(nothing_acknowledged_is_lost(operations, &secrets));
-    findings.judged(nothing_is_made_up(operations, &secrets));
+    findings.judged(no_lost_writes(operations, &secrets));
+    findings.judged(no_phantom_values(operations, &secrets));
     findings.secrets = count_seeds(stage).await?;
     Ok(findings)
 }

@@ -73,7 +73,7 @@ impl History {
             key,
             call,
             outcome: Outcome::Unknown,
-            words: String::new(),
+            message: String::new(),
         }
     }
 

@@ -59,7 +59,7 @@ impl Stage {
             Net::Loopback => Network::of_loopback(NODES)?,
         };
         let addresses: Vec<_> = (0..NODES).map(|node| network.addresses(node)).collect();
-        kit::lay_out(&server, &directory.join("kit"), &[], (1..).zip(addresses)).await?;
+        kit::create(&server, &directory.join("kit"), &[], (1..).zip(addresses)).await?;
         let config = settings::read(&directory.join("kit/client.toml"))?;
         let client = connect(config.clone()).await?;
         let mut clients = Vec::new();
@@ -135,7 +135,7 @@ impl Stage {
     pub(super) async fn settle(&mut self) -> Result<Led, Fault> {
         let deadline = Instant::now() + READY;
         loop {
-            self.servers.iter_mut().flatten().try_for_each(Server::runs)?;
+            self.servers.iter_mut().flatten().try_for_each(Server::check_running)?;
             let mut named = Vec::new();
             let mut why = String::new();
             for client in &self.clients {

@@ -143,7 +143,7 @@ impl Parts {
     pub(super) async fn lay_out_anew(&self) -> Result<(), Fault> {
         let seal = kit::home(&self.old(), 1).display().to_string();
         let nodes = (FIRST_NEW..).zip(Ports::free().addresses(cluster::NODES)?);
-        Ok(kit::lay_out(&self.server, &self.new_kit(), &["--around", &seal], nodes).await?)
+        Ok(kit::create(&self.server, &self.new_kit(), &["--around", &seal], nodes).await?)
     }
 
     /// Restores the first of the new nodes; the peak of that.

@@ -55,7 +55,7 @@ pub(crate) async fn start_delayed(
 ) -> Result<ClientConfig, Fault> {
     let kit = directory.join("kit");
     let addresses = ports.addresses(NODES)?;
-    kit::lay_out(binary, &kit, &[], (1..).zip(addresses.clone())).await?;
+    kit::create(binary, &kit, &[], (1..).zip(addresses.clone())).await?;
     for (id, (_, peer)) in (1..).zip(&addresses) {
         let listen = delays::listen_address(delays, peer);
         let settings = [LOG_LEVEL.to_owned(), format!("listen.peer={listen}"), format!("advertise.peer={peer}")];

@@ -80,12 +80,12 @@ impl Processes {
         let deadline = Instant::now() + READY;
         for mut server in self.servers.drain(..) {
             server.signal(Signal::TERM);
-            while server.ended().is_none() && Instant::now() < deadline {
+            while server.exit_status().is_none() && Instant::now() < deadline {
                 sample();
                 tokio::time::sleep(Duration::from_millis(1)).await;
             }
-            if !server.ends_within(Duration::ZERO).await?.success() {
-                server.runs()?;
+            if !server.wait_for_exit(Duration::ZERO).await?.success() {
+                server.check_running()?;
             }
         }
         Ok(())
@@ -98,7 +98,7 @@ impl Processes {
                 return Err(Fault::Process { what: what.clone(), why: format!("it ended ({status})") });
             }
         }
-        Ok(self.servers.iter_mut().try_for_each(Server::runs)?)
+        Ok(self.servers.iter_mut().try_for_each(Server::check_running)?)
     }
 
     /// Asks until there is an answer, as long as all of them run.
