@@ -3,7 +3,7 @@
 use chaos_history::{Record, RecordOutcome, RecordedOperation, every_read_is_audited, exactly_once, journal_matches_history};
 use uuid::Uuid;
 
-use crate::script::history;
+use crate::notation::history;
 
 const HISTORY: &str = "0 10 put k a -> v1 #1
                        20 30 get k -> v1 a #2

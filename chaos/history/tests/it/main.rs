@@ -2,11 +2,11 @@
 
 #![allow(clippy::unwrap_used)]
 
-mod bad;
-mod ends;
+mod anomalies;
+mod final_state;
+mod generator;
 mod journal;
+mod large_histories;
+mod notation;
 mod oracle;
 mod refusal;
-mod script;
-mod speed;
-mod world;

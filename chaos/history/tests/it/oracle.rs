@@ -4,7 +4,7 @@ use chaos_history::{BUDGET_DEFAULT, Call, Expect, Operation, Outcome, Status, ex
 use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 
-use crate::world::{Shape, honest};
+use crate::generator::{Shape, honest};
 
 #[test]
 fn every_honest_history_is_accepted() {

@@ -4,7 +4,7 @@ use chaos_history::{
     FinalSecret, FinalVersion, ReplicaState, Status, VersionContent, no_lost_writes, no_phantom_values, replicas_agree,
 };
 
-use crate::script::history;
+use crate::notation::history;
 
 fn value(text: &str) -> VersionContent {
     VersionContent::Value(text.into())

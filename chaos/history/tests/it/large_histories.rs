@@ -2,7 +2,7 @@
 
 use chaos_history::{BUDGET_DEFAULT, linearizable};
 
-use crate::world::{Shape, honest};
+use crate::generator::{Shape, honest};
 
 #[test]
 fn ten_thousand_operations_on_a_hundred_secrets_are_checked_within_the_default_budget() {

@@ -2,7 +2,7 @@
 
 use chaos_history::{BUDGET_DEFAULT, Status, exactly_once, linearizable, no_stale_reads, parse_history};
 
-use crate::script::history;
+use crate::notation::history;
 
 #[track_caller]
 fn assert_no_order(text: &str) {
