@@ -1,4 +1,4 @@
-//! Whether each request was done once, however often it was sent.
+//! Checks that no request is applied twice, however often it is retried.
 
 use std::collections::HashMap;
 
@@ -10,67 +10,78 @@ use crate::{
     result::{CheckResult, Finding},
 };
 
-/// No request made two versions, no version was made by two requests, no value stands at two versions, and no request has two
-/// records that changed something. Without the journal at hand, `records` is empty.
+/// Checks that:
+///
+/// - all acknowledgements of a request report the same version;
+/// - no two requests created the same version;
+/// - no value appears at two versions;
+/// - no request has two journal records that changed the same secret.
+///
+/// Pass an empty `records` if the journal is not available.
 #[must_use]
 pub fn exactly_once(operations: &[Operation], records: &[Record]) -> CheckResult {
-    let mut verdict = CheckResult::of("a request is done once, however often it was sent", operations.len() + records.len());
-    one_version_a_request(operations, &mut verdict);
-    one_request_a_version(operations, &mut verdict);
-    one_version_a_value(operations, &mut verdict);
-    one_change_a_request(operations, records, &mut verdict);
-    verdict
+    let mut result = CheckResult::new(
+        "exactly once: no request is applied twice, however often it is retried",
+        operations.len() + records.len(),
+    );
+    check_one_version_per_request(operations, &mut result);
+    check_one_request_per_version(operations, &mut result);
+    check_one_version_per_value(operations, &mut result);
+    check_one_change_per_request(operations, records, &mut result);
+    result
 }
 
-fn one_version_a_request(operations: &[Operation], verdict: &mut CheckResult) {
-    let mut told: HashMap<(Uuid, &str), &Operation> = HashMap::new();
+fn check_one_version_per_request(operations: &[Operation], result: &mut CheckResult) {
+    let mut acknowledged: HashMap<(Uuid, &str), &Operation> = HashMap::new();
     for operation in operations.iter().filter(|operation| operation.changed_version().is_some()) {
-        let first = *told.entry((operation.request, &operation.key)).or_insert(operation);
+        let first = *acknowledged.entry((operation.request, &operation.key)).or_insert(operation);
         if first.outcome != operation.outcome {
-            let what = format!("{}: one request was answered in two ways", operation.key);
-            verdict.violated(Finding::new(what, [first.clone(), operation.clone()]));
+            let description =
+                format!("duplicate write: {}: one request was acknowledged with two different results", operation.key);
+            result.add_violation(Finding::new(description, [first.clone(), operation.clone()]));
         }
     }
 }
 
-fn one_request_a_version(operations: &[Operation], verdict: &mut CheckResult) {
-    let mut makers: HashMap<(&str, u64), &Operation> = HashMap::new();
+fn check_one_request_per_version(operations: &[Operation], result: &mut CheckResult) {
+    let mut writers: HashMap<(&str, u64), &Operation> = HashMap::new();
     for operation in operations {
         let Outcome::Written { version } = operation.outcome else { continue };
-        let first = *makers.entry((&operation.key, version)).or_insert(operation);
+        let first = *writers.entry((&operation.key, version)).or_insert(operation);
         if first.request != operation.request {
-            let what = format!("{}: two requests were told that they made v{version}", operation.key);
-            verdict.violated(Finding::new(what, [first.clone(), operation.clone()]));
+            let description = format!("conflicting writes: {}: two requests were both acknowledged as v{version}", operation.key);
+            result.add_violation(Finding::new(description, [first.clone(), operation.clone()]));
         }
     }
 }
 
-fn one_version_a_value(operations: &[Operation], verdict: &mut CheckResult) {
-    let mut places: HashMap<(&str, &str), (u64, &Operation)> = HashMap::new();
+fn check_one_version_per_value(operations: &[Operation], result: &mut CheckResult) {
+    let mut first_seen: HashMap<(&str, &str), (u64, &Operation)> = HashMap::new();
     for operation in operations {
         let (value, version) = match (&operation.call, &operation.outcome) {
             (Call::Put { value, .. }, Outcome::Written { version }) => (value, *version),
             (_, Outcome::Found { version, value }) => (value, *version),
             _ => continue,
         };
-        let (first, by) = *places.entry((&operation.key, value)).or_insert((version, operation));
+        let (first, first_operation) = *first_seen.entry((&operation.key, value)).or_insert((version, operation));
         if first != version {
-            let what = format!("{}: the value {value} stands at v{first} and at v{version}", operation.key);
-            verdict.violated(Finding::new(what, [by.clone(), operation.clone()]));
+            let description =
+                format!("duplicate write: {}: the value {value} appears at both v{first} and v{version}", operation.key);
+            result.add_violation(Finding::new(description, [first_operation.clone(), operation.clone()]));
         }
     }
 }
 
-fn one_change_a_request(operations: &[Operation], records: &[Record], verdict: &mut CheckResult) {
+fn check_one_change_per_request(operations: &[Operation], records: &[Record], result: &mut CheckResult) {
     let mut changes: HashMap<(Uuid, &str), u64> = HashMap::new();
     for record in records.iter().filter(|record| record.is_change()) {
         if let Some(first) = changes.insert((record.request, &record.subject), record.seq) {
-            let what = format!(
-                "{}: request {} changed it at record {first} and at record {}",
+            let description = format!(
+                "duplicate write: {}: request {} was applied at both record {first} and record {}",
                 record.subject, record.request, record.seq
             );
-            let concerned = operations.iter().filter(|operation| operation.request == record.request);
-            verdict.violated(Finding::new(what, concerned.cloned()));
+            let involved = operations.iter().filter(|operation| operation.request == record.request);
+            result.add_violation(Finding::new(description, involved.cloned()));
         }
     }
 }

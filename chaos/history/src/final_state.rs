@@ -1,4 +1,4 @@
-//! Compares the secrets at the end with the history: no acknowledged write is lost, and each stored value comes from a put.
+//! Compares the final state with the history: no acknowledged write is lost, and each stored value comes from a put.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,67 +9,69 @@ use crate::{
     result::{CheckResult, Finding},
 };
 
-/// A secret as it stands when everything is quiet.
+/// The state of a secret after the workload has stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FinalSecret {
     /// Its path.
     pub key: String,
     /// The newest version.
     pub newest: u64,
-    /// How many of the newest versions are to be kept.
+    /// The retention limit: how many of the newest versions the cluster must keep.
     pub versions_kept: u64,
     /// The versions that are still kept, oldest first.
     pub versions: Vec<FinalVersion>,
 }
 
-/// One of its versions.
+/// One version of a [`FinalSecret`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FinalVersion {
-    /// Its number.
+    /// The version number.
     pub version: u64,
-    /// What it holds.
+    /// The result of reading the version.
     pub content: VersionContent,
 }
 
-/// What a version holds.
+/// The result of reading a version.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum VersionContent {
-    /// This.
+    /// The read returned this value.
     Value(String),
-    /// It is hidden.
+    /// The version is soft-deleted.
     Deleted,
-    /// The cluster says that it is there, and does not give it out: why.
+    /// The version is listed as live, but reading it failed with this error.
     Unreadable(String),
 }
 
-/// Every acknowledged write is there: its version was made, is kept where it is new enough, can be read and holds its value, and is hidden
-/// where somebody hid it, and only there.
+/// Checks that every acknowledged write is in the final state.
+///
+/// The version must exist, unless it is beyond the retention limit. It must be soft-deleted if a delete of it was acknowledged,
+/// and may be if a delete was indeterminate. Otherwise it must be readable and have the value that was written.
 #[must_use]
 pub fn no_lost_writes(operations: &[Operation], secrets: &[FinalSecret]) -> CheckResult {
     let acknowledged: Vec<&Operation> = operations.iter().filter(|operation| operation.changed_version().is_some()).collect();
-    let mut verdict = CheckResult::of("what was acknowledged is there at the end", acknowledged.len());
+    let mut result = CheckResult::new("no lost writes: every acknowledged write is in the final state", acknowledged.len());
     let secrets: BTreeMap<&str, &FinalSecret> = secrets.iter().map(|secret| (secret.key.as_str(), secret)).collect();
     let deletes = operations.iter().filter(|operation| operation.call == Call::Delete);
-    let hidden: BTreeSet<(&str, Option<u64>)> =
-        deletes.filter_map(|delete| Some((delete.key.as_str(), may_hide(delete)?))).collect();
+    let deleted: BTreeSet<(&str, Option<u64>)> =
+        deletes.filter_map(|delete| Some((delete.key.as_str(), possibly_deleted_version(delete)?))).collect();
     for operation in acknowledged {
         let lost = match secrets.get(operation.key.as_str()) {
-            Some(secret) => what_is_missing(operation, secret, &hidden),
-            None => Some(format!("{} is not there at the end", operation.key)),
+            Some(secret) => describe_loss(operation, secret, &deleted),
+            None => Some(format!("lost write: {}: the secret is missing from the final state", operation.key)),
         };
-        if let Some(what) = lost {
-            verdict.violated(Finding::new(what, [operation.clone()]));
+        if let Some(description) = lost {
+            result.add_violation(Finding::new(description, [operation.clone()]));
         }
     }
-    verdict
+    result
 }
 
-/// Every version that is kept at the end, and not hidden, holds the value of a put to that secret. No secret has more versions than
-/// puts were tried. The history has to begin before these secrets did.
+/// Checks that every live version in the final state has the value of a put to that secret, and that no secret has more versions
+/// than attempted puts. The history must start before these secrets were created.
 #[must_use]
 pub fn no_phantom_values(operations: &[Operation], secrets: &[FinalSecret]) -> CheckResult {
-    let mut verdict = CheckResult::of("what is there at the end was put by somebody", secrets.len());
+    let mut result = CheckResult::new("no phantom values: every value in the final state was written by a client", secrets.len());
     let mut puts: BTreeMap<&str, Vec<&String>> = BTreeMap::new();
     for operation in operations {
         if let Call::Put { value, .. } = &operation.call {
@@ -77,26 +79,33 @@ pub fn no_phantom_values(operations: &[Operation], secrets: &[FinalSecret]) -> C
         }
     }
     for FinalSecret { key, newest, versions, .. } in secrets {
-        let put = puts.get(key.as_str()).map_or(&[][..], Vec::as_slice);
-        if *newest > put.len() as u64 {
-            verdict.violated(Finding::new(format!("{key}: v{newest} is the newest, and {} puts were tried", put.len()), []));
+        let attempted = puts.get(key.as_str()).map_or(&[][..], Vec::as_slice);
+        if *newest > attempted.len() as u64 {
+            result.add_violation(Finding::new(
+                format!(
+                    "phantom version: {key}: the final version is v{newest}, but only {} puts were attempted",
+                    attempted.len()
+                ),
+                [],
+            ));
         }
         for FinalVersion { version, content } in versions {
-            let what = match content {
-                VersionContent::Value(found) if !put.contains(&found) => {
-                    format!("{key}: v{version} holds {found}, which nobody put there")
+            let description = match content {
+                VersionContent::Value(found) if !attempted.contains(&found) => {
+                    format!("phantom value: {key}: v{version} contains {found}, which no client wrote to this secret")
                 }
-                VersionContent::Unreadable(why) => format!("{key}: v{version} cannot be read: {why}"),
+                VersionContent::Unreadable(error) => format!("unreadable version: {key}: reading v{version} failed: {error}"),
                 _ => continue,
             };
-            verdict.violated(Finding::new(what, []));
+            result.add_violation(Finding::new(description, []));
         }
     }
-    verdict
+    result
 }
 
-/// The version that a delete hid; inside, nothing where nobody knows which.
-fn may_hide(delete: &Operation) -> Option<Option<u64>> {
+/// Returns `Some(Some(version))` for an acknowledged delete, `Some(None)` for an indeterminate one, which may have deleted any
+/// version, and `None` for one that failed.
+fn possibly_deleted_version(delete: &Operation) -> Option<Option<u64>> {
     match delete.outcome {
         Outcome::Deleted { version } => Some(Some(version)),
         Outcome::Unknown => Some(None),
@@ -104,35 +113,37 @@ fn may_hide(delete: &Operation) -> Option<Option<u64>> {
     }
 }
 
-fn what_is_missing(operation: &Operation, secret: &FinalSecret, hidden: &BTreeSet<(&str, Option<u64>)>) -> Option<String> {
+fn describe_loss(operation: &Operation, secret: &FinalSecret, deleted: &BTreeSet<(&str, Option<u64>)>) -> Option<String> {
     let version = operation.changed_version()?;
     let FinalSecret { key, newest, versions_kept, versions } = secret;
     if version > *newest {
-        return Some(format!("{key}: v{version} was acknowledged, and v{newest} is the newest at the end"));
+        return Some(format!("lost write: {key}: v{version} was acknowledged, but the final version is v{newest}"));
     }
-    let Some(kept) = versions.iter().find(|kept| kept.version == version) else {
-        // The oldest are dropped as newer ones are added.
+    let Some(stored) = versions.iter().find(|stored| stored.version == version) else {
+        // Versions beyond the retention limit are pruned, which is not a loss.
         return (version + versions_kept > *newest).then(|| {
-            format!("{key}: v{version} was acknowledged and is gone, and of {newest} the newest {versions_kept} are to be kept")
+            format!(
+                "lost write: {key}: v{version} was acknowledged but is missing, although the newest {versions_kept} of {newest} \
+                 versions must be retained"
+            )
         });
     };
-    match (&operation.outcome, &kept.content) {
+    match (&operation.outcome, &stored.content) {
         (Outcome::Deleted { .. }, VersionContent::Value(found)) => {
-            Some(format!("{key}: v{version} was hidden, and can be read at the end ({found})"))
+            Some(format!("lost delete: {key}: the delete of v{version} was acknowledged, but a final read returned {found}"))
         }
         (Outcome::Written { .. }, VersionContent::Value(found)) => match &operation.call {
             Call::Put { value, .. } if value != found => {
-                Some(format!("{key}: v{version} was acknowledged as {value} and holds {found} at the end"))
+                Some(format!("lost write: {key}: v{version} was acknowledged with {value}, but a final read returned {found}"))
             }
             _ => None,
         },
-        (Outcome::Written { .. }, VersionContent::Unreadable(why)) => {
-            Some(format!("{key}: v{version} was acknowledged, and cannot be read at the end: {why}"))
+        (Outcome::Written { .. }, VersionContent::Unreadable(error)) => {
+            Some(format!("lost write: {key}: v{version} was acknowledged, but a final read failed: {error}"))
         }
         (Outcome::Written { .. }, VersionContent::Deleted) => {
-            let somebody_did = [Some(version), None].iter().any(|version| hidden.contains(&(key.as_str(), *version)));
-            (!somebody_did)
-                .then(|| format!("{key}: v{version} was acknowledged, and is hidden at the end, which nobody asked for"))
+            let was_requested = [Some(version), None].iter().any(|version| deleted.contains(&(key.as_str(), *version)));
+            (!was_requested).then(|| format!("lost write: {key}: v{version} is soft-deleted, but no client deleted it"))
         }
         _ => None,
     }

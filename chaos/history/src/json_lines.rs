@@ -1,32 +1,32 @@
-//! Histories as text: one operation a line, as JSON.
+//! Reads and writes histories as JSON Lines, with one operation per line.
 
 use crate::operation::Operation;
 
-/// A line that is no operation.
+/// A line that cannot be parsed as an operation.
 #[derive(Debug, thiserror::Error)]
-#[error("line {line} is no operation: {cause}")]
+#[error("line {line} is not a valid operation: {cause}")]
 pub struct InvalidLine {
-    /// Which line, from 1.
+    /// The line number, starting at 1.
     pub line: usize,
-    /// What is wrong with it.
+    /// The parse error.
     pub cause: serde_json::Error,
 }
 
-/// The line of an operation, without its end.
+/// Serializes an operation as one line, without the trailing newline.
 ///
 /// # Panics
-/// Never: an operation holds nothing that JSON cannot say.
+/// Never: every operation can be represented in JSON.
 #[must_use]
 pub fn to_json_line(operation: &Operation) -> String {
-    serde_json::to_string(operation).expect("an operation is texts and numbers")
+    serde_json::to_string(operation).expect("an operation contains only strings, numbers and booleans")
 }
 
-/// The operations of a text. Empty lines are passed over.
+/// Parses a history, skipping empty lines.
 ///
 /// # Errors
-/// At the first line that is no operation. A last line that was cut off is one of those: a run that was killed leaves it, and whoever
-/// judges the rest takes it away first, so that it is a person's decision.
+/// Fails at the first invalid line. That includes the truncated last line that a killed run leaves behind: the user has to remove
+/// it, so that no operation is dropped silently.
 pub fn parse_history(text: &str) -> Result<Vec<Operation>, InvalidLine> {
     let lines = text.lines().enumerate().filter(|(_, line)| !line.trim().is_empty());
-    lines.map(|(at, line)| serde_json::from_str(line).map_err(|cause| InvalidLine { line: at + 1, cause })).collect()
+    lines.map(|(index, line)| serde_json::from_str(line).map_err(|cause| InvalidLine { line: index + 1, cause })).collect()
 }

@@ -1,22 +1,23 @@
-//! What clients were told, and whether an honest cluster could have told it.
+//! Histories of client operations, and Jepsen-style checkers that decide whether a correct cluster could have produced them.
 //!
-//! A history is a list of [`Operation`]s: who asked for what, when the question left and when the answer came, by one observer's
-//! clock. Each invariant is a function that takes a history (and, where it needs them, the journal's [`Record`]s, the secrets as they
-//! stand at the end, or the nodes' replica_states) and returns a [`CheckResult`] in words, with the operations concerned:
+//! A history is a list of [`Operation`]s. Each has a request, its outcome, and the times of invocation and completion on a single
+//! observer's clock. A checker is a function that tests one invariant against a history, the [`Record`]s of the journal (audit
+//! log), the final state of the secrets, or the state of the replicas. It returns a [`CheckResult`] that describes the
+//! violations and lists the operations involved.
 //!
-//! | invariant | function |
+//! | invariant | checker |
 //! |---|---|
-//! | there is one order of all operations on a secret that explains every answer | [`linearizable`] |
-//! | no answer is older than what had been acknowledged before it was asked for | [`no_stale_reads`] |
-//! | a request is done once, however often it was sent | [`exactly_once`] |
-//! | what was acknowledged is there at the end | [`no_lost_writes`] |
-//! | each value that is stored at the end comes from a put of the history | [`no_phantom_values`] |
-//! | no value was revealed without its record | [`every_read_is_audited`] |
-//! | the journal is the history | [`journal_matches_history`] |
-//! | nodes at the same record stand at the same chain and state | [`replicas_agree`] |
+//! | the operations on each secret are linearizable | [`linearizable`] |
+//! | no response has an older version than an operation that completed before its request | [`no_stale_reads`] |
+//! | a request is applied at most once, however often it is retried | [`exactly_once`] |
+//! | every acknowledged write is in the final state | [`no_lost_writes`] |
+//! | every value in the final state comes from a put in the history | [`no_phantom_values`] |
+//! | every read that returned a value has its own audit record | [`every_read_is_audited`] |
+//! | the journal matches the history | [`journal_matches_history`] |
+//! | replicas at the same record have the same chain hash and state digest | [`replicas_agree`] |
 //!
 //! # This crate never
-//! waits, reads a clock, or touches a disk or a socket: the same history has the same verdict everywhere.
+//! waits, reads a clock, or touches a disk or a socket, so the same history gives the same result everywhere.
 
 mod exactly_once;
 mod final_state;

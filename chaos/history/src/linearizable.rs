@@ -1,296 +1,307 @@
-//! Whether one order of all operations explains every answer.
+//! Checks that a history is linearizable.
 //!
-//! Secrets are judged one by one: a history is linearizable when each secret's part of it is (Herlihy and Wing). The search is Wing and
-//! Gong's with Lowe's memory of places it has been: take any operation that no other un-placed one had returned before, see whether
-//! the register allows it, go on, come back where it does not lead to the end. Three observations keep it short, and cost no answer:
+//! Each secret is checked separately, because linearizability is compositional (Herlihy and Wing). The algorithm is Wing and
+//! Gong's backtracking search with Lowe's cache of visited configurations. It picks an operation that no other remaining
+//! operation precedes in real time, applies it to the model, and backtracks if it reaches a dead end. Three optimizations prune
+//! the search without changing its result:
 //!
-//! - an operation that fits and changes nothing may be placed at once;
-//! - a write whose outcome is unknown may be left out for ever, and one whose value was read can only have made the version read;
-//! - writes of unknown outcome, with the same condition, whose values nobody ever read are alike: one of them is tried.
+//! - An operation that is legal and leaves the state unchanged is linearized immediately.
+//! - An indeterminate write may be left out. If its value was read, it can only have created the version that was read.
+//! - Indeterminate writes with the same precondition and unread values are interchangeable, so only one of them is tried.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use crate::{
     operation::{Call, Expect, Operation, Outcome},
-    register::{Register, Values},
+    register::{Register, ValueIds},
     result::{CheckResult, Finding},
 };
 
-/// Places looked at for one secret before the search is given up.
+/// The default number of configurations that the search may visit for one secret.
 pub const BUDGET_DEFAULT: usize = 2_000_000;
 
-/// Operations before the dead end that a finding shows.
-const CONTEXT: usize = 6;
+/// How many of the operations before a dead end a finding shows.
+const CONTEXT_OPERATIONS: usize = 6;
 
-/// Whether each secret has an order of its operations that explains all answers and agrees with real time. `budget` bounds the places
-/// looked at for one secret.
+/// Checks that the operations on each secret have a sequential order that is consistent with every response and with real time.
+/// The result is undecided if the search visits `budget` configurations for one secret without finishing.
 #[must_use]
 pub fn linearizable(operations: &[Operation], budget: usize) -> CheckResult {
-    let mut verdict = CheckResult::of("each secret has one order of its operations that explains every answer", operations.len());
+    let mut result = CheckResult::new(
+        "linearizability: each secret's operations have a sequential order consistent with real time",
+        operations.len(),
+    );
     let mut by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for operation in operations {
         by_key.entry(&operation.key).or_default().push(operation);
     }
     for (key, operations) in by_key {
-        let search = Search::of(operations);
+        let search = Search::new(operations);
         match search.run(budget) {
-            End::Explained => {}
-            End::Exhausted => {
-                let what =
-                    format!("{key}: given up after {budget} places; more budget, or fewer operations on one secret, would tell");
-                verdict.undecided(Finding::new(what, []));
+            SearchResult::Linearizable => {}
+            SearchResult::BudgetExhausted => {
+                let description = format!(
+                    "search budget exhausted: {key}: no result after {budget} configurations; raise the budget, or run fewer \
+                     operations per secret"
+                );
+                result.add_undecided(Finding::new(description, []));
             }
-            End::Stuck(place) => verdict.violated(search.dead_end(key, &place)),
+            SearchResult::NotLinearizable(config) => result.add_violation(search.describe_dead_end(key, &config)),
         }
     }
-    verdict
+    result
 }
 
-/// An operation with what the search needs to know of it.
+/// An operation with precomputed data for the search.
 struct Step<'a> {
     operation: &'a Operation,
-    values: Values,
-    /// For writes of unknown outcome: the only version that they can have made, where somebody read their value.
+    values: ValueIds,
+    /// For an indeterminate write whose value was read: the only version that it can have created.
     only_version: Option<u64>,
 }
 
 struct Search<'a> {
-    /// Those with an answer, by when they were asked.
-    told: Vec<Step<'a>>,
-    /// Writes of unknown outcome, by when they were asked.
-    unknown: Vec<Step<'a>>,
-    /// Versions that are known to have been made by something else than an unseen write of unknown outcome.
-    explained_versions: HashSet<u64>,
+    /// Operations with a definite response, in order of invocation.
+    completed: Vec<Step<'a>>,
+    /// Indeterminate writes, in order of invocation.
+    indeterminate: Vec<Step<'a>>,
+    /// Versions whose writer is known, so that no indeterminate write with an unread value can have created them.
+    attributed_versions: HashSet<u64>,
 }
 
-/// How far an order has come.
+/// A state of the search: the operations that are linearized so far, and the resulting state of the model.
 #[derive(Clone, PartialEq, Eq, Hash, Default)]
-struct Place {
-    /// All that were told before this one are placed …
+struct Configuration {
+    /// All completed operations before this index are linearized.
     next: usize,
-    /// … and these after it, in order.
-    beyond: Vec<usize>,
-    /// Writes of unknown outcome that are placed, in order.
-    used: Vec<usize>,
+    /// The sorted indices of the linearized completed operations after `next`.
+    linearized_ahead: Vec<usize>,
+    /// The sorted indices of the linearized indeterminate writes.
+    linearized_indeterminate: Vec<usize>,
     register: Register,
 }
 
-enum End {
-    Explained,
-    Exhausted,
-    Stuck(Place),
+enum SearchResult {
+    Linearizable,
+    BudgetExhausted,
+    NotLinearizable(Configuration),
 }
 
 impl<'a> Search<'a> {
-    fn of(mut operations: Vec<&'a Operation>) -> Search<'a> {
+    fn new(mut operations: Vec<&'a Operation>) -> Search<'a> {
         operations.sort_by_key(|operation| (operation.called_ns, operation.returned_ns));
-        let seen = SeenValues::of(&operations);
-        let mut told = Vec::new();
-        let mut unknown = Vec::new();
+        let read_values = ReadValues::new(&operations);
+        let mut completed = Vec::new();
+        let mut indeterminate = Vec::new();
         for operation in operations {
-            let step = seen.step(operation);
+            let step = read_values.step(operation);
             match operation.outcome {
                 Outcome::NotDone => {}
-                Outcome::Unknown if operation.is_write() => unknown.push(step),
+                Outcome::Unknown if operation.is_write() => indeterminate.push(step),
                 Outcome::Unknown => {}
-                _ => told.push(step),
+                _ => completed.push(step),
             }
         }
-        let written = told.iter().filter_map(|step| match step.operation.outcome {
+        let written = completed.iter().filter_map(|step| match step.operation.outcome {
             Outcome::Written { version } => Some(version),
             _ => None,
         });
-        let explained_versions = written.chain(seen.versions.values().filter_map(|version| *version)).collect();
-        Search { told, unknown, explained_versions }
+        let attributed_versions = written.chain(read_values.versions.values().filter_map(|version| *version)).collect();
+        Search { completed, indeterminate, attributed_versions }
     }
 
-    fn run(&self, budget: usize) -> End {
-        let mut been = HashSet::new();
-        let mut furthest = Place::default();
-        let mut open = vec![self.settle(Place::default())];
-        while let Some(place) = open.pop() {
-            if place.next == self.told.len() {
-                return End::Explained;
+    fn run(&self, budget: usize) -> SearchResult {
+        let mut visited = HashSet::new();
+        let mut furthest = Configuration::default();
+        let mut stack = vec![self.linearize_read_only(Configuration::default())];
+        while let Some(config) = stack.pop() {
+            if config.next == self.completed.len() {
+                return SearchResult::Linearizable;
             }
-            if been.len() >= budget {
-                return End::Exhausted;
+            if visited.len() >= budget {
+                return SearchResult::BudgetExhausted;
             }
-            if !been.insert(place.clone()) {
+            if !visited.insert(config.clone()) {
                 continue;
             }
-            if self.placed(&place) >= self.placed(&furthest) {
-                furthest = place.clone();
+            if self.linearized_count(&config) >= self.linearized_count(&furthest) {
+                furthest = config.clone();
             }
-            // The last one pushed is looked at first: what was told, before what is unknown.
-            open.extend(self.ways_on(&place).into_iter().rev().filter(|way| !been.contains(way)));
+            // The stack is LIFO, so reversing tries completed operations before indeterminate writes.
+            stack.extend(self.successors(&config).into_iter().rev().filter(|successor| !visited.contains(successor)));
         }
-        End::Stuck(furthest)
+        SearchResult::NotLinearizable(furthest)
     }
 
-    fn placed(&self, place: &Place) -> usize {
-        place.next + place.beyond.len()
+    fn linearized_count(&self, config: &Configuration) -> usize {
+        config.next + config.linearized_ahead.len()
     }
 
-    /// The told operations that may come next, and until when an unknown one must have been asked to do so.
-    fn candidates(&self, place: &Place) -> (Vec<usize>, u64) {
+    /// Returns the completed operations that may be linearized next, and the earliest completion time among the remaining ones.
+    /// An indeterminate write may come next only if it was invoked by that time.
+    fn candidates(&self, config: &Configuration) -> (Vec<usize>, u64) {
         let mut candidates = Vec::new();
         let mut first_return = u64::MAX;
-        for at in place.next..self.told.len() {
-            if self.told[at].operation.called_ns > first_return {
+        for index in config.next..self.completed.len() {
+            if self.completed[index].operation.called_ns > first_return {
                 break;
             }
-            if place.beyond.binary_search(&at).is_err() {
-                first_return = first_return.min(self.told[at].operation.returned_ns);
-                candidates.push(at);
+            if config.linearized_ahead.binary_search(&index).is_err() {
+                first_return = first_return.min(self.completed[index].operation.returned_ns);
+                candidates.push(index);
             }
         }
-        candidates.retain(|at| self.told[*at].operation.called_ns <= first_return);
+        candidates.retain(|index| self.completed[*index].operation.called_ns <= first_return);
         (candidates, first_return)
     }
 
-    /// Places everything that fits and changes nothing.
-    fn settle(&self, mut place: Place) -> Place {
+    /// Linearizes every candidate that is legal and leaves the state unchanged.
+    fn linearize_read_only(&self, mut config: Configuration) -> Configuration {
         loop {
-            let (candidates, _) = self.candidates(&place);
-            let idle = candidates.into_iter().find(|at| self.after(&self.told[*at], place.register) == Some(place.register));
-            let Some(at) = idle else { return place };
-            place.put(at, self.told.len());
+            let (candidates, _) = self.candidates(&config);
+            let read_only = candidates
+                .into_iter()
+                .find(|index| self.apply(&self.completed[*index], config.register) == Some(config.register));
+            let Some(index) = read_only else { return config };
+            config.mark_linearized(index, self.completed.len());
         }
     }
 
-    fn ways_on(&self, place: &Place) -> Vec<Place> {
-        let (candidates, first_return) = self.candidates(place);
-        let mut ways = Vec::new();
-        for at in candidates {
-            if let Some(register) = self.after(&self.told[at], place.register) {
-                let mut way = Place { register, ..place.clone() };
-                way.put(at, self.told.len());
-                ways.push(self.settle(way));
+    fn successors(&self, config: &Configuration) -> Vec<Configuration> {
+        let (candidates, first_return) = self.candidates(config);
+        let mut successors = Vec::new();
+        for index in candidates {
+            if let Some(register) = self.apply(&self.completed[index], config.register) {
+                let mut successor = Configuration { register, ..config.clone() };
+                successor.mark_linearized(index, self.completed.len());
+                successors.push(self.linearize_read_only(successor));
             }
         }
-        let mut tried: HashSet<Kind> = HashSet::new();
-        for (at, step) in self.unknown.iter().enumerate() {
+        let mut tried: HashSet<EquivalenceClass> = HashSet::new();
+        for (index, step) in self.indeterminate.iter().enumerate() {
             if step.operation.called_ns > first_return {
                 break;
             }
-            let Err(gap) = place.used.binary_search(&at) else { continue };
-            let Some(register) = self.after_unknown(step, place.register) else { continue };
-            if Kind::of(step).is_none_or(|kind| tried.insert(kind)) {
-                let mut way = Place { register, ..place.clone() };
-                way.used.insert(gap, at);
-                ways.push(self.settle(way));
+            let Err(position) = config.linearized_indeterminate.binary_search(&index) else { continue };
+            let Some(register) = self.apply_indeterminate(step, config.register) else { continue };
+            if EquivalenceClass::of(step).is_none_or(|class| tried.insert(class)) {
+                let mut successor = Configuration { register, ..config.clone() };
+                successor.linearized_indeterminate.insert(position, index);
+                successors.push(self.linearize_read_only(successor));
             }
         }
-        ways
+        successors
     }
 
-    fn after(&self, step: &Step<'_>, register: Register) -> Option<Register> {
-        register.after(&step.operation.call, &step.operation.outcome, step.values)
+    fn apply(&self, step: &Step<'_>, register: Register) -> Option<Register> {
+        register.apply(&step.operation.call, &step.operation.outcome, step.values)
     }
 
-    fn after_unknown(&self, step: &Step<'_>, register: Register) -> Option<Register> {
-        let after = self.after(step, register)?;
-        let made = after.newest;
-        let fits = match (step.only_version, made == register.newest) {
-            (Some(version), _) => version == made,
-            // A delete makes no version.
+    fn apply_indeterminate(&self, step: &Step<'_>, register: Register) -> Option<Register> {
+        let next = self.apply(step, register)?;
+        let new_version = next.newest;
+        let is_possible = match (step.only_version, new_version == register.newest) {
+            (Some(version), _) => version == new_version,
+            // A delete creates no version.
             (None, true) => true,
-            (None, false) => !self.explained_versions.contains(&made),
+            (None, false) => !self.attributed_versions.contains(&new_version),
         };
-        fits.then_some(after)
+        is_possible.then_some(next)
     }
 
-    fn dead_end(&self, key: &str, place: &Place) -> Finding {
-        let (candidates, _) = self.candidates(place);
-        let what = format!(
-            "{key}: no order explains what was told. At most {} of {} operations fit and leave it {}; then none of those that must come \
-             next can (below, with what came before)",
-            self.placed(place),
-            self.told.len(),
-            place.register
+    fn describe_dead_end(&self, key: &str, config: &Configuration) -> Finding {
+        let (candidates, _) = self.candidates(config);
+        let description = format!(
+            "not linearizable: {key}: the longest legal order covers {} of {} operations and leaves the secret {}. No operation \
+             that could come next is legal in that state; the candidates and the operations before them are listed below",
+            self.linearized_count(config),
+            self.completed.len(),
+            config.register
         );
-        let before = (0..place.next).rev().take(CONTEXT).chain(place.beyond.iter().copied());
-        let all = candidates.iter().copied().chain(before).map(|at| self.told[at].operation.clone());
-        Finding::new(what, all)
+        let before = (0..config.next).rev().take(CONTEXT_OPERATIONS).chain(config.linearized_ahead.iter().copied());
+        let all = candidates.iter().copied().chain(before).map(|index| self.completed[index].operation.clone());
+        Finding::new(description, all)
     }
 }
 
-impl Place {
-    fn put(&mut self, at: usize, count: usize) {
-        if let Err(gap) = self.beyond.binary_search(&at) {
-            self.beyond.insert(gap, at);
+impl Configuration {
+    fn mark_linearized(&mut self, index: usize, count: usize) {
+        if let Err(position) = self.linearized_ahead.binary_search(&index) {
+            self.linearized_ahead.insert(position, index);
         }
         let mut done = 0;
-        while self.next < count && self.beyond.get(done) == Some(&self.next) {
+        while self.next < count && self.linearized_ahead.get(done) == Some(&self.next) {
             self.next += 1;
             done += 1;
         }
-        self.beyond.drain(..done);
+        self.linearized_ahead.drain(..done);
     }
 }
 
-/// Unknown writes that differ in nothing that anybody could have noticed.
+/// A class of indeterminate writes that no client could tell apart.
 #[derive(PartialEq, Eq, Hash)]
-enum Kind {
-    UnseenPut(Option<u64>, bool),
+enum EquivalenceClass {
+    UnreadPut { expected_version: Option<u64>, expects_absent: bool },
     Delete,
 }
 
-impl Kind {
-    fn of(step: &Step<'_>) -> Option<Kind> {
+impl EquivalenceClass {
+    fn of(step: &Step<'_>) -> Option<EquivalenceClass> {
         match step.operation.call {
-            Call::Delete => Some(Kind::Delete),
+            Call::Delete => Some(EquivalenceClass::Delete),
             Call::Put { expect, .. } if step.values.put == 0 => Some(match expect {
-                Expect::Anything => Kind::UnseenPut(None, false),
-                Expect::Absent => Kind::UnseenPut(None, true),
-                Expect::Version(version) => Kind::UnseenPut(Some(version), false),
+                Expect::Anything => EquivalenceClass::UnreadPut { expected_version: None, expects_absent: false },
+                Expect::Absent => EquivalenceClass::UnreadPut { expected_version: None, expects_absent: true },
+                Expect::Version(version) => {
+                    EquivalenceClass::UnreadPut { expected_version: Some(version), expects_absent: false }
+                }
             }),
             _ => None,
         }
     }
 }
 
-/// The values that somebody read, numbered from 1, and which of them can only have been one version.
-struct SeenValues<'a> {
-    numbers: HashMap<&'a str, u32>,
-    /// For values that one put brings and that were read at one version.
+/// The values that clients read, with ids starting at 1.
+struct ReadValues<'a> {
+    ids: HashMap<&'a str, u32>,
+    /// For each value that exactly one put wrote: the version at which it was read, or `None` if reads disagree.
     versions: HashMap<&'a str, Option<u64>>,
 }
 
-impl<'a> SeenValues<'a> {
-    fn of(operations: &[&'a Operation]) -> SeenValues<'a> {
-        let mut numbers = HashMap::new();
+impl<'a> ReadValues<'a> {
+    fn new(operations: &[&'a Operation]) -> ReadValues<'a> {
+        let mut ids = HashMap::new();
         let mut versions = HashMap::new();
         for operation in operations {
             if let Outcome::Found { version, value } = &operation.outcome {
-                let next = u32::try_from(numbers.len()).unwrap_or(u32::MAX - 1) + 1;
-                numbers.entry(value.as_str()).or_insert(next);
-                let at = versions.entry(value.as_str()).or_insert(Some(*version));
-                if *at != Some(*version) {
-                    *at = None;
+                let next = u32::try_from(ids.len()).unwrap_or(u32::MAX - 1) + 1;
+                ids.entry(value.as_str()).or_insert(next);
+                let read_at = versions.entry(value.as_str()).or_insert(Some(*version));
+                if *read_at != Some(*version) {
+                    *read_at = None;
                 }
             }
         }
-        let mut brought: HashMap<&str, u32> = HashMap::new();
+        let mut put_counts: HashMap<&str, u32> = HashMap::new();
         for operation in operations {
             if let Call::Put { value, .. } = &operation.call {
-                *brought.entry(value.as_str()).or_default() += 1;
+                *put_counts.entry(value.as_str()).or_default() += 1;
             }
         }
-        versions.retain(|value, _| brought.get(value) == Some(&1));
-        SeenValues { numbers, versions }
+        versions.retain(|value, _| put_counts.get(value) == Some(&1));
+        ReadValues { ids, versions }
     }
 
     fn step(&self, operation: &'a Operation) -> Step<'a> {
-        let number = |value: &str| self.numbers.get(value).copied().unwrap_or(0);
-        let mut values = Values::default();
+        let id_of = |value: &str| self.ids.get(value).copied().unwrap_or(0);
+        let mut values = ValueIds::default();
         let mut only_version = None;
         if let Call::Put { value, .. } = &operation.call {
-            values.put = number(value);
+            values.put = id_of(value);
             only_version = self.versions.get(value.as_str()).copied().flatten();
         }
         if let Outcome::Found { value, .. } = &operation.outcome {
-            values.found = number(value);
+            values.found = id_of(value);
         }
         Step { operation, values, only_version }
     }

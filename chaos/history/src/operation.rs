@@ -5,119 +5,120 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-/// A question and what came of it.
+/// A request and its outcome.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Operation {
-    /// Who asked: a client asks one thing at a time.
+    /// The client that sent the request. A client has one request in flight at a time.
     pub client: u32,
-    /// The request id, the same for every attempt. The items of one call for several secrets share it; it is nil for reads on a stream,
-    /// which the journal numbers by itself.
+    /// The request id, which is the same for every retry. The items of a batch request share it. It is nil for reads on a stream,
+    /// because the server assigns their ids in the journal.
     pub request: Uuid,
-    /// The record that the answer names.
+    /// The sequence number of the journal record that the response refers to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub record: Option<u64>,
-    /// When the question left, in nanoseconds of the observer's monotonic clock.
+    /// When the operation was invoked, in nanoseconds on the observer's monotonic clock.
     pub called_ns: u64,
-    /// When the client stopped waiting: with an answer, or without one.
+    /// When the client received the response or stopped waiting for one.
     pub returned_ns: u64,
     /// Path of the secret.
     pub key: String,
-    /// What was asked.
+    /// The request.
     pub call: Call,
-    /// What came of it.
+    /// The outcome that the client observed.
     pub outcome: Outcome,
-    /// What the cluster said besides, where it refused or was lost.
+    /// The error message, if the request was refused or got no response.
     #[serde(rename = "words", default, skip_serializing_if = "String::is_empty")]
     pub message: String,
 }
 
-/// What was asked of one secret.
+/// A request on one secret.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Call {
     /// Add a version.
     Put {
-        /// What it holds. No other operation of the history puts the same.
+        /// The value to write, which is unique within the history.
         value: String,
-        /// When to do it.
+        /// The precondition of the write.
         expect: Expect,
     },
     /// Read the newest version.
     Get,
-    /// Look at it in a listing that shows hidden ones too.
+    /// Look the secret up in a listing that includes soft-deleted secrets.
     #[serde(rename = "look")]
     List,
-    /// Hide the newest version.
+    /// Soft-delete the newest version.
     Delete,
 }
 
-/// The condition of a put.
+/// The precondition of a put (compare-and-set).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Expect {
-    /// None.
+    /// The put is unconditional.
     Anything,
-    /// Nothing stands there, or it is hidden.
+    /// The secret does not exist or is soft-deleted.
     Absent,
-    /// The newest version, hidden or not, is this one.
+    /// The newest version, soft-deleted or not, has this number.
     Version(u64),
 }
 
-/// What came of it.
+/// The outcome of an operation.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Outcome {
-    /// A put made this version.
+    /// A put created a version.
     Written {
-        /// Its number.
+        /// The version that was created.
         version: u64,
     },
-    /// A get answered this.
+    /// A get returned a value.
     Found {
         /// The newest version.
         version: u64,
-        /// What it holds.
+        /// The value of that version.
         value: String,
     },
-    /// A listing showed this.
+    /// A listing returned the state of the secret.
     #[serde(rename = "seen")]
     Listed {
-        /// The newest version; 0 where the secret was not listed.
+        /// The newest version, or 0 if the secret was not listed.
         version: u64,
-        /// Whether it was not hidden.
+        /// Whether the secret exists and is not soft-deleted.
         live: bool,
     },
-    /// A delete hid this version.
+    /// A delete soft-deleted a version.
     #[serde(rename = "hidden")]
     Deleted {
-        /// Its number.
+        /// The version that was soft-deleted.
         version: u64,
     },
-    /// The cluster said no because the secret was not as the call wants it.
+    /// The cluster refused the request because of the secret's state: it is missing, soft-deleted, or fails the precondition.
     Refused {
-        /// The newest version that it named, 0 for none at all, where it named one.
+        /// The newest version, if the error reports it. 0 means that the secret does not exist.
         found: Option<u64>,
     },
-    /// It did not happen, for a reason that has nothing to do with the secret: nobody took the call, or the environment was sealed.
+    /// The operation definitely failed, for a reason unrelated to the secret's state: for example, no node accepted the request,
+    /// or the environment was sealed.
     NotDone,
-    /// Nobody knows. It may have happened, or may yet.
+    /// The outcome is indeterminate (`:info` in Jepsen). The operation may have taken effect, may do so later, or may never.
     Unknown,
 }
 
 impl Operation {
-    /// Whether it asked for a change.
+    /// Whether the request is a put or a delete.
     #[must_use]
     pub fn is_write(&self) -> bool {
         matches!(self.call, Call::Put { .. } | Call::Delete)
     }
 
-    /// Whether the cluster gave an answer that says something about the secret.
+    /// Whether the response gives information about the secret's state.
     #[must_use]
     pub fn is_answered(&self) -> bool {
         !matches!(self.outcome, Outcome::NotDone | Outcome::Unknown)
     }
 
-    /// The version that this operation says it made or hid.
+    /// The version that this operation created or soft-deleted, if it is an acknowledged write.
     #[must_use]
     pub fn changed_version(&self) -> Option<u64> {
         match self.outcome {
@@ -135,8 +136,8 @@ impl fmt::Display for Operation {
         write!(formatter, "[{:.3} … {:.3} ms] client {client}: ", ms(self.called_ns), ms(self.returned_ns))?;
         match &self.call {
             Call::Put { value, expect: Expect::Anything } => write!(formatter, "put {key} {value}")?,
-            Call::Put { value, expect: Expect::Absent } => write!(formatter, "put {key} {value} where absent")?,
-            Call::Put { value, expect: Expect::Version(version) } => write!(formatter, "put {key} {value} over v{version}")?,
+            Call::Put { value, expect: Expect::Absent } => write!(formatter, "put {key} {value} if absent")?,
+            Call::Put { value, expect: Expect::Version(version) } => write!(formatter, "put {key} {value} if at v{version}")?,
             Call::Get => write!(formatter, "get {key}")?,
             Call::List => write!(formatter, "list {key}")?,
             Call::Delete => write!(formatter, "delete {key}")?,
@@ -144,13 +145,13 @@ impl fmt::Display for Operation {
         match &self.outcome {
             Outcome::Written { version } => write!(formatter, " → v{version}")?,
             Outcome::Found { version, value } => write!(formatter, " → v{version} {value}")?,
-            Outcome::Listed { version: 0, .. } => write!(formatter, " → not there")?,
+            Outcome::Listed { version: 0, .. } => write!(formatter, " → not listed")?,
             Outcome::Listed { version, live: true } => write!(formatter, " → v{version}")?,
-            Outcome::Listed { version, live: false } => write!(formatter, " → v{version}, hidden")?,
-            Outcome::Deleted { version } => write!(formatter, " → hid v{version}")?,
+            Outcome::Listed { version, live: false } => write!(formatter, " → v{version}, soft-deleted")?,
+            Outcome::Deleted { version } => write!(formatter, " → soft-deleted v{version}")?,
             Outcome::Refused { found: Some(found) } => write!(formatter, " → refused, at v{found}")?,
             Outcome::Refused { found: None } => write!(formatter, " → refused")?,
-            Outcome::NotDone => write!(formatter, " → not done")?,
+            Outcome::NotDone => write!(formatter, " → failed")?,
             Outcome::Unknown => write!(formatter, " → unknown")?,
         }
         write!(formatter, " ({})", self.request)

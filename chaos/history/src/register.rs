@@ -1,31 +1,31 @@
-//! One secret as the specification has it: a register whose versions count up, and which may be hidden.
+//! The sequential model of one secret: a versioned register that can be soft-deleted.
 
 use std::fmt;
 
 use crate::operation::{Call, Expect, Outcome};
 
-/// Where a secret stands. Values are numbers that stand for texts; 0 is one that nobody ever saw.
+/// The state of a secret. Values are interned as ids, and id 0 represents every value that no client read.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Register {
     /// The newest version, 0 before the first.
     pub(crate) newest: u64,
-    /// Whether the newest can be read.
+    /// Whether the newest version exists and is not soft-deleted.
     pub(crate) live: bool,
-    /// What it holds.
+    /// The id of the newest version's value.
     pub(crate) value: u32,
 }
 
-/// What the values of an operation are known by.
+/// The ids of the values in an operation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Values {
-    /// The one that a put brings.
+pub(crate) struct ValueIds {
+    /// The value that a put writes.
     pub(crate) put: u32,
-    /// The one that a get answered.
+    /// The value that a get returned.
     pub(crate) found: u32,
 }
 
 impl Register {
-    fn meets(self, expect: Expect) -> bool {
+    fn satisfies(self, expect: Expect) -> bool {
         match expect {
             Expect::Anything => true,
             Expect::Absent => !self.live,
@@ -33,25 +33,28 @@ impl Register {
         }
     }
 
-    fn written(self, value: u32) -> Register {
+    fn with_new_version(self, value: u32) -> Register {
         Register { newest: self.newest + 1, live: true, value }
     }
 
-    /// The register after an operation, if the operation can come to its outcome here. One whose outcome is unknown is taken to
-    /// happen: that it never does is told by leaving it out.
-    pub(crate) fn after(self, call: &Call, outcome: &Outcome, values: Values) -> Option<Register> {
+    /// Returns the state after an operation, or `None` if its outcome is impossible in this state.
+    ///
+    /// An indeterminate write is assumed to take effect. To model one that never does, the caller leaves it out.
+    pub(crate) fn apply(self, call: &Call, outcome: &Outcome, values: ValueIds) -> Option<Register> {
         match (call, outcome) {
             (Call::Put { expect, .. }, Outcome::Written { version }) => {
-                (self.meets(*expect) && *version == self.newest + 1).then(|| self.written(values.put))
+                (self.satisfies(*expect) && *version == self.newest + 1).then(|| self.with_new_version(values.put))
             }
-            (Call::Put { expect, .. }, Outcome::Unknown) => self.meets(*expect).then(|| self.written(values.put)),
+            (Call::Put { expect, .. }, Outcome::Unknown) => self.satisfies(*expect).then(|| self.with_new_version(values.put)),
             (Call::Put { expect, .. }, Outcome::Refused { found }) => {
-                (!self.meets(*expect) && self.is_what_was(*found)).then_some(self)
+                (!self.satisfies(*expect) && self.matches_reported_version(*found)).then_some(self)
             }
             (Call::Get, Outcome::Found { version, .. }) => {
                 (self.live && self.newest == *version && self.value == values.found).then_some(self)
             }
-            (Call::Get | Call::Delete, Outcome::Refused { found }) => (!self.live && self.is_what_was(*found)).then_some(self),
+            (Call::Get | Call::Delete, Outcome::Refused { found }) => {
+                (!self.live && self.matches_reported_version(*found)).then_some(self)
+            }
             (Call::List, Outcome::Listed { version, live }) => (self.newest == *version && self.live == *live).then_some(self),
             (Call::Delete, Outcome::Deleted { version }) => {
                 (self.live && self.newest == *version).then_some(Register { live: false, ..self })
@@ -61,7 +64,7 @@ impl Register {
         }
     }
 
-    fn is_what_was(self, found: Option<u64>) -> bool {
+    fn matches_reported_version(self, found: Option<u64>) -> bool {
         found.is_none_or(|found| found == self.newest)
     }
 }
@@ -71,7 +74,7 @@ impl fmt::Display for Register {
         match self {
             Register { newest: 0, .. } => write!(formatter, "absent"),
             Register { newest, live: true, .. } => write!(formatter, "at v{newest}"),
-            Register { newest, live: false, .. } => write!(formatter, "at v{newest}, hidden"),
+            Register { newest, live: false, .. } => write!(formatter, "at v{newest} (soft-deleted)"),
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Whether nodes that stand at the same record stand at the same chain and the same state.
+//! Checks that replicas have not diverged.
 
 use std::collections::BTreeMap;
 
@@ -6,27 +6,30 @@ use serde::{Deserialize, Serialize};
 
 use crate::result::{CheckResult, Finding};
 
-/// Where one node stood.
+/// The state of one replica at one journal record.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ReplicaState {
-    /// Which node.
+    /// The node id.
     pub node: u64,
-    /// The newest record that it had applied.
+    /// The sequence number of the last record that the node had applied.
     pub seq: u64,
-    /// The chain at that record, in hexadecimal.
+    /// The journal's chain hash at that record, in hexadecimal.
     pub chain: String,
-    /// The digest of its state at that record, in hexadecimal; empty where only the chain is known.
+    /// The digest of the node's state at that record, in hexadecimal. Empty if only the chain hash is known.
     pub digest: String,
 }
 
-/// Nodes at the same record agree. That no record was seen at two nodes decides nothing.
+/// Checks that replicas at the same record have the same chain hash and state digest. The result is undecided if no two nodes
+/// were observed at the same record.
 #[must_use]
 pub fn replicas_agree(replica_states: &[ReplicaState]) -> CheckResult {
-    let mut verdict =
-        CheckResult::of("nodes at the same record stand at the same chain and the same state", replica_states.len());
+    let mut result = CheckResult::new(
+        "replicas agree: nodes at the same record have the same chain hash and state digest",
+        replica_states.len(),
+    );
     let mut by_seq: BTreeMap<u64, Vec<&ReplicaState>> = BTreeMap::new();
-    for standing in replica_states {
-        by_seq.entry(standing.seq).or_default().push(standing);
+    for state in replica_states {
+        by_seq.entry(state.seq).or_default().push(state);
     }
     let mut compared = 0;
     for (seq, replica_states) in by_seq {
@@ -34,16 +37,17 @@ pub fn replicas_agree(replica_states: &[ReplicaState]) -> CheckResult {
             compared += 1;
             let one = pair[0];
             let other = pair[1];
-            let digests = !one.digest.is_empty() && !other.digest.is_empty() && one.digest != other.digest;
-            if one.chain != other.chain || digests {
-                let what = if digests { "state" } else { "chain" };
-                let what = format!("at record {seq}, nodes {} and {} do not have the same {what}", one.node, other.node);
-                verdict.violated(Finding::new(what, []));
+            let digests_differ = !one.digest.is_empty() && !other.digest.is_empty() && one.digest != other.digest;
+            if one.chain != other.chain || digests_differ {
+                let field = if digests_differ { "state digests" } else { "chain hashes" };
+                let description =
+                    format!("diverged replicas: nodes {} and {} have different {field} at record {seq}", one.node, other.node);
+                result.add_violation(Finding::new(description, []));
             }
         }
     }
     if compared == 0 {
-        verdict.undecided(Finding::new("no two nodes were seen at the same record", []));
+        result.add_undecided(Finding::new("nothing to compare: no two nodes were observed at the same record", []));
     }
-    verdict
+    result
 }

@@ -1,4 +1,4 @@
-//! What a check came to.
+//! The result of checking one invariant.
 
 use std::fmt;
 
@@ -6,74 +6,74 @@ use serde::{Deserialize, Serialize};
 
 use crate::operation::Operation;
 
-/// Findings that a verdict shows; more of the same say nothing new.
+/// The number of findings that a result stores. Further findings are only counted.
 const FINDINGS_MAX: usize = 20;
-/// Operations shown with one finding.
+/// The number of operations that a finding stores.
 const OPERATIONS_MAX: usize = 24;
 
-/// How a invariant was kept.
+/// Whether an invariant holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Status {
-    /// It was.
+    /// No violation was found.
     #[serde(rename = "kept")]
     Holds,
-    /// It was broken.
+    /// At least one violation was found.
     Violated,
-    /// The search was given up: as bad as a violation, because nobody knows.
+    /// The checker ran out of budget or had nothing to compare. This fails a run, because a violation is not ruled out.
     Undecided,
 }
 
-/// One invariant, judged.
+/// The result of checking one invariant.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct CheckResult {
-    /// The invariant in words.
+    /// A description of the invariant.
     #[serde(rename = "promise")]
     pub invariant: String,
-    /// Whether it was kept.
+    /// Whether the invariant holds.
     #[serde(rename = "judgement")]
     pub status: Status,
-    /// How many things were looked at.
+    /// The number of items (operations, records, secrets or replica states) that were examined.
     #[serde(rename = "looked_at")]
     pub examined: usize,
-    /// What was found, the first twenty.
+    /// The first twenty findings.
     pub findings: Vec<Finding>,
-    /// All findings, those that are not shown included.
+    /// The total number of findings, including those that are not stored.
     pub findings_total: usize,
 }
 
-/// Something that an honest cluster would not have done.
+/// A violation of an invariant, or the reason why a check is undecided.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
-    /// What is wrong, in words.
+    /// A description for the user, which starts with the kind of anomaly.
     #[serde(rename = "what")]
     pub description: String,
-    /// The operations concerned, in the order in which they were asked for.
+    /// The operations involved, in order of invocation.
     pub operations: Vec<Operation>,
 }
 
 impl Finding {
-    pub(crate) fn new(what: impl Into<String>, operations: impl IntoIterator<Item = Operation>) -> Finding {
+    pub(crate) fn new(description: impl Into<String>, operations: impl IntoIterator<Item = Operation>) -> Finding {
         let mut operations: Vec<Operation> = operations.into_iter().collect();
         operations.sort_by_key(|operation| operation.called_ns);
         operations.truncate(OPERATIONS_MAX);
-        Finding { description: what.into(), operations }
+        Finding { description: description.into(), operations }
     }
 }
 
 impl CheckResult {
-    pub(crate) fn of(invariant: &str, examined: usize) -> CheckResult {
+    pub(crate) fn new(invariant: &str, examined: usize) -> CheckResult {
         let invariant = invariant.to_owned();
         CheckResult { invariant, status: Status::Holds, examined, findings: Vec::new(), findings_total: 0 }
     }
 
-    pub(crate) fn violated(&mut self, finding: Finding) {
+    pub(crate) fn add_violation(&mut self, finding: Finding) {
         self.status = Status::Violated;
         self.add(finding);
     }
 
-    /// A violation that was found elsewhere outweighs a doubt.
-    pub(crate) fn undecided(&mut self, finding: Finding) {
+    /// Adds the reason why part of the check is undecided. A violation takes precedence in the status.
+    pub(crate) fn add_undecided(&mut self, finding: Finding) {
         if self.status == Status::Holds {
             self.status = Status::Undecided;
         }
@@ -87,7 +87,7 @@ impl CheckResult {
         }
     }
 
-    /// Whether the invariant was kept. An undecided search was not a proof.
+    /// Whether the invariant holds. Returns `false` if the check is undecided.
     #[must_use]
     pub fn holds(&self) -> bool {
         self.status == Status::Holds
@@ -96,19 +96,19 @@ impl CheckResult {
 
 impl fmt::Display for CheckResult {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let word = match self.status {
-            Status::Holds => "kept",
+        let label = match self.status {
+            Status::Holds => "holds",
             Status::Violated => "VIOLATED",
             Status::Undecided => "UNDECIDED",
         };
-        write!(formatter, "{word}: {} ({} looked at)", self.invariant, self.examined)?;
+        write!(formatter, "{label}: {} ({} examined)", self.invariant, self.examined)?;
         for finding in &self.findings {
             write!(formatter, "\n  {}", finding.description)?;
             for operation in &finding.operations {
                 write!(formatter, "\n    {operation}")?;
             }
         }
-        let more = self.findings_total - self.findings.len();
-        if more > 0 { write!(formatter, "\n  and {more} more") } else { Ok(()) }
+        let omitted = self.findings_total - self.findings.len();
+        if omitted > 0 { write!(formatter, "\n  and {omitted} more") } else { Ok(()) }
     }
 }

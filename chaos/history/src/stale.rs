@@ -1,6 +1,6 @@
-//! Whether an answer was older than what had been acknowledged before it was asked for.
+//! Detects stale reads.
 //!
-//! It follows from linearizability; by itself it is quick, needs no search, and says in one sentence what went wrong.
+//! Linearizability implies this invariant. A separate checker is fast, needs no search, and gives a more specific message.
 
 use std::collections::BTreeMap;
 
@@ -9,12 +9,15 @@ use crate::{
     result::{CheckResult, Finding},
 };
 
-/// No answer names a version older than one that had been acknowledged, or shown, to anybody before the question left.
+/// Checks that no response reports an older version than one that any client had written or seen before the request was sent.
 #[must_use]
 pub fn no_stale_reads(operations: &[Operation]) -> CheckResult {
-    let mut verdict = CheckResult::of("no answer is older than what was known before it was asked for", operations.len());
+    let mut result = CheckResult::new(
+        "no stale reads: every response reflects all operations that completed before its request",
+        operations.len(),
+    );
     let mut by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
-    for operation in operations.iter().filter(|operation| newest_named(operation).is_some()) {
+    for operation in operations.iter().filter(|operation| reported_version(operation).is_some()) {
         by_key.entry(&operation.key).or_default().push(operation);
     }
     for (key, operations) in by_key {
@@ -26,26 +29,26 @@ pub fn no_stale_reads(operations: &[Operation]) -> CheckResult {
         let mut newest: Option<&Operation> = None;
         for operation in by_call {
             while let Some(earlier) = returned.next_if(|earlier| earlier.returned_ns < operation.called_ns) {
-                if newest.is_none_or(|newest| newest_named(newest) < newest_named(earlier)) {
+                if newest.is_none_or(|newest| reported_version(newest) < reported_version(earlier)) {
                     newest = Some(earlier);
                 }
             }
-            if let Some(known) = newest.filter(|known| newest_named(operation) < newest_named(known)) {
-                let version = |operation| newest_named(operation).unwrap_or_default();
-                let what = format!(
-                    "{key}: v{} was told although v{} was known before it was asked for",
+            if let Some(known) = newest.filter(|known| reported_version(operation) < reported_version(known)) {
+                let version = |operation| reported_version(operation).unwrap_or_default();
+                let description = format!(
+                    "stale read: {key}: a response reported v{}, but v{} had been observed before the request was sent",
                     version(operation),
                     version(known)
                 );
-                verdict.violated(Finding::new(what, [known.clone(), operation.clone()]));
+                result.add_violation(Finding::new(description, [known.clone(), operation.clone()]));
             }
         }
     }
-    verdict
+    result
 }
 
-/// The newest version at the moment of the operation, as its answer has it.
-fn newest_named(operation: &Operation) -> Option<u64> {
+/// The newest version of the secret according to the operation's response.
+fn reported_version(operation: &Operation) -> Option<u64> {
     match operation.outcome {
         Outcome::Written { version }
         | Outcome::Found { version, .. }

@@ -1,24 +1,24 @@
-//! Why a server could not be run or asked.
+//! The error type of this crate.
 
 use std::fmt::Display;
 
 use proto_client::ClientError;
 
-/// What was tried, and what came of it.
+/// A failure to run or query a server: what was being done, and why it failed.
 #[derive(Debug, thiserror::Error)]
-#[error("{doing}: {why}")]
+#[error("{context}: {cause}")]
 pub struct RigError {
-    doing: String,
-    why: String,
+    context: String,
+    cause: String,
 }
 
 impl RigError {
-    pub(crate) fn new(doing: impl Display, why: impl Display) -> RigError {
-        RigError { doing: doing.to_string(), why: why.to_string() }
+    pub(crate) fn new(context: impl Display, cause: impl Display) -> RigError {
+        RigError { context: context.to_string(), cause: cause.to_string() }
     }
 
-    /// A call that was refused or lost: its code, and what the cluster said.
-    pub(crate) fn call(doing: &'static str) -> impl FnOnce(ClientError) -> RigError {
-        move |ClientError { code, message, endpoint, .. }| RigError::new(doing, format!("{code:?} at {endpoint}: {message}"))
+    /// Returns a function for `map_err` that describes a failed request by its status code, endpoint and message.
+    pub(crate) fn from_client(context: &'static str) -> impl FnOnce(ClientError) -> RigError {
+        move |ClientError { code, message, endpoint, .. }| RigError::new(context, format!("{code:?} at {endpoint}: {message}"))
     }
 }

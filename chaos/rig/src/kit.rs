@@ -1,4 +1,4 @@
-//! Kits: the certificates, keys and settings of a cluster, as `holdfastd kit` lays them out.
+//! Creates and reads kits: the directories of certificates, keys and configuration that `holdfastd kit` generates for a cluster.
 
 use std::{
     path::{Path, PathBuf},
@@ -10,7 +10,7 @@ use tokio::process::Command;
 
 use crate::RigError;
 
-/// The zone of a node: each has one of its own.
+/// The zone of a node. Every node is in its own zone.
 #[must_use]
 pub fn zone(id: u64) -> String {
     format!("zone-{id}")
@@ -22,10 +22,11 @@ pub fn home(kit: &Path, id: u64) -> PathBuf {
     kit.join(format!("node{id}"))
 }
 
-/// Has `server` lay out these nodes: the id of each, and its `address:port` for clients and for other nodes. `options` are more of `holdfastd kit`, such as `--add`.
+/// Runs `holdfastd kit` with the binary `server`. Each node has an id, a client address and a peer address (`address:port`).
+/// `options` are extra arguments, such as `--add`.
 ///
 /// # Errors
-/// When it refuses.
+/// Fails if the command cannot be run or exits with an error.
 pub async fn create(
     server: &Path,
     kit: &Path,
@@ -37,24 +38,25 @@ pub async fn create(
     for (id, (client, peer)) in nodes {
         command.arg("--node").arg(format!("id={id},zone={},client={client},peer={peer}", zone(id)));
     }
-    let doing = format!("{} kit", server.display());
-    let made = command.stdin(Stdio::null()).kill_on_drop(true).output().await.map_err(|error| RigError::new(&doing, error))?;
-    if made.status.success() { Ok(()) } else { Err(RigError::new(doing, String::from_utf8_lossy(&made.stderr).trim())) }
+    let context = format!("{} kit", server.display());
+    let output =
+        command.stdin(Stdio::null()).kill_on_drop(true).output().await.map_err(|error| RigError::new(&context, error))?;
+    if output.status.success() { Ok(()) } else { Err(RigError::new(context, String::from_utf8_lossy(&output.stderr).trim())) }
 }
 
-/// The first token of a kit.
+/// Reads the initial root token of a kit.
 ///
 /// # Errors
-/// When the kit has none.
+/// Fails if the token file is unreadable or invalid.
 pub fn root_token(kit: &Path) -> Result<Token, RigError> {
     let text = String::from_utf8_lossy(&read(kit, "root-token")?).into_owned();
-    Token::parse(text).map_err(|error| RigError::new("read the first token of the kit", error))
+    Token::parse(text).map_err(|error| RigError::new("parse the kit's root token", error))
 }
 
-/// How to talk to the nodes at these addresses, with the first token.
+/// A client configuration for the nodes at these addresses, which authenticates with the root token.
 ///
 /// # Errors
-/// When the kit is not whole.
+/// Fails if the kit's CA certificate or root token cannot be read.
 pub fn client_config(kit: &Path, addresses: impl IntoIterator<Item = String>) -> Result<ClientConfig, RigError> {
     let endpoints = addresses.into_iter().map(|address| format!("https://{address}"));
     Ok(ClientConfig { ca_pem: Some(read(kit, "ca.pem")?), token: Some(root_token(kit)?), ..ClientConfig::new(endpoints) })

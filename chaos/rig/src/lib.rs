@@ -1,10 +1,10 @@
 //! Real servers for cluster tests, chaos runs and benchmarks.
 //!
-//! [`ports`] and [`kit`] prepare a cluster, and each of its nodes runs as a [`Server`]. Afterwards, [`evidence`] asks the nodes what
-//! they hold, for the judges of `chaos-history`.
+//! [`ports`] and [`kit`] prepare a cluster, and each of its nodes runs as a [`Server`]. Afterwards, [`evidence`] collects the
+//! nodes' state for the checkers in `chaos-history`.
 //!
 //! # This crate never
-//! links the server, or ends a process that it did not start.
+//! links the server, or kills a process that it did not start.
 
 #![forbid(unsafe_code)]
 

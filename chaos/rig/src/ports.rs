@@ -1,4 +1,4 @@
-//! Free ports on loopback.
+//! Allocates free ports on the loopback interface.
 
 use std::{
     collections::VecDeque,
@@ -11,30 +11,32 @@ use std::{
 
 use crate::RigError;
 
-/// Below the range that the system takes for outgoing connections, any of which could hold a port that was free a moment ago.
-const FIRST: u16 = 12_000;
-const COUNT: u16 = 20_000;
-/// So far from each other begin two processes with successive numbers; no factor of it is one of [`COUNT`].
-const APART: u64 = 1_013;
+/// The range is below the ephemeral ports, where an outgoing connection could take a port that was free a moment ago.
+const FIRST_PORT: u16 = 12_000;
+const PORT_COUNT: u16 = 20_000;
+/// The distance between the starting ports of processes with consecutive ids. It is coprime with [`PORT_COUNT`].
+const PROCESS_STRIDE: u64 = 1_013;
 /// The stored clusters of `ops/released` listen on fixed ports in this range.
-const RESERVED: std::ops::Range<u16> = 25_600..26_800;
-/// How many of its newest ports a process keeps claimed. Each takes a file descriptor.
+const RESERVED_PORTS: std::ops::Range<u16> = 25_600..26_800;
+/// How many of its most recent ports a process keeps claimed. Each claim uses a file descriptor.
 const CLAIMS_MAX: usize = 128;
 
-/// A free port, which other callers leave alone even while its server is down. One process gets the same port again only after it has tried all others.
+/// Claims a free port, which other callers skip even while its server is down. A process gets the same port again only after it
+/// has tried all others.
 ///
 /// # Errors
-/// When none is free.
+/// Fails if no port in the range is free.
 pub fn free() -> Result<u16, RigError> {
-    static TRIED: AtomicU32 = AtomicU32::new(0);
-    // Processes start at different places, so that two runs rarely meet, also those that were started one right after the other.
-    let start = u64::from(std::process::id()) * APART;
-    let next = |_| FIRST + ((start + u64::from(TRIED.fetch_add(1, Ordering::Relaxed))) % u64::from(COUNT)) as u16;
-    let port = (0..COUNT).map(next).filter(|port| !RESERVED.contains(port)).find(|port| claim(*port));
-    port.ok_or_else(|| RigError::new("find a port on loopback", "none is free"))
+    static ATTEMPTS: AtomicU32 = AtomicU32::new(0);
+    // Each process starts at a different offset, so that concurrent runs rarely collide, even with consecutive process ids.
+    let start = u64::from(std::process::id()) * PROCESS_STRIDE;
+    let next = |_| FIRST_PORT + ((start + u64::from(ATTEMPTS.fetch_add(1, Ordering::Relaxed))) % u64::from(PORT_COUNT)) as u16;
+    let port = (0..PORT_COUNT).map(next).filter(|port| !RESERVED_PORTS.contains(port)).find(|port| claim(*port));
+    port.ok_or_else(|| RigError::new("find a port on loopback", "all ports are in use"))
 }
 
-/// Holding the UDP port of the same number tells other processes that the TCP port is taken, until this process ends.
+/// Binds the UDP port with the same number as a lock, which shows other processes that the TCP port is taken. The lock is
+/// released when this process exits or has [`CLAIMS_MAX`] newer claims.
 fn claim(port: u16) -> bool {
     static CLAIMS: Mutex<VecDeque<UdpSocket>> = Mutex::new(VecDeque::new());
     let Ok(socket) = UdpSocket::bind(("127.0.0.1", port)) else { return false };
@@ -59,9 +61,9 @@ mod tests {
     }
 
     #[test]
-    fn no_port_is_given_twice_and_none_that_is_taken() {
+    fn allocated_ports_are_distinct_and_skip_ports_in_use() {
         let first = free().unwrap();
-        let next = FIRST + (first - FIRST + 1) % COUNT;
+        let next = FIRST_PORT + (first - FIRST_PORT + 1) % PORT_COUNT;
         // Takes the port that `free` would try next. Another process may hold it already.
         let held = TcpListener::bind(("127.0.0.1", next));
         let ports: BTreeSet<u16> = (0..50).map(|_| free().unwrap()).collect();

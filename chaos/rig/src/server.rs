@@ -1,4 +1,4 @@
-//! One server process: a node of ours, or a peer's that is measured beside it.
+//! Runs one server process: a Holdfast node, or another product that a benchmark compares with it.
 
 use std::{
     ffi::OsString,
@@ -12,18 +12,18 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use crate::RigError;
 
-/// How often a process is asked whether it has ended.
-const LOOK: Duration = Duration::from_millis(2);
-/// How long one that was killed may take to be gone; a disk that hangs holds it back.
-const GONE: Duration = Duration::from_secs(30);
+/// How often to check whether a process has exited.
+const POLL_INTERVAL: Duration = Duration::from_millis(2);
+/// How long a killed process may take to exit. A hung disk can delay it.
+const KILL_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// What follows `holdfastd server` for the node whose files are in `home`. Of two settings with one name, the later counts.
+/// The arguments of `holdfastd server` for the node whose files are in `home`. If a setting is repeated, the last one applies.
 pub fn node_arguments(home: &Path, settings: impl IntoIterator<Item = impl AsRef<str>>) -> Vec<OsString> {
     let settings = settings.into_iter().flat_map(|setting| ["--set".into(), setting.as_ref().into()]);
     ["--config".into(), home.join("holdfast.toml").into()].into_iter().chain(settings).collect()
 }
 
-/// The last lines of a log; none where it cannot be read.
+/// Returns the last `count` lines of a log, or an empty string if it cannot be read.
 #[must_use]
 pub fn last_lines(log: &Path, count: usize) -> String {
     let bytes = std::fs::read(log).unwrap_or_default();
@@ -33,28 +33,28 @@ pub fn last_lines(log: &Path, count: usize) -> String {
     last.join("\n")
 }
 
-/// A process that was started here. Dropping this kills it, and waits until it is gone.
+/// A child process. Dropping this value kills the process and waits for it to exit.
 #[derive(Debug)]
 pub struct Server {
     name: String,
     log: PathBuf,
     child: Child,
-    /// How it ended, once that is known. From then on its id may be another process's.
-    end: Option<ExitStatus>,
+    /// The exit status, once the process is reaped. From then on, its id may be reused by another process.
+    exit_status: Option<ExitStatus>,
 }
 
 impl Server {
-    /// Starts it. What it writes on standard error is added to `log`.
+    /// Starts the process and appends its standard error to `log`.
     ///
     /// # Errors
-    /// When the log cannot be opened, or the program not run.
+    /// Fails if the log cannot be opened or the program cannot be started.
     pub fn start(name: impl Into<String>, mut command: Command, log: &Path) -> Result<Server, RigError> {
         let name = name.into();
         let file = File::options().create(true).append(true).open(log);
         let file = file.map_err(|error| RigError::new(format!("open {}", log.display()), error))?;
         let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(file).spawn();
         let child = child.map_err(|error| RigError::new(format!("start {name}"), error))?;
-        Ok(Server { name, log: log.to_owned(), child, end: None })
+        Ok(Server { name, log: log.to_owned(), child, exit_status: None })
     }
 
     /// The id of the process.
@@ -63,77 +63,82 @@ impl Server {
         self.child.id()
     }
 
-    /// Sends it a signal, and does not wait; whether it was there to take it.
+    /// Sends a signal without waiting for its effect. Returns whether the process still existed.
     pub fn signal(&self, signal: Signal) -> bool {
-        self.end.is_none() && kill_process(Pid::from_child(&self.child), signal).is_ok()
+        self.exit_status.is_none() && kill_process(Pid::from_child(&self.child), signal).is_ok()
     }
 
-    /// How it ended, where it has.
+    /// The exit status, or `None` if the process is still running.
     pub fn exit_status(&mut self) -> Option<ExitStatus> {
-        self.end = self.end.or_else(|| self.child.try_wait().ok().flatten());
-        self.end
+        self.exit_status = self.exit_status.or_else(|| self.child.try_wait().ok().flatten());
+        self.exit_status
     }
 
-    /// Checks that the process still runs. The error has the last lines of its log.
+    /// Checks that the process is still running.
     ///
     /// # Errors
-    /// When it has ended.
+    /// Fails if the process has exited. The error includes the last lines of its log.
     pub fn check_running(&mut self) -> Result<(), RigError> {
         let Some(status) = self.exit_status() else { return Ok(()) };
-        Err(RigError::new(&self.name, format!("it ended ({status}): {}", last_lines(&self.log, 3).replace('\n', " / "))))
+        Err(RigError::new(
+            &self.name,
+            format!("the process exited ({status}): {}", last_lines(&self.log, 3).replace('\n', " / ")),
+        ))
     }
 
-    /// Waits until it has ended.
+    /// Waits for the process to exit.
     ///
     /// # Errors
-    /// When it runs on.
+    /// Fails if the process is still running after `timeout`.
     pub async fn wait_for_exit(&mut self, timeout: Duration) -> Result<ExitStatus, RigError> {
-        let since = Instant::now();
+        let started = Instant::now();
         loop {
-            match self.look(since, timeout)? {
+            match self.poll_exit(started, timeout)? {
                 Some(status) => return Ok(status),
-                None => tokio::time::sleep(LOOK).await,
+                None => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
     }
 
-    /// As [`wait_for_exit`](Server::wait_for_exit), but blocks the thread.
+    /// Like [`wait_for_exit`](Server::wait_for_exit), but blocks the thread.
     ///
     /// # Errors
-    /// When it runs on.
+    /// Fails if the process is still running after `timeout`.
     pub fn blocking_wait_for_exit(&mut self, timeout: Duration) -> Result<ExitStatus, RigError> {
-        let since = Instant::now();
+        let started = Instant::now();
         loop {
-            match self.look(since, timeout)? {
+            match self.poll_exit(started, timeout)? {
                 Some(status) => return Ok(status),
-                None => std::thread::sleep(LOOK),
+                None => std::thread::sleep(POLL_INTERVAL),
             }
         }
     }
 
-    fn look(&mut self, since: Instant, timeout: Duration) -> Result<Option<ExitStatus>, RigError> {
+    fn poll_exit(&mut self, started: Instant, timeout: Duration) -> Result<Option<ExitStatus>, RigError> {
         match self.exit_status() {
-            None if since.elapsed() > timeout => Err(RigError::new(&self.name, format!("it did not end within {timeout:?}"))),
-            ended => Ok(ended),
+            None if started.elapsed() > timeout => {
+                Err(RigError::new(&self.name, format!("the process did not exit within {timeout:?}")))
+            }
+            status => Ok(status),
         }
     }
 
-    /// `kill -9`, and waits until it is gone.
+    /// Sends `SIGKILL` and waits for the process to exit.
     ///
     /// # Errors
-    /// When a disk holds it back for half a minute.
+    /// Fails if the process has not exited after 30 seconds, which a hung disk can cause.
     pub async fn kill(&mut self) -> Result<(), RigError> {
         self.signal(Signal::KILL);
-        self.wait_for_exit(GONE).await.map(drop)
+        self.wait_for_exit(KILL_TIMEOUT).await.map(drop)
     }
 
-    /// As [`kill`](Server::kill), but blocks the thread.
+    /// Like [`kill`](Server::kill), but blocks the thread.
     ///
     /// # Errors
-    /// When a disk holds it back for half a minute.
+    /// Fails if the process has not exited after 30 seconds, which a hung disk can cause.
     pub fn blocking_kill(&mut self) -> Result<(), RigError> {
         self.signal(Signal::KILL);
-        self.blocking_wait_for_exit(GONE).map(drop)
+        self.blocking_wait_for_exit(KILL_TIMEOUT).map(drop)
     }
 }
 
@@ -149,7 +154,7 @@ mod tests {
     use super::*;
     use std::os::unix::process::ExitStatusExt as _;
 
-    const SOON: Duration = Duration::from_secs(20);
+    const EXIT_TIMEOUT: Duration = Duration::from_secs(20);
 
     fn shell(script: &str, log: &Path) -> Server {
         let mut command = Command::new("sh");
@@ -158,18 +163,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_that_ends_by_itself_is_told_of_with_the_last_words_of_all_its_lives() {
+    async fn an_exit_is_reported_with_the_last_log_lines_across_restarts() {
         let directory = tempfile::tempdir().unwrap();
         let log = directory.path().join("log");
-        shell("echo one >&2; echo two >&2", &log).wait_for_exit(SOON).await.unwrap();
+        shell("echo one >&2; echo two >&2", &log).wait_for_exit(EXIT_TIMEOUT).await.unwrap();
         let mut server = shell("echo three >&2; echo four >&2; exit 3", &log);
-        assert_eq!(server.wait_for_exit(SOON).await.unwrap().code(), Some(3));
-        assert_eq!(server.check_running().unwrap_err().to_string(), "a shell: it ended (exit status: 3): two / three / four");
-        assert!(!server.signal(Signal::TERM), "its id may be another process's by now");
+        assert_eq!(server.wait_for_exit(EXIT_TIMEOUT).await.unwrap().code(), Some(3));
+        assert_eq!(
+            server.check_running().unwrap_err().to_string(),
+            "a shell: the process exited (exit status: 3): two / three / four"
+        );
+        assert!(!server.signal(Signal::TERM), "a reaped process must not be signalled, because its id may have been reused");
     }
 
     #[test]
-    fn one_that_stands_still_does_not_end_until_it_is_killed() {
+    fn a_paused_process_does_not_exit_until_it_is_killed() {
         let directory = tempfile::tempdir().unwrap();
         let mut server = shell("exec sleep 60", &directory.path().join("log"));
         assert!(server.signal(Signal::STOP));
@@ -180,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_dropped_is_gone() {
+    fn dropping_a_server_kills_its_process() {
         let directory = tempfile::tempdir().unwrap();
         let server = shell("exec sleep 60", &directory.path().join("log"));
         let process = PathBuf::from(format!("/proc/{}", server.id()));

@@ -48,7 +48,7 @@ fn a_history_is_judged_again_without_a_cluster() {
     assert_eq!(code, Some(0), "{told}");
     let (code, told) = check(directory.path(), &(good.clone() + &line(&put(30, 2))));
     assert_eq!(code, Some(1), "{told}");
-    assert!(told.contains("VIOLATED") && told.contains("two requests were told that they made v2"), "{told}");
+    assert!(told.contains("VIOLATED") && told.contains("two requests were both acknowledged as v2"), "{told}");
     for empty in ["", "\n\n"] {
         let (code, told) = check(directory.path(), empty);
         assert_eq!(code, Some(2), "{told}");

@@ -1,40 +1,44 @@
-//! What no honest cluster tells.
+//! Small histories with known anomalies, which the checkers must detect.
 
 use chaos_history::{BUDGET_DEFAULT, Status, exactly_once, linearizable, no_stale_reads, parse_history};
 
 use crate::notation::history;
 
 #[track_caller]
-fn assert_no_order(text: &str) {
-    let verdict = linearizable(&history(text), BUDGET_DEFAULT);
-    assert_eq!(verdict.status, Status::Violated, "{verdict}");
-    assert!(!verdict.findings[0].operations.is_empty(), "a finding shows the operations concerned");
+fn assert_not_linearizable(text: &str) {
+    let result = linearizable(&history(text), BUDGET_DEFAULT);
+    assert_eq!(result.status, Status::Violated, "{result}");
+    assert!(!result.findings[0].operations.is_empty(), "a finding must list the operations involved");
 }
 
 #[track_caller]
-fn assert_has_order(text: &str) {
-    let verdict = linearizable(&history(text), BUDGET_DEFAULT);
-    assert!(verdict.holds(), "{verdict}");
+fn assert_linearizable(text: &str) {
+    let result = linearizable(&history(text), BUDGET_DEFAULT);
+    assert!(result.holds(), "{result}");
 }
 
 #[test]
-fn a_stale_read() {
+fn a_stale_read_is_detected() {
     let bad = "0 10 put k a -> v1
                20 30 put k b -> v2
                40 50 get k -> v1 a";
-    assert_no_order(bad);
-    assert!(no_stale_reads(&history(bad)).findings[0].description.contains("v1 was told although v2 was known"));
+    assert_not_linearizable(bad);
+    assert!(
+        no_stale_reads(&history(bad)).findings[0]
+            .description
+            .starts_with("stale read: k: a response reported v1, but v2 had been observed")
+    );
 }
 
 #[test]
-fn a_read_that_overlaps_the_write_may_see_either_but_not_both_ways_round() {
-    assert_has_order(
+fn reads_concurrent_with_a_write_may_see_old_then_new_but_not_new_then_old() {
+    assert_linearizable(
         "0 10 put k a -> v1
          20 60 put k b -> v2
          30 35 get k -> v1 a
          40 45 get k -> v2 b",
     );
-    assert_no_order(
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 60 put k b -> v2
          30 35 get k -> v2 b
@@ -43,23 +47,23 @@ fn a_read_that_overlaps_the_write_may_see_either_but_not_both_ways_round() {
 }
 
 #[test]
-fn a_lost_write() {
-    assert_no_order(
+fn a_lost_write_is_detected() {
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 put k b -> v2
          40 50 put k c -> v2",
     );
-    assert_no_order(
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 get k -> refused v0",
     );
 }
 
 #[test]
-fn a_write_done_twice() {
+fn a_duplicate_write_is_detected() {
     let bad = "0 10 put k a -> v1
                20 30 get k -> v2 a";
-    assert_no_order(bad);
+    assert_not_linearizable(bad);
     assert!(!exactly_once(&history(bad), &[]).holds());
     let by_retry = "0 10 put k a -> v1 #7
                     20 30 put k a -> v2 #7";
@@ -67,8 +71,8 @@ fn a_write_done_twice() {
 }
 
 #[test]
-fn a_write_of_unknown_outcome_that_was_done_twice() {
-    assert_no_order(
+fn an_indeterminate_write_cannot_be_applied_twice() {
+    assert_not_linearizable(
         "0 10 put k a -> v1
          11 12 put k b -> unknown
          20 30 get k -> v2 b
@@ -77,8 +81,8 @@ fn a_write_of_unknown_outcome_that_was_done_twice() {
 }
 
 #[test]
-fn a_read_from_the_future() {
-    assert_no_order(
+fn a_read_cannot_see_a_future_write() {
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 get k -> v2 b
          40 50 put k b -> v2",
@@ -86,8 +90,8 @@ fn a_read_from_the_future() {
 }
 
 #[test]
-fn a_version_that_goes_back() {
-    assert_no_order(
+fn a_version_cannot_decrease() {
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 put k b -> v2
          40 50 put k c -> v3
@@ -96,13 +100,13 @@ fn a_version_that_goes_back() {
 }
 
 #[test]
-fn a_phantom_after_a_refusal() {
-    assert_no_order(
+fn a_failed_write_cannot_be_read() {
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 put k b over v7 -> refused v1
          40 50 get k -> v2 b",
     );
-    assert_no_order(
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 put k b -> not-done
          40 50 get k -> v2 b",
@@ -110,13 +114,13 @@ fn a_phantom_after_a_refusal() {
 }
 
 #[test]
-fn two_conditional_writes_that_both_won() {
-    assert_no_order(
+fn two_conditional_writes_on_one_version_cannot_both_succeed() {
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 50 put k b over v1 -> v2
          20 50 put k c over v1 -> v2",
     );
-    assert_no_order(
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 50 put k b over v1 -> v2
          20 50 put k c over v1 -> v3",
@@ -124,12 +128,12 @@ fn two_conditional_writes_that_both_won() {
 }
 
 #[test]
-fn a_conditional_write_refused_although_its_condition_held() {
-    assert_no_order(
+fn a_conditional_write_cannot_be_refused_if_its_precondition_holds() {
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 put k b over v1 -> refused v1",
     );
-    assert_no_order(
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 delete k -> v1
          40 50 put k b absent -> refused v1",
@@ -137,29 +141,29 @@ fn a_conditional_write_refused_although_its_condition_held() {
 }
 
 #[test]
-fn a_refusal_that_names_a_version_that_never_was() {
-    assert_no_order(
+fn a_refusal_cannot_report_a_version_that_never_existed() {
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 put k b over v7 -> refused v4",
     );
 }
 
 #[test]
-fn a_value_that_nobody_wrote() {
-    assert_no_order(
+fn a_read_cannot_return_a_value_that_was_never_written() {
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 get k -> v1 b",
     );
 }
 
 #[test]
-fn a_hidden_secret_that_is_still_read() {
-    assert_no_order(
+fn a_soft_deleted_secret_cannot_be_read_or_deleted_again() {
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 delete k -> v1
          40 50 get k -> v1 a",
     );
-    assert_no_order(
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 delete k -> v1
          40 50 delete k -> v1",
@@ -167,8 +171,8 @@ fn a_hidden_secret_that_is_still_read() {
 }
 
 #[test]
-fn an_unknown_write_that_was_seen_and_then_was_not() {
-    assert_no_order(
+fn an_indeterminate_write_cannot_disappear_after_it_was_read() {
+    assert_not_linearizable(
         "0 10 put k a -> v1
          15 16 put k b -> unknown
          20 30 get k -> v2 b
@@ -177,8 +181,8 @@ fn an_unknown_write_that_was_seen_and_then_was_not() {
 }
 
 #[test]
-fn an_unknown_write_that_was_seen_before_it_was_asked_for() {
-    assert_no_order(
+fn an_indeterminate_write_cannot_be_read_before_its_invocation() {
+    assert_not_linearizable(
         "0 10 put k a -> v1
          20 30 get k -> v2 b
          40 50 put k b -> unknown",
@@ -186,18 +190,18 @@ fn an_unknown_write_that_was_seen_before_it_was_asked_for() {
 }
 
 #[test]
-fn a_gap_that_no_unknown_write_explains() {
-    assert_has_order(
+fn a_version_gap_must_be_explained_by_an_indeterminate_write() {
+    assert_linearizable(
         "0 10 put k a -> v1
          15 16 put k b -> unknown
          20 30 put k c -> v3",
     );
-    assert_no_order(
+    assert_not_linearizable(
         "0 10 put k a -> v1
          15 16 put k b -> unknown
          20 30 put k c -> v4",
     );
-    assert_no_order(
+    assert_not_linearizable(
         "0 10 put k a -> v1
          15 16 put k b over v9 -> unknown
          20 30 put k c -> v3",
@@ -205,8 +209,8 @@ fn a_gap_that_no_unknown_write_explains() {
 }
 
 #[test]
-fn what_is_unknown_may_happen_much_later_or_never() {
-    assert_has_order(
+fn an_indeterminate_write_may_take_effect_much_later_or_never() {
+    assert_linearizable(
         "0 10 put k a -> v1
          11 12 put k b -> unknown
          13 14 delete k -> unknown
@@ -219,8 +223,8 @@ fn what_is_unknown_may_happen_much_later_or_never() {
 }
 
 #[test]
-fn secrets_are_judged_one_by_one() {
-    let verdict = linearizable(
+fn each_secret_is_checked_separately() {
+    let result = linearizable(
         &history(
             "0 10 put good a -> v1
              0 10 put bad b -> v1
@@ -229,26 +233,26 @@ fn secrets_are_judged_one_by_one() {
         ),
         BUDGET_DEFAULT,
     );
-    assert_eq!(verdict.findings_total, 1);
-    assert!(verdict.findings[0].description.starts_with("bad: "), "{verdict}");
+    assert_eq!(result.findings_total, 1);
+    assert!(result.findings[0].description.starts_with("not linearizable: bad: "), "{result}");
 }
 
 #[test]
-fn a_search_that_is_given_up_is_no_proof() {
-    let verdict = linearizable(&history("0 10 put k a -> v1"), 0);
-    assert_eq!(verdict.status, Status::Undecided);
-    assert!(!verdict.holds());
+fn a_search_that_exhausts_its_budget_is_undecided() {
+    let result = linearizable(&history("0 10 put k a -> v1"), 0);
+    assert_eq!(result.status, Status::Undecided);
+    assert!(!result.holds());
 }
 
 #[test]
-fn a_history_reads_back_from_its_lines_and_a_bad_line_is_named() {
+fn a_history_round_trips_through_json_lines_and_an_invalid_line_is_reported() {
     let history = history(
         "0 10 put k a absent -> v1
          20 30 put k b over v1 -> refused v3
-         40 50 list k -> v3 hidden",
+         40 50 list k -> v3 deleted",
     );
     let text: String = history.iter().map(|operation| chaos_history::to_json_line(operation) + "\n").collect();
     assert_eq!(parse_history(&text).unwrap(), history);
-    let cut = &text[..text.len() - 20];
-    assert!(parse_history(cut).unwrap_err().to_string().starts_with("line 3 is no operation"));
+    let truncated = &text[..text.len() - 20];
+    assert!(parse_history(truncated).unwrap_err().to_string().starts_with("line 3 is not a valid operation"));
 }

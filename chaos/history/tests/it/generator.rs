@@ -1,4 +1,5 @@
-//! A cluster that is honest by construction: one sequential register for each secret, and clients that wait at random.
+//! Generates random histories that are linearizable by construction: each operation takes effect atomically on a sequential model
+//! of its secret, at a random time.
 
 use std::collections::BTreeMap;
 
@@ -7,13 +8,13 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use uuid::Uuid;
 
-/// How a random history is made.
+/// The parameters of a generated history.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Shape {
+pub(crate) struct Workload {
     pub(crate) operations: usize,
     pub(crate) keys: usize,
     pub(crate) clients: u32,
-    /// Of a hundred operations so many have no answer.
+    /// The percentage of operations that get no response.
     pub(crate) unknown_percent: u32,
 }
 
@@ -24,46 +25,46 @@ struct Secret {
     value: String,
 }
 
-struct Asked {
+struct ScheduledOperation {
     operation: Operation,
-    /// When it happens; never where it does not.
-    happens: Option<u64>,
+    /// The linearization point, or `None` if the operation never takes effect.
+    takes_effect_ns: Option<u64>,
 }
 
-/// A history that an honest cluster told.
-pub(crate) fn honest(seed: u64, shape: Shape) -> Vec<Operation> {
+/// Generates a history that a correct cluster could have produced.
+pub(crate) fn valid_history(seed: u64, workload: Workload) -> Vec<Operation> {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
-    let mut asked: Vec<Asked> = Vec::new();
-    let mut free_at = vec![0_u64; shape.clients as usize];
+    let mut scheduled: Vec<ScheduledOperation> = Vec::new();
+    let mut idle_since = vec![0_u64; workload.clients as usize];
     let mut newest_guess: BTreeMap<String, u64> = BTreeMap::new();
-    for at in 0..shape.operations {
-        let client = rng.random_range(0..shape.clients);
-        let free = &mut free_at[client as usize];
-        let called = *free + rng.random_range(1..20);
+    for index in 0..workload.operations {
+        let client = rng.random_range(0..workload.clients);
+        let client_idle_since = &mut idle_since[client as usize];
+        let called = *client_idle_since + rng.random_range(1..20);
         let returned = called + rng.random_range(2..60);
-        *free = returned;
-        let key = format!("k{}", rng.random_range(0..shape.keys));
+        *client_idle_since = returned;
+        let key = format!("k{}", rng.random_range(0..workload.keys));
         let guess = newest_guess.entry(key.clone()).or_default();
-        let call = call(&mut rng, at, guess);
-        let lost = rng.random_range(0..100) < shape.unknown_percent;
-        let happens = match lost {
+        let call = random_call(&mut rng, index, guess);
+        let is_indeterminate = rng.random_range(0..100) < workload.unknown_percent;
+        let takes_effect_ns = match is_indeterminate {
             true if rng.random_range(0..3) == 0 => None,
             true => Some(called + rng.random_range(1..2_000)),
             false => Some(rng.random_range(called + 1..returned)),
         };
-        let outcome = if lost { Outcome::Unknown } else { Outcome::NotDone };
-        let request = Uuid::from_u128(at as u128 + 1);
+        let outcome = if is_indeterminate { Outcome::Unknown } else { Outcome::NotDone };
+        let request = Uuid::from_u128(index as u128 + 1);
         let called_ns = called;
         let returned_ns = returned;
         let message = String::new();
         let operation = Operation { client, request, record: None, called_ns, returned_ns, key, call, outcome, message };
-        asked.push(Asked { operation, happens });
+        scheduled.push(ScheduledOperation { operation, takes_effect_ns });
     }
-    answer(asked)
+    execute(scheduled)
 }
 
-fn call(rng: &mut ChaCha8Rng, at: usize, guess: &mut u64) -> Call {
-    let value = format!("w{at}");
+fn random_call(rng: &mut ChaCha8Rng, index: usize, guess: &mut u64) -> Call {
+    let value = format!("w{index}");
     match rng.random_range(0..10) {
         0..3 => {
             *guess += 1;
@@ -80,33 +81,33 @@ fn call(rng: &mut ChaCha8Rng, at: usize, guess: &mut u64) -> Call {
     }
 }
 
-/// Lets everything happen at its moment, one after the other.
-fn answer(mut asked: Vec<Asked>) -> Vec<Operation> {
+/// Applies the operations in the order of their linearization points, and fills in their outcomes.
+fn execute(mut scheduled: Vec<ScheduledOperation>) -> Vec<Operation> {
     let mut secrets: BTreeMap<String, Secret> = BTreeMap::new();
-    asked.sort_by_key(|asked| asked.happens);
-    for Asked { operation, happens } in &mut asked {
-        if happens.is_none() {
+    scheduled.sort_by_key(|entry| entry.takes_effect_ns);
+    for ScheduledOperation { operation, takes_effect_ns } in &mut scheduled {
+        if takes_effect_ns.is_none() {
             continue;
         }
         let secret = secrets.entry(operation.key.clone()).or_default();
-        let outcome = happen(secret, &operation.call);
+        let outcome = apply(secret, &operation.call);
         if operation.outcome != Outcome::Unknown {
             operation.outcome = outcome;
         }
     }
-    asked.into_iter().map(|asked| asked.operation).collect()
+    scheduled.into_iter().map(|entry| entry.operation).collect()
 }
 
-fn happen(secret: &mut Secret, call: &Call) -> Outcome {
+fn apply(secret: &mut Secret, call: &Call) -> Outcome {
     let refused = Outcome::Refused { found: Some(secret.newest) };
     match call {
         Call::Put { value, expect } => {
-            let met = match expect {
+            let is_satisfied = match expect {
                 Expect::Anything => true,
                 Expect::Absent => !secret.live,
                 Expect::Version(version) => secret.newest == *version,
             };
-            if !met {
+            if !is_satisfied {
                 return refused;
             }
             *secret = Secret { newest: secret.newest + 1, live: true, value: value.clone() };

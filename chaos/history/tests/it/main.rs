@@ -1,4 +1,4 @@
-//! The judge, judged: histories known to be bad, histories known to be good, and a slower judge to compare with.
+//! Tests the checkers with known anomalies, with generated valid histories, and against a brute-force oracle.
 
 #![allow(clippy::unwrap_used)]
 
