@@ -3,6 +3,7 @@
 use std::{
     ffi::OsString,
     fs::File,
+    io::{self, Read, Seek, SeekFrom},
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},
     time::{Duration, Instant},
@@ -16,6 +17,8 @@ use crate::RigError;
 const POLL_INTERVAL: Duration = Duration::from_millis(2);
 /// How long a killed process may take to exit. A hung disk can delay it.
 const KILL_TIMEOUT: Duration = Duration::from_secs(30);
+/// How much of a log's end is read first. The amount doubles until it contains enough lines.
+const INITIAL_TAIL_BYTES: u64 = 16 * 1024;
 
 /// The arguments of `holdfastd server` for the node whose files are in `home`. If a setting is repeated, the last one applies.
 pub fn node_arguments(home: &Path, settings: impl IntoIterator<Item = impl AsRef<str>>) -> Vec<OsString> {
@@ -23,14 +26,30 @@ pub fn node_arguments(home: &Path, settings: impl IntoIterator<Item = impl AsRef
     ["--config".into(), home.join("holdfast.toml").into()].into_iter().chain(settings).collect()
 }
 
-/// Returns the last `count` lines of a log, or an empty string if it cannot be read.
+/// Returns the last `count` lines of a log, or an empty string if it cannot be read. Reads only the end of the file.
 #[must_use]
 pub fn last_lines(log: &Path, count: usize) -> String {
-    let bytes = std::fs::read(log).unwrap_or_default();
+    let bytes = File::open(log).and_then(|mut file| read_tail(&mut file, count)).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
     let mut last: Vec<&str> = text.lines().rev().take(count).collect();
     last.reverse();
     last.join("\n")
+}
+
+/// Reads a suffix of `log` that contains its last `count` lines in full. It may start in the middle of an earlier line.
+fn read_tail(log: &mut (impl Read + Seek), count: usize) -> io::Result<Vec<u8>> {
+    let length = log.seek(SeekFrom::End(0))?;
+    let mut tail_bytes = INITIAL_TAIL_BYTES;
+    loop {
+        let start = log.seek(SeekFrom::Start(length.saturating_sub(tail_bytes)))?;
+        let mut tail = Vec::new();
+        log.by_ref().take(length - start).read_to_end(&mut tail)?;
+        // The first line may be cut off, so one more than `count` is needed.
+        if start == 0 || tail.split_inclusive(|byte| *byte == b'\n').count() > count {
+            return Ok(tail);
+        }
+        tail_bytes = tail_bytes.saturating_mul(2);
+    }
 }
 
 /// A child process. Dropping this value kills the process and waits for it to exit.
@@ -160,6 +179,27 @@ mod tests {
         let mut command = Command::new("sh");
         command.args(["-c", script]);
         Server::start("a shell", command, log).unwrap()
+    }
+
+    #[test]
+    fn only_the_end_of_a_long_log_is_read() {
+        let mut log = io::Cursor::new("line\n".repeat(100_000));
+        assert_eq!(read_tail(&mut log, 3).unwrap().len() as u64, INITIAL_TAIL_BYTES);
+    }
+
+    #[test]
+    fn the_last_lines_are_complete_even_if_they_are_longer_than_the_first_read() {
+        let directory = tempfile::tempdir().unwrap();
+        let log = directory.path().join("log");
+        assert_eq!(last_lines(&log, 2), "");
+        let long = "é".repeat(usize::try_from(INITIAL_TAIL_BYTES).unwrap());
+        for ending in ["", "\n"] {
+            std::fs::write(&log, format!("first\n{long}\nlast{ending}")).unwrap();
+            assert_eq!(last_lines(&log, 0), "");
+            assert_eq!(last_lines(&log, 1), "last");
+            assert_eq!(last_lines(&log, 2), format!("{long}\nlast"));
+            assert_eq!(last_lines(&log, 9), format!("first\n{long}\nlast"));
+        }
     }
 
     #[tokio::test]
