@@ -28,6 +28,7 @@ pub struct FinalVersion {
     /// The version number.
     pub version: u64,
     /// The result of reading the version.
+    #[serde(rename = "held")]
     pub content: VersionContent,
 }
 
@@ -38,6 +39,7 @@ pub enum VersionContent {
     /// The read returned this value.
     Value(String),
     /// The version is soft-deleted.
+    #[serde(rename = "hidden")]
     Deleted,
     /// The version is listed as live, but reading it failed with this error.
     Unreadable(String),
