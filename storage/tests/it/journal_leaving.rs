@@ -6,7 +6,7 @@ use storage::journal::{CopyError, CopyReader};
 use storage::{Identity, Journal, MemoryDisk};
 use storage_crypto::{Key, SeededEntropy};
 
-use crate::journal_mend::{LAST, append, assert_whole, leaf, link, open, open_by};
+use crate::journal_repair::{LAST, append, assert_whole, leaf, link, open, open_by};
 use crate::support::OWNER;
 
 const COPY: &str = "/elsewhere";

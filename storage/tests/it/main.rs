@@ -6,7 +6,7 @@
 mod journal;
 mod journal_index;
 mod journal_leaving;
-mod journal_mend;
+mod journal_repair;
 mod materialized;
 mod page_cache;
 mod power_cut;

@@ -1,6 +1,6 @@
 //! What may happen on a random walk: few names, so that people meet; all commands, fitting ones more often than others.
 
-use super::wish::{Allow, Expect, Said, Which};
+use super::request::{Allow, Expect, Said, Which};
 use node_domain::operation::Operation;
 use node_domain::secret::SecretType;
 use proptest::prelude::*;

@@ -6,7 +6,7 @@
 mod draft;
 mod naive;
 mod walk;
-mod wish;
+mod request;
 
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;

@@ -1,6 +1,6 @@
 //! The domain once more, as simply as it can be said: lists that are searched from the front, and no line shared with the crate.
 
-use super::wish::{Allow, Change, Expect, Said, Value, Which, Wish};
+use super::request::{Allow, Change, Expect, Said, Value, Which, Wish};
 use node_domain::secret::SecretType;
 
 /// Why the model refuses; the words are the domain's own affair.

@@ -2,7 +2,7 @@
 
 use super::draft::{self, Draft, DraftAsk, DraftChange, DraftValue, PLACES, Ticket};
 use super::naive::{Asking, Life, Model, No, Policy, Secret, Token, Told, Version};
-use super::wish::{Allow, Change, Expect, Said, Value, Which, Wish, token_hash};
+use super::request::{Allow, Change, Expect, Said, Value, Which, Wish, token_hash};
 use crate::invariants::{self, CIPHERTEXT_MARK, Step, WRAPPED_KEY_MARK};
 use node_domain::command::{BootstrapSpec, SystemCommand};
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};

@@ -22,7 +22,7 @@ pub(crate) mod guard;
 mod hiding;
 mod identity;
 mod journal;
-mod keeping;
+mod write_permissions;
 pub(crate) mod keys;
 pub(crate) mod leases;
 mod matrix;
