@@ -425,7 +425,7 @@ mod tests {
     }
 
     #[test]
-    fn what_keeps_a_node_from_starting_is_named_with_what_mends_it() {
+    fn each_startup_problem_is_reported_with_its_fix() {
         let directory = tempfile::tempdir().unwrap();
         let kit = directory.path().join("kit");
         let plan = NodePlan { id: 1, zone: "a".into(), client: "127.0.0.1:0".into(), peer: "127.0.0.1:0".into() };
@@ -451,14 +451,14 @@ mod tests {
         broken.advertise.client = Some("https://secrets.example.com".to_owned());
         let advertised = found(&broken, "advertise.client");
         assert!(advertised.verdict == Verdict::Warning && advertised.message.contains("must not be a URL"), "{advertised}");
-        for (about, mend) in [
+        for (about, fix) in [
             ("listen.client", "ss -ltnp"),
             ("data", "HOLDFAST_NODE_DATA"),
             ("seal", "put the key file"),
             ("certificates", "copy tls/"),
         ] {
             let finding = found(&broken, about);
-            assert!(finding.verdict == Verdict::Failed && finding.fix.contains(mend), "{finding}");
+            assert!(finding.verdict == Verdict::Failed && finding.fix.contains(fix), "{finding}");
         }
 
         std::fs::remove_file(&config.seal.file).unwrap();

@@ -210,7 +210,7 @@ mod tests {
     #[test]
     fn a_part_of_the_node_is_found_in_whichever_crate_it_is() {
         use tracing_subscriber::layer::SubscriberExt;
-        let told = |level| {
+        let enabled_targets = |level| {
             tracing::subscriber::with_default(tracing_subscriber::registry().with(parse_filter(level).unwrap()), || {
                 [
                     tracing::enabled!(target: "node_core::engine::fold", Level::DEBUG),
@@ -219,9 +219,9 @@ mod tests {
                 ]
             })
         };
-        assert_eq!(told("warn,node=debug"), [true; 3]);
-        assert_eq!(told("warn,node::engine=debug"), [true, false, false]);
-        assert_eq!(told("warn,node::api=debug,node::doors::vault"), [false, true, true]);
+        assert_eq!(enabled_targets("warn,node=debug"), [true; 3]);
+        assert_eq!(enabled_targets("warn,node::engine=debug"), [true, false, false]);
+        assert_eq!(enabled_targets("warn,node::api=debug,node::doors::vault"), [false, true, true]);
     }
 
     #[test]

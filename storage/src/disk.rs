@@ -276,7 +276,7 @@ mod tests {
     use std::os::unix::process::CommandExt;
 
     #[test]
-    fn damage_that_a_file_system_reports_is_a_failed_disk_and_a_lack_of_room_is_none() {
+    fn corruption_errors_are_disk_failures_and_a_full_disk_is_not() {
         // EIO, EBADMSG, EUCLEAN; ENOENT, EMFILE, ENOSPC.
         for (code, is_failure) in [(5, true), (74, true), (117, true), (2, false), (24, false), (28, false)] {
             assert_eq!(is_disk_failure(&io::Error::from_raw_os_error(code)), is_failure, "{code}");

@@ -328,7 +328,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_is_said_in_words() {
+    fn identity_errors_describe_the_problem() {
         let (disk, _) = created();
         let refusal = |result: Result<Identity, IdentityError>| result.unwrap_err().to_string();
         let missing = refusal(Identity::open(&disk, Path::new("/x"), &identity_key(), None));

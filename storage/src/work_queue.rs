@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn why_it_failed_is_said_once_and_nothing_is_taken_after_it() {
+    fn a_failure_is_reported_once_and_later_work_is_refused() {
         let mut behind = adding(0);
         let failed = (0..50).find_map(|_| behind.submit(60).err());
         assert_eq!(failed, Some(Some("120 is too much".to_owned())));

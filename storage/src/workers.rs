@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn only_the_thread_that_said_so_is_simulated() {
+    fn only_the_thread_that_enabled_simulation_is_simulated() {
         assert!(register_step(Box::new(|| ())).is_none());
         let steps = Arc::new(AtomicU32::new(0));
         let counted = steps.clone();

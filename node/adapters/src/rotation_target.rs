@@ -225,11 +225,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rights_are_those_of_a_role_or_statements() {
-        let rights = |role: &str| Privileges { role: role.to_owned() }.statements("u");
-        assert_eq!((rights("readers"), rights("GRANTED"), rights("GRANT")), (None, None, Some(Vec::new())));
+    fn privileges_are_either_a_role_name_or_grant_statements() {
+        let statements = |role: &str| Privileges { role: role.to_owned() }.statements("u");
+        assert_eq!((statements("readers"), statements("GRANTED"), statements("GRANT")), (None, None, Some(Vec::new())));
         let text = "GRANT SELECT ON a TO \"{{name}}\"; GRANT b TO \"{{name}}\";";
-        assert_eq!(rights(text), Some(vec!["GRANT SELECT ON a TO \"u\"".to_owned(), "GRANT b TO \"u\"".to_owned()]));
+        assert_eq!(statements(text), Some(vec!["GRANT SELECT ON a TO \"u\"".to_owned(), "GRANT b TO \"u\"".to_owned()]));
     }
 
     #[test]

@@ -146,21 +146,21 @@ mod tests {
     }
 
     #[test]
-    fn clients_are_told_what_to_do_next() {
-        let said = |refused: Refused| {
+    fn the_status_metadata_gives_clients_the_next_step() {
+        let to_status = |refused: Refused| {
             let status = Status::from(refused);
             let keys = [REASON, OUTCOME, TRY_OTHER_NODE, RETRY].into_iter();
-            let told = keys.filter_map(|key| Some(format!("{key}: {}", status.metadata().get(key)?.to_str().ok()?)));
-            (status.code(), status.message().to_owned(), told.collect::<Vec<_>>().join(", "))
+            let headers = keys.filter_map(|key| Some(format!("{key}: {}", status.metadata().get(key)?.to_str().ok()?)));
+            (status.code(), status.message().to_owned(), headers.collect::<Vec<_>>().join(", "))
         };
-        let unavailable = |message: &str, told: &str| (tonic::Code::Unavailable, message.to_owned(), told.to_owned());
-        assert_eq!(said(Refused::TryOtherNode("drained".into())), unavailable("drained", "holdfast-elsewhere: true"));
-        assert_eq!(said(Refused::RetryLater("no store".into())), unavailable("no store", "holdfast-retry: later"));
-        assert_eq!(said(Refused::unavailable("starting")), unavailable("starting", ""));
-        assert_eq!(said(SubmitError::Unknown("cut off".into()).into()).2, "holdfast-outcome: unknown");
-        assert_eq!(said(SubmitError::Unavailable("no leader".into()).into()).2, "");
-        let (code, message, told) = said(Rejection::not_found("secret", "db/a").into());
+        let unavailable = |message: &str, headers: &str| (tonic::Code::Unavailable, message.to_owned(), headers.to_owned());
+        assert_eq!(to_status(Refused::TryOtherNode("drained".into())), unavailable("drained", "holdfast-elsewhere: true"));
+        assert_eq!(to_status(Refused::RetryLater("no store".into())), unavailable("no store", "holdfast-retry: later"));
+        assert_eq!(to_status(Refused::unavailable("starting")), unavailable("starting", ""));
+        assert_eq!(to_status(SubmitError::Unknown("cut off".into()).into()).2, "holdfast-outcome: unknown");
+        assert_eq!(to_status(SubmitError::Unavailable("no leader".into()).into()).2, "");
+        let (code, message, headers) = to_status(Rejection::not_found("secret", "db/a").into());
         assert_eq!((code, message.as_str()), (tonic::Code::NotFound, "secret db/a does not exist"));
-        assert_eq!(told, "holdfast-reason: not-found");
+        assert_eq!(headers, "holdfast-reason: not-found");
     }
 }

@@ -97,7 +97,7 @@ fn a_secret_takes_at_most_320_bytes_and_its_second_version_180() {
 }
 
 #[test]
-fn values_whose_shortened_fingerprints_collide_are_not_reported_as_reused() {
+fn values_with_colliding_short_fingerprints_are_not_reported_as_reused() {
     let mut state = empty_production();
     apply(&mut state, vec![added(1, 1)]);
     let staging = EnvironmentName::parse("staging").unwrap();

@@ -426,28 +426,28 @@ mod tests {
     use super::*;
 
     #[test]
-    fn strangers_are_let_in_on_a_thread_of_their_own_and_callers_who_come_again_are_not() {
-        let room = || ConnectionLimits { connections: 9, waiting: 9 };
-        let doorway = Arc::new(ConnectionLimiter::new(room()));
-        assert!(doorway.runtime_for(None).is_some());
-        let caller = ClientState::new(None, doorway.clone(), doorway.unauthenticated.acquire(None));
+    fn unknown_clients_are_accepted_on_a_separate_thread_and_returning_callers_are_not() {
+        let limits = || ConnectionLimits { connections: 9, waiting: 9 };
+        let limiter = Arc::new(ConnectionLimiter::new(limits()));
+        assert!(limiter.runtime_for(None).is_some());
+        let caller = ClientState::new(None, limiter.clone(), limiter.unauthenticated.acquire(None));
         caller.mark_authenticated();
         caller.mark_authenticated();
-        assert!(doorway.runtime_for(None).is_none());
-        assert!(doorway.runtime_for(None).is_some(), "one caller has come from there, and this is the second connection");
-        assert!(ConnectionLimiter::without_rate_limit(room()).runtime_for(None).is_none(), "nobody calls a sealed node");
+        assert!(limiter.runtime_for(None).is_none());
+        assert!(limiter.runtime_for(None).is_some(), "one caller has come from there, and this is the second connection");
+        assert!(ConnectionLimiter::without_rate_limit(limits()).runtime_for(None).is_none(), "nobody calls a sealed node");
     }
 
     #[test]
     fn connections_that_have_ended_are_looked_for_seldom() {
-        let doorway = ConnectionLimiter::new(ConnectionLimits { connections: 9, waiting: 9 });
-        let seat = || doorway.unauthenticated.acquire(None).slot().clone();
+        let limiter = ConnectionLimiter::new(ConnectionLimits { connections: 9, waiting: 9 });
+        let seat = || limiter.unauthenticated.acquire(None).slot().clone();
         let open: Vec<Arc<Slot>> = (0..63).map(|_| seat()).collect();
-        open.iter().for_each(|seat| doorway.register(seat));
+        open.iter().for_each(|seat| limiter.register(seat));
         // It ends at once, and the next one finds the list full.
-        doorway.register(&seat());
-        doorway.register(&open[0]);
-        let noted = doorway.open.lock();
+        limiter.register(&seat());
+        limiter.register(&open[0]);
+        let noted = limiter.open.lock();
         assert!(noted.len() == 64 && noted.capacity() > 100, "{} of {}", noted.len(), noted.capacity());
     }
 }

@@ -156,7 +156,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_outside_is_asked_through_the_proxy_and_believed_by_a_private_authority() {
+    async fn outgoing_requests_use_the_proxy_and_trust_a_private_ca() {
         let authority = authority();
         let directory = tempfile::tempdir().unwrap();
         let ca = directory.path().join("ca.pem");
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn why_a_certificate_is_not_believed_is_said() {
+    async fn an_untrusted_certificate_is_named_in_the_error() {
         let known = authority();
         let other = authority();
         let directory = tempfile::tempdir().unwrap();

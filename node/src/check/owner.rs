@@ -91,7 +91,7 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     #[test]
-    fn what_belongs_to_somebody_else_and_is_open_to_nobody_is_found() {
+    fn inaccessible_files_of_another_owner_are_found() {
         let top = tempfile::tempdir().unwrap();
         let own = top.path().metadata().unwrap().uid();
         let file = top.path().join("wal/1.seg");

@@ -119,8 +119,8 @@ mod tests {
     #[test]
     fn a_pipe_that_nobody_reads_holds_nobody_up_and_what_was_left_out_is_counted() {
         let (mut reader, writer) = io::pipe().unwrap();
-        let (tell, told) = channel();
-        let outlet = LineQueue::spawn(writer, move |lost| tell.send(lost).unwrap());
+        let (lost_sender, lost_receiver) = channel();
+        let outlet = LineQueue::spawn(writer, move |lost| lost_sender.send(lost).unwrap());
         // Far more than a pipe and the queue hold.
         let line = "x".repeat(99);
         let count = 20 * QUEUE_MAX;
@@ -131,7 +131,7 @@ mod tests {
             reader.read_to_end(&mut read).unwrap();
             read.len() / 100
         });
-        let lost = told.recv_timeout(Duration::from_secs(20)).unwrap();
+        let lost = lost_receiver.recv_timeout(Duration::from_secs(20)).unwrap();
         outlet.print_line(&line);
         outlet.flush(Duration::from_secs(20));
         drop(outlet);

@@ -249,7 +249,7 @@ fn a_variable_that_is_set_to_nothing_counts_as_not_set() {
 }
 
 #[test]
-fn quotes_that_docker_hands_on_are_no_part_of_a_setting() {
+fn quotes_passed_through_by_docker_are_stripped_from_settings() {
     let settings =
         ["--addr=\"https://a:1,https://b:1\"", "--ca-file='/ca.pem'", "--env=\"qa\"", "--timeout=\"30s\"", "--output=\"json\""];
     let arguments = ["holdfast"].into_iter().chain(settings).chain(["version"]);

@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_wrong_with_a_file_is_told_in_plain_words() {
+    fn file_errors_are_described_without_os_error_codes() {
         let folder = tempfile::tempdir().unwrap();
         let missing = std::fs::read(folder.path().join("none")).unwrap_err();
         let there = std::fs::create_dir(folder.path()).unwrap_err();

@@ -373,7 +373,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_told_with_its_cause() {
+    fn unreadable_input_is_reported_with_its_cause() {
         let folder = tempfile::tempdir().unwrap();
         let cases = [
             (read_text("/nowhere/at/all").err(), "no such file"),

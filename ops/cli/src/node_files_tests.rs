@@ -128,7 +128,7 @@ fn a_package_is_whole_or_refused() {
 }
 
 #[test]
-fn room_that_was_not_needed_is_given_back() {
+fn unused_directories_are_removed_again() {
     let parent = tempfile::tempdir().unwrap();
     let home = parent.path().join("node4");
     let is_new = prepare_dirs(&home).unwrap();

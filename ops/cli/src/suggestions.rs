@@ -206,8 +206,8 @@ mod tests {
             (&["env", "edit", "qa"], "in holdfast, use `holdfast env update`"),
             (&["token", "delete", "0198f2c1"], "in holdfast, use `holdfast token revoke`"),
         ] {
-            let said = refused(arguments);
-            assert!(said.contains(ours) && !said.contains("similar"), "{said}");
+            let message = refused(arguments);
+            assert!(message.contains(ours) && !message.contains("similar"), "{message}");
         }
         assert!(refused(&["imprt"]).contains("import"), "what is only misspelt is found by its likeness");
     }
@@ -221,8 +221,8 @@ mod tests {
             (&["ls", "-env", "qa"], "write --env"),
             (&["get", "a", "—reveal"], "write --reveal"),
         ] {
-            let said = refused(arguments);
-            assert!(said.contains(ours) && !said.contains("--token-file"), "{said}");
+            let message = refused(arguments);
+            assert!(message.contains(ours) && !message.contains("--token-file"), "{message}");
         }
         for own in [&["run", "java", "-version"][..], &["run", "--", "java", "-version"], &["rm", "-rf", "app/"], &["ls", "-eqa"]]
         {
@@ -239,7 +239,7 @@ mod tests {
 
     #[test]
     fn a_tip_is_related_to_the_mistake_or_absent() {
-        let said = |line: &str| refused(&Vec::from_iter(line.split(' ')));
+        let message = |line: &str| refused(&Vec::from_iter(line.split(' ')));
         for (line, tip) in [
             ("get a --reveel", "--reveal?"),
             ("get a --tokenfile b", "--token-file?"),
@@ -251,10 +251,10 @@ mod tests {
             ("policies", "`policy`?"),
             ("env lsit", "`list`?"),
         ] {
-            assert!(said(line).contains(tip), "{}", said(line));
+            assert!(message(line).contains(tip), "{}", message(line));
         }
         for line in ["get a --to b", "ls --note", "ls --value", "ls --file a", "run --shell", "get a -x", "pull", "env use"] {
-            let text = said(line);
+            let text = message(line);
             assert!(!text.contains("tip:") && !text.contains("--token-file"), "{text}");
         }
     }

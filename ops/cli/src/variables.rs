@@ -186,8 +186,8 @@ mod tests {
             names(&variables),
             ["DB_API_KEY=k", r#"LOGIN={"port":5432,"user":"ana"}"#, "LOGIN_PORT=5432", "LOGIN_USER=ana"]
         );
-        let said = variables.retain_only(&["NONE".into()], &["HOST".into()]).unwrap_err().to_string();
-        assert!(said.contains("DB_API_KEY, HOST, LOGIN, LOGIN_PORT, LOGIN_USER"), "{said}");
+        let message = variables.retain_only(&["NONE".into()], &["HOST".into()]).unwrap_err().to_string();
+        assert!(message.contains("DB_API_KEY, HOST, LOGIN, LOGIN_PORT, LOGIN_USER"), "{message}");
         variables.retain_only(&["LOGIN_USER".into()], &[]).unwrap();
         assert_eq!(names(&variables), ["LOGIN_USER=ana"]);
     }

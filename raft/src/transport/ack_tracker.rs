@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn what_another_leader_may_overwrite_is_not_held_against_a_node() {
+    fn acknowledgements_that_another_leader_may_overwrite_are_not_counted_as_lost() {
         let all = AckTracker::default();
         let first = all.session(2);
         let late = all.session(2);

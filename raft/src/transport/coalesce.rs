@@ -278,8 +278,8 @@ mod tests {
         }
     }
 
-    /// How many entries a request has, and which commit it tells.
-    fn told(sent: Option<Request>) -> Option<(usize, u64)> {
+    /// The number of entries in a request, and its commit index.
+    fn count_and_commit(sent: Option<Request>) -> Option<(usize, u64)> {
         sent.map(|request| (request.entries.len(), request.leader_commit.map_or(0, |log_id| log_id.index)))
     }
 
@@ -289,18 +289,18 @@ mod tests {
         let mut joined = Coalescer::new(requests, 2, AwaitedCommits::default());
         let send = |request| sender.unbounded_send(request).unwrap();
         send(request(&[5], 4));
-        assert_eq!(told(joined.next().await), Some((1, 4)));
+        assert_eq!(count_and_commit(joined.next().await), Some((1, 4)));
         send(request(&[], 5));
         assert!(joined.next().now_or_never().is_none());
         send(request(&[6], 5));
-        assert_eq!(told(joined.next().await), Some((1, 5)));
+        assert_eq!(count_and_commit(joined.next().await), Some((1, 5)));
         let began = Instant::now();
         send(request(&[], 6));
-        assert_eq!(told(joined.next().await), Some((0, 6)));
+        assert_eq!(count_and_commit(joined.next().await), Some((0, 6)));
         assert!(began.elapsed() >= COMMIT_WAIT, "{:?}", began.elapsed());
         send(request(&[], 7));
         drop(sender);
-        assert_eq!(told(joined.next().await), Some((0, 7)), "nothing more comes to go along with");
+        assert_eq!(count_and_commit(joined.next().await), Some((0, 7)), "nothing more comes to go along with");
         assert!(joined.next().await.is_none() && joined.next().await.is_none());
     }
 
@@ -332,23 +332,23 @@ mod tests {
     #[tokio::test]
     async fn every_voter_gets_entries_at_once_and_a_read_node_soon() {
         let awaited = AwaitedCommits::default();
-        let patience = |node| Coalescer::new(futures::stream::empty(), node, awaited.clone()).max_delay(&request(&[5], 4));
+        let max_delay = |node| Coalescer::new(futures::stream::empty(), node, awaited.clone()).max_delay(&request(&[5], 4));
         let nodes = [2, 3, READ_NODE_IDS.start];
         let _read = awaited.expect_next(heard_at(2));
-        assert_eq!(nodes.map(patience), [None, None, Some(READ_NODE_WAIT)]);
+        assert_eq!(nodes.map(max_delay), [None, None, Some(READ_NODE_WAIT)]);
         let _change = awaited.expect_next(change());
-        assert_eq!(nodes.map(patience), [None, None, Some(CHANGE_WAIT)]);
+        assert_eq!(nodes.map(max_delay), [None, None, Some(CHANGE_WAIT)]);
     }
 
     #[tokio::test]
     async fn a_standby_gets_changes_in_groups_unless_its_own_callers_wait() {
         let awaited = AwaitedCommits::default();
         awaited.set_standbys(BTreeSet::from([4]));
-        let patience = |node| Coalescer::new(futures::stream::empty(), node, awaited.clone()).max_delay(&request(&[5], 4));
+        let max_delay = |node| Coalescer::new(futures::stream::empty(), node, awaited.clone()).max_delay(&request(&[5], 4));
         let _change = awaited.expect_next(change());
-        assert_eq!([2, 4].map(patience), [None, Some(STANDBY_WAIT)]);
+        assert_eq!([2, 4].map(max_delay), [None, Some(STANDBY_WAIT)]);
         let _own = awaited.expect_next(Interest { is_change: true, ..heard_at(4) });
-        assert_eq!(patience(4), None);
+        assert_eq!(max_delay(4), None);
     }
 
     #[tokio::test]
@@ -362,17 +362,17 @@ mod tests {
         send(request(&[], 5));
         send(request(&[6, 7], 5));
         assert!(joined.next().now_or_never().is_none());
-        assert_eq!(told(joined.next().await), Some((3, 5)));
+        assert_eq!(count_and_commit(joined.next().await), Some((3, 5)));
         for interest in [asked_at(node), heard_at(node), Interest { is_change: true, ..heard_at(node) }] {
             send(request(&[8], 7));
             assert!(joined.next().now_or_never().is_none());
             let awaited = awaited.expect_next(interest);
             send(request(&[9], 7));
-            assert_eq!(joined.next().now_or_never().map(told), Some(Some((2, 7))));
+            assert_eq!(joined.next().now_or_never().map(count_and_commit), Some(Some((2, 7))));
             drop(awaited);
         }
         awaited.expect_next(heard_at(node)).mark_committed(10);
         send(request(&[10], 7));
-        assert_eq!(joined.next().now_or_never().map(told), Some(Some((1, 7))), "it committed before it was sent");
+        assert_eq!(joined.next().now_or_never().map(count_and_commit), Some(Some((1, 7))), "it committed before it was sent");
     }
 }

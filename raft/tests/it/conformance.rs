@@ -36,7 +36,7 @@ over_both_transports! {
     a_follower_refuses_a_proposal_and_names_the_leader,
     leadership_goes_to_the_node_it_is_handed_to,
     another_node_leads_when_the_leader_is_gone,
-    an_empty_learner_is_brought_up_by_a_snapshot_and_then_votes,
+    an_empty_learner_catches_up_from_a_snapshot_and_then_votes,
     a_damaged_snapshot_is_asked_for_again_and_touches_nothing,
     a_removed_node_no_longer_counts,
     a_demoted_node_follows_and_its_answers_do_not_count,
@@ -132,7 +132,7 @@ async fn another_node_leads_when_the_leader_is_gone(net: Net) {
     world.finish().await;
 }
 
-async fn an_empty_learner_is_brought_up_by_a_snapshot_and_then_votes(net: Net) {
+async fn an_empty_learner_catches_up_from_a_snapshot_and_then_votes(net: Net) {
     let mut world = World::cluster(net, ReplicaConfig { entries_kept: 0, ..patient() }, 3).await;
     world.write("a").await;
     let snapshot = world.write("b").await;
@@ -247,7 +247,7 @@ async fn a_follower_that_hears_nothing_raises_nobodys_term(net: Net) {
     let [deaf, hears] = world.others(leader)[..] else { panic!("three nodes") };
     world.net.cut_one_way(leader, deaf);
 
-    // Many election timeouts: each lets the deaf node ask for votes, which nobody may grant.
+    // Many election timeouts. After each, the node that receives nothing requests votes, which no other node may grant.
     let asked_often = patient().election_max * 5;
     let until = tokio::time::Instant::now() + asked_often;
     let mut last = 0;

@@ -15,7 +15,7 @@ use crate::support::{
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_whose_state_does_not_take_a_committed_entry_stops_rather_than_diverge() {
+async fn a_node_that_cannot_apply_a_committed_entry_stops_rather_than_diverge() {
     let world = World::cluster(Net::channel(), patient(), 1).await;
     world.write("fits").await;
     let outcome = soon("an answer", world.replica(1).propose(Bytes::from_static(UNFIT))).await;
@@ -47,7 +47,7 @@ async fn a_snapshot_that_cannot_be_written_does_not_stop_the_node() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_snapshot_whose_state_has_become_too_old_is_begun_again() {
+async fn a_snapshot_of_an_outdated_state_is_restarted() {
     let world = World::cluster(Net::channel(), patient(), 1).await;
     let last = world.write("a").await;
     world.memory(1).outdated.store(2, Ordering::SeqCst);
@@ -181,7 +181,7 @@ async fn a_node_that_is_away_is_not_asked_a_thousand_times_a_second() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_leader_whose_disk_hangs_makes_way_and_follows_when_it_writes_again() {
+async fn a_leader_with_a_stalled_disk_steps_down_and_follows_after_it_recovers() {
     let config = ReplicaConfig { disk_stall: Duration::from_millis(300), ..patient() };
     let world = World::cluster_on_memory_disks(Net::channel(), config, 3).await;
     let leader = world.leader().await;
@@ -207,7 +207,7 @@ async fn a_leader_whose_disk_hangs_makes_way_and_follows_when_it_writes_again() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn followers_whose_disks_hang_are_no_quorum() {
+async fn followers_with_stalled_disks_do_not_form_a_quorum() {
     let config = ReplicaConfig { disk_stall: Duration::from_millis(300), ..patient() };
     let world = World::cluster_on_memory_disks(Net::grpc(), config, 3).await;
     let leader = world.leader().await;

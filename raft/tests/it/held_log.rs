@@ -1,4 +1,4 @@
-//! The log stays for whoever still needs it, up to a bound.
+//! The log is retained while it is still needed, up to a bound.
 
 use bytes::Bytes;
 use raft::ReplicaConfig;
@@ -6,7 +6,7 @@ use raft::ReplicaConfig;
 use crate::support::world::{Net, World, patient};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn entries_that_somebody_needs_stay_although_a_snapshot_holds_them() {
+async fn held_entries_are_not_purged_even_if_a_snapshot_contains_them() {
     let world = World::cluster(Net::channel(), ReplicaConfig { entries_kept: 0, ..patient() }, 1).await;
     let first = world.write("a").await;
     let needed = world.write("b").await;

@@ -90,8 +90,8 @@ impl Port {
         Port::open_beside(None, proof).await
     }
 
-    /// The same, where strangers shake hands on another runtime.
-    async fn open_beside(strangers: Option<Handle>, proof: Option<Arc<Rings>>) -> Port {
+    /// Like `open`, but the handshakes of unknown peers run on `handshake_runtime`.
+    async fn open_beside(handshake_runtime: Option<Handle>, proof: Option<Arc<Rings>>) -> Port {
         let mut world = World::empty(Net::channel(), patient());
         world.start(1).await;
         let authority = Authority::new();
@@ -100,7 +100,7 @@ impl Port {
         let routes = Routes::new(raft_service(world.replica(1).inbox(), Epoch::default()));
         let (stop, stopped) = oneshot::channel::<()>();
         let trust = trust(&authority, 1, proof);
-        tokio::spawn(serve_peer(listener, trust, routes, strangers, async { drop(stopped.await) }));
+        tokio::spawn(serve_peer(listener, trust, routes, handshake_runtime, async { drop(stopped.await) }));
         Port { authority, address, stop, world }
     }
 
@@ -151,8 +151,8 @@ async fn a_certificate_without_the_ring_is_worth_nothing() {
     let none = port.ask(None).await.unwrap_err();
     assert!(!is_not_accepted(&none), "an older release is not told why: {none:?}");
     let other = Keyring::generate(&SeededEntropy::new(9));
-    for stranger in [other, ring()] {
-        let refused = port.ask(Some(holder(stranger, false))).await.unwrap_err();
+    for foreign_ring in [other, ring()] {
+        let refused = port.ask(Some(holder(foreign_ring, false))).await.unwrap_err();
         assert!(is_not_accepted(&refused), "{refused:?}");
         assert!(reason(&refused).contains("node 1 rejected this node's proof of membership: see"), "{}", reason(&refused));
     }
@@ -245,10 +245,10 @@ async fn a_proof_that_does_not_come_is_not_waited_for_and_holds_nobody_up() {
     port.close().await;
 }
 
-/// Another host than the one that all nodes here are on.
-struct Elsewhere;
+/// Connects from another address than the one that all nodes of the test use.
+struct OtherHostDial;
 
-impl Dial for Elsewhere {
+impl Dial for OtherHostDial {
     fn dial(&self, _: u64, address: &str) -> BoxFuture<'static, io::Result<PeerStream>> {
         let address = address.parse().unwrap();
         Box::pin(async move {
@@ -260,7 +260,7 @@ impl Dial for Elsewhere {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn strangers_wait_for_a_thread_that_is_busy_and_nodes_do_not() {
+async fn unknown_peers_wait_for_a_busy_handshake_thread_and_known_nodes_do_not() {
     // This thread runs tasks only while somebody calls `block_on`.
     let thread = Builder::new_current_thread().enable_all().build().unwrap();
     let port = Port::open_beside(Some(thread.handle().clone()), Some(holder(ring(), true))).await;
@@ -270,8 +270,8 @@ async fn strangers_wait_for_a_thread_that_is_busy_and_nodes_do_not() {
     let moment = Duration::from_millis(300);
     let again = async { while !matches!(timeout(moment, node.probe(1, &port.address)).await, Ok(Ok(()))) {} };
     soon("a node to be let in where one was met", again).await;
-    let stranger = timeout(moment, from(Arc::new(Elsewhere)).probe(1, &port.address)).await;
-    assert!(stranger.is_err(), "nobody was there to shake hands: {stranger:?}");
+    let unknown_peer = timeout(moment, from(Arc::new(OtherHostDial)).probe(1, &port.address)).await;
+    assert!(unknown_peer.is_err(), "nobody was there to shake hands: {unknown_peer:?}");
     thread.shutdown_background();
     port.close().await;
 }
@@ -284,7 +284,7 @@ mod timed {
         let port = Port::open(Some(holder(ring(), true))).await;
         let mut held = Vec::new();
         for _ in 0..300 {
-            held.push(Elsewhere.dial(1, &port.address).await.unwrap());
+            held.push(OtherHostDial.dial(1, &port.address).await.unwrap());
         }
         let began = Instant::now();
         port.ask(Some(holder(ring(), true))).await.expect("a member is heard");

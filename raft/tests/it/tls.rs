@@ -1,4 +1,4 @@
-//! Who may speak on the peer port.
+//! Who may connect to the peer port.
 
 use std::{net::SocketAddr, sync::Arc};
 
@@ -85,9 +85,9 @@ async fn streamed(link: &mut impl RaftNetworkV2<TypeConfig>, append: AppendEntri
 async fn a_certificate_of_another_authority_is_refused() {
     let mut world = World::empty(Net::grpc(), patient());
     world.start(1).await;
-    let stranger = Authority::new();
+    let other_ca = Authority::new();
     // It trusts the cluster, so that it is the cluster that has to refuse.
-    let mut credentials = stranger.credentials(2);
+    let mut credentials = other_ca.credentials(2);
     credentials.ca_pem = authority(&world).credentials(2).ca_pem;
     let mut link = link_to(&world, 1, 2, &credentials).await;
     assert!(link.vote(vote_of(9, 2), soon()).await.is_err());

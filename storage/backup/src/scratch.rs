@@ -31,7 +31,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_fetched_lies_on_a_disk_unless_somebody_says_where() {
+    fn downloads_are_stored_on_disk_unless_tmpdir_is_set() {
         use_disk_temp_dir();
         let expected = std::env::var_os("TMPDIR").unwrap_or_else(|| DISK_TEMP_DIR.into());
         assert_eq!(tempfile::env::temp_dir(), Path::new(&expected));
@@ -55,7 +55,7 @@ mod tests {
             .env(DATA, data.path())
             .output()
             .unwrap();
-        let said = String::from_utf8_lossy(&again.stdout);
-        assert!(again.status.success() && said.contains("1 passed"), "{said}");
+        let stdout = String::from_utf8_lossy(&again.stdout);
+        assert!(again.status.success() && stdout.contains("1 passed"), "{stdout}");
     }
 }

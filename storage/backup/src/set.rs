@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_is_said() {
+    fn a_restore_plan_names_what_is_missing() {
         let set = BackupSet::new(vec![full(10), increment(10, 20), increment(30, 40)]);
         let early = set.plan(RestoreTarget::Revision(9)).unwrap_err().to_string();
         assert!(early.starts_with("the oldest full snapshot is at record 10 (1970-01-01T00:00:00.0"), "{early}");
@@ -273,8 +273,8 @@ mod tests {
     fn an_increment_of_another_timeline_does_not_join() {
         let forked = Entry { after_chain: "another".into(), ..increment(10, 20) };
         let later = Entry { epoch: 2, ..increment(10, 20) };
-        for stranger in [forked, later] {
-            assert!(!full(10).is_base_of(&stranger));
+        for unrelated in [forked, later] {
+            assert!(!full(10).is_base_of(&unrelated));
         }
         assert!(full(10).is_base_of(&increment(10, 20)));
     }

@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn who_held_the_ring_once_takes_no_key_over_after_his_root_keys_were_dropped() {
+    fn a_former_keyring_holder_cannot_receive_a_key_after_its_root_keys_are_dropped() {
         let entropy = SeededEntropy::new(7);
         let former = Keyring::generate(&entropy);
         let mut ring = former.duplicate();

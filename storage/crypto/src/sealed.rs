@@ -288,7 +288,7 @@ mod tests {
 
     #[test]
     fn a_blob_that_was_moved_is_refused() {
-        let elsewhere = [
+        let other_bindings = [
             Binding::new(Purpose::Row).bytes(b"cluster").u64(8),
             Binding::new(Purpose::Row).bytes(b"clusteR").u64(7),
             Binding::new(Purpose::Row).u64(7).bytes(b"cluster"),
@@ -296,7 +296,7 @@ mod tests {
             Binding::new(Purpose::Row).bytes(b"cluster").u64(7).bytes(b""),
             Binding::new(Purpose::Row).bytes(b"clus").bytes(b"ter").u64(7),
         ];
-        for binding in elsewhere {
+        for binding in other_bindings {
             assert_eq!(open(&key(), &binding, &blob()).unwrap_err(), OpenError::DamagedOrMoved, "{binding:?}");
         }
     }

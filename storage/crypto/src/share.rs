@@ -220,8 +220,8 @@ mod tests {
                 let mut typed = text[..position].to_owned();
                 typed.push(replacement);
                 typed.push_str(&text[position + 1..]);
-                let said = refusal(&typed);
-                assert!(said.starts_with("the share was mistyped"), "{position} {replacement}: {said}");
+                let message = refusal(&typed);
+                assert!(message.starts_with("the share was mistyped"), "{position} {replacement}: {message}");
                 changes += 1;
             }
         }
@@ -248,11 +248,11 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_share_is_said_to_be_none_and_never_repeated() {
+    fn text_that_is_not_a_share_is_refused_without_being_quoted() {
         for text in ["", "hfs1", "hunter2", "hfs-abc", "hvs-secretsecret", "é-x"] {
-            let said = refusal(text);
-            assert!(said.starts_with("this is not a share"), "{text}: {said}");
-            assert!(text.len() < 6 || !said.contains(text), "{said}");
+            let message = refusal(text);
+            assert!(message.starts_with("this is not a share"), "{text}: {message}");
+            assert!(text.len() < 6 || !message.contains(text), "{message}");
         }
         assert!(refusal("hfs2-abc").contains("newer"));
         let long = refusal(&format!("hfs1-{}", "a".repeat(10_000)));

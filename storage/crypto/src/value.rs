@@ -141,8 +141,8 @@ mod tests {
 
     #[test]
     fn a_value_opens_in_no_other_environment_or_cluster() {
-        let elsewhere = [ValueScope { environment: [3; 16], ..SCOPE }, ValueScope { cluster: [3; 16], ..SCOPE }];
-        for scope in elsewhere {
+        let other_scopes = [ValueScope { environment: [3; 16], ..SCOPE }, ValueScope { cluster: [3; 16], ..SCOPE }];
+        for scope in other_scopes {
             assert_eq!(value().open(&kek(), &scope).unwrap_err(), OpenError::DamagedOrMoved);
         }
         assert_eq!(value().open(&Key::from_bytes([8; 32]), &SCOPE).unwrap_err(), OpenError::WrongKey);

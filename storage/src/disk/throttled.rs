@@ -181,9 +181,9 @@ mod tests {
     fn a_file_reads_as_it_is_and_takes_its_time() {
         let bytes: Vec<u8> = (0..3 * CHUNK_BYTES + 17).map(|at| (at % 251) as u8).collect();
         let pace = Arc::new(ReadThrottle::new(4 << 20));
-        let (_, unhurried) = disk_with(&bytes, &pace);
+        let (_, throttled) = disk_with(&bytes, &pace);
         let began = Instant::now();
-        let read = read_all(&*unhurried.open(Path::new("/d/file")).unwrap(), u64::MAX).unwrap();
+        let read = read_all(&*throttled.open(Path::new("/d/file")).unwrap(), u64::MAX).unwrap();
         assert!(read == bytes);
         assert_eq!(pace.bytes(), bytes.len() as u64);
         // 0.19 s at this pace, less what was saved up.
@@ -191,10 +191,10 @@ mod tests {
     }
 
     #[test]
-    fn whoever_waits_is_told_when_the_pace_ends() {
+    fn cancelling_the_throttle_wakes_a_waiting_reader() {
         let pace = Arc::new(ReadThrottle::new(1));
-        let (_, unhurried) = disk_with(&[1; 4096], &pace);
-        let reader = std::thread::spawn(move || read_all(&*unhurried.open(Path::new("/d/file")).unwrap(), u64::MAX).map(drop));
+        let (_, throttled) = disk_with(&[1; 4096], &pace);
+        let reader = std::thread::spawn(move || read_all(&*throttled.open(Path::new("/d/file")).unwrap(), u64::MAX).map(drop));
         pace.cancel();
         assert_eq!(reader.join().unwrap().unwrap_err().kind(), io::ErrorKind::Interrupted);
         assert!(pace.sleep(Duration::from_secs(3600)));

@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn a_link_that_only_the_newest_segment_carries_is_held_against_the_records_before_it() {
+    fn the_chain_link_in_the_newest_segment_is_verified_against_the_earlier_records() {
         let block = Block::new(1, [1; 32], vec![Bytes::from_static(b"one"), Bytes::from_static(b"two")]);
         for (carried, is_sound) in [(block.chain_after, true), ([9; 32], false)] {
             let disk = Arc::new(MemoryDisk::new());
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn a_journal_whose_segments_start_in_disorder_is_refused() {
+    fn a_journal_with_segments_out_of_order_is_refused() {
         assert_eq!(opened([7, 7]).unwrap(), JournalHead { first_seq: 7, next_seq: 7, chain: [1; 32] });
         let refused = opened([9, 7]).unwrap_err().to_string();
         assert!(refused.contains("it starts at record 7, the segment before it at 9"), "{refused}");

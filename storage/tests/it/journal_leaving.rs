@@ -1,4 +1,4 @@
-//! Segments that leave a node: what they held is read elsewhere as it was, and the journal goes on without them.
+//! Archived segments: a copy reads back unchanged outside the node, and the journal continues without them.
 
 use std::{path::Path, sync::Arc};
 
@@ -29,7 +29,7 @@ fn opened(disk: &MemoryDisk, digest: &[u8; 32], identity_key: &Key) -> Result<Co
 }
 
 #[test]
-fn a_copied_segment_reads_elsewhere_as_it_was_and_no_changed_one_does() {
+fn a_copied_segment_reads_back_unchanged_and_a_tampered_one_is_refused() {
     let disk = MemoryDisk::new();
     let (journal, identity) = node(&disk);
     let spans = journal.spans();

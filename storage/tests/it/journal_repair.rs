@@ -1,4 +1,4 @@
-//! The journal mended: records put back in front of the first, and damaged segments replaced, from another node's records.
+//! Repairing the journal from another node's records: prepending missing records and replacing damaged segments.
 
 use std::{path::Path, sync::Arc, time::Duration};
 

@@ -65,7 +65,7 @@ fn a_file_that_cannot_be_opened_for_a_moment_makes_no_database_unusable() {
 }
 
 #[test]
-fn rows_that_a_database_is_filled_with_are_read_back_and_it_is_not_whole_before_somebody_says_so() {
+fn bulk_loaded_rows_read_back_and_the_database_is_incomplete_until_it_is_marked() {
     let directory = tempfile::tempdir().unwrap();
     let database = Arc::new(open(&directory.path().join("db")).unwrap());
     let keys: Vec<String> = (0..5000).map(|number| format!("row/{number}")).collect();
@@ -148,12 +148,12 @@ fn nothing_readable_is_on_the_disk() {
 fn another_key_name_or_node_opens_no_row() {
     let dir = tempfile::tempdir().unwrap();
     open(dir.path()).unwrap().apply(vec![put("sa", "b")], 1).unwrap();
-    let elsewhere = [
+    let mismatched = [
         Database::open(dir.path(), &key(), OWNER, "staging", DatabaseOptions::default()),
         Database::open(dir.path(), &key(), storage::Owner { node: 8, ..OWNER }, "production", DatabaseOptions::default()),
         Database::open(dir.path(), &storage_crypto::Key::from_bytes([1; 32]), OWNER, "production", DatabaseOptions::default()),
     ];
-    for opened in elsewhere {
+    for opened in mismatched {
         assert!(matches!(opened, Err(MaterializedError::Damaged { .. })));
     }
 }

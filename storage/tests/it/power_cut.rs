@@ -279,8 +279,8 @@ impl Drop for Killed {
 }
 
 fn run_and_cut(fs: &LoopFs, cut: u64, in_flight: u64, run_for: Duration, figures: &mut Figures) {
-    let elsewhere = tempfile::tempdir().unwrap();
-    let ack_file: PathBuf = elsewhere.path().join("acks");
+    let ack_directory = tempfile::tempdir().unwrap();
+    let ack_file: PathBuf = ack_directory.path().join("acks");
     File::create(&ack_file).unwrap();
     let child = Command::new(std::env::current_exe().unwrap())
         .args(["power_cut::child_writes_until_the_power_is_cut", "--exact", "--nocapture"])

@@ -175,7 +175,7 @@ fn exchanged_repeated_and_added_chunks_are_refused() {
 }
 
 #[test]
-fn what_is_wrong_is_said_in_words() {
+fn snapshot_errors_describe_the_problem() {
     let whole = written(10);
     let disk = damaged(&whole, |_| ());
     let other = SnapshotReader::open(&disk, Path::new(PATH), &Key::from_bytes([9; 32])).unwrap();
@@ -217,7 +217,7 @@ fn a_snapshot_is_there_whole_or_not_at_all() {
 }
 
 #[test]
-fn a_changed_file_with_mended_checksums_is_refused_for_its_signature() {
+fn a_changed_file_with_recomputed_checksums_fails_the_signature_check() {
     let whole = written(10);
     let start = 12 + u32::from_be_bytes(whole[8..12].try_into().unwrap()) as usize;
     let len = 9 + u32::from_be_bytes(whole[start + 1..start + 5].try_into().unwrap()) as usize;

@@ -45,7 +45,7 @@ enum Outcome {
 }
 
 #[test]
-fn damage_where_a_later_frame_vouches_for_what_stood_there_is_always_refused() {
+fn damage_in_a_range_that_a_later_frame_marks_as_durable_is_always_refused() {
     let whole = written(false);
     let mut tried = 0;
     for (at_file, (path, bytes)) in whole.iter().enumerate() {

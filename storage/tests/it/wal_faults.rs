@@ -214,7 +214,7 @@ fn reading_goes_on_while_others_append_and_purge() {
 }
 
 #[test]
-fn a_full_disk_refuses_and_loses_nothing_and_the_log_goes_on_when_there_is_room_again() {
+fn a_full_disk_refuses_writes_loses_nothing_and_recovers_when_space_is_freed() {
     let Some(fs) = LoopFs::create(24) else { return };
     let dir = fs.mount.join("wal");
     let ballast = fs.mount.join("ballast");

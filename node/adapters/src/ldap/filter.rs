@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn whatever_somebody_calls_himself_is_one_value() {
+    fn special_characters_in_a_username_cannot_change_the_filter() {
         let usual = "(|(memberUid={{.Username}})(member={{ .UserDN }}))";
         for name in ["ana", "*", "a)(uid=*", "\\2a", "{{.UserDN}}", "ana*"] {
             let found = parse_filter(usual, &[("Username", name), ("UserDN", "uid=x,dc=y")]).unwrap();

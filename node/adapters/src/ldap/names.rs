@@ -93,7 +93,7 @@ mod tests {
 
     #[test]
     fn a_name_stays_one_value_whatever_signs_it_has() {
-        for (name, told) in [
+        for (name, escaped) in [
             ("ana", "ana"),
             ("ana,ou=admins", "ana\\,ou\\=admins"),
             (" #ana ", "\\20#ana\\20"),
@@ -101,7 +101,7 @@ mod tests {
             ("a\\b\"c+d;e<f>g", "a\\\\b\\\"c\\+d\\;e\\<f\\>g"),
             ("ö\0", "\\c3\\b6\\00"),
         ] {
-            assert_eq!(escape(name), told, "{name}");
+            assert_eq!(escape(name), escaped, "{name}");
             let whole = format!("uid={},dc=example", escape(name));
             let read = parse_dn(&whole).unwrap();
             assert_eq!((read.len(), read[0].1.as_str()), (2, name), "{whole}");
@@ -110,7 +110,7 @@ mod tests {
 
     #[test]
     fn a_group_is_called_by_its_common_name() {
-        for (name, told) in [
+        for (name, escaped) in [
             ("cn=ops,ou=groups,dc=example", "ops"),
             ("OU=a+CN=Domain\\, Admins,DC=example", "Domain, Admins"),
             ("ops", "ops"),
@@ -118,7 +118,7 @@ mod tests {
             ("ou=ops,dc=example", "ou=ops,dc=example"),
             ("cn=a\\", "cn=a\\"),
         ] {
-            assert_eq!(common_name(name), told);
+            assert_eq!(common_name(name), escaped);
         }
     }
 

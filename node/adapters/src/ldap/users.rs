@@ -290,7 +290,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_person_has_one_name_however_he_writes_it() {
+    async fn every_spelling_of_a_username_resolves_to_the_same_name() {
         let by_uid = directory(served().await);
         let by_mail = Directory { user_filter: "(|(uid={{.Username}})(mail={{.Username}}))".into(), ..directory(served().await) };
         let alone = Directory { discover_dn: false, ..directory(served().await) };
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn groups_know_one_person_by_one_name_however_he_writes_it() {
+    async fn every_spelling_of_a_username_resolves_to_the_same_groups() {
         let directory = Directory {
             user_attr: "cn".into(),
             user_filter: "(|(uid={{.Username}})(mail={{.Username}}))".into(),
@@ -348,7 +348,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_directory_is_asked_as_much_about_somebody_whom_it_does_not_know() {
+    async fn known_and_unknown_users_cause_the_same_number_of_directory_queries() {
         let questions = Arc::<AtomicUsize>::default();
         let by_uid = directory(counting(questions.clone()).await);
         let called_otherwise = directory(counting(questions.clone()).await);

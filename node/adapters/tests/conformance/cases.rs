@@ -68,17 +68,17 @@ pub(crate) fn shows_no_password(log: &str) {
 }
 
 pub(crate) async fn all_hold(world: &World) {
-    nothing_is_missing_with_the_rights_of_the_manual(world).await;
+    the_documented_privileges_are_sufficient(world).await;
     a_password_changes_at_once_and_may_be_set_again(world).await;
     any_text_is_a_password(world).await;
     no_user_is_made_by_mistake(world).await;
-    the_second_user_has_the_rights_of_the_first(world).await;
-    whoever_is_shut_out_gets_in_again_after_set(world).await;
+    the_second_user_has_the_privileges_of_the_first(world).await;
+    setting_a_password_unlocks_a_locked_user(world).await;
     a_user_for_a_while_comes_and_goes(world).await;
     the_administrator_rotates_itself_and_never_locks_itself_out(world).await;
 }
 
-async fn nothing_is_missing_with_the_rights_of_the_manual(world: &World) {
+async fn the_documented_privileges_are_sufficient(world: &World) {
     assert_eq!(world.outside.check(&["app", "app_next"]).await, Ok(Vec::new()));
     let missing = world.outside.check(&["nobody_here"]).await.unwrap();
     assert!(missing.iter().any(|missing| missing.contains("nobody_here")), "{missing:?}");
@@ -120,7 +120,7 @@ async fn no_user_is_made_by_mistake(world: &World) {
     refused(outside.lock_user("two\nlines").await);
 }
 
-async fn the_second_user_has_the_rights_of_the_first(world: &World) {
+async fn the_second_user_has_the_privileges_of_the_first(world: &World) {
     let World { outside, client, odd_name, .. } = world;
     outside.set_password(&login("app", "of-the-first"), None).await.unwrap();
     for next in ["app_next", odd_name] {
@@ -135,7 +135,7 @@ async fn the_second_user_has_the_rights_of_the_first(world: &World) {
     // Back again: the first is set like the second, and loses nothing.
     outside.set_password(&login("app", "the-first-again"), Some("app_next")).await.unwrap();
     assert!(client.may_use("app", "the-first-again", "invoices") && client.may_use("app_next", "of-the-second", "invoices"));
-    // Whoever may log in is taken for somebody else, until it has had its turn.
+    // A user that can log in is assumed to belong to someone else until rotation has used it.
     let taken = outside.can_alternate("app_next", "app").await.unwrap();
     outside.lock_user("app_next").await.unwrap();
     assert_eq!(outside.can_alternate("app_next", "app").await, Ok(taken.map(|_| true)));
@@ -143,7 +143,7 @@ async fn the_second_user_has_the_rights_of_the_first(world: &World) {
     assert_eq!(outside.can_alternate("nobody_here", "app").await, Ok(taken.map(|_| true)));
 }
 
-async fn whoever_is_shut_out_gets_in_again_after_set(world: &World) {
+async fn setting_a_password_unlocks_a_locked_user(world: &World) {
     let World { outside, client, .. } = world;
     let login = login("app", "before-the-end");
     outside.set_password(&login, None).await.unwrap();
@@ -171,9 +171,9 @@ async fn whoever_is_shut_out_gets_in_again_after_set(world: &World) {
 
 async fn a_user_for_a_while_comes_and_goes(world: &World) {
     let World { outside, client, role, .. } = world;
-    let rights = Privileges { role: (*role).to_owned() };
+    let privileges = Privileges { role: (*role).to_owned() };
     for password in ["of-the-guest", "of-the-guest-again"] {
-        outside.create(&login("guest", password), &rights, LATER).await.unwrap();
+        outside.create(&login("guest", password), &privileges, LATER).await.unwrap();
         assert!(client.may_use("guest", password, "orders"));
     }
     let session = client.stay("guest", "of-the-guest-again");

@@ -40,8 +40,8 @@ pub(crate) async fn a_replica_is_refused(outside: &dyn RotationTarget) {
 
 /// Where users are replicated, ending them on a replica would not end them on the primary.
 pub(crate) async fn a_replica_ends_nothing(outside: &dyn RotationTarget) {
-    let rights = Privileges { role: "readers".to_owned() };
-    assert!(refused(outside.create(&login("guest", "Never-set-1"), &rights, 4_000_000_000).await).contains("primary"));
+    let privileges = Privileges { role: "readers".to_owned() };
+    assert!(refused(outside.create(&login("guest", "Never-set-1"), &privileges, 4_000_000_000).await).contains("primary"));
     assert!(refused(outside.remove("not_replicated_yet").await).contains("primary"));
     assert!(refused(outside.lock_user("app").await).contains("primary"));
     assert!(refused(outside.end_sessions("app").await).contains("primary"));

@@ -1,4 +1,4 @@
-//! The twin keeps the promises of the real ones.
+//! The fake target passes the same conformance cases as the real ones.
 
 use node_adapters::TargetError;
 use node_adapters::fake::{FakeTarget, InjectedFault};
@@ -30,44 +30,44 @@ impl Session for Stayed {
     }
 }
 
-fn twin() -> FakeTarget {
-    let twin = FakeTarget::new("holdfast", "of-the-administrator");
-    twin.add_user("app", "of-the-app");
-    twin.grant("app", "orders");
-    twin.grant("readers", "orders");
-    twin
+fn fake_target() -> FakeTarget {
+    let target = FakeTarget::new("holdfast", "of-the-administrator");
+    target.add_user("app", "of-the-app");
+    target.grant("app", "orders");
+    target.grant("readers", "orders");
+    target
 }
 
 #[tokio::test]
-async fn the_twin_conforms() {
-    let twin = twin();
-    let connected = twin.clone();
+async fn the_fake_target_conforms() {
+    let target = fake_target();
+    let connected = target.clone();
     all_hold(&World {
-        outside: twin.connect(login("holdfast", "of-the-administrator")),
+        outside: target.connect(login("holdfast", "of-the-administrator")),
         again: Box::new(move |password| connected.connect(login("holdfast", password))),
         administrator: ("holdfast", "of-the-administrator"),
         role: "readers",
         odd_name: "o'brien \"the` app\\",
-        client: Box::new(InMemory(twin)),
+        client: Box::new(InMemory(target)),
     })
     .await;
 }
 
 #[tokio::test]
-async fn the_twin_fails_as_it_is_told() {
-    let twin = twin();
-    let outside = twin.connect(login("holdfast", "of-the-administrator"));
-    twin.inject_faults([InjectedFault::RequestLost, InjectedFault::ResponseLost, InjectedFault::Refused("no".to_owned())]);
+async fn the_fake_target_fails_with_the_injected_faults() {
+    let target = fake_target();
+    let outside = target.connect(login("holdfast", "of-the-administrator"));
+    target.inject_faults([InjectedFault::RequestLost, InjectedFault::ResponseLost, InjectedFault::Refused("no".to_owned())]);
     let old = login("app", "of-the-app");
     let new = login("app", "the-next");
     assert!(matches!(outside.set_password(&new, None).await, Err(TargetError::Unavailable(_))));
-    assert!(twin.active_logins().contains(&("app".to_owned(), "of-the-app".to_owned())));
+    assert!(target.active_logins().contains(&("app".to_owned(), "of-the-app".to_owned())));
     assert!(matches!(outside.set_password(&new, None).await, Err(TargetError::Unavailable(_))));
-    assert!(twin.active_logins().contains(&("app".to_owned(), "the-next".to_owned())));
+    assert!(target.active_logins().contains(&("app".to_owned(), "the-next".to_owned())));
     assert_eq!(outside.set_password(&old, None).await, Err(TargetError::Refused("no".to_owned())));
-    twin.stop();
+    target.stop();
     assert!(matches!(outside.test(&new).await, Err(TargetError::Unavailable(_))));
-    twin.start();
+    target.start();
     assert_eq!(outside.test(&new).await, Ok(true));
-    assert_eq!(twin.calls(), ["set app", "set app", "test app"]);
+    assert_eq!(target.calls(), ["set app", "set app", "test app"]);
 }

@@ -4,7 +4,7 @@ use node_adapters::{Endpoint, Privileges, Tls, connect};
 
 use crate::authority::Authority;
 use crate::cases::{Client, login, refused};
-use crate::cut::{Way, a_late_change_is_none, every_break_is_mended};
+use crate::cut::{Way, a_late_change_is_none, a_retry_recovers_from_every_disconnect};
 use crate::mysql_family::server::{Database, Flavor, place};
 use crate::page::PASSWORD;
 use crate::servers::until;
@@ -39,7 +39,7 @@ async fn all_accounts_of_a_user_change_and_other_ways_to_log_in_stay() {
 }
 
 #[tokio::test]
-async fn rights_without_a_role_follow_the_first_user() {
+async fn directly_granted_privileges_are_copied_from_the_first_user() {
     let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let shell = server.shell();
     let outside = server.outside("holdfast", PASSWORD);
@@ -57,12 +57,12 @@ async fn rights_without_a_role_follow_the_first_user() {
 }
 
 #[tokio::test]
-async fn what_would_stop_working_without_its_maker_is_named() {
+async fn a_user_that_defines_a_view_is_locked_but_not_dropped_and_the_error_names_the_view() {
     let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let shell = server.shell();
     let outside = server.outside("holdfast", PASSWORD);
-    let rights = Privileges { role: "readers".to_owned() };
-    outside.create(&login("guest", "of-the-guest"), &rights, 4_000_000_000).await.unwrap();
+    let privileges = Privileges { role: "readers".to_owned() };
+    outside.create(&login("guest", "of-the-guest"), &privileges, 4_000_000_000).await.unwrap();
     assert!(shell.owner("SHOW CREATE USER guest@'%'").contains("PASSWORD EXPIRE INTERVAL"));
     shell.owner("CREATE DEFINER = guest@'%' VIEW shop.seen AS SELECT id FROM shop.orders; GRANT SELECT ON shop.* TO holdfast");
     let why = refused(outside.remove("guest").await);
@@ -73,7 +73,7 @@ async fn what_would_stop_working_without_its_maker_is_named() {
 }
 
 #[tokio::test]
-async fn the_commands_that_mariadb_is_said_to_need_are_enough() {
+async fn the_grants_that_the_check_suggests_for_mariadb_are_sufficient() {
     let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let shell = server.shell();
     shell.owner("CREATE USER weak IDENTIFIED BY 'of-the-weak'; DROP ROLE shop_app");
@@ -86,12 +86,12 @@ async fn the_commands_that_mariadb_is_said_to_need_are_enough() {
     assert_eq!(outside.check(&["app"]).await, Ok(Vec::new()));
     outside.set_password(&login("app", "allowed-now"), None).await.unwrap();
     outside.end_sessions("app").await.unwrap();
-    // A user that is its own administrator needs no right at all.
+    // A user that is its own administrator needs no privileges.
     let own = server.outside("app", "allowed-now");
     assert_eq!(own.check(&["app"]).await, Ok(Vec::new()));
     own.set_password(&login("app", "by-itself"), None).await.unwrap();
     assert_eq!(own.test(&login("app", "by-itself")).await, Ok(true));
-    // Amazon RDS has a procedure instead of the right to end sessions.
+    // Amazon RDS provides a procedure instead of the privilege to kill sessions.
     shell.owner("REVOKE CONNECTION ADMIN ON *.* FROM weak; CREATE PROCEDURE mysql.rds_kill(IN session BIGINT) KILL session; GRANT EXECUTE ON PROCEDURE mysql.rds_kill TO weak");
     let mut session = shell.stay("app", "by-itself").unwrap();
     assert_eq!(outside.check(&["app"]).await, Ok(Vec::new()));
@@ -100,7 +100,7 @@ async fn the_commands_that_mariadb_is_said_to_need_are_enough() {
 }
 
 #[tokio::test]
-async fn a_server_that_judges_passwords_is_shown_them() {
+async fn the_password_policy_of_the_server_applies_to_new_passwords() {
     let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let shell = server.shell();
     let outside = server.outside("holdfast", PASSWORD);
@@ -120,7 +120,7 @@ async fn wherever_mariadb_breaks_off_one_password_works() {
     let way = Way::to(server.server.port).await;
     let broken = connect(place(way.port), login("holdfast", PASSWORD), webhooks());
     let whole = server.outside("holdfast", PASSWORD);
-    every_break_is_mended(&way, &*broken, &*whole, Some("app")).await;
+    a_retry_recovers_from_every_disconnect(&way, &*broken, &*whole, Some("app")).await;
     let other = Tls::Verified { ca_pem: Some(Authority::new().pem()) };
     let mistrusting = connect(Endpoint { tls: other, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks());
     let why = refused(mistrusting.test(&login("app", "any-password")).await);

@@ -5,7 +5,7 @@ pub(crate) mod server;
 use node_adapters::{Endpoint, Privileges, Tls, connect};
 
 use crate::cases::{Client, World, all_hold, login, refused, shows_no_password};
-use crate::cut::{Way, every_break_is_mended};
+use crate::cut::{Way, a_retry_recovers_from_every_disconnect};
 use crate::end_state::{a_replica_ends_nothing, a_replica_is_refused, end_state_holds};
 use crate::page::PASSWORD;
 use crate::servers::{free_port, until};
@@ -76,7 +76,7 @@ async fn works_as_servers_are_really_set_up(flavor: Flavor) {
     if flavor == Flavor::Mysql {
         let way = Way::to(server.server.port).await;
         let broken = connect(place(way.port), login("holdfast", PASSWORD), webhooks());
-        every_break_is_mended(&way, &*broken, &*server.outside("holdfast", PASSWORD), Some("app")).await;
+        a_retry_recovers_from_every_disconnect(&way, &*broken, &*server.outside("holdfast", PASSWORD), Some("app")).await;
         a_generated_certificate_is_refused_for_having_no_name(&server).await;
     }
 }

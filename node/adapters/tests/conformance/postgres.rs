@@ -8,7 +8,7 @@ use node_adapters::{Endpoint, Kind, Privileges, RotationTarget, Tls, connect};
 use crate::applications::stay;
 use crate::authority::{AUTHORITY, Authority};
 use crate::cases::{Client, Session, World, all_hold, login, refused, shows_no_password};
-use crate::cut::{Way, a_late_change_is_none, every_break_is_mended};
+use crate::cut::{Way, a_late_change_is_none, a_retry_recovers_from_every_disconnect};
 use crate::end_state::{Owner, a_replica_ends_nothing, a_replica_is_refused, end_state_holds};
 use crate::page::{PASSWORD, commands};
 use crate::servers::{Server, as_nobody, folder, free_port, hand_over, install_cached, installed, run, until};
@@ -98,9 +98,9 @@ pub(crate) fn server() -> Option<Server> {
 }
 
 fn make(initdb: &Path, folder: &Path) {
-    let making = as_nobody(initdb);
+    let initdb_command = as_nobody(initdb);
     let options = ["-U", "postgres", "--auth=trust", "--no-sync", "--no-instructions", "--locale=C", "-E", "UTF8", "-D"];
-    run(Command::new(&making[0]).args(&making[1..]).args(options).arg(folder.join("data")).current_dir(folder));
+    run(Command::new(&initdb_command[0]).args(&initdb_command[1..]).args(options).arg(folder.join("data")).current_dir(folder));
 }
 
 fn place(port: u16, database: &str) -> Endpoint {
@@ -321,9 +321,9 @@ async fn nothing_that_users_leave_in_postgresql_runs_as_its_administrator() {
     psql.owner("postgres", TRAPS);
     outside.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
     assert_eq!(psql.owner("postgres", "SELECT caller FROM called"), "");
-    // Without a role of its own, a user for a while has nobody to leave a function to.
-    let rights = Privileges { role: "GRANT".to_owned() };
-    outside.create(&login("guest", "of-the-guest"), &rights, 4_000_000_000).await.unwrap();
+    // A dynamic user without a role has no owner to which its functions can be reassigned.
+    let privileges = Privileges { role: "GRANT".to_owned() };
+    outside.create(&login("guest", "of-the-guest"), &privileges, 4_000_000_000).await.unwrap();
     let made = "GRANT CREATE ON SCHEMA public TO PUBLIC; SET ROLE guest; \
                 CREATE FUNCTION runs_as() RETURNS name LANGUAGE sql SECURITY DEFINER AS 'SELECT current_user'";
     psql.owner("postgres", made);
@@ -339,10 +339,10 @@ async fn a_user_for_a_while_leaves_its_tables_to_its_role_and_ends_by_itself() {
     let Some(server) = Postgres::start() else { return };
     let psql = server.psql();
     let outside = server.outside("holdfast", PASSWORD);
-    let rights = Privileges { role: "readers".to_owned() };
-    outside.create(&login("guest", "of-the-guest"), &rights, 1_000_000_000).await.unwrap();
+    let privileges = Privileges { role: "readers".to_owned() };
+    outside.create(&login("guest", "of-the-guest"), &privileges, 1_000_000_000).await.unwrap();
     assert_eq!(outside.test(&login("guest", "of-the-guest")).await, Ok(false), "its time is over");
-    outside.create(&login("guest", "of-the-guest"), &rights, 4_000_000_000).await.unwrap();
+    outside.create(&login("guest", "of-the-guest"), &privileges, 4_000_000_000).await.unwrap();
     for database in ["postgres", "open"] {
         let made =
             "GRANT CREATE ON SCHEMA public TO readers; SET ROLE guest; CREATE TABLE notes (id int); GRANT SELECT ON notes TO app";
@@ -352,8 +352,8 @@ async fn a_user_for_a_while_leaves_its_tables_to_its_role_and_ends_by_itself() {
     for database in ["postgres", "open"] {
         assert_eq!(psql.owner(database, "SELECT tableowner FROM pg_tables WHERE tablename = 'notes'"), "readers");
     }
-    // A database that nobody gets into keeps the user.
-    outside.create(&login("guest", "of-the-guest"), &rights, 4_000_000_000).await.unwrap();
+    // A database that accepts no connections prevents the removal of the user.
+    outside.create(&login("guest", "of-the-guest"), &privileges, 4_000_000_000).await.unwrap();
     psql.owner("trusting", "GRANT CREATE ON SCHEMA public TO readers; SET ROLE guest; CREATE TABLE notes (id int)");
     psql.owner("postgres", "ALTER DATABASE trusting ALLOW_CONNECTIONS false");
     let why = refused(outside.remove("guest").await);
@@ -364,7 +364,7 @@ async fn a_user_for_a_while_leaves_its_tables_to_its_role_and_ends_by_itself() {
 }
 
 #[tokio::test]
-async fn the_commands_that_postgresql_is_said_to_need_are_enough() {
+async fn the_grants_that_the_check_suggests_for_postgresql_are_sufficient() {
     let Some(server) = Postgres::start() else { return };
     let psql = server.psql();
     psql.owner("postgres", "CREATE ROLE weak LOGIN PASSWORD 'of-the-weak'");
@@ -378,7 +378,7 @@ async fn the_commands_that_postgresql_is_said_to_need_are_enough() {
     outside.set_password(&login("app", "allowed-now"), None).await.unwrap();
     outside.set_password(&login("app_next", "allowed-now"), Some("app")).await.unwrap();
     outside.end_sessions("app").await.unwrap();
-    // A user that is its own administrator needs no right at all.
+    // A user that is its own administrator needs no privileges.
     let own = server.outside("app", "allowed-now");
     assert_eq!(own.check(&["app"]).await, Ok(Vec::new()));
     own.set_password(&login("app", "by-itself"), None).await.unwrap();
@@ -420,7 +420,7 @@ async fn wherever_postgresql_breaks_off_one_password_works() {
     let way = Way::to(server.server.port).await;
     let broken = connect(place(way.port, "postgres"), login("holdfast", PASSWORD), webhooks());
     let whole = server.outside("holdfast", PASSWORD);
-    every_break_is_mended(&way, &*broken, &*whole, Some("app")).await;
+    a_retry_recovers_from_every_disconnect(&way, &*broken, &*whole, Some("app")).await;
     crate::servers::killed_in_the_middle(&mut server.server, &*whole).await;
     server.wait();
     whole.set_password(&login("app", "after the crash"), None).await.unwrap();

@@ -7,7 +7,7 @@ use node_adapters::{Endpoint, Kind, RotationTarget, Tls, connect};
 use crate::applications::stay;
 use crate::authority::AUTHORITY;
 use crate::cases::{Client, Session, World, all_hold, login, refused};
-use crate::cut::{Way, every_break_is_mended};
+use crate::cut::{Way, a_retry_recovers_from_every_disconnect};
 use crate::end_state::{Owner, a_replica_is_refused, end_state_holds};
 use crate::page::{PASSWORD, commands};
 use crate::servers::{Server, as_nobody, folder, free_port, hand_over, installed, run, until};
@@ -210,7 +210,7 @@ async fn wherever_redis_breaks_off_one_password_works_and_a_restart_remembers_it
         let way = Way::to(server.server.port).await;
         let broken = connect(place(&[way.port]), login("holdfast", PASSWORD), webhooks());
         let whole = server.outside();
-        every_break_is_mended(&way, &*broken, &*whole, None).await;
+        a_retry_recovers_from_every_disconnect(&way, &*broken, &*whole, None).await;
         let last = login("app", "before the crash");
         whole.set_password(&last, None).await.unwrap();
         crate::servers::killed_in_the_middle(&mut server.server, &*whole).await;

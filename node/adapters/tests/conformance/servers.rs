@@ -22,7 +22,7 @@ kill -s "$signal" "$server" 2> /dev/null; kill -s CONT "$server" 2> /dev/null
 wait "$server" 2> /dev/null
 [ "$word" = keep ] || rm -rf "$folder"
 "#;
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// Ports for test servers. The system gives higher ones to outgoing connections: such a connection could take the port of a server that has
 /// not started yet.
 const PORTS: std::ops::Range<u32> = 8_200..12_000;
@@ -159,7 +159,7 @@ pub(crate) fn first_line(output: std::process::ChildStdout) -> String {
 pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let begun = Instant::now();
     while !is_so() {
-        assert!(begun.elapsed() < PATIENCE, "waited in vain until {what}");
+        assert!(begun.elapsed() < WAIT_TIMEOUT, "waited in vain until {what}");
         std::thread::sleep(Duration::from_millis(20));
     }
 }
@@ -167,8 +167,8 @@ pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
 /// Runs a program that has to succeed.
 pub(crate) fn run(command: &mut Command) -> String {
     let done = command.output().unwrap();
-    let said = String::from_utf8_lossy(&done.stderr).into_owned();
-    assert!(done.status.success(), "{command:?}: {said}{}", String::from_utf8_lossy(&done.stdout));
+    let stderr = String::from_utf8_lossy(&done.stderr).into_owned();
+    assert!(done.status.success(), "{command:?}: {stderr}{}", String::from_utf8_lossy(&done.stdout));
     String::from_utf8_lossy(&done.stdout).into_owned()
 }
 

@@ -1,4 +1,4 @@
-//! Systems that are not there, or are not what they were said to be.
+//! Targets that are unreachable, or that speak another protocol than the configured one.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -56,7 +56,7 @@ async fn a_system_that_does_not_answer_is_given_up_after_the_limit() {
 }
 
 #[tokio::test]
-async fn a_system_that_speaks_something_else_is_told_apart_and_takes_nothing_down() {
+async fn a_server_with_another_protocol_causes_an_error_and_no_crash() {
     let other = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = other.local_addr().unwrap().port();
     tokio::spawn(async move {

@@ -242,16 +242,16 @@ mod tests {
     fn a_snapshot_on_another_disk_is_copied() {
         let directory = tempfile::tempdir().unwrap();
         // It lies on no disk that a link could be made from.
-        let elsewhere = Path::new("/proc/version");
+        let other_file_system = Path::new("/proc/version");
         let held = directory.path().join("0.making");
-        link_or_copy(elsewhere, &held).unwrap();
-        assert_eq!(std::fs::read(held).unwrap(), std::fs::read(elsewhere).unwrap());
+        link_or_copy(other_file_system, &held).unwrap();
+        assert_eq!(std::fs::read(held).unwrap(), std::fs::read(other_file_system).unwrap());
         let gone = link_or_copy(&directory.path().join("gone"), &directory.path().join("1.making"));
         assert_eq!(gone.unwrap_err().kind(), io::ErrorKind::NotFound);
     }
 
     #[test]
-    fn no_copy_takes_the_room_that_the_log_needs() {
+    fn a_snapshot_copy_is_refused_if_it_would_use_the_space_that_the_log_needs() {
         assert!(check_free_space(2 << 30, 1 << 30).is_ok());
         let refused = check_free_space(1 << 30, 1 << 30).unwrap_err();
         assert_eq!(refused.to_string(), "the snapshot has 1024 MiB, but only 1024 MiB are free for a copy");

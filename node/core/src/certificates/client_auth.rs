@@ -190,7 +190,7 @@ mod tests {
         let client = client.with_client_auth_cert(chain.clone(), shown.1).unwrap();
         let (near, far) = tokio::io::duplex(64 << 10);
         let name = ServerName::try_from("a.example.org").unwrap();
-        let asking = async {
+        let connecting = async {
             let mut stream = TlsConnector::from(Arc::new(client)).connect(name, near).await?;
             stream.write_all(b"?").await?;
             stream.read_u8().await
@@ -201,7 +201,7 @@ mod tests {
             stream.write_all(&[asked]).await?;
             stream.flush().await
         };
-        let (asked, answered) = tokio::join!(asking, answering);
+        let (asked, answered) = tokio::join!(connecting, answering);
         assert_eq!(asked.is_ok(), answered.is_ok());
         assert_eq!(node.check(&chain).is_ok(), asked.is_ok(), "an open connection is judged as a new one");
         asked.is_ok()

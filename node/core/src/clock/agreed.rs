@@ -202,7 +202,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_clock_that_leaps_is_believed_only_when_the_others_agree() {
+    async fn a_clock_jump_is_accepted_only_when_the_other_nodes_agree() {
         let machine = Arc::new(Machine::default());
         let clock = AgreedClock::new(machine.clone());
         let begin = clock.now();

@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_wrong_with_a_line_is_told_in_plain_words() {
+    fn a_parse_error_names_the_line_and_the_problem_without_quoting_values() {
         #[derive(Debug, serde::Deserialize)]
         #[serde(deny_unknown_fields)]
         struct Settings {
@@ -96,10 +96,13 @@ mod tests {
             ("id = 1\nowner = 'a'\n", "line 2", "owner is unknown here: use one of id, zone"),
             ("id = 1\nzone = ana:hunter2@proxy\n", "line 2", ""),
         ] {
-            let said = describe_error(text, &toml::from_str::<Settings>(text).unwrap_err());
+            let message = describe_error(text, &toml::from_str::<Settings>(text).unwrap_err());
             assert!(
-                said.contains(line) && said.contains(words) && !said.contains("hunter2") && !said.contains("expected"),
-                "{said}"
+                message.contains(line)
+                    && message.contains(words)
+                    && !message.contains("hunter2")
+                    && !message.contains("expected"),
+                "{message}"
             );
         }
     }

@@ -59,27 +59,27 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn a_batch_waits_until_it_holds_half_of_all_callers() {
-        let mut crowd = BatchDelay::default();
-        assert_eq!(crowd.deadline(1), None);
-        crowd.record_batch(40, WAIT_MAX);
-        assert!(crowd.deadline(24).is_some(), "24 others have asked meanwhile");
-        (0..8).for_each(|_| crowd.record_request());
-        assert_eq!(crowd.deadline(32), None);
-        crowd.record_batch(32, WAIT_MAX);
-        assert!(crowd.deadline(40).is_some(), "32 of the batch before are still being answered");
+        let mut delay = BatchDelay::default();
+        assert_eq!(delay.deadline(1), None);
+        delay.record_batch(40, WAIT_MAX);
+        assert!(delay.deadline(24).is_some(), "24 others have asked meanwhile");
+        (0..8).for_each(|_| delay.record_request());
+        assert_eq!(delay.deadline(32), None);
+        delay.record_batch(32, WAIT_MAX);
+        assert!(delay.deadline(40).is_some(), "32 of the batch before are still being answered");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_few_are_no_crowd_and_nobody_waits_twice_for_those_who_stay_away() {
-        let mut crowd = BatchDelay::default();
+    async fn small_batches_are_not_delayed_and_a_delay_is_not_repeated_after_it_expires() {
+        let mut delay = BatchDelay::default();
         for _ in 0..EXPECTED_MIN {
-            crowd.record_batch(1, WAIT_MAX);
-            assert_eq!(crowd.deadline(1), None, "callers who take their time");
+            delay.record_batch(1, WAIT_MAX);
+            assert_eq!(delay.deadline(1), None, "callers who take their time");
         }
-        crowd.record_batch(40, WAIT_MAX);
+        delay.record_batch(40, WAIT_MAX);
         tokio::time::advance(WAIT_MAX).await;
-        assert_eq!(crowd.deadline(1), None, "it has waited long enough");
-        crowd.record_batch(EXPECTED_MIN - 1, WAIT_MAX);
-        assert_eq!(crowd.deadline(1), None);
+        assert_eq!(delay.deadline(1), None, "it has waited long enough");
+        delay.record_batch(EXPECTED_MIN - 1, WAIT_MAX);
+        assert_eq!(delay.deadline(1), None);
     }
 }

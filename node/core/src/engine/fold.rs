@@ -373,8 +373,8 @@ mod tests {
         let new_bytes = new.payload.clone().unwrap();
         assert!(can_restore(&world.state, &environment, key.0, key.1, &new_bytes), "the record follows");
         let item = Rewrap { path: SecretPath::parse("db/password").unwrap(), secret: key.0, version: key.1, sealed: new };
-        let upkeep = KeysSystemCommand::Rewrap { environment: environment.clone(), items: vec![item] };
-        world.decide(Command::System(Box::new(SystemCommand::Keys(upkeep))));
+        let rewrap = KeysSystemCommand::Rewrap { environment: environment.clone(), items: vec![item] };
+        world.decide(Command::System(Box::new(SystemCommand::Keys(rewrap))));
         assert!(!can_restore(&world.state, &environment, key.0, key.1, old_bytes));
         assert!(can_restore(&world.state, &environment, key.0, key.1, &new_bytes));
         assert!(!can_restore(&world.state, &environment, key.0, 2, &new_bytes), "no such version");

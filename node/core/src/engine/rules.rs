@@ -264,8 +264,8 @@ mod tests {
             ValueRule { json_schema: Some(schema), ..rule() },
             ValueRule { json_schema: Some("{\"planted\": planted".to_owned()), ..rule() },
         ] {
-            let said = check_rule(&rule).unwrap_err().to_string();
-            assert!(!said.contains("planted") && said.len() < 200, "{said}");
+            let message = check_rule(&rule).unwrap_err().to_string();
+            assert!(!message.contains("planted") && message.len() < 200, "{message}");
         }
     }
 
@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_said_of_a_value_never_quotes_it() {
+    fn a_rule_violation_never_quotes_the_value() {
         let planted = "hunter2-planted";
         let schema = r#"{"type":"object","properties":{"port":{"type":"integer"},"password":{"maxLength":3}}}"#;
         let value = fields(&[("port", "\"hunter2-planted\""), ("password", "\"hunter2-planted\"")]);

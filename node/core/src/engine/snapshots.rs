@@ -431,8 +431,8 @@ mod tests {
         let stores = Arc::new(Stores::new(directory.path().join("state"), Key::from_bytes([7; 32]), owner));
         let values = Arc::new(Values::new(stores.clone(), 0));
         let materializer = Materializer::start(stores.clone(), values.clone()).unwrap();
-        let ambient = Platform { disk: Arc::new(MemoryDisk::new()), ..Platform::real() };
-        let snapshots = Snapshots::open(&ambient, PathBuf::from("/snapshots"), world.barrier.clone(), owner, stores).unwrap();
+        let platform = Platform { disk: Arc::new(MemoryDisk::new()), ..Platform::real() };
+        let snapshots = Snapshots::open(&platform, PathBuf::from("/snapshots"), world.barrier.clone(), owner, stores).unwrap();
         let key = values_in(&newer.state).next().unwrap();
         let added = vec![(EnvironmentName::parse("production").unwrap(), key, Arc::new(new.payload.unwrap()))];
         materializer.enqueue(ValueChanges { revision: newer.state.revision().0, added, removed: Vec::new() });

@@ -326,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_of_a_value_says_whose_it_is() {
+    fn the_key_of_a_value_row_identifies_its_secret_and_version() {
         let key = (SecretId(0x0102_0304_0506_0708), 9);
         assert_eq!(row::value_key(&row::payload(key)), Some(key));
         assert_eq!(row::value_key(b"sdb/password"), None);

@@ -73,9 +73,9 @@ mod tests {
             toml::from_str::<Config>(&text).unwrap()
         };
         let here = added(2, "127.0.0.1");
-        let elsewhere = added(3, "10.0.0.3");
+        let remote = added(3, "10.0.0.3");
         assert_eq!((here.node.id, here.listen.client.as_str(), here.backup.to), (2, "127.0.0.1:7109", first.backup.to.clone()));
-        assert_eq!((here.listen.health, elsewhere.listen.health), (None, first.listen.health.clone()));
+        assert_eq!((here.listen.health, remote.listen.health), (None, first.listen.health.clone()));
         let replacement = Config { listen: ListenConfig { health: None, ..first.listen.clone() }, ..first.clone() };
         assert_eq!(inherit(replacement, first.clone()).listen.health, first.listen.health);
         let client = std::fs::read_to_string(kit.join("client.toml")).unwrap();

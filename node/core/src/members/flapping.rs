@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_comes_back_five_times_in_an_hour_is_named_until_somebody_was_told() {
+    fn a_member_that_returns_five_times_in_an_hour_is_flagged_until_an_alert_is_raised() {
         let mut returns = FlapDetector::default();
         let start = Instant::now();
         for minute in [0, 20, 40, 58] {
@@ -82,17 +82,17 @@ mod tests {
     }
 
     #[test]
-    fn somebody_is_told_once_a_day_of_a_member_that_goes_on_and_at_once_when_it_begins_anew() {
+    fn continued_flapping_alerts_once_a_day_and_new_flapping_alerts_at_once() {
         let mut returns = FlapDetector::default();
         let start = Instant::now();
-        let mut told = Vec::new();
+        let mut alert_minutes = Vec::new();
         let two_days = (0..48 * 60).step_by(5);
         for minute in two_days.chain([50 * 60, 50 * 60 + 1, 50 * 60 + 2, 50 * 60 + 3, 50 * 60 + 4]) {
             if come_back(&mut returns, start, minute) == [3] {
                 returns.mark_alerted(3, start + Duration::from_secs(minute * 60));
-                told.push(minute);
+                alert_minutes.push(minute);
             }
         }
-        assert_eq!(told, [20, 24 * 60 + 20, 50 * 60 + 4]);
+        assert_eq!(alert_minutes, [20, 24 * 60 + 20, 50 * 60 + 4]);
     }
 }

@@ -132,14 +132,14 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn a_node_whose_pause_lasts_far_too_long_has_stood_still() {
+    async fn a_sleep_that_lasts_far_too_long_is_detected_as_a_process_pause() {
         assert!(!sleep_and_detect_pause().await);
         let (stood_still, ()) = tokio::join!(sleep_and_detect_pause(), tokio::time::advance(2 * PAUSE_MAX));
         assert!(stood_still);
     }
 
     #[test]
-    fn somebody_is_told_once_of_a_member_that_is_silent_for_a_minute() {
+    fn a_member_that_is_silent_for_a_minute_raises_one_alert() {
         let silence = Outages::default();
         let start = Instant::now();
         let answers = Some(Duration::from_millis(20));

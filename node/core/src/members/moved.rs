@@ -52,7 +52,7 @@ mod tests {
     use storage::RealDisk;
 
     #[test]
-    fn a_node_is_told_of_members_by_number_and_address() {
+    fn moved_members_are_parsed_and_stored_as_id_and_address() {
         assert_eq!(parse("2=10.1.0.2:7200"), Ok((2, "10.1.0.2:7200".to_owned())));
         for wrong in ["2", "x=10.1.0.2:7200", "2=10.1.0.2", "2=:7200", "2=a b:1", "2=a:0", "2=a:99999", "2=fd00::2:7200"] {
             assert!(parse(wrong).unwrap_err().contains("ID=ADDRESS"), "{wrong}");

@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn a_leader_prefers_a_zone_whose_voters_all_answer() {
+    fn a_leader_prefers_a_zone_in_which_all_voters_respond() {
         let members: Vec<_> =
             [(1, "a"), (2, "a"), (3, "b"), (4, "b"), (5, "c")].into_iter().map(|(id, zone)| member(id, zone, true)).collect();
         let all_well = led_by_1(&[(2, 3, true), (3, 2, true), (4, 1, true), (5, 4, true)]);

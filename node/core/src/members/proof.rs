@@ -96,25 +96,25 @@ mod tests {
 
     const CLUSTER: [u8; 16] = [7; 16];
 
-    /// A founded cluster of three whose members have said in this order what they understand.
-    fn after(said: &[(u64, u32)]) -> State {
-        among(&[(1, true), (2, true), (3, true)], said)
+    /// A new cluster of three members, which have announced their feature levels in this order.
+    fn after(announcements: &[(u64, u32)]) -> State {
+        among(&[(1, true), (2, true), (3, true)], announcements)
     }
 
-    /// As `after`, with these members; each votes or learns.
-    fn among(members: &[(u64, bool)], said: &[(u64, u32)]) -> State {
+    /// Like `after`, with these members. The flag is true for a voter and false for a learner.
+    fn among(members: &[(u64, bool)], announcements: &[(u64, u32)]) -> State {
         let entropy: Arc<dyn Entropy> = Arc::new(SeededEntropy::new(5));
         let sealing = Barrier::new(CLUSTER, Keyring::generate(&*entropy), entropy);
         let founding = initial_state(&sealing, "hf_root", SealMetadata::default()).unwrap();
-        let upkeep = |upkeep| Command::System(Box::new(SystemCommand::Members(upkeep)));
+        let system_command = |system_command| Command::System(Box::new(SystemCommand::Members(system_command)));
         let members = members.iter().map(|(node, voter)| (*node, Placement { zone: String::new(), voter: *voter })).collect();
         let announce = |(node, level): &(u64, u32)| {
-            upkeep(MembersSystemCommand::Announce { node: *node, build: Build { level: *level, version: "1".into() } })
+            system_command(MembersSystemCommand::Announce { node: *node, build: Build { level: *level, version: "1".into() } })
         };
-        let commands = [Command::Found(Box::new(founding)), upkeep(MembersSystemCommand::See { members })];
+        let commands = [Command::Found(Box::new(founding)), system_command(MembersSystemCommand::See { members })];
         let mut head = Head::new(State::empty(CLUSTER));
         let mut state = State::empty(CLUSTER);
-        for (number, command) in (1..).zip(commands.into_iter().chain(said.iter().map(announce))) {
+        for (number, command) in (1..).zip(commands.into_iter().chain(announcements.iter().map(announce))) {
             let ask =
                 RequestMeta { credential: None, request: [number; 16], fingerprint: 0, source: "1/test".into(), address: None };
             let (decision, answer) = head.decide(Stamp(1), ask, command).unwrap();
@@ -134,11 +134,11 @@ mod tests {
     }
 
     #[test]
-    fn a_member_that_was_never_started_does_not_hold_the_door_open() {
+    fn a_member_that_was_never_started_does_not_keep_proofs_optional() {
         assert!(!requires_proof(&after(&[(1, 2)])), "the others may be older");
         assert!(requires_proof(&after(&[(1, 2), (2, 2)])));
         assert!(!requires_proof(&after(&[(1, 1), (2, 2)])));
-        // A node that is invited meanwhile opens it for nobody.
+        // Inviting another node does not make proofs optional again.
         assert!(requires_proof(&among(&[(1, true), (2, true), (3, true), (4, false)], &[(1, 2), (2, 2)])));
     }
 

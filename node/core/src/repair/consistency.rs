@@ -115,7 +115,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn most_voters_decide_which_state_is_right_whoever_leads() {
+    fn the_majority_of_voters_decides_which_state_is_correct_regardless_of_the_leader() {
         let a = [1; 32];
         let b = [2; 32];
         let c = [3; 32];

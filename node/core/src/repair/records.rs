@@ -436,8 +436,8 @@ mod tests {
         assert_eq!(check_kept(&[(2, 40, 90), (3, 70, 90)], 1), Ok(()), "there has never been more");
 
         let refused = |spans: &[(u64, u64, u64)], why: &str| {
-            let said = check_kept(spans, 1).unwrap_err();
-            assert!(said.starts_with(why), "{said}");
+            let message = check_kept(spans, 1).unwrap_err();
+            assert!(message.starts_with(why), "{message}");
         };
         refused(&[(1, 1, 90), (2, 5, 90), (3, 7, 90), (4, 0, 0)], "only node 1 stores audit records 1 to 4: wait");
         refused(&[(1, 1, 90), (2, 0, 0)], "only node 1 stores audit records 1 to 89: wait");
@@ -450,8 +450,8 @@ mod tests {
         );
 
         // A leader's snapshot has just been taken over: what was there before is set aside.
-        let said = check(&[(1, 60, 90, 1), (2, 60, 90, 0), (3, 70, 90, 0)], 1).unwrap_err();
-        assert!(said.starts_with("only node 1 stores audit records 1 to 59: wait"), "{said}");
+        let message = check(&[(1, 60, 90, 1), (2, 60, 90, 0), (3, 70, 90, 0)], 1).unwrap_err();
+        assert!(message.starts_with("only node 1 stores audit records 1 to 59: wait"), "{message}");
         assert_eq!(check(&[(1, 60, 90, 1), (2, 1, 90, 0), (3, 70, 90, 1)], 1), Ok(()));
         assert!(check(&[(1, 1, 90, 0), (2, 60, 90, 1)], 1).is_err(), "it is not sure that they lead there");
     }

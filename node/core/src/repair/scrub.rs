@@ -243,7 +243,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_thread_that_rests_is_told_though_its_task_is_cut_off() {
+    async fn aborting_the_task_wakes_its_throttled_thread() {
         for is_begun in [false, true] {
             let pace = Arc::new(ReadThrottle::new(1));
             let held = StopGuard(pace.clone());

@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_may_use_the_service_shows_what_opens_the_seal() {
+    async fn a_key_exported_from_the_kms_opens_the_seal() {
         let (service, _, _) = service();
         let file = sealed(&service).await;
         let shown = service.export_key(&file).await.unwrap();
@@ -317,41 +317,41 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_node_whose_service_is_away_says_so_and_opens_when_it_is_back() {
+    async fn a_node_reports_an_unreachable_kms_and_unseals_when_it_returns() {
         let (service, kms, platform) = service();
         let directory = tempfile::tempdir().unwrap();
         let file = sealed(&service).await;
-        let desk = SealManager::for_test(directory.path(), &platform, &file);
+        let manager = SealManager::for_test(directory.path(), &platform, &file);
         kms.set_mode(KmsMode::Unreachable);
-        let mut unsealing = std::pin::pin!(service.unseal(&desk));
+        let mut unsealing = std::pin::pin!(service.unseal(&manager));
         assert!(futures::poll!(&mut unsealing).is_pending());
-        let status = desk.status();
+        let status = manager.status();
         assert_eq!((status.phase.as_str(), status.kind.as_str()), ("sealed", "aws-kms"));
-        let said = "the key management service was not reached (see this node's log); retrying in 1 s";
-        assert_eq!(status.trouble, said, "neither where the service is nor what it said");
-        desk.request_auto_unseal(None).unwrap();
-        assert_eq!(desk.status().trouble, "", "the answer is not there yet");
+        let message = "the key management service was not reached (see this node's log); retrying in 1 s";
+        assert_eq!(status.trouble, message, "neither where the service is nor what it said");
+        manager.request_auto_unseal(None).unwrap();
+        assert_eq!(manager.status().trouble, "", "the answer is not there yet");
         assert!(futures::poll!(&mut unsealing).is_pending());
-        assert!(desk.status().trouble.ends_with("retrying in 2 s"), "{}", desk.status().trouble);
+        assert!(manager.status().trouble.ends_with("retrying in 2 s"), "{}", manager.status().trouble);
         kms.set_mode(KmsMode::Available);
-        desk.request_auto_unseal(None).unwrap();
+        manager.request_auto_unseal(None).unwrap();
         let unsealed = unsealing.await;
-        assert_eq!((unsealed.file, desk.status().phase.as_str()), (file, "unsealing"));
+        assert_eq!((unsealed.file, manager.status().phase.as_str()), (file, "unsealing"));
     }
 
     #[tokio::test]
     async fn a_service_opens_a_node_that_was_sealed_on_purpose_only_for_its_own_machine() {
         let (service, _, platform) = service();
         let directory = tempfile::tempdir().unwrap();
-        let desk = SealManager::for_test(directory.path(), &platform, &sealed(&service).await);
-        desk.request_seal().unwrap();
-        let mut unsealing = std::pin::pin!(service.unseal(&desk));
+        let manager = SealManager::for_test(directory.path(), &platform, &sealed(&service).await);
+        manager.request_seal().unwrap();
+        let mut unsealing = std::pin::pin!(service.unseal(&manager));
         assert!(futures::poll!(&mut unsealing).is_pending());
-        assert_eq!(desk.status().trouble, "", "the service was not even asked");
-        let elsewhere = desk.request_auto_unseal(Some("192.0.2.1".parse().unwrap())).unwrap_err();
-        assert_eq!(elsewhere.code(), Code::PermissionDenied);
+        assert_eq!(manager.status().trouble, "", "the service was not even asked");
+        let remote_error = manager.request_auto_unseal(Some("192.0.2.1".parse().unwrap())).unwrap_err();
+        assert_eq!(remote_error.code(), Code::PermissionDenied);
         assert!(futures::poll!(&mut unsealing).is_pending());
-        desk.request_auto_unseal(Some("127.0.0.1".parse().unwrap())).unwrap();
+        manager.request_auto_unseal(Some("127.0.0.1".parse().unwrap())).unwrap();
         unsealing.await;
     }
 }

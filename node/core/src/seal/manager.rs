@@ -465,15 +465,15 @@ mod tests {
     use storage_crypto::{Keyring, OsEntropy, SealKey};
 
     #[test]
-    fn whoever_brings_true_shares_again_and_again_uses_up_no_attempts_and_forged_ones_do() {
+    fn forged_shares_use_up_unseal_attempts_and_repeated_valid_shares_do_not() {
         let (key, shares) = SealKey::split(3, 5, &OsEntropy).unwrap();
         let file = SealFile::create(&key, &[7; 16], &Keyring::generate(&OsEntropy), 1, &OsEntropy).unwrap();
         let directory = tempfile::tempdir().unwrap();
-        let desk = SealManager::for_test(directory.path(), &Platform::real(), &file);
-        let give = |share: &str| desk.unseal(UnsealInput::Share(Zeroizing::new(share.to_owned())), None);
+        let manager = SealManager::for_test(directory.path(), &Platform::real(), &file);
+        let give = |share: &str| manager.unseal(UnsealInput::Share(Zeroizing::new(share.to_owned())), None);
         for _ in 0..20 {
             shares[..2].iter().for_each(|share| give(&share.text()).unwrap());
-            *desk.phase.lock() = sealed_phase(file.clone());
+            *manager.phase.lock() = sealed_phase(file.clone());
         }
         shares[..2].iter().for_each(|share| give(&share.text()).unwrap());
         // The same share, once more each time.

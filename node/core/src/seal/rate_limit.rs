@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn addresses_that_go_on_asking_leave_something_for_one_that_comes() {
+    fn persistent_addresses_leave_attempts_for_a_new_address() {
         let mut now = Instant::now();
         let mut attempts = UnsealLimiter::new(now);
         for _ in 0..60 {

@@ -195,7 +195,7 @@ mod tests {
     }
 
     #[test]
-    fn shares_that_fit_together_are_the_key_whoever_gave_others_before() {
+    fn valid_shares_reconstruct_the_key_despite_earlier_forged_shares() {
         let (set, shares) = split();
         let (_, forged) = split();
         let mut gathering = SharePool::default();
@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_counts_once_and_who_takes_his_back_takes_nobody_elses() {
+    fn a_share_is_accepted_once_and_a_caller_can_discard_only_their_own() {
         let (set, shares) = split();
         let mut gathering = SharePool::default();
         gathering.add(&set, &shares[0], ANA).unwrap();

@@ -77,8 +77,8 @@ mod tests {
         for (_, word) in Capability::ALL {
             for (subject, environment) in [("", SYSTEM), ("ci/deploy", SYSTEM), ("", "production"), ("db/a", "production")] {
                 let rejection = denied(word, subject, environment);
-                let said = rejection.to_string();
-                assert!(!said.contains("  ") && !said.contains(&format!("may not {word}s ")), "{said}");
+                let message = rejection.to_string();
+                assert!(!message.contains("  ") && !message.contains(&format!("may not {word}s ")), "{message}");
                 assert!(hint(&rejection).unwrap().contains(&format!(":{word}'")));
             }
         }

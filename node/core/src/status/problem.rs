@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_state_refuses_is_told_apart() {
+    fn domain_rejections_map_to_distinct_http_statuses() {
         let conflict = Rejection::Conflict { path: "a".into(), found: "v2".into(), expected: "v1".into() };
         let gone = Rejection::NotReadable { path: "a".into(), version: 1, state: "deleted".into(), hint: String::new() };
         let codes = [conflict, gone, Rejection::NotAuthenticated].map(|refusal| http_status(&refused(refusal)).as_u16());

@@ -44,11 +44,11 @@ mod tests {
     #[test]
     fn as_many_connections_are_taken_for_callers_as_turned_out_to_be() {
         let known = KnownNetworks::default();
-        let [office, elsewhere] = [1, 2].map(|last| Some(IpAddr::from([192, 0, 2, last])));
+        let [office, unknown] = [1, 2].map(|last| Some(IpAddr::from([192, 0, 2, last])));
         assert!(!known.take(office));
         (0..3).for_each(|_| known.add(office));
         assert_eq!([(); 4].map(|()| known.take(office)), [true, true, true, false]);
-        assert!(!known.take(elsewhere));
+        assert!(!known.take(unknown));
     }
 
     #[test]

@@ -37,7 +37,7 @@ mod tests {
     use tokio::task::JoinSet;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn calls_of_strangers_are_worked_on_one_by_one_and_wait_together() {
+    async fn unauthenticated_calls_run_one_at_a_time_but_wait_concurrently() {
         const CALLS: usize = 20;
         let world = Arc::new((PollLimiter::new(1), AtomicU32::new(0), Barrier::new(CALLS)));
         let mut calls = JoinSet::new();

@@ -1,7 +1,7 @@
 //! What one authorization costs: `cargo run --release -p node-domain --example authorize`.
 //!
-//! 200 policies of 20 rules each; tokens that hold 1, 10 and all of them, by name and through roles. The last column asks every rule
-//! in turn, as an engine without an index does. Both are timed in the same run, round after round, and the median round is told.
+//! 200 policies of 20 rules each; tokens that hold 1, 10 and all of them, by name and through roles. The last column evaluates every rule
+//! in turn, as an engine without an index does. Both are timed in the same run, round after round, and the median round is reported.
 
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, PrincipalName, RoleName, Stamp};
 use node_domain::policy::{AccessContext, Capabilities, Capability, Conditions, PathPattern, Policy, Rule};
@@ -38,18 +38,18 @@ fn main() -> std::io::Result<()> {
 fn measure(state: &State, token: &Token, count: usize) -> (f64, f64, f64) {
     let production = EnvironmentName::parse("production").expect("it is a name");
     let address = Some("10.1.2.3".parse().expect("it is an address"));
-    let asking = AccessContext { address, ..AccessContext::at(token, Stamp(1_795_000_000_000_000)) };
-    // Paths of all teams, half of them nobody's.
+    let context = AccessContext { address, ..AccessContext::at(token, Stamp(1_795_000_000_000_000)) };
+    // Paths of all teams. Half of them match no policy.
     let paths: Vec<String> = (0..1024).map(|at| format!("team-{}/service-{}/db/password", at % (2 * POLICIES), at % 7)).collect();
     let prefixes: Vec<String> = (0..1024).map(|at| format!("team-{}/service-{}/", at % (2 * POLICIES), at % 7)).collect();
     let policies: Vec<&Policy> = (0..count).filter_map(|at| state.policy(&policy_name(at))?.native()).collect();
-    let circumstances = asking.condition_context();
+    let circumstances = context.condition_context();
     let mut rounds = [Vec::new(), Vec::new(), Vec::new()];
     for _ in 0..ROUNDS {
         rounds[0].push(timed(CALLS, |at| {
-            state.evaluate(&asking, Capability::Read, Some(&production), &paths[at % 1024]).is_allowed()
+            state.evaluate(&context, Capability::Read, Some(&production), &paths[at % 1024]).is_allowed()
         }));
-        rounds[1].push(timed(CALLS, |at| state.evaluate_listing(&asking, &production, &prefixes[at % 1024]).is_allowed()));
+        rounds[1].push(timed(CALLS, |at| state.evaluate_listing(&context, &production, &prefixes[at % 1024]).is_allowed()));
         rounds[2].push(timed(CALLS / 100, |at| {
             let mut allowed = false;
             for rule in policies.iter().flat_map(|policy| &policy.rules) {

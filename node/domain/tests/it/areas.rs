@@ -28,15 +28,15 @@ impl<const KIND: u8> Schema for WordRows<KIND> {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Said(String);
+pub struct Word(String);
 
-impl Described for Said {
+impl Described for Word {
     fn describe(&self) -> (Operation, String, String) {
         (Operation::CatchUp, String::new(), self.0.clone())
     }
 }
 
-impl Recorded for Said {
+impl Recorded for Word {
     fn operation(&self) -> Operation {
         Operation::CatchUp
     }
@@ -51,14 +51,14 @@ impl Recorded for Said {
 }
 
 impl<const KIND: u8> Area for Words<KIND> {
-    type Command = Said;
-    type SystemCommand = Said;
-    type Event = Said;
+    type Command = Word;
+    type SystemCommand = Word;
+    type Event = Word;
     type Row = String;
 
     const ROWS: u8 = KIND;
 
-    fn fold(&mut self, event: &Said, _at: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+    fn fold(&mut self, event: &Word, _at: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
         if self.0.insert(event.0.clone(), digest) { Ok(()) } else { Err("it is known already") }
     }
 
@@ -70,7 +70,7 @@ impl<const KIND: u8> Area for Words<KIND> {
         self.0.load(row);
     }
 
-    fn new_names<'a>(&self, event: &'a Said) -> Vec<&'a str> {
+    fn new_names<'a>(&self, event: &'a Word) -> Vec<&'a str> {
         if self.0.contains(&event.0) { Vec::new() } else { vec![event.0.as_str()] }
     }
 
@@ -85,11 +85,11 @@ node_domain::areas! {
 }
 
 #[test]
-fn an_area_is_asked_folded_and_brought_back_by_its_line_in_the_list() {
+fn listing_an_area_routes_its_commands_events_and_stored_rows() {
     let at = RecordContext { seq: Revision(1), stamp: Stamp(1), actor: None, level: 0 };
     let mut areas = Areas::default();
     let mut digest = Digest::default();
-    let mut event = AreaEvent::Others(Said("a word".to_owned()));
+    let mut event = AreaEvent::Others(Word("a word".to_owned()));
     event.recorded_mut().texts().into_iter().for_each(|text| text.push('!'));
     assert_eq!((event.recorded().audit_target().subject, event.recorded().varying_bytes()), ("a word!", 0));
     assert_eq!(areas.new_names(&event), ["a word!"]);
@@ -110,8 +110,8 @@ fn an_area_is_asked_folded_and_brought_back_by_its_line_in_the_list() {
 
 #[test]
 fn a_command_is_described_by_its_area() {
-    let said = Said("a word".to_owned());
-    let told = (Operation::CatchUp, String::new(), "a word".to_owned());
-    assert_eq!(AreaCommand::Words(said.clone()).describe(), told);
-    assert_eq!(AreaSystemCommand::Others(said).describe(), told);
+    let word = Word("a word".to_owned());
+    let expected = (Operation::CatchUp, String::new(), "a word".to_owned());
+    assert_eq!(AreaCommand::Words(word.clone()).describe(), expected);
+    assert_eq!(AreaSystemCommand::Others(word).describe(), expected);
 }

@@ -33,7 +33,7 @@ fn two_refusals(stamp: u64) -> Decision {
 }
 
 #[test]
-fn a_decision_whose_stamps_or_record_numbers_would_overflow_changes_nothing() {
+fn a_decision_that_would_overflow_a_stamp_or_record_number_changes_nothing() {
     for (revision, stamp) in [(0, u64::MAX), (u64::MAX - 1, 1), (u64::MAX, 1)] {
         let mut state = state_at(revision);
         assert_eq!(state.apply(&two_refusals(stamp)).unwrap_err().what, "its stamp or number is too large");

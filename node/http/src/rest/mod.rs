@@ -318,7 +318,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_told_as_people_read_them() {
+    fn timestamps_are_read_and_written_as_rfc_3339() {
         let (_, call) = operation("Audit.Query");
         let mut message = DynamicMessage::new(call.method.input());
         from_json::set_parameter(&mut message, "from", "2026-12-19T22:00:00Z").unwrap();
@@ -371,11 +371,11 @@ mod tests {
     #[test]
     fn any_key_is_an_id_and_always_the_same() {
         let (parts, ()) = axum::http::Request::new(()).into_parts();
-        let asker = InProcess::new(tonic::service::Routes::default(), None).requester(&parts);
+        let requester = InProcess::new(tonic::service::Routes::default(), None).requester(&parts);
         let id = Uuid::new_v4();
-        assert_eq!(asker.idempotent_id(format!("\"{id}\"").as_bytes()), id);
-        assert_eq!(asker.idempotent_id(b"order 17"), asker.idempotent_id(b"order 17"));
-        assert_ne!(asker.idempotent_id(b"order 17"), asker.idempotent_id(b"order 18"));
+        assert_eq!(requester.idempotent_id(format!("\"{id}\"").as_bytes()), id);
+        assert_eq!(requester.idempotent_id(b"order 17"), requester.idempotent_id(b"order 17"));
+        assert_ne!(requester.idempotent_id(b"order 17"), requester.idempotent_id(b"order 18"));
     }
 
     #[test]

@@ -425,7 +425,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_that_handlers_take_for_another_is_also_judged_as_that() {
+    fn a_path_is_also_authorized_in_its_normalized_form() {
         for (path, plain) in [
             ("sys/policies/acl/Admin", Some("sys/policies/acl/admin")),
             ("sys/policies/acl/admin/", Some("sys/policies/acl/admin")),

@@ -190,7 +190,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn whoever_names_a_namespace_sees_the_names_that_policies_have_there() {
+    fn policy_names_are_shown_relative_to_the_requested_namespace() {
         let data = json!({ "token_policies": ["default", "staging/app", "other"], "policies": "none" });
         let Reply::Enveloped(shown) = unqualify_policies("staging", Envelope { data, ..Envelope::default() }.into()) else {
             panic!()

@@ -1,4 +1,4 @@
-//! AWS KMS: what is said when the service refuses, is silent, or is not there.
+//! AWS KMS: the errors when the service refuses a request, does not respond, or is unreachable.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -26,8 +26,8 @@ pub(crate) async fn connect(key_id: &str, endpoint: &str) -> AwsKms {
 }
 
 fn settings(key_id: &str, endpoint: &str) -> AwsSettings {
-    let patience = Timeouts { attempt: Duration::from_secs(2), operation: Duration::from_secs(5) };
-    AwsSettings { key_id: key_id.to_owned(), region: None, endpoint: Some(endpoint.to_owned()), timeouts: patience }
+    let timeouts = Timeouts { attempt: Duration::from_secs(2), operation: Duration::from_secs(5) };
+    AwsSettings { key_id: key_id.to_owned(), region: None, endpoint: Some(endpoint.to_owned()), timeouts }
 }
 
 /// An address on this machine where nobody listens any more.
@@ -40,8 +40,8 @@ pub(crate) fn closed_endpoint() -> String {
 async fn a_server_that_never_answers_is_given_up_in_time() {
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}", silent.local_addr().unwrap());
-    let patience = Timeouts { attempt: Duration::from_millis(200), operation: Duration::from_millis(500) };
-    let settings = AwsSettings { timeouts: patience, ..settings("alias/holdfast", &endpoint) };
+    let timeouts = Timeouts { attempt: Duration::from_millis(200), operation: Duration::from_millis(500) };
+    let settings = AwsSettings { timeouts, ..settings("alias/holdfast", &endpoint) };
     let kms = AwsKms::connect(&settings, node_without("")).await.unwrap();
     let refusal = kms.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap_err();
     assert_eq!(refusal, KmsError::TimedOut { endpoint, after: Duration::from_millis(500) });
@@ -58,7 +58,7 @@ async fn an_address_where_nobody_listens_is_named() {
 }
 
 #[tokio::test]
-async fn missing_credentials_and_a_missing_region_are_said_in_words() {
+async fn missing_credentials_and_a_missing_region_have_clear_errors() {
     let kms = AwsKms::connect(&settings("alias/holdfast", &closed_endpoint()), node_without("AWS_ACCESS_KEY_ID")).await.unwrap();
     let refusal = kms.encrypt(&Key::generate(&OsEntropy), &Context::for_cluster([1; 16])).await.unwrap_err();
     assert!(matches!(refusal, KmsError::Credentials(_)), "{refusal}");
@@ -73,9 +73,9 @@ async fn missing_credentials_and_a_missing_region_are_said_in_words() {
     );
 }
 
-/// The service's answer is data: what it says is mapped by its code, and nothing of the key is repeated.
+/// The service's response is untrusted data: it is mapped by its error code, and no part of the key is repeated.
 #[tokio::test]
-async fn what_the_service_refuses_is_told_apart_by_its_code() {
+async fn service_errors_are_distinguished_by_their_code() {
     for (status, code, expected) in [
         (400, "AccessDeniedException", "may not be used for kms:Encrypt by this node's identity"),
         (400, "UnrecognizedClientException", "no usable credentials"),
@@ -91,8 +91,8 @@ async fn what_the_service_refuses_is_told_apart_by_its_code() {
         let endpoint = answering(status, format!(r#"{{"__type":"{code}","message":"because"}}"#)).await;
         let kms = connect("alias/holdfast", &endpoint).await;
         let key = Key::generate(&OsEntropy);
-        let said = kms.encrypt(&key, &Context::for_cluster([1; 16])).await.unwrap_err().to_string();
-        assert!(said.contains(expected) && !said.contains(&storage_crypto::hex::encode(key.expose())), "{code}: {said}");
+        let message = kms.encrypt(&key, &Context::for_cluster([1; 16])).await.unwrap_err().to_string();
+        assert!(message.contains(expected) && !message.contains(&storage_crypto::hex::encode(key.expose())), "{code}: {message}");
     }
     let endpoint = answering(200, r#"{"KeyId":"k","Plaintext":"c2hvcnQ="}"#.to_owned()).await;
     let kms = connect("alias/holdfast", &endpoint).await;
@@ -104,8 +104,8 @@ async fn what_the_service_refuses_is_told_apart_by_its_code() {
 async fn an_error_that_quotes_the_request_does_not_show_the_seal_key() {
     let quoting = |request: &str| serde_json::json!({ "__type": "Invalid", "message": request.lines().last() }).to_string();
     let kms = connect("k", &answering_by(move |request| (400, quoting(request))).await).await;
-    let said = kms.encrypt(&Key::generate(&OsEntropy), &Context::for_cluster([1; 16])).await.unwrap_err().to_string();
-    assert!(said.contains(r#""Plaintext":"[redacted]""#), "{said}");
+    let message = kms.encrypt(&Key::generate(&OsEntropy), &Context::for_cluster([1; 16])).await.unwrap_err().to_string();
+    assert!(message.contains(r#""Plaintext":"[redacted]""#), "{message}");
 }
 
 /// Rotation by hand, as AWS describes it: a new key is made, and the alias leads to it from then on.

@@ -15,17 +15,16 @@ async fn connect(account: &Value, field: &str) -> Box<dyn Kms> {
     let (service, key_id) = account[field].as_str().unwrap().split_once(':').unwrap();
     let now_ms = Arc::new(|| u64::try_from(UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap());
     let context = StoreContext::new(http_client::builder(), now_ms);
-    let patience = Timeouts::default();
+    let timeouts = Timeouts::default();
     let text = |name: &str| account[name].as_str().map(str::to_owned);
     let access = CloudAccess { endpoint: text("endpoint"), credential_file: text("credential").map(PathBuf::from) };
     match service {
         "aws" => {
-            let settings =
-                AwsSettings { key_id: key_id.to_owned(), region: text("region"), endpoint: access.endpoint, timeouts: patience };
+            let settings = AwsSettings { key_id: key_id.to_owned(), region: text("region"), endpoint: access.endpoint, timeouts };
             Box::new(AwsKms::connect(&settings, context).await.unwrap())
         }
-        "azure" => Box::new(AzureKms::connect(key_id, &access, context, patience.operation).unwrap()),
-        "gcp" => Box::new(GcpKms::connect(key_id, &access, context, patience.operation).unwrap()),
+        "azure" => Box::new(AzureKms::connect(key_id, &access, context, timeouts.operation).unwrap()),
+        "gcp" => Box::new(GcpKms::connect(key_id, &access, context, timeouts.operation).unwrap()),
         other => panic!("unknown service {other}"),
     }
 }

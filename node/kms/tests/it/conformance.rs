@@ -47,8 +47,8 @@ async fn nothing_else_decrypts(world: &World<'_>) {
     let key = Key::generate(&OsEntropy);
     let context = Context::for_cluster(HERE);
     let encrypted = world.kms.encrypt(&key, &context).await.unwrap();
-    let elsewhere = world.kms.decrypt(&encrypted, &Context::for_cluster([2; 16])).await;
-    assert!(matches!(elsewhere, Err(KmsError::Mismatch { .. })), "another cluster: {elsewhere:?}");
+    let other_cluster = world.kms.decrypt(&encrypted, &Context::for_cluster([2; 16])).await;
+    assert!(matches!(other_cluster, Err(KmsError::Mismatch { .. })), "another cluster: {other_cluster:?}");
     let other = world.other_key.decrypt(&encrypted, &context).await;
     if world.has_unique_versions && matches!(other, Err(KmsError::UnknownKey { .. })) {
         return;

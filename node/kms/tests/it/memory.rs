@@ -14,7 +14,7 @@ fn service(mood: KmsMode) -> MemoryKms {
 }
 
 #[tokio::test]
-async fn the_twin_in_memory_conforms() {
+async fn the_in_memory_kms_conforms() {
     let kms = service(KmsMode::Available);
     let world = World {
         kms: &kms,

@@ -77,15 +77,15 @@ mod tests {
     #[test]
     fn claims_are_an_object_or_its_text_and_never_silently_none() {
         let shop = BTreeMap::from([("project".to_owned(), "shop".to_owned())]);
-        for said in [json!({ "project": "shop" }), json!({ "project": ["shop"] }), json!(r#"{"project": "shop"}"#)] {
-            assert_eq!(parse_bound(&said), Ok(shop.clone()), "{said}");
+        for input in [json!({ "project": "shop" }), json!({ "project": ["shop"] }), json!(r#"{"project": "shop"}"#)] {
+            assert_eq!(parse_bound(&input), Ok(shop.clone()), "{input}");
         }
         for nothing in [json!(null), json!({}), json!("{}")] {
             assert_eq!(parse_bound(&nothing), Ok(BTreeMap::new()), "{nothing}");
         }
         let wrong = [json!(""), json!("null"), json!("project=shop"), json!(["project"]), json!(7), json!({ "project": [] })];
-        for said in wrong.into_iter().chain([json!({ "project": {} }), json!({ "project": null })]) {
-            assert!(parse_bound(&said).is_err(), "{said}");
+        for input in wrong.into_iter().chain([json!({ "project": {} }), json!({ "project": null })]) {
+            assert!(parse_bound(&input).is_err(), "{input}");
         }
     }
 }

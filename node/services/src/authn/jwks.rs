@@ -254,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn an_issuer_elsewhere_names_no_keys_on_this_machine() {
+    fn a_remote_issuer_cannot_point_to_keys_on_localhost() {
         let keys = ["http://127.0.0.1:8080/keys", "https://localhost/keys", "http://[::1]/keys", "https://keys.example.com/"];
         let named = |issuer: &str| keys.map(|keys| check_discovered_url(issuer, keys).is_ok());
         assert_eq!(named("https://issuer.example.com"), [false, false, false, true]);

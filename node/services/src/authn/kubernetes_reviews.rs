@@ -124,20 +124,20 @@ mod tests {
     }
 
     #[test]
-    fn whoever_the_cluster_vouches_for_is_held_against_the_role() {
-        let told = |is_known: bool, user: &str, audience: &str| {
+    fn a_token_review_result_is_checked_against_the_role() {
+        let review = |is_known: bool, user: &str, audience: &str| {
             let status = json!({ "authenticated": is_known, "user": { "username": user }, "audiences": [audience] });
             verify_review(&issuer(), Some("holdfast"), &status, ClockTime(1)).map(|found| found.subject).ok()
         };
         let web = "system:serviceaccount:shop:web";
-        assert_eq!(told(true, web, "holdfast"), Some(web.to_owned()));
+        assert_eq!(review(true, web, "holdfast"), Some(web.to_owned()));
         for (is_known, user, audience) in [
             (false, web, "holdfast"),
             (true, web, "others"),
             (true, "system:serviceaccount:shop:other", "holdfast"),
             (true, "ana", "holdfast"),
         ] {
-            assert_eq!(told(is_known, user, audience), None, "{user}");
+            assert_eq!(review(is_known, user, audience), None, "{user}");
         }
         assert_eq!(host_of("https://10.0.0.1:6443/openid/v1/jwks"), Some("https://10.0.0.1:6443"));
     }

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stranger_has_few_passwords_tried() {
+    async fn password_attempts_from_an_unknown_address_are_limited() {
         let directories = LdapAuth::new();
         let from = waiter_at(Some("192.0.2.1".parse().unwrap()));
         let tried = async |name: &str| {

@@ -280,7 +280,7 @@ mod tests {
 
     #[test]
     fn an_issuer_names_its_places_over_https_and_none_on_this_machine() {
-        let told = |place: &str, methods: Value| {
+        let document = |place: &str, methods: Value| {
             json!({ "authorization_endpoint": place, "token_endpoint_auth_methods_supported": methods })
                 .as_object()
                 .unwrap()
@@ -293,14 +293,14 @@ mod tests {
             (json!(["x", AUTH_METHODS[1]]), AUTH_METHODS[1]),
             (json!(AUTH_METHODS), AUTH_METHODS[0]),
         ] {
-            assert_eq!(parse_discovery(issuer, &told(place, methods)).unwrap()[AUTH_METHOD_KEY], method);
+            assert_eq!(parse_discovery(issuer, &document(place, methods)).unwrap()[AUTH_METHOD_KEY], method);
         }
-        assert!(parse_discovery(issuer, &told(place, json!(["private_key_jwt"]))).is_err());
+        assert!(parse_discovery(issuer, &document(place, json!(["private_key_jwt"]))).is_err());
         for wrong in ["http://127.0.0.1:8200/v1/sys/seal", "http://idp.example.org/", "https://ana:hunter2@idp.example.org/"] {
-            let why = parse_discovery(issuer, &told(wrong, Value::Null)).unwrap_err();
+            let why = parse_discovery(issuer, &document(wrong, Value::Null)).unwrap_err();
             assert!(!why.contains("hunter2"), "{why}");
         }
-        assert!(parse_discovery("http://localhost:8080", &told("http://localhost:8080/authorize", Value::Null)).is_ok());
+        assert!(parse_discovery("http://localhost:8080", &document("http://localhost:8080/authorize", Value::Null)).is_ok());
     }
 
     #[test]

@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn one_address_leaves_room_for_the_others() {
+    async fn one_address_cannot_fill_the_password_queue() {
         let passwords = passwords(1);
         let at = |address: &str| Waiter::new(address.parse().ok(), Duration::ZERO);
         let _own =

@@ -223,20 +223,20 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn strangers_of_many_networks_keep_nobody_out_where_somebody_was_let_in() {
+    async fn attempts_from_many_networks_do_not_block_an_address_with_a_successful_login() {
         let tries = LoginLimiter::new("too many");
-        let [office, elsewhere] = [1, 2].map(|last| Some(IpAddr::from([192, 0, 2, last])));
+        let [office, unknown] = [1, 2].map(|last| Some(IpAddr::from([192, 0, 2, last])));
         assert!(tries.acquire("ldap.", waiter_at(office), None).await.is_ok());
         tries.record_success_from(office);
         for number in 0..1000 {
             drop(tries.acquire("ldap.", waiter_at(Some(Ipv4Addr::from_bits(number).into())), None).await);
         }
-        assert!(tries.acquire("ldap.", waiter_at(elsewhere), None).await.is_err());
+        assert!(tries.acquire("ldap.", waiter_at(unknown), None).await.is_err());
         assert!(tries.acquire("ldap.", waiter_at(office), None).await.is_ok());
     }
 
     #[tokio::test(start_paused = true)]
-    async fn whoever_has_logged_in_by_ldap_does_so_again_while_strangers_at_his_address_try_passwords() {
+    async fn a_known_ldap_user_can_log_in_again_while_others_at_the_same_address_guess_passwords() {
         let tries = LoginLimiter::new("too many");
         let balancer = Some(IpAddr::from([192, 0, 2, 1]));
         let take = async |name: &str, password: &str| tries.acquire("ldap.", waiter_at(balancer), Some((name, password))).await;
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn nobody_tries_many_passwords_of_somebody_without_his_directory() {
+    async fn the_login_cache_cannot_be_used_to_guess_passwords_without_the_directory() {
         let tries = LoginLimiter::new("too many");
         let balancer = Some(IpAddr::from([192, 0, 2, 1]));
         let take = async |name: &str, password: &str| tries.acquire("ldap.", waiter_at(balancer), Some((name, password))).await;

@@ -129,7 +129,7 @@ mod tests {
     }
 
     #[test]
-    fn a_code_fits_its_own_step_even_where_the_doors_clock_is_an_hour_off() {
+    fn a_code_matches_its_own_step_even_if_the_node_clock_is_an_hour_off() {
         let sealing = sealing();
         let ana = IdentityName::parse("ana").unwrap();
         let new = generate(&sealing, &ana).unwrap();

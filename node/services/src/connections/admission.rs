@@ -362,7 +362,7 @@ mod tests {
     }
 
     /// Whether a call on this connection gets as far as the services.
-    async fn is_served(desk: &Arc<AdmissionState>, visitor: &Arc<ClientState>) -> bool {
+    async fn is_served(state: &Arc<AdmissionState>, visitor: &Arc<ClientState>) -> bool {
         let served = Arc::new(AtomicBool::new(false));
         let serving = served.clone();
         let services = tower::service_fn(move |_: Request<Body>| {
@@ -382,31 +382,31 @@ mod tests {
             pool: places,
             guard: place,
         };
-        serve_unauthenticated(desk.clone(), services, call, Request::new(Body::empty())).await.unwrap();
+        serve_unauthenticated(state.clone(), services, call, Request::new(Body::empty())).await.unwrap();
         served.load(Ordering::Relaxed)
     }
 
     #[tokio::test]
     async fn calls_on_a_connection_that_was_closed_are_not_worked_on() {
-        let desk = Admission::new((), None).shared;
+        let state = Admission::new((), None).shared;
         let visitor = ClientState::for_test();
-        assert!(is_served(&desk, &visitor).await);
+        assert!(is_served(&state, &visitor).await);
         visitor.close();
-        assert!(!is_served(&desk, &visitor).await);
+        assert!(!is_served(&state, &visitor).await);
     }
 
     #[tokio::test(start_paused = true)]
     async fn many_calls_at_once_close_a_connection_once_its_network_has_no_answers_left() {
-        let desk = Admission::new((), None).shared;
+        let state = Admission::new((), None).shared;
         let visitor = ClientState::for_test();
         let _halves: Vec<_> = (0..=TOKENLESS_CALLS_MAX).map(|_| visitor.begin()).collect();
-        assert!(is_served(&desk, &visitor).await);
-        while desk.try_charge(&visitor) {}
-        assert!(!is_served(&desk, &visitor).await && visitor.was_closed().await);
+        assert!(is_served(&state, &visitor).await);
+        while state.try_charge(&visitor) {}
+        assert!(!is_served(&state, &visitor).await && visitor.was_closed().await);
     }
 
     #[test]
-    fn no_path_of_plain_http_makes_a_stranger_known() {
+    fn no_plain_http_path_marks_a_client_as_authenticated() {
         let path = "/holdfast.v1.Login/Password";
         assert!(Protocol::Grpc.authenticates(path) && !Protocol::Http(Version::HTTP_2).authenticates(path));
         let not_found = Response::builder().status(404).body(Body::empty()).unwrap();

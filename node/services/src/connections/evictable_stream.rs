@@ -147,7 +147,7 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
     #[tokio::test]
-    async fn who_reads_no_answers_holds_no_seat() {
+    async fn a_client_that_reads_no_responses_can_be_evicted() {
         let places = slot_pool(1);
         let place = places.acquire(None);
         let (_far, near) = tokio::io::duplex(1 << 10);
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stranger_whose_request_never_begins_is_sent_away() {
+    async fn an_unauthenticated_client_that_never_finishes_its_headers_is_disconnected() {
         let header = [b"GET / HTTP/1.1\r\nx: ".to_vec(), vec![b'x'; 300 << 10]].concat();
         assert!(read_of(header).await <= MESSAGE_BYTES_MAX);
         let frames = [PREFACE.to_vec(), vec![0; 300 << 10]].concat();
@@ -200,7 +200,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stranger_is_read_in_short_turns_and_a_caller_at_once() {
+    async fn an_unauthenticated_client_is_read_in_small_chunks_and_an_authenticated_one_at_once() {
         let place = slot_pool(1).acquire(None);
         let (mut far, near) = tokio::io::duplex(64 << 10);
         let mut near = EvictableStream::new(near, place.slot().clone(), ());
@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_stream_ends_when_its_seat_is_needed() {
+    async fn a_stream_is_closed_when_its_slot_is_needed() {
         let places = slot_pool(1);
         let place = places.acquire(None);
         let (mut far, near) = tokio::io::duplex(64 << 10);

@@ -59,14 +59,14 @@ mod tests {
 
     #[test]
     fn connections_leave_files_for_everything_else() {
-        let room = |files| limits_for(files, 10_000);
-        assert_eq!(room(Some(524_288)), ConnectionLimits { connections: 10_000, waiting: WAITING_MAX });
-        assert_eq!(room(None), room(Some(524_288)));
-        assert_eq!(room(Some(1024)), ConnectionLimits { connections: 672, waiting: 96 });
-        assert_eq!(room(Some(256)), ConnectionLimits { connections: 112, waiting: 16 });
-        assert_eq!(room(Some(0)), ConnectionLimits { connections: 1, waiting: 1 });
+        let limits = |files| limits_for(files, 10_000);
+        assert_eq!(limits(Some(524_288)), ConnectionLimits { connections: 10_000, waiting: WAITING_MAX });
+        assert_eq!(limits(None), limits(Some(524_288)));
+        assert_eq!(limits(Some(1024)), ConnectionLimits { connections: 672, waiting: 96 });
+        assert_eq!(limits(Some(256)), ConnectionLimits { connections: 112, waiting: 16 });
+        assert_eq!(limits(Some(0)), ConnectionLimits { connections: 1, waiting: 1 });
         for files in 300..3000 {
-            let ConnectionLimits { connections, waiting } = room(Some(files));
+            let ConnectionLimits { connections, waiting } = limits(Some(files));
             assert!(connections + waiting + RESERVED_FILES.min(files as usize / 2) <= files as usize);
         }
     }

@@ -60,7 +60,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn who_speaks_http_is_told_of_tls_and_a_handshake_goes_on() {
+    async fn plain_http_gets_a_hint_about_tls_and_a_tls_handshake_continues() {
         let (answer, is_let_on) = answered(b"GET /health HTTP/1.1\r\nhost: a\r\n\r\n").await;
         let (head, body) = answer.split_once("\r\n\r\n").unwrap();
         assert!(!is_let_on && head.starts_with("HTTP/1.1 400 ") && body.contains("https://"), "{answer}");

@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn what_a_stranger_may_send_arrives_as_it_was_sent_and_so_does_what_a_token_allows() {
+    async fn request_bodies_arrive_unchanged_with_and_without_authentication() {
         let sent = message(&[9; 1000]);
         let pieces = || sent.chunks(7).map(<[u8]>::to_vec).collect::<Vec<_>>();
         let (come, arriving) = read(BodyKind::Unary, pieces()).await;

@@ -89,7 +89,7 @@ mod tests {
     use std::time::Duration;
 
     #[tokio::test(start_paused = true)]
-    async fn a_stranger_who_does_not_take_an_answer_loses_the_connection() {
+    async fn an_unauthenticated_client_that_does_not_read_its_response_is_disconnected() {
         let places = slot_pool(9);
         let [idle, reader, known] = [(); 3].map(|()| ClientState::for_test());
         let answers = [&idle, &reader, &known].map(|visitor| track_until_sent(Bytes::from_static(b"answer"), visitor, &places));

@@ -360,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn certificates_and_room_warn_before_they_fail() {
+    fn certificate_expiry_and_disk_space_warn_before_they_fail() {
         let with = |days, free| {
             let mut seen = seen();
             seen.certificates.certificates[0].1.days = days;
@@ -372,10 +372,10 @@ mod tests {
         let mut filling = seen();
         filling.disk_sample.days_left = Some(2.0);
         assert!(filling.storage().says.ends_with("full in 2.0 days at the last day's rate"), "{:?}", filling.storage());
-        let mut crowded = seen();
-        crowded.disk_sample.space = Some(DiskSpace { free: 10 << 30, total: 20 << 30, inodes: Some(12) });
-        assert_eq!(grade(&crowded, "storage"), Grade::Warn);
-        assert!(crowded.storage().says.contains("only 12 inodes are free"), "{:?}", crowded.storage());
+        let mut few_inodes = seen();
+        few_inodes.disk_sample.space = Some(DiskSpace { free: 10 << 30, total: 20 << 30, inodes: Some(12) });
+        assert_eq!(grade(&few_inodes, "storage"), Grade::Warn);
+        assert!(few_inodes.storage().says.contains("only 12 inodes are free"), "{:?}", few_inodes.storage());
         let mut seen = seen();
         seen.certificates.revocations = Some(-1.0);
         assert_eq!(grade(&seen, REVOCATIONS), Grade::Warn, "the last list still counts");

@@ -14,7 +14,7 @@ use x509_parser::revocation_list::CertificateRevocationList;
 
 const NOW: Stamp = Stamp(1_790_000_000_000_000);
 
-fn wish(kind: PkiKeyKind, common_name: &str, rank: CertificateKind) -> CertificateSpec {
+fn spec_for(kind: PkiKeyKind, common_name: &str, rank: CertificateKind) -> CertificateSpec {
     let subject = Subject::from([(SubjectPart::CommonName, common_name.to_owned()), (SubjectPart::Country, "DE".to_owned())]);
     let usages = Usages::parse(&["DigitalSignature".into()], &["ServerAuth".into()]).unwrap();
     CertificateSpec { subject, rank, usages, ..CertificateSpec::new(kind) }
@@ -31,14 +31,14 @@ fn a_request_is_signed_for_its_key_and_names_and_its_revocation_is_on_the_list()
         let boundless = PkiRole::unrestricted(None);
         let crl_urls = vec!["http://a/{{issuer_id}}/crl".into()];
         let terms = PkiSettings { crl_urls, issuing_urls: vec!["http://a/ca".into()], ..PkiSettings::default() };
-        let draft = boundless.draft(&wish(kind, "Root of all", any.clone()), NOW, None).unwrap();
+        let draft = boundless.draft(&spec_for(kind, "Root of all", any.clone()), NOW, None).unwrap();
         let der = self_sign(&draft, &root_key, &terms, &random_serial(&OsEntropy)).unwrap();
         let root = parse_issuer(&der, "").unwrap();
         assert_eq!((root.subject.as_str(), &root.key), ("Root of all", &root_key.id()));
         check_issuer(&root, &root_key).unwrap();
         assert!(check_issuer(&root, &own_key).is_err(), "another key");
 
-        let draft = boundless.draft(&wish(kind, "a.example.org", CertificateKind::Leaf), NOW, None).unwrap();
+        let draft = boundless.draft(&spec_for(kind, "a.example.org", CertificateKind::Leaf), NOW, None).unwrap();
         let text = crate::transit::pem("CERTIFICATE REQUEST", &create_csr(&draft, &own_key).unwrap());
         let asked = parse_csr(&text).unwrap();
         assert_eq!((asked.spec.names.as_slice(), asked.unsupported), (&["a.example.org".to_owned()][..], None));

@@ -234,8 +234,8 @@ mod tests {
     use node_domain::State;
     use proto::v1;
 
-    /// Somebody without a token who calls from there.
-    fn stranger(address: &str) -> Caller {
+    /// A caller without a token at this address.
+    fn anonymous_caller(address: &str) -> Caller {
         let address = Some(address.parse().unwrap());
         let ask = RequestMeta { credential: None, request: [0; 16], fingerprint: 0, source: String::new(), address };
         Caller {
@@ -266,11 +266,11 @@ mod tests {
         let limits = LimitsConfig { requests_per_second: 1, streams_per_principal: Some(1), ..LimitsConfig::default() };
         let throttle = Throttle::new(&limits);
         let streams = Streams::new(&limits);
-        let [one, other, elsewhere] = ["2001:db8:0:7::1", "2001:db8:0:7::2", "2001:db8:0:8::1"].map(stranger);
+        let [one, other, other_network] = ["2001:db8:0:7::1", "2001:db8:0:7::2", "2001:db8:0:8::1"].map(anonymous_caller);
         assert!(throttle.check(&view, &one, &Question).is_ok());
-        assert!(throttle.check(&view, &other, &Question).is_err() && throttle.check(&view, &elsewhere, &Question).is_ok());
+        assert!(throttle.check(&view, &other, &Question).is_err() && throttle.check(&view, &other_network, &Question).is_ok());
         let _open = streams.open(&view, &one).ok().unwrap();
-        assert!(streams.open(&view, &other).is_err() && streams.open(&view, &elsewhere).is_ok());
+        assert!(streams.open(&view, &other).is_err() && streams.open(&view, &other_network).is_ok());
     }
 
     #[test]

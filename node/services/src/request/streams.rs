@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn a_principal_has_so_many_streams_and_room_again_when_one_ends() {
+    fn streams_per_principal_are_limited_and_closing_one_frees_a_slot() {
         let streams = Streams::new(&LimitsConfig { streams_per_principal: Some(2), ..LimitsConfig::default() });
         let first = streams.open_for(principal("ana")).ok().unwrap();
         let _second = streams.open_for(principal("ana")).ok().unwrap();

@@ -231,7 +231,7 @@ pub(super) mod tests {
     }
 
     #[test]
-    fn what_somebody_has_kept_is_due_when_its_schedule_comes_round_again() {
+    fn a_kept_value_is_due_at_the_next_occurrence_of_its_schedule() {
         let next = |when, since: &str| calendar(when, None).due_after(at(since));
         let kept = "2026-03-01T12:00:00Z";
         assert_eq!(next(When::Every(60_000), kept), Some(at("2026-03-01T12:01:00Z")));

@@ -139,14 +139,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_day_on_which_nothing_changes_is_not_told() {
+    fn a_day_without_rotations_has_no_summary() {
         let production = EnvironmentName::parse("production").unwrap();
         let due = |count: usize| (0..count).map(|at| (Stamp(0), SecretPath::parse(&format!("db/{at}")).unwrap())).collect();
         let text = |changed, count| Summary { changed, due: due(count) }.text(&production);
         assert_eq!(text(0, 0), None);
-        let told = text(3, 2).unwrap();
+        let summary = text(3, 2).unwrap();
         assert!(
-            told.starts_with("3 secrets of production were rotated") && told.contains("and 2 will be in the next: db/0, db/1 (")
+            summary.starts_with("3 secrets of production were rotated")
+                && summary.contains("and 2 will be in the next: db/0, db/1 (")
         );
         assert!(text(0, 11).unwrap().contains("db/9, … ("));
         assert_eq!(date(Stamp(1_790_000_000_000_000)).as_deref(), Some("2026-09-21"));

@@ -203,13 +203,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_alert_names_the_command_that_mends_it_and_a_section_of_the_manual() {
-        let told = |count: usize| {
+    fn an_alert_names_the_repair_command_and_a_section_of_the_manual() {
+        let text_for = |count: usize| {
             let paths: Vec<String> = (0..count).map(|at| format!("db/{at}")).collect();
             alert_text(&EnvironmentName::parse("production").unwrap(), &ConnectionName::parse("orders-db").unwrap(), &paths)
         };
-        assert!(told(2).contains("stored in db/0 db/1: ") && told(2).contains("`holdfast rotate now db/0 db/1 -e production`"));
-        assert!(told(11).contains("db/9 and 1 others: ") && told(11).contains("db/9 -e production`"), "{}", told(11));
+        assert!(
+            text_for(2).contains("stored in db/0 db/1: ")
+                && text_for(2).contains("`holdfast rotate now db/0 db/1 -e production`")
+        );
+        assert!(text_for(11).contains("db/9 and 1 others: ") && text_for(11).contains("db/9 -e production`"), "{}", text_for(11));
         let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../ops/docs/operate/databases.md")).unwrap();
         let titles = page.lines().filter_map(|line| line.strip_prefix("## "));
         let sections: Vec<String> =

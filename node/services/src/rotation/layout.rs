@@ -212,7 +212,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_whose_password_cannot_be_placed_is_refused_by_field_name() {
+    fn a_value_with_an_ambiguous_password_field_is_refused_by_field_name() {
         for (value, field) in [
             (json!({"DB_PASSWORD": "old-one", "SMTP_PASSWORD": "old-two"}), "DB_PASSWORD, SMTP_PASSWORD"),
             (json!({"key": "old-one", "webhook_secret": "old-two"}), "key, webhook_secret"),

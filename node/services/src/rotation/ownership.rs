@@ -127,14 +127,14 @@ mod tests {
     }
 
     fn administered(users: &[&str]) -> (FakeTarget, Box<dyn RotationTarget>) {
-        let twin = FakeTarget::new("admin", "of the admin");
-        users.iter().for_each(|user| twin.add_user(user, &format!("of {user}")));
-        let outside = twin.connect(Login { user: "admin".into(), password: "of the admin".to_owned().into() });
-        (twin, outside)
+        let target = FakeTarget::new("admin", "of the admin");
+        users.iter().for_each(|user| target.add_user(user, &format!("of {user}")));
+        let outside = target.connect(Login { user: "admin".into(), password: "of the admin".to_owned().into() });
+        (target, outside)
     }
 
     #[test]
-    fn a_schedule_vouches_for_the_users_that_it_names_and_for_no_others() {
+    fn a_schedule_establishes_ownership_only_of_the_users_it_names() {
         let one = account("app", "");
         let two = account("app", "app_next");
         assert!(is_named(&schedule("app", ""), &one) && is_named(&schedule("app", ""), &two));
@@ -150,25 +150,25 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn whoever_writes_a_value_becomes_nobody_whose_password_he_does_not_know() {
-        let (twin, outside) = administered(&["app"]);
+    async fn writing_a_value_cannot_take_over_a_user_without_knowing_its_password() {
+        let (target, outside) = administered(&["app"]);
         let by_value = schedule("", "");
         assert_eq!(check_ownership(&*outside, &by_value, &account("app", ""), &value("app", "of app")).await, Ok(()));
         for (user, password) in [("admin", "guessed"), ("app", ""), ("nobody", "x")] {
             let refused = check_ownership(&*outside, &by_value, &account(user, ""), &value(user, password)).await;
             assert!(refused.as_ref().is_err_and(|why| !why.contains("admin")), "{user}: {refused:?}");
         }
-        // With two users, the next one would get the rights of whomever the value names.
+        // With two users, the alternate one would get the privileges of the user that the value names.
         let named = schedule("app", "");
         assert!(check_ownership(&*outside, &named, &account("app", "admin"), &value("admin", "guessed")).await.is_err());
-        assert!(twin.calls().iter().all(|call| call.starts_with("test")), "nothing has changed there");
+        assert!(target.calls().iter().all(|call| call.starts_with("test")), "nothing has changed there");
     }
 
     #[tokio::test]
     async fn a_system_that_came_back_from_a_backup_knows_an_earlier_value() {
-        let (_twin, outside) = administered(&["app", "app_next"]);
-        let shown = async |account: &Account, value: &Credential, is_drawn| {
-            proves_ownership(value, is_drawn, &*outside, account).await.unwrap()
+        let (_target, outside) = administered(&["app", "app_next"]);
+        let shown = async |account: &Account, value: &Credential, is_generated| {
+            proves_ownership(value, is_generated, &*outside, account).await.unwrap()
         };
         let one = account("app", "");
         assert!(shown(&one, &value("app", "of app"), false).await);
@@ -184,20 +184,20 @@ mod tests {
 
     #[tokio::test]
     async fn no_password_changes_where_nobody_could_say_whether_it_logs_in() {
-        let (twin, outside) = administered(&["app"]);
+        let (target, outside) = administered(&["app"]);
         for password in ["of app", "another", ""] {
             assert_eq!(check_testable(&*outside, &account("app", ""), &value("app", password)).await, Ok(()), "{password}");
         }
         let why = "add a line for this user and this node to its pg_hba.conf";
-        twin.inject_faults([InjectedFault::Refused(why.to_owned())]);
+        target.inject_faults([InjectedFault::Refused(why.to_owned())]);
         assert_eq!(check_testable(&*outside, &account("app", ""), &value("app", "of app")).await, Err(why.to_owned()));
-        twin.stop();
+        target.stop();
         assert!(check_testable(&*outside, &account("app", ""), &value("app", "of app")).await.is_err());
     }
 
     #[tokio::test]
-    async fn nobody_takes_turns_with_a_user_whose_name_is_like_his() {
-        let (_twin, outside) = administered(&["app", "app_next"]);
+    async fn a_similar_name_does_not_make_an_existing_user_the_alternate_user() {
+        let (_target, outside) = administered(&["app", "app_next"]);
         let two = account("app_next", "app");
         let current = value("app", "of app");
         assert!(check_ownership(&*outside, &schedule("", ""), &two, &current).await.is_err());
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_value_of_somebody_else_is_not_brought_back_to_the_outside_system() {
+    fn a_value_for_an_unrelated_user_is_not_restored_to_the_rotation_target() {
         let two = account("app_next", "app");
         let named = |user: &str| credential_user(&two, &value(user, "x"));
         assert_eq!([named("app"), named("app_next"), named("admin")], [Some("app".into()), Some("app_next".into()), None]);

@@ -55,10 +55,10 @@ mod tests {
             tokio::task::yield_now().await;
             true
         };
-        let told = (answering.check(system(), ask()).await, answering.check(system(), ask()).await);
-        assert_eq!((told, asked.get()), ((Some(true), Some(true)), 1));
+        let results = (answering.check(system(), ask()).await, answering.check(system(), ask()).await);
+        assert_eq!((results, asked.get()), ((Some(true), Some(true)), 1));
         tokio::time::advance(CACHE_TTL).await;
-        let told = tokio::join!(answering.check(system(), ask()), answering.check(system(), ask()));
-        assert_eq!((told, asked.get()), ((Some(true), None), 2), "the second one does not wait for the first");
+        let results = tokio::join!(answering.check(system(), ask()), answering.check(system(), ask()));
+        assert_eq!((results, asked.get()), ((Some(true), None), 2), "the second one does not wait for the first");
     }
 }

@@ -85,9 +85,9 @@ mod tests {
 
     #[tokio::test]
     async fn the_first_user_is_never_copied_from_the_second_unless_it_is_missing() {
-        let twin = FakeTarget::new("admin", "of the admin");
-        ["app", "app_next", "lone_next"].into_iter().for_each(|user| twin.add_user(user, "any"));
-        let outside = twin.connect(Login { user: "admin".into(), password: "of the admin".to_owned().into() });
+        let target = FakeTarget::new("admin", "of the admin");
+        ["app", "app_next", "lone_next"].into_iter().for_each(|user| target.add_user(user, "any"));
+        let outside = target.connect(Login { user: "admin".into(), password: "of the admin".to_owned().into() });
         for (user, other, expected) in [
             ("app", "", None),
             ("app_next", "app", Some("app")),

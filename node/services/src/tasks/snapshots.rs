@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn what_somebody_saves_for_himself_does_not_count_and_lets_go_of_no_log() {
+    fn a_manually_saved_snapshot_neither_delays_the_schedule_nor_releases_the_log() {
         let saves = [(PLACE, None, 1), ("the caller", None, 9)];
         assert_eq!(due_at(&saves, 11), Some(DueSnapshot::Increment));
         assert_eq!(known_of(&saves).retain_from, Some(2));

@@ -165,9 +165,9 @@ mod tests {
         }
     }
 
-    /// Each as `ssh-keygen` writes it.
+    /// Each key is in the format that `ssh-keygen` writes.
     #[test]
-    fn keys_of_every_type_are_brought_along() {
+    fn keys_of_every_type_can_be_imported() {
         let directory = tempfile::tempdir().unwrap();
         for (kind, arguments) in [
             (KeyKind::Ed25519, "-t ed25519"),

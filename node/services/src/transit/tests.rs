@@ -33,8 +33,8 @@ fn what_a_key_encrypts_it_decrypts_for_the_same_context_and_data_alone() {
         let convergent = key(KeySettings { derived: true, convergent: true, ..of(kind) });
         let twice = [(); 2].map(|()| encrypt(&convergent, bound, b"4111", &Os).unwrap());
         assert_eq!(twice[0], twice[1]);
-        let elsewhere = encrypt(&convergent, CipherParams { associated: b"order 8", ..bound }, b"4111", &Os).unwrap();
-        assert_ne!(twice[0][..12], elsewhere[..12], "no nonce serves twice");
+        let other_context = encrypt(&convergent, CipherParams { associated: b"order 8", ..bound }, b"4111", &Os).unwrap();
+        assert_ne!(twice[0][..12], other_context[..12], "no nonce serves twice");
         assert_eq!(decrypt(&convergent, bound, twice[0].clone()).unwrap(), b"4111");
     }
     let rsa = key(of(KeyKind::Rsa2048));

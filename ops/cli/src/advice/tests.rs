@@ -25,8 +25,8 @@ fn an_exit_code_alone_gives_no_advice() {
 
 #[test]
 fn a_commands_advice_does_not_hide_a_cause_that_it_cannot_fix() {
-    let said = |cause| Failure::new(Exit::NotFound, "a", "b").caused_by(cause).hint("add -r").to_string();
-    assert!(said(Cause::from_reason(missing(ObjectKind::Secret)).unwrap()).ends_with("add -r"));
+    let message = |cause| Failure::new(Exit::NotFound, "a", "b").caused_by(cause).hint("add -r").to_string();
+    assert!(message(Cause::from_reason(missing(ObjectKind::Secret)).unwrap()).ends_with("add -r"));
     for reason in [
         missing(ObjectKind::Environment),
         missing(ObjectKind::Person),
@@ -35,7 +35,7 @@ fn a_commands_advice_does_not_hide_a_cause_that_it_cannot_fix() {
         Reason::Suspended { access: Access::default(), detail: String::new() },
     ] {
         let cause = Cause::from_reason(reason).unwrap();
-        assert!(said(cause.clone()).ends_with(&cause.advice().unwrap()), "{cause:?}");
+        assert!(message(cause.clone()).ends_with(&cause.advice().unwrap()), "{cause:?}");
     }
 }
 

@@ -83,7 +83,7 @@ mod tests {
             ("holdfast://production/a#b#c", "at most one"),
             ("holdfast://production/a?v=1", "only version=N"),
         ] {
-            assert!(Reference::parse(text).is_err_and(|said| said.contains(why)), "{text}");
+            assert!(Reference::parse(text).is_err_and(|message| message.contains(why)), "{text}");
         }
         for text in ["", "holdfast", "holdfast:7100", "https://holdfast:7100/"] {
             assert_eq!(Reference::parse(text), Ok(None));

@@ -77,9 +77,9 @@ mod tests {
     #[test]
     fn a_repository_cannot_have_files_written_outside_its_working_tree() {
         let folder = tempfile::tempdir().unwrap();
-        let elsewhere = tempfile::tempdir().unwrap();
+        let outside = tempfile::tempdir().unwrap();
         let root = folder.path().canonicalize().unwrap();
-        std::os::unix::fs::symlink(elsewhere.path(), root.join("link")).unwrap();
+        std::os::unix::fs::symlink(outside.path(), root.join("link")).unwrap();
         for path in ["a", "./a", "new/folder/a"] {
             assert!(is_inside(&root, &root.join(path)), "{path}");
         }

@@ -221,8 +221,8 @@ mod tests {
             ("\nopen: true\n", "line 2, column 1: name is missing here"),
             ("- a\n", "line 1, column 1: expected a mapping of names to values here"),
         ];
-        for (text, said) in cases {
-            assert_eq!(read::<ServiceContext>(text).unwrap_err().to_string(), said, "{text:?}");
+        for (text, expected) in cases {
+            assert_eq!(read::<ServiceContext>(text).unwrap_err().to_string(), expected, "{text:?}");
         }
     }
 }

@@ -317,7 +317,7 @@ mod tests {
     use proptest::prelude::*;
 
     fn pairs(text: &str) -> Vec<(String, String)> {
-        let (entries, _) = parse(text).unwrap_or_else(|flaw| panic!("{text:?}: {flaw}"));
+        let (entries, _) = parse(text).unwrap_or_else(|error| panic!("{text:?}: {error}"));
         entries.into_iter().map(|entry| (entry.name, entry.value)).collect()
     }
 
@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn flaws_name_the_line_and_no_value() {
+    fn parse_errors_name_the_line_and_no_value() {
         let cases = [
             ("A=1\nhunter2", 2, "no `=`"),
             ("A='hunter2", 1, "never closed"),
@@ -422,9 +422,9 @@ mod tests {
             ("\n\nA=1\nB=2\nA=3", 5, "A is already defined on line 3"),
         ];
         for (text, line, named) in cases {
-            let flaw = parse(text).err().unwrap_or_else(|| panic!("{text:?} was read"));
-            assert_eq!(flaw.line, line, "{text:?}: {flaw}");
-            assert!(flaw.reason.contains(named) && !flaw.to_string().contains("hunter2"), "{text:?}: {flaw}");
+            let error = parse(text).err().unwrap_or_else(|| panic!("{text:?} was read"));
+            assert_eq!(error.line, line, "{text:?}: {error}");
+            assert!(error.reason.contains(named) && !error.to_string().contains("hunter2"), "{text:?}: {error}");
         }
     }
 

@@ -194,7 +194,7 @@ pub(crate) mod tests {
         fn what_is_written_for_shells_reads_back_the_same(values in values()) {
             let names: Vec<_> = (0..values.len()).map(|index| format!("app/KEY_{index}")).collect();
             let text: String = names.iter().zip(&values).map(|(name, value)| for_shells(name, value).unwrap().text).collect();
-            let (read, _) = dotenv::parse(&text).map_err(|flaw| TestCaseError::fail(format!("{flaw}\n{text}")))?;
+            let (read, _) = dotenv::parse(&text).map_err(|error| TestCaseError::fail(format!("{error}\n{text}")))?;
             let read: Vec<_> = read.iter().map(|entry| (&entry.name, &entry.value)).collect();
             prop_assert_eq!(read, names.iter().zip(&values).collect::<Vec<_>>(), "{}", text);
         }

@@ -157,18 +157,18 @@ mod tests {
     use super::{super::node::tests::values, *};
     use proptest::prelude::*;
 
-    fn flaw(text: &str) -> ParseError {
+    fn parse_error(text: &str) -> ParseError {
         read(text).err().unwrap_or_else(|| panic!("{text} was read"))
     }
 
     #[test]
     fn numbers_keep_their_digits() {
         let text = r#"{"account":123456789012345678901234567890,"list":[1E5,-0],"version":1.10}"#;
-        assert_eq!(read(text).unwrap_or_else(|flaw| panic!("{flaw}")).json(), text);
+        assert_eq!(read(text).unwrap_or_else(|error| panic!("{error}")).json(), text);
     }
 
     #[test]
-    fn a_flaw_names_its_cause_and_place_and_no_value() {
+    fn a_parse_error_names_its_cause_and_position_and_no_value() {
         let cases = [
             ("{\n\"a\": \"hunter2\",\n}", 3, "comma"),
             ("{\n\"a\": hunter2 }", 2, "double quotes"),
@@ -188,19 +188,19 @@ mod tests {
             (" \n", 2, "is empty"),
         ];
         for (text, line, named) in cases {
-            let flaw = flaw(text);
-            assert_eq!(flaw.line, line, "{text}: {flaw}");
-            assert!(flaw.reason.contains(named) && !flaw.reason.contains("hunter2"), "{text}: {flaw}");
+            let error = parse_error(text);
+            assert_eq!(error.line, line, "{text}: {error}");
+            assert!(error.reason.contains(named) && !error.reason.contains("hunter2"), "{text}: {error}");
         }
         let deep = "[".repeat(100_000) + &"]".repeat(100_000);
-        assert!(flaw(&deep).reason.contains("deep"));
+        assert!(parse_error(&deep).reason.contains("deep"));
     }
 
     proptest! {
         #[test]
         fn what_the_library_writes_is_read_the_same(value in values()) {
             for text in [value.to_string(), serde_json::to_string_pretty(&value).unwrap()] {
-                prop_assert_eq!(read(&text).map_err(|flaw| TestCaseError::fail(flaw.to_string()))?.json(), value.to_string());
+                prop_assert_eq!(read(&text).map_err(|error| TestCaseError::fail(error.to_string()))?.json(), value.to_string());
             }
         }
 

@@ -65,7 +65,7 @@ fn shells_read_every_value() {
 }
 
 #[test]
-fn libraries_read_every_value_that_is_not_said_to_be_misread() {
+fn libraries_read_every_value_that_has_no_warning() {
     let node = "const text = require('fs').readFileSync(process.argv[1], 'utf8'); console.log(JSON.stringify(";
     let own = format!("{node}require('util').parseEnv(text)))");
     let library = format!("{node}require('dotenv').parse(text)))");
@@ -109,7 +109,7 @@ fn a_library_of_yaml_1_1_reads_texts_as_texts() {
 fn the_example_of_the_project_is_imported_as_a_library_reads_it() {
     let example = Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy/examples/orders.env");
     let text = std::fs::read_to_string(example).unwrap();
-    let (entries, _) = super::dotenv::parse(&text).unwrap_or_else(|flaw| panic!("{flaw}"));
+    let (entries, _) = super::dotenv::parse(&text).unwrap_or_else(|error| panic!("{error}"));
     if has("python3", &["-c", "import dotenv"]) {
         let read: BTreeMap<String, String> = serde_json::from_slice(&read_by("python3", &["-c", PYTHON], &text)).unwrap();
         assert_eq!(entries.len(), read.len());

@@ -53,14 +53,14 @@ mod tests {
     fn a_table_is_read_with_its_places() {
         for line_end in ["\n", "\r\n", "\r"] {
             let text = "a = 'x'\n[b]\nc = [1_000, true]\n".replace('\n', line_end);
-            let node = read(&text).unwrap_or_else(|flaw| panic!("{flaw}"));
+            let node = read(&text).unwrap_or_else(|error| panic!("{error}"));
             assert_eq!(node.json(), r#"{"a":"x","b":{"c":["1_000",true]}}"#);
             let Kind::Object(members) = node.kind else { panic!("a document is a table") };
             assert_eq!((members[1].name.as_str(), members[1].line), ("b", 2));
         }
         for value in ["hunter2", "127.0.0.1:8601", "01", "“hunter2”", "\"C:\\Program\""] {
-            let flaw = read(&format!("a = 'x'\nb = {value}\n")).err().unwrap();
-            assert!(flaw.line == 2 && !flaw.reason.contains(value) && !flaw.reason.contains("expected"), "{flaw}");
+            let error = read(&format!("a = 'x'\nb = {value}\n")).err().unwrap();
+            assert!(error.line == 2 && !error.reason.contains(value) && !error.reason.contains("expected"), "{error}");
         }
     }
 }

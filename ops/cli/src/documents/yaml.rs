@@ -385,10 +385,10 @@ mod tests {
     use proptest::prelude::*;
 
     fn json(text: &str) -> String {
-        read(text).unwrap_or_else(|flaw| panic!("{text}: {flaw}")).0.json()
+        read(text).unwrap_or_else(|error| panic!("{text}: {error}")).0.json()
     }
 
-    fn flaw(text: &str) -> ParseError {
+    fn parse_error(text: &str) -> ParseError {
         read(text).err().unwrap_or_else(|| panic!("{text} was read"))
     }
 
@@ -397,7 +397,7 @@ mod tests {
         let words =
             "1.10 +15551234567 0x1F 81111e1 1_000 12:30:45 2024-01-05 no True 007 .5 1e400 123456789012345678901234567890 a#b";
         for word in words.split(' ') {
-            let (node, remarks) = read(&format!("A: {word}\n")).unwrap_or_else(|flaw| panic!("{word}: {flaw}"));
+            let (node, remarks) = read(&format!("A: {word}\n")).unwrap_or_else(|error| panic!("{word}: {error}"));
             let Kind::Object(members) = node.kind else { panic!("{word}") };
             assert!(members[0].value.kind == Kind::Plain(word.to_owned()), "{word}");
             assert!(remarks.is_empty(), "{word}");
@@ -452,16 +452,16 @@ mod tests {
             ("", 1, "empty"),
         ];
         for (text, line, named) in cases {
-            let flaw = flaw(text);
-            assert!(flaw.reason.contains(named) && !flaw.reason.contains("hunter2"), "{text:?}: {flaw}");
-            assert!(flaw.line >= line && flaw.line <= line + 1, "{text:?}: {flaw}");
+            let error = parse_error(text);
+            assert!(error.reason.contains(named) && !error.reason.contains("hunter2"), "{text:?}: {error}");
+            assert!(error.line >= line && error.line <= line + 1, "{text:?}: {error}");
         }
     }
 
     #[test]
     fn a_comment_behind_a_value_is_remarked() {
         let text = "# top\na: 1 # cut\nb: 'x' # whole\nc: # nothing\nd: # below\n  e: 2\nf: two\n  lines # cut\n";
-        let (_, remarks) = read(text).unwrap_or_else(|flaw| panic!("{flaw}"));
+        let (_, remarks) = read(text).unwrap_or_else(|error| panic!("{error}"));
         assert_eq!(remarks, [(Warning::Comment, 2), (Warning::Comment, 8)]);
         let many = "# a\n".repeat(500) + "a: 1\n";
         assert!(read(&many).is_ok());
@@ -474,8 +474,8 @@ mod tests {
             let names = vec![format!("*a{}", level - 1); 10].join(", ");
             text += &format!("a{level}: &a{level} [{names}]\n");
         }
-        assert!(flaw(&text).reason.contains("too large"));
-        assert!(flaw(&("[".repeat(5000) + &"]".repeat(5000))).reason.contains("deep"));
+        assert!(parse_error(&text).reason.contains("too large"));
+        assert!(parse_error(&("[".repeat(5000) + &"]".repeat(5000))).reason.contains("deep"));
         assert!(read("a: &a\n  b: *a\n").is_err());
     }
 

@@ -168,7 +168,7 @@ mod tests {
         #[test]
         fn what_is_written_reads_back_the_same_here_and_in_another_library(value in values()) {
             let text = write(&Node::from(&value));
-            let (node, _) = yaml::read(&text).map_err(|flaw| TestCaseError::fail(format!("{flaw}\n{text}")))?;
+            let (node, _) = yaml::read(&text).map_err(|error| TestCaseError::fail(format!("{error}\n{text}")))?;
             prop_assert_eq!(node.json(), value.to_string(), "{}", text);
             let other: serde_json::Value =
                 serde_norway::from_str(&text).map_err(|error| TestCaseError::fail(format!("{error}\n{text}")))?;

@@ -112,7 +112,7 @@ fn an_environment_is_the_same_with_blanks_around_it_and_an_empty_one_is_none() {
 }
 
 #[test]
-fn a_token_that_does_not_count_is_told_by_where_it_came_from() {
+fn advice_for_an_invalid_token_names_its_source() {
     let folder = tempfile::tempdir().unwrap();
     let state = ("XDG_STATE_HOME", folder.path().to_str().unwrap());
     let advice = |variables: &[(&str, &str)]| session(Globals::default(), variables).unwrap().token_advice();

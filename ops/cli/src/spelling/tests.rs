@@ -199,6 +199,6 @@ fn a_released_command_keeps_its_meaning_for_an_object_that_is_named_like_a_verb(
     for line in ["rotate schedule delete --every daily", "machine secret-id list"] {
         assert!(cli::parse(arguments(line)).is_ok(), "{line}");
     }
-    let said = cli::parse(arguments("rotate schedule db/a --evry daily")).err().unwrap().to_string();
-    assert!(said.contains("--every"), "{said}");
+    let message = cli::parse(arguments("rotate schedule db/a --evry daily")).err().unwrap().to_string();
+    assert!(message.contains("--every"), "{message}");
 }

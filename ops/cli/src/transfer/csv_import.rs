@@ -246,8 +246,8 @@ mod tests {
             ("name, value\nA, \"hunter2\"\n", "line 2: there is a space before a quote"),
             ("name,value\nA,1\nB,#NAME?\n", "line 3: this value is a spreadsheet formula error"),
         ] {
-            let said = FileFormat::Csv.parse(table).err().unwrap_or_else(|| panic!("{table} was read")).to_string();
-            assert!(said.contains(named) && !said.contains("hunter2"), "{said}");
+            let message = FileFormat::Csv.parse(table).err().unwrap_or_else(|| panic!("{table} was read")).to_string();
+            assert!(message.contains(named) && !message.contains("hunter2"), "{message}");
         }
         for number in ["1.23457E+11", "3E+11", "1234567890123450"] {
             assert!(read(&format!("A,{number}\n")).warnings[0].contains("rounded"), "{number}");

@@ -120,11 +120,11 @@ fn nested_objects_become_structured_values() {
 }
 
 #[test]
-fn what_a_reader_does_with_a_file_is_said() {
-    let said = |form, text: &str| read(form, text).warnings.join("\n");
-    assert!(said(FileFormat::Dotenv, "A=1 # x\nB=2 # y\n").contains("on lines 1 and 2 is a comment"));
-    assert!(said(FileFormat::Yaml, "A: 1 # x\n").contains("on line 1 is a comment"));
-    assert!(said(FileFormat::Dotenv, "A=postgres://${USER}@db\n").contains("line 1 is kept as it is"));
+fn surprising_interpretations_of_a_file_cause_warnings() {
+    let warnings = |form, text: &str| read(form, text).warnings.join("\n");
+    assert!(warnings(FileFormat::Dotenv, "A=1 # x\nB=2 # y\n").contains("on lines 1 and 2 is a comment"));
+    assert!(warnings(FileFormat::Yaml, "A: 1 # x\n").contains("on line 1 is a comment"));
+    assert!(warnings(FileFormat::Dotenv, "A=postgres://${USER}@db\n").contains("line 1 is kept as it is"));
     for (form, text) in [
         (FileFormat::Yaml, "A: ${X}\n"),
         (FileFormat::Yaml, "A: <%= ENV['X'] %>\n"),
@@ -132,11 +132,11 @@ fn what_a_reader_does_with_a_file_is_said() {
         (FileFormat::Docker, "A=op://a/b/c\n"),
         (FileFormat::Csv, "A,${X}\n"),
     ] {
-        assert!(said(form, text).contains("line 1 is kept as it is"), "{text}");
+        assert!(warnings(form, text).contains("line 1 is kept as it is"), "{text}");
     }
-    assert!(said(FileFormat::Yaml, "A: [a, b]\n").contains("list"));
-    assert!(said(FileFormat::Dotenv, "A=\"x \\\ny\"\n").contains("line 1 ends with a backslash, which joins it"));
-    assert_eq!(said(FileFormat::Dotenv, "# x\nA='1' # y\nB=\n"), "");
+    assert!(warnings(FileFormat::Yaml, "A: [a, b]\n").contains("list"));
+    assert!(warnings(FileFormat::Dotenv, "A=\"x \\\ny\"\n").contains("line 1 ends with a backslash, which joins it"));
+    assert_eq!(warnings(FileFormat::Dotenv, "# x\nA='1' # y\nB=\n"), "");
 }
 
 #[test]
@@ -144,8 +144,8 @@ fn a_text_that_yaml_takes_for_more_is_refused() {
     for text in
         ["PASSWORD: [hunter2]", "PASSWORD: {hunter2}", "PASSWORD: {{ hunter2 }}", "PASSWORD: &hunter2", "PASSWORD: !hunter2"]
     {
-        let said = refused(FileFormat::Yaml, text);
-        assert!(said.contains("quotes") && !said.contains("hunter2"), "{said}");
+        let message = refused(FileFormat::Yaml, text);
+        assert!(message.contains("quotes") && !message.contains("hunter2"), "{message}");
     }
     assert_eq!(texts(FileFormat::Yaml, "A: [1]\nB:\n- x\n"), [("A".into(), "[1]".into()), ("B".into(), "[\"x\"]".into())]);
     assert!(refused(FileFormat::Yaml, "PASSWORD:hunter2\n").contains("space after the colon"));
@@ -181,8 +181,8 @@ fn bad_documents_name_the_line_and_no_value() {
         (FileFormat::Json, "```json\n{}\n```\n", "```"),
         (FileFormat::Dotenv, "a='{' # holdfast: fields\n", "line 1: a is marked"),
     ] {
-        let said = refused(form, text);
-        assert!(said.contains(named) && !said.contains("hunter2"), "{said}");
+        let message = refused(form, text);
+        assert!(message.contains(named) && !message.contains("hunter2"), "{message}");
     }
 }
 
@@ -202,17 +202,17 @@ fn a_form_that_cannot_hold_a_value_names_it_and_the_way_on() {
     assert!(cases[4].0.format(&[("key".into(), cases[4].2.clone())]).is_ok());
     let fields = Plain::Fields([("$base64".to_owned(), "\"x\"".to_owned().into())].into());
     assert!(FileFormat::Json.format(&[("key".into(), fields)]).err().unwrap().to_string().contains("dotenv"));
-    let said = FileFormat::Dotenv.format(&[("db/key".into(), Plain::bytes("${X}"))]).ok().unwrap().warnings.join("\n");
-    assert!(said.contains("--variables") && said.contains("JSON"), "{said}");
+    let warnings = FileFormat::Dotenv.format(&[("db/key".into(), Plain::bytes("${X}"))]).ok().unwrap().warnings.join("\n");
+    assert!(warnings.contains("--variables") && warnings.contains("JSON"), "{warnings}");
 }
 
 #[test]
 fn numbers_that_programs_read_otherwise_are_named() {
-    let said = |text: &str| FileFormat::Json.format(&read(FileFormat::Json, text).entries).ok().unwrap().warnings.join("\n");
+    let warnings = |text: &str| FileFormat::Json.format(&read(FileFormat::Json, text).entries).ok().unwrap().warnings.join("\n");
     for number in ["12345678901234567890", "1.10", "[{\"x\": 9007199254740993}]"] {
-        assert!(said(&format!("{{\"db\": {{\"id\": {number}}}}}")).contains("fields of db"), "{number}");
+        assert!(warnings(&format!("{{\"db\": {{\"id\": {number}}}}}")).contains("fields of db"), "{number}");
     }
-    assert_eq!(said(r#"{"db": {"port": 5432, "rate": 0.1, "on": true, "id": "1.10"}, "top": 1.10}"#), "");
+    assert_eq!(warnings(r#"{"db": {"port": 5432, "rate": 0.1, "on": true, "id": "1.10"}, "top": 1.10}"#), "");
 }
 
 #[test]

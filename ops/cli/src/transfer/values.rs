@@ -105,7 +105,7 @@ mod tests {
     use super::super::FileFormat;
 
     #[test]
-    fn what_somebody_has_encrypted_is_refused_with_what_opens_it() {
+    fn an_encrypted_file_is_refused_with_the_command_that_decrypts_it() {
         for (form, text, way) in [
             (FileFormat::Yaml, "a: ENC[AES256_GCM,data:x,type:str]\n", "sops decrypt"),
             (FileFormat::Json, r#"{"a":{"b":"ENC[AES256_GCM,data:x]"}}"#, "sops decrypt"),
@@ -114,8 +114,8 @@ mod tests {
             (FileFormat::Yaml, "$ANSIBLE_VAULT;1.1;AES256\n6231\n", "ansible-vault view"),
             (FileFormat::Yaml, "a: !vault |\n  $ANSIBLE_VAULT;1.1;AES256\n  6231\n", "ansible-vault view"),
         ] {
-            let said = form.parse(text).err().unwrap_or_else(|| panic!("{text} was read")).to_string();
-            assert!(said.contains(way), "{said}");
+            let message = form.parse(text).err().unwrap_or_else(|| panic!("{text} was read")).to_string();
+            assert!(message.contains(way), "{message}");
         }
     }
 
@@ -131,8 +131,8 @@ mod tests {
     }
 
     #[test]
-    fn what_nobody_sees_in_a_value_is_said() {
-        let said = |form: FileFormat, text: &str| {
+    fn invisible_characters_and_unexpanded_references_cause_warnings() {
+        let warnings = |form: FileFormat, text: &str| {
             form.parse(text).unwrap_or_else(|failure| panic!("{text}: {failure}")).warnings.join("\n")
         };
         for (form, text) in [
@@ -144,7 +144,7 @@ mod tests {
             (FileFormat::Json, "{\"B\": 1,\n\"A\": \"x\\r\"}"),
             (FileFormat::Json, "{\"B\": 1,\n\"A\": {\"b\": \"\\u001b[32mx\"}}"),
         ] {
-            assert!(said(form, text).contains("the value on line 2 contains an invisible character"), "{text:?}");
+            assert!(warnings(form, text).contains("the value on line 2 contains an invisible character"), "{text:?}");
         }
         for (form, text) in [
             (FileFormat::Json, r#"{"A": "C:\temp"}"#),
@@ -156,7 +156,7 @@ mod tests {
             (FileFormat::Dotenv, r#"A="\\server\new""#),
             (FileFormat::Json, r#"{"A": "\\\\server\new\temp"}"#),
         ] {
-            assert!(said(form, text).contains("where a backslash may be meant"), "{text}");
+            assert!(warnings(form, text).contains("where a backslash may be meant"), "{text}");
         }
         for (form, text) in [
             (FileFormat::Dotenv, "api = <sensitive>\n"),
@@ -164,7 +164,7 @@ mod tests {
             (FileFormat::Json, r#"{"A": {"b": "[REDACTED]"}}"#),
             (FileFormat::Csv, "name,value\nA,••••••••\n"),
         ] {
-            assert!(said(form, text).contains("a placeholder or a masked secret"), "{text}");
+            assert!(warnings(form, text).contains("a placeholder or a masked secret"), "{text}");
         }
         for (form, text) in [
             (FileFormat::Yaml, "A: |\n  x\n"),
@@ -173,17 +173,17 @@ mod tests {
             (FileFormat::Dotenv, r#"A="x\n""#),
             (FileFormat::Dotenv, "A='\nx\n'\n"),
         ] {
-            assert!(said(form, text).contains("ends with a newline, which is kept"), "{text}");
+            assert!(warnings(form, text).contains("ends with a newline, which is kept"), "{text}");
         }
         for (form, text) in [
             (FileFormat::Dotenv, r"A='-----BEGIN KEY-----\nQUJD\n-----END KEY-----\n'"),
             (FileFormat::Json, r#"{"A": "-----BEGIN KEY-----\\nQUJD\\n-----END KEY-----"}"#),
         ] {
-            assert!(said(form, text).contains("instead of line breaks: put it"), "{text}");
+            assert!(warnings(form, text).contains("instead of line breaks: put it"), "{text}");
         }
         for (form, text) in [(FileFormat::Yaml, "A: op://a/b/c\n"), (FileFormat::Json, r#"{"A": "ref+awssecrets://a"}"#)] {
-            assert!(said(form, text).contains("variables are not expanded"), "{text}");
+            assert!(warnings(form, text).contains("variables are not expanded"), "{text}");
         }
-        assert_eq!(said(FileFormat::Json, r#"{"A": "C:\\temp", "B": "one\ntwo\nthree", "C": "**", "D": "<x>"}"#), "");
+        assert_eq!(warnings(FileFormat::Json, r#"{"A": "C:\\temp", "B": "one\ntwo\nthree", "C": "**", "D": "<x>"}"#), "");
     }
 }

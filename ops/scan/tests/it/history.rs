@@ -139,7 +139,7 @@ fn a_missing_object_hides_none_of_those_that_were_requested_with_it() {
 }
 
 #[test]
-fn a_file_that_leaves_the_tests_is_judged_at_its_new_path() {
+fn a_file_moved_out_of_the_tests_is_rated_at_its_new_path() {
     for is_moved in [false, true] {
         let repository = Repository::new();
         let content = text("API_TOKEN=<hex:40>", 1);

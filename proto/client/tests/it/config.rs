@@ -1,4 +1,4 @@
-//! Which configurations the client takes, and what it says of others.
+//! Which configurations the client accepts, and the errors for the others.
 
 use proto_client::{Client, ClientConfig, ConfigError, Identity, Token};
 use zeroize::Zeroizing;
@@ -47,7 +47,7 @@ async fn an_endpoint_is_needed_and_a_ca_file_is_not() {
 }
 
 #[tokio::test]
-async fn a_key_that_cannot_be_used_is_told_without_its_text() {
+async fn an_unusable_key_is_reported_without_its_contents() {
     let own = rcgen::generate_simple_self_signed(["ana".to_owned()]).unwrap();
     let other = rcgen::generate_simple_self_signed(["ana".to_owned()]).unwrap();
     let certificate = own.cert.pem();

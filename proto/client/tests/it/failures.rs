@@ -1,4 +1,4 @@
-//! What is asked again, how long the client waits first, and how it tells why no answer came.
+//! Which calls are retried, how long the client waits first, and how it describes a missing response.
 
 use std::{
     io,
@@ -44,7 +44,7 @@ fn a_node_says_whether_the_call_may_have_happened() {
 }
 
 #[test]
-fn a_call_that_its_limit_cut_off_is_told_from_one_that_was_cancelled() {
+fn a_timeout_is_distinguished_from_a_cancellation() {
     assert!(is_out_of_time(&Status::from_error(Box::new(TimeoutExpired(())))));
     assert!(!is_out_of_time(&Status::cancelled("the connection closed")));
     assert!(!is_out_of_time(&Status::unavailable("Timeout expired")));
@@ -61,12 +61,12 @@ fn waits_grow_to_half_a_second_and_differ() {
     assert!(waits.len() > 4);
 }
 
-fn said(cause: &str, endpoint: &str) -> String {
+fn description_of(cause: &str, endpoint: &str) -> String {
     in_words(&io::Error::other(cause.to_owned()), endpoint)
 }
 
 #[test]
-fn causes_are_told_in_plain_words() {
+fn connection_errors_are_described_in_plain_language() {
     for (cause, words) in [
         ("tcp connect error: Connection refused (os error 111)", "connection was refused"),
         ("invalid peer certificate: UnknownIssuer", "not signed by the CA in"),
@@ -76,17 +76,17 @@ fn causes_are_told_in_plain_words() {
         ("dns error: failed to lookup address information: Name or service not known", "the host name could not be resolved"),
         ("error reading a body from connection: Connection reset by peer (os error 104)", "the connection broke"),
     ] {
-        let said = said(cause, "https://a:1");
-        assert!(said.contains(words) && !said.contains("os error"), "{said}");
+        let message = description_of(cause, "https://a:1");
+        assert!(message.contains(words) && !message.contains("os error"), "{message}");
     }
-    assert_eq!(said("something new", "https://a:1"), "something new");
+    assert_eq!(description_of("something new", "https://a:1"), "something new");
 }
 
 #[test]
-fn who_speaks_without_tls_is_told_so() {
+fn a_plaintext_connection_to_a_tls_port_suggests_https() {
     let frame = "h2 protocol error: http2 error: connection error received: frame with invalid size";
-    assert!(said(frame, "http://127.0.0.1:7100").contains("https://"));
-    assert!(said("Connection refused (os error 111)", "http://127.0.0.1:7100").contains("refused"));
+    assert!(description_of(frame, "http://127.0.0.1:7100").contains("https://"));
+    assert!(description_of("Connection refused (os error 111)", "http://127.0.0.1:7100").contains("refused"));
 }
 
 const AT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), 0);

@@ -221,7 +221,7 @@ async fn the_words_of_a_node_count_more_than_that_others_are_not_there() {
 }
 
 #[tokio::test]
-async fn a_node_that_sends_callers_elsewhere_is_asked_over_another_connection() {
+async fn a_redirecting_node_is_retried_over_a_new_connection() {
     let mut drained = Status::unavailable("node 2 takes no calls");
     drained.metadata_mut().insert("holdfast-elsewhere", "true".parse().unwrap());
     // Behind the address of a balancer another connection leads to another node.
@@ -279,7 +279,7 @@ async fn each_node_can_be_asked_alone() {
 }
 
 #[tokio::test]
-async fn a_node_is_believed_only_with_a_certificate_of_the_authority() {
+async fn a_node_is_trusted_only_with_a_certificate_from_the_ca() {
     let (ca, leaf, key) = authority_and_node("node.test");
     let node = Node::default();
     let tls = ServerTlsConfig::new().identity(Identity::from_pem(leaf, key));
@@ -293,9 +293,9 @@ async fn a_node_is_believed_only_with_a_certificate_of_the_authority() {
     let good = Client::connect(config(ca.clone(), "node.test")).await.unwrap();
     assert_eq!(good.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap().index, 7);
 
-    let stranger = authority_and_node("node.test").0;
-    for bad in [config(stranger, "node.test"), config(ca, "other.test")] {
-        // That others are not there says less, whoever was asked last.
+    let other_ca = authority_and_node("node.test").0;
+    for bad in [config(other_ca, "node.test"), config(ca, "other.test")] {
+        // The certificate error is more useful than a refused connection, whichever node was tried last.
         let endpoints = [address, nobody().await].map(|address| format!("https://{address}")).into();
         let client = Client::connect(ClientConfig { endpoints, ..bad }).await.unwrap().with_timeout(Duration::from_millis(300));
         let error = client.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap_err();

@@ -22,9 +22,9 @@ fn what_is_no_text_is_refused_with_its_place() {
         (b"\xff\xfe\0\0\0\0\0\x7f", 1, 1, "UTF-32"),
     ];
     for (bytes, line, column, named) in cases {
-        let flaw = decode(bytes).unwrap_err();
-        assert_eq!((flaw.line, flaw.column), (line, column), "{bytes:?}: {flaw}");
-        assert!(flaw.reason.contains(named), "{bytes:?}: {flaw}");
+        let error = decode(bytes).unwrap_err();
+        assert_eq!((error.line, error.column), (line, column), "{bytes:?}: {error}");
+        assert!(error.reason.contains(named), "{bytes:?}: {error}");
     }
 }
 

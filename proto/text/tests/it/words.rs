@@ -1,4 +1,4 @@
-//! What is said of misspelt names, of signs that nobody sees, and of files that are no TOML or PEM.
+//! Hints for misspelled names, invisible characters, and files that are not valid TOML or PEM.
 
 use proto_text::{character_hint, describe_invisible, expand_home, find_invisible, nearest, pem::describe_error, toml_hint};
 use rustls_pki_types::{PrivateKeyDer, pem::PemObject};
@@ -39,7 +39,7 @@ fn signs_that_nobody_sees_are_found() {
 }
 
 #[test]
-fn what_looks_like_a_quote_or_a_blank_is_told() {
+fn typographic_quotes_and_invisible_characters_get_a_hint() {
     assert!(character_hint("“a”").unwrap().contains("typographic"));
     assert!(character_hint("\u{a0}a").unwrap().contains("invisible character"));
     for text in ["", "\"a\"", " a", "\r\n", "é"] {
@@ -49,19 +49,22 @@ fn what_looks_like_a_quote_or_a_blank_is_told() {
 
 #[test]
 fn no_word_of_the_library_is_repeated() {
-    for (said, here, ours) in [
+    for (parser_message, here, ours) in [
         ("duplicate key", "a", "twice"),
         ("unexpected leading zero, expected nothing", "01", "begin with 0"),
         ("invalid float, expected nothing", "info", "put strings in quotes"),
         ("string values must be quoted, expected literal string", "“a”", "typographic"),
         ("missing escaped value, expected `b`", "P", "backslash"),
     ] {
-        assert!(toml_hint(said, here).contains(ours) && !toml_hint(said, here).contains("expected"), "{said}");
+        assert!(
+            toml_hint(parser_message, here).contains(ours) && !toml_hint(parser_message, here).contains("expected"),
+            "{parser_message}"
+        );
     }
 }
 
 #[test]
-fn nothing_of_a_key_is_told() {
+fn pem_errors_name_the_problem_without_quoting_the_key() {
     let whole = "-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEIA==\n-----END PRIVATE KEY-----\n";
     for (text, named) in [
         (whole.replace('\n', ""), "line breaks"),

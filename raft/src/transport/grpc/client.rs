@@ -358,7 +358,7 @@ mod tests {
     struct Outer(#[source] io::Error);
 
     #[test]
-    fn a_reason_is_told_once() {
+    fn an_error_description_does_not_repeat_its_cause() {
         let refused = Outer(io::Error::other("refused"));
         assert_eq!(describe_error("transport error", Some(&refused)), "connect to node 2: refused");
         assert_eq!(describe_error("node 2 is stopping", None), "node 2 is stopping");

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn one_network_leaves_room_for_the_others_and_all_together_are_bounded() {
+    fn pending_handshakes_are_bounded_per_network_and_in_total() {
         let arrivals = Arc::new(HandshakeLimiter::default());
         let enter = |last| arrivals.try_acquire(Some(address(last)));
         let mut held: Vec<_> = (0..NETWORK_PENDING_MAX).map(|_| enter(1).unwrap()).collect();
@@ -183,7 +183,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_from_elsewhere_keep_no_node_out() {
+    fn unknown_peers_from_other_networks_cannot_lock_out_a_node() {
         let arrivals = Arc::new(HandshakeLimiter::default());
         arrivals.record_node(address(1));
         let everywhere = (2..=255).flat_map(|last| [last; NETWORK_PENDING_MAX]);
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn strangers_have_few_tries_a_second_except_where_a_node_may_be_among_them() {
+    async fn unknown_peers_are_rate_limited_unless_a_node_may_share_their_address() {
         let arrivals = Arc::new(HandshakeLimiter::default());
         let refuse = || Box::pin(arrivals.try_acquire(Some(address(1))).unwrap().refuse());
         let mut refused: Vec<_> = (0..NETWORK_PENDING_MAX).map(|_| refuse()).collect();

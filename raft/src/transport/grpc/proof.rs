@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn who_is_not_accepted_is_told_so_and_nothing_else() {
+    fn a_rejected_peer_receives_only_the_rejection() {
         let (outcome, back) = answered(7, &frame(&Word(8).prove(&CHALLENGES.client)));
         assert_eq!(outcome.unwrap().unwrap_err().to_string(), "node 2 is not accepted: it says another word");
         assert_eq!(back, [0, 0]);

@@ -182,7 +182,7 @@ mod tests {
         assert!(news("node 2", now) && !news("node 2", now) && news("node 3", now));
         let later = now + WARN_INTERVAL;
         assert!(news("node 2", later));
-        let said = (0..100).filter(|number| news(&format!("made up {number}"), later)).count();
-        assert_eq!(said, REASONS_MAX - 1);
+        let logged = (0..100).filter(|number| news(&format!("made up {number}"), later)).count();
+        assert_eq!(logged, REASONS_MAX - 1);
     }
 }

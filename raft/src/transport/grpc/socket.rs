@@ -134,7 +134,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn who_has_reset_a_connection_is_still_known_by_his_address() {
+    async fn the_peer_address_is_known_even_after_a_connection_reset() {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let caller = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
         let address = caller.local_addr().unwrap();

@@ -1,4 +1,4 @@
-//! The world that the tests are told in.
+//! The test cluster and its helpers.
 
 pub(crate) mod certificates;
 pub(crate) mod log;
@@ -8,13 +8,13 @@ pub(crate) mod world;
 
 use std::{future::Future, time::Duration};
 
-/// Far longer than anything here takes, short enough to be told what hangs.
-const PATIENCE: Duration = Duration::from_secs(30);
+/// Far longer than any step takes, but short enough to report which step hangs.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Waits for `event`, and fails with `what` when it does not come.
 pub(crate) async fn soon<T>(what: &str, event: impl Future<Output = T>) -> T {
-    match tokio::time::timeout(PATIENCE, event).await {
+    match tokio::time::timeout(WAIT_TIMEOUT, event).await {
         Ok(value) => value,
-        Err(_) => panic!("waited {} s for: {what}", PATIENCE.as_secs()),
+        Err(_) => panic!("waited {} s for: {what}", WAIT_TIMEOUT.as_secs()),
     }
 }

@@ -138,10 +138,10 @@ async fn a_listing_from_a_name_is_exact_whatever_the_store_does_with_offsets() {
 }
 
 #[test]
-fn what_a_store_answers_is_told_without_its_markup() {
-    let said =
+fn store_errors_are_reported_without_their_xml_markup() {
+    let response =
         "Server returned 403: <Error><Code>InvalidObjectState</Code><Message>it is archived</Message><HostId>x</HostId></Error>";
-    let error = object_store::Error::Generic { store: "S3", source: said.into() };
+    let error = object_store::Error::Generic { store: "S3", source: response.into() };
     assert_eq!(error_message(&error), "the store answers InvalidObjectState: it is archived");
     let error = object_store::Error::Generic { store: "S3", source: "connection refused".into() };
     assert!(error_message(&error).contains("connection refused"));

@@ -259,8 +259,8 @@ mod tests {
 
     #[test]
     fn the_arguments_of_an_unknown_command_are_not_passed_on() {
-        let said = "ERR unknown command 'AUTH', with args beginning with: 'admin' 'hunter2' ";
-        assert_eq!(without_arguments(said), "ERR unknown command 'AUTH'");
+        let message = "ERR unknown command 'AUTH', with args beginning with: 'admin' 'hunter2' ";
+        assert_eq!(without_arguments(message), "ERR unknown command 'AUTH'");
     }
 
     #[tokio::test]

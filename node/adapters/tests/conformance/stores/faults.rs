@@ -10,7 +10,7 @@ use super::server::{Server, Store, connect, settings};
 const NOT_LOGIN: [&str; 4] = ["list", "metadata", "read", "write"];
 
 pub(super) async fn all_hold(server: &Server, store: &Store) {
-    super::states::each_state_is_told_apart(server, store).await;
+    super::states::each_secret_state_is_distinguished(server, store).await;
     a_write_survives_a_fault_at_each_request(server, store).await;
     a_foreign_write_at_each_request_is_never_lost(server, store).await;
     a_scan_reads_no_values(server, store).await;

@@ -60,9 +60,9 @@ async fn each_login_method_works(server: &Server) {
 
 /// These clients are refused before they exist, so nothing is sent.
 fn a_stored_credential_names_no_file_and_no_other_address(server: &Server) {
-    let mut elsewhere = server.credential();
-    elsewhere["token_uri"] = "https://oauth2.googleapis.com.invalid/token".into();
-    for (credential, words) in [(server.facts["external_account"].clone(), "credential_source"), (elsewhere, "token_uri")] {
+    let mut redirected = server.credential();
+    redirected["token_uri"] = "https://oauth2.googleapis.com.invalid/token".into();
+    for (credential, words) in [(server.facts["external_account"].clone(), "credential_source"), (redirected, "token_uri")] {
         let error = connect(&server.settings(&[("project", "p")]), Some(credential), &[]).err().unwrap();
         assert!(error.kind == ErrorKind::Misconfigured && error.message.contains(words), "{error}");
     }

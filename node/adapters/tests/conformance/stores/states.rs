@@ -9,7 +9,7 @@ use serde_json::json;
 use super::cases::{text, write};
 use super::server::{Server, Store};
 
-pub(super) async fn each_state_is_told_apart(server: &Server, store: &Store) {
+pub(super) async fn each_secret_state_is_distinguished(server: &Server, store: &Store) {
     let states: Vec<String> =
         serde_json::from_value(server.control(Method::POST, "states", json!({ "prefix": "state-" })).await).unwrap();
     assert!(states.len() >= 4, "{states:?}");

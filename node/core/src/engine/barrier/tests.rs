@@ -129,7 +129,7 @@ fn after_a_new_root_key_everything_opens_with_it_alone_and_older_wrappings_do_no
 }
 
 #[test]
-fn the_keys_of_a_sealed_environment_are_not_in_memory_and_do_not_come_back_by_asking() {
+fn requests_do_not_bring_the_keys_of_a_sealed_environment_back_into_memory() {
     let mut world = fixture();
     let sealed = world.seal("production", "hunter2");
     let environment = EnvironmentName::parse("production").unwrap();

@@ -208,7 +208,7 @@ fn a_replay_shows_whom_a_limit_on_distinct_secrets_would_have_stopped() {
 #[allow(clippy::print_stdout, reason = "the manual quotes these figures")]
 fn memory_is_bounded_and_no_baseline_is_lost_among_a_hundred_thousand_principals() {
     let mut journal = established(100);
-    let add_crowd = |journal: &mut Journal, principals: std::ops::Range<u64>| {
+    let add_principals = |journal: &mut Journal, principals: std::ops::Range<u64>| {
         for number in principals {
             let who = format!("p{number}");
             let source = format!("1/2001:{:x}:{:x}::1", number >> 16, number & 0xffff);
@@ -226,10 +226,10 @@ fn memory_is_bounded_and_no_baseline_is_lost_among_a_hundred_thousand_principals
         println!("{count} principals remembered, each with its own secret and network: {} MiB", bytes >> 20);
         (count, bytes)
     };
-    let (count, bytes) = add_crowd(&mut journal, 0..100_000);
+    let (count, bytes) = add_principals(&mut journal, 0..100_000);
     assert!(count == 100_001 && bytes < 80 << 20, "{count}, {bytes}");
     journal.read(10 * DAY + 9 * HOUR, ANA, usual(401));
     assert_eq!(journal.news(), ["volume ana"]);
-    let (count, bytes) = add_crowd(&mut journal, 40_000_000..40_229_000);
+    let (count, bytes) = add_principals(&mut journal, 40_000_000..40_229_000);
     assert!(count <= 2 * TRACKED_MIN && bytes < 160 << 20, "{count}, {bytes}");
 }

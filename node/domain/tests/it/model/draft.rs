@@ -1,6 +1,6 @@
 //! What may happen on a random walk: few names, so that people meet; all commands, fitting ones more often than others.
 
-use super::request::{Allow, Expect, Said, Which};
+use super::request::{Allow, Expect, MetadataChange, Which};
 use node_domain::operation::Operation;
 use node_domain::secret::SecretType;
 use proptest::prelude::*;
@@ -49,17 +49,17 @@ pub(super) enum DraftValue {
 
 #[derive(Clone, Debug)]
 pub(super) enum DraftChange {
-    Put(DraftValue, Said),
+    Put(DraftValue, MetadataChange),
     Delete,
     Check,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum DraftAsk {
-    Put(&'static str, &'static str, DraftValue, DraftExpect, Said, bool),
+    Put(&'static str, &'static str, DraftValue, DraftExpect, MetadataChange, bool),
     Read(&'static str, &'static str, Option<u64>),
     ReadMany(&'static str, Vec<(&'static str, Option<u64>)>),
-    SetMetadata(&'static str, &'static str, Said),
+    SetMetadata(&'static str, &'static str, MetadataChange),
     Look(&'static str, &'static str, Operation),
     History(&'static str, &'static str),
     Rollback(&'static str, &'static str, u64, DraftValue, DraftExpect),
@@ -129,7 +129,7 @@ fn which() -> impl Strategy<Value = Which> {
     ]
 }
 
-fn said() -> impl Strategy<Value = Said> {
+fn metadata() -> impl Strategy<Value = MetadataChange> {
     let owner = prop::option::weighted(0.2, select(vec!["ops".to_owned(), "dev".to_owned()]));
     let kind = prop::option::weighted(0.2, select(SecretType::ALL.to_vec()));
     let tags =
@@ -137,12 +137,8 @@ fn said() -> impl Strategy<Value = Said> {
     let bad_tags = prop::option::weighted(0.03, Just(vec![String::new()]));
     let max_versions = prop::option::weighted(0.2, select(vec![0, 1, 2, 3, 100, 101]));
     let ttl_ms = prop::option::weighted(0.2, select(vec![0, 1, 60_000, 86_400_000]));
-    (owner, kind, tags, bad_tags, max_versions, ttl_ms).prop_map(|(owner, kind, tags, bad_tags, max_versions, ttl_ms)| Said {
-        owner,
-        kind,
-        tags: bad_tags.or(tags),
-        max_versions,
-        ttl_ms,
+    (owner, kind, tags, bad_tags, max_versions, ttl_ms).prop_map(|(owner, kind, tags, bad_tags, max_versions, ttl_ms)| {
+        MetadataChange { owner, kind, tags: bad_tags.or(tags), max_versions, ttl_ms }
     })
 }
 
@@ -162,7 +158,7 @@ fn rules() -> impl Strategy<Value = Vec<Allow>> {
 
 fn change() -> impl Strategy<Value = DraftChange> {
     prop_oneof![
-        4 => (value(), said()).prop_map(|(value, said)| DraftChange::Put(value, said)),
+        4 => (value(), metadata()).prop_map(|(value, metadata)| DraftChange::Put(value, metadata)),
         1 => Just(DraftChange::Delete),
         2 => Just(DraftChange::Check),
     ]
@@ -175,11 +171,11 @@ fn about_secrets() -> BoxedStrategy<DraftAsk> {
     let changes = prop_oneof![1 => 0..4usize, 4 => 1..3usize]
         .prop_flat_map(|count| prop::collection::vec((path(), expect(), change()), count));
     prop_oneof![
-        10 => (place(), path(), value(), expect(), said(), prop::bool::weighted(0.2))
-            .prop_map(|(place, path, value, expect, said, patch)| DraftAsk::Put(place, path, value, expect, said, patch)),
+        10 => (place(), path(), value(), expect(), metadata(), prop::bool::weighted(0.2))
+            .prop_map(|(place, path, value, expect, metadata, patch)| DraftAsk::Put(place, path, value, expect, metadata, patch)),
         6 => (place(), path(), version()).prop_map(|(place, path, version)| DraftAsk::Read(place, path, version)),
         2 => (place(), items).prop_map(|(place, items)| DraftAsk::ReadMany(place, items)),
-        2 => (place(), path(), said()).prop_map(|(place, path, said)| DraftAsk::SetMetadata(place, path, said)),
+        2 => (place(), path(), metadata()).prop_map(|(place, path, metadata)| DraftAsk::SetMetadata(place, path, metadata)),
         4 => (place(), prefix, look).prop_map(|(place, prefix, look)| DraftAsk::Look(place, prefix, look)),
         1 => (place(), path()).prop_map(|(place, path)| DraftAsk::History(place, path)),
         3 => (place(), path(), 0..5u64, value(), expect())
@@ -233,8 +229,8 @@ pub(super) fn draft() -> impl Strategy<Value = Draft> {
     (tick, token, ticket, ask).prop_map(|(tick_us, token, ticket, ask)| Draft { tick_us, token, ticket, ask })
 }
 
-/// What a door makes of the expectation of a patch: it names the version that it merged into.
-pub(super) fn door_expects(expect: DraftExpect) -> DraftExpect {
+/// The expectation that the API sends with a patch: it always names the version that the patch was merged into.
+pub(super) fn patch_expectation(expect: DraftExpect) -> DraftExpect {
     if matches!(expect, DraftExpect::Anything) { DraftExpect::Newest } else { expect }
 }
 

@@ -5,8 +5,8 @@
 
 mod draft;
 mod naive;
-mod walk;
 mod request;
+mod walk;
 
 use proptest::prelude::*;
 use proptest::strategy::ValueTree;

@@ -1,6 +1,6 @@
-//! The domain once more, as simply as it can be said: lists that are searched from the front, and no line shared with the crate.
+//! A reference model of the domain, as simple as possible: it searches lists linearly and shares no code with the crate.
 
-use super::request::{Allow, Change, Expect, Said, Value, Which, Wish};
+use super::request::{Allow, Change, Expect, MetadataChange, Request, Value, Which};
 use node_domain::secret::SecretType;
 
 /// Why the model refuses; the words are the domain's own affair.
@@ -19,9 +19,9 @@ pub(super) enum No {
 /// Secret, version, digest and record of what may be opened.
 pub(super) type Found = (u64, u64, [u8; 32], u64);
 
-/// What the model answers.
+/// The model's reply to a successful request.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Told {
+pub(super) enum Reply {
     Done,
     Wrote(u64, Option<u64>),
     Versions(Vec<u64>),
@@ -86,11 +86,11 @@ struct Receipt {
     content: u64,
     record: u64,
     stamp: u64,
-    told: Told,
+    reply: Reply,
 }
 
-/// Who asks, when, under which request id, with which content.
-pub(super) struct Asking {
+/// The time, token, request id and content hash of a request.
+pub(super) struct RequestContext {
     pub(super) now: u64,
     pub(super) token: Option<u8>,
     pub(super) request: u64,
@@ -116,8 +116,8 @@ pub(super) struct Model {
     who: String,
 }
 
-/// An answer, how many records it left, and whether anything changed.
-type Outcome = Result<(Told, u64, bool), No>;
+/// The reply, the number of records written, and whether the state changed.
+type Outcome = Result<(Reply, u64, bool), No>;
 
 const EVERYTHING: [&str; 18] = [
     "read",
@@ -147,7 +147,7 @@ const DAY_US: u64 = 24 * HOUR_US;
 struct Write<'a> {
     value: &'a Value,
     expect: Expect,
-    said: &'a Said,
+    metadata: &'a MetadataChange,
     patch: bool,
 }
 
@@ -180,138 +180,138 @@ impl Model {
         }
     }
 
-    /// Answers a wish and remembers what it did.
-    pub(super) fn ask(&mut self, asking: &Asking, wish: &Wish) -> Result<Told, No> {
+    /// Executes a request, and stores a receipt if it changed the state.
+    pub(super) fn ask(&mut self, context: &RequestContext, request: &Request) -> Result<Reply, No> {
         self.first = self.records + 1;
-        self.at = if asking.now > self.stamp { asking.now } else { self.stamp + 1 };
-        let outcome = self.outcome(asking, wish);
+        self.at = if context.now > self.stamp { context.now } else { self.stamp + 1 };
+        let outcome = self.outcome(context, request);
         let records = outcome.as_ref().map_or(1, |(_, records, _)| *records);
         self.records += records;
         self.stamp = self.at + records - 1;
-        let (told, _, changed) = outcome?;
+        let (reply, _, changed) = outcome?;
         if changed {
             let record = self.records;
             let stamp = self.stamp;
             self.receipts.push(Receipt {
-                request: asking.request,
-                token: asking.token,
+                request: context.request,
+                token: context.token,
                 principal: self.who.clone(),
-                content: asking.content,
+                content: context.content,
                 record,
                 stamp,
-                told: told.clone(),
+                reply: reply.clone(),
             });
             self.receipts.retain(|receipt| stamp - receipt.stamp <= HOUR_US);
         }
-        Ok(told)
+        Ok(reply)
     }
 
-    fn outcome(&mut self, asking: &Asking, wish: &Wish) -> Outcome {
-        if matches!(wish, Wish::FoundAgain) {
+    fn outcome(&mut self, context: &RequestContext, request: &Request) -> Outcome {
+        if matches!(request, Request::FoundAgain) {
             return Err(No::Invalid);
         }
-        let token = self.tokens.iter().find(|token| Some(token.number) == asking.token).ok_or(No::Unauthenticated)?.clone();
+        let token = self.tokens.iter().find(|token| Some(token.number) == context.token).ok_or(No::Unauthenticated)?.clone();
         if token.expires.is_some_and(|end| self.at >= end) {
             return Err(No::Unauthenticated);
         }
         self.who.clone_from(&token.principal);
-        if let Some(receipt) = self.receipts.iter().find(|receipt| receipt.request == asking.request) {
+        if let Some(receipt) = self.receipts.iter().find(|receipt| receipt.request == context.request) {
             // Another token of the same name is another caller.
-            if receipt.content != asking.content || receipt.token != asking.token || receipt.principal != token.principal {
+            if receipt.content != context.content || receipt.token != context.token || receipt.principal != token.principal {
                 return Err(No::Reused(receipt.record));
             }
-            return Ok((receipt.told.clone(), 1, false));
+            return Ok((receipt.reply.clone(), 1, false));
         }
-        self.wish(&token, wish)
+        self.execute(&token, request)
     }
 
-    fn wish(&mut self, me: &Token, wish: &Wish) -> Outcome {
-        match wish {
-            Wish::Put { place, path, value, expect, said, patch } => {
-                self.put(me, place, path, Write { value, expect: *expect, said, patch: *patch })
+    fn execute(&mut self, me: &Token, request: &Request) -> Outcome {
+        match request {
+            Request::Put { place, path, value, expect, metadata, patch } => {
+                self.put(me, place, path, Write { value, expect: *expect, metadata, patch: *patch })
             }
-            Wish::Read { place, path, version } => {
+            Request::Read { place, path, version } => {
                 let found = self.read(me, place, path, *version, 0)?;
-                Ok((Told::Readable(vec![Ok(found)]), 1, false))
+                Ok((Reply::Readable(vec![Ok(found)]), 1, false))
             }
-            Wish::ReadMany { place, items } => {
+            Request::ReadMany { place, items } => {
                 let read =
                     |(at, (path, version)): (usize, &(String, Option<u64>))| self.read(me, place, path, *version, at as u64);
                 let answers: Vec<_> = items.iter().enumerate().map(read).collect();
                 let count = answers.len() as u64;
-                if answers.is_empty() { Err(No::Invalid) } else { Ok((Told::Readable(answers), count, false)) }
+                if answers.is_empty() { Err(No::Invalid) } else { Ok((Reply::Readable(answers), count, false)) }
             }
-            Wish::SetMetadata { place, path, said } => self.set_metadata(me, place, path, said),
-            Wish::Look { place, prefix, .. } => {
+            Request::SetMetadata { place, path, metadata } => self.set_metadata(me, place, path, metadata),
+            Request::Look { place, prefix, .. } => {
                 self.may_look(me, place, prefix)?;
                 self.place(place)?;
-                Ok((Told::Done, 1, false))
+                Ok((Reply::Done, 1, false))
             }
-            Wish::History { place, path } => {
+            Request::History { place, path } => {
                 self.may(me, "list", Some(place), path)?;
                 self.stands(place, path)?;
-                Ok((Told::Done, 1, false))
+                Ok((Reply::Done, 1, false))
             }
-            Wish::Rollback { place, path, to, value, expect } => self.rollback(me, place, path, *to, value, *expect),
-            Wish::Delete { place, path, which } => {
+            Request::Rollback { place, path, to, value, expect } => self.rollback(me, place, path, *to, value, *expect),
+            Request::Delete { place, path, which } => {
                 self.may(me, "delete", Some(place), path)?;
                 self.hide(place, path, which, Life::Live, Life::Deleted)
             }
-            Wish::Undelete { place, path, which } => {
+            Request::Undelete { place, path, which } => {
                 self.may(me, "delete", Some(place), path)?;
                 self.hide(place, path, which, Life::Deleted, Life::Live)
             }
-            Wish::Destroy { place, path, which } => self.destroy(me, place, path, which),
-            Wish::Copy { place, from, to, value, expect } => self.copy(me, place, from, to, value, *expect),
-            Wish::Move { place, from, to } => self.rename(me, place, from, to),
-            Wish::Transact { place, items } => self.transact(me, place, items),
+            Request::Destroy { place, path, which } => self.destroy(me, place, path, which),
+            Request::Copy { place, from, to, value, expect } => self.copy(me, place, from, to, value, *expect),
+            Request::Move { place, from, to } => self.rename(me, place, from, to),
+            Request::Transact { place, items } => self.transact(me, place, items),
             system => self.system(me, system),
         }
     }
 
-    fn system(&mut self, me: &Token, wish: &Wish) -> Outcome {
-        let looked = Ok((Told::Done, 1, false));
-        match wish {
-            Wish::ListEnvironments | Wish::LookupSelf => looked,
-            Wish::ListTokens => self.may(me, "tokens", None, "").and(looked),
-            Wish::ListPolicies => self.may(me, "policies", None, "").and(looked),
+    fn system(&mut self, me: &Token, request: &Request) -> Outcome {
+        let looked = Ok((Reply::Done, 1, false));
+        match request {
+            Request::ListEnvironments | Request::LookupSelf => looked,
+            Request::ListTokens => self.may(me, "tokens", None, "").and(looked),
+            Request::ListPolicies => self.may(me, "policies", None, "").and(looked),
             // The journal is no path.
-            Wish::Audit => self.may(me, "audit", None, "").and(looked),
-            Wish::Cluster { node } => self.may(me, "cluster", None, &format!("node-{node}")).and(looked),
-            Wish::CreateEnvironment { name } => {
+            Request::Audit => self.may(me, "audit", None, "").and(looked),
+            Request::Cluster { node } => self.may(me, "cluster", None, &format!("node-{node}")).and(looked),
+            Request::CreateEnvironment { name } => {
                 self.may(me, "environments", None, name)?;
                 if self.places.contains(name) {
                     return Err(No::Exists);
                 }
                 self.places.push(name.clone());
                 self.places.sort();
-                Ok((Told::Done, 1, true))
+                Ok((Reply::Done, 1, true))
             }
-            Wish::CreateToken { number, principal, policies, ttl_ms } => {
+            Request::CreateToken { number, principal, policies, ttl_ms } => {
                 self.create_token(me, *number, principal, policies, *ttl_ms)
             }
-            Wish::Revoke { number } => {
+            Request::Revoke { number } => {
                 let whose = self.tokens.iter().find(|token| token.number == *number).map(|token| token.principal.clone());
                 if me.number != *number {
                     self.may(me, "tokens", None, whose.as_deref().unwrap_or(""))?;
                 }
                 whose.ok_or(No::NotFound)?;
                 self.end(*number);
-                Ok((Told::Done, 1, true))
+                Ok((Reply::Done, 1, true))
             }
-            Wish::PutPolicy { name, rules } => self.put_policy(me, name, rules),
-            Wish::ReadPolicy { name } => {
+            Request::PutPolicy { name, rules } => self.put_policy(me, name, rules),
+            Request::ReadPolicy { name } => {
                 if !me.policies.contains(name) {
                     self.may(me, "policies", None, name)?;
                 }
                 if self.policies.iter().any(|policy| policy.name == *name) { looked } else { Err(No::NotFound) }
             }
-            Wish::DeletePolicy { name } => {
+            Request::DeletePolicy { name } => {
                 self.may(me, "policies", None, name)?;
                 self.may_change(me, name)?;
                 let before = self.policies.len();
                 self.policies.retain(|policy| policy.name != *name);
-                if self.policies.len() == before { Err(No::NotFound) } else { Ok((Told::Done, 1, true)) }
+                if self.policies.len() == before { Err(No::NotFound) } else { Ok((Reply::Done, 1, true)) }
             }
             _ => Err(No::Invalid),
         }
@@ -380,7 +380,7 @@ impl Model {
             ends.push(self.at + ttl_ms * 1000);
         }
         let now = self.at;
-        // No walk knows so many tokens that some of the dead ones are left for the next time. What another dead one made goes with it.
+        // No walk has enough tokens for expired ones to be left to a later cleanup. Removing an expired token also removes its children.
         let ended: Vec<u8> =
             self.tokens.iter().filter(|token| token.expires.is_some_and(|end| end <= now)).map(|token| token.number).collect();
         let with_another = |number: &u8| self.made.iter().any(|(child, parent)| child == number && ended.contains(parent));
@@ -396,7 +396,7 @@ impl Model {
             by: me.principal.clone(),
             expires: ends.into_iter().min(),
         });
-        Ok((Told::Done, 1 + swept, true))
+        Ok((Reply::Done, 1 + swept, true))
     }
 
     /// A token ends with all that it made.
@@ -409,8 +409,8 @@ impl Model {
         theirs.iter().for_each(|(child, _)| self.end(*child));
     }
 
-    /// Nobody changes root, and nobody but root what he holds himself, or has in hand by another live token: in one line with his, or in
-    /// the name of anybody in whose hands his is, or the other way round.
+    /// The policy root cannot be changed. Only root may change a policy that the caller holds, directly or through another live token.
+    /// That token is an ancestor or descendant of the caller's, or one of the two belongs to a principal that controls the other.
     fn may_change(&self, me: &Token, name: &str) -> Result<(), No> {
         if name == "root" {
             return Err(No::Invalid);
@@ -419,18 +419,19 @@ impl Model {
             return Ok(());
         }
         let lives = |token: &&Token| token.expires.is_none_or(|end| end > self.at);
-        let in_hand = |token: &Token| {
-            self.hands(me).contains(&token.principal)
-                || self.hands(token).contains(&me.principal)
+        let is_related = |token: &Token| {
+            self.controlling_principals(me).contains(&token.principal)
+                || self.controlling_principals(token).contains(&me.principal)
                 || self.descends(token.number, me.number)
                 || self.descends(me.number, token.number)
         };
-        let held = self.tokens.iter().filter(lives).any(|token| token.policies.iter().any(|held| held == name) && in_hand(token));
+        let held =
+            self.tokens.iter().filter(lives).any(|token| token.policies.iter().any(|held| held == name) && is_related(token));
         if held { Err(No::Denied) } else { Ok(()) }
     }
 
-    /// The names of a token and of those it came of, and of whoever made them. No walk has users or machines.
-    fn hands(&self, token: &Token) -> Vec<String> {
+    /// The principals and creators of a token and of its ancestors. No walk has users or machines.
+    fn controlling_principals(&self, token: &Token) -> Vec<String> {
         let line = self.tokens.iter().filter(|other| other.number == token.number || self.descends(token.number, other.number));
         line.flat_map(|token| [token.principal.clone(), token.by.clone()]).collect()
     }
@@ -448,7 +449,7 @@ impl Model {
         self.policies.retain(|policy| policy.name != name);
         self.policies.push(Policy { name: name.to_owned(), version, rules: rules.to_vec() });
         self.policies.sort_by(|one, other| one.name.cmp(&other.name));
-        Ok((Told::Versions(vec![version]), 1, true))
+        Ok((Reply::Versions(vec![version]), 1, true))
     }
 
     // Secrets.
@@ -495,7 +496,7 @@ impl Model {
     }
 
     fn put(&mut self, me: &Token, place: &str, path: &str, write: Write<'_>) -> Outcome {
-        let Write { value, expect, said, patch } = write;
+        let Write { value, expect, metadata, patch } = write;
         if patch {
             self.may(me, "update", Some(place), path)?;
             if !matches!(expect, Expect::At(_)) {
@@ -509,18 +510,18 @@ impl Model {
         if patch {
             Model::readable(&self.stands(place, path)?, None)?;
         }
-        check(said)?;
+        check(metadata)?;
         whole(value)?;
-        self.may_say(me, place, path, said)?;
-        let (version, expires) = self.add(me, place, path, value.digest(), said, 0);
-        Ok((Told::Wrote(version, expires), 1, true))
+        self.may_say(me, place, path, metadata)?;
+        let (version, expires) = self.add(me, place, path, value.digest(), metadata, 0);
+        Ok((Reply::Wrote(version, expires), 1, true))
     }
 
-    /// Saying something new of what stands takes a right of its own, and another one where versions would go for it.
-    fn may_say(&self, me: &Token, place: &str, path: &str, said: &Said) -> Result<(), No> {
+    /// Changing the metadata of an existing secret needs its own permission, and another one if the change would prune versions.
+    fn may_say(&self, me: &Token, place: &str, path: &str, metadata: &MetadataChange) -> Result<(), No> {
         let Some(secret) = self.find(place, path) else { return Ok(()) };
         let mut after = secret.clone();
-        tell(&mut after, said);
+        tell(&mut after, metadata);
         if after == *secret {
             return Ok(());
         }
@@ -537,7 +538,15 @@ impl Model {
     }
 
     /// Adds a version, by the `nth` record of this request.
-    fn add(&mut self, me: &Token, place: &str, path: &str, digest: [u8; 32], said: &Said, nth: u64) -> (u64, Option<u64>) {
+    fn add(
+        &mut self,
+        me: &Token,
+        place: &str,
+        path: &str,
+        digest: [u8; 32],
+        metadata: &MetadataChange,
+        nth: u64,
+    ) -> (u64, Option<u64>) {
         let may_destroy = self.may(me, "destroy", Some(place), path).is_ok();
         let now = self.at + nth;
         let record = self.first + nth;
@@ -564,7 +573,7 @@ impl Model {
         let by = self.who.clone();
         let self_who = self.who.clone();
         let secret = self.find_mut(place, path);
-        tell(secret, said);
+        tell(secret, metadata);
         secret.newest += 1;
         secret.updated = now;
         let days = match secret.kind {
@@ -580,7 +589,7 @@ impl Model {
         };
         let number = secret.newest;
         secret.versions.push(Version { number, life: Life::Live, created: now, by, expires, digest, record });
-        // The versions that nobody pushes out who may not destroy.
+        // The versions that only a caller with permission to destroy may prune.
         let ends = secret.versions.iter().skip(1).map(|next| next.created).chain([now]);
         let of_another = secret.versions.iter().rev().find(|version| version.by != self_who).map(|version| version.number);
         let stays = |(version, end): (&Version, u64)| {
@@ -601,22 +610,22 @@ impl Model {
         self.secrets.iter_mut().find(|secret| secret.place == place && secret.path == path).expect("it was found before")
     }
 
-    fn set_metadata(&mut self, me: &Token, place: &str, path: &str, said: &Said) -> Outcome {
+    fn set_metadata(&mut self, me: &Token, place: &str, path: &str, metadata: &MetadataChange) -> Outcome {
         self.may(me, "metadata", Some(place), path)?;
         self.stands(place, path)?;
-        if *said == Said::default() {
+        if *metadata == MetadataChange::default() {
             return Err(No::Invalid);
         }
-        check(said)?;
+        check(metadata)?;
         let before = self.stands(place, path)?;
         let mut after = before.clone();
-        tell(&mut after, said);
+        tell(&mut after, metadata);
         self.may_keep(me, &before, &after, 0)?;
         let now = self.at;
         let secret = self.find_mut(place, path);
-        tell(secret, said);
+        tell(secret, metadata);
         secret.updated = now;
-        Ok((Told::Done, 1, true))
+        Ok((Reply::Done, 1, true))
     }
 
     fn rollback(&mut self, me: &Token, place: &str, path: &str, to: u64, value: &Value, expect: Expect) -> Outcome {
@@ -628,8 +637,8 @@ impl Model {
             return Err(No::Conflict);
         }
         whole(value)?;
-        let (version, expires) = self.add(me, place, path, value.digest(), &Said::default(), 0);
-        Ok((Told::Wrote(version, expires), 1, true))
+        let (version, expires) = self.add(me, place, path, value.digest(), &MetadataChange::default(), 0);
+        Ok((Reply::Wrote(version, expires), 1, true))
     }
 
     fn copy(&mut self, me: &Token, place: &str, from: &str, to: &str, value: &Value, expect: Expect) -> Outcome {
@@ -645,17 +654,17 @@ impl Model {
         }
         self.meets(place, to, if expect == Expect::Anything { Expect::Absent } else { expect })?;
         whole(value)?;
-        let said = Said {
+        let metadata = MetadataChange {
             owner: Some(source.owner),
             kind: Some(source.kind),
             tags: Some(source.tags),
             max_versions: None,
             ttl_ms: source.ttl_ms,
         };
-        self.may_say(me, place, to, &said)?;
+        self.may_say(me, place, to, &metadata)?;
         // The first record is that of the read.
-        let (version, expires) = self.add(me, place, to, value.digest(), &said, 1);
-        Ok((Told::Wrote(version, expires), 2, true))
+        let (version, expires) = self.add(me, place, to, value.digest(), &metadata, 1);
+        Ok((Reply::Wrote(version, expires), 2, true))
     }
 
     fn rename(&mut self, me: &Token, place: &str, from: &str, to: &str) -> Outcome {
@@ -682,7 +691,7 @@ impl Model {
         let moved = self.find_mut(place, from);
         moved.path = to.to_owned();
         moved.updated = now;
-        Ok((Told::Versions(vec![secret.newest]), 1, true))
+        Ok((Reply::Versions(vec![secret.newest]), 1, true))
     }
 
     /// Whether the move takes a secret under a rule that allows `destroy`, or out of one that denies it, and none denies it there.
@@ -722,7 +731,7 @@ impl Model {
             return Err(No::Conflict);
         }
         self.live_on(place, path, &fitting, to, 0);
-        let count = Told::Versions(fitting);
+        let count = Reply::Versions(fitting);
         Ok((count, 1, true))
     }
 
@@ -736,7 +745,7 @@ impl Model {
             return Err(No::Conflict);
         }
         self.live_on(place, path, &fitting, Life::Destroyed, 0);
-        Ok((Told::Versions(fitting), 1, true))
+        Ok((Reply::Versions(fitting), 1, true))
     }
 
     fn live_on(&mut self, place: &str, path: &str, numbers: &[u64], life: Life, nth: u64) {
@@ -760,7 +769,7 @@ impl Model {
             let newest = self.find(place, path).map_or(0, |secret| secret.newest);
             changed = changed || !matches!(change, Change::Check);
             versions.push(match change {
-                Change::Put(value, said) => self.add(me, place, path, value.digest(), said, nth as u64).0,
+                Change::Put(value, metadata) => self.add(me, place, path, value.digest(), metadata, nth as u64).0,
                 Change::Check => newest,
                 Change::Delete => {
                     self.live_on(place, path, &[newest], Life::Deleted, nth as u64);
@@ -768,7 +777,7 @@ impl Model {
                 }
             });
         }
-        Ok((Told::Versions(versions), items.len() as u64, changed))
+        Ok((Reply::Versions(versions), items.len() as u64, changed))
     }
 
     fn allows(&self, me: &Token, place: &str, path: &str, expect: Expect, change: &Change) -> Result<(), No> {
@@ -780,10 +789,10 @@ impl Model {
         self.place(place)?;
         self.meets(place, path, expect)?;
         match change {
-            Change::Put(value, said) => {
-                check(said)?;
+            Change::Put(value, metadata) => {
+                check(metadata)?;
                 whole(value)?;
-                self.may_say(me, place, path, said)
+                self.may_say(me, place, path, metadata)
             }
             Change::Delete => Model::readable(&self.stands(place, path)?, None).map(|_| ()),
             Change::Check => Ok(()),
@@ -791,9 +800,9 @@ impl Model {
     }
 }
 
-fn check(said: &Said) -> Result<(), No> {
-    let tags = said.tags.iter().flatten().all(|tag| !tag.is_empty());
-    if tags && said.max_versions.unwrap_or(0) <= 100 { Ok(()) } else { Err(No::Invalid) }
+fn check(metadata: &MetadataChange) -> Result<(), No> {
+    let tags = metadata.tags.iter().flatten().all(|tag| !tag.is_empty());
+    if tags && metadata.max_versions.unwrap_or(0) <= 100 { Ok(()) } else { Err(No::Invalid) }
 }
 
 fn whole(value: &Value) -> Result<(), No> {
@@ -805,14 +814,14 @@ fn kept(secret: &Secret) -> usize {
     if secret.max_versions == 0 { 10 } else { secret.max_versions as usize }
 }
 
-fn tell(secret: &mut Secret, said: &Said) {
-    if let Some(owner) = &said.owner {
+fn tell(secret: &mut Secret, metadata: &MetadataChange) {
+    if let Some(owner) = &metadata.owner {
         secret.owner.clone_from(owner);
     }
-    if let Some(kind) = said.kind {
+    if let Some(kind) = metadata.kind {
         secret.kind = kind;
     }
-    if let Some(tags) = &said.tags {
+    if let Some(tags) = &metadata.tags {
         secret.tags.clear();
         for tag in tags {
             if !secret.tags.contains(tag) {
@@ -821,11 +830,11 @@ fn tell(secret: &mut Secret, said: &Said) {
         }
         secret.tags.sort();
     }
-    if let Some(max_versions) = said.max_versions {
+    if let Some(max_versions) = metadata.max_versions {
         secret.max_versions = max_versions;
     }
-    if said.ttl_ms.is_some() {
-        secret.ttl_ms = said.ttl_ms;
+    if metadata.ttl_ms.is_some() {
+        secret.ttl_ms = metadata.ttl_ms;
     }
 }
 

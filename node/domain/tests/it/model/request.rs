@@ -1,4 +1,4 @@
-//! What people wish for on a random walk: plain words and numbers, told to the domain and to the naive model alike.
+//! The requests of a random walk, as plain strings and numbers. Each is sent to both the domain and the reference model.
 
 use crate::invariants::WRAPPED_KEY_MARK;
 use node_domain::Command;
@@ -22,9 +22,9 @@ impl Value {
     }
 }
 
-/// What is said about a secret; `None` leaves it.
+/// A change to the metadata of a secret. `None` leaves a field unchanged.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Said {
+pub(super) struct MetadataChange {
     pub(super) owner: Option<String>,
     pub(super) kind: Option<SecretType>,
     pub(super) tags: Option<Vec<String>>,
@@ -48,7 +48,7 @@ pub(super) enum Which {
 
 #[derive(Clone, Debug)]
 pub(super) enum Change {
-    Put(Box<Value>, Said),
+    Put(Box<Value>, MetadataChange),
     Delete,
     Check,
 }
@@ -63,11 +63,11 @@ pub(super) struct Allow {
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum Wish {
-    Put { place: String, path: String, value: Value, expect: Expect, said: Said, patch: bool },
+pub(super) enum Request {
+    Put { place: String, path: String, value: Value, expect: Expect, metadata: MetadataChange, patch: bool },
     Read { place: String, path: String, version: Option<u64> },
     ReadMany { place: String, items: Vec<(String, Option<u64>)> },
-    SetMetadata { place: String, path: String, said: Said },
+    SetMetadata { place: String, path: String, metadata: MetadataChange },
     Look { place: String, prefix: String, operation: Operation },
     History { place: String, path: String },
     Rollback { place: String, path: String, to: u64, value: Value, expect: Expect },
@@ -111,13 +111,13 @@ fn policy(name: &str) -> PolicyName {
     PolicyName::parse(name).unwrap()
 }
 
-fn about(said: &Said) -> MetadataPatch {
+fn about(metadata: &MetadataChange) -> MetadataPatch {
     MetadataPatch {
-        owner: said.owner.clone(),
-        kind: said.kind,
-        tags: said.tags.clone(),
-        max_versions: said.max_versions,
-        ttl_ms: said.ttl_ms,
+        owner: metadata.owner.clone(),
+        kind: metadata.kind,
+        tags: metadata.tags.clone(),
+        max_versions: metadata.max_versions,
+        ttl_ms: metadata.ttl_ms,
         ..MetadataPatch::default()
     }
 }
@@ -140,7 +140,9 @@ fn selection(which: &Which) -> Selection {
 
 fn item(path: &str, expect: Expect, change: &Change) -> TransactItem {
     let change = match change {
-        Change::Put(value, said) => TransactChange::Put { sealed: Box::new(value.sealed.clone()), about: Box::new(about(said)) },
+        Change::Put(value, metadata) => {
+            TransactChange::Put { sealed: Box::new(value.sealed.clone()), about: Box::new(about(metadata)) }
+        }
         Change::Delete => TransactChange::Delete,
         Change::Check => TransactChange::Check,
     };
@@ -157,29 +159,29 @@ fn rule(allow: &Allow) -> Rule {
     }
 }
 
-impl Wish {
-    /// The same wish, in the domain's types.
+impl Request {
+    /// Converts the request to a command of the domain.
     pub(super) fn command(&self) -> Command {
         match self {
-            Wish::Put { place: home, path, value, expect, said, patch } => Command::Put {
+            Request::Put { place: home, path, value, expect, metadata, patch } => Command::Put {
                 environment: place(home),
                 path: at(path),
                 sealed: value.sealed.clone(),
                 expect: expectation(*expect),
-                about: about(said),
+                about: about(metadata),
                 patch: *patch,
             },
-            Wish::Read { place: home, path, version } => {
+            Request::Read { place: home, path, version } => {
                 Command::Read { environment: place(home), path: at(path), version: *version }
             }
-            Wish::ReadMany { place: home, items } => {
+            Request::ReadMany { place: home, items } => {
                 let items = items.iter().map(|(path, version)| (at(path), *version)).collect();
                 Command::ReadMany { environment: place(home), items }
             }
-            Wish::SetMetadata { place: home, path, said } => {
-                Command::SetMetadata { environment: place(home), path: at(path), about: about(said), held: None }
+            Request::SetMetadata { place: home, path, metadata } => {
+                Command::SetMetadata { environment: place(home), path: at(path), about: about(metadata), held: None }
             }
-            Wish::Look { place: home, prefix, operation } => {
+            Request::Look { place: home, prefix, operation } => {
                 let environment = place(home);
                 let prefix = prefix.clone();
                 match operation {
@@ -188,34 +190,34 @@ impl Wish {
                     _ => Command::List { environment, prefix },
                 }
             }
-            Wish::History { place: home, path } => Command::History { environment: place(home), path: at(path) },
-            Wish::Rollback { place: home, path, to, value, expect } => Command::Rollback {
+            Request::History { place: home, path } => Command::History { environment: place(home), path: at(path) },
+            Request::Rollback { place: home, path, to, value, expect } => Command::Rollback {
                 environment: place(home),
                 path: at(path),
                 to: *to,
                 sealed: value.sealed.clone(),
                 expect: expectation(*expect),
             },
-            Wish::Delete { place: home, path, which } => {
+            Request::Delete { place: home, path, which } => {
                 Command::Delete { environment: place(home), path: at(path), versions: selection(which) }
             }
-            Wish::Undelete { place: home, path, which } => {
+            Request::Undelete { place: home, path, which } => {
                 Command::Undelete { environment: place(home), path: at(path), versions: selection(which) }
             }
-            Wish::Destroy { place: home, path, which } => {
+            Request::Destroy { place: home, path, which } => {
                 Command::Destroy { environment: place(home), path: at(path), versions: selection(which) }
             }
-            Wish::Copy { place: home, from, to, value, expect } => Command::Copy {
+            Request::Copy { place: home, from, to, value, expect } => Command::Copy {
                 environment: place(home),
                 from: at(from),
                 to: at(to),
                 sealed: value.sealed.clone(),
                 expect: expectation(*expect),
             },
-            Wish::Move { place: home, from, to } => {
+            Request::Move { place: home, from, to } => {
                 Command::Move { environment: place(home), from: at(from), to: at(to), held: None }
             }
-            Wish::Transact { place: home, items } => Command::Transact {
+            Request::Transact { place: home, items } => Command::Transact {
                 environment: place(home),
                 items: items.iter().map(|(path, expect, change)| item(path, *expect, change)).collect(),
             },
@@ -225,7 +227,7 @@ impl Wish {
 
     fn system_command(&self) -> Command {
         match self {
-            Wish::CreateEnvironment { name } => {
+            Request::CreateEnvironment { name } => {
                 let mut id = [0; 16];
                 id[..name.len()].copy_from_slice(name.as_bytes());
                 Command::CreateEnvironment {
@@ -235,30 +237,32 @@ impl Wish {
                     wrapped_key: WRAPPED_KEY_MARK.into(),
                 }
             }
-            Wish::CreateToken { number, principal, policies, ttl_ms } => Command::CreateToken(Box::new(TokenSpec::plain(
+            Request::CreateToken { number, principal, policies, ttl_ms } => Command::CreateToken(Box::new(TokenSpec::plain(
                 token_hash(*number),
                 PrincipalName::parse(principal).unwrap(),
                 policies.iter().map(|name| policy(name)).collect(),
                 *ttl_ms,
             ))),
-            Wish::LookupSelf => Command::LookupSelf,
-            Wish::ListTokens => Command::ListTokens,
-            Wish::Revoke { number } => Command::RevokeToken { accessor: Accessor::from_hash(&token_hash(*number)) },
-            Wish::PutPolicy { name, rules } => Command::PutPolicy { name: policy(name), rules: rules.iter().map(rule).collect() },
-            Wish::ReadPolicy { name } => Command::ReadPolicy { name: policy(name) },
-            Wish::ListPolicies => Command::ListPolicies,
-            Wish::DeletePolicy { name } => Command::DeletePolicy { name: policy(name) },
-            Wish::Audit => Command::Audit { operation: Operation::AuditQuery, subject: "all".into() },
+            Request::LookupSelf => Command::LookupSelf,
+            Request::ListTokens => Command::ListTokens,
+            Request::Revoke { number } => Command::RevokeToken { accessor: Accessor::from_hash(&token_hash(*number)) },
+            Request::PutPolicy { name, rules } => {
+                Command::PutPolicy { name: policy(name), rules: rules.iter().map(rule).collect() }
+            }
+            Request::ReadPolicy { name } => Command::ReadPolicy { name: policy(name) },
+            Request::ListPolicies => Command::ListPolicies,
+            Request::DeletePolicy { name } => Command::DeletePolicy { name: policy(name) },
+            Request::Audit => Command::Audit { operation: Operation::AuditQuery, subject: "all".into() },
             // Sent as a look at the journal, which it is not.
-            Wish::Stray => Command::Audit { operation: Operation::ClusterStatus, subject: "all".into() },
-            Wish::Cluster { node } => Command::Cluster { operation: Operation::ClusterPromote, node: *node },
-            Wish::Malformed => Command::Malformed {
+            Request::Stray => Command::Audit { operation: Operation::ClusterStatus, subject: "all".into() },
+            Request::Cluster { node } => Command::Cluster { operation: Operation::ClusterPromote, node: *node },
+            Request::Malformed => Command::Malformed {
                 operation: Operation::SecretPut,
                 environment: "p//".into(),
                 subject: "x//y".into(),
                 rejection: node_domain::Rejection::invalid("it does not parse"),
             },
-            Wish::FoundAgain => {
+            Request::FoundAgain => {
                 Command::Found(Box::new(BootstrapSpec { environments: Vec::new(), root_token: [99; 32], keys: None }))
             }
             _ => Command::ListEnvironments,

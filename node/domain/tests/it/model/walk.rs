@@ -1,8 +1,8 @@
 //! One walk: each step is asked of the domain and of the model, and everything that can be seen is compared.
 
 use super::draft::{self, Draft, DraftAsk, DraftChange, DraftValue, PLACES, Ticket};
-use super::naive::{Asking, Life, Model, No, Policy, Secret, Token, Told, Version};
-use super::request::{Allow, Change, Expect, Said, Value, Which, Wish, token_hash};
+use super::naive::{Life, Model, No, Policy, Reply, RequestContext, Secret, Token, Version};
+use super::request::{Allow, Change, Expect, MetadataChange, Request, Value, Which, token_hash};
 use crate::invariants::{self, CIPHERTEXT_MARK, Step, WRAPPED_KEY_MARK};
 use node_domain::command::{BootstrapSpec, SystemCommand};
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
@@ -24,7 +24,7 @@ struct Past {
     token: u8,
     request: u64,
     content: u64,
-    wish: Wish,
+    body: Request,
 }
 
 pub(super) struct Walk {
@@ -35,9 +35,9 @@ pub(super) struct Walk {
     model: Model,
     now: u64,
     past: Vec<Past>,
-    /// Every sealed value ever drawn.
+    /// Every sealed value generated so far.
     values: HashMap<[u8; 32], Sealed>,
-    drawn: u64,
+    last_id: u64,
     /// Operation and outcome of every record, to know what walks come to.
     seen: BTreeMap<String, u32>,
 }
@@ -54,21 +54,21 @@ impl Walk {
             now: DAWN_US,
             past: Vec::new(),
             values: HashMap::new(),
-            drawn: 0,
+            last_id: 0,
             seen: BTreeMap::new(),
         };
         let name = |name: &str| EnvironmentName::parse(name).unwrap();
         let environments =
             PLACES.iter().enumerate().map(|(at, place)| (name(place), [at as u8; 16], WRAPPED_KEY_MARK.into())).collect();
         let founding = Command::Found(Box::new(BootstrapSpec { environments, root_token: token_hash(0), keys: None }));
-        let asking = Asking { now: walk.now, token: None, request: u64::MAX, content: 0 };
-        walk.decide(&asking, founding).expect("a new cluster can be founded");
+        let context = RequestContext { now: walk.now, token: None, request: u64::MAX, content: 0 };
+        walk.decide(&context, founding).expect("a new cluster can be founded");
         // Its only member understands all that there is.
         let member = (1, Placement { zone: String::new(), voter: true });
         let build = Build { level: 2, version: String::new() };
-        for upkeep in [MembersSystemCommand::See { members: vec![member] }, MembersSystemCommand::Announce { node: 1, build }] {
-            let asking = Asking { now: walk.now, token: None, request: walk.draw(), content: 0 };
-            walk.decide(&asking, Command::System(Box::new(SystemCommand::Members(upkeep))))
+        for command in [MembersSystemCommand::See { members: vec![member] }, MembersSystemCommand::Announce { node: 1, build }] {
+            let context = RequestContext { now: walk.now, token: None, request: walk.next_id(), content: 0 };
+            walk.decide(&context, Command::System(Box::new(SystemCommand::Members(command))))
                 .expect("members are taken as they are");
         }
         walk.model.records = walk.replayed.revision().0;
@@ -96,7 +96,7 @@ impl Walk {
             ("deny", vec![allow("db/x/*", &writes, true, Some("one"))]),
         ];
         for (name, rules) in policies {
-            self.root_wishes(Wish::PutPolicy { name: name.into(), rules });
+            self.run_as_root(Request::PutPolicy { name: name.into(), rules });
         }
         let tokens: [(u8, &str, &[&str], u64); 5] = [
             (1, "ana", &["team-a"], 0),
@@ -107,28 +107,29 @@ impl Walk {
         ];
         for (number, principal, policies, ttl_ms) in tokens {
             let policies = policies.iter().map(|name| (*name).to_owned()).collect();
-            self.root_wishes(Wish::CreateToken { number, principal: principal.into(), policies, ttl_ms });
+            self.run_as_root(Request::CreateToken { number, principal: principal.into(), policies, ttl_ms });
         }
         for path in ["a", "a", "a", "db/a", "db/a", "db/x/a", "web"] {
             let value = self.seal(DraftValue::Honest);
             let expect = Expect::Anything;
-            let said = Said::default();
-            self.root_wishes(Wish::Put { place: "one".into(), path: path.into(), value, expect, said, patch: false });
+            let metadata = MetadataChange::default();
+            self.run_as_root(Request::Put { place: "one".into(), path: path.into(), value, expect, metadata, patch: false });
         }
     }
 
-    fn root_wishes(&mut self, wish: Wish) {
+    fn run_as_root(&mut self, body: Request) {
         self.now += 1000;
-        let request = self.draw();
-        let content = self.draw();
-        self.ask(Past { token: 0, request, content, wish });
+        let request = self.next_id();
+        let content = self.next_id();
+        self.ask(Past { token: 0, request, content, body });
     }
 
     pub(super) fn step(&mut self, draft: &Draft) {
         self.now = self.now.saturating_add_signed(draft.tick_us);
-        let request = self.draw();
-        let content = self.draw();
-        let fresh = |walk: &mut Walk, request| Past { token: draft.token, request, content, wish: walk.wish(&draft.ask) };
+        let request = self.next_id();
+        let content = self.next_id();
+        let fresh =
+            |walk: &mut Walk, request| Past { token: draft.token, request, content, body: walk.build_request(&draft.ask) };
         let asked = match draft.ticket {
             Ticket::Fresh => fresh(self, request),
             Ticket::Repeat(back) => self.before(back),
@@ -169,28 +170,28 @@ impl Walk {
     }
 
     fn ask(&mut self, asked: Past) {
-        // Now and then another leader takes over, who had the state handed to him in pieces: nobody may notice.
+        // Periodically a new leader takes over with a state restored from rows. This must have no visible effect.
         if self.decisions.len().is_multiple_of(RESTORED_EVERY) {
             self.head = Head::new(invariants::restored(&self.replayed));
         }
-        let asking = Asking { now: self.now, token: Some(asked.token), request: asked.request, content: asked.content };
-        let expected = self.model.ask(&asking, &asked.wish);
-        let answer = self.decide(&asking, asked.wish.command());
-        assert_eq!(told(&answer), expected, "{:?} by token {} was answered {answer:?}", asked.wish, asked.token);
+        let context = RequestContext { now: self.now, token: Some(asked.token), request: asked.request, content: asked.content };
+        let expected = self.model.ask(&context, &asked.body);
+        let answer = self.decide(&context, asked.body.command());
+        assert_eq!(to_model_reply(&answer), expected, "{:?} by token {} was answered {answer:?}", asked.body, asked.token);
         self.compare();
         self.past.push(asked);
     }
 
     /// Decides on the head, folds into the replay, and checks every invariant.
-    fn decide(&mut self, asking: &Asking, command: Command) -> Result<CommandReply, Rejection> {
+    fn decide(&mut self, context: &RequestContext, command: Command) -> Result<CommandReply, Rejection> {
         let ask = RequestMeta {
-            credential: asking.token.map(token_hash),
-            request: u128::from(asking.request).to_be_bytes(),
-            fingerprint: asking.content,
+            credential: context.token.map(token_hash),
+            request: u128::from(context.request).to_be_bytes(),
+            fingerprint: context.content,
             source: "1/127.0.0.1".into(),
             address: None,
         };
-        let (decision, answer) = self.head.decide(Stamp(asking.now), ask, command).expect("what is decided fits");
+        let (decision, answer) = self.head.decide(Stamp(context.now), ask, command).expect("what is decided fits");
         let before = self.replayed.clone();
         self.replayed.apply(&decision).expect("what is decided fits");
         invariants::check_step(&Step { before: &before, decision: &decision, after: &self.replayed });
@@ -199,7 +200,7 @@ impl Walk {
             assert!(matches!(&decision.events[..], [Event::Refused { rejection: recorded, .. }, noticed @ ..]
                 if recorded.unrecorded() == rejection && noticed.iter().all(Event::is_side_effect)));
         }
-        // Alerts stand beside what was asked: the model knows nothing of them but their records.
+        // Alerts are side effects of the request. The model only counts their records.
         let noticed = decision.events.iter().filter(|event| event.is_side_effect()).count() as u64;
         self.model.records += noticed;
         self.model.stamp += noticed;
@@ -236,18 +237,18 @@ impl Walk {
         assert_eq!(policies, model.policies);
     }
 
-    fn draw(&mut self) -> u64 {
-        self.drawn += 1;
-        self.drawn
+    fn next_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
     }
 
     fn seal(&mut self, quality: DraftValue) -> Value {
-        let drawn = self.draw();
+        let id = self.next_id();
         let payload = Payload {
-            wrapped_key: [WRAPPED_KEY_MARK, &drawn.to_be_bytes()].concat().into(),
-            ciphertext: [CIPHERTEXT_MARK, &drawn.to_be_bytes()].concat().into(),
+            wrapped_key: [WRAPPED_KEY_MARK, &id.to_be_bytes()].concat().into(),
+            ciphertext: [CIPHERTEXT_MARK, &id.to_be_bytes()].concat().into(),
         };
-        let sealed = Sealed::new(1, u128::from(drawn).to_be_bytes(), 8, false, payload);
+        let sealed = Sealed::new(1, u128::from(id).to_be_bytes(), 8, false, payload);
         self.values.insert(sealed.seal.digest, sealed.clone());
         whole_or_not(sealed, quality)
     }
@@ -279,77 +280,79 @@ impl Walk {
         }
     }
 
-    /// The wish that a draft comes to, as things stand.
-    fn wish(&mut self, ask: &DraftAsk) -> Wish {
+    /// Resolves a draft to a request against the current state.
+    fn build_request(&mut self, ask: &DraftAsk) -> Request {
         let text = |text: &&'static str| (*text).to_owned();
         match ask {
-            DraftAsk::Put(place, path, value, expect, said, patch) => {
-                let expect = if *patch { draft::door_expects(*expect) } else { *expect };
+            DraftAsk::Put(place, path, value, expect, metadata, patch) => {
+                let expect = if *patch { draft::patch_expectation(*expect) } else { *expect };
                 let expect = draft::expectation(expect, self.newest(place, path));
                 let value = self.seal(*value);
-                Wish::Put { place: text(place), path: text(path), value, expect, said: said.clone(), patch: *patch }
+                Request::Put { place: text(place), path: text(path), value, expect, metadata: metadata.clone(), patch: *patch }
             }
             DraftAsk::Read(place, path, version) => {
                 let version = version.map(|back| self.version(place, path, back));
-                Wish::Read { place: text(place), path: text(path), version }
+                Request::Read { place: text(place), path: text(path), version }
             }
             DraftAsk::ReadMany(place, items) => {
                 let item =
                     |(path, back): &(&'static str, Option<u64>)| (text(path), back.map(|back| self.version(place, path, back)));
-                Wish::ReadMany { place: text(place), items: items.iter().map(item).collect() }
+                Request::ReadMany { place: text(place), items: items.iter().map(item).collect() }
             }
-            DraftAsk::SetMetadata(place, path, said) => {
-                Wish::SetMetadata { place: text(place), path: text(path), said: said.clone() }
+            DraftAsk::SetMetadata(place, path, metadata) => {
+                Request::SetMetadata { place: text(place), path: text(path), metadata: metadata.clone() }
             }
             DraftAsk::Look(place, prefix, operation) => {
-                Wish::Look { place: text(place), prefix: text(prefix), operation: *operation }
+                Request::Look { place: text(place), prefix: text(prefix), operation: *operation }
             }
-            DraftAsk::History(place, path) => Wish::History { place: text(place), path: text(path) },
+            DraftAsk::History(place, path) => Request::History { place: text(place), path: text(path) },
             DraftAsk::Rollback(place, path, back, value, expect) => {
                 let to = self.version(place, path, *back);
                 let expect = draft::expectation(*expect, self.newest(place, path));
                 let value = self.fetch(place, path, Some(to), *value);
-                Wish::Rollback { place: text(place), path: text(path), to, value, expect }
+                Request::Rollback { place: text(place), path: text(path), to, value, expect }
             }
             DraftAsk::Delete(place, path, which) => {
-                Wish::Delete { place: text(place), path: text(path), which: self.which(place, path, which) }
+                Request::Delete { place: text(place), path: text(path), which: self.which(place, path, which) }
             }
             DraftAsk::Undelete(place, path, which) => {
-                Wish::Undelete { place: text(place), path: text(path), which: self.which(place, path, which) }
+                Request::Undelete { place: text(place), path: text(path), which: self.which(place, path, which) }
             }
             DraftAsk::Destroy(place, path, which) => {
-                Wish::Destroy { place: text(place), path: text(path), which: self.which(place, path, which) }
+                Request::Destroy { place: text(place), path: text(path), which: self.which(place, path, which) }
             }
             DraftAsk::Copy(place, from, to, value, expect) => {
                 let expect = draft::expectation(*expect, self.newest(place, to));
                 let value = self.fetch(place, from, None, *value);
-                Wish::Copy { place: text(place), from: text(from), to: text(to), value, expect }
+                Request::Copy { place: text(place), from: text(from), to: text(to), value, expect }
             }
-            DraftAsk::Move(place, from, to) => Wish::Move { place: text(place), from: text(from), to: text(to) },
+            DraftAsk::Move(place, from, to) => Request::Move { place: text(place), from: text(from), to: text(to) },
             DraftAsk::Transact(place, items) => {
                 let item = |(path, expect, change): &(&'static str, _, DraftChange)| {
                     let expect = draft::expectation(*expect, self.newest(place, path));
                     let change = match change {
-                        DraftChange::Put(value, said) => Change::Put(Box::new(self.seal(*value)), Said::clone(said)),
+                        DraftChange::Put(value, metadata) => {
+                            Change::Put(Box::new(self.seal(*value)), MetadataChange::clone(metadata))
+                        }
                         DraftChange::Delete => Change::Delete,
                         DraftChange::Check => Change::Check,
                     };
                     (text(path), expect, change)
                 };
-                Wish::Transact { place: text(place), items: items.iter().map(item).collect() }
+                Request::Transact { place: text(place), items: items.iter().map(item).collect() }
             }
-            DraftAsk::CreateEnvironment(name) => Wish::CreateEnvironment { name: text(name) },
-            DraftAsk::CreateToken(number, principal, policies, ttl_ms) => Wish::CreateToken {
+            DraftAsk::CreateEnvironment(name) => Request::CreateEnvironment { name: text(name) },
+            DraftAsk::CreateToken(number, principal, policies, ttl_ms) => Request::CreateToken {
                 number: *number,
                 principal: text(principal),
                 policies: policies.iter().map(text).collect(),
                 ttl_ms: *ttl_ms,
             },
-            DraftAsk::Revoke(number) => Wish::Revoke { number: *number },
-            DraftAsk::PutPolicy(name, rules) => Wish::PutPolicy { name: text(name), rules: rules.clone() },
-            DraftAsk::ReadPolicy(name) => Wish::ReadPolicy { name: text(name) },
-            DraftAsk::DeletePolicy(name) => Wish::DeletePolicy { name: text(name) },
-            DraftAsk::Cluster(node) => Wish::Cluster { node: *node },
+            DraftAsk::Revoke(number) => Request::Revoke { number: *number },
+            DraftAsk::PutPolicy(name, rules) => Request::PutPolicy { name: text(name), rules: rules.clone() },
+            DraftAsk::ReadPolicy(name) => Request::ReadPolicy { name: text(name) },
+            DraftAsk::DeletePolicy(name) => Request::DeletePolicy { name: text(name) },
+            DraftAsk::Cluster(node) => Request::Cluster { node: *node },
             DraftAsk::Plain(which) => plain(*which),
         }
     }
@@ -366,16 +369,16 @@ fn sight(event: &Event) -> String {
     format!("{} {how}", event.operation().word())
 }
 
-fn plain(which: u8) -> Wish {
+fn plain(which: u8) -> Request {
     match which {
-        0 => Wish::ListEnvironments,
-        1 => Wish::LookupSelf,
-        2 => Wish::ListTokens,
-        3 => Wish::ListPolicies,
-        4 => Wish::Audit,
-        5 => Wish::Malformed,
-        6 => Wish::Stray,
-        _ => Wish::FoundAgain,
+        0 => Request::ListEnvironments,
+        1 => Request::LookupSelf,
+        2 => Request::ListTokens,
+        3 => Request::ListPolicies,
+        4 => Request::Audit,
+        5 => Request::Malformed,
+        6 => Request::Stray,
+        _ => Request::FoundAgain,
     }
 }
 
@@ -384,18 +387,18 @@ fn whole_or_not(sealed: Sealed, quality: DraftValue) -> Value {
     Value { sealed: if whole { sealed } else { Sealed { payload: None, ..sealed } }, whole }
 }
 
-/// The domain's answer in the model's words.
-fn told(answer: &Result<CommandReply, Rejection>) -> Result<Told, No> {
+/// Converts the domain's reply to the model's types.
+fn to_model_reply(answer: &Result<CommandReply, Rejection>) -> Result<Reply, No> {
     match answer {
-        Ok(CommandReply::Done) => Ok(Told::Done),
-        Ok(CommandReply::Written { version, expires }) => Ok(Told::Wrote(*version, expires.map(|end| end.0))),
-        Ok(CommandReply::Versions(versions)) => Ok(Told::Versions(versions.clone())),
+        Ok(CommandReply::Done) => Ok(Reply::Done),
+        Ok(CommandReply::Written { version, expires }) => Ok(Reply::Wrote(*version, expires.map(|end| end.0))),
+        Ok(CommandReply::Versions(versions)) => Ok(Reply::Versions(versions.clone())),
         Ok(CommandReply::Readable(items)) => {
             let item = |item: &Result<node_domain::decide::Readable, Rejection>| match item {
                 Ok(found) => Ok((found.secret.0, found.version.number, found.version.seal.digest, found.index.0)),
                 Err(rejection) => Err(no(rejection)),
             };
-            Ok(Told::Readable(items.iter().map(item).collect()))
+            Ok(Reply::Readable(items.iter().map(item).collect()))
         }
         Ok(other) => panic!("no walk is answered so: {other:?}"),
         Err(rejection) => Err(no(rejection)),

@@ -149,11 +149,11 @@ impl Book {
         !denied && self.rules_about(holder, question).any(|rule| !rule.deny)
     }
 
-    pub(super) fn draw(dice: &mut Dice) -> Book {
+    pub(super) fn random(dice: &mut Dice) -> Book {
         let mut policies = BTreeMap::new();
         for name in POLICIES.iter().filter(|name| **name != "gone") {
             let count = dice.below(6);
-            policies.insert((*name).to_owned(), (0..count).map(|_| Rule::draw(dice)).collect());
+            policies.insert((*name).to_owned(), (0..count).map(|_| Rule::random(dice)).collect());
         }
         let names = |dice: &mut Dice, from: &[&str], most: usize| -> Vec<String> {
             let count = dice.below(most + 1);
@@ -197,7 +197,7 @@ impl Rule {
         }
     }
 
-    fn draw(dice: &mut Dice) -> Rule {
+    fn random(dice: &mut Dice) -> Rule {
         let mut segments: Vec<&str> =
             (0..dice.below(3)).map(|_| if dice.once_in(4) { "+" } else { *dice.pick(&SEGMENTS) }).collect();
         let star = segments.is_empty() || dice.once_in(2);
@@ -211,7 +211,7 @@ impl Rule {
             pattern: if star { format!("{stem}*") } else { stem },
             words: if words.is_empty() { vec!["read"] } else { words },
             deny: dice.once_in(4),
-            when: if dice.once_in(2) { When::default() } else { When::draw(dice) },
+            when: if dice.once_in(2) { When::default() } else { When::random(dice) },
         }
     }
 }
@@ -227,10 +227,10 @@ impl When {
             && self.age_s.is_none_or(|most| question.age_s <= most)
     }
 
-    fn draw(dice: &mut Dice) -> When {
+    fn random(dice: &mut Dice) -> When {
         When {
-            networks: (0..dice.below(3)).map(|_| Network::draw(dice)).collect(),
-            hours: dice.once_in(3).then(|| Hours::draw(dice)),
+            networks: (0..dice.below(3)).map(|_| Network::random(dice)).collect(),
+            hours: dice.once_in(3).then(|| Hours::random(dice)),
             mfa: dice.once_in(4),
             age_s: dice.once_in(4).then(|| [1, 60, 3600][dice.below(3)]),
         }
@@ -243,8 +243,8 @@ fn dotted(bits: &[bool; 32]) -> String {
 }
 
 impl Address {
-    /// 10.x.y.z with few different x, so that networks are met.
-    fn draw(dice: &mut Dice) -> Address {
+    /// An address 10.x.y.z with few values of x, so that it often falls into a generated network.
+    fn random(dice: &mut Dice) -> Address {
         let octets = [10, dice.below(4), 0, dice.below(4)];
         let mut bits = [false; 32];
         for (at, bit) in bits.iter_mut().enumerate() {
@@ -259,8 +259,8 @@ impl Address {
 }
 
 impl Network {
-    fn draw(dice: &mut Dice) -> Network {
-        let Address(mut bits) = Address::draw(dice);
+    fn random(dice: &mut Dice) -> Network {
+        let Address(mut bits) = Address::random(dice);
         let length = *dice.pick(&[8, 15, 16, 31, 32]);
         bits[length..].fill(false);
         Network { bits, length }
@@ -276,7 +276,7 @@ impl Network {
 }
 
 impl Hours {
-    fn draw(dice: &mut Dice) -> Hours {
+    fn random(dice: &mut Dice) -> Hours {
         let times = [0, 1, 8 * 60, 18 * 60, 23 * 60 + 59];
         let mut days: BTreeSet<usize> = (0..7).filter(|_| dice.once_in(2)).collect();
         days.insert(dice.below(7));
@@ -299,7 +299,7 @@ impl Hours {
 }
 
 impl Question {
-    pub(super) fn draw(dice: &mut Dice) -> Question {
+    pub(super) fn random(dice: &mut Dice) -> Question {
         let count = dice.below(4);
         let subject =
             (0..count).map(|_| if dice.once_in(10) { STRANGE } else { *dice.pick(&SEGMENTS) }).collect::<Vec<_>>().join("/");
@@ -311,7 +311,7 @@ impl Question {
             place: (!system).then(|| (*dice.pick(&PLACES)).to_owned()),
             subject: if listing && count > 0 && dice.once_in(2) { format!("{subject}/") } else { subject },
             listing,
-            address: (!dice.once_in(4)).then(|| Address::draw(dice)),
+            address: (!dice.once_in(4)).then(|| Address::random(dice)),
             now_s: MONDAY_S + 60 * dice.below(14 * 24 * 60) as u64,
             age_s: [0, 1, 2, 60, 61, 3600, 3601][dice.below(7)],
             mfa: dice.once_in(2),

@@ -87,26 +87,26 @@ fn token(holder: &book::Holder, at: usize) -> Token {
     }
 }
 
-/// What the engine says: whether it is allowed, and whether all its ways of saying so agree.
+/// Whether the engine allows the request. Also asserts that all of its entry points agree.
 fn engine(state: &State, token: &Token, question: &Question) -> bool {
     let token = &Token { mfa: question.mfa, created: Stamp((question.now_s - question.age_s) * 1_000_000), ..token.clone() };
     let address = question.address.as_ref().map(|address| address.text().parse().unwrap());
-    let asking = AccessContext { address, ..AccessContext::at(token, Stamp(question.now_s * 1_000_000)) };
+    let context = AccessContext { address, ..AccessContext::at(token, Stamp(question.now_s * 1_000_000)) };
     let place = question.place.as_ref().map(|name| EnvironmentName::parse(name).unwrap());
     if question.listing {
         let place = place.expect("only an environment is listed");
-        return state.authorize_listing(&asking, &place, question.subject.clone()).is_ok();
+        return state.authorize_listing(&context, &place, question.subject.clone()).is_ok();
     }
     let capability = Capability::parse(question.word).unwrap();
-    let allowed = state.authorize(&asking, capability, place.as_ref(), question.subject.as_str()).is_ok();
-    let explained = state.explain(&asking, capability, place.as_ref(), &question.subject);
+    let allowed = state.authorize(&context, capability, place.as_ref(), question.subject.as_str()).is_ok();
+    let explained = state.explain(&context, capability, place.as_ref(), &question.subject);
     assert_eq!(explained.verdict.is_allowed(), allowed, "an explanation says something else");
     if token.terms.environments.is_empty() {
         let counting = |deny| explained.considered.iter().any(|rule| rule.unmet.is_none() && rule.rule_ref.rule().deny == deny);
         assert_eq!(counting(false) && !counting(true), allowed, "the rules that are listed say something else: {explained:?}");
     }
     if let (Some(place), "list") = (&place, question.word) {
-        assert_eq!(state.list_filter(&asking, place).allows(&question.subject), allowed, "a listing shows something else");
+        assert_eq!(state.list_filter(&context, place).allows(&question.subject), allowed, "a listing shows something else");
     }
     allowed
 }
@@ -118,15 +118,15 @@ fn a_hundred_thousand_random_questions_are_answered_as_the_documentation_says() 
     let mut allowed = 0;
     let mut denied_by_rule = 0;
     for world in 0..worlds() {
-        let book = Book::draw(&mut dice);
+        let book = Book::random(&mut dice);
         let state = state(&book);
         let tokens: Vec<Token> = book.holders.iter().enumerate().map(|(at, holder)| token(holder, at)).collect();
         for _ in 0..QUESTIONS {
             let at = dice.below(book.holders.len());
-            let question = Question::draw(&mut dice);
+            let question = Question::random(&mut dice);
             let expected = book.says(&book.holders[at], &question);
-            let said = engine(&state, &tokens[at], &question);
-            assert_eq!(said, expected.allowed, "world {world}: {:?}\n{question:?}\n{:#?}", book.holders[at], book);
+            let is_allowed = engine(&state, &tokens[at], &question);
+            assert_eq!(is_allowed, expected.allowed, "world {world}: {:?}\n{question:?}\n{:#?}", book.holders[at], book);
             if let Some(place) = question.place.as_ref().filter(|_| !question.listing) {
                 let place = EnvironmentName::parse(place).unwrap();
                 let word = Capability::parse(question.word).unwrap();
@@ -135,7 +135,7 @@ fn a_hundred_thousand_random_questions_are_answered_as_the_documentation_says() 
                 assert_eq!(at_times, book.counts_still(&book.holders[at], &question), "world {world}: {question:?}\n{book:#?}");
             }
             asked += 1;
-            allowed += usize::from(said);
+            allowed += usize::from(is_allowed);
             denied_by_rule += usize::from(expected.denied_by_rule);
         }
     }
@@ -149,11 +149,11 @@ fn a_hundred_thousand_random_questions_are_answered_as_the_documentation_says() 
 fn the_order_of_policies_roles_and_rules_makes_no_difference() {
     let mut dice = Dice::new(0x5EED_0F05);
     for _ in 0..100 {
-        let mut book = Book::draw(&mut dice);
+        let mut book = Book::random(&mut dice);
         let first = state(&book);
         let mut tokens: Vec<Token> = book.holders.iter().enumerate().map(|(at, holder)| token(holder, at)).collect();
         let questions: Vec<(usize, Question)> =
-            (0..100).map(|_| (dice.below(book.holders.len()), Question::draw(&mut dice))).collect();
+            (0..100).map(|_| (dice.below(book.holders.len()), Question::random(&mut dice))).collect();
         let before: Vec<bool> = questions.iter().map(|(at, question)| engine(&first, &tokens[*at], question)).collect();
         book.policies.values_mut().for_each(|rules| dice.shuffle(rules));
         book.roles.values_mut().for_each(|policies| dice.shuffle(policies));
@@ -168,12 +168,12 @@ fn the_order_of_policies_roles_and_rules_makes_no_difference() {
 }
 
 #[test]
-fn a_policy_whose_patterns_do_not_match_never_changes_a_result() {
+fn a_policy_without_a_matching_pattern_never_changes_a_result() {
     let mut dice = Dice::new(0x5EED_0F06);
     for _ in 0..100 {
-        let mut book = Book::draw(&mut dice);
+        let mut book = Book::random(&mut dice);
         let questions: Vec<(usize, Question)> =
-            (0..100).map(|_| (dice.below(book.holders.len()), Question::draw(&mut dice))).collect();
+            (0..100).map(|_| (dice.below(book.holders.len()), Question::random(&mut dice))).collect();
         let answers = |book: &Book| -> Vec<bool> {
             let state = state(book);
             let ask = |(at, question): &(usize, Question)| engine(&state, &token(&book.holders[*at], *at), question);
@@ -186,7 +186,7 @@ fn a_policy_whose_patterns_do_not_match_never_changes_a_result() {
             rule.pattern = format!("nowhere/{}", rule.pattern);
         }
         book.policies.insert("elsewhere".into(), rules);
-        // A listing of everything is allowed by a rule for anything: that is about what could stand there.
+        // A rule for any path allows listing everything, because a listing concerns the paths that could exist.
         let everything = |question: &Question| question.listing && "nowhere/".starts_with(&question.subject);
         book.holders.iter_mut().for_each(|holder| holder.policies.push("elsewhere".into()));
         for ((before, after), (_, question)) in before.iter().zip(answers(&book)).zip(&questions) {
@@ -198,7 +198,7 @@ fn a_policy_whose_patterns_do_not_match_never_changes_a_result() {
 #[test]
 fn too_many_rules_to_make_ready_are_asked_one_after_the_other_with_the_same_answers() {
     let mut dice = Dice::new(0x5EED_0F07);
-    // So many rules about nothing that the trees are given up.
+    // Enough irrelevant rules that the engine stops using its index trees.
     let filler = Rule {
         environment: None,
         path: PathPattern::parse("nowhere").unwrap(),
@@ -212,13 +212,13 @@ fn too_many_rules_to_make_ready_are_asked_one_after_the_other_with_the_same_answ
     };
     let fillers: Vec<_> = (0..100).map(|at| policy(&format!("filler-{at}"), vec![filler.clone(); count])).collect();
     for _ in 0..10 {
-        let book = Book::draw(&mut dice);
+        let book = Book::random(&mut dice);
         let named: BTreeMap<_, _> = book.policies.iter().map(|(name, rules)| (name, rules.iter().map(rule).collect())).collect();
         let policies: Vec<_> = named.into_iter().map(|(name, rules)| policy(name, rules)).collect();
         let quick = Grants::compile(policies.iter().cloned());
         let slow = Grants::compile(policies.into_iter().chain(fillers.iter().cloned()));
         for _ in 0..20 {
-            let question = Question::draw(&mut dice);
+            let question = Question::random(&mut dice);
             let place = question.place.as_ref().map(|name| EnvironmentName::parse(name).unwrap());
             let circumstances = node_domain::policy::ConditionContext {
                 address: question.address.as_ref().map(|address| address.text().parse().unwrap()),
@@ -227,7 +227,7 @@ fn too_many_rules_to_make_ready_are_asked_one_after_the_other_with_the_same_answ
                 mfa: question.mfa,
                 token_created: Stamp((question.now_s - question.age_s) * 1_000_000),
             };
-            let judge = |grants: &Grants| match (&place, question.listing) {
+            let evaluate = |grants: &Grants| match (&place, question.listing) {
                 (Some(place), true) => grants.evaluate_listing(place, &question.subject, &circumstances).is_allowed(),
                 _ => {
                     let capability = Capability::parse(question.word).unwrap();
@@ -240,7 +240,7 @@ fn too_many_rules_to_make_ready_are_asked_one_after_the_other_with_the_same_answ
                     verdict.is_allowed()
                 }
             };
-            assert_eq!(judge(&quick), judge(&slow), "{question:?}");
+            assert_eq!(evaluate(&quick), evaluate(&slow), "{question:?}");
         }
     }
 }
@@ -250,16 +250,16 @@ fn the_rule_that_is_named_is_the_first_by_name_of_policy_and_place_in_it() {
     let mut dice = Dice::new(0x5EED_0F08);
     let mut named = 0;
     for _ in 0..100 {
-        let book = Book::draw(&mut dice);
+        let book = Book::random(&mut dice);
         let state = state(&book);
         for _ in 0..100 {
             let at = dice.below(book.holders.len());
-            let question = Question { listing: false, ..Question::draw(&mut dice) };
+            let question = Question { listing: false, ..Question::random(&mut dice) };
             let token = Token { terms: TokenLimits::default(), ..token(&book.holders[at], at) };
             let place = question.place.as_ref().map(|name| EnvironmentName::parse(name).unwrap());
-            let asking = AccessContext::at(&token, Stamp(question.now_s * 1_000_000));
+            let context = AccessContext::at(&token, Stamp(question.now_s * 1_000_000));
             let capability = Capability::parse(question.word).unwrap();
-            let explained = state.explain(&asking, capability, place.as_ref(), &question.subject);
+            let explained = state.explain(&context, capability, place.as_ref(), &question.subject);
             let first = |deny| explained.considered.iter().find(|rule| rule.unmet.is_none() && rule.rule_ref.rule().deny == deny);
             let expected = first(true).or(first(false)).map(|rule| &rule.rule_ref);
             assert_eq!(explained.verdict.deciding_rule(), expected);

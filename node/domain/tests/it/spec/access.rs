@@ -1,4 +1,4 @@
-//! Who may do what, where: default deny, a denying rule wins, environments are walls.
+//! Access control: the default is deny, a deny rule wins, and environments are isolated.
 
 use super::*;
 
@@ -143,7 +143,7 @@ fn each_look_and_each_change_needs_its_own_capability() {
 }
 
 #[test]
-fn whoever_shows_no_token_or_an_unknown_one_is_not_authenticated() {
+fn a_missing_or_unknown_token_is_not_authenticated() {
     let world = given([added("a", 1)]).and(Box::new(|world| world.hold("mallory", [66; 32])));
     world
         .when("nobody", read("a"))
@@ -155,7 +155,7 @@ fn whoever_shows_no_token_or_an_unknown_one_is_not_authenticated() {
 }
 
 #[test]
-fn a_token_whose_policies_are_gone_may_nothing() {
+fn a_token_has_no_permissions_after_its_policies_are_deleted() {
     given([granted("ana", "read", "*"), added("a", 1), done(delete_policy("of-ana"))])
         .when("ana", read("a"))
         .then_denies("ana may not read a in production: no rule allows it")

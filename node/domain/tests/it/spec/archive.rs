@@ -1,4 +1,4 @@
-//! Old records lie in the backup store once the journal says so, and nodes go by that.
+//! Old records count as archived in the backup store once the journal records it, and nodes rely on that.
 
 use super::*;
 use crate::golden::assert_golden;
@@ -17,8 +17,8 @@ fn segment(first: u64, last: u64) -> ArchivedSegment {
 }
 
 fn stored(first: u64, last: u64) -> Request {
-    let upkeep = AreaSystemCommand::Archive(ArchiveSystemCommand::Stored(segment(first, last)));
-    Box::new(move |_| Command::System(Box::new(SystemCommand::Area(upkeep))))
+    let stored = AreaSystemCommand::Archive(ArchiveSystemCommand::Stored(segment(first, last)));
+    Box::new(move |_| Command::System(Box::new(SystemCommand::Area(stored))))
 }
 
 /// Every member understands the archive, and then these records have come to lie in it.

@@ -170,8 +170,8 @@ fn with_stream(request: Request) -> Request {
     })
 }
 
-fn report(upkeep: AuditStreamsSystemCommand) -> Command {
-    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::AuditStreams(upkeep))))
+fn report(command: AuditStreamsSystemCommand) -> Command {
+    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::AuditStreams(command))))
 }
 
 fn caught_up(called: &'static str) -> Request {

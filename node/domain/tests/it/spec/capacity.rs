@@ -65,9 +65,9 @@ const TURNOVERS: &[Turnover] = &[
         caps: &["read-nodes", "members"],
         prepare: |_| {},
         create: |world, number| {
-            let mut seats: Vec<_> = world.state.members().members().map(|(id, _)| (id, "a", id == 1)).collect();
-            seats.push((READ_NODE_IDS.start + u64::from(number), "a", false));
-            world.establish_all([members::see(&seats)]);
+            let mut placements: Vec<_> = world.state.members().members().map(|(id, _)| (id, "a", id == 1)).collect();
+            placements.push((READ_NODE_IDS.start + u64::from(number), "a", false));
+            world.establish_all([members::see(&placements)]);
         },
         delete: |world, _| world.establish_all([members::see(&[(1, "a", true)])]),
     },
@@ -151,7 +151,7 @@ fn every_cap_has_a_turnover() {
 }
 
 #[test]
-fn small_caps_warn_in_time_and_deleting_makes_room() {
+fn small_caps_warn_in_time_and_deleting_frees_capacity() {
     check_all(330, 300, |_| true);
 }
 
@@ -160,17 +160,17 @@ mod slow {
     use super::check_all;
 
     #[test]
-    fn revoking_tokens_makes_room() {
+    fn revoking_tokens_frees_capacity() {
         check_all(usize::MAX, 1_000, |name| name == "child-tokens");
     }
 
     #[test]
-    fn pruning_exposures_makes_room() {
+    fn pruning_exposures_frees_capacity() {
         check_all(usize::MAX, 1_000, |name| name == "exposures");
     }
 
     #[test]
-    fn other_large_caps_warn_in_time_and_deleting_makes_room() {
+    fn other_large_caps_warn_in_time_and_deleting_frees_capacity() {
         check_all(usize::MAX, 1_000, |name| !matches!(name, "child-tokens" | "exposures"));
     }
 }

@@ -115,7 +115,7 @@ fn a_listing_goes_by_the_conditions_too() {
 }
 
 #[test]
-fn conditions_that_no_door_makes_are_refused() {
+fn conditions_that_the_api_never_produces_are_refused() {
     let put = |conditions: Conditions| put_policy("p", vec![Rule { conditions, ..rule("read", "*") }]);
     let network = "10.0.0.0/8".parse().unwrap();
     given([])
@@ -134,18 +134,18 @@ fn a_token_bound_to_environments_reaches_no_other_one_nor_the_system() {
     let world = given([holds_token("ana", &["root"], 0), added("a", 1), added_in("staging", "a", 1)]);
     let token = world.state.token_by_accessor(&world.accessor("ana")).unwrap().clone();
     let bound = Token { terms: TokenLimits { environments: vec![environment("staging")], ..TokenLimits::default() }, ..token };
-    let asking = node_domain::policy::AccessContext::at(&bound, world.now);
+    let context = node_domain::policy::AccessContext::at(&bound, world.now);
     let ask = |place: Option<&str>| {
         let place = place.map(environment);
-        let permit = world.state.authorize(&asking, node_domain::policy::Capability::List, place.as_ref(), "a".to_owned());
+        let permit = world.state.authorize(&context, node_domain::policy::Capability::List, place.as_ref(), "a".to_owned());
         permit.map(|permit| permit.subject).map_err(|rejection| rejection.to_string())
     };
     assert_eq!(ask(Some("staging")), Ok("a".into()));
     assert_eq!(ask(Some("production")).unwrap_err(), "ana may not list a in production: the token is valid in staging only");
     assert_eq!(ask(None).unwrap_err(), "ana may not list a in the system: the token is valid in staging only");
-    let listing = |place: &str| world.state.authorize_listing(&asking, &environment(place), String::new()).is_ok();
+    let listing = |place: &str| world.state.authorize_listing(&context, &environment(place), String::new()).is_ok();
     assert!(listing("staging") && !listing("production"));
-    let shows = |place: &str| world.state.list_filter(&asking, &environment(place)).allows("a");
+    let shows = |place: &str| world.state.list_filter(&context, &environment(place)).allows("a");
     assert!(shows("staging") && !shows("production"));
 }
 

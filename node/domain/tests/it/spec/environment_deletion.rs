@@ -56,12 +56,12 @@ fn nothing_that_a_lagging_node_encrypted_for_the_old_environment_enters_the_new_
     let world = world.and(done(recreate(2))).when("root", put_sealed("a", |_| sealed)).then_fails_with("does not have");
     let world = world.when("root", keys::rotate(HOME, 2)).then_fails_with("is at v2");
     world
-        .when("nobody", keys::upkeep(KeysSystemCommand::RotateRoot { version: 2, wrapped }))
+        .when("nobody", keys::system_command(KeysSystemCommand::RotateRoot { version: 2, wrapped }))
         .then_fails_with("it will be retried");
 }
 
 #[test]
-fn a_deletion_makes_room_at_the_limit() {
+fn deleting_an_environment_at_the_limit_allows_a_new_one() {
     let mut world = given([upgraded()]);
     for at in 2..limits::ENVIRONMENTS_MAX {
         world = world.when_unchecked("root", create_environment(format!("e{at}").leak()));

@@ -1,4 +1,4 @@
-//! Environments: made once, listed by anybody with a token, never mixed.
+//! Environments are created once, can be listed with any token, and never share secrets.
 
 use super::*;
 use node_domain::{Command, Event, limits};
@@ -27,8 +27,8 @@ fn an_environment_is_made_once() {
 fn no_new_environment_takes_over_a_path_that_clients_of_vault_know() {
     let mut world = given([]);
     for name in ["auth", "cubbyhole", "database", "identity", "root", "sys"] {
-        let told = format!("the name {name} is reserved in the Vault API: choose another name");
-        world = world.when("root", create_environment(name)).then_refuses(&told).world;
+        let expected = format!("the name {name} is reserved in the Vault API: choose another name");
+        world = world.when("root", create_environment(name)).then_refuses(&expected).world;
     }
     // An earlier release has made this one.
     let made = Event::environment_created(environment("sys"), [9; 16], String::new(), "key".into());
@@ -37,7 +37,7 @@ fn no_new_environment_takes_over_a_path_that_clients_of_vault_know() {
 }
 
 #[test]
-fn making_an_environment_needs_the_capability_on_its_name() {
+fn creating_an_environment_needs_the_capability_on_its_name() {
     given([granted("ana", "environments", "qa-*")])
         .when("ana", create_environment("qa-one"))
         .recording(["environment.create qa-one - done"])
@@ -80,7 +80,7 @@ fn anybody_with_a_token_may_list_environments() {
 }
 
 #[test]
-fn asking_for_a_secret_of_an_environment_that_is_not_there_says_so_only_to_who_may() {
+fn a_missing_environment_is_revealed_only_to_callers_with_permission() {
     given([granted("ana", "read", "*"), granted_in("production", "bob", "read", "*")])
         .when("ana", read_in("nowhere", "a"))
         .then_refuses("environment nowhere does not exist")

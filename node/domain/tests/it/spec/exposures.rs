@@ -23,7 +23,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
     let sample = match operation {
         Operation::ExposureOpen => Sample::Beside(Box::new(given([added("live", 1)])), leak("live")),
         Operation::ExposureIndex => {
-            Sample::Itself(upkeep(ExposuresSystemCommand::Advance { through: Revision(1), is_unread: false }))
+            Sample::Itself(system_command(ExposuresSystemCommand::Advance { through: Revision(1), is_unread: false }))
         }
         Operation::ExposureReport => Sample::Asked(report(Vec::new())),
         Operation::ExposureSignOff => Sample::Asked(Box::new(|world| {
@@ -52,7 +52,7 @@ fn ask(command: AreaCommand) -> Request {
     })
 }
 
-fn upkeep(step: ExposuresSystemCommand) -> Request {
+fn system_command(step: ExposuresSystemCommand) -> Request {
     Box::new(|world| {
         upgraded()(world);
         Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Exposures(step))))
@@ -150,7 +150,7 @@ fn a_leaver_from_before_the_upgrade_is_found_in_the_archive_and_forgotten_when_t
         ExposuresSystemCommand::Advance { through: left, is_unread: false },
     ] {
         assert!(world.state.exposure_gap().is_some());
-        world = world.when("root", upkeep(step)).then_is_done();
+        world = world.when("root", system_command(step)).then_is_done();
     }
     assert_eq!((open(&world).as_str(), world.state.exposure_gap()), ("a", None));
     let enable = identity(IdentityCommand::EnableUser { name: IdentityName::parse("ana").unwrap() });
@@ -167,19 +167,21 @@ fn a_leaver_is_searched_again_when_the_archive_shows_a_token_with_another_name()
     let noted = ExposuresSystemCommand::Note { facts, archived: Some(Revision(1)) };
     for step in [searched(), noted, ExposuresSystemCommand::Advance { through: left, is_unread: false }, searched()] {
         assert!(world.state.exposure_gap().is_some());
-        world = world.when("root", upkeep(step)).then_is_done();
+        world = world.when("root", system_command(step)).then_is_done();
     }
     assert_eq!(world.state.exposure_gap(), None);
 }
 
 #[test]
-fn a_program_with_a_token_name_for_each_job_leaves_room_for_people() {
+fn a_program_with_a_token_name_per_job_does_not_displace_the_names_of_other_creators() {
     let created = |creator, name: &str| exposures::Fact::TokenCreated { creator: principal(creator), name: principal(name) };
     let jobs = (0..=exposures::HOLDERS_MAX / 8).map(|job| created("machine/ci", &format!("job-{job}")));
     let facts: Vec<_> = jobs.chain([created("ana", "script")]).collect();
     let mut world = given([upgraded()]).uncompared();
     let batches = facts.chunks(exposures::BATCH_SIZE);
-    world.establish_all(batches.map(|batch| upkeep(ExposuresSystemCommand::Note { facts: batch.to_vec(), archived: None })));
+    world.establish_all(
+        batches.map(|batch| system_command(ExposuresSystemCommand::Note { facts: batch.to_vec(), archived: None })),
+    );
     let names = &world.state.areas().exposures.token_names;
     assert_eq!(names.created_by(&principal("ana")), [principal("script")]);
     assert_eq!(["machine/ci", "ana"].map(|name| names.is_incomplete(&principal(name))), [true, false]);
@@ -190,9 +192,11 @@ fn many_readers_become_a_group_and_rows_go_with_their_value() {
     let world = given([added("a", 1), done(leak("a"))]);
     let version = first_version(&world, "a");
     let facts = (0..500).map(|job| exposures::Fact::Known(version, principal(&format!("jwt/ci/{job}")), Access::Read)).collect();
-    let prune = || upkeep(ExposuresSystemCommand::Prune { secrets: vec![version.secret] });
-    let world =
-        world.when("root", upkeep(ExposuresSystemCommand::Note { facts, archived: None })).when("root", prune()).then_is_done();
+    let prune = || system_command(ExposuresSystemCommand::Prune { secrets: vec![version.secret] });
+    let world = world
+        .when("root", system_command(ExposuresSystemCommand::Note { facts, archived: None }))
+        .when("root", prune())
+        .then_is_done();
     let known = &world.state.areas().exposures;
     assert_eq!(known.value_rows(), 130);
     assert_eq!(["jwt/ci/499", "jwt/people/1", "ana"].map(|name| known.held_by(&[principal(name)].into()).len()), [1, 0, 0]);
@@ -297,6 +301,6 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
     },
     delete: |world, _| {
         let secrets = vec![world.secret("a").id];
-        world.establish_all([destroy("a"), upkeep(ExposuresSystemCommand::Prune { secrets })]);
+        world.establish_all([destroy("a"), system_command(ExposuresSystemCommand::Prune { secrets })]);
     },
 }];

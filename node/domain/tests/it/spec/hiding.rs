@@ -55,7 +55,7 @@ fn what_is_hidden_already_is_not_hidden_again() {
 }
 
 #[test]
-fn what_is_live_is_not_brought_back() {
+fn a_live_secret_cannot_be_undeleted() {
     given([added("a", 1)])
         .when("root", undelete("a"))
         .then_refuses("a is at v1 (live), not deleted")

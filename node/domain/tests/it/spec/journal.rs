@@ -47,7 +47,7 @@ pub(super) const EVERY_COMMAND: &[Refused] = &[
 const BOBS: node_domain::ids::Accessor = node_domain::ids::Accessor([2; 12]);
 
 #[test]
-fn whoever_is_not_known_leaves_one_record_of_what_he_asked() {
+fn an_unauthenticated_request_leaves_one_record() {
     for (request, line) in EVERY_COMMAND {
         let asked = given([added("a", 1)]).when("nobody", request()).then_is_not_authenticated();
         assert_eq!(asked.lines(), [format!("{line} denied")]);
@@ -55,7 +55,7 @@ fn whoever_is_not_known_leaves_one_record_of_what_he_asked() {
 }
 
 #[test]
-fn whoever_may_not_leaves_one_record_of_what_he_asked() {
+fn a_denied_request_leaves_one_record() {
     for (request, line) in EVERY_COMMAND {
         let asked = given([granted("ana", "read", "zzz"), added("a", 1)]).when("ana", request());
         assert!(asked.rejection().is_denial(), "{line}");
@@ -65,7 +65,7 @@ fn whoever_may_not_leaves_one_record_of_what_he_asked() {
 }
 
 #[test]
-fn many_reads_by_somebody_unknown_leave_one_record() {
+fn an_unauthenticated_batch_read_leaves_one_record() {
     given([added("a", 1)])
         .when("nobody", read_many(vec![("a", None), ("b", None)]))
         .then_is_not_authenticated()
@@ -86,14 +86,14 @@ fn a_look_at_the_journal_or_the_cluster_leaves_a_record() {
 }
 
 #[test]
-fn whoever_may_audit_some_paths_asks_nothing_about_principals() {
+fn audit_permission_on_some_paths_does_not_allow_queries_about_principals() {
     use node_domain::operation::Operation::{AuditQuery, AuditSeen, AuditTotals};
     let ask = |operation| -> Request { Box::new(move |_| Command::Audit { operation, subject: "app/build".into() }) };
     let world = given([granted("ana", "audit", "app/*"), granted("ana", "audit", "+")]);
     for operation in [AuditQuery, AuditSeen, AuditTotals] {
         world.clone().when("ana", ask(operation)).then_denies("ana may not audit  in the system: no rule allows it");
     }
-    // Nor does who is denied each single one.
+    // The same applies to a caller who is denied every single name.
     let world = world.and(granted("ana", "audit", "*")).and(denied("ana", "audit", "+"));
     world.when("ana", ask(AuditQuery)).then_denies("ana may not audit  in the system: policy of-ana denies +");
 }
@@ -135,7 +135,7 @@ fn a_malformed_request_leaves_a_record_that_quotes_it() {
 }
 
 #[test]
-fn what_a_stranger_sends_takes_a_bounded_place_in_the_journal() {
+fn the_record_of_an_unauthenticated_request_has_a_bounded_size() {
     use node_domain::operation::Operation;
     let long = |text: &str| text.repeat(100_000);
     let commands = [

@@ -1,4 +1,4 @@
-//! Credentials for a while: who gets them, and how their leases end.
+//! Dynamic credentials: who gets them, and how their leases expire or are revoked.
 
 mod walk;
 
@@ -65,7 +65,7 @@ pub(crate) fn with_role(admin: Option<&'static str>) -> Fact {
     })
 }
 
-/// There is a lease of `root`, whose user is made where this says so.
+/// Sends `request` for a new lease of `root`. Its database user has been created if `is_made` is true.
 pub(crate) fn leased(is_made: bool, request: impl FnOnce(LeaseName) -> Command + 'static) -> Request {
     Box::new(move |world| {
         if world.state.areas().leases.role(&environment(HOME), &role_name()).is_none() {
@@ -75,7 +75,7 @@ pub(crate) fn leased(is_made: bool, request: impl FnOnce(LeaseName) -> Command +
         world.establish(asked);
         let lease = newest(world).name;
         if is_made {
-            world.establish(upkeep(LeasesSystemCommand::Made { environment: environment(HOME), lease: lease.clone() }));
+            world.establish(system_command(LeasesSystemCommand::Made { environment: environment(HOME), lease: lease.clone() }));
         }
         request(lease)
     })
@@ -97,13 +97,13 @@ pub(crate) fn command(asked: LeasesCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Leases(asked)))
 }
 
-pub(crate) fn upkeep(asked: LeasesSystemCommand) -> Command {
+pub(crate) fn system_command(asked: LeasesSystemCommand) -> Command {
     Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Leases(asked))))
 }
 
-/// The node that leads says this of the newest lease.
+/// A system command of the leader about the newest lease.
 fn says(asked: impl FnOnce(LeaseName) -> LeasesSystemCommand + 'static) -> Request {
-    Box::new(|world| upkeep(asked(newest(world).name)))
+    Box::new(|world| system_command(asked(newest(world).name)))
 }
 
 fn made() -> Request {
@@ -159,7 +159,7 @@ fn count(world: &World) -> usize {
 }
 
 #[test]
-fn whoever_may_read_its_path_gets_credentials_and_the_journal_has_them_before_anybody_outside() {
+fn reading_the_role_path_issues_credentials_that_are_journaled_before_the_user_is_created() {
     let world = given([with_role(None), granted("ana", "read", "creds/orders"), granted("bob", "read", "db/*")]);
     let asked = world.when("bob", ask(create()));
     let asked = asked.then_denies("bob may not read creds/orders in production: no rule allows it");
@@ -194,7 +194,7 @@ fn long_names_and_alter_statements_wait_for_all_members() {
 }
 
 #[test]
-fn a_role_is_made_by_whoever_governs_and_could_let_himself_in() {
+fn creating_a_role_requires_governance_and_read_access_to_the_admin_secret() {
     let world = given([added("db/admin", 1), granted("gus", "governance", "*")]);
     let world = world.when("root", rotation::ask(rotation::put_connection(Some("db/admin")))).then_is_done();
     let asked = world.when("gus", ask(put_role()));
@@ -209,7 +209,7 @@ fn a_role_is_made_by_whoever_governs_and_could_let_himself_in() {
 }
 
 #[test]
-fn whoever_makes_the_connection_that_a_role_waits_for_could_have_made_the_role() {
+fn creating_the_connection_of_a_pending_role_requires_permission_for_that_role() {
     let connection = || rotation::ask(rotation::put_connection(None));
     let world = given([granted("ana", "governance", "creds/*"), granted("gus", "governance", "~databases/config/*")]);
     let asked = world.when("ana", ask(put_role()));
@@ -221,7 +221,7 @@ fn whoever_makes_the_connection_that_a_role_waits_for_could_have_made_the_role()
 }
 
 #[test]
-fn whoever_lets_others_in_by_a_webhook_without_an_administrator_governs_it() {
+fn using_a_webhook_without_an_admin_secret_requires_governance_of_the_connection() {
     let world = given([added("eve/x", 1), done(rotation::ask(rotation::put_connection(None)))]);
     let world =
         world.and(granted("eve", "governance read update", "creds/*")).and(granted("eve", "governance read update", "eve/*"));
@@ -233,14 +233,14 @@ fn whoever_lets_others_in_by_a_webhook_without_an_administrator_governs_it() {
 }
 
 #[test]
-fn whoever_leads_a_connection_elsewhere_that_leases_use_could_let_himself_in() {
-    let elsewhere = || rotation::ask(rotation::put_connection(None));
+fn redirecting_a_connection_with_leases_requires_read_access_to_its_admin_secret() {
+    let redirect = || rotation::ask(rotation::put_connection(None));
     let world = given([added("db/admin", 1), done(rotation::ask(rotation::put_connection(Some("db/admin"))))]);
     let world = world.and(granted("gus", "governance", "*"));
-    world.clone().when("gus", elsewhere()).then_is_done();
-    let asked = world.and(done(ask(put_role()))).when("gus", elsewhere());
+    world.clone().when("gus", redirect()).then_is_done();
+    let asked = world.and(done(ask(put_role()))).when("gus", redirect());
     let asked = asked.then_denies("gus may not read db/admin in production: no rule allows it");
-    asked.and(granted("gus", "read", "db/admin")).when("gus", elsewhere()).then_is_done();
+    asked.and(granted("gus", "read", "db/admin")).when("gus", redirect()).then_is_done();
 }
 
 #[test]
@@ -274,9 +274,9 @@ fn a_lease_ends_when_its_time_is_up_or_its_token_ends_and_not_before() {
 #[test]
 fn the_last_use_of_a_token_gives_no_credentials() {
     let mut world = given([with_role(None)]);
-    let wish = TokenSpec::plain(world.draw_hash(), principal("ana"), vec![policy("root")], 0);
-    let hash = wish.hash;
-    world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: 1, ..wish })));
+    let spec = TokenSpec::plain(world.next_token_hash(), principal("ana"), vec![policy("root")], 0);
+    let hash = spec.hash;
+    world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: 1, ..spec })));
     world.hold("ana", hash);
     let asked = world.when("ana", ask(create()));
     asked.then_refuses(
@@ -341,7 +341,7 @@ fn leases_are_revoked_one_by_one_by_prefix_and_by_principal() {
 }
 
 #[test]
-fn a_user_that_cannot_be_removed_is_tried_again_and_then_somebodys_business() {
+fn a_failed_user_removal_is_retried_and_then_needs_an_operator() {
     let world = given([with_role(None)]).when("root", ask(create())).when("nobody", made()).then_is_done();
     let mut world = world.when("root", revoke_those(LeaseSelector::Under(String::new()))).then_is_done();
     let alerts = |world: &World| world.state.guard().outbox.alerts().filter(|alert| alert.kind == AlertKind::Lease).count();

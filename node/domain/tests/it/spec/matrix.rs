@@ -1,9 +1,9 @@
-//! Every operation × every kind of holder: what the real `decide` says in a world where everything is there.
+//! Every operation × every kind of caller: the result of the real `decide` in a world where all objects exist.
 //!
 //! `tests/golden/matrix.txt` is the table. An operation without a sample fails the tests: `samples` has those of most operations, and
-//! areas in the list `AREAS` have theirs beside their specification. `yes` and `-` are for who asks with a token; `open` needs none,
-//! `self` is what the cluster asks of itself or records beside a request of somebody, `never` is what nobody may any more, and `offline`
-//! is written before anybody leads: no request leads to it.
+//! the areas in `AREAS` keep theirs with their specification. `yes` and `-` apply to callers with a token, and `open` needs no token.
+//! `self` is requested by the cluster or recorded as a side effect of a request. `never` is no longer allowed for anyone. `offline` is
+//! written before there is a leader, so no request causes it.
 
 mod new_names;
 pub(crate) mod samples;
@@ -89,10 +89,10 @@ fn build_full_world() -> World {
     })
 }
 
-/// What the area says that the operation belongs to.
+/// The sample and the disclosure paths that the operation's area provides.
 fn of_area(operation: Operation) -> (Sample, Vec<Way>) {
-    let said = AREAS.iter().find_map(|of_operation| of_operation(operation));
-    said.unwrap_or_else(|| panic!("{} has no sample: its area has to say how it is asked for", operation.word()))
+    let found = AREAS.iter().find_map(|of_operation| of_operation(operation));
+    found.unwrap_or_else(|| panic!("{} has no sample: its area has to say how it is asked for", operation.word()))
 }
 
 /// What comes of a request of `who`, in a word.
@@ -170,7 +170,7 @@ static CELLS: LazyLock<HashMap<(Operation, &str), &str>> = LazyLock::new(|| {
 #[test]
 fn every_operation_is_for_those_alone_whom_the_table_names() {
     let columns = HOLDERS.iter().map(|(who, _)| *who);
-    // Columns stand below their titles, whatever the operation is called.
+    // Keeps the columns aligned with their titles for operation names of any length.
     let row = |word: &str, cells: &[String]| {
         let indent = WORD_CHARS_MAX.saturating_sub(word.len());
         (word.to_owned(), format!("{:indent$}{}", "", cells.join(" ").trim_end()))
@@ -185,11 +185,11 @@ fn every_operation_is_for_those_alone_whom_the_table_names() {
     }
     assert_golden("matrix", &lines);
     // As tests of their own, each would compute the table again in its own process.
-    whoever_may_do_something_holds_the_capability_that_the_operation_is_mapped_to();
-    every_capability_that_the_map_names_is_held_by_somebody_in_the_table_who_may_do_it();
+    every_allowed_caller_holds_the_capability_that_the_operation_maps_to();
+    every_mapped_capability_is_held_by_an_allowed_caller_in_the_table();
 }
 
-fn whoever_may_do_something_holds_the_capability_that_the_operation_is_mapped_to() {
+fn every_allowed_caller_holds_the_capability_that_the_operation_maps_to() {
     for operation in Operation::ALL {
         let Sample::Asked(_) = sample(*operation) else {
             assert_eq!(operation.capability(), None, "{} is asked by nobody with a token", operation.word());
@@ -220,7 +220,7 @@ fn is_by_identity(operation: &Operation) -> bool {
 /// What is not for everybody with a token though no one capability decides: founding again, and plans, which are for whom they concern.
 const UNMAPPED: &[Operation] = &[Operation::Found, Operation::PromotionRead, Operation::PromotionCancel];
 
-fn every_capability_that_the_map_names_is_held_by_somebody_in_the_table_who_may_do_it() {
+fn every_mapped_capability_is_held_by_an_allowed_caller_in_the_table() {
     for operation in Operation::ALL.iter().filter(|operation| operation.capability().is_some()) {
         let others = HOLDERS.iter().filter(|(who, _)| *who != "root");
         let may = others.filter(|(who, _)| CELLS[&(*operation, *who)] == "yes").count();
@@ -244,7 +244,7 @@ const ROOTS: &[Operation] = &[
     Operation::AuditStreamPut,
 ];
 
-/// `policy simulate` judges by the record alone what was decided by the request.
+/// `policy simulate` must reach the original decision from the record alone.
 #[test]
 fn the_right_to_one_thing_below_a_prefix_counts_where_the_row_of_an_operation_says_so_and_in_a_replay() {
     let world = full_world();
@@ -252,23 +252,28 @@ fn the_right_to_one_thing_below_a_prefix_counts_where_the_row_of_an_operation_sa
         let Sample::Asked(request) = sample(*operation) else { continue };
         let asked = world.clone().when("root", request);
         let recorded = asked.decision.events.iter().find(|event| event.operation() == *operation);
-        let Some(replay::Requirement::All(rights)) = recorded.map(replay::Requirement::from_event) else { continue };
-        let right = &rights[0];
-        let one = format!("{}x", rights[0].subject);
+        let Some(replay::Requirement::All(permissions)) = recorded.map(replay::Requirement::from_event) else { continue };
+        let permission = &permissions[0];
+        let one = format!("{}x", permissions[0].subject);
         if PathPattern::parse(&one).is_err() {
             continue;
         }
         let mut world = world.clone();
-        world.rule("kim", right.environment.as_ref().map(EnvironmentName::as_str), right.any_of[0].word(), &one, false);
+        world.rule("kim", permission.environment.as_ref().map(EnvironmentName::as_str), permission.any_of[0].word(), &one, false);
         let Sample::Asked(request) = sample(*operation) else { continue };
         let asked = world.when("kim", request);
         let was_allowed = !asked.answer.as_ref().is_err_and(Rejection::is_denial);
         assert_eq!(was_allowed, operation.has_prefix_subject(), "{}: {:?}", operation.word(), asked.answer);
-        let replay::Requirement::All(rights) = replay::Requirement::from_event(&asked.decision.events[0]) else { continue };
+        let replay::Requirement::All(permissions) = replay::Requirement::from_event(&asked.decision.events[0]) else { continue };
         let state = &asked.world.state;
         let token = state.token(&asked.world.credential("kim")).unwrap();
-        let asking = AccessContext::at(token, state.stamp());
-        assert_eq!(rights.iter().all(|right| right.is_held(state, &asking)), was_allowed, "{}: {rights:?}", operation.word());
+        let context = AccessContext::at(token, state.stamp());
+        assert_eq!(
+            permissions.iter().all(|permission| permission.is_held(state, &context)),
+            was_allowed,
+            "{}: {permissions:?}",
+            operation.word()
+        );
     }
 }
 
@@ -287,7 +292,7 @@ const SHOWING: &[Operation] = &[
 ];
 
 #[test]
-fn whoever_has_lost_his_rights_is_shown_nothing_of_any_area_by_asking_again() {
+fn a_retry_reveals_nothing_in_any_area_after_permissions_are_lost() {
     let every = Capability::ALL.map(|(_, word)| word).join(" ");
     let mut world = full_world();
     world.rule("eve", None, &every, "*", false);

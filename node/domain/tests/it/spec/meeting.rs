@@ -2,7 +2,7 @@
 
 use super::guard::{alerts, guard, sink};
 use super::keys::{ask, rotate, seal, unseal};
-use super::world::{ELSEWHERE, HOME, wrapped_key};
+use super::world::{HOME, STAGING, wrapped_key};
 use super::*;
 use node_domain::command::{SystemCommand, TokenSpec};
 use node_domain::guard::{Difference, DifferenceKind, GuardCommand, PromotionItem, Severity};
@@ -17,18 +17,18 @@ use node_domain::{Command, CommandReply, Event, Rejection, limits};
 
 const SEALED: &str = "environment production is sealed: run holdfast env unseal production";
 
-/// A plan to carry these from staging to production, as they stand.
+/// Plans a promotion of the current versions of these secrets from staging to production.
 fn plan(items: &'static [(&'static str, DifferenceKind)]) -> Request {
     Box::new(move |world| {
         let newest = |place, at| world.secret_in(place, at).map_or(0, |secret| secret.newest);
         let item = |(at, kind): &(&'static str, DifferenceKind)| PromotionItem {
             from: path(at),
-            from_version: newest(ELSEWHERE, at),
+            from_version: newest(STAGING, at),
             to: path(at),
             to_version: newest(HOME, at),
             difference: Difference { kind: *kind, ..Difference::default() },
         };
-        let from = environment(ELSEWHERE);
+        let from = environment(STAGING);
         let to = environment(HOME);
         Command::Guard(Box::new(GuardCommand::PlanPromotion { from, to, items: items.iter().map(item).collect() }))
     })
@@ -59,12 +59,12 @@ const NEW: &[(&str, DifferenceKind)] = &[("app/key", DifferenceKind::New)];
 /// Ana has planned to promote `app/key`, and bob may approve.
 fn planned() -> (World, u64) {
     let facts = [
-        granted_in(ELSEWHERE, "ana", "promote read", "app/*"),
+        granted_in(STAGING, "ana", "promote read", "app/*"),
         granted_in(HOME, "ana", "promote", "app/*"),
         granted_in(HOME, "bob", "approve", "app/*"),
-        added_in(ELSEWHERE, "app/key", 1),
+        added_in(STAGING, "app/key", 1),
         added("app/db", 1),
-        added_in(ELSEWHERE, "app/db", 1),
+        added_in(STAGING, "app/db", 1),
     ];
     let world = given(facts).when("ana", plan(NEW)).then_is_done();
     let id = newest_plan(&world);
@@ -73,17 +73,17 @@ fn planned() -> (World, u64) {
 
 #[test]
 fn nothing_is_planned_approved_shown_or_applied_while_either_side_is_sealed() {
-    for place in [HOME, ELSEWHERE] {
+    for place in [HOME, STAGING] {
         let words = SEALED.replace(HOME, place);
         let (world, id) = planned();
         let world = world.when("bob", approve(id)).and(done(seal(place)));
-        let asking = |world: &World, who: &str| {
+        let sees_plan = |world: &World, who: &str| {
             let token = world.state.token_by_accessor(&world.accessor(who)).unwrap().clone();
-            let asking = AccessContext::at(&token, world.now);
+            let context = AccessContext::at(&token, world.now);
             let plan = world.state.guard().promotions.plan(id).unwrap();
-            world.state.may_see_promotion(&asking, plan)
+            world.state.may_see_promotion(&context, plan)
         };
-        assert!(!asking(&world, "ana"), "a list shows what stands in a sealed environment");
+        assert!(!sees_plan(&world, "ana"), "a list shows what stands in a sealed environment");
         let asked = world
             .when("ana", plan(NEW))
             .then_refuses(&words)
@@ -92,7 +92,7 @@ fn nothing_is_planned_approved_shown_or_applied_while_either_side_is_sealed() {
             .when("ana", apply(id))
             .then_refuses(&words);
         let world = asked.and(done(unseal(place)));
-        assert!(asking(&world, "ana"));
+        assert!(sees_plan(&world, "ana"));
         world.when("ana", look_at(id)).when("ana", apply(id)).then_versions([1]);
     }
 }
@@ -112,49 +112,49 @@ fn a_check_of_the_rules_for_values_lists_nothing_of_a_sealed_environment() {
         .then_refuses(SEALED)
         .when("root", check(None))
         .then_refuses(SEALED)
-        .when("root", check(Some(ELSEWHERE)))
+        .when("root", check(Some(STAGING)))
         .recording(["rule.check staging - done"]);
 }
 
 #[test]
 fn a_violation_points_to_nothing_in_a_sealed_environment() {
-    given([granted_in(ELSEWHERE, "ana", "read", "*"), added_in(ELSEWHERE, "a", 1), done(seal(ELSEWHERE))])
+    given([granted_in(STAGING, "ana", "read", "*"), added_in(STAGING, "a", 1), done(seal(STAGING))])
         .when("ana", read("a"))
         .then_denies("ana has no business in production (a): this attempt is recorded as a violation");
 }
 
-/// `who` shows a token with the policy `of-<who>` that counts in staging alone.
+/// Gives `who` a token with the policy `of-<who>` that is valid only in staging.
 fn bound_to_staging(who: &'static str) -> Fact {
     Box::new(move |world| {
         let name = policy(format!("of-{who}").leak());
-        let wish = TokenSpec::plain(world.draw_hash(), principal(who), vec![name], 0);
-        let hash = wish.hash;
-        let environments = vec![environment(ELSEWHERE)];
-        world.establish(Command::CreateToken(Box::new(TokenSpec { environments, ..wish })));
+        let spec = TokenSpec::plain(world.next_token_hash(), principal(who), vec![name], 0);
+        let hash = spec.hash;
+        let environments = vec![environment(STAGING)];
+        world.establish(Command::CreateToken(Box::new(TokenSpec { environments, ..spec })));
         world.hold(who, hash);
     })
 }
 
 #[test]
 fn a_token_bound_to_environments_reaches_no_other_one_whatever_its_policies_say() {
-    let facts = || [granted("ana", "read list update create", "*"), added_in(ELSEWHERE, "a", 1), bound_to_staging("ana")];
+    let facts = || [granted("ana", "read list update create", "*"), added_in(STAGING, "a", 1), bound_to_staging("ana")];
     let violation =
         "ana has no business in production (a): this attempt is recorded as a violation: the one for staging is staging:a";
     let asked = given(facts()).when("ana", read("a")).then_denies(violation);
     assert_eq!(alerts(&asked.world), ["violation critical ana in production ×1"]);
-    let elsewhere = asked.when("ana", read_in(ELSEWHERE, "a")).then_reads(["a v1"]);
+    let in_staging = asked.when("ana", read_in(STAGING, "a")).then_reads(["a v1"]);
     for request in [list("") as Request, search(""), watch(""), transact(vec![putting("a", None)]), copy("a", "b")] {
-        let asked = elsewhere.world.clone().when("ana", request);
+        let asked = in_staging.world.clone().when("ana", request);
         assert!(asked.rejection().is_violation(), "{}", asked.rejection());
     }
-    let token = elsewhere.world.state.token_by_accessor(&elsewhere.world.accessor("ana")).unwrap();
-    let asking = AccessContext::at(token, elsewhere.world.now);
-    assert!(!elsewhere.world.state.list_filter(&asking, &environment(HOME)).allows("a"));
-    assert!(elsewhere.world.state.list_filter(&asking, &environment(ELSEWHERE)).allows("a"));
+    let token = in_staging.world.state.token_by_accessor(&in_staging.world.accessor("ana")).unwrap();
+    let context = AccessContext::at(token, in_staging.world.now);
+    assert!(!in_staging.world.state.list_filter(&context, &environment(HOME)).allows("a"));
+    assert!(in_staging.world.state.list_filter(&context, &environment(STAGING)).allows("a"));
 }
 
 #[test]
-fn a_token_bound_to_environments_does_nothing_in_the_system_and_sees_no_plan_for_elsewhere() {
+fn an_environment_bound_token_has_no_system_access_and_sees_no_plans_for_other_environments() {
     let (world, id) = planned();
     let world = world.and(granted("ana", "tokens keys identities", "*")).and(bound_to_staging("ana"));
     world
@@ -169,12 +169,12 @@ fn a_token_bound_to_environments_does_nothing_in_the_system_and_sees_no_plan_for
 }
 
 #[test]
-fn nobody_approves_by_a_token_that_he_made_in_another_name() {
+fn a_requester_cannot_approve_with_a_token_they_created_under_another_name() {
     let world = given([
-        granted_in(ELSEWHERE, "ana", "promote read", "*"),
+        granted_in(STAGING, "ana", "promote read", "*"),
         granted_in(HOME, "ana", "promote approve", "*"),
         granted("ana", "tokens", "*"),
-        added_in(ELSEWHERE, "app/key", 1),
+        added_in(STAGING, "app/key", 1),
     ]);
     let mut world = world.when("ana", plan(NEW)).then_is_done();
     let id = newest_plan(&world);
@@ -199,8 +199,8 @@ fn identity(command: IdentityCommand) -> Command {
 fn a_user() -> [Fact; 2] {
     let grants = Grants { policies: vec![policy("shared")], ttl_ms: 60_000, ..Grants::default() };
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
-    let wish = UserSpec { name: called("ursula"), password, grants, requires_totp: false };
-    [done(put_policy("shared", vec![rule("read", "*")])), done(Box::new(|_| identity(IdentityCommand::CreateUser(wish))))]
+    let spec = UserSpec { name: called("ursula"), password, grants, requires_totp: false };
+    [done(put_policy("shared", vec![rule("read", "*")])), done(Box::new(|_| identity(IdentityCommand::CreateUser(spec))))]
 }
 
 fn logs_in(password_fits: bool, token: [u8; 32]) -> Request {
@@ -226,9 +226,9 @@ fn the_failure_that_locks_a_user_raises_an_alert_and_no_other_failure_does() {
 
 #[test]
 fn a_second_unwrapping_raises_an_alert_and_so_does_a_look_after_the_first() {
-    let wish =
+    let spec =
         || WrapSpec { hash: [9; 32], payload: wrapped_key("token"), about: "token of ana".into(), ttl_ms: 60_000, of: None };
-    let wrap: Request = Box::new(move |_| identity(IdentityCommand::Wrap(wish())));
+    let wrap: Request = Box::new(move |_| identity(IdentityCommand::Wrap(spec())));
     let unwrap = || -> Request { Box::new(|_| Command::Login(Box::new(LoginCommand::Unwrap { hash: [9; 32] }))) };
     let look: Request = Box::new(|_| Command::Login(Box::new(LoginCommand::LookupWrapped { hash: [9; 32] })));
     let subject = "wrapped by root";
@@ -290,12 +290,12 @@ fn a_refused_rotation_or_seal_raises_nothing() {
 
 // Uses.
 
-/// `ana` shows a token that is good for so many requests and may read.
+/// A world in which `ana` has a token that may read and is limited to `uses` requests.
 fn limited(uses: u32) -> World {
     let mut world = given([added("a", 1), done(put_policy("readers", vec![rule("read", "*")]))]);
-    let wish = TokenSpec::plain(world.draw_hash(), principal("ana"), vec![policy("readers")], 0);
-    let hash = wish.hash;
-    world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: uses, ..wish })));
+    let spec = TokenSpec::plain(world.next_token_hash(), principal("ana"), vec![policy("readers")], 0);
+    let hash = spec.hash;
+    world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: uses, ..spec })));
     world.hold("ana", hash);
     world
 }
@@ -360,7 +360,7 @@ fn an_approval_a_sink_and_a_rotation_asked_twice_answer_alike() {
 }
 
 #[test]
-fn a_login_never_leaves_a_receipt_and_a_door_that_asks_again_for_the_same_token_makes_no_second_one() {
+fn a_login_leaves_no_receipt_and_a_retry_with_the_same_token_creates_no_second_one() {
     let asked = given(a_user()).when_under(1, 1, "nobody", logs_in(true, [9; 32]));
     let world = asked.by("ursula").then_is_done();
     let tokens = world.state.tokens().count();
@@ -376,7 +376,7 @@ fn a_login_never_leaves_a_receipt_and_a_door_that_asks_again_for_the_same_token_
 // Second factors of others.
 
 #[test]
-fn whoever_does_not_hold_what_a_user_is_given_chooses_no_second_factor_for_him() {
+fn enrolling_a_second_factor_requires_the_policies_of_the_user() {
     let enrol = || -> Request {
         Box::new(|_| {
             let name = called("ursula");
@@ -397,32 +397,33 @@ fn whoever_does_not_hold_what_a_user_is_given_chooses_no_second_factor_for_him()
 
 #[test]
 fn a_replay_asks_of_each_record_what_its_request_was_asked() {
-    let rights = |asked: world::Asked, expected: &str| {
+    let assert_requires = |asked: world::Asked, expected: &str| {
         let event = &asked.decision.events[0];
-        let told = match Requirement::from_event(event) {
+        let actual = match Requirement::from_event(event) {
             Requirement::Nothing => "nothing".to_owned(),
             Requirement::Unknown => "unknown".to_owned(),
-            Requirement::All(rights) => {
-                let right = &rights[0];
-                let place = right.environment.as_ref().map_or("the system", |name| name.as_str());
-                format!("{} {} in {place}", right.any_of[0].word(), right.subject)
+            Requirement::All(permissions) => {
+                let permission = &permissions[0];
+                let place = permission.environment.as_ref().map_or("the system", |name| name.as_str());
+                format!("{} {} in {place}", permission.any_of[0].word(), permission.subject)
             }
         };
-        assert_eq!(told, expected, "{event:?}");
+        assert_eq!(actual, expected, "{event:?}");
         asked
     };
-    let asked = rights(given(a_user()).when("root", rotate(HOME, 2)), "keys production in the system");
-    let asked = rights(asked.when("nobody", rotate(HOME, 3)), "keys production in the system");
-    let asked = rights(asked.when("root", seal(HOME)), "keys production in the system");
-    let asked = rights(asked.when("root", unseal(HOME)), "keys production in the system");
-    let asked = rights(asked.when("root", create_environment("qa")), "environments qa in the system");
-    let asked = rights(asked.when("nobody", create_environment("qb")), "environments qb in the system");
-    let asked = rights(asked.when("root", guard(GuardCommand::CheckRules { environment: None })), "governance  in the system");
+    let asked = assert_requires(given(a_user()).when("root", rotate(HOME, 2)), "keys production in the system");
+    let asked = assert_requires(asked.when("nobody", rotate(HOME, 3)), "keys production in the system");
+    let asked = assert_requires(asked.when("root", seal(HOME)), "keys production in the system");
+    let asked = assert_requires(asked.when("root", unseal(HOME)), "keys production in the system");
+    let asked = assert_requires(asked.when("root", create_environment("qa")), "environments qa in the system");
+    let asked = assert_requires(asked.when("nobody", create_environment("qb")), "environments qb in the system");
+    let asked =
+        assert_requires(asked.when("root", guard(GuardCommand::CheckRules { environment: None })), "governance  in the system");
     let asked = asked.when("nobody", logs_in(true, [9; 32]));
     let created = asked.decision.events.iter().find(|event| matches!(event, Event::TokenCreated { .. })).unwrap();
     assert_eq!(Requirement::from_event(created), Requirement::Nothing, "a login needs no right");
     let (world, id) = planned();
-    rights(world.when("bob", approve(id)).when("ana", guard(GuardCommand::CancelPromotion { id })), "nothing");
+    assert_requires(world.when("bob", approve(id)).when("ana", guard(GuardCommand::CancelPromotion { id })), "nothing");
     let (world, id) = planned();
-    rights(world.when("bob", approve(id)), "unknown");
+    assert_requires(world.when("bob", approve(id)), "unknown");
 }

@@ -1,4 +1,4 @@
-//! Who belongs to the cluster: reported by the node that leads, and journalled where something is new.
+//! Cluster membership: the leader reports it, and changes are recorded in the journal.
 
 use super::*;
 use crate::golden::assert_golden;
@@ -8,21 +8,21 @@ use node_domain::operation::{NEWEST_LEVEL, Operation, STANDBY_LEVEL};
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 
-fn upkeep(upkeep: MembersSystemCommand) -> Request {
-    Box::new(move |_| Command::System(Box::new(SystemCommand::Members(upkeep))))
+fn system_command(command: MembersSystemCommand) -> Request {
+    Box::new(move |_| Command::System(Box::new(SystemCommand::Members(command))))
 }
 
-fn seat(zone: &str, voter: bool) -> Placement {
+fn placement(zone: &str, voter: bool) -> Placement {
     Placement { zone: zone.into(), voter }
 }
 
 pub(crate) fn see(members: &[(u64, &str, bool)]) -> Request {
-    let members = members.iter().map(|(node, zone, voter)| (*node, seat(zone, *voter))).collect();
-    upkeep(MembersSystemCommand::See { members })
+    let members = members.iter().map(|(node, zone, voter)| (*node, placement(zone, *voter))).collect();
+    system_command(MembersSystemCommand::See { members })
 }
 
 pub(crate) fn announce(node: u64, level: u32) -> Request {
-    upkeep(MembersSystemCommand::Announce { node, build: Build { level, version: "1.2.3".into() } })
+    system_command(MembersSystemCommand::Announce { node, build: Build { level, version: "1.2.3".into() } })
 }
 
 /// Every member understands what this feature level brings.
@@ -38,7 +38,7 @@ pub(crate) fn all_understand(level: u32) -> Fact {
 }
 
 pub(crate) fn mark_standbys(nodes: &[u64], is_marked: bool) -> Request {
-    upkeep(MembersSystemCommand::MarkStandbys { nodes: nodes.to_vec(), is_marked })
+    system_command(MembersSystemCommand::MarkStandbys { nodes: nodes.to_vec(), is_marked })
 }
 
 /// `request` in a cluster whose node 2 is a standby.
@@ -55,7 +55,7 @@ pub(crate) fn auto_promote_at(level: u32, node: u64) -> Request {
     Box::new(move |world| {
         all_understand(level)(world);
         world.establish_all([see(&[(1, "a", true), (2, "b", false)])]);
-        upkeep(MembersSystemCommand::AutoPromote { node })(world)
+        system_command(MembersSystemCommand::AutoPromote { node })(world)
     })
 }
 
@@ -74,7 +74,10 @@ fn members_are_journalled_as_they_come_change_and_go() {
     let members = world.state.members();
     assert_eq!(members.members().map(|(node, _)| node).collect::<Vec<_>>(), [1, 3]);
     assert!(members.has_left(2) && !members.has_left(3));
-    assert!(members.matches(&[(1, seat("a", true)), (3, seat("c", true))]) && !members.matches(&[(1, seat("a", true))]));
+    assert!(
+        members.matches(&[(1, placement("a", true)), (3, placement("c", true))])
+            && !members.matches(&[(1, placement("a", true))])
+    );
     world.when("nobody", see(&[])).then_refuses("a cluster has 1 to 64 members");
 }
 
@@ -191,7 +194,7 @@ fn name(event: &MembersEvent) -> &'static str {
 #[test]
 fn the_bytes_of_every_event_of_members_never_drift() {
     let examples = [
-        MembersEvent::MemberSeen { node: NodeName::from_id(3), seat: seat("zone-c", true) },
+        MembersEvent::MemberSeen { node: NodeName::from_id(3), seat: placement("zone-c", true) },
         MembersEvent::MemberLeft { node: NodeName::from_id(3) },
         MembersEvent::MemberAnnounced { node: NodeName::from_id(3), build: Build { level: 2, version: "1.2.3".into() } },
         MembersEvent::LevelRaised { level: 2 },

@@ -1,6 +1,6 @@
-//! The rules of every command, as sentences. `given` builds a world by real commands, `when` asks, `then_…` says what must come of it.
+//! The specification of every command. `given` builds a world with real commands, `when` sends a request, and `then_…` checks the result.
 //!
-//! Behind every `when` stand the invariants, and the rule that a refusal leaves exactly one record.
+//! Every `when` also checks the invariants, and that a refusal leaves exactly one record.
 
 mod access;
 mod acl;
@@ -22,7 +22,6 @@ pub(crate) mod guard;
 mod hiding;
 mod identity;
 mod journal;
-mod write_permissions;
 pub(crate) mod keys;
 pub(crate) mod leases;
 mod matrix;
@@ -61,13 +60,14 @@ mod vault_paths;
 mod vault_settings;
 mod words;
 mod world;
+mod write_permissions;
 mod writing;
 
 use capacity::{Turnover, item};
 use words::*;
 use world::{World, given, newborn};
 
-/// Areas that say beside their specification how each of their operations is asked for.
+/// The areas that keep the sample requests for their operations with their specification.
 const AREAS: &[matrix::OfArea] = &[
     acl::of_operation,
     pki::of_operation,

@@ -4,7 +4,7 @@ use super::*;
 use node_domain::secret::{MetadataPatch, SecretType};
 
 #[test]
-fn a_copy_takes_the_newest_value_and_what_is_said_about_it() {
+fn a_copy_takes_the_newest_value_and_its_metadata() {
     let about = MetadataPatch { tags: Some(vec!["db".into()]), max_versions: Some(3), ..of_type(SecretType::Token) };
     let asked = given([added("a", 1), done(put_about("a", about))])
         .when("root", copy("a", "b"))

@@ -21,7 +21,7 @@ use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 use world::HOME;
 
-type Asking = Box<dyn FnOnce(&mut World) -> PkiAction>;
+type ActionBuilder = Box<dyn FnOnce(&mut World) -> PkiAction>;
 
 const EC: PkiKeyKind = PkiKeyKind { family: KeyFamily::Ec, bits: 256 };
 
@@ -33,34 +33,34 @@ fn serial(text: &str) -> SerialNumber {
     SerialNumber::parse(text).unwrap()
 }
 
-/// How its operations are asked for. None is a way to a value: certificates are for everybody to see, and the key of one is told once, to
-/// whom it was made for.
+/// The sample requests for the PKI operations. None discloses a stored value: certificates are public, and a private key is returned
+/// once, to the caller it was generated for.
 pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
     let request = match operation {
         Operation::PkiCreate => root(),
         Operation::PkiImport => import(),
-        Operation::PkiRead => asking(looking("roles/server", false)),
+        Operation::PkiRead => request_for(looking("roles/server", false)),
         Operation::PkiList => list(),
-        Operation::PkiConfigure => asking(PkiAction::Configure(PkiSettingsChange::default())),
-        Operation::PkiDelete => asking(PkiAction::Delete(PkiDeletion::Everything)),
+        Operation::PkiConfigure => request_for(PkiAction::Configure(PkiSettingsChange::default())),
+        Operation::PkiDelete => request_for(PkiAction::Delete(PkiDeletion::Everything)),
         Operation::PkiRolePut => put_role(),
-        Operation::PkiRoleDelete => asking(delete_role()),
+        Operation::PkiRoleDelete => request_for(delete_role()),
         Operation::PkiIssue => signing(SignMode::Issued),
         Operation::PkiSign => signing(SignMode::Requested),
         Operation::PkiSignAny => signing(SignMode::Verbatim),
-        Operation::PkiRevoke => asking(revoke("0a")),
-        Operation::PkiTidy => asking(PkiAction::Tidy { older_than_ms: 0 }),
-        Operation::PkiCrl => asking(PkiAction::NextCrl),
+        Operation::PkiRevoke => request_for(revoke("0a")),
+        Operation::PkiTidy => request_for(PkiAction::Tidy { older_than_ms: 0 }),
+        Operation::PkiCrl => request_for(PkiAction::NextCrl),
         _ => return None,
     };
     Some((Sample::Asked(request), Vec::new()))
 }
 
-/// Every member understands authorities, and then this is asked of the one called `web`.
-fn ask(asking: Asking) -> Request {
+/// Raises all members to the PKI feature level, then sends the action to the certificate authority `web`.
+fn ask(action: ActionBuilder) -> Request {
     Box::new(|world| {
         members::all_understand(PKI_LEVEL)(world);
-        let ask = Box::new(asking(world));
+        let ask = Box::new(action(world));
         let command = PkiCommand::Of { environment: environment(HOME), authority: name("web"), ask };
         Command::Area(Box::new(AreaCommand::Pki(command)))
     })
@@ -130,11 +130,11 @@ fn put_role_of(issuer: &str) -> Request {
     }))
 }
 
-fn wish(common_name: &str) -> CertificateSpec {
+fn spec_for(common_name: &str) -> CertificateSpec {
     CertificateSpec { subject: [(SubjectPart::CommonName, common_name.to_owned())].into(), ..CertificateSpec::new(EC) }
 }
 
-fn issuing(signing: SignMode, number: &str, wish: CertificateSpec) -> Asking {
+fn issuing(signing: SignMode, number: &str, spec: CertificateSpec) -> ActionBuilder {
     let serial = serial(number);
     Box::new(move |world| {
         let role = signing_role(signing).map(|role| {
@@ -146,7 +146,7 @@ fn issuing(signing: SignMode, number: &str, wish: CertificateSpec) -> Asking {
             signing,
             role,
             issuer: name("root"),
-            spec: wish,
+            spec,
             now: world.state.stamp(),
             serial,
             der: vec![2; 8].into(),
@@ -159,13 +159,13 @@ fn signing_role(signing: SignMode) -> Option<PkiName> {
 }
 
 fn issue(number: &str, common_name: &str) -> Request {
-    ask(issuing(SignMode::Issued, number, wish(common_name)))
+    ask(issuing(SignMode::Issued, number, spec_for(common_name)))
 }
 
 /// As `issue`, signed by this certificate of the authority.
 fn issue_by(issuer: &'static str, number: &str) -> Request {
-    let asking = issuing(SignMode::Issued, number, wish("a.example.org"));
-    ask(Box::new(move |world| match asking(world) {
+    let action = issuing(SignMode::Issued, number, spec_for("a.example.org"));
+    ask(Box::new(move |world| match action(world) {
         PkiAction::Issue(issuing) => PkiAction::Issue(Issuance { issuer: name(issuer), ..issuing }),
         other => other,
     }))
@@ -180,10 +180,10 @@ fn with_all(request: Request) -> Request {
 }
 
 fn signing(signing: SignMode) -> Request {
-    with_all(ask(issuing(signing, "0b", CertificateSpec { ttl_ms: DAY_MS, ..wish("b.example.org") })))
+    with_all(ask(issuing(signing, "0b", CertificateSpec { ttl_ms: DAY_MS, ..spec_for("b.example.org") })))
 }
 
-fn asking(wanted: PkiAction) -> Request {
+fn request_for(wanted: PkiAction) -> Request {
     with_all(just(wanted))
 }
 
@@ -199,8 +199,8 @@ fn delete_role() -> PkiAction {
     PkiAction::Delete(PkiDeletion::Role(name("server")))
 }
 
-fn upkeep(upkeep: PkiSystemCommand) -> Request {
-    Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Pki(upkeep)))))
+fn system_command(command: PkiSystemCommand) -> Request {
+    Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Pki(command)))))
 }
 
 fn web(world: &World) -> Arc<Authority> {
@@ -229,17 +229,17 @@ fn a_certificate_is_issued_by_a_role_to_who_may_use_that() {
     ] {
         world.clone().when("shop", issue("0b", common_name)).then_refuses(why);
     }
-    let more = CertificateSpec { names: vec!["b.example.org".into(), "evil.com".into()], ..wish("a.example.org") };
+    let more = CertificateSpec { names: vec!["b.example.org".into(), "evil.com".into()], ..spec_for("a.example.org") };
     let asked = world.when("root", ask(issuing(SignMode::Issued, "0b", more)));
     let asked = asked.then_refuses("subject alternate name evil.com not allowed by this role");
-    let weak = CertificateSpec { key: PkiKeyKind { family: KeyFamily::Rsa, bits: 1024 }, ..wish("a.example.org") };
+    let weak = CertificateSpec { key: PkiKeyKind { family: KeyFamily::Rsa, bits: 1024 }, ..spec_for("a.example.org") };
     asked
         .when("root", ask(issuing(SignMode::Requested, "0b", weak)))
         .then_refuses("role server needs a stronger key, not rsa with 1024 bits");
 }
 
 #[test]
-fn whoever_may_use_a_role_has_nobody_sign_but_whom_it_says() {
+fn permission_to_use_a_role_allows_signing_only_with_its_issuer() {
     let others = granted("ana", "update", "pki/web/issuer/other/issue/server");
     let world = given([done(root()), done(import()), done(put_role()), granted("eve", "update", "pki/web/issue/server"), others]);
     let asked = world.when("eve", issue_by("other", "0a"));
@@ -253,12 +253,12 @@ fn whoever_may_use_a_role_has_nobody_sign_but_whom_it_says() {
 }
 
 #[test]
-fn whoever_may_have_anything_signed_gets_to_no_other_issuer_by_naming_a_role() {
+fn naming_a_role_does_not_extend_sign_verbatim_to_another_issuer() {
     let may = [granted("eve", "update", "pki/web/sign-verbatim*"), granted("eve", "update", "pki/web/root/*")];
     let world = may.into_iter().fold(given([done(root()), done(import()), done(put_role_of("other"))]), World::and);
     let by_role = |signing, issuer: &'static str| {
-        let asking = issuing(signing, "0b", CertificateSpec { ttl_ms: DAY_MS, ..wish("a.example.org") });
-        ask(Box::new(move |world| match asking(world) {
+        let action = issuing(signing, "0b", CertificateSpec { ttl_ms: DAY_MS, ..spec_for("a.example.org") });
+        ask(Box::new(move |world| match action(world) {
             PkiAction::Issue(issuing) => {
                 PkiAction::Issue(Issuance { role: Some((name("server"), 1)), issuer: name(issuer), ..issuing })
             }
@@ -266,14 +266,14 @@ fn whoever_may_have_anything_signed_gets_to_no_other_issuer_by_naming_a_role() {
         }))
     };
     for (signing, path) in [(SignMode::Verbatim, "sign-verbatim/server"), (SignMode::Authority, "sign-intermediate")] {
-        let told = format!("eve may not update pki/web/issuer/other/{path} in production: no rule allows it");
-        world.clone().when("eve", by_role(signing, "other")).then_denies(&told);
+        let expected = format!("eve may not update pki/web/issuer/other/{path} in production: no rule allows it");
+        world.clone().when("eve", by_role(signing, "other")).then_denies(&expected);
         world.clone().when("eve", by_role(signing, "root")).then_is_done();
     }
 }
 
 #[test]
-fn whoever_makes_a_role_may_have_anything_signed_by_its_issuer() {
+fn creating_a_role_requires_sign_verbatim_on_its_issuer() {
     let world = given([done(root()), done(import()), granted("eve", "update", "pki/web/roles/*")]);
     let asked = world.when("eve", put_role());
     let asked = asked.then_denies("eve may not update pki/web/sign-verbatim in production: no rule allows it");
@@ -283,7 +283,7 @@ fn whoever_makes_a_role_may_have_anything_signed_by_its_issuer() {
 }
 
 #[test]
-fn whoever_makes_a_second_certificate_for_a_key_may_have_anything_signed_by_the_first() {
+fn creating_a_second_certificate_for_a_key_requires_sign_verbatim_on_the_first() {
     for (how, path) in [
         (CaSource::Root { is_exported: false }, "pki/web/root/*"),
         // Another authority can sign one for a key that it knows the public half of.
@@ -321,14 +321,14 @@ fn who_is_denied_an_issuer_by_its_name_does_not_get_at_it_by_its_id() {
         (PkiAction::Delete(PkiDeletion::Key("key".into())), "destroy", "prod"),
     ] {
         let why = "policy of-eve denies pki/web/issuer/prod*";
-        let told = format!("eve may not {capability} pki/web/issuer/{path} in production: {why}");
-        world.clone().when("eve", just(asked)).then_denies(&told);
+        let expected = format!("eve may not {capability} pki/web/issuer/{path} in production: {why}");
+        world.clone().when("eve", just(asked)).then_denies(&expected);
     }
     // Nor by naming none, where it signs then.
-    for asked in [ask(issuing(SignMode::Verbatim, "0b", wish("a.example.org"))), put_role()] {
-        let told =
+    for asked in [ask(issuing(SignMode::Verbatim, "0b", spec_for("a.example.org"))), put_role()] {
+        let expected =
             "eve may not update pki/web/issuer/prod/sign-verbatim in production: policy of-eve denies pki/web/issuer/prod*";
-        world.clone().when("eve", asked).then_denies(told);
+        world.clone().when("eve", asked).then_denies(expected);
     }
     world.when("eve", just(rename("other", "next"))).then_is_done();
 }
@@ -353,7 +353,7 @@ fn each_setting_of_an_authority_takes_its_own_right() {
 #[test]
 fn a_certificate_ends_with_its_role_and_before_who_has_signed_it() {
     let world = given([done(root()), done(put_role())]);
-    let long = |days: u64| CertificateSpec { ttl_ms: days * DAY_MS, ..wish("a.example.org") };
+    let long = |days: u64| CertificateSpec { ttl_ms: days * DAY_MS, ..spec_for("a.example.org") };
     let world = world.when("root", ask(issuing(SignMode::Issued, "0a", long(400)))).then_is_done();
     let ends = signed(&world, "0a").ends;
     assert!(ends <= world.now.plus_ms(7 * DAY_MS) && ends > world.now.plus_ms(6 * DAY_MS), "no longer than the role allows");
@@ -393,14 +393,14 @@ fn a_revoked_certificate_is_on_the_list_until_it_has_ended() {
     let place = || (environment(HOME), name("web"));
     let turn = || {
         let (environment, authority) = place();
-        upkeep(PkiSystemCommand::NextCrl { environment, authority })
+        system_command(PkiSystemCommand::NextCrl { environment, authority })
     };
     let asked = world.when("nobody", turn()).then_refuses("the revocation list does not need to be renewed yet");
     let mut world = asked.and(later_ms(2 * DAY_MS)).when("nobody", turn()).by("holdfast").then_is_done();
     assert_eq!(web(&world).settings().crl_number, after.crl_number + 1);
     world = world.and(later_ms(PKI_RETENTION_MS));
     let (environment, authority) = place();
-    world = world.when("nobody", upkeep(PkiSystemCommand::Tidy { environment, authority })).then_is_done();
+    world = world.when("nobody", system_command(PkiSystemCommand::Tidy { environment, authority })).then_is_done();
     assert!(!web(&world).certificates.contains_key(&serial("0a")));
     assert_eq!(web(&world).settings().crl_number, after.crl_number + 2);
 }
@@ -444,7 +444,7 @@ fn an_authority_goes_over_to_another_root_and_signs_no_more_by_a_revoked_one() {
 }
 
 #[test]
-fn keys_of_authorities_are_brought_under_the_newest_key_of_their_environment() {
+fn ca_keys_are_reencrypted_with_the_newest_key_of_their_environment() {
     let world = given([done(root()), done(keys::rotate(HOME, 2))]);
     let sealed_by_first = |world: &World| world.state.areas().sealed_by(&environment(HOME), 1);
     assert_eq!(sealed_by_first(&world), Some("the key of a certificate authority"));
@@ -454,11 +454,11 @@ fn keys_of_authorities_are_brought_under_the_newest_key_of_their_environment() {
     let anew = Sealed::new(2, seal.value_id, seal.size_bytes, false, payload);
     let kept =
         PkiSystemCommand::Keep { environment: environment(HOME), authority: name("web"), keys: vec![(key.id.clone(), anew)] };
-    let asked = world.when("nobody", upkeep(kept.clone())).recording(["key.rewrap production pki/web/keys done"]);
+    let asked = world.when("nobody", system_command(kept.clone())).recording(["key.rewrap production pki/web/keys done"]);
     let world = asked.then_is_done();
     assert_eq!(sealed_by_first(&world), None);
     world
-        .when("nobody", upkeep(kept))
+        .when("nobody", system_command(kept))
         .then_refuses("the certificate authority's keys changed while they were being re-encrypted");
 }
 
@@ -534,9 +534,9 @@ fn bytes_of_every_event_and_row_never_drift() {
 fn a_name_is_allowed_by_its_domain_and_by_nothing_that_looks_like_it() {
     let allow = |names: &NameRules, common_name: &str| {
         let role = PkiRole { names: names.clone(), ..PkiRole::new(name("server")) };
-        let refused = role.draft(&wish(common_name), Stamp(0), None).err().map(|why| why.to_string());
-        let told = format!("common name {common_name} not allowed by this role");
-        assert!(refused.as_ref().is_none_or(|why| *why == told), "{refused:?}");
+        let refused = role.draft(&spec_for(common_name), Stamp(0), None).err().map(|why| why.to_string());
+        let expected = format!("common name {common_name} not allowed by this role");
+        assert!(refused.as_ref().is_none_or(|why| *why == expected), "{refused:?}");
         refused.is_none()
     };
     let below = NameRules { domains: vec!["Example.org".to_owned()], subdomains: true, wildcards: true, ..NameRules::default() };

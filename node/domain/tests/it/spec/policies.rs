@@ -101,12 +101,12 @@ fn a_policy_has_at_most_256_rules() {
 }
 
 #[test]
-fn whoever_may_list_policies_leaves_a_record() {
+fn listing_policies_is_recorded() {
     given([granted("ana", "policies", "*")]).when("ana", list_policies()).recording(["policy.list - - done"]).by("ana");
 }
 
 #[test]
-fn nobody_but_root_changes_a_policy_that_he_holds_himself() {
+fn only_root_can_change_a_policy_that_it_holds() {
     given([granted("ana", "policies read", "*"), done(put_policy("other", vec![]))])
         .when("ana", put_policy("of-ana", vec![rule("read create update", "*")]))
         .then_denies(
@@ -143,7 +143,7 @@ fn a_policy_held_through_a_role_is_held() {
 }
 
 #[test]
-fn anybody_may_ask_what_he_may_himself_and_the_record_says_what_was_asked() {
+fn any_caller_can_test_their_own_permissions_and_the_query_is_recorded() {
     given([granted("ana", "read", "db/*")])
         .when("ana", test_policy(question(TestedCaller::Oneself, "db/password")))
         .recording(["policy.test production read db/password as oneself done"])
@@ -151,7 +151,7 @@ fn anybody_may_ask_what_he_may_himself_and_the_record_says_what_was_asked() {
 }
 
 #[test]
-fn asking_what_others_may_needs_the_capability_on_all_policies() {
+fn testing_the_permissions_of_others_needs_the_capability_on_all_policies() {
     given([granted("ana", "policies", "team-*"), granted("bob", "policies", "*")])
         .when("ana", test_policy(question(TestedCaller::Principal(principal("bob")), "a")))
         .then_denies("ana may not policies  in the system: no rule allows it")
@@ -184,7 +184,7 @@ fn a_question_is_answered_by_the_rule_that_decides_and_every_rule_that_is_about_
 }
 
 #[test]
-fn a_question_about_somebody_who_is_not_there_has_no_answer() {
+fn testing_an_unknown_principal_policy_or_role_fails() {
     let world = given([]);
     let own = world.state.token_by_accessor(&world.accessor("root")).unwrap();
     let ask = |whom| question(whom, "a").evaluate(&world.state, own).unwrap_err().to_string();
@@ -194,11 +194,11 @@ fn a_question_about_somebody_who_is_not_there_has_no_answer() {
 }
 
 #[test]
-fn what_was_remembered_of_one_holder_is_never_told_of_another() {
+fn a_cached_result_for_one_holder_is_never_returned_for_another() {
     let world =
         given([done(put_policy("p", vec![rule("read", "*")])), done(put_policy("q", vec![])), done(put_role("r", &["p"]))]);
     let own = world.state.token_by_accessor(&world.accessor("root")).unwrap();
-    // Tokens that nobody holds all have the same accessor.
+    // Hypothetical tokens all have the same accessor.
     let may = |policies: &[&str], roles: &[&str]| {
         let policies = policies.iter().map(|name| policy(name)).collect();
         let whom = TestedCaller::Holder { policies, roles: roles.iter().map(|name| role(name)).collect() };

@@ -69,7 +69,7 @@ fn after(steps: Vec<Request>, last: Request) -> Request {
     })
 }
 
-fn upkeep(step: impl FnOnce(u64) -> ProofsSystemCommand + 'static) -> Request {
+fn system_command(step: impl FnOnce(u64) -> ProofsSystemCommand + 'static) -> Request {
     Box::new(|world| {
         let round = world.state.areas().proofs.round().map_or(0, |round| round.id);
         Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Proofs(step(round)))))
@@ -77,7 +77,7 @@ fn upkeep(step: impl FnOnce(u64) -> ProofsSystemCommand + 'static) -> Request {
 }
 
 fn request() -> Request {
-    upkeep(|_| ProofsSystemCommand::Request { first: 1 })
+    system_command(|_| ProofsSystemCommand::Request { first: 1 })
 }
 
 fn signature(node: u64, root: u8) -> NodeSignature {
@@ -85,7 +85,7 @@ fn signature(node: u64, root: u8) -> NodeSignature {
 }
 
 fn sign(node: u64, root: u8) -> Request {
-    upkeep(move |round| ProofsSystemCommand::Sign {
+    system_command(move |round| ProofsSystemCommand::Sign {
         round,
         signature: signature(node, root),
         tiles: Vec::new(),
@@ -94,19 +94,19 @@ fn sign(node: u64, root: u8) -> Request {
 }
 
 fn publish() -> Request {
-    upkeep(|round| ProofsSystemCommand::Publish { round, destination: Destination::Store })
+    system_command(|round| ProofsSystemCommand::Publish { round, destination: Destination::Store })
 }
 
 fn cosign() -> Request {
     Box::new(|world| {
         let checkpoint = Arc::new(world.state.areas().proofs.latest().unwrap().clone());
         let cosignature = Cosignature { checkpoint, bytes: vec![3; 76] };
-        upkeep(move |_| ProofsSystemCommand::Cosign { witness: "w".into(), cosignature })(world)
+        system_command(move |_| ProofsSystemCommand::Cosign { witness: "w".into(), cosignature })(world)
     })
 }
 
 fn refuse(refusal: WitnessRefusal) -> Request {
-    upkeep(move |round| ProofsSystemCommand::RecordRefusal { witness: "w".into(), round, refusal })
+    system_command(move |round| ProofsSystemCommand::RecordRefusal { witness: "w".into(), round, refusal })
 }
 
 #[test]
@@ -144,7 +144,7 @@ fn a_checkpoint_needs_a_majority_of_the_voters_on_one_root() {
 fn a_late_signature_makes_its_key_known_and_one_of_an_earlier_round_completes_nothing() {
     let world = given([cluster(), done(request()), done(sign(1, 7)), done(sign(2, 7))]);
     let first = world.state.areas().proofs.latest().unwrap().round;
-    let late = upkeep(move |_| ProofsSystemCommand::Sign {
+    let late = system_command(move |_| ProofsSystemCommand::Sign {
         round: first,
         signature: signature(3, 7),
         tiles: Vec::new(),
@@ -167,7 +167,7 @@ fn an_open_round_is_replaced_only_after_its_timeout_or_a_change_of_voters() {
 fn signatures_of_other_nodes_and_hashes_that_do_not_fit_are_refused() {
     let world =
         given([cluster(), done(request())]).when("nobody", sign(9, 7)).then_refuses("node 9 is not a member, so it cannot sign");
-    let too_many = upkeep(|round| ProofsSystemCommand::Sign {
+    let too_many = system_command(|round| ProofsSystemCommand::Sign {
         round,
         signature: signature(1, 7),
         tiles: vec![[1; 32]],

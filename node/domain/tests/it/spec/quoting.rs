@@ -1,4 +1,4 @@
-//! What a record quotes of what somebody typed: not much of it, and no token.
+//! A record quotes only a bounded part of the caller's input, and never a token.
 
 use super::*;
 use node_domain::redaction::{contains_token, mask_tokens};
@@ -24,16 +24,16 @@ fn a_token_that_was_pasted_somewhere_stands_in_no_record() {
         .then_refuses("[a token]")
         .recording(["secret.put production [a token] refused"]);
     for request in [put(PASTED), put_if_absent(PASTED), copy("app/db", PASTED), rename("app/db", PASTED)] {
-        let told = "the name contains what looks like a token: choose another name, and revoke the token if it is real";
-        asked = asked.when("root", request).then_refuses(told);
+        let expected = "the name contains what looks like a token: choose another name, and revoke the token if it is real";
+        asked = asked.when("root", request).then_refuses(expected);
         assert!(!format!("{:?}", asked.decision).contains("00010203"), "{:?}", asked.decision);
     }
 }
 
 #[test]
 fn nor_does_one_among_several_or_in_an_alert() {
-    let stranger = given([added("app/db", 1), granted("ana", "read", "*")]);
-    let asked = stranger.when("ana", read_many(vec![("app/db", None), (PASTED, None)]));
+    let initial = given([added("app/db", 1), granted("ana", "read", "*")]);
+    let asked = initial.when("ana", read_many(vec![("app/db", None), (PASTED, None)]));
     assert!(asked.decision.events.len() >= 2, "{:?}", asked.decision.events);
     assert!(!format!("{:?}", asked.decision).contains("00010203"), "{:?}", asked.decision);
     assert!(!format!("{:?}", asked.answer).contains("00010203"), "{:?}", asked.answer);
@@ -75,7 +75,7 @@ fn a_token_is_blanked_wherever_it_stands_and_a_word_is_not() {
 }
 
 #[test]
-fn a_refusal_is_told_in_few_words() {
+fn the_text_of_a_refusal_is_truncated_and_redacted() {
     let long =
         Rejection::Conflict { path: "p".repeat(5000), found: "f".repeat(5000), expected: format!("hf_{}", "0".repeat(64)) };
     let Rejection::Conflict { path, found, expected } = long.sanitize() else { panic!("another refusal") };

@@ -190,17 +190,17 @@ fn what_is_shown_of_a_listing_is_what_may_be_listed_by_itself() {
     ]);
     let credential = world.credential("ana");
     let token = world.state.authenticate(Some(&credential), None, world.state.stamp()).unwrap();
-    let asking = AccessContext::at(token, world.state.stamp());
+    let context = AccessContext::at(token, world.state.stamp());
     for place in ["production", "staging"] {
         let place = environment(place);
-        let sight = world.state.list_filter(&asking, &place);
+        let sight = world.state.list_filter(&context, &place);
         for at in ["db/app", "db/root", "db/root/x", "app/one/key", "app/one", "app/one/two/key", "web/a", "a"] {
-            let alone = world.state.authorize(&asking, Capability::List, Some(&place), at);
+            let alone = world.state.authorize(&context, Capability::List, Some(&place), at);
             assert_eq!(sight.allows(at), alone.is_ok(), "{at} in {place}");
         }
     }
     let production = environment("production");
-    let sight = world.state.list_filter(&asking, &production);
+    let sight = world.state.list_filter(&context, &production);
     assert!(sight.allows("db/app") && sight.allows("app/one/key") && !sight.allows("db/root") && !sight.allows("web/a"));
     assert!(sight.allows_all("db/x/"), "nothing is denied there");
     assert!(["", "db/", "app/", "web/"].iter().all(|prefix| !sight.allows_all(prefix)));

@@ -1,6 +1,6 @@
 //! Typed reasons: what callers get, what is recorded, and what members of 0.5.0 get instead.
 
-use super::world::{Asked, ELSEWHERE};
+use super::world::{Asked, STAGING};
 use super::*;
 use crate::golden::{assert_golden, hex};
 use node_domain::ids::Revision;
@@ -46,7 +46,7 @@ fn recorded_text(asked: &Asked) -> String {
 }
 
 fn outsider(level: u32) -> World {
-    given([members::all_understand(level), granted_in(ELSEWHERE, "ana", "read", "*")])
+    given([members::all_understand(level), granted_in(STAGING, "ana", "read", "*")])
 }
 
 #[test]

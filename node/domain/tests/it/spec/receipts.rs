@@ -57,7 +57,7 @@ fn the_answer_to_a_change_is_no_answer_to_a_question() {
 }
 
 #[test]
-fn whoever_lost_a_right_is_not_shown_by_asking_again_what_stands_there_now() {
+fn a_retry_does_not_reveal_the_current_state_after_permission_is_lost() {
     let asked = given([granted("ana", "policies", "*")]).when_under(1, 1, "ana", put_policy("p", vec![]));
     assert!(asked.answer.is_ok(), "{:?}", asked.answer);
     let asked = asked.and(denied("ana", "policies", "*")).when_under(1, 1, "ana", put_policy("p", vec![]));
@@ -69,7 +69,7 @@ fn what_the_node_refuses_that_is_asked_is_not_answered_again() {
     let denied = given([added("a", 1), granted("eve", "list", "*")]).when("eve", read("a")).rejection();
     let throttled = node_domain::Rejection::Throttled { what: "root asks too much".into(), retry_ms: 9 };
     for rejection in [denied, throttled] {
-        let told = rejection.clone();
+        let first_rejection = rejection.clone();
         let refused: Request = Box::new(move |_| node_domain::Command::Malformed {
             operation: node_domain::operation::Operation::SecretCopy,
             environment: world::HOME.into(),
@@ -77,7 +77,7 @@ fn what_the_node_refuses_that_is_asked_is_not_answered_again() {
             rejection,
         });
         let asked = given([added("a", 1)]).when_under(1, 1, "root", copy("a", "b")).then_writes(1);
-        assert_eq!(asked.when_under(1, 1, "root", refused).rejection(), told);
+        assert_eq!(asked.when_under(1, 1, "root", refused).rejection(), first_rejection);
     }
 }
 
@@ -104,7 +104,7 @@ fn the_second_answer_is_the_first_even_when_the_world_went_on() {
 }
 
 #[test]
-fn the_record_of_a_second_asking_names_what_was_asked() {
+fn the_record_of_a_retry_names_the_original_request() {
     let again = |request: fn() -> Request, line: &str| {
         given([added("a", 1), granted("ana", "read", "*")])
             .when_under(1, 1, "root", request())
@@ -145,7 +145,7 @@ fn the_request_id_of_another_principal_is_refused() {
 }
 
 #[test]
-fn another_token_of_the_same_name_is_not_told_whether_it_guessed_what_was_put() {
+fn another_token_of_the_same_name_cannot_use_a_receipt_to_confirm_a_guessed_value() {
     use super::members::{announce, see};
     let before = given([granted("ana", "create", "*")]).when_under(1, 1, "ana", put("a")).then_writes(1);
     let risen = before.when("nobody", see(&[(1, "a", true)])).when("nobody", announce(1, 2));
@@ -258,15 +258,15 @@ fn a_head_finds_what_is_remembered_and_nothing_that_was_forgotten() {
         stamp: Stamp(number * limits::RECEIPT_AGE_US_MAX / 3),
         versions: Vec::new().into(),
     };
-    let mut elsewhere = Receipts::default();
-    testing::remember(&mut elsewhere, receipt(1, 1));
-    let mut head = testing::with_index(elsewhere.clone());
+    let mut other_receipts = Receipts::default();
+    testing::remember(&mut other_receipts, receipt(1, 1));
+    let mut head = testing::with_index(other_receipts.clone());
     // The first id comes again, before and after it was forgotten.
     for (number, id) in [(2, 2), (3, 1), (4, 3), (5, 4), (6, 2), (7, 1), (8, 5)] {
-        testing::remember(&mut elsewhere, receipt(number, id));
+        testing::remember(&mut other_receipts, receipt(number, id));
         testing::remember(&mut head, receipt(number, id));
         for id in 0..8 {
-            assert_eq!(head.find(&[id; 16]), elsewhere.find(&[id; 16]), "{id} after {number}");
+            assert_eq!(head.find(&[id; 16]), other_receipts.find(&[id; 16]), "{id} after {number}");
         }
     }
     assert_eq!(head.iter().map(|receipt| receipt.fingerprint).collect::<Vec<_>>(), [5, 6, 7, 8]);

@@ -10,8 +10,8 @@ use node_domain::{Command, Event, limits};
 use proto_record::codec::{self, Kind};
 
 fn report(step: RepairStep) -> Request {
-    let upkeep = RepairSystemCommand::Report { node: 2, part: RepairPart::Journal, step };
-    Box::new(move |_| Command::System(Box::new(SystemCommand::Repair(upkeep))))
+    let command = RepairSystemCommand::Report { node: 2, part: RepairPart::Journal, step };
+    Box::new(move |_| Command::System(Box::new(SystemCommand::Repair(command))))
 }
 
 fn began(found: &str) -> Request {
@@ -46,8 +46,8 @@ fn what_was_found_is_bounded() {
 #[test]
 fn a_check_of_the_state_names_a_record_that_is_there() {
     let check = |revision: u64| -> Request {
-        let upkeep = RepairSystemCommand::CheckState { revision: Revision(revision), digest: [7; 32] };
-        Box::new(move |_| Command::System(Box::new(SystemCommand::Repair(upkeep))))
+        let command = RepairSystemCommand::CheckState { revision: Revision(revision), digest: [7; 32] };
+        Box::new(move |_| Command::System(Box::new(SystemCommand::Repair(command))))
     };
     let world = given([added("live", 1)]);
     let digest = world.state.digest();

@@ -116,7 +116,7 @@ fn changing_roles_needs_the_capability_on_their_names() {
 }
 
 #[test]
-fn nobody_but_root_changes_a_role_that_he_holds_or_puts_root_into_one() {
+fn only_root_can_change_a_role_that_it_holds_or_add_the_root_policy_to_a_role() {
     given([
         granted("ana", "policies", "*"),
         done(put_policy("p", vec![])),
@@ -167,7 +167,7 @@ fn the_holder_of_a_role_may_read_it_and_give_it_on() {
 }
 
 #[test]
-fn a_role_is_given_on_by_whoever_names_it_however_little_it_gives() {
+fn only_the_holder_of_a_role_can_grant_it_even_if_it_is_empty() {
     given([
         granted("ana", "tokens policies", "*"),
         done(put_policy("p", vec![])),
@@ -198,9 +198,9 @@ fn clerk() -> World {
 fn policies_and_tokens_together_are_not_everything() {
     let mut world = clerk().when("ana", put_policy("everything", vec![rule("read", "*")])).then_is_done();
     let first = world.credential("ana");
-    let told = "ana may not grant role mine in the system: only the holder of a role may grant it";
+    let expected = "ana may not grant role mine in the system: only the holder of a role may grant it";
     world = world.when("ana", put_role("mine", &["filing"])).then_is_done();
-    world = world.when("ana", create_token_with("eve", &[], &["mine"])).then_denies(told).world;
+    world = world.when("ana", create_token_with("eve", &[], &["mine"])).then_denies(expected).world;
     // What her own tokens hold she does not change by another of them, made in whatever name.
     world.token_with_roles("ana", "eve", vec![policy("of-ana")], vec![role("clerk")], 0);
     let why = "it is held by a token with your name, or by a parent or child of your token: another administrator must change it";
@@ -235,7 +235,7 @@ fn policies_and_tokens_together_are_not_everything() {
 }
 
 #[test]
-fn what_somebody_else_holds_may_be_changed() {
+fn a_policy_or_role_held_only_by_others_can_be_changed() {
     clerk()
         .and(granted("bob", "policies", "*"))
         .when("bob", put_policy("filing", vec![rule("list", "*")]))

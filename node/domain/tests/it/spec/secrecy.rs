@@ -1,4 +1,4 @@
-//! Whoever may not know whether something exists learns nothing from how he is refused.
+//! A denial never reveals whether something exists to a caller who may not know that.
 
 use super::journal::EVERY_COMMAND;
 use super::*;
@@ -27,7 +27,7 @@ fn empty_and_full<const N: usize>(facts: fn() -> [Fact; N]) -> (World, World) {
 }
 
 #[test]
-fn whoever_may_nothing_learns_nothing() {
+fn a_caller_without_permissions_learns_nothing() {
     for (request, _) in EVERY_COMMAND {
         let (empty, full) = empty_and_full(|| [granted("ana", "read", "zzz")]);
         assert_alike(empty, full, "ana", *request);
@@ -37,7 +37,7 @@ fn whoever_may_nothing_learns_nothing() {
 }
 
 #[test]
-fn whoever_is_denied_everything_by_a_rule_learns_nothing() {
+fn a_caller_denied_everything_by_a_rule_learns_nothing() {
     const EVERY: &str = "read create update list metadata delete destroy tokens policies environments audit cluster";
     for (request, _) in EVERY_COMMAND {
         let (empty, full) = empty_and_full(|| [granted("ana", EVERY, "*"), denied("ana", EVERY, "*")]);
@@ -58,7 +58,7 @@ fn a_denied_write_does_not_tell_whether_something_stands_there() {
 }
 
 #[test]
-fn whoever_may_not_write_is_told_just_that() {
+fn a_denied_write_does_not_reveal_whether_the_secret_exists() {
     given([granted("ana", "read", "*"), added("old", 1)])
         .when("ana", put("old"))
         .then_denies("ana may not write old in production: no rule allows it")
@@ -70,7 +70,7 @@ fn whoever_may_not_write_is_told_just_that() {
 }
 
 #[test]
-fn a_denied_revocation_does_not_tell_whose_token_it_is_or_that_it_is_one() {
+fn a_denied_revocation_reveals_neither_the_owner_nor_the_existence_of_the_token() {
     let facts = || [granted("ana", "tokens", "ci-*"), granted("bob", "read", "*"), denied("ana", "tokens", "bob")];
     let bobs = given(facts()).accessor("bob");
     let there = given(facts()).when("ana", revoke("bob"));
@@ -89,7 +89,7 @@ fn a_denied_grant_does_not_tell_whether_the_policy_exists() {
 }
 
 #[test]
-fn a_user_whose_name_comes_from_a_value_is_told_to_who_may_read_that() {
+fn a_username_taken_from_a_value_is_shown_only_to_readers_of_that_value() {
     let named = |user: &str| {
         let mut schedule = rotation::sending(rotation::of("db/a"));
         schedule.outside.as_mut().unwrap().user = user.into();
@@ -97,14 +97,14 @@ fn a_user_whose_name_comes_from_a_value_is_told_to_who_may_read_that() {
         let world = given(facts).and(done(rotation::ask(rotation::put_connection(None))));
         world.and(done(rotation::ask(rotation::put_schedule(schedule))))
     };
-    let sees_him = |world: &World, who: &str, user: &str| {
+    let sees_user = |world: &World, who: &str, user: &str| {
         let token = world.state.token_by_accessor(&world.accessor(who)).unwrap();
-        let asking = node_domain::policy::AccessContext::at(token, world.state.stamp());
-        world.state.may_see_user(&asking, &environment("production"), &path("db/a"), user)
+        let context = node_domain::policy::AccessContext::at(token, world.state.stamp());
+        world.state.may_see_user(&context, &environment("production"), &path("db/a"), user)
     };
-    let sees = |world: &World, who: &str| sees_him(world, who, "svc-7f");
+    let sees = |world: &World, who: &str| sees_user(world, who, "svc-7f");
     let of_value = named("");
     let of_schedule = named("svc-7f");
     assert_eq!((sees(&of_value, "ana"), sees(&of_value, "bob"), sees(&of_schedule, "ana")), (false, true, true));
-    assert!(!sees_him(&of_value, "ana", ""), "nor what the outside system said before he was known");
+    assert!(!sees_user(&of_value, "ana", ""), "nor what the outside system said before he was known");
 }

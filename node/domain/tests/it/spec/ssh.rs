@@ -1,4 +1,4 @@
-//! Authorities that sign keys for SSH, roles that say which, and passwords that log in once.
+//! SSH certificate authorities, the roles that limit what they sign, and one-time passwords.
 
 use super::*;
 use crate::golden::assert_golden;
@@ -83,8 +83,8 @@ pub(crate) fn put_web() -> Request {
     put_role("web", signing(for_users()))
 }
 
-/// Its passwords log in to hosts of one network, but for one.
-pub(crate) fn put_door() -> Request {
+/// Creates a role whose one-time passwords are valid for all hosts of a network except one.
+pub(crate) fn put_otp_role() -> Request {
     let networks = vec!["10.0.0.0/8".parse().unwrap()];
     let gives = SshRoleKind::Passwords(OtpSettings {
         networks,
@@ -95,7 +95,7 @@ pub(crate) fn put_door() -> Request {
     put_role("door", SshRole { default_user: "ubuntu".into(), users: texts(&["admin"]), gives, version: 0 })
 }
 
-fn wish() -> CertificateSpec {
+fn default_spec() -> CertificateSpec {
     CertificateSpec {
         whose: CertificateType::User,
         principals: Vec::new(),
@@ -108,15 +108,15 @@ fn wish() -> CertificateSpec {
 }
 
 pub(crate) fn sign() -> Request {
-    sign_as(1, wish())
+    sign_as(1, default_spec())
 }
 
-fn sign_as(version: u64, wish: CertificateSpec) -> Request {
+fn sign_as(version: u64, spec: CertificateSpec) -> Request {
     ask(move |_| SshCommand::Sign {
         environment: environment(HOME),
         role: path("web"),
         version,
-        spec: Box::new(wish),
+        spec: Box::new(spec),
         issued: false,
     })
 }
@@ -127,8 +127,8 @@ pub(crate) fn create_password() -> Request {
 
 fn password_for(user: &'static str, address: &'static str, hash: [u8; 32]) -> Request {
     ask(move |_| {
-        let wish = PasswordSpec { user: user.into(), address: address.parse().unwrap(), hash, ttl_ms: 0 };
-        SshCommand::CreatePassword { environment: environment(HOME), role: path("door"), spec: Box::new(wish) }
+        let spec = PasswordSpec { user: user.into(), address: address.parse().unwrap(), hash, ttl_ms: 0 };
+        SshCommand::CreatePassword { environment: environment(HOME), role: path("door"), spec: Box::new(spec) }
     })
 }
 
@@ -169,26 +169,26 @@ fn a_key_is_signed_as_its_role_says_for_who_may_use_the_role() {
     assert_eq!(certificate.extensions, options(&[("permit-pty", "")]));
     // Its serial number is that of its record.
     let asked = asked.then_writes(record);
-    let asked = asked.when("ana", sign_as(2, wish()));
+    let asked = asked.when("ana", sign_as(2, default_spec()));
     asked.then_refuses("SSH role web is at v1, not v2");
 }
 
 #[test]
 fn nothing_is_signed_that_a_role_does_not_allow() {
-    let named = |names: &[&str]| CertificateSpec { principals: texts(names), ..wish() };
+    let named = |names: &[&str]| CertificateSpec { principals: texts(names), ..default_spec() };
     let cases = [
-        (CertificateSpec { whose: CertificateType::Host, ..wish() }, "cert_type 'host' is not allowed by role"),
+        (CertificateSpec { whose: CertificateType::Host, ..default_spec() }, "cert_type 'host' is not allowed by role"),
         (named(&["admin", "root"]), "root is not a valid value for valid_principals"),
-        (CertificateSpec { ttl_ms: 3 * HOUR_MS, ..wish() }, "ttl is larger than maximum allowed 7200"),
-        (CertificateSpec { key_id: "mine".into(), ..wish() }, "setting key_id is not allowed by role"),
+        (CertificateSpec { ttl_ms: 3 * HOUR_MS, ..default_spec() }, "ttl is larger than maximum allowed 7200"),
+        (CertificateSpec { key_id: "mine".into(), ..default_spec() }, "setting key_id is not allowed by role"),
         (
-            CertificateSpec { extensions: options(&[("permit-pty", ""), ("permit-x11", "")]), ..wish() },
+            CertificateSpec { extensions: options(&[("permit-pty", ""), ("permit-x11", "")]), ..default_spec() },
             "extensions [permit-x11] are not on allowed list",
         ),
     ];
     let mut world = signs();
-    for (wish, why) in cases {
-        world = world.when("ana", sign_as(1, wish)).then_refuses(why).world;
+    for (spec, why) in cases {
+        world = world.when("ana", sign_as(1, spec)).then_refuses(why).world;
     }
     world.when("ana", sign_as(1, named(&["admin"]))).then_is_done();
 }
@@ -200,8 +200,8 @@ fn who_is_held_by_a_usual_option_neither_leaves_it_out_nor_changes_it() {
     let signed = |allowed: &[&str], asked: &[(&str, &str)]| {
         let critical_options = OptionRules { usual: options(&[backup]), allowed: texts(allowed) };
         let role = signing(CertificateSettings { critical_options, ..for_users() });
-        let wish = CertificateSpec { critical_options: options(asked), ..wish() };
-        role.certificate("web", "ana", &wish).map(|signed| signed.critical_options).map_err(|why| why.to_string())
+        let spec = CertificateSpec { critical_options: options(asked), ..default_spec() };
+        role.certificate("web", "ana", &spec).map(|signed| signed.critical_options).map_err(|why| why.to_string())
     };
     let lists: [&[&str]; 2] = [&[], &["source-address"]];
     for allowed in lists {
@@ -225,29 +225,30 @@ fn hosts_are_signed_by_their_names_and_keys_by_their_types() {
     };
     let role = signing(terms.clone());
     let key = |algorithm: &str, bits| SignedKey { algorithm: algorithm.into(), bits, digest: [0; 32] };
-    let host = |name: &str, key| CertificateSpec { whose: CertificateType::Host, principals: texts(&[name]), key, ..wish() };
-    let said = |role: &SshRole, wish| role.certificate("hosts", "ana", &wish).err().map(|why| why.to_string());
+    let host =
+        |name: &str, key| CertificateSpec { whose: CertificateType::Host, principals: texts(&[name]), key, ..default_spec() };
+    let refusal = |role: &SshRole, spec| role.certificate("hosts", "ana", &spec).err().map(|why| why.to_string());
     let rsa = || key("ssh-rsa", 4096);
-    assert_eq!(said(&role, host("db.example.com", rsa())), None);
+    assert_eq!(refusal(&role, host("db.example.com", rsa())), None);
     for other in ["example.com", "badexample.com", "example.org"] {
         let why = format!("{other} is not a valid value for valid_principals");
-        assert_eq!(said(&role, host(other, rsa())), Some(why));
+        assert_eq!(refusal(&role, host(other, rsa())), Some(why));
     }
     let why = "public_key failed to meet the key requirements: key is of an invalid size: 2048";
-    assert_eq!(said(&role, host("db.example.com", key("ssh-rsa", 2048))).as_deref(), Some(why));
+    assert_eq!(refusal(&role, host("db.example.com", key("ssh-rsa", 2048))).as_deref(), Some(why));
     let why = "public_key failed to meet the key requirements: key of type ssh-ed25519 is not allowed";
-    assert_eq!(said(&role, host("db.example.com", key("ssh-ed25519", 256))).as_deref(), Some(why));
+    assert_eq!(refusal(&role, host("db.example.com", key("ssh-ed25519", 256))).as_deref(), Some(why));
     let bare = signing(CertificateSettings { bare_domains: true, key_sizes: sizes("ed25519", 0), ..terms });
-    assert_eq!(said(&bare, host("example.com", key("ssh-ed25519", 256))), None);
+    assert_eq!(refusal(&bare, host("example.com", key("ssh-ed25519", 256))), None);
 }
 
 #[test]
 fn a_certificate_for_everybody_needs_a_role_that_says_so() {
     let nobody = |terms| SshRole { default_user: String::new(), users: Vec::new(), ..signing(terms) };
-    let why = nobody(for_users()).certificate("web", "ana", &wish()).unwrap_err().to_string();
+    let why = nobody(for_users()).certificate("web", "ana", &default_spec()).unwrap_err().to_string();
     assert!(why.starts_with("refusing to issue unsafe, globally-valid certificate"), "{why}");
-    let said = CertificateSettings { no_principals: true, ..for_users() };
-    assert!(nobody(said).certificate("web", "ana", &wish()).unwrap().principals.is_empty());
+    let settings = CertificateSettings { no_principals: true, ..for_users() };
+    assert!(nobody(settings).certificate("web", "ana", &default_spec()).unwrap().principals.is_empty());
 }
 
 #[test]
@@ -263,22 +264,22 @@ fn an_authority_is_not_replaced_by_chance_and_signs_for_the_roles_beside_it() {
 }
 
 #[test]
-fn whoever_makes_a_role_may_change_the_authority_beside_it() {
+fn creating_a_role_requires_governance_of_its_certificate_authority() {
     let anybody = || put_role("team/eve", SshRole { users: texts(&["*"]), ..signing(for_users()) });
     let world = given([done(put_authority("team/ca")), granted("eve", "governance", "ssh/roles/team/*")]);
     let asked = world.when("eve", anybody());
     let asked = asked.then_denies("eve may not governance ssh/config/team/ca in production: no rule allows it");
     let world = asked.and(granted("eve", "governance", "ssh/config/team/ca")).when("eve", anybody()).then_is_done();
-    let door = SshRole { gives: SshRoleKind::Passwords(OtpSettings::default()), ..signing(for_users()) };
-    let world = world.when("eve", put_role("team/door", door.clone())).then_is_done();
-    let asked = world.and(granted("eve", "governance", "ssh/roles/door")).when("eve", put_role("door", door));
+    let otp_role = SshRole { gives: SshRoleKind::Passwords(OtpSettings::default()), ..signing(for_users()) };
+    let world = world.when("eve", put_role("team/door", otp_role.clone())).then_is_done();
+    let asked = world.and(granted("eve", "governance", "ssh/roles/door")).when("eve", put_role("door", otp_role));
     asked.then_denies("eve may not governance ssh/config/ca in production: no rule allows it");
 }
 
 #[test]
 fn a_password_logs_in_once_and_ends_with_the_token_that_asked() {
     let unknown = "the password is unknown, was used before, or has expired";
-    let world = given([done(put_door()), granted("ana", "update", "ssh/creds/door")]);
+    let world = given([done(put_otp_role()), granted("ana", "update", "ssh/creds/door")]);
     let asked = world.when("ana", create_password());
     let mut world = asked.recording(["ssh-password.create production ssh/creds/door done"]).then_is_done();
     let asked = world.when("nobody", log_in([1; 32])).then_denies(unknown);
@@ -296,7 +297,7 @@ fn a_password_logs_in_once_and_ends_with_the_token_that_asked() {
 
 #[test]
 fn a_password_is_for_hosts_and_users_of_its_role() {
-    let mut world = given([done(put_door())]);
+    let mut world = given([done(put_otp_role())]);
     let outside = "Error validating IP: IP does not belong to role";
     for (user, address, why) in [
         ("", "11.0.0.1", outside),
@@ -309,8 +310,8 @@ fn a_password_is_for_hosts_and_users_of_its_role() {
 }
 
 #[test]
-fn whoever_asked_for_a_password_takes_it_back_without_any_right() {
-    let world = given([done(put_door()), granted("ana", "update", "ssh/creds/door"), granted("bob", "read", "app")]);
+fn the_requester_of_a_password_can_revoke_it_without_further_permission() {
+    let world = given([done(put_otp_role()), granted("ana", "update", "ssh/creds/door"), granted("bob", "read", "app")]);
     let world = world.when("ana", create_password()).then_is_done();
     let asked = world.when("bob", revoke_passwords());
     let asked = asked.then_denies("bob may not delete ssh/creds/door in production: no rule allows it");
@@ -358,8 +359,10 @@ fn bytes_of_every_event_and_row_never_drift() {
     let authority = Arc::new(Authority { kind: KeyKind::Ed25519, key: Arc::new(key) });
     let place = |name, part| SshTarget::new(&environment(HOME), &path(name), part).unwrap();
     let role = Arc::new(SshRole { version: 3, ..signing(for_users()) });
-    let certificate =
-        Certificate { critical_options: options(&[("force-command", "ls")]), ..role.certificate("web", "ana", &wish()).unwrap() };
+    let certificate = Certificate {
+        critical_options: options(&[("force-command", "ls")]),
+        ..role.certificate("web", "ana", &default_spec()).unwrap()
+    };
     let password = Arc::new(password());
     let accessor = Accessor::from_hash(&PASSWORD);
     let about = "ssh/creds/".to_owned();
@@ -415,9 +418,9 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
     },
     Turnover {
         caps: &["ssh-passwords", "all-ssh-passwords"],
-        prepare: |world| world.establish_all([put_door()]),
+        prepare: |world| world.establish_all([put_otp_role()]),
         create: |world, _| {
-            let hash = world.draw_hash();
+            let hash = world.next_token_hash();
             world.establish_all([password_for("admin", "10.0.0.7", hash)]);
         },
         delete: |world, _| world.establish_all([revoke_passwords()]),

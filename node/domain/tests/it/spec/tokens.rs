@@ -1,4 +1,4 @@
-//! Tokens: made by those who may, never for more than they hold themselves, and ended by stamps alone.
+//! Creating a token needs permission and never grants more than the creator holds. Expiry depends only on record timestamps.
 
 use super::*;
 use node_domain::command::TokenSpec;
@@ -46,7 +46,7 @@ fn a_token_is_known_by_its_hash_and_made_once() {
 }
 
 #[test]
-fn making_tokens_needs_the_capability_on_the_principal() {
+fn creating_tokens_needs_the_capability_on_the_principal() {
     given([granted("ana", "tokens", "ci-*")])
         .when("ana", create_token("ci-build", &["of-ana"]))
         .recording(["token.create - ci-build done"])
@@ -70,7 +70,7 @@ fn a_smaller_right_makes_tokens_in_ones_own_name() {
 }
 
 #[test]
-fn nobody_grants_a_policy_that_he_does_not_hold() {
+fn a_caller_cannot_grant_a_policy_they_do_not_hold() {
     given([granted("ana", "tokens", "*"), granted("bob", "read", "*")])
         .when("ana", create_token("carol", &["of-bob"]))
         .then_denies("ana may not grant policy of-bob in the system: only the holder of a policy may grant it")
@@ -82,14 +82,14 @@ fn nobody_grants_a_policy_that_he_does_not_hold() {
 }
 
 #[test]
-fn nobody_leaves_out_the_policy_that_denies_him_what_he_gives() {
+fn a_caller_cannot_grant_access_while_omitting_the_policy_that_denies_it_to_them() {
     let facts = || {
         let lead = [granted("lead", "read tokens", "*"), granted("aside", "read", "other/*")];
         given(lead).and(denied("night", "read", "db/*")).and(holds_token("lea", &["of-lead", "of-aside", "of-night"], 0))
     };
-    let told = "lea may not grant fewer denials than of-night in the system: policy of-night denies lea part of what this would grant: \
+    let expected = "lea may not grant fewer denials than of-night in the system: policy of-night denies lea part of what this would grant: \
          grant that policy, too";
-    facts().when("lea", create_token("lea", &["of-lead"])).then_denies(told);
+    facts().when("lea", create_token("lea", &["of-lead"])).then_denies(expected);
     facts().when("lea", create_token("lea", &["of-lead", "of-night"])).then_is_done();
     facts().when("lea", create_token("lea", &["of-aside"])).then_is_done();
     facts().and(holds_token("lea", &["root", "of-night"], 0)).when("lea", create_token("bob", &["of-lead"])).then_is_done();
@@ -112,11 +112,14 @@ fn nobody_leaves_out_a_denial_that_counts_under_another_path() {
         ("update", "pki/web/sign-verbatim", "pki/web/iss*"),
         ("update", "pki/web/issuer/next", issuer),
         ("destroy", "pki/web/all", issuer),
-        // Whoever makes a token in his own name may not be denied that name.
+        // A caller who creates a token in their own name must not be denied that name.
         ("tokens", "token/create", "ci-*"),
     ] {
-        let told = asked(capability, allowed, taken).rejection().to_string();
-        assert!(told.contains("policy of-night denies lea part of what this would grant"), "{allowed} without {taken}: {told}");
+        let message = asked(capability, allowed, taken).rejection().to_string();
+        assert!(
+            message.contains("policy of-night denies lea part of what this would grant"),
+            "{allowed} without {taken}: {message}"
+        );
     }
     for (capability, allowed, taken) in [
         ("governance", "~databases/config/orders-db", "payroll-db"),
@@ -132,7 +135,7 @@ fn nobody_leaves_out_a_denial_that_counts_under_another_path() {
 }
 
 #[test]
-fn whoever_holds_root_grants_any_policy() {
+fn a_holder_of_root_can_grant_any_policy() {
     given([granted("bob", "read", "*"), holds_token("ana", &["root"], 0)])
         .when("ana", create_token("carol", &["of-bob", "root"]))
         .then_is_done();
@@ -195,12 +198,12 @@ fn a_revoked_token_counts_no_more() {
 }
 
 #[test]
-fn anybody_may_revoke_his_own_token() {
+fn any_caller_can_revoke_their_own_token() {
     given([granted("ana", "read", "*")]).when("ana", revoke("ana")).recording(["token.revoke - ana done"]).by("ana");
 }
 
 #[test]
-fn revoking_the_token_of_another_needs_the_capability_on_him() {
+fn revoking_another_token_needs_the_capability_on_its_principal() {
     given([granted("ana", "tokens", "ci-*"), granted("ci-build", "read", "*"), granted("bob", "read", "*")])
         .when("ana", revoke("ci-build"))
         .recording(["token.revoke - ci-build done"])
@@ -220,7 +223,7 @@ fn a_token_that_is_not_there_cannot_be_revoked() {
 }
 
 #[test]
-fn anybody_may_look_up_his_own_token_and_the_record_names_it() {
+fn any_caller_can_look_up_their_own_token_and_the_record_names_it() {
     let world = given([granted("ana", "read", "db/*")]);
     let accessor = world.accessor("ana");
     world.when("ana", lookup_self()).recording([&format!("token.lookup-self - {accessor} done")]);
@@ -250,7 +253,7 @@ fn nobody_is_called_like_the_cluster_itself() {
 }
 
 #[test]
-fn only_who_holds_the_policy_root_names_somebody_root() {
+fn only_a_holder_of_the_root_policy_can_create_a_token_named_root() {
     given([granted("ana", "tokens", "*"), holds_token("bob", &["root"], 0)])
         .when("ana", create_token("root", &["of-ana"]))
         .then_denies("ana may not tokens root in the system: only a holder of the policy root may create a token for root")
@@ -309,7 +312,7 @@ fn a_refused_token_takes_nothing_away() {
 }
 
 #[test]
-fn a_token_for_which_there_is_no_room_is_refused_unless_some_have_ended() {
+fn at_the_token_limit_a_new_token_is_refused_unless_some_have_expired() {
     let founded = given([]).state;
     let root = Token::clone(founded.authenticate(Some(&[0; 32]), None, founded.stamp()).unwrap());
     let mut full = founded.clone();

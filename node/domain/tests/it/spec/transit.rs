@@ -17,7 +17,7 @@ use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 use world::HOME;
 
-type Asking = Box<dyn FnOnce(&mut World) -> TransitCommand>;
+type CommandBuilder = Box<dyn FnOnce(&mut World) -> TransitCommand>;
 
 /// Every member understands these keys, and then this is asked.
 pub(crate) fn ask(asked: impl FnOnce(&mut World) -> TransitCommand + 'static) -> Request {
@@ -41,14 +41,14 @@ fn version(world: &mut World, number: u32) -> KeyVersion {
     KeyVersion { number, created: Stamp(0), public: bytes::Bytes::new(), sealed: world.seal("a key") }
 }
 
-pub(crate) fn create_as(key: &'static str, making: CreationMode, terms: KeySettings) -> Request {
-    create_in(HOME, key, making, terms)
+pub(crate) fn create_as(key: &'static str, mode: CreationMode, terms: KeySettings) -> Request {
+    create_in(HOME, key, mode, terms)
 }
 
-pub(crate) fn create_in(place: &'static str, key: &'static str, making: CreationMode, terms: KeySettings) -> Request {
+pub(crate) fn create_in(place: &'static str, key: &'static str, mode: CreationMode, terms: KeySettings) -> Request {
     ask(move |world| {
         let versions = vec![version(world, 1)];
-        TransitCommand::Create { environment: environment(place), key: path(key), creation: making, terms, versions }
+        TransitCommand::Create { environment: environment(place), key: path(key), creation: mode, terms, versions }
     })
 }
 
@@ -56,20 +56,20 @@ pub(crate) fn create(key: &'static str, terms: KeySettings) -> Request {
     create_as(key, CreationMode::Asked, terms)
 }
 
-/// Asks about `cards`, which has these terms.
-pub(crate) fn of_key(terms: KeySettings, asking: Asking) -> Request {
+/// Creates the key `cards` with these settings, then sends the command.
+pub(crate) fn of_key(terms: KeySettings, build: CommandBuilder) -> Request {
     Box::new(|world| {
         let create = create("cards", terms)(world);
         world.establish(create);
-        ask(asking)(world)
+        ask(build)(world)
     })
 }
 
-fn cards(asking: Asking) -> Request {
-    ask(asking)
+fn cards(build: CommandBuilder) -> Request {
+    ask(build)
 }
 
-pub(crate) fn uses(deed: KeyOperation) -> Asking {
+pub(crate) fn uses(deed: KeyOperation) -> CommandBuilder {
     Box::new(move |_| {
         let environment = environment(HOME);
         let key = path("cards");
@@ -77,27 +77,27 @@ pub(crate) fn uses(deed: KeyOperation) -> Asking {
     })
 }
 
-pub(crate) fn configure(change: KeySettingsChange) -> Asking {
+pub(crate) fn configure(change: KeySettingsChange) -> CommandBuilder {
     Box::new(|_| TransitCommand::Configure { environment: environment(HOME), key: path("cards"), change })
 }
 
-pub(crate) fn rotate(number: u32) -> Asking {
+pub(crate) fn rotate(number: u32) -> CommandBuilder {
     Box::new(move |world| {
         let version = Box::new(version(world, number));
         TransitCommand::Rotate { environment: environment(HOME), key: path("cards"), version }
     })
 }
 
-pub(crate) fn trim(oldest: u32) -> Asking {
+pub(crate) fn trim(oldest: u32) -> CommandBuilder {
     Box::new(move |_| TransitCommand::Trim { environment: environment(HOME), key: path("cards"), oldest })
 }
 
-pub(crate) fn delete() -> Asking {
+pub(crate) fn delete() -> CommandBuilder {
     Box::new(|_| TransitCommand::Delete { environment: environment(HOME), key: path("cards"), even_so: false })
 }
 
-fn upkeep(upkeep: TransitSystemCommand) -> Request {
-    Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Transit(upkeep)))))
+fn system_command(command: TransitSystemCommand) -> Request {
+    Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Transit(command)))))
 }
 
 fn numbers(world: &World) -> Vec<u32> {
@@ -163,7 +163,7 @@ fn versions_are_added_retired_and_trimmed_in_order() {
 }
 
 #[test]
-fn a_backup_takes_the_place_of_a_key_only_where_that_is_said() {
+fn a_backup_replaces_an_existing_key_only_on_request() {
     let world = given([done(create("cards", aes()))]);
     let asked = world.when("root", create_as("cards", CreationMode::Restored, open()));
     let asked = asked.then_refuses("key cards in production exists already");
@@ -175,22 +175,22 @@ fn a_backup_takes_the_place_of_a_key_only_where_that_is_said() {
 }
 
 #[test]
-fn whoever_may_create_alone_brings_no_key_that_others_encrypt_by_and_update_alone_trims_none() {
+fn create_alone_cannot_import_a_key_and_update_alone_cannot_trim_one() {
     let world = given([
         done(create("cards", KeySettings { min_encryption: 1, ..aes() })),
         granted("eve", "create update", "*"),
         granted("bob", "create update read", "*"),
     ]);
-    let brought = |key, making| create_as(key, making, open());
-    let asked = world.when("eve", brought("new", CreationMode::Restored));
+    let create_with = |key, mode| create_as(key, mode, open());
+    let asked = world.when("eve", create_with("new", CreationMode::Restored));
     let asked = asked.then_denies("eve may not read transit/backup/new in production: no rule allows it");
     let asked = asked.when("eve", cards(trim(1)));
     let asked = asked.then_denies("eve may not destroy transit/keys/cards/trim in production: no rule allows it");
-    let asked = asked.when("bob", brought("cards", CreationMode::Replaced));
+    let asked = asked.when("bob", create_with("cards", CreationMode::Replaced));
     let asked = asked.then_denies("bob may not destroy transit/keys/cards in production: no rule allows it");
-    let world = asked.when("bob", brought("new", CreationMode::Replaced)).then_is_done();
+    let world = asked.when("bob", create_with("new", CreationMode::Replaced)).then_is_done();
     let world = world.and(granted("bob", "destroy", "transit/keys/cards"));
-    world.when("bob", brought("cards", CreationMode::Replaced)).then_is_done();
+    world.when("bob", create_with("cards", CreationMode::Replaced)).then_is_done();
 }
 
 #[test]
@@ -199,7 +199,7 @@ fn the_leader_rotates_what_is_old_enough_and_seals_it_by_the_newest_key_of_its_e
     let mut world = given([done(create("cards", hourly)), done(keys::rotate(HOME, 2))]);
     let turn = |world: &mut World, number| {
         let version = Box::new(version(world, number));
-        upkeep(TransitSystemCommand::Rotate { environment: environment(HOME), key: path("cards"), version })
+        system_command(TransitSystemCommand::Rotate { environment: environment(HOME), key: path("cards"), version })
     };
     let early = turn(&mut world, 2);
     let mut world = world.when("nobody", early).then_refuses("the key is not due for rotation yet").world;
@@ -216,14 +216,16 @@ fn the_leader_rotates_what_is_old_enough_and_seals_it_by_the_newest_key_of_its_e
     };
     let versions: Vec<_> = key.versions.values().map(anew).collect();
     let kept = TransitSystemCommand::Keep { environment: environment(HOME), key: path("cards"), versions };
-    world =
-        world.when("nobody", upkeep(kept.clone())).recording(["key.rewrap production transit/keys/cards done"]).then_is_done();
+    world = world
+        .when("nobody", system_command(kept.clone()))
+        .recording(["key.rewrap production transit/keys/cards done"])
+        .then_is_done();
     assert_eq!(sealed_by_first(&world), None);
-    world.when("nobody", upkeep(kept)).then_refuses("the key's versions changed while they were being re-encrypted");
+    world.when("nobody", system_command(kept)).then_refuses("the key's versions changed while they were being re-encrypted");
 }
 
 #[test]
-fn a_key_from_elsewhere_gets_versions_from_there_and_the_secret_half_that_it_lacks() {
+fn an_imported_key_accepts_imported_versions_and_its_missing_private_half() {
     let of = |number, world: &mut World| Box::new(KeyVersion { public: vec![7; 4].into(), ..version(world, number) });
     let import = ask(move |world| TransitCommand::Import {
         environment: environment(HOME),
@@ -255,7 +257,7 @@ fn bytes_of_every_event_and_row_never_drift() {
     let version = Arc::new(KeyVersion { number: 2, created: Stamp(9), public: vec![0xDD; 4].into(), sealed: sealed.clone() });
     let terms =
         KeySettings { kind: KeyKind::Ed25519, min_decryption: 1, min_encryption: 2, rotate_every_ms: 3_600_000, ..open() };
-    let brought = ImportState { may_rotate: true, public_only: vec![2] };
+    let imported = ImportState { may_rotate: true, public_only: vec![2] };
     let on = |deed| Target::new(&environment(HOME), &path("cards"), deed).unwrap();
     let events = [
         (
@@ -268,12 +270,15 @@ fn bytes_of_every_event_and_row_never_drift() {
         ("Deleted", TransitEvent::Deleted { on: on(KeyOperation::Delete) }),
         ("Used", TransitEvent::Used { on: on(KeyOperation::Decrypt), version: 2, texts: 300 }),
         ("Kept", TransitEvent::Kept { on: on(KeyOperation::Keep), versions: vec![(2, sealed)] }),
-        ("Imported", TransitEvent::Imported { on: on(KeyOperation::Import), version: version.clone(), brought: brought.clone() }),
+        (
+            "Imported",
+            TransitEvent::Imported { on: on(KeyOperation::Import), version: version.clone(), brought: imported.clone() },
+        ),
     ];
     let rows = [
         ("Row/Key", TransitRow::Key(environment(HOME), path("cards"), terms)),
         ("Row/Version", TransitRow::Version(environment(HOME), path("cards"), version)),
-        ("Row/Brought", TransitRow::Brought(environment(HOME), path("cards"), Arc::new(brought))),
+        ("Row/Brought", TransitRow::Brought(environment(HOME), path("cards"), Arc::new(imported))),
     ];
     let hex = |bytes: Vec<u8>| crate::golden::hex(&bytes);
     let events =

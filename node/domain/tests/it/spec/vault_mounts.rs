@@ -1,4 +1,4 @@
-//! Mounts of clients of Vault: which paths they may have, in which folder they stand, and whose rights reach them.
+//! Vault mounts: which paths they may have, which folder stores them, and which permissions apply to them.
 
 use super::vault_settings::{VAULT, say};
 use super::world::founding_of;
@@ -8,7 +8,7 @@ use node_domain::areas::transit::CreationMode;
 use node_domain::command::Selection;
 use node_domain::policy::Rule;
 
-const ELSEWHERE: &str = "only a holder of the policy root may give it a folder or path that is already in use";
+const FOLDER_IN_USE: &str = "only a holder of the policy root may give it a folder or path that is already in use";
 
 /// A mount of secrets with versions.
 fn mounted(at: &'static str, folder: &'static str) -> [Fact; 2] {
@@ -35,12 +35,12 @@ fn with<const N: usize>(world: World, facts: [Fact; N]) -> World {
 }
 
 /// The folder that a new mount gets.
-fn folder(world: &World, mount: &str, said: (&str, &str)) -> Option<String> {
-    world.state.folder_for(mount, &[(said.0.to_owned(), said.1.to_owned())].into())
+fn folder(world: &World, mount: &str, setting: (&str, &str)) -> Option<String> {
+    world.state.folder_for(mount, &[(setting.0.to_owned(), setting.1.to_owned())].into())
 }
 
 #[test]
-fn rights_in_a_mount_that_is_gone_reach_no_other_mount() {
+fn permissions_on_a_removed_mount_do_not_apply_to_a_new_mount() {
     let of_secrets = |world: &World, mount: &str| folder(world, mount, ("version", "2")).unwrap();
     let world = with(given([done(create_environment(VAULT))]), mounted("mounts/team", "kv/team/"));
     let world = with(world, translated("team", "read", "kv/team/*")).and(done(disable("mounts/team")));
@@ -51,8 +51,8 @@ fn rights_in_a_mount_that_is_gone_reach_no_other_mount() {
 
     let world = with(world, keeper("eve")).and(added_in(VAULT, "mounts/team/hr", 1));
     let led = |at| say("mounts/team/hr", [("at", at), ("version", "2")]);
-    let told = format!("eve may not write mount team/hr in the system: {ELSEWHERE}");
-    let world = world.when("eve", led("kv/team/hr/")).then_denies(&told).when("eve", led("kv/team~2Fhr/")).then_is_done();
+    let expected = format!("eve may not write mount team/hr in the system: {FOLDER_IN_USE}");
+    let world = world.when("eve", led("kv/team/hr/")).then_denies(&expected).when("eve", led("kv/team~2Fhr/")).then_is_done();
     assert_eq!(folder(&world, "team", ("version", "2")), None, "a mount is below");
     let world = world.and(done(disable("mounts/team/hr")));
     assert_eq!(of_secrets(&world, "team"), "kv/team~2/", "some of the rights there may be about the mount below");
@@ -66,7 +66,7 @@ fn rights_in_a_mount_that_is_gone_reach_no_other_mount() {
 }
 
 #[test]
-fn rights_in_a_mount_that_was_moved_reach_nothing_at_its_former_path() {
+fn permissions_on_a_moved_mount_do_not_apply_to_a_new_mount_at_its_former_path() {
     let world = with(given([done(create_environment(VAULT))]), mounted("mounts/archive", "kv/team/"));
     let world = with(world, [added_in(VAULT, "mounts/team", 1), done(say("mounts/team", [("off", "true")]))]);
     let world = with(world, translated("archive", "read", "kv/team/*")).and(done(disable("mounts/team")));
@@ -81,8 +81,8 @@ fn no_mount_gets_a_folder_in_which_secrets_of_another_stand() {
     let world = with(world, [added_in(VAULT, "kv/team/ceo", 1), done(disable("mounts/archive"))]);
     assert_eq!(folder(&world, "team", ("version", "2")).unwrap(), "kv/team~2/");
     let world = with(world, keeper("eve")).and(added_in(VAULT, "mounts/team", 1));
-    let told = format!("eve may not write mount team in the system: {ELSEWHERE}");
-    let world = world.when("eve", say("mounts/team", [("at", "kv/team/"), ("version", "2")])).then_denies(&told);
+    let expected = format!("eve may not write mount team in the system: {FOLDER_IN_USE}");
+    let world = world.when("eve", say("mounts/team", [("at", "kv/team/"), ("version", "2")])).then_denies(&expected);
     let destroy: Request = Box::new(|_| {
         let environment = environment(VAULT);
         let path = path("kv/team/ceo");
@@ -112,7 +112,7 @@ fn no_mount_of_databases_has_names_that_policies_give_already() {
 }
 
 #[test]
-fn no_mount_of_databases_has_names_whose_passwords_another_mount_left() {
+fn a_database_mount_cannot_reuse_the_names_of_passwords_left_by_another_mount() {
     for left in ["~connections/sales.eu.orders", "static-creds/sales.eu.app"] {
         let world = given([done(create_environment(VAULT)), added_in(VAULT, left, 1)]);
         let of_databases = |mount: &str| folder(&world, mount, ("type", "database"));
@@ -122,19 +122,19 @@ fn no_mount_of_databases_has_names_whose_passwords_another_mount_left() {
 }
 
 #[test]
-fn in_place_of_the_secrets_of_an_environment_somebody_mounts_who_may_read_and_write_them_all() {
+fn mounting_over_an_environment_requires_read_and_write_access_to_all_its_secrets() {
     let mut world = given([done(create_environment(VAULT))]);
     for who in ["ana", "bob", "carl", "dora"] {
         world = with(world, keeper(who));
     }
     let entries = ["mounts/secret", "mounts/production", "mounts/staging"].map(|at| added_in(VAULT, at, 1));
-    let rights = [
+    let permissions = [
         granted("bob", "read create update", "*"),
         granted_in("production", "carl", "read create update", "*"),
         granted("dora", "read create update", "*"),
         denied("dora", "read", "payroll/*"),
     ];
-    world = with(with(world, entries), rights);
+    world = with(with(world, entries), permissions);
     for (who, mount, is_free) in [
         ("ana", "secret", false),
         ("ana", "production", false),
@@ -149,22 +149,22 @@ fn in_place_of_the_secrets_of_an_environment_somebody_mounts_who_may_read_and_wr
         assert_eq!(asked.answer.is_ok(), is_free, "{who} at {mount}: {:?}", asked.answer);
         world = asked.world;
     }
-    // Whoever looks after mounts takes it away, and does not bring it back.
+    // A manager of mounts can disable it, but cannot enable it again.
     let world = world.when("ana", say("mounts/secret", [("at", "kv/secret/"), ("off", "true")])).then_is_done();
-    let told = "ana may not write mount secret in the system: that path exposes the secrets of production to Vault clients, and you \
+    let expected = "ana may not write mount secret in the system: that path exposes the secrets of production to Vault clients, and you \
          may not read and write all of them";
-    let world = world.when("ana", say("mounts/secret", [("at", "kv/secret/")])).then_denies(told);
+    let world = world.when("ana", say("mounts/secret", [("at", "kv/secret/")])).then_denies(expected);
     world.when("carl", say("mounts/secret", [("at", "kv/secret/")])).then_is_done();
 }
 
 #[test]
-fn below_the_name_of_an_environment_somebody_mounts_who_may_read_and_write_that_folder() {
+fn mounting_below_an_environment_requires_read_and_write_access_to_that_folder() {
     let world = with(with(given([done(create_environment(VAULT))]), keeper("eve")), keeper("ana"));
     let world = world.and(granted_in("staging", "ana", "read create update", "notes/*"));
     let entries = ["mounts/staging/notes", "mounts/staging/payroll", "mounts/secret/notes"];
     let world = with(world, entries.map(|at| added_in(VAULT, at, 1)));
     let notes = || say("mounts/staging/notes", [("at", "kv/staging/notes/")]);
-    let told = |who: &str, mount: &str, environment: &str| {
+    let expected = |who: &str, mount: &str, environment: &str| {
         let why = format!(
             "that path exposes the secrets of {environment} to Vault clients, and you may not read and write all of them"
         );
@@ -172,11 +172,11 @@ fn below_the_name_of_an_environment_somebody_mounts_who_may_read_and_write_that_
     };
     world
         .when("eve", notes())
-        .then_denies(&told("eve", "staging/notes", "staging"))
+        .then_denies(&expected("eve", "staging/notes", "staging"))
         .when("ana", say("mounts/staging/payroll", [("at", "kv/staging/payroll/")]))
-        .then_denies(&told("ana", "staging/payroll", "staging"))
+        .then_denies(&expected("ana", "staging/payroll", "staging"))
         .when("ana", say("mounts/secret/notes", [("at", "kv/secret/notes/")]))
-        .then_denies(&told("ana", "secret/notes", "production"))
+        .then_denies(&expected("ana", "secret/notes", "production"))
         .when("ana", notes())
         .then_is_done();
 }
@@ -187,20 +187,20 @@ fn no_environment_is_made_where_a_mount_would_take_what_clients_of_vault_write_t
         [("mounts/crew/secret", "kv/crew/secret/"), ("mounts/late", "kv/late/"), ("mounts/team/notes", "kv/team/notes/")];
     let world =
         mounts.into_iter().fold(given([done(create_environment(VAULT))]), |world, (at, folder)| with(world, mounted(at, folder)));
-    let told = |name: &str, mount: &str| {
+    let expected = |name: &str, mount: &str| {
         format!(
             "in the Vault API, writes to {name} would go to the existing mount {mount}/: disable that mount, or choose another \
              name"
         )
     };
-    let world = world.when("root", create_environment("crew")).then_refuses(&told("crew", "crew/secret"));
-    let world = world.when("root", create_environment("late")).then_refuses(&told("late", "late"));
-    let world = world.when("root", create_environment("team")).then_refuses(&told("team", "team/notes"));
+    let world = world.when("root", create_environment("crew")).then_refuses(&expected("crew", "crew/secret"));
+    let world = world.when("root", create_environment("late")).then_refuses(&expected("late", "late"));
+    let world = world.when("root", create_environment("team")).then_refuses(&expected("team", "team/notes"));
 
     let world = with(world.and(done(disable("mounts/crew/secret"))), keeper("eve"));
     let world = world.when("root", create_environment("crew")).then_is_done();
-    let told = format!("eve may not write mount crew/secret in the system: {ELSEWHERE}");
-    world.when("eve", put_in(VAULT, "mounts/crew/secret")).then_denies(&told);
+    let expected = format!("eve may not write mount crew/secret in the system: {FOLDER_IN_USE}");
+    world.when("eve", put_in(VAULT, "mounts/crew/secret")).then_denies(&expected);
 }
 
 #[test]
@@ -219,38 +219,38 @@ fn secret_leads_to_production_or_to_the_only_environment() {
 }
 
 #[test]
-fn nothing_is_said_of_an_authority_before_it_is_mounted_or_by_the_address_of_its_cluster() {
+fn pki_settings_in_a_mount_entry_require_permission_on_the_pki_config() {
     let world = with(given([done(create_environment(VAULT)), added_in(VAULT, "mounts/ca", 1)]), keeper("ana"));
     let follows = ("default_follows_latest_issuer", "yes");
     let at = ("at", "pki/ca/");
     let kind = ("type", "pki");
-    let told = |setting: &str| format!("ana may not update pki/ca/config/{setting} in vault: no rule allows it");
+    let expected = |setting: &str| format!("ana may not update pki/ca/config/{setting} in vault: no rule allows it");
     let world = world.when("ana", say("mounts/ca", [("off", "true"), follows])).then_is_done();
-    let world = world.when("ana", say("mounts/ca", [at, kind, follows])).then_denies(&told("issuers"));
-    let elsewhere = ("cluster_path", "https://eve.example.org");
-    let world = world.when("ana", say("mounts/ca", [at, kind, elsewhere])).then_denies(&told("cluster"));
+    let world = world.when("ana", say("mounts/ca", [at, kind, follows])).then_denies(&expected("issuers"));
+    let foreign_url = ("cluster_path", "https://eve.example.org");
+    let world = world.when("ana", say("mounts/ca", [at, kind, foreign_url])).then_denies(&expected("cluster"));
     world.when("ana", say("mounts/ca", [at, kind])).then_is_done();
 }
 
 #[test]
-fn whoever_has_fewer_versions_kept_in_a_mount_may_destroy_everything_there() {
+fn lowering_the_version_limit_of_a_mount_requires_permission_to_destroy_all_of_it() {
     const SETTINGS: &str = "config/vault/kv/team~7E2Fhr";
     let may = [
         granted_in(VAULT, "eve", "read create update metadata delete destroy", "*"),
         granted("eve", "identities policies tokens environments", "*"),
     ];
     let world = with(given([done(create_environment(VAULT)), added_in(VAULT, SETTINGS, 1)]), may);
-    let keeping = |versions| say(SETTINGS, [("max_versions", versions)]);
+    let set_max_versions = |versions| say(SETTINGS, [("max_versions", versions)]);
     let filled = || added_in(VAULT, "kv/team~2Fhr/payroll", 1);
-    world.clone().and(filled()).when("eve", keeping("1")).then_is_done();
+    world.clone().and(filled()).when("eve", set_max_versions("1")).then_is_done();
     let world = world.and(denied("eve", "destroy", "kv/team~2Fhr/payroll"));
-    world.clone().when("eve", keeping("1")).then_is_done();
+    world.clone().when("eve", set_max_versions("1")).then_is_done();
 
     let is_refused = |world: &World, request: Request, versions: u32| {
-        let told = world.clone().when("eve", request).rejection().to_string();
+        let message = world.clone().when("eve", request).rejection().to_string();
         assert!(
-            told.starts_with("eve may not destroy") && told.ends_with(&format!("; keep at least {versions} versions")),
-            "{told}"
+            message.starts_with("eve may not destroy") && message.ends_with(&format!("; keep at least {versions} versions")),
+            "{message}"
         );
     };
     let away: Request = Box::new(|_| Command::Move {
@@ -259,13 +259,13 @@ fn whoever_has_fewer_versions_kept_in_a_mount_may_destroy_everything_there() {
         to: path("kv/other"),
         held: None,
     });
-    is_refused(&world.clone().and(filled()).and(done(away)), keeping("1"), 10);
-    let world = world.and(filled()).when("eve", keeping("20")).then_is_done();
-    for request in [keeping("19"), keeping("0"), keeping("many"), disable(SETTINGS)] {
+    is_refused(&world.clone().and(filled()).and(done(away)), set_max_versions("1"), 10);
+    let world = world.and(filled()).when("eve", set_max_versions("20")).then_is_done();
+    for request in [set_max_versions("19"), set_max_versions("0"), set_max_versions("many"), disable(SETTINGS)] {
         is_refused(&world, request, 20);
     }
-    // Settings that were deleted say nothing, and do not come back.
-    let world = world.and(done(keeping("1"))).and(done(disable(SETTINGS)));
+    // Deleted settings have no effect, and the caller cannot undelete them.
+    let world = world.and(done(set_max_versions("1"))).and(done(disable(SETTINGS)));
     is_refused(&world, put_in(VAULT, SETTINGS), 10);
     let undelete: Request =
         Box::new(|_| Command::Undelete { environment: environment(VAULT), path: path(SETTINGS), versions: Selection::Newest });
@@ -297,8 +297,8 @@ fn beside_logins(at: &'static str) -> World {
 fn no_way_to_log_in_gets_the_names_of_another() {
     for at in ["logins/team.ldap", "logins/team", "logins/team/ldap/more"] {
         let why = "its user and role names would collide with those of another auth method: choose another path";
-        let told = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
-        beside_logins(at).when("eve", say(at, [("type", "ldap")])).then_denies(&told);
+        let expected = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
+        beside_logins(at).when("eve", say(at, [("type", "ldap")])).then_denies(&expected);
     }
     let below = [added_in(VAULT, "logins/kubernetes/prod", 1), done(say("logins/kubernetes/prod", [("type", "kubernetes")]))];
     with(beside_logins("logins/kubernetes"), below)
@@ -311,8 +311,8 @@ fn no_way_to_log_in_gets_the_names_of_another() {
 fn no_directory_is_mounted_where_users_show_their_passwords() {
     for at in ["logins/userpass", "logins/people", "logins/production/userpass", "logins/production/people"] {
         let why = "that path is used for password logins: choose another path";
-        let told = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
-        let asked = beside_logins(at).when("eve", say(at, [("type", "ldap")])).then_denies(&told);
+        let expected = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
+        let asked = beside_logins(at).when("eve", say(at, [("type", "ldap")])).then_denies(&expected);
         asked.when("eve", say(at, [("type", "userpass")])).then_is_done();
     }
     let of_namespace =
@@ -334,11 +334,11 @@ fn a_way_to_log_in_of_a_namespace_covers_one_of_the_cluster_by_the_right_over_th
     let world = with(given([done(create_environment(VAULT)), added_in(VAULT, AT, 1)]), may);
     let enable = || say(AT, [("type", "ldap")]);
     world.clone().when("eve", enable()).then_is_done();
-    let told =
+    let expected =
         "eve may not identities ldap in the system: no rule allows it; users of production log in at ldap/: choose another path";
     let enabled = with(world.clone(), [added_in(VAULT, "logins/ldap", 1), done(say("logins/ldap", [("type", "ldap")]))]);
-    enabled.when("eve", enable()).then_denies(told);
-    let asked = world.and(added_in(VAULT, "logins-elsewhere/ldap", 1)).when("eve", enable()).then_denies(told);
+    enabled.when("eve", enable()).then_denies(expected);
+    let asked = world.and(added_in(VAULT, "logins-elsewhere/ldap", 1)).when("eve", enable()).then_denies(expected);
     asked.and(granted("eve", "identities", "ldap")).when("eve", enable()).then_is_done();
 }
 

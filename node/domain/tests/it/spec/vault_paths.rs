@@ -1,4 +1,4 @@
-//! What the path of a setting of clients of Vault means: which right it takes besides, whom it gives rights, and which mount a rule is about.
+//! What the path of a Vault setting implies: the extra permission it needs, whom it grants access, and which mount a rule applies to.
 
 use super::vault_settings::VAULT;
 use super::*;
@@ -11,7 +11,7 @@ use node_domain::testing::{affected_grant, extra_permission, extra_permissions_b
 use std::collections::BTreeMap;
 
 #[test]
-fn whoever_reads_all_secrets_reads_no_administrator_of_a_database() {
+fn reading_all_secrets_does_not_include_database_admin_credentials() {
     let production = environment("production");
     let found = |capability, path| extra_permission(capability, &production, path);
     for capability in [Read, Update, Destroy, Promote] {
@@ -35,8 +35,8 @@ fn a_mount_has_a_folder_of_its_own_name() {
         ("team", "transit", "kv/team/", false),
         ("policies", "policies", "policies/policies/", false),
     ] {
-        let said = [("type", engine), (FOLDER, folder)].map(|(name, text)| (name.to_owned(), text.to_owned())).into();
-        assert_eq!(has_own_folder(&said, path), is_own, "{path} at {folder}");
+        let metadata = [("type", engine), (FOLDER, folder)].map(|(name, text)| (name.to_owned(), text.to_owned())).into();
+        assert_eq!(has_own_folder(&metadata, path), is_own, "{path} at {folder}");
     }
     assert!(!has_own_folder(&BTreeMap::new(), "team"), "without a folder it would be everything");
 }
@@ -48,8 +48,8 @@ fn a_rule_is_about_a_mount_by_its_name_or_that_of_a_folder_around_it() {
         let path = PathPattern::parse(path).unwrap();
         let capabilities = Capabilities::EVERY;
         let conditions = Conditions::default();
-        let said = [("type", engine), (FOLDER, folder)].map(|(name, text)| (name.to_owned(), text.to_owned()));
-        targets_mount(&Rule { environment, path, capabilities, deny: false, conditions }, &said.into())
+        let metadata = [("type", engine), (FOLDER, folder)].map(|(name, text)| (name.to_owned(), text.to_owned()));
+        targets_mount(&Rule { environment, path, capabilities, deny: false, conditions }, &metadata.into())
     };
     let secrets = ("", "kv/team/hr/");
     let flat = ("", "kv/team~2Fhr/");
@@ -72,11 +72,11 @@ fn a_rule_is_about_a_mount_by_its_name_or_that_of_a_folder_around_it() {
 }
 
 #[test]
-fn whoever_wrote_something_stays_known_when_others_keep_it() {
-    let mut said = BTreeMap::new();
+fn earlier_writers_stay_recorded_when_others_write() {
+    let mut metadata = BTreeMap::new();
     let mut pass = |writer: &str| {
-        add_writer(&mut said, &principal(writer));
-        writers(&said).map(str::to_owned).collect::<Vec<_>>().join(" ")
+        add_writer(&mut metadata, &principal(writer));
+        writers(&metadata).map(str::to_owned).collect::<Vec<_>>().join(" ")
     };
     assert_eq!(["root", "eve", "machine/ci", "eve"].map(&mut pass), ["", "eve", "eve machine/ci", "eve machine/ci"]);
     (0..100).for_each(|number| drop(pass(&format!("token-{number}"))));

@@ -1,4 +1,4 @@
-//! What clients of Vault have said of policies and roles stands in secrets, and comes into force in the name of an administrator.
+//! Policies and roles written by Vault clients are stored as secrets, and take effect on behalf of an administrator.
 
 use super::*;
 use node_domain::Command;
@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 pub(super) const VAULT: &str = "vault";
 
 #[test]
-fn whoever_may_write_secrets_alone_writes_no_role_and_no_policy_for_clients_of_vault() {
+fn permission_to_write_secrets_does_not_allow_writing_vault_roles_or_policies() {
     let world = given([
         done(create_environment(VAULT)),
         granted_in(VAULT, "dev", "create update metadata delete destroy", "*"),
@@ -38,9 +38,9 @@ fn whoever_may_write_secrets_alone_writes_no_role_and_no_policy_for_clients_of_v
         );
 }
 
-/// Says something of an entry, as clients of Vault do.
-pub(super) fn say<const N: usize>(at: &'static str, said: [(&'static str, &'static str); N]) -> Request {
-    let custom = said.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect();
+/// Sets the custom metadata of an entry, as Vault clients do.
+pub(super) fn say<const N: usize>(at: &'static str, settings: [(&'static str, &'static str); N]) -> Request {
+    let custom = settings.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect();
     let about = MetadataPatch { custom: Some(custom), ..MetadataPatch::default() };
     Box::new(move |_| Command::SetMetadata { environment: environment(VAULT), path: path(at), about, held: None })
 }
@@ -57,8 +57,8 @@ fn a_role_of_a_mount_under_the_name_of_another_type_takes_the_right_over_its_own
     ]);
     let world = world.when("ana", role()).then_is_done();
     let world = world.and(added_in(VAULT, "logins/kubernetes", 1)).and(done(say("logins/kubernetes", [("type", "jwt")])));
-    let told = "ana may not write roles-elsewhere/kubernetes/web in vault: no rule allows it; it takes identities on \"kubernetes.web\", too";
-    world.when("ana", role()).then_denies(told).when("bob", role()).then_is_done();
+    let expected = "ana may not write roles-elsewhere/kubernetes/web in vault: no rule allows it; it takes identities on \"kubernetes.web\", too";
+    world.when("ana", role()).then_denies(expected).when("bob", role()).then_is_done();
 }
 
 /// Certificate roles, a machine and a user whose logins give the policy `payments`. One role is of a mount under the name of another type.
@@ -93,14 +93,14 @@ fn what_comes_into_force_in_the_name_of_others_is_written_by_who_could_give_it_h
     let mut world = world.and(added_in(VAULT, "role-ids/of-ci", 1)).and(done(say("role-ids/of-ci", [("machine", "ci")])));
     let roles = ["roles-elsewhere/cert/web", "logins-elsewhere/cert", "roles-elsewhere/jwt/api", "logins-elsewhere/jwt"];
     for path in roles.into_iter().chain(["approles/ci", "role-ids/of-ci", "users/zed"]) {
-        let told = "ana may not write policy payments in the system: only the holder of a policy may grant it";
-        world = world.when("ana", put_in(VAULT, path)).then_denies(told).world;
+        let expected = "ana may not write policy payments in the system: only the holder of a policy may grant it";
+        world = world.when("ana", put_in(VAULT, path)).then_denies(expected).world;
     }
     world.when("ana", put_in(VAULT, "roles-elsewhere/cert/new")).then_is_done();
 }
 
 #[test]
-fn whoever_has_a_policy_by_now_could_not_change_it() {
+fn a_writer_who_now_holds_a_policy_loses_the_authority_to_change_it() {
     let facts = giving_payments().into_iter().chain([holds_token("eve", &["payments"], 0)]);
     let world = facts.fold(given([done(create_environment(VAULT))]), World::and);
     let could = |who: &str| world.state.could_change_as(&principal(who), &policy("payments"));
@@ -115,20 +115,20 @@ fn nobody_but_root_leads_a_mount_to_what_others_have_in_theirs() {
     let ana = [added_in(VAULT, "mounts/bare", 1), granted_in(VAULT, "ana", "metadata", "*"), granted("ana", "environments", "*")];
     let world = facts.into_iter().flatten().chain(ana).fold(given([done(create_environment(VAULT))]), World::and);
     let mut world = world.when("ana", say("mounts/ops", [("at", "kv/ops/"), ("version", "2")])).then_is_done();
-    let told = "ana may not write mount ops in the system: only a holder of the policy root may give it a folder or path that is \
+    let expected = "ana may not write mount ops in the system: only a holder of the policy root may give it a folder or path that is \
          already in use";
-    for elsewhere in [
+    for used_folder in [
         [("at", "kv/finance/"), ("version", "2")],
         [("at", "kv/ops/"), ("type", "transit")],
         [("off", "true"), ("at", "kv/")],
         [("version", "2"), ("description", "all that is kept")],
     ] {
-        world = world.when("ana", say("mounts/ops", elsewhere)).then_denies(told).world;
+        world = world.when("ana", say("mounts/ops", used_folder)).then_denies(expected).world;
     }
     // Root has moved `old`, and its secrets are there still.
     let world = world.and(added_in(VAULT, "mounts/old", 1)).and(done(say("mounts/old", [("off", "true")])));
-    let told = told.replace("mount ops", "mount old");
-    let world = world.when("ana", say("mounts/old", [("at", "kv/old/")])).then_denies(&told).world;
+    let expected = expected.replace("mount ops", "mount old");
+    let world = world.when("ana", say("mounts/old", [("at", "kv/old/")])).then_denies(&expected).world;
     let world = world.when("ana", say("mounts/old", [("at", "kv/old~2/")])).then_is_done();
     world.when("root", say("mounts/ops", [("at", "kv/finance/")])).then_is_done();
 }
@@ -161,12 +161,12 @@ fn nobody_but_root_mounts_anything_where_clients_of_vault_know_something_else() 
 }
 
 #[test]
-fn whoever_looks_after_a_mount_does_not_choose_who_signs_next_there() {
-    let said = |follows| [("at", "pki/ca/"), ("type", "pki"), ("default_follows_latest_issuer", follows)];
+fn the_manager_of_a_mount_cannot_choose_its_next_issuer() {
+    let settings = |follows| [("at", "pki/ca/"), ("type", "pki"), ("default_follows_latest_issuer", follows)];
     let world = given([
         done(create_environment(VAULT)),
         added_in(VAULT, "mounts/ca", 1),
-        done(say("mounts/ca", said("no"))),
+        done(say("mounts/ca", settings("no"))),
         granted_in(VAULT, "ana", "metadata", "mounts/*"),
         granted("ana", "environments", "ca"),
         granted_in(VAULT, "bob", "metadata", "mounts/*"),
@@ -175,9 +175,9 @@ fn whoever_looks_after_a_mount_does_not_choose_who_signs_next_there() {
     ]);
     let described = [("at", "pki/ca/"), ("type", "pki"), ("default_follows_latest_issuer", "no"), ("description", "web")];
     let world = world.when("ana", say("mounts/ca", described)).then_is_done();
-    let asked = world.when("ana", say("mounts/ca", said("yes")));
+    let asked = world.when("ana", say("mounts/ca", settings("yes")));
     let asked = asked.then_denies("ana may not update pki/ca/config/issuers in vault: no rule allows it");
-    asked.when("bob", say("mounts/ca", said("yes"))).then_is_done();
+    asked.when("bob", say("mounts/ca", settings("yes"))).then_is_done();
 }
 
 #[test]
@@ -189,10 +189,10 @@ fn nobody_but_root_says_more_of_what_counts_in_the_name_of_another() {
         added_in(VAULT, "policies/app", 1),
         added_in(VAULT, "kv/app", 1),
     ]);
-    let told = "ana may not write setting policies/app in the system: this entry is valid only on behalf of its author: write it again \
+    let expected = "ana may not write setting policies/app in the system: this entry is valid only on behalf of its author: write it again \
          instead";
     let in_staging = || say("policies/app", [("namespace", "staging")]);
-    let world = world.when("ana", in_staging()).then_denies(told).when("ana", say("kv/app", [("a", "b")])).then_is_done();
+    let world = world.when("ana", in_staging()).then_denies(expected).when("ana", say("kv/app", [("a", "b")])).then_is_done();
     let world = world.when("ana", put_in(VAULT, "policies/app")).then_is_done().when("ana", in_staging()).then_is_done();
     world.when("root", in_staging()).then_is_done();
 }
@@ -210,7 +210,7 @@ fn the_type_of_a_disabled_mount_says_nothing_of_the_names_of_its_roles() {
 }
 
 #[test]
-fn who_wrote_a_setting_stays_known_when_its_value_is_brought_back_or_copied() {
+fn the_writers_of_a_setting_stay_recorded_after_a_rollback_or_copy() {
     let world = given([
         done(create_environment(VAULT)),
         granted_in(VAULT, "eve", "create update", "*"),
@@ -237,7 +237,7 @@ fn who_wrote_a_setting_stays_known_when_its_value_is_brought_back_or_copied() {
 }
 
 #[test]
-fn whoever_wrote_some_of_a_text_stays_known_whatever_others_change_in_it() {
+fn a_partial_author_stays_recorded_through_changes_by_others() {
     let world = given([
         done(create_environment(VAULT)),
         granted_in(VAULT, "eve", "create update", "*"),
@@ -262,7 +262,7 @@ fn whoever_wrote_some_of_a_text_stays_known_whatever_others_change_in_it() {
     assert_eq!(writers(&world).as_deref(), Some("eve"));
     let world = world.when("ana", patched(2)).then_is_done();
     assert_eq!(writers(&world).as_deref(), Some("ana,eve"));
-    // A whole text is the word of whoever sends it, until an earlier one is brought back.
+    // A complete text is attributed to its sender alone, until an earlier version is restored.
     let world = world.when("ana", put(None, Some(BTreeMap::new()))).then_is_done();
     assert_eq!(writers(&world), None);
     let bring_back: Request = Box::new(|world| {
@@ -274,7 +274,7 @@ fn whoever_wrote_some_of_a_text_stays_known_whatever_others_change_in_it() {
 }
 
 #[test]
-fn whoever_wrote_a_text_that_was_copied_stays_known_when_the_copy_is_brought_back() {
+fn the_author_of_a_copied_text_stays_recorded_after_a_rollback_to_the_copy() {
     let world = given([
         done(create_environment(VAULT)),
         granted_in(VAULT, "eve", "create", "kv/*"),
@@ -322,9 +322,9 @@ fn promote_to_role() -> Request {
     guard::guard(GuardCommand::PlanPromotion { from, to, items: vec![item] })
 }
 
-/// Ana writes what gives nothing that she does not have. What root wrote once may give more, and would still count as written by root.
+/// Ana can write only grants that she holds. An earlier version by root may grant more, and would still be attributed to root.
 #[test]
-fn what_others_wrote_to_give_rights_is_brought_back_or_moved_by_root_alone() {
+fn only_root_can_restore_or_move_grants_that_others_wrote() {
     let delete = |at| about_newest(|environment, path, versions| Command::Delete { environment, path, versions }, at);
     let undelete = |at| about_newest(|environment, path, versions| Command::Undelete { environment, path, versions }, at);
     let world = given([
@@ -336,20 +336,20 @@ fn what_others_wrote_to_give_rights_is_brought_back_or_moved_by_root_alone() {
         done(delete("roles-elsewhere/jwt/deploy")),
         done(delete("kv/app")),
     ]);
-    let told = |at: &str| {
+    let expected = |at: &str| {
         let why = "only a holder of the policy root may restore or move this entry: write it again instead";
         format!("ana may not write setting {at} in the system: {why}")
     };
     let world = world
         .when("ana", undelete("roles-elsewhere/jwt/deploy"))
-        .then_denies(&told("roles-elsewhere/jwt/deploy"))
+        .then_denies(&expected("roles-elsewhere/jwt/deploy"))
         .when("ana", undelete("kv/app"))
         .then_is_done();
     let world = world
         .when("ana", promote_to_role())
-        .then_denies(&told("roles-elsewhere/jwt/app"))
+        .then_denies(&expected("roles-elsewhere/jwt/app"))
         .when("ana", move_to_role())
-        .then_denies(&told("roles-elsewhere/jwt/app"))
+        .then_denies(&expected("roles-elsewhere/jwt/app"))
         .when("root", move_to_role())
         .then_is_done();
     world.when("root", undelete("roles-elsewhere/jwt/deploy")).then_is_done();
@@ -366,7 +366,7 @@ fn uses_key(key: &'static str, deed: KeyOperation) -> Request {
 }
 
 #[test]
-fn whoever_may_write_secrets_alone_signs_no_identity_token() {
+fn permission_to_write_secrets_does_not_allow_signing_identity_tokens() {
     let mut world = given([
         done(create_environment(VAULT)),
         granted_in(VAULT, "dev", "create read update metadata delete destroy", "*"),
@@ -377,7 +377,7 @@ fn whoever_may_write_secrets_alone_signs_no_identity_token() {
         let asked = world.when("dev", uses_key("identity/default/RS256", deed));
         let words = asked.rejection().to_string();
         assert!(words.ends_with("; it takes identities on \"entity/oidc/keys/default/RS256\", too"), "{words}");
-        // There is no such key: he may ask for it.
+        // The key does not exist, so the request fails, but it is not denied.
         let asked = asked.when("ana", uses_key("identity/default/RS256", deed));
         assert!(!asked.rejection().is_denial(), "{}", asked.rejection());
         let asked = asked.when("dev", uses_key("default/RS256", deed));

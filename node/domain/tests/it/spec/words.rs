@@ -287,7 +287,7 @@ pub(crate) fn list_environments() -> Request {
 
 pub(crate) fn create_environment(name: &'static str) -> Request {
     Box::new(move |world| {
-        let id = u128::from(world.draw()).to_be_bytes();
+        let id = u128::from(world.next_id()).to_be_bytes();
         Command::CreateEnvironment { name: environment(name), id, description: String::new(), wrapped_key: wrapped_key(name) }
     })
 }
@@ -300,7 +300,7 @@ pub(crate) fn create_token(who: &'static str, policies: &'static [&'static str])
 pub(crate) fn create_token_for_ms(who: &'static str, policies: &'static [&'static str], ttl_ms: u64) -> Request {
     Box::new(move |world| {
         let policies = policies.iter().map(|name| policy(name)).collect();
-        Command::CreateToken(Box::new(TokenSpec::plain(world.draw_hash(), principal(who), policies, ttl_ms)))
+        Command::CreateToken(Box::new(TokenSpec::plain(world.next_token_hash(), principal(who), policies, ttl_ms)))
     })
 }
 
@@ -371,7 +371,7 @@ pub(crate) fn valid_for_ms(ttl_ms: u64) -> MetadataPatch {
     MetadataPatch { ttl_ms: Some(ttl_ms), ..MetadataPatch::default() }
 }
 
-pub(crate) fn keeping(max_versions: u32) -> MetadataPatch {
+pub(crate) fn max_versions(max_versions: u32) -> MetadataPatch {
     MetadataPatch { max_versions: Some(max_versions), ..MetadataPatch::default() }
 }
 
@@ -428,8 +428,8 @@ pub(crate) fn holds_roles(who: &'static str, policies: &'static [&'static str], 
 pub(crate) fn create_token_with(who: &'static str, policies: &'static [&'static str], names: &'static [&'static str]) -> Request {
     Box::new(move |world| {
         let policies = policies.iter().map(|name| policy(name)).collect();
-        let wish = TokenSpec::plain(world.draw_hash(), principal(who), policies, 0);
-        Command::CreateToken(Box::new(TokenSpec { roles: roles(names), ..wish }))
+        let spec = TokenSpec::plain(world.next_token_hash(), principal(who), policies, 0);
+        Command::CreateToken(Box::new(TokenSpec { roles: roles(names), ..spec }))
     })
 }
 

@@ -1,4 +1,4 @@
-//! A world to ask in, and what is said about the answer.
+//! The world that the specifications send requests to, and the assertions on the responses.
 
 use super::words::{Fact, Request};
 use crate::invariants::{self, CIPHERTEXT_MARK, Step, WRAPPED_KEY_MARK};
@@ -17,12 +17,12 @@ use std::net::IpAddr;
 
 /// The environment that a specification speaks of where it names none.
 pub(crate) const HOME: &str = "production";
-/// The other one that every world has.
-pub(crate) const ELSEWHERE: &str = "staging";
+/// The second environment, which every world has.
+pub(crate) const STAGING: &str = "staging";
 /// When every world begins, in microseconds.
 const DAWN_US: u64 = 1_790_000_000_000_000;
 
-/// A head and its twin that folds the same decisions, with the tokens that people hold and the values that were put.
+/// A head and a replica that applies the same decisions, with the tokens of the callers and the values that were written.
 #[derive(Clone)]
 pub(crate) struct World {
     head: ComparedHead,
@@ -31,7 +31,7 @@ pub(crate) struct World {
     tokens: BTreeMap<String, TokenHash>,
     rules: BTreeMap<String, Vec<Rule>>,
     values: HashMap<[u8; 32], (String, Sealed)>,
-    drawn: u64,
+    last_id: u64,
     /// Where requests come from, where that is known.
     pub(crate) address: Option<IpAddr>,
     /// Whether the whole state is compared with what must always be so, after each request. With a full world that takes long.
@@ -40,7 +40,7 @@ pub(crate) struct World {
 
 /// A founded world with `production` and `staging`, a `root`, and these facts.
 pub(crate) fn given<const N: usize>(facts: [Fact; N]) -> World {
-    let founding = founding_of([HOME, ELSEWHERE], [0; 32]);
+    let founding = founding_of([HOME, STAGING], [0; 32]);
     let mut world = newborn().when("root", Box::new(|_| Command::Found(Box::new(founding)))).then_is_done();
     facts.into_iter().for_each(|fact| fact(&mut world));
     world
@@ -53,7 +53,7 @@ pub(crate) fn newborn() -> World {
     let rules = BTreeMap::new();
     let values = HashMap::new();
     let head = ComparedHead::new(state.clone());
-    World { head, state, now: Stamp(DAWN_US), tokens, rules, values, drawn: 0, address: None, is_compared: true }
+    World { head, state, now: Stamp(DAWN_US), tokens, rules, values, last_id: 0, address: None, is_compared: true }
 }
 
 /// What a cluster with these environments is founded from.
@@ -78,10 +78,10 @@ pub(crate) struct Asked {
 }
 
 impl World {
-    /// `who` asks, by the token that the world knows them to hold; strangers hold none.
+    /// Sends a request with the token of `who`. A name that the world does not know sends no token.
     pub(crate) fn when(mut self, who: &str, request: Request) -> Asked {
-        let drawn = self.draw();
-        self.ask(who, u128::from(drawn).to_be_bytes(), drawn, request)
+        let last_id = self.next_id();
+        self.ask(who, u128::from(last_id).to_be_bytes(), last_id, request)
     }
 
     /// `who` asks under a request id and with a fingerprint of the content that the specification chooses.
@@ -95,8 +95,8 @@ impl World {
 
     /// As `when`, from this address.
     pub(crate) fn when_from(mut self, address: &str, who: &str, request: Request) -> Asked {
-        let drawn = self.draw();
-        self.ask_at(Some(address), who, u128::from(drawn).to_be_bytes(), drawn, request)
+        let last_id = self.next_id();
+        self.ask_at(Some(address), who, u128::from(last_id).to_be_bytes(), last_id, request)
     }
 
     /// As `when_under`, from this address.
@@ -133,8 +133,8 @@ impl World {
 
     /// Keeps no copy of the earlier state, so `apply` need not copy what it changes.
     fn succeed_in_place(&mut self, who: &str, request: Request) -> CommandReply {
-        let drawn = self.draw();
-        let ask = self.next_ask(None, who, u128::from(drawn).to_be_bytes(), drawn);
+        let last_id = self.next_id();
+        let ask = self.next_ask(None, who, u128::from(last_id).to_be_bytes(), last_id);
         let command = request(self);
         let (decision, answer) = self.head.decide(self.now, ask, command).expect("what is decided fits");
         self.state.apply(&decision).expect("what is decided fits");
@@ -142,14 +142,14 @@ impl World {
         answer.expect("it should be done")
     }
 
-    /// As if these records had been made, by nobody: for worlds that would take ten thousand requests.
+    /// Applies these events directly, without an actor. This is for worlds that would take ten thousand requests to build.
     pub(crate) fn recorded(mut self, events: Vec<Event>) -> World {
         let decision = Decision {
             stamp: Stamp(self.now.0 + 1000).max(Stamp(self.state.stamp().0 + 1)),
             actor: None,
             accessor: None,
             policies: self.state.policies_changed(),
-            request: u128::from(self.draw()).to_be_bytes(),
+            request: u128::from(self.next_id()).to_be_bytes(),
             fingerprint: 0,
             source: "1/127.0.0.1".into(),
             events,
@@ -217,20 +217,20 @@ impl World {
         answer
     }
 
-    /// A number never drawn before.
-    pub(crate) fn draw(&mut self) -> u64 {
-        self.drawn += 1;
-        self.drawn
+    /// A number that has not been returned before.
+    pub(crate) fn next_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
     }
 
-    /// `text`, sealed, in a way that tells it from every other sealing of the same text.
+    /// Seals `text` so that the result differs from every other sealing of the same text.
     pub(crate) fn seal(&mut self, text: &str) -> Sealed {
-        let drawn = self.draw();
+        let last_id = self.next_id();
         let payload = Payload {
-            wrapped_key: [WRAPPED_KEY_MARK, &drawn.to_be_bytes()].concat().into(),
-            ciphertext: [CIPHERTEXT_MARK, &drawn.to_be_bytes(), text.as_bytes()].concat().into(),
+            wrapped_key: [WRAPPED_KEY_MARK, &last_id.to_be_bytes()].concat().into(),
+            ciphertext: [CIPHERTEXT_MARK, &last_id.to_be_bytes(), text.as_bytes()].concat().into(),
         };
-        let sealed = Sealed::new(1, u128::from(drawn).to_be_bytes(), text.len() as u32, false, payload);
+        let sealed = Sealed::new(1, u128::from(last_id).to_be_bytes(), text.len() as u32, false, payload);
         self.values.insert(sealed.seal.digest, (text.to_owned(), sealed.clone()));
         sealed
     }
@@ -293,29 +293,29 @@ impl World {
         }
     }
 
-    /// `maker` makes a token for `who`, who shows it from now on.
-    pub(crate) fn token_for(&mut self, maker: &str, who: &str, policies: Vec<PolicyName>, ttl_ms: u64) {
-        self.token_with_roles(maker, who, policies, Vec::new(), ttl_ms);
+    /// `creator` creates a token for `who`, who uses it from now on.
+    pub(crate) fn token_for(&mut self, creator: &str, who: &str, policies: Vec<PolicyName>, ttl_ms: u64) {
+        self.token_with_roles(creator, who, policies, Vec::new(), ttl_ms);
     }
 
     pub(crate) fn token_with_roles(
         &mut self,
-        maker: &str,
+        creator: &str,
         who: &str,
         policies: Vec<PolicyName>,
         roles: Vec<RoleName>,
         ttl_ms: u64,
     ) {
-        let hash = self.draw_hash();
+        let hash = self.next_token_hash();
         let principal = PrincipalName::parse(who).unwrap();
-        let wish = TokenSpec { roles, ..TokenSpec::plain(hash, principal, policies, ttl_ms) };
-        self.establish_as(maker, Command::CreateToken(Box::new(wish)));
+        let spec = TokenSpec { roles, ..TokenSpec::plain(hash, principal, policies, ttl_ms) };
+        self.establish_as(creator, Command::CreateToken(Box::new(spec)));
         self.hold(who, hash);
     }
 
-    pub(crate) fn draw_hash(&mut self) -> TokenHash {
+    pub(crate) fn next_token_hash(&mut self) -> TokenHash {
         let mut hash = [0; 32];
-        hash[..8].copy_from_slice(&self.draw().to_be_bytes());
+        hash[..8].copy_from_slice(&self.next_id().to_be_bytes());
         hash
     }
 

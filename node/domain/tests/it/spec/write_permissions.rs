@@ -1,4 +1,4 @@
-//! What a write takes besides `update`: whoever may not change what is said of a secret, or destroy, does neither by writing.
+//! Permissions that a write needs besides `update`: a write cannot change metadata or destroy versions without them.
 
 use super::*;
 use node_domain::members::PRUNE_GRACE_LEVEL;
@@ -28,16 +28,16 @@ fn putting_about(at: &'static str, about: MetadataPatch) -> Item {
 }
 
 #[test]
-fn what_is_said_of_a_secret_that_stands_changes_by_metadata_alone() {
-    let told = "ana may not metadata a in production: no rule allows it; you can still write the value alone";
-    let changes = [described("mine"), tagged(&["mine"]), of_type(SecretType::Token), valid_for_ms(1), keeping(100)];
+fn changing_the_metadata_of_an_existing_secret_requires_the_metadata_capability() {
+    let expected = "ana may not metadata a in production: no rule allows it; you can still write the value alone";
+    let changes = [described("mine"), tagged(&["mine"]), of_type(SecretType::Token), valid_for_ms(1), max_versions(100)];
     for about in changes {
         given([added("a", 1), writes()])
             .when("ana", put_about("a", about.clone()))
-            .then_denies(told)
+            .then_denies(expected)
             .recording(["secret.put production a denied"])
             .when("ana", transact(vec![putting("b", None), putting_about("a", about.clone())]))
-            .then_denies(told)
+            .then_denies(expected)
             .when("ana", put("a"))
             .then_writes(2)
             .and(granted("ana", "metadata", "a"))
@@ -51,11 +51,11 @@ fn a_new_secret_is_described_by_who_creates_it_and_saying_the_same_again_changes
     let about = MetadataPatch { tags: Some(vec!["db".into(), "app".into()]), ..described("the password") };
     let asked = given([writes()]).when("ana", put_about("a", about.clone())).then_writes(1);
     let asked = asked.when("ana", put_about("a", about)).then_writes(2);
-    let said = asked.decision.events.iter().find_map(|event| match event {
+    let recorded = asked.decision.events.iter().find_map(|event| match event {
         node_domain::Event::SecretVersionAdded { about, .. } => Some(about.clone()),
         _ => None,
     });
-    assert_eq!(said, Some(MetadataPatch::default()), "the record says what changes");
+    assert_eq!(recorded, Some(MetadataPatch::default()), "the record says what changes");
 }
 
 #[test]
@@ -71,27 +71,28 @@ fn a_copy_over_a_secret_describes_it_anew_and_takes_the_right_to() {
 
 #[test]
 fn nobody_who_may_not_destroy_has_fewer_versions_kept_than_there_are() {
-    let told =
+    let expected =
         |versions| format!("ana may not destroy a in production: policy of-ana denies a; keep at least {versions} versions");
     let facts = || {
         let may = [writes(), granted("ana", "metadata", "*"), denied("ana", "destroy", "a")];
         given([added("a", 1), added("a", 2), added("a", 3)]).and(Box::new(|world| may.into_iter().for_each(|fact| fact(world))))
     };
     let asked = facts()
-        .when("ana", put_about("a", keeping(1)))
-        .then_denies(&told(4))
+        .when("ana", put_about("a", max_versions(1)))
+        .then_denies(&expected(4))
         .recording(["secret.put production a denied"])
-        .when("ana", transact(vec![putting_about("a", keeping(3))]))
-        .then_denies(&told(4))
-        .when("ana", set_metadata("a", keeping(2)))
-        .then_denies(&told(3));
+        .when("ana", transact(vec![putting_about("a", max_versions(3))]))
+        .then_denies(&expected(4))
+        .when("ana", set_metadata("a", max_versions(2)))
+        .then_denies(&expected(3));
     assert_eq!(numbers(&asked.world, "a"), [1, 2, 3]);
-    asked.when("root", read_version("a", 1)).then_reads(["a v1"]).when("ana", put_about("a", keeping(4))).then_writes(4);
+    asked.when("root", read_version("a", 1)).then_reads(["a v1"]).when("ana", put_about("a", max_versions(4))).then_writes(4);
     let world =
-        facts().and(granted("bob", "update metadata destroy", "a")).when("bob", put_about("a", keeping(1))).then_is_done();
+        facts().and(granted("bob", "update metadata destroy", "a")).when("bob", put_about("a", max_versions(1))).then_is_done();
     assert_eq!(numbers(&world, "a"), [4]);
     // What was destroyed is nothing to keep.
-    let world = facts().and(done(destroy_those("a", these(&[1, 2])))).when("ana", set_metadata("a", keeping(1))).then_is_done();
+    let world =
+        facts().and(done(destroy_those("a", these(&[1, 2])))).when("ana", set_metadata("a", max_versions(1))).then_is_done();
     assert_eq!(numbers(&world, "a"), [1, 2, 3]);
 }
 
@@ -99,18 +100,18 @@ fn saying(name: &str, text: &str) -> MetadataPatch {
     MetadataPatch { custom: Some([(name.to_owned(), text.to_owned())].into()), ..MetadataPatch::default() }
 }
 
-/// Ana may say anything of `a`, which has so many versions.
+/// A world in which `a` has this many versions and Ana may change its metadata.
 fn describing(versions: u64) -> World {
-    let world = given([granted("ana", "metadata", "*"), done(put_about("a", keeping(50)))]);
+    let world = given([granted("ana", "metadata", "*"), done(put_about("a", max_versions(50)))]);
     (2..=versions).fold(world, |world, version| world.and(added("a", version)))
 }
 
 #[test]
 fn versions_between_that_were_destroyed_count_among_those_that_are_kept() {
     let world = describing(5).and(done(destroy_those("a", these(&[2, 3, 4]))));
-    let asked = world.when("ana", set_metadata("a", keeping(4)));
+    let asked = world.when("ana", set_metadata("a", max_versions(4)));
     let asked = asked.then_denies("ana may not destroy a in production: no rule allows it; keep at least 5 versions");
-    asked.when("ana", set_metadata("a", keeping(5))).then_is_done();
+    asked.when("ana", set_metadata("a", max_versions(5))).then_is_done();
 }
 
 #[test]
@@ -124,23 +125,23 @@ fn nobody_who_may_not_destroy_has_fewer_versions_kept_by_the_next_client_of_vaul
 }
 
 #[test]
-fn nobody_moves_a_secret_to_where_he_may_destroy_it_from_where_he_may_not() {
+fn moving_a_secret_cannot_gain_permission_to_destroy_it() {
     let world = given([added("app/db", 1), granted("ana", "read delete create", "*")]);
-    let told = |why: &str| {
+    let expected = |why: &str| {
         format!("ana may not destroy app/db in production: {why}; at own/db it could be destroyed, so copy it there instead")
     };
     let moving = || rename("app/db", "own/db");
     // Rules that are about both paths alike change nothing.
     world.clone().and(granted_when("ana", "destroy", "*", within(&["192.0.2.0/24"]))).when("ana", moving()).then_is_done();
     world.clone().and(denied_when("ana", "destroy", "*", within(&["0.0.0.0/0"]))).when("ana", moving()).then_is_done();
-    let elsewhere = granted_when("ana", "destroy", "own/*", within(&["192.0.2.0/24"]));
-    world.clone().and(elsewhere).when("ana", moving()).then_denies(&told("no rule allows it"));
+    let from_other_network = granted_when("ana", "destroy", "own/*", within(&["192.0.2.0/24"]));
+    world.clone().and(from_other_network).when("ana", moving()).then_denies(&expected("no rule allows it"));
     world.clone().when("ana", moving()).then_is_done();
     let asked =
-        world.clone().and(granted("ana", "destroy", "own/*")).when("ana", moving()).then_denies(&told("no rule allows it"));
+        world.clone().and(granted("ana", "destroy", "own/*")).when("ana", moving()).then_denies(&expected("no rule allows it"));
     asked.and(granted("ana", "destroy", "app/*")).when("ana", moving()).then_is_done();
     let asked =
-        world.and(denied("ana", "destroy", "app/*")).when("ana", moving()).then_denies(&told("policy of-ana denies app/*"));
+        world.and(denied("ana", "destroy", "app/*")).when("ana", moving()).then_denies(&expected("policy of-ana denies app/*"));
     let world = asked.when("ana", rename("app/db", "app/other")).then_is_done();
     // A denial at the target that counts only for now is no help.
     let for_now = within(&["0.0.0.0/0"]);
@@ -149,14 +150,14 @@ fn nobody_moves_a_secret_to_where_he_may_destroy_it_from_where_he_may_not() {
 }
 
 #[test]
-fn nobody_has_a_token_with_fewer_rights_move_a_secret_to_where_he_may_destroy_it() {
+fn moving_a_secret_with_a_weaker_token_cannot_gain_permission_to_destroy_it() {
     let policies = [
         done(put_policy("work", vec![rule("read delete create tokens", "*")])),
         done(put_policy("own", vec![rule("destroy", "own/*")])),
     ];
     let holding = |names: &'static [&'static str]| -> Request {
         Box::new(move |world| {
-            let hash = world.draw_hash();
+            let hash = world.next_token_hash();
             world.hold("ana", hash);
             let policies = names.iter().map(|name| policy(name)).collect();
             node_domain::Command::CreateToken(Box::new(node_domain::token::TokenSpec::plain(hash, principal("ana"), policies, 0)))
@@ -165,9 +166,9 @@ fn nobody_has_a_token_with_fewer_rights_move_a_secret_to_where_he_may_destroy_it
     let world = given(policies).and(added("app/db", 1)).when("root", holding(&["work", "own"])).then_is_done();
     // She asks by the token that she has, and holds the new one afterwards.
     let world = world.when("ana", holding(&["work"])).then_is_done();
-    let told =
+    let expected =
         "ana may not destroy app/db in production: no rule allows it; at own/db it could be destroyed, so copy it there instead";
-    world.when("ana", rename("app/db", "own/db")).then_denies(told);
+    world.when("ana", rename("app/db", "own/db")).then_denies(expected);
 }
 
 /// `a` was in use for a day; then ana writes, again and again.
@@ -192,7 +193,7 @@ fn many_writes_push_out_nothing_that_was_in_use_unless_their_writer_may_destroy(
 }
 
 #[test]
-fn many_writes_at_once_leave_the_last_version_of_somebody_else() {
+fn a_burst_of_writes_does_not_prune_the_last_version_of_another_writer() {
     // Root has just replaced a password; ana writes over it.
     let mut world = given([spares(), added("a", 1), writes(), later_ms(24 * HOUR_MS), added("a", 2)]);
     for _ in 0..300 {
@@ -202,7 +203,7 @@ fn many_writes_at_once_leave_the_last_version_of_somebody_else() {
 }
 
 #[test]
-fn one_person_with_two_logins_pushes_out_nothing_of_somebody_else() {
+fn one_person_with_two_logins_cannot_prune_the_version_of_another_writer() {
     let are_one = crate::spec::identity::entities::are_one(["ana", "ann"]);
     let other = granted("ann", "update create read list", "*");
     let mut world = given([are_one, added("a", 1), writes(), other, later_ms(24 * HOUR_MS), added("a", 2)]);
@@ -227,8 +228,8 @@ fn what_was_in_use_long_ago_goes_as_everything_does() {
 }
 
 #[test]
-fn what_was_in_use_finds_room_however_many_versions_are_kept() {
-    let mut world = given([spares(), done(put_about("a", keeping(100))), writes()]);
+fn recently_current_versions_are_retained_even_at_the_highest_version_limit() {
+    let mut world = given([spares(), done(put_about("a", max_versions(100))), writes()]);
     for _ in 0..80 {
         world = world.and(later_ms(HOUR_MS)).when_unchecked("ana", put("a"));
     }

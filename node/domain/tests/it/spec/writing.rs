@@ -19,7 +19,7 @@ fn the_first_put_makes_version_one_and_the_next_makes_two() {
 }
 
 #[test]
-fn a_conditional_write_loses_to_whoever_wrote_first() {
+fn a_conditional_write_fails_when_the_version_has_changed() {
     given([granted("ana", "create update", "db/*"), added("db/password", 1), added("db/password", 2)])
         .when("ana", put_if("db/password", 1))
         .then_refuses("db/password is at v2, not v1")
@@ -100,7 +100,7 @@ fn what_is_hidden_or_gone_is_not_patched() {
 }
 
 #[test]
-fn a_put_keeps_what_was_said_about_a_secret_unless_it_says_otherwise() {
+fn a_put_keeps_the_metadata_that_it_does_not_set() {
     let about = MetadataPatch { owner: Some("team-db".into()), ..described("the password") };
     let world = given([]).when("root", put_about("a", about)).when("root", put_about("a", described("rotated"))).then_is_done();
     let about = world.secret("a").about;
@@ -218,7 +218,7 @@ fn an_end_that_was_chosen_stays_one_when_another_is_chosen_later() {
 }
 
 #[test]
-fn ten_versions_are_kept_where_nothing_else_is_said() {
+fn ten_versions_are_kept_by_default() {
     let mut world = given([]);
     for number in 1..=12 {
         world = world.and(added("a", number));
@@ -234,7 +234,7 @@ fn ten_versions_are_kept_where_nothing_else_is_said() {
 
 #[test]
 fn fewer_versions_are_kept_from_the_next_write_on() {
-    let world = given([added("a", 1), added("a", 2), added("a", 3), done(set_metadata("a", keeping(1)))]);
+    let world = given([added("a", 1), added("a", 2), added("a", 3), done(set_metadata("a", max_versions(1)))]);
     assert_eq!(world.secret("a").versions.len(), 3);
     let world = world.and(added("a", 4));
     assert_eq!(world.secret("a").versions.iter().map(|version| version.number).collect::<Vec<_>>(), [4]);
@@ -243,9 +243,9 @@ fn fewer_versions_are_kept_from_the_next_write_on() {
 #[test]
 fn at_most_a_hundred_versions_are_kept() {
     given([])
-        .when("root", put_about("a", keeping(limits::VERSIONS_MAX + 1)))
+        .when("root", put_about("a", max_versions(limits::VERSIONS_MAX + 1)))
         .then_refuses("at most 100 versions can be kept")
-        .when("root", put_about("a", keeping(limits::VERSIONS_MAX)))
+        .when("root", put_about("a", max_versions(limits::VERSIONS_MAX)))
         .then_writes(1);
 }
 
@@ -330,7 +330,7 @@ fn metadata_is_set_where_a_secret_stands_and_something_changes() {
 }
 
 #[test]
-fn what_is_said_about_a_secret_is_bounded() {
+fn secret_metadata_is_bounded() {
     let text = |bytes: usize| Some("x".repeat(bytes));
     let custom = |key: usize, value: usize, entries: usize| {
         let entry = |at: usize| (format!("{at:0>key$}"), "x".repeat(value));

@@ -293,8 +293,8 @@ mod tests {
         let before = role(json!({ "orphan": true, "token_period": "1h", "path_suffix": "a", "renewable": false })).await;
         let call = Call::test_write(json!({ "orphan": false, "token_num_uses": 3 })).await;
         let shown = Role(before.update(&call).unwrap()).to_json("ci");
-        let told = ["orphan", "period", "path_suffix", "renewable", "token_num_uses"].map(|name| shown[name].clone());
-        assert_eq!(told, [json!(false), json!(3600), json!("a"), json!(false), json!(3)]);
+        let values = ["orphan", "period", "path_suffix", "renewable", "token_num_uses"].map(|name| shown[name].clone());
+        assert_eq!(values, [json!(false), json!(3600), json!("a"), json!(false), json!(3)]);
         let batch = json!({ "token_type": "batch", "orphan": true, "renewable": false });
         assert!(Role::default().update(&Call::test_write(json!({ "token_type": "batch" })).await).is_err());
         assert!(role(batch).await.is_batch(None).unwrap() && !Role::default().is_batch(None).unwrap());

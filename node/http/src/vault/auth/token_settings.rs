@@ -123,13 +123,13 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn whoever_names_no_policies_is_shown_none_until_he_names_some() {
+    async fn no_policies_are_shown_until_some_are_set() {
         let grants = |policies: &[&str]| v1::Grants {
             policies: policies.iter().map(|name| (*name).to_owned()).collect(),
             ..v1::Grants::default()
         };
         let mut settings = Entry::new();
-        let mut told = Vec::new();
+        let mut actual = Vec::new();
         for (body, policies) in [
             (json!({ "token_num_uses": 3 }), &[][..]),
             (json!({ "token_no_default_policy": true }), &["default"]),
@@ -138,7 +138,7 @@ mod tests {
             update(&Call::test_write(body).await, &grants(policies), &mut settings).unwrap();
             let mut shown = json!({ "token_policies": ["default"] });
             add_to(&mut shown, &settings);
-            told.push((
+            actual.push((
                 shown["token_policies"].clone(),
                 shown["token_num_uses"].clone(),
                 shown["token_no_default_policy"].clone(),
@@ -149,6 +149,6 @@ mod tests {
             (json!([]), json!(3), json!(true)),
             (json!(["default"]), json!(0), json!(true)),
         ];
-        assert_eq!(told, expected);
+        assert_eq!(actual, expected);
     }
 }

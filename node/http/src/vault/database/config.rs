@@ -359,7 +359,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_administrator_stands_where_no_policy_about_secrets_reaches_unless_he_was_there_before() {
+    fn a_new_admin_secret_is_stored_outside_secret_policies_and_an_existing_one_stays_in_place() {
         for (known, path) in [("", "~connections/db"), ("admins/db", "~connections/db"), ("connections/db", "connections/db")] {
             assert_eq!(admin_path("db", known), path, "{known}");
         }

@@ -180,15 +180,16 @@ mod tests {
         let call = Call::test_write(json!({ "db_name": "orders" })).await;
         assert_eq!(add_prefix(&call, &mount, &start).body["db_name"], "team.db.orders");
         let lease_id = format!("{CREDENTIALS}team.db.readers/184");
-        let told = |data: Value| {
-            let told = remove_prefix(Envelope { data, lease_id: lease_id.clone(), ..Envelope::default() }.into(), &mount, &start);
-            if let Ok(Reply::Enveloped(envelope)) = told { (envelope.data, envelope.lease_id) } else { Default::default() }
+        let without_prefix = |data: Value| {
+            let reply =
+                remove_prefix(Envelope { data, lease_id: lease_id.clone(), ..Envelope::default() }.into(), &mount, &start);
+            if let Ok(Reply::Enveloped(envelope)) = reply { (envelope.data, envelope.lease_id) } else { Default::default() }
         };
         assert_eq!(
-            told(json!({ "db_name": "team.db.orders" })),
+            without_prefix(json!({ "db_name": "team.db.orders" })),
             (json!({ "db_name": "orders" }), "moved/creds/readers/184".into())
         );
-        assert_eq!(told(json!({ "keys": ["team.db.a", "other.b"] })).0, json!({ "keys": ["a"] }));
+        assert_eq!(without_prefix(json!({ "keys": ["team.db.a", "other.b"] })).0, json!({ "keys": ["a"] }));
         let known = BTreeMap::from([(mount.path.clone(), mount)]);
         for taken in ["team.db", "team", "team/db/eu", "team db"] {
             assert!(check_path(taken, &known).is_err(), "{taken}");

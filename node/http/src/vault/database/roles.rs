@@ -240,7 +240,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn rights_are_taken_as_they_are_granted_and_nothing_besides() {
+    fn grant_statements_are_kept_verbatim_and_other_statements_are_refused() {
         let made = "CREATE USER \"{{name}}\" WITH PASSWORD '{{password}}'; ";
         let all = "GRANT ALL PRIVILEGES ON DATABASE \"postgres\" to \"{{name}}\"";
         assert_eq!(parse_grants(&format!("{made}{all};")), Some(all.to_owned()));
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn the_rights_of_one_role_are_understood_and_nothing_else_is_left_out() {
+    fn a_grant_of_one_role_is_recognized_only_without_further_privileges() {
         let made = "CREATE ROLE \"{{name}}\" WITH LOGIN PASSWORD '{{password}}' VALID UNTIL '{{expiration}}'";
         let read = |text: &str| granted_role(text);
         assert_eq!(read("GRANT readers TO \"{{name}}\";"), Some("readers".into()));

@@ -232,7 +232,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whoever_writes_an_alias_of_certificates_again_adds_nobody() {
+    fn rewriting_a_certificate_alias_adds_no_principals() {
         let principal = |name: &str| PrincipalName::parse(name).unwrap();
         let found = vec![principal("cert/people/ana"), principal("cert/partners/ana")];
         let ana = EntityId([1; 16]);

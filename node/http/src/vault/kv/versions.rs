@@ -97,8 +97,8 @@ mod tests {
 
     #[test]
     fn versions_are_numbers_also_as_text() {
-        for said in [json!([1, "2"]), json!("1,2"), json!("1, 2")] {
-            assert_eq!(parse_versions(Some(&said)).unwrap(), [1, 2], "{said}");
+        for input in [json!([1, "2"]), json!("1,2"), json!("1, 2")] {
+            assert_eq!(parse_versions(Some(&input)).unwrap(), [1, 2], "{input}");
         }
         assert_eq!(parse_versions(Some(&json!(3))).unwrap(), [3]);
         for bad in [None, Some(json!([])), Some(json!(["x"])), Some(json!([-1])), Some(json!("")), Some(json!({ "1": 2 }))] {

@@ -87,7 +87,7 @@ struct Text {
 type Line<'a> = (&'a String, &'a BTreeSet<&'static str>);
 
 impl Text {
-    fn draw(dice: &mut Dice, rows: &[Row]) -> Text {
+    fn random(dice: &mut Dice, rows: &[Row]) -> Text {
         let mut text = Text::default();
         for _ in 0..=dice.below(4) {
             let pattern = dice.pattern(rows);
@@ -168,7 +168,7 @@ fn made(path: &str, kind: &str, is_versioned: bool) -> Mount {
     Mount { path: path.to_owned(), location: place, is_versioned, entry: about }
 }
 
-fn draw_mounts(dice: &mut Dice, is_of_cluster: bool) -> BTreeMap<String, Mount> {
+fn random_mounts(dice: &mut Dice, is_of_cluster: bool) -> BTreeMap<String, Mount> {
     let mut all = vec![made("Old/", "kv", false), made("team/app/", "kv", true)];
     if is_of_cluster {
         all.extend(
@@ -201,17 +201,17 @@ struct Trial {
     is_of_cluster: bool,
     own: Vec<Row>,
     grants: Grants,
-    told: OnceCell<Vec<String>>,
+    warnings: OnceCell<Vec<String>>,
 }
 
 const CIRCUMSTANCES: ConditionContext =
     ConditionContext { address: None, now: Stamp(1), clock: node_domain::ids::ClockTime(1), mfa: false, token_created: Stamp(1) };
 
 impl Trial {
-    fn draw(dice: &mut Dice) -> Option<Trial> {
+    fn random(dice: &mut Dice) -> Option<Trial> {
         let is_of_cluster = dice.below(4) > 0;
-        let mut mounts = draw_mounts(dice, is_of_cluster);
-        let text = Text::draw(dice, &rows(by_all_names(&mounts, is_of_cluster, Some("later")).iter()));
+        let mut mounts = random_mounts(dice, is_of_cluster);
+        let text = Text::random(dice, &rows(by_all_names(&mounts, is_of_cluster, Some("later")).iter()));
         let lines = parse(&text.written).ok()?;
         if is_of_cluster && mentions_databases(&lines) {
             let databases = Mount::for_databases("production");
@@ -226,7 +226,7 @@ impl Trial {
         };
         let own = rows(mounts.values());
         let grants = Grants::compile([Arc::new(policy)]);
-        Some(Trial { text, mounts, is_of_cluster, own, grants, told: OnceCell::new() })
+        Some(Trial { text, mounts, is_of_cluster, own, grants, warnings: OnceCell::new() })
     }
 
     /// All that can be asked. A denial about `+/…` is about the environments of its day.
@@ -236,8 +236,8 @@ impl Trial {
         rows(by_all_names(&self.mounts, self.is_of_cluster, later).iter())
     }
 
-    fn told(&self) -> &[String] {
-        self.told.get_or_init(|| warnings(&parse(&self.text.written).unwrap(), &self.mounts, self.is_of_cluster))
+    fn warnings(&self) -> &[String] {
+        self.warnings.get_or_init(|| warnings(&parse(&self.text.written).unwrap(), &self.mounts, self.is_of_cluster))
     }
 
     fn verdict(&self, row: &Row, right: &str, subject: &str) -> Verdict {
@@ -253,7 +253,7 @@ impl Trial {
         line.is_some_and(|(pattern, words)| words.contains("deny") && is_about(pattern))
     }
 
-    /// Holds a request against the text. Says whether it is allowed, and whether it is denied.
+    /// Checks a request against the policy text. Returns whether it is allowed, and whether it is denied.
     fn check(&self, row: &Row, name: &str) -> [bool; 2] {
         let path = format!("{}{name}", row.start);
         let written = &self.text.written;
@@ -269,28 +269,28 @@ impl Trial {
             return [false, false];
         }
         let same: Vec<&Row> = self.own.iter().filter(|own| own.mount.location == row.mount.location).collect();
-        let is_said =
+        let is_in_text =
             |own: &Row| self.text.says(&format!("{}{name}", own.start)).is_some_and(|(_, words)| words.contains(own.word));
         for right in row.needs.split(',').filter(|right| *right != "list") {
-            let by_text = same.iter().any(|own| own.needs.split(',').any(|one| one == right) && is_said(own));
-            // Keys and logins stand among the secrets of an environment. Whoever writes a policy that reads those is told.
+            let by_text = same.iter().any(|own| own.needs.split(',').any(|one| one == right) && is_in_text(own));
+            // Keys and logins are stored among the secrets of an environment. Writing a policy that reads them causes a warning.
             let is_reached = row.mount.engine().is_some() && !row.mount.is_user_created();
-            let is_told = || right != "read" || self.told().iter().any(|told| told.contains("also reaches"));
-            assert!(by_text || (is_reached && is_told()), "{right} is allowed at {path}:\n{written}");
+            let is_warned = || right != "read" || self.warnings().iter().any(|warning| warning.contains("also reaches"));
+            assert!(by_text || (is_reached && is_warned()), "{right} is allowed at {path}:\n{written}");
         }
         if row.mount.is_versioned && !row.needs.contains(',') {
-            let by_text = same.iter().any(|own| (own.operation, own.word) == (row.operation, row.word) && is_said(own));
-            assert!(by_text || self.is_told(row, name, &same), "{} at {path} is not told:\n{written}", row.word);
+            let by_text = same.iter().any(|own| (own.operation, own.word) == (row.operation, row.word) && is_in_text(own));
+            assert!(by_text || self.is_warned(row, name, &same), "{} at {path} is not told:\n{written}", row.word);
         }
         [true, false]
     }
 
-    /// Whether the answer to the write tells that this comes along with something else.
-    fn is_told(&self, row: &Row, name: &str, same: &[&Row]) -> bool {
+    /// Whether writing the policy warns that another permission implies this one.
+    fn is_warned(&self, row: &Row, name: &str, same: &[&Row]) -> bool {
         let (start, what) = capability_map::implied_warning(row.operation, row.word);
         let end = format!("\": {what}");
-        let mut told = self.told().iter().filter_map(|told| told.strip_prefix('"')?.strip_suffix(end.as_str()));
-        told.any(|pattern| same.iter().any(|own| fits(pattern, &format!("{}{start}{name}", own.mount.path))))
+        let mut warning = self.warnings().iter().filter_map(|warning| warning.strip_prefix('"')?.strip_suffix(end.as_str()));
+        warning.any(|pattern| same.iter().any(|own| fits(pattern, &format!("{}{start}{name}", own.mount.path))))
     }
 
     /// Whoever is denied the list of a folder of secrets is refused it.
@@ -316,7 +316,7 @@ fn no_policy_gives_more_than_its_text_says_or_loses_a_denial() {
     let mut allowed = 0;
     let mut denied = 0;
     for _ in 0..POLICIES {
-        let Some(trial) = Trial::draw(&mut dice) else { continue };
+        let Some(trial) = Trial::random(&mut dice) else { continue };
         let rows = trial.rows();
         for _ in 0..REQUESTS {
             let path = dice.path(&trial.text, &rows);
@@ -345,9 +345,9 @@ fn a_path_of_an_engine_takes_what_its_service_asks() {
     use transit::KeyOperation;
     let asks = |kind: &str, (path, word): (&str, &str), operation: Operation, subject: &str| {
         let needed = operation.capability().unwrap().word();
-        let rights = permissions(&made("pay/", kind, false), path).into_iter();
+        let required = permissions(&made("pay/", kind, false), path).into_iter();
         let mut fitting =
-            rights.filter(|(of, needs, at)| *of == word && at == subject && needs.split(',').any(|one| one == needed));
+            required.filter(|(of, needs, at)| *of == word && at == subject && needs.split(',').any(|one| one == needed));
         assert!(fitting.next().is_some(), "{word} on {kind}/{path} takes {needed} on {subject}");
     };
     let key = SecretPath::parse("pay/a").unwrap();

@@ -56,14 +56,14 @@ mod tests {
         v1::Rule { environment: "production".into(), path: path.into(), capabilities, deny, conditions: None }
     }
 
-    /// Which folders are told of.
+    /// The folders that the warnings name.
     fn reached(secrets: &[v1::Rule], named: &[v1::Rule]) -> Vec<&'static str> {
-        let told = warnings(secrets, named).join("\n");
-        FOLDERS.iter().map(|(folder, ..)| *folder).filter(|folder| told.contains(&format!("({folder})"))).collect()
+        let text = warnings(secrets, named).join("\n");
+        FOLDERS.iter().map(|(folder, ..)| *folder).filter(|folder| text.contains(&format!("({folder})"))).collect()
     }
 
     #[test]
-    fn a_pattern_that_reaches_logins_and_keys_is_told_to_who_writes_it() {
+    fn a_pattern_that_reaches_credentials_and_keys_causes_a_warning() {
         let everything = || rule("*", "read", false);
         assert_eq!(reached(&[everything()], &[]), ["connections/", "creds/", "static-creds/", "transit/", "~databases/config/"]);
         assert_eq!(reached(&[rule("*", "update", false)], &[]), ["transit/", "pki/", "ssh/"]);

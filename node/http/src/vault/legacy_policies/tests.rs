@@ -37,7 +37,7 @@ fn a_policy_for_an_application_becomes_rules_for_its_folder() {
 }
 
 #[test]
-fn whoever_writes_a_policy_about_all_secrets_is_told_what_else_it_gives() {
+fn a_policy_on_all_secrets_warns_about_what_else_it_grants() {
     assert!(warned(&path("secret/data/*", "read"))[0].contains("creating and revoking dynamic database credentials (creds/)"));
     let everything = path("*", "create read update delete list sudo");
     assert_eq!(
@@ -71,8 +71,8 @@ fn what_could_only_be_an_exception_from_a_denial_is_refused() {
 }
 
 #[test]
-fn a_part_of_a_right_gives_the_right_and_whoever_writes_it_is_told() {
-    for (text, rules, told) in [
+fn a_partial_permission_grants_the_full_permission_with_a_warning() {
+    for (text, rules, warning) in [
         (path("secret/metadata/app/*", "list"), &["allow production:app/*:list"][..], "reveals when versions were written"),
         (
             path("secret/data/app/*", "create delete"),
@@ -83,7 +83,7 @@ fn a_part_of_a_right_gives_the_right_and_whoever_writes_it_is_told() {
         (path("secret/metadata/app/*", "read"), &["allow production:app/*:list"], "allows listing names"),
     ] {
         assert_eq!(translated(&text).unwrap(), rules);
-        assert!(warned(&text)[0].contains(told), "{text}");
+        assert!(warned(&text)[0].contains(warning), "{text}");
     }
     assert_eq!(translated(&path("secret/metadata/app/db", "delete")).unwrap(), ["allow production:app/db:destroy,metadata"]);
     assert_eq!(translated(&path("secret/metadata", "list")).unwrap(), ["allow production:+:list"]);
@@ -99,8 +99,8 @@ fn what_either_of_two_patterns_may_decide_both_have_to_allow() {
 }
 
 #[test]
-fn what_has_no_equal_gives_nothing_and_whoever_writes_it_is_told() {
-    for (text, told) in [
+fn a_path_without_an_equivalent_grants_nothing_and_causes_a_warning() {
+    for (text, warning) in [
         (path("auth/approle/role/ci", "read"), "grants nothing"),
         (path("sys/mounts/*", "create update"), "grants nothing"),
         (path("identity/entity/id/*", "read list"), "grants nothing"),
@@ -109,7 +109,7 @@ fn what_has_no_equal_gives_nothing_and_whoever_writes_it_is_told() {
         (path("new/*", "read"), "until something is mounted there"),
     ] {
         assert_eq!(translated(&text).unwrap(), Vec::<String>::new());
-        assert!(warned(&text)[0].contains(told), "{text}");
+        assert!(warned(&text)[0].contains(warning), "{text}");
         assert_eq!(awaits_mount(&parse(&text).unwrap(), &mounts()), text.contains("new/"));
     }
     for (pattern, awaits) in [("+/data/pay/*", true), ("o*", true), ("secret/data/pay/*", false), ("old/+/pay", false)] {
@@ -165,7 +165,7 @@ fn a_denial_counts_by_whichever_name_its_path_has() {
         "deny production:transit/keys/*:list",
     ];
     assert_eq!(translated(&text).unwrap(), rules);
-    assert!(warned(&text).iter().any(|told| told.contains("ssh/sign/web\" grants nothing: ")));
+    assert!(warned(&text).iter().any(|warning| warning.contains("ssh/sign/web\" grants nothing: ")));
 }
 
 #[test]
@@ -196,7 +196,7 @@ fn a_denial_counts_for_databases_and_a_pattern_for_all_paths_gives_none() {
         ("database/config", "production:~databases/config/*:list"),
         ("database/rotate-root/pay", "production:~connections/pay:update"),
         ("staging/*", "staging:*:create,delete,destroy,list,metadata,read,update staging:*:governance"),
-        // Nobody has made this one yet.
+        // This mount does not exist yet.
         ("later/data/pay/*", "later:pay/*:create,delete,read,update"),
         ("later/transit/decrypt/pay", "later:transit/decrypt/pay:read"),
     ] {
@@ -209,9 +209,12 @@ fn a_denial_counts_for_databases_and_a_pattern_for_all_paths_gives_none() {
         assert!(rules(&secrets, true).contains(&format!("staging:{folder}/*:read,create,")), "{folder}");
     }
     assert_eq!(rules(&secrets, false), "staging:*:read");
-    let told = warnings(&parse(&secrets).unwrap(), &known, true).join("\n");
-    assert!(told.contains("secrets of staging below transit/, ssh/, pki/, creds/, static-creds/ are denied, too"), "{told}");
-    assert!(!told.contains("(transit/)"), "{told}");
+    let messages = warnings(&parse(&secrets).unwrap(), &known, true).join("\n");
+    assert!(
+        messages.contains("secrets of staging below transit/, ssh/, pki/, creds/, static-creds/ are denied, too"),
+        "{messages}"
+    );
+    assert!(!messages.contains("(transit/)"), "{messages}");
     let denied = rules(&(secrets + &path("staging/transit/encrypt/*", "update")), true);
     assert!(denied.contains("transit/decrypt/*:read") && !denied.contains("transit/encrypt/"), "{denied}");
     let names = |pattern: &str, word: &str| mentions_databases(&parse(&path(pattern, word)).unwrap());
@@ -219,7 +222,7 @@ fn a_denial_counts_for_databases_and_a_pattern_for_all_paths_gives_none() {
 }
 
 #[test]
-fn whoever_runs_the_system_reads_no_secrets_of_its_mounts() {
+fn access_to_sys_and_auth_does_not_allow_reading_mounted_secrets() {
     for area in ["sys/*", "auth/*"] {
         let rules = translated(&path(area, "create read update delete list sudo")).unwrap();
         let is_of_mounts = |rule: &&String| rule.starts_with("allow vault:*") || rule.starts_with("allow vault:kv/");
@@ -249,7 +252,7 @@ fn of_engine(kind: &str, text: &str) -> (Mount, Vec<String>) {
 }
 
 #[test]
-fn who_says_who_somebody_is_may_do_so_and_no_more() {
+fn identity_paths_grant_only_identity_permissions() {
     assert_eq!(translated(&path("identity/oidc/token/ci", "read")).unwrap(), ["allow vault:oidc/roles/ci:read"]);
     let rules = translated(&path("identity/*", "create read update delete list")).unwrap();
     assert!(rules.contains(&"allow *:entity/*:identities".to_owned()), "{rules:?}");
@@ -274,7 +277,7 @@ fn paths_of_an_authority_are_those_of_vault() {
 }
 
 #[test]
-fn whoever_may_change_connections_and_roles_of_databases_governs_them_and_nothing_else() {
+fn database_config_and_role_paths_grant_only_governance_of_those_objects() {
     let text = path("pay/config/*", "read update") + &path("pay/static-roles", "list") + &path("pay/roles/web", "update");
     let (mount, rules) = of_engine("database", &text);
     assert_eq!(
@@ -293,7 +296,7 @@ fn whoever_may_change_connections_and_roles_of_databases_governs_them_and_nothin
 }
 
 #[test]
-fn whoever_has_keys_signed_changes_no_role() {
+fn permission_to_sign_ssh_keys_does_not_allow_changing_the_role() {
     let text = path("pay/sign/web", "update") + &path("pay/roles", "list") + &path("pay/roles/mail", "update");
     let (mount, rules) = of_engine("ssh", &text);
     assert_eq!(rules, ["ssh/roles/pay/* list", "ssh/roles/pay/mail governance", "ssh/sign/pay/web update"]);
@@ -301,7 +304,7 @@ fn whoever_has_keys_signed_changes_no_role() {
 }
 
 #[test]
-fn whoever_may_everything_may_it_everywhere() {
+fn a_policy_that_allows_everything_applies_to_all_environments() {
     let rules = translated(&path("*", "create read update delete list sudo")).unwrap();
     assert!(rules[0].starts_with("allow *:*:read,create") && rules[1] == "allow *:creds/*:governance", "{rules:?}");
     assert_eq!(translated(&path("sys/health", "read sudo")).unwrap(), Vec::<String>::new());

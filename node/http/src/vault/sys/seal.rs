@@ -215,9 +215,9 @@ mod tests {
 
     #[test]
     fn a_seal_that_one_key_opens_is_one_share_to_clients() {
-        for (kind, shares, told) in [("key-file", 0, 1), ("passphrase", 0, 1), ("shamir", 5, 5), ("aws-kms", 0, 0)] {
+        for (kind, shares, expected) in [("key-file", 0, 1), ("passphrase", 0, 1), ("shamir", 5, 5), ("aws-kms", 0, 0)] {
             let status = v1::SealStatusResponse { kind: kind.into(), shares, ..Default::default() };
-            assert_eq!(to_response(&status)["n"], told, "{kind}");
+            assert_eq!(to_response(&status)["n"], expected, "{kind}");
         }
     }
 }

@@ -169,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_brought_to_be_wrapped_is_bounded() {
+    fn the_input_of_a_wrap_request_is_bounded() {
         let asked = |bytes: usize, about: usize, ttl_ms| {
             let about = "x".repeat(about);
             let contents = vec![0; bytes].into();

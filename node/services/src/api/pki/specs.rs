@@ -108,9 +108,9 @@ mod tests {
             params.distinguished_name.push(DnType::CommonName, own);
             let request = parse_csr(&params.serialize_request(&key).unwrap().pem().unwrap()).unwrap();
             let subject = Subject::from([(SubjectPart::CommonName, "a.example.org".to_owned())]);
-            let said = CertificateSpec { subject, ..CertificateSpec::new(request.spec.key) };
-            let wish = merge_csr(said, &request, SignMode::Requested, Some(&role), false).unwrap();
-            assert_eq!(wish.subject[&SubjectPart::CommonName], name);
+            let requested = CertificateSpec { subject, ..CertificateSpec::new(request.spec.key) };
+            let merged = merge_csr(requested, &request, SignMode::Requested, Some(&role), false).unwrap();
+            assert_eq!(merged.subject[&SubjectPart::CommonName], name);
         }
     }
 }

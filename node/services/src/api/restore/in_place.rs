@@ -381,7 +381,7 @@ mod tests {
     use node_domain::policy::vault_settings::WRITERS;
 
     #[test]
-    fn what_somebody_wrote_for_later_does_not_come_back_as_the_word_of_whoever_restores_it() {
+    fn restoring_a_vault_setting_records_the_caller_as_its_writer() {
         let eve = PrincipalName::parse("eve").unwrap();
         let writers = |environment: &str, path: &str| {
             let environment = EnvironmentName::parse(environment).unwrap();

@@ -341,7 +341,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_is_not_told_a_user_does_not_find_him_in_what_the_outside_system_said() {
+    fn a_redacted_username_is_also_removed_from_the_error_of_the_target() {
         let last_failure = "there is no user svc-7f at db:5432".into();
         let user = "svc-7f".into();
         let connection = "orders-db".into();

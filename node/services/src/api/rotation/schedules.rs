@@ -323,11 +323,14 @@ mod tests {
             ProtoWhen::BeforeExpiryDays(30),
             ProtoWhen::AfterReadMs(0),
         ];
-        for said in whens {
-            let message = v1::Schedule { window: Some(window.clone()), time_zone: "UTC".into(), ..asked(said.clone()) };
+        for timing in whens {
+            let message = v1::Schedule { window: Some(window.clone()), time_zone: "UTC".into(), ..asked(timing.clone()) };
             let (environment, schedule) = parse(&message).unwrap();
             let shown = to_proto(&environment, &schedule);
-            assert_eq!((shown.when.as_ref(), shown.window.as_ref(), shown.folder.as_str()), (Some(&said), Some(&window), "db/"));
+            assert_eq!(
+                (shown.when.as_ref(), shown.window.as_ref(), shown.folder.as_str()),
+                (Some(&timing), Some(&window), "db/")
+            );
             assert_eq!(parse(&shown).unwrap().1, schedule);
         }
         for kind in ["password", "token", "ssh-key"] {

@@ -206,7 +206,7 @@ mod tests {
         let url = format!("http://{}/", listener.local_addr().unwrap());
         let asked = tokio::spawn(async move {
             let mut asked = Vec::new();
-            for (status, told) in answers {
+            for (status, body) in answers {
                 let (mut stream, _) = listener.accept().await.unwrap();
                 let mut read = Vec::new();
                 // The form ends with what proves that the code is ours.
@@ -216,9 +216,9 @@ mod tests {
                     read.push(stream.read_u8().await.unwrap());
                 }
                 asked.push(String::from_utf8(read).unwrap());
-                let told = told.to_string();
-                let head = format!("HTTP/1.1 {status} x\r\ncontent-length: {}\r\nconnection: close\r\n\r\n", told.len());
-                stream.write_all(format!("{head}{told}").as_bytes()).await.unwrap();
+                let body = body.to_string();
+                let head = format!("HTTP/1.1 {status} x\r\ncontent-length: {}\r\nconnection: close\r\n\r\n", body.len());
+                stream.write_all(format!("{head}{body}").as_bytes()).await.unwrap();
             }
             asked
         });

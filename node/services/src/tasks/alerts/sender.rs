@@ -313,14 +313,14 @@ mod tests {
     use tokio::net::TcpListener;
     use tokio::time::Instant;
 
-    /// A mail server that greets whoever comes after `wait`. What it was told until it had taken a mail.
+    /// A mail server that sends its greeting after `wait`. Returns everything it received up to the end of the first mail.
     async fn greet_late(listener: TcpListener, wait: Duration) -> std::io::Result<String> {
         let mut stream = BufReader::new(listener.accept().await?.0);
         tokio::time::sleep(wait).await;
         stream.write_all(b"220 ready\r\n").await?;
-        let mut told = String::new();
-        while !told.ends_with("\r\n.\r\n") && stream.read_line(&mut told).await? > 0 {
-            let answer = match told.split_once("\r\nDATA\r\n") {
+        let mut received = String::new();
+        while !received.ends_with("\r\n.\r\n") && stream.read_line(&mut received).await? > 0 {
+            let answer = match received.split_once("\r\nDATA\r\n") {
                 None => "250 ok\r\n",
                 Some((_, "")) => "354 go on\r\n",
                 Some(_) => "",
@@ -328,7 +328,7 @@ mod tests {
             stream.write_all(answer.as_bytes()).await?;
         }
         stream.write_all(b"250 taken\r\n").await?;
-        Ok(told)
+        Ok(received)
     }
 
     /// A sink at this listener, and an alert for it. Paused time leaps to the next moment that somebody waits for: with small steps, what is

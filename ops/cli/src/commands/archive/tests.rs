@@ -92,7 +92,7 @@ fn a_mistake_is_named_without_showing_a_value() {
         ("\"live\"", "\"deleted\"", "has a value"),
         ("\"deny\"", "\"denied\"", "denied"),
     ] {
-        let said = Archive::parse(&sample().replace(right, wrong)).err().unwrap().to_string();
-        assert!(said.contains(cause) && !said.contains("hunter2"), "{said}");
+        let message = Archive::parse(&sample().replace(right, wrong)).err().unwrap().to_string();
+        assert!(message.contains(cause) && !message.contains("hunter2"), "{message}");
     }
 }

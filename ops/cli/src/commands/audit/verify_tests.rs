@@ -55,7 +55,7 @@ fn anchor(seq: u64, link: Link) -> Option<Anchor> {
 }
 
 #[test]
-fn a_head_kept_elsewhere_must_be_reached() {
+fn verification_must_reach_an_externally_stored_head() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.hfj");
     let links = bundle(&path, 1, 9);

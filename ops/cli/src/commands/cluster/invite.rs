@@ -369,13 +369,13 @@ mod tests {
     }
 
     #[test]
-    fn the_cluster_is_told_what_the_settings_say() {
+    fn the_learner_request_uses_the_addresses_from_the_settings() {
         let plain = learner_request(PLAIN.as_bytes()).unwrap();
         assert_eq!((plain.node_id, plain.zone.as_str()), (4, "b"));
         assert_eq!((plain.client_address.as_str(), plain.peer_address.as_str()), ("10.0.0.4:1", "10.0.0.4:2"));
-        let told = format!("{PLAIN}[advertise]\nclient = 'four.example.org:1'\n");
-        let told = learner_request(told.as_bytes()).unwrap();
-        assert_eq!((told.client_address.as_str(), told.peer_address.as_str()), ("four.example.org:1", "10.0.0.4:2"));
+        let advertising = format!("{PLAIN}[advertise]\nclient = 'four.example.org:1'\n");
+        let advertised = learner_request(advertising.as_bytes()).unwrap();
+        assert_eq!((advertised.client_address.as_str(), advertised.peer_address.as_str()), ("four.example.org:1", "10.0.0.4:2"));
     }
 
     #[test]
@@ -394,8 +394,8 @@ mod tests {
         assert!(!has_learner(&new, &[]).unwrap());
         assert!(has_learner(&new, &[member(&new, false)]).unwrap());
         assert!(has_learner(&new, &[member(&new, true)]).unwrap_err().why().contains("is already a voter"));
-        let elsewhere = v1::Member { peer_address: "10.0.0.5:2".into(), ..member(&new, false) };
-        let refused = has_learner(&new, &[elsewhere]).unwrap_err();
+        let other_address = v1::Member { peer_address: "10.0.0.5:2".into(), ..member(&new, false) };
+        let refused = has_learner(&new, &[other_address]).unwrap_err();
         assert!(refused.why().contains("10.0.0.4:2") && refused.why().contains("10.0.0.5:2"), "{refused}");
     }
 

@@ -209,11 +209,11 @@ mod tests {
             (import(false, true), Existing::Present(2), "skip", None),
         ];
         for (import, there, action, exit) in cases {
-            let (said, failure) = import.plan_action("a", there, true);
-            assert_eq!((said, failure.map(|failure| failure.exit)), (action, exit), "{there:?}");
+            let (planned, failure) = import.plan_action("a", there, true);
+            assert_eq!((planned, failure.map(|failure| failure.exit)), (action, exit), "{there:?}");
         }
-        let (said, failure) = import(false, false).plan_action("a", Existing::Absent, false);
-        assert_eq!((said, failure.unwrap().exit), ("refuse", Exit::Denied));
+        let (planned, failure) = import(false, false).plan_action("a", Existing::Absent, false);
+        assert_eq!((planned, failure.unwrap().exit), ("refuse", Exit::Denied));
         for path in ["My Key", "a//b", "a/", "", "a/../b", "é", &"x".repeat(513)] {
             assert_eq!(import(true, false).plan_action(path, Existing::Absent, true).0, "refuse", "{path}");
         }

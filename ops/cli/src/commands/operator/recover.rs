@@ -232,7 +232,7 @@ fn write_survivors(out: &mut dyn Write, survivors: &[Survivor]) -> io::Result<()
 mod tests {
     use super::*;
 
-    fn told(survivors: &[u64]) -> String {
+    fn advice_for(survivors: &[u64]) -> String {
         let holding = |node: &u64| Survivor {
             node: *node,
             epoch: 1,
@@ -245,16 +245,16 @@ mod tests {
             voters: vec![1, 2, 3],
             came_apart: None,
         };
-        let mut told = Vec::new();
-        write_survivors(&mut told, &survivors.iter().map(holding).collect::<Vec<_>>()).unwrap();
-        String::from_utf8(told).unwrap()
+        let mut output = Vec::new();
+        write_survivors(&mut output, &survivors.iter().map(holding).collect::<Vec<_>>()).unwrap();
+        String::from_utf8(output).unwrap()
     }
 
     #[test]
-    fn who_has_a_majority_is_told_to_start_it_also_at_new_addresses() {
-        let majority = told(&[1, 3]);
+    fn survivors_with_a_majority_are_advised_to_start_even_at_new_addresses() {
+        let majority = advice_for(&[1, 3]);
         assert!(majority.contains("start them, nothing is lost") && majority.contains("holdfastd moved --node"), "{majority}");
-        assert!(!majority.contains("--i-accept-loss") && told(&[3]).contains("--i-accept-loss"));
+        assert!(!majority.contains("--i-accept-loss") && advice_for(&[3]).contains("--i-accept-loss"));
     }
 
     #[test]

@@ -210,8 +210,8 @@ mod tests {
             ("  deny: true\n  when: {mfa: false}\n", "line 6, column 9: the condition is empty"),
         ];
         for (more, named) in cases {
-            let flaw = deserialize::read::<Document>(&format!("{rule}{more}")).err().unwrap().to_string();
-            assert!(flaw.starts_with(named), "{flaw}");
+            let error = deserialize::read::<Document>(&format!("{rule}{more}")).err().unwrap().to_string();
+            assert!(error.starts_with(named), "{error}");
         }
         assert!(deserialize::read::<Document>(rule).is_ok());
         assert!(Rule::parse_allow("staging:db").is_err());

@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_could_not_be_judged_is_said() {
+    fn records_that_could_not_be_evaluated_are_reported() {
         let answer = v1::SimulatePolicyResponse { to_seq: 9, denied: 2, token_gone: 3, ..Default::default() };
         assert_eq!(
             summary(&answer),

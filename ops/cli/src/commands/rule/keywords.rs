@@ -104,11 +104,11 @@ mod tests {
 
     #[test]
     fn misspelt_words_are_named_and_names_of_fields_are_not_words() {
-        let flaw = |text: &str| check(&json::read(text).unwrap()).err().map(|flaw| flaw.reason);
-        assert!(flaw(r#"{"requird":["a"]}"#).unwrap().contains("did you mean required?"));
-        assert!(flaw(r#"{"properties":{"a":{"minLenght":3}}}"#).unwrap().contains("minLength"));
-        assert!(flaw(r#"{"anyOf":[{"typ":"string"}]}"#).unwrap().contains("type"));
-        assert_eq!(flaw(r#"{"properties":{"typ":{"type":"string"},"requird":true},"x-owner":"ana","required":["typ"]}"#), None);
-        assert_eq!(flaw(r#"{"enum":[{"typ":1}],"default":{"minLenght":1}}"#), None);
+        let error = |text: &str| check(&json::read(text).unwrap()).err().map(|error| error.reason);
+        assert!(error(r#"{"requird":["a"]}"#).unwrap().contains("did you mean required?"));
+        assert!(error(r#"{"properties":{"a":{"minLenght":3}}}"#).unwrap().contains("minLength"));
+        assert!(error(r#"{"anyOf":[{"typ":"string"}]}"#).unwrap().contains("type"));
+        assert_eq!(error(r#"{"properties":{"typ":{"type":"string"},"requird":true},"x-owner":"ana","required":["typ"]}"#), None);
+        assert_eq!(error(r#"{"enum":[{"typ":1}],"default":{"minLenght":1}}"#), None);
     }
 }

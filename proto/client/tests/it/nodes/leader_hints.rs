@@ -1,4 +1,4 @@
-//! Which node gets a call when the nodes say who leads.
+//! Which node gets a call when the nodes report the leader.
 
 use super::*;
 
@@ -51,7 +51,7 @@ async fn without_hints_all_calls_stay_at_one_node() {
 }
 
 #[tokio::test]
-async fn a_leader_whose_address_is_not_configured_is_never_called() {
+async fn a_leader_at_an_unconfigured_address_is_never_called() {
     let cluster = Cluster::start().await;
     assert_eq!(cluster.shares(&client(&cluster.addresses[..2]).await, 20, 1).await, [20, 0, 0]);
 }

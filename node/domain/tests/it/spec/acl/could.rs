@@ -17,14 +17,14 @@ fn with_user() -> World {
     let mut world = given(PATHS.map(|at| added(at, 1))).and(done(put_policy("native", Vec::new()))).and(written("vault", &[]));
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let grants = Grants { policies: vec![policy("native"), policy("vault")], ttl_ms: 3_600_000, ..Grants::default() };
-    let wish = UserSpec { name: IdentityName::parse("ana").unwrap(), password, grants, requires_totp: false };
-    world.establish(Command::Identity(Box::new(IdentityCommand::CreateUser(wish))));
+    let spec = UserSpec { name: IdentityName::parse("ana").unwrap(), password, grants, requires_totp: false };
+    world.establish(Command::Identity(Box::new(IdentityCommand::CreateUser(spec))));
     world.and(are_one(["ana", "jwt/idp/ana"])).uncompared()
 }
 
 fn logged_in(mut world: World) -> World {
     let user = IdentityName::parse("ana").unwrap();
-    let token = world.draw_hash();
+    let token = world.next_token_hash();
     let credential = world.state.identity().user(&user).unwrap().credential;
     let login = PasswordLogin { user, credential, password_fits: true, factor: SecondFactor::None, token };
     world.establish(Command::Login(Box::new(LoginCommand::Password(login))));
@@ -38,12 +38,12 @@ fn could(world: &World, capability: Capability, at: &str) -> bool {
 
 fn native_rules(dice: &mut Dice) -> Vec<Rule> {
     let count = dice.below(3);
-    let draw = |_| {
+    let random_rule = |_| {
         let words = *dice.pick(&["read", "update", "read update delete"]);
         let pattern = *dice.pick(&NATIVE_PATTERNS);
         Rule { deny: dice.once_in(4), ..rule(words, pattern) }
     };
-    (0..count).map(draw).collect()
+    (0..count).map(random_rule).collect()
 }
 
 #[test]
@@ -84,8 +84,8 @@ fn templates_are_filled_and_constraints_can_be_met() {
 
 #[test]
 fn a_denial_where_a_template_gives_access_is_no_violation() {
-    let elsewhere = Rule { environment: Some(environment("staging")), ..rule("read", "*") };
+    let staging_rule = Rule { environment: Some(environment("staging")), ..rule("read", "*") };
     let world = with_user().and(written("vault", &[(&format!("{HOME}/data/{}", VAULT_PATTERNS[4]), "read")]));
-    let world = logged_in(world.and(done(put_policy("native", vec![elsewhere]))));
+    let world = logged_in(world.and(done(put_policy("native", vec![staging_rule]))));
     assert!(!world.when("ana", read("shared")).rejection().is_violation());
 }

@@ -9,7 +9,7 @@ const ALL: Lines<'static> = &[("*", "create read update delete list sudo")];
 fn namespace(path: &'static str) -> Fact {
     done(Box::new(move |world| {
         let name = environment_name(path);
-        let id = u128::from(world.draw()).to_be_bytes();
+        let id = u128::from(world.next_id()).to_be_bytes();
         Command::CreateEnvironment {
             name: environment(&name),
             id,

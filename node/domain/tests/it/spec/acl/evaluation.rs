@@ -49,7 +49,7 @@ fn a_root_protected_path_needs_sudo_from_the_same_rule() {
 }
 
 #[test]
-fn a_rule_whose_template_has_no_value_does_not_apply() {
+fn a_rule_with_an_unresolved_template_does_not_apply() {
     let world = holding(&[("kv/{{identity.entity.name}}/*", "read")], &[]);
     assert!(
         !allows(&world, "ana", &request_for("read", "kv/ana/key")) && !allows(&world, "ana", &request_for("read", "kv//key"))

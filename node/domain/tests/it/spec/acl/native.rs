@@ -14,10 +14,11 @@ fn grpc_and_rest_never_allow_more_than_the_vault_api() {
     for (one, two) in lines.iter().enumerate().flat_map(|(at, one)| lines[at..].iter().map(move |two| (one, two))) {
         let world = world.clone().when_unchecked("root", put_acl(acl_policy("one", &[*one, *two])));
         let token = world.state.token(&world.credential("ana")).unwrap();
-        let asking = AccessContext::at(token, world.now);
+        let context = AccessContext::at(token, world.now);
         for (word, name) in ["read", "create", "update", "delete"].into_iter().flat_map(|word| [(word, "app/db"), (word, "x/db")])
         {
-            let verdict = world.state.evaluate(&asking, Capability::parse(word).unwrap(), Some(&environment("production")), name);
+            let verdict =
+                world.state.evaluate(&context, Capability::parse(word).unwrap(), Some(&environment("production")), name);
             let mounts = ["secret", "production", "production/secret"];
             let by_path = mounts.map(|mount| allows(&world, "ana", &request_for(word, &format!("{mount}/data/{name}"))));
             // A deny at one mount of an environment also applies at its other mounts.
@@ -94,9 +95,9 @@ fn a_deny_of_either_kind_overrides_a_policy_of_the_other() {
 #[test]
 fn an_environment_binding_still_applies() {
     let mut world = given([written("all", &[("*", "read")])]);
-    let hash = world.draw_hash();
-    let wish = TokenSpec::plain(hash, principal("ana"), vec![policy("all")], 0);
-    world.establish(Command::CreateToken(Box::new(TokenSpec { environments: vec![environment("staging")], ..wish })));
+    let hash = world.next_token_hash();
+    let spec = TokenSpec::plain(hash, principal("ana"), vec![policy("all")], 0);
+    world.establish(Command::CreateToken(Box::new(TokenSpec { environments: vec![environment("staging")], ..spec })));
     world.hold("ana", hash);
     for (place, is_allowed) in [("staging", true), ("production", false)] {
         let by_path = at_v1(request_for("read", &format!("{place}/data/db")), read_in(place, "db"));

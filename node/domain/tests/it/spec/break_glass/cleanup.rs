@@ -106,7 +106,7 @@ fn an_overdue_review_blocks_the_requesters_next_grant() {
 
 #[test]
 fn a_root_token_from_the_unseal_keys_opens_a_review_and_is_not_restricted() {
-    let mut world = scheduled().and(done(keys::upkeep(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })));
+    let mut world = scheduled().and(done(keys::system_command(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })));
     world.hold("minted", [8; 32]);
     let world = world.and(by("minted", read("db/password"))).and(by("minted", put_policy("new", vec![])));
     assert_eq!((newest(&world).request.kind, status(&world), activity(&world).entries()), (RequestKind::Root, Status::Active, 2));
@@ -120,16 +120,17 @@ fn a_root_token_from_the_unseal_keys_opens_a_review_and_is_not_restricted() {
 
 #[test]
 fn a_token_that_the_root_token_created_does_not_review_it() {
-    let mut world = with_profile(profile()).and(done(keys::upkeep(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })));
+    let mut world =
+        with_profile(profile()).and(done(keys::system_command(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })));
     world.hold("minted", [8; 32]);
     world.hold("zed", [9; 32]);
-    let wish = TokenSpec { orphan: true, ..TokenSpec::plain([9; 32], principal("zed"), vec![policy("root")], HOUR_MS) };
-    world.establish_as("minted", Command::CreateToken(Box::new(wish)));
+    let spec = TokenSpec { orphan: true, ..TokenSpec::plain([9; 32], principal("zed"), vec![policy("root")], HOUR_MS) };
+    world.establish_as("minted", Command::CreateToken(Box::new(spec)));
     world.when("zed", review()).then_fails_with("a person other than the requester must");
 }
 
 #[test]
-fn requests_without_a_grant_make_room_first() {
+fn requests_without_a_grant_are_evicted_first() {
     let world = active().and(by("ana", end())).and(settled()).and(by("ben", review())).and(later_ms(HOUR_MS));
     let reviewed = newest(&world).id();
     let churn =

@@ -125,7 +125,7 @@ fn the_report_has_reads_copies_moves_and_what_undoes_each_change() {
 }
 
 #[test]
-fn a_grant_whose_report_is_full_can_only_be_ended() {
+fn a_grant_with_a_full_report_can_only_be_ended() {
     let list = |index: usize| -> Request {
         Box::new(move |_| Command::List { environment: environment(HOME), prefix: format!("{index}/") })
     };

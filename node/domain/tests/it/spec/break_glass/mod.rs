@@ -72,7 +72,7 @@ pub(super) fn disable(who: &str) -> Request {
 
 pub(super) fn logged_in(who: &'static str) -> Fact {
     Box::new(move |world| {
-        let token = world.draw_hash();
+        let token = world.next_token_hash();
         let credential = world.state.identity().user(&name(who)).unwrap().credential;
         let login = PasswordLogin { user: name(who), credential, password_fits: true, factor: SecondFactor::None, token };
         world.establish(Command::Login(Box::new(LoginCommand::Password(login))));
@@ -189,7 +189,7 @@ fn withdraw() -> Request {
 
 fn activate() -> Request {
     Box::new(|world| {
-        let token = world.draw_hash();
+        let token = world.next_token_hash();
         world.hold("grant", token);
         command(BreakGlassCommand::Activate { id: newest(world).id(), token })
     })
@@ -230,10 +230,10 @@ pub(super) fn settled() -> Fact {
 /// A token in ana's name with the grant's policy, which `holder` presents from now on.
 fn child_token(holder: &'static str, orphan: bool) -> Request {
     Box::new(move |world| {
-        let hash = world.draw_hash();
+        let hash = world.next_token_hash();
         world.hold(holder, hash);
-        let wish = TokenSpec::plain(hash, principal("ana"), vec![policy("emergency")], 9 * HOUR_MS);
-        Command::CreateToken(Box::new(TokenSpec { orphan, renewal_ms: 9 * HOUR_MS, ..wish }))
+        let spec = TokenSpec::plain(hash, principal("ana"), vec![policy("emergency")], 9 * HOUR_MS);
+        Command::CreateToken(Box::new(TokenSpec { orphan, renewal_ms: 9 * HOUR_MS, ..spec }))
     })
 }
 

@@ -99,7 +99,7 @@ impl Walk {
     fn decide(&mut self, holder: &'static str, person: &'static str) {
         use BreakGlassCommand as C;
         let Some(id) = self.recent(|_| true) else { return };
-        let token = self.world.draw_hash();
+        let token = self.world.next_token_hash();
         let text = String::new();
         let (holder, step) = match self.dice.below(20) {
             0..12 => (holder, C::Approve { id, comment: text, signature: None }),
@@ -132,14 +132,14 @@ impl Walk {
     fn use_grant(&mut self) {
         let Some(id) = self.recent(|known| known.ends.is_some()) else { return };
         let earlier: Vec<TokenHash> = self.requests.range(..id).flat_map(|(_, known)| known.tokens.clone()).collect();
-        let hash = self.world.draw_hash();
+        let hash = self.world.next_token_hash();
         let secret = *self.dice.pick(&SECRETS);
         let known = &self.requests[&id];
         let reused = if earlier.is_empty() { hash } else { *self.dice.pick(&earlier) };
         self.world.hold("grant", *self.dice.pick(&known.tokens));
         let child = |hash, orphan| -> Request {
-            let wish = TokenSpec::plain(hash, principal(known.requester), vec![policy("emergency")], HOUR_MS);
-            Box::new(move |_| Command::CreateToken(Box::new(TokenSpec { orphan, renewal_ms: HOUR_MS, ..wish })))
+            let spec = TokenSpec::plain(hash, principal(known.requester), vec![policy("emergency")], HOUR_MS);
+            Box::new(move |_| Command::CreateToken(Box::new(TokenSpec { orphan, renewal_ms: HOUR_MS, ..spec })))
         };
         let (case, request) = match self.dice.below(14) {
             0..3 => ("reads", read(secret)),
@@ -201,8 +201,8 @@ fn no_grant_without_two_people_no_use_after_its_end_and_no_read_outside_its_repo
     let both = ["ana", "ben"].map(|who| Requester::Person(principal(who))).to_vec();
     let profile = Profile { requesters: both, approvers: approvers(&["ana", "ben", "cat", "dan", "puppet"]), ..profile() };
     let mut start = given([added("db/password", 1), added("api/key", 1), added("tls/key", 1), people(), leases::with_role(None)]);
-    let wish = TokenSpec::plain([66; 32], principal("cat"), vec![policy("basic")], 0);
-    start.establish(Command::CreateToken(Box::new(wish)));
+    let spec = TokenSpec::plain([66; 32], principal("cat"), vec![policy("basic")], 0);
+    start.establish(Command::CreateToken(Box::new(spec)));
     start.hold("forged", [66; 32]);
     let start = start.and(by("ana", create_user("puppet", &["basic"]))).and(logged_in("puppet")).and(done(put_profile(profile)));
     let mut seen = BTreeMap::new();

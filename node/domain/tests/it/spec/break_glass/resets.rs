@@ -120,7 +120,7 @@ fn logins_that_one_person_has_reset_are_one_person() {
 }
 
 #[test]
-fn a_team_whose_administrator_created_every_account_can_approve() {
+fn a_team_can_approve_although_one_administrator_created_every_account() {
     for flow in FLOWS {
         let world = team_of("hal").and(done(set_password("hal"))).and(logged_in("hal")).and(reset_password("ben"));
         let world = world.and(by("hal", crate::spec::identity::enrol("cat"))).and(flow.requested_by("ana"));
@@ -155,8 +155,8 @@ fn a_token_or_user_in_a_new_name_does_not_hide_a_reset() {
 fn what_a_reset_login_has_created_stays_tied_after_root_frees_it() {
     for flow in [Flow::Promotion, Flow::Emergency] {
         let mut world = team_of("root").and(reset_password("ben")).and(by("ben", create_user("bot", &["staff"])));
-        let wish = TokenSpec::plain([77; 32], principal("ben"), vec![policy("staff")], HOUR_MS);
-        world.establish_as("ben", Command::CreateToken(Box::new(TokenSpec { orphan: true, ..wish })));
+        let spec = TokenSpec::plain([77; 32], principal("ben"), vec![policy("staff")], HOUR_MS);
+        world.establish_as("ben", Command::CreateToken(Box::new(TokenSpec { orphan: true, ..spec })));
         world.hold("orphan", [77; 32]);
         let world = world.and(done(set_password("ben"))).and(logged_in("bot")).and(flow.requested_by("hal"));
         let world = world.when("bot", flow.approve()).then_fails_with("hal created the login of bot");

@@ -50,7 +50,9 @@ pub(in crate::spec) fn of_operation(operation: Operation) -> Option<(Sample, Vec
         O::BreakGlassRemind => Sample::Itself(after([requested(), later_ms(6 * MINUTE_MS)], advance())),
         O::BreakGlassExpire => Sample::Itself(after([requested(), later_ms(2 * HOUR_MS)], advance())),
         O::BreakGlassCleanUp => Sample::Itself(after([activated(), by("ana", end())], advance())),
-        O::BreakGlassRoot => Sample::Itself(after([], keys::upkeep(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 }))),
+        O::BreakGlassRoot => {
+            Sample::Itself(after([], keys::system_command(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })))
+        }
         O::BreakGlassPasswordReset => {
             let world = given([people_at(CONTROLS_LEVEL - 1), done(put_profile(profile()))]);
             Sample::Beside(Box::new(world.uncompared()), set_password("ben"))

@@ -18,7 +18,7 @@ fn withdrawn(world: World) -> World {
 }
 
 #[test]
-fn unreviewed_grants_of_one_profile_leave_room_for_another() {
+fn unreviewed_grants_of_one_profile_do_not_block_another_profile() {
     let round = |world: World, _| {
         let steps = [("ana", request()), ("ben", approve()), ("cat", approve()), ("ana", activate()), ("ana", end())];
         steps.into_iter().fold(world, |world, (who, step)| world.when_unchecked(who, step))

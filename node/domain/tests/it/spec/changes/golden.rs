@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 fn with_every_step() -> ChangeRequest {
     let steps = [
-        Step::Put(keeping(3)),
+        Step::Put(max_versions(3)),
         Step::Patch,
         Step::Rollback { to: 1 },
         Step::Copy { from: path("b") },

@@ -166,12 +166,12 @@ fn apply() -> Request {
     on_newest(|id| ChangesCommand::Apply { id, prepared: vec![PreparedItem::default()] })
 }
 
-fn upkeep(step: ChangesSystemCommand) -> Command {
+fn system_command(step: ChangesSystemCommand) -> Command {
     Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Changes(step))))
 }
 
 fn expire() -> Request {
-    Box::new(|world| upkeep(ChangesSystemCommand::Expire { id: newest(world).id }))
+    Box::new(|world| system_command(ChangesSystemCommand::Expire { id: newest(world).id }))
 }
 
 fn rewrap() -> Request {
@@ -179,6 +179,6 @@ fn rewrap() -> Request {
         let id = newest(world).id;
         let old = world.state.areas().changes.value(id, 0).unwrap().clone();
         let sealed = Box::new(Sealed::new(2, old.seal.value_id, old.seal.size_bytes, false, old.payload.unwrap()));
-        upkeep(ChangesSystemCommand::Rewrap { id, item: 0, sealed })
+        system_command(ChangesSystemCommand::Rewrap { id, item: 0, sealed })
     })
 }

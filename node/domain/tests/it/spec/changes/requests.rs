@@ -12,8 +12,8 @@ fn has_value(world: &World) -> bool {
 }
 
 fn allowed(world: &World, who: &str) -> Vec<&'static str> {
-    let asking = AccessContext::at(world.state.token(&world.credential(who)).unwrap(), world.now);
-    let actions = world.state.change_actions(&asking, newest(world));
+    let context = AccessContext::at(world.state.token(&world.credential(who)).unwrap(), world.now);
+    let actions = world.state.change_actions(&context, newest(world));
     actions.into_iter().filter(|(_, refusal)| refusal.is_none()).map(|(action, _)| action.word()).collect()
 }
 
@@ -48,7 +48,7 @@ fn a_repeated_proposal_returns_the_same_request() {
 
 #[test]
 fn any_change_of_the_reviewed_secret_makes_it_stale() {
-    for change in [put("pay/key"), delete("pay/key"), set_metadata("pay/key", keeping(1)), rename("pay/key", "out")] {
+    for change in [put("pay/key"), delete("pay/key"), set_metadata("pay/key", max_versions(1)), rename("pay/key", "out")] {
         let world = given([added("pay/key", 1), team(), done(protect("pay/", 1, &["root"]))]);
         let world = world.and(by("paul", propose_put("pay/key"))).and(by("bea", approve())).and(done(change));
         assert_eq!(world.state.change_status(newest(&world), world.now).word(), "stale");
@@ -83,7 +83,7 @@ fn a_pending_value_holds_its_key_until_it_is_re_encrypted() {
 }
 
 #[test]
-fn open_requests_are_limited_and_closed_ones_make_room() {
+fn open_requests_are_limited_and_closed_ones_are_evicted() {
     let mut world = protected(1).uncompared();
     for _ in 0..limits::CHANGE_REQUESTS_MAX {
         world = world.when_unchecked("paul", propose_put("pay/key")).when_unchecked("paul", cancel());

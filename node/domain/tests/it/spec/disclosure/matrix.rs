@@ -113,8 +113,8 @@ fn has_left(way: Way, asked: &Asked) -> bool {
         Way::Scan => {
             let token = state.token(&asked.world.credential("ana")).unwrap();
             let secret = asked.world.secret(SECRET);
-            let asking = AccessContext::at(token, *now);
-            state.scan_clearance(&asking, &environment(HOME), &secret, &secret.versions[0]).is_some()
+            let context = AccessContext::at(token, *now);
+            state.scan_clearance(&context, &environment(HOME), &secret, &secret.versions[0]).is_some()
         }
         _ => is_recorded(asked),
     }

@@ -92,8 +92,8 @@ pub(super) fn wrap(hash: [u8; 32]) -> Request {
     Box::new(move |world| {
         let payload = world::wrapped_key("value");
         let of = Some((environment(HOME), world.secret(SECRET).id, 1));
-        let wish = WrapSpec { hash, payload, about: format!("secret {HOME}:{SECRET}"), ttl_ms: 60_000, of };
-        break_glass::identity(IdentityCommand::Wrap(wish))(world)
+        let spec = WrapSpec { hash, payload, about: format!("secret {HOME}:{SECRET}"), ttl_ms: 60_000, of };
+        break_glass::identity(IdentityCommand::Wrap(spec))(world)
     })
 }
 

@@ -1,15 +1,15 @@
-//! Alerts are kept until they were delivered, count up when they repeat, and never crowd out memory.
+//! Alerts are kept until they are delivered, are counted when they repeat, and use bounded memory.
 
 use super::*;
 use node_domain::guard::EnvironmentChange;
 use node_domain::{CommandReply, limits};
 
 fn delivered(alert: u64, to: &str) -> Request {
-    upkeep(GuardSystemCommand::Delivered { alert, sink: sink_name(to) })
+    system_command(GuardSystemCommand::Delivered { alert, sink: sink_name(to) })
 }
 
 fn attempted(alert: u64, to: &str) -> Request {
-    upkeep(GuardSystemCommand::Attempted { alert, sink: sink_name(to), error: "connection refused".into() })
+    system_command(GuardSystemCommand::Attempted { alert, sink: sink_name(to), error: "connection refused".into() })
 }
 
 fn newest(world: &World) -> Alert {
@@ -89,7 +89,7 @@ fn ten_denials_within_a_minute_are_a_burst_and_nine_are_not() {
 }
 
 #[test]
-fn strangers_without_a_token_make_a_burst_by_their_address() {
+fn unauthenticated_refusals_raise_a_burst_alert_by_address() {
     let mut world = given([]);
     for _ in 0..10 {
         world = world.when_from("198.51.100.7", "nobody", read("a")).world;
@@ -98,7 +98,7 @@ fn strangers_without_a_token_make_a_burst_by_their_address() {
 }
 
 #[test]
-fn the_first_address_of_a_principal_is_remembered_and_the_next_one_is_told_of() {
+fn the_first_address_of_a_principal_is_recorded_and_a_second_one_raises_an_alert() {
     let world = given([granted("ana", "read", "*"), added("a", 1)]);
     let asked = world.when_from("192.0.2.1", "ana", read("a"));
     let world = asked.recording(["secret.read production a v1 done", "address.seen - ana done"]).world;
@@ -168,7 +168,7 @@ fn only_a_dropped_warning_leaves_a_gap_and_only_up_to_its_own_time() {
     let raise =
         GuardSystemCommand::Raise { kind: AlertKind::Node, severity: Severity::Warning, subject: "a".into(), text: "b".into() };
 
-    let world = given([at_level(EVIDENCE_LEVEL)]).when("nobody", upkeep(raise)).then_is_done();
+    let world = given([at_level(EVIDENCE_LEVEL)]).when("nobody", system_command(raise)).then_is_done();
     let alert = newest(&world).id;
     let raised = newest(&world).last;
     let world = flood(world);
@@ -217,7 +217,7 @@ fn many_alerts_of_one_kind_do_not_drive_out_the_only_one_of_another() {
 }
 
 #[test]
-fn whoever_may_is_told_of_alerts_takes_note_of_them_and_says_where_they_go() {
+fn the_alerts_capability_allows_reading_and_acknowledging_alerts_and_managing_sinks() {
     let world = given([granted("ana", "alerts", "*"), granted("bob", "read", "*")]);
     let world = world.when("ana", sink("chat", Severity::Note)).recording(["sink.put - chat done"]).then_is_done();
     let asked = world.when("ana", test_alert(Severity::Note));
@@ -287,12 +287,12 @@ fn a_routed_sink_gets_only_its_kinds_until_it_is_replaced() {
     assert_eq!(world.state.guard().outbox.kinds_of(&sink_name("tests")), [AlertKind::Seal, AlertKind::Test]);
     let raise =
         GuardSystemCommand::Raise { kind: AlertKind::Seal, severity: Severity::Note, subject: "a".into(), text: "b".into() };
-    let world = world.when("nobody", upkeep(raise.clone())).then_is_done();
+    let world = world.when("nobody", system_command(raise.clone())).then_is_done();
     assert_eq!(owed(&world), ["all", "tests"]);
     let world = world.when("root", guard(GuardCommand::DeleteSink { name: sink_name("tests") })).then_is_done();
     assert!(world.state.guard().outbox.kinds_of(&sink_name("tests")).is_empty());
     let world = world.and(done(sink("security", Severity::Note))).and(later_ms(limits::ALERT_REPEAT_MS));
-    assert_eq!(owed(&world.when("nobody", upkeep(raise)).then_is_done()), ["all", "security"]);
+    assert_eq!(owed(&world.when("nobody", system_command(raise)).then_is_done()), ["all", "security"]);
 }
 
 #[test]
@@ -320,7 +320,7 @@ fn with_sinks() -> World {
 fn raised(world: World, severity: Severity) -> World {
     let raise =
         GuardSystemCommand::Raise { kind: AlertKind::Node, severity, subject: "disk".into(), text: severity.word().into() };
-    world.when("nobody", upkeep(raise)).then_is_done()
+    world.when("nobody", system_command(raise)).then_is_done()
 }
 
 #[test]
@@ -405,6 +405,6 @@ fn a_sink_that_names_violations_gets_their_notes_once_every_node_routes_them() {
             subject: "a".into(),
             text: "b".into(),
         };
-        assert_eq!(owed(&world.when("nobody", upkeep(raise)).then_is_done()).join(" "), expected);
+        assert_eq!(owed(&world.when("nobody", system_command(raise)).then_is_done()).join(" "), expected);
     }
 }

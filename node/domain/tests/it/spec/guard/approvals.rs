@@ -1,4 +1,4 @@
-//! An approval counts for as long as who gave it could give it still.
+//! An approval is valid for as long as the approver could still give it.
 
 use super::promotions::{apply, approve, needing, planned};
 use super::*;
@@ -52,13 +52,13 @@ fn identity(command: IdentityCommand) -> Request {
 }
 
 #[test]
-fn a_user_whose_token_has_ended_could_log_in_again_unless_he_is_disabled() {
+fn an_approval_outlasts_the_token_of_a_user_unless_the_user_is_disabled() {
     let name = || IdentityName::parse("bob").unwrap();
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let grants = Grants { policies: vec![policy("of-bob")], ttl_ms: 60_000, ..Grants::default() };
-    let wish = UserSpec { name: name(), password, grants, requires_totp: false };
+    let spec = UserSpec { name: name(), password, grants, requires_totp: false };
     let (world, id) = approved();
-    let world = world.and(done(identity(IdentityCommand::CreateUser(wish)))).and(done(revoke("bob")));
+    let world = world.and(done(identity(IdentityCommand::CreateUser(spec)))).and(done(revoke("bob")));
     world.clone().when("ana", apply(id)).then_versions([2, 1]);
     world.clone().and(shut_out("bob")).when("ana", apply(id)).then_refuses(&lapsed(id, "bob"));
     world
@@ -68,7 +68,7 @@ fn a_user_whose_token_has_ended_could_log_in_again_unless_he_is_disabled() {
 }
 
 #[test]
-fn one_person_with_two_logins_neither_approves_his_own_plan_nor_counts_twice() {
+fn one_person_with_two_logins_can_neither_self_approve_nor_approve_twice() {
     let own = |id| {
         format!(
             "bob may not approve promotion {id} in production: the requester of a promotion cannot approve it: another \
@@ -87,7 +87,7 @@ fn one_person_with_two_logins_neither_approves_his_own_plan_nor_counts_twice() {
 }
 
 #[test]
-fn nobody_approves_twice_by_a_token_that_he_made_in_another_name() {
+fn an_approver_cannot_approve_again_with_a_token_created_under_another_name() {
     let (world, id) = planned();
     let makes_zoe = || -> Fact { Box::new(|world| world.token_for("bob", "zoe", vec![policy("of-bob")], 0)) };
     let world = world.and(done(needing(2))).and(granted("bob", "tokens", "*")).and(makes_zoe());
@@ -98,21 +98,22 @@ fn nobody_approves_twice_by_a_token_that_he_made_in_another_name() {
     // Nor where that token is gone for a moment.
     let world = world.when("zoe", approve(id)).then_is_done().and(done(revoke("zoe")));
     let world = world.when("bob", approve(id)).then_is_done().and(makes_zoe());
-    let told = format!("promotion {id} is at 1 of 2 approvals (bob approved it but no longer has permission to), not approved");
-    world.when("ana", apply(id)).then_refuses(&told);
+    let expected =
+        format!("promotion {id} is at 1 of 2 approvals (bob approved it but no longer has permission to), not approved");
+    world.when("ana", apply(id)).then_refuses(&expected);
 }
 
 #[test]
-fn nobody_approves_twice_as_a_user_that_he_made() {
+fn an_approver_cannot_approve_again_as_a_user_they_created() {
     let name = || IdentityName::parse("zed").unwrap();
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let grants = Grants { policies: vec![policy("of-bob")], ttl_ms: 60_000, ..Grants::default() };
-    let wish = UserSpec { name: name(), password, grants, requires_totp: false };
+    let spec = UserSpec { name: name(), password, grants, requires_totp: false };
     let (world, id) = planned();
     let world = world.and(done(needing(2))).and(granted("bob", "identities", "*"));
-    let world = world.when("bob", identity(IdentityCommand::CreateUser(wish))).then_is_done();
+    let world = world.when("bob", identity(IdentityCommand::CreateUser(spec))).then_is_done();
     let logs_in: Request = Box::new(move |world| {
-        let token = world.draw_hash();
+        let token = world.next_token_hash();
         let credential = world.state.identity().user(&name()).unwrap().credential;
         world.hold("zed", token);
         let login = PasswordLogin { user: name(), credential, password_fits: true, factor: SecondFactor::None, token };
@@ -134,9 +135,9 @@ fn two_approvals_by_what_may_be_the_same_person_raise_an_alert() {
         world.token_for("bob", who, vec![policy("of-bob")], 0);
     }
     let world = world.when("zoe", approve(id)).when("yan", approve(id)).then_is_done();
-    let told = format!(
+    let expected = format!(
         "zoe and yan approved promotion {id} to production, and bob created the tokens of both: check that they are two \
          different people"
     );
-    assert!(world.state.guard().outbox.alerts().any(|alert| alert.text == told));
+    assert!(world.state.guard().outbox.alerts().any(|alert| alert.text == expected));
 }

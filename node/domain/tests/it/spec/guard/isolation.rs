@@ -1,4 +1,4 @@
-//! Walls: who has business in one environment only and asks for something of another is told no, recorded and reported.
+//! Environment isolation: a request to an environment from a caller who has access only to another is denied, recorded and alerted.
 
 use super::*;
 
@@ -12,7 +12,7 @@ fn violated(words: &'static str, request: Request) -> Asked {
 }
 
 #[test]
-fn asking_for_a_secret_of_an_environment_one_has_nothing_to_do_with_is_a_violation_and_an_alert() {
+fn reading_from_an_environment_without_any_access_is_a_violation_and_raises_an_alert() {
     let asked = violated("read list", read("db/other"))
         .then_denies("ana has no business in production (db/other): this attempt is recorded as a violation")
         .recording(["secret.read production db/other violation", "alert.raise - ana in production done"])
@@ -22,12 +22,12 @@ fn asking_for_a_secret_of_an_environment_one_has_nothing_to_do_with_is_a_violati
 
 #[test]
 fn a_violation_points_to_the_secret_of_the_callers_own_environment_and_never_tells_whether_the_other_exists() {
-    let told = "ana has no business in production (db/password): this attempt is recorded as a violation: the one for staging is \
+    let expected = "ana has no business in production (db/password): this attempt is recorded as a violation: the one for staging is \
                 staging:db/password";
-    let asked = violated("read", read("db/password")).then_denies(told);
+    let asked = violated("read", read("db/password")).then_denies(expected);
     // The same words when it does exist there.
-    asked.and(added("db/password", 1)).when("ana", read("db/password")).then_denies(told);
-    // No pointer for who may not read it there either, and none where nothing stands.
+    asked.and(added("db/password", 1)).when("ana", read("db/password")).then_denies(expected);
+    // There is no hint if the caller may not read the secret in their own environment either, or if it does not exist there.
     violated("list", read("db/password"))
         .then_denies("ana has no business in production (db/password): this attempt is recorded as a violation");
     violated("read", read("db/secret"))
@@ -35,7 +35,7 @@ fn a_violation_points_to_the_secret_of_the_callers_own_environment_and_never_tel
 }
 
 #[test]
-fn every_way_of_asking_is_a_violation() {
+fn every_kind_of_request_to_an_isolated_environment_is_a_violation() {
     type Case = fn() -> Request;
     let cases: [Case; 16] = [
         || read("db/password"),
@@ -73,7 +73,7 @@ fn reads_of_many_secrets_raise_one_alert() {
 }
 
 #[test]
-fn whoever_has_some_business_there_is_only_denied() {
+fn a_caller_with_some_access_to_the_environment_is_denied_without_a_violation() {
     for facts in [
         [granted_in("staging", "ana", "read", "*"), granted_in("production", "ana", "list", "web/*")],
         [granted_in("staging", "ana", "read", "*"), granted("ana", "read", "web/*")],
@@ -104,7 +104,7 @@ fn a_read_where_one_may_only_list_gets_the_pointer_and_a_note_but_another_folder
 }
 
 #[test]
-fn whoever_has_business_nowhere_or_in_the_system_alone_is_only_denied() {
+fn a_caller_with_access_to_no_environment_is_denied_without_a_violation() {
     given([granted("ana", "tokens audit", "*")])
         .when("ana", read("db/password"))
         .then_denies("ana may not read db/password in production: no rule allows it");
@@ -118,8 +118,8 @@ fn a_name_that_no_environment_has_is_no_violation() {
 }
 
 #[test]
-fn what_a_door_found_to_be_denied_is_a_violation_too() {
-    let refused_at_the_door: Request = Box::new(|_| Command::Malformed {
+fn a_denial_in_the_api_layer_is_also_a_violation() {
+    let denied_by_api: Request = Box::new(|_| Command::Malformed {
         operation: node_domain::operation::Operation::SecretPatch,
         environment: "production".into(),
         subject: "db/password".into(),
@@ -131,7 +131,7 @@ fn what_a_door_found_to_be_denied_is_a_violation_too() {
             why: "no rule allows it".into(),
         },
     });
-    violated("read", refused_at_the_door)
+    violated("read", denied_by_api)
         .recording(["secret.patch production db/password violation", "alert.raise - ana in production done"]);
 }
 

@@ -21,7 +21,7 @@ pub(super) fn guard(command: GuardCommand) -> Request {
     Box::new(move |_| Command::Guard(Box::new(command)))
 }
 
-pub(super) fn upkeep(command: GuardSystemCommand) -> Request {
+pub(super) fn system_command(command: GuardSystemCommand) -> Request {
     Box::new(move |_| Command::System(Box::new(SystemCommand::Guard(command))))
 }
 

@@ -1,4 +1,4 @@
-//! Values cross from one environment to another by a plan that somebody else approved, all of them or none.
+//! A promotion copies values between environments atomically, following a plan that another person approved.
 
 use super::*;
 use node_domain::command::TokenSpec;
@@ -131,7 +131,7 @@ fn a_plan_that_a_rule_refuses_is_recorded_as_reads_of_all_up_to_the_one_refused(
 }
 
 #[test]
-fn whoever_lost_the_right_to_a_promotion_is_not_shown_it_by_approving_it_again() {
+fn retrying_an_approval_does_not_reveal_the_promotion_after_permission_is_lost() {
     let (world, id) = planned();
     let world = world.when_under(1, 1, "bob", approve(id)).when_under(1, 1, "bob", approve(id)).then_is_done();
     let asked = world.and(denied("bob", "approve", "*")).when_under(1, 1, "bob", approve(id));
@@ -139,7 +139,7 @@ fn whoever_lost_the_right_to_a_promotion_is_not_shown_it_by_approving_it_again()
 }
 
 #[test]
-fn nobody_fills_the_room_of_all_with_plans_nor_asks_for_the_same_twice() {
+fn one_requester_can_neither_exhaust_the_promotion_limit_nor_repeat_a_plan() {
     let to = |target: &'static str| plan(vec![("app/db", target)].leak());
     let mut world = world().when("ana", to("app/db")).then_is_done();
     let id = world.state.guard().promotions.plans().next().unwrap().id;
@@ -156,14 +156,14 @@ fn nobody_approves_a_plan_of_their_own_with_whatever_token() {
     let world = world().and(granted_in("production", "ana", "approve", "app/*"));
     let asked = world.when("ana", plan(&[("app/db", "app/db")]));
     let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
-    let told = format!(
+    let expected = format!(
         "ana may not approve promotion {id} in production: the requester of a promotion cannot approve it: another principal must"
     );
-    let world = asked.when("ana", approve(id)).then_denies(&told).world;
+    let world = asked.when("ana", approve(id)).then_denies(&expected).world;
     // Another token of the same principal is the same principal.
     let mut world = world;
     world.token_for("root", "ana", vec![policy("of-ana")], 0);
-    world.when("ana", approve(id)).then_denies(&told);
+    world.when("ana", approve(id)).then_denies(&expected);
 }
 
 /// Ana makes a token for `zoe`, who may what ana may.
@@ -173,8 +173,8 @@ fn with_zoe() -> World {
 }
 
 #[test]
-fn whoever_made_the_token_that_asked_does_not_approve_even_when_that_token_is_gone() {
-    let told = |id, who| {
+fn the_creator_of_the_requesting_token_cannot_approve_even_after_it_is_revoked() {
+    let expected = |id, who| {
         format!(
             "{who} may not approve promotion {id} in production: the creator of the token that requested a promotion cannot \
              approve it: another principal must"
@@ -183,15 +183,15 @@ fn whoever_made_the_token_that_asked_does_not_approve_even_when_that_token_is_go
     let asked = with_zoe().when("zoe", plan(&[("app/db", "app/db")]));
     let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
     // Ana made zoe's token, and root made ana's.
-    let world = asked.when("ana", approve(id)).then_denies(&told(id, "ana")).world;
-    let world = world.when("root", approve(id)).then_denies(&told(id, "root")).world;
+    let world = asked.when("ana", approve(id)).then_denies(&expected(id, "ana")).world;
+    let world = world.when("root", approve(id)).then_denies(&expected(id, "root")).world;
     let world = world.when("ana", revoke("zoe")).then_is_done();
-    let world = world.when("ana", approve(id)).then_denies(&told(id, "ana")).world;
+    let world = world.when("ana", approve(id)).then_denies(&expected(id, "ana")).world;
     world.when("bob", approve(id)).recording([&format!("promotion.approve production promotion v{id} done")]);
 }
 
 #[test]
-fn whoever_asked_does_not_approve_by_a_token_made_for_another_name() {
+fn the_requester_cannot_approve_with_a_token_created_under_another_name() {
     let asked = with_zoe().when("ana", plan(&[("app/db", "app/db")]));
     let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
     asked.when("zoe", approve(id)).then_denies(&format!(
@@ -201,17 +201,17 @@ fn whoever_asked_does_not_approve_by_a_token_made_for_another_name() {
 }
 
 #[test]
-fn whoever_asked_does_not_approve_as_a_user_that_he_made() {
+fn the_requester_cannot_approve_as_a_user_they_created() {
     use node_domain::identity::{Grants, IdentityCommand, LoginCommand, PasswordHash, PasswordLogin, SecondFactor, UserSpec};
     let name = || node_domain::ids::IdentityName::parse("zed").unwrap();
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let grants = Grants { policies: vec![policy("of-ana")], ttl_ms: 60_000, ..Grants::default() };
-    let wish = UserSpec { name: name(), password, grants, requires_totp: false };
+    let spec = UserSpec { name: name(), password, grants, requires_totp: false };
     let world = world().and(granted_in("production", "ana", "approve", "app/*")).and(granted("ana", "identities", "*"));
-    let create: Request = Box::new(move |_| Command::Identity(Box::new(IdentityCommand::CreateUser(wish))));
+    let create: Request = Box::new(move |_| Command::Identity(Box::new(IdentityCommand::CreateUser(spec))));
     let world = world.when("ana", create).then_is_done();
     let log_in: Request = Box::new(move |world| {
-        let token = world.draw_hash();
+        let token = world.next_token_hash();
         let credential = world.state.identity().user(&name()).unwrap().credential;
         world.hold("zed", token);
         let login = PasswordLogin { user: name(), credential, password_fits: true, factor: SecondFactor::None, token };
@@ -232,9 +232,9 @@ fn an_approval_by_what_may_be_the_same_person_raises_an_alert() {
     // Also where her token is not the parent of yan's.
     for orphan in [false, true] {
         let yan: Request = Box::new(move |world| {
-            let wish = TokenSpec::plain(world.draw_hash(), principal("yan"), vec![policy("of-ana")], 60_000);
-            world.hold("yan", wish.hash);
-            Command::CreateToken(Box::new(TokenSpec { orphan, ..wish }))
+            let spec = TokenSpec::plain(world.next_token_hash(), principal("yan"), vec![policy("of-ana")], 60_000);
+            world.hold("yan", spec.hash);
+            Command::CreateToken(Box::new(TokenSpec { orphan, ..spec }))
         });
         let asked = world.clone().when("ana", yan).when("zoe", plan(&[("app/db", "app/db")]));
         let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
@@ -274,7 +274,7 @@ fn a_plan_without_enough_approvals_is_not_applied_and_nobody_counts_twice() {
 }
 
 #[test]
-fn a_plan_whose_source_or_target_has_moved_is_refused_with_both_versions() {
+fn a_plan_with_a_changed_source_or_target_is_refused_with_both_versions() {
     let (world, id) = planned();
     let stale_source = world.when("bob", approve(id)).and(added_in("staging", "app/db", 3)).when("ana", apply(id));
     stale_source.then_refuses("staging:app/db is at v3, not v2");
@@ -340,7 +340,7 @@ fn the_right_to_promote_is_no_right_to_read() {
 }
 
 #[test]
-fn nobody_carries_a_value_to_where_he_reads_it_from_where_he_does_not() {
+fn promoting_a_value_requires_read_permission_on_its_source() {
     let down: Request = Box::new(|_| {
         let at = path("app/db");
         let difference = Difference::default();
@@ -355,7 +355,7 @@ fn nobody_carries_a_value_to_where_he_reads_it_from_where_he_does_not() {
 }
 
 #[test]
-fn whoever_applies_a_plan_of_somebody_else_reads_its_source_too() {
+fn applying_the_plan_of_another_user_requires_read_permission_on_its_source() {
     let (world, id) = planned();
     let world = world.and(granted_in("staging", "dan", "promote", "*")).and(granted_in("production", "dan", "promote", "*"));
     world
@@ -383,23 +383,23 @@ fn found(kind: DifferenceKind) -> Request {
 }
 
 #[test]
-fn whoever_does_not_read_the_target_learns_nothing_of_its_value_and_it_is_a_read() {
-    let told = |world: &World| world.state.guard().promotions.plans().next_back().unwrap().items[0].difference.clone();
+fn a_plan_reveals_the_target_value_only_with_read_permission_and_is_recorded_as_a_read() {
+    let difference_of = |world: &World| world.state.guard().promotions.plans().next_back().unwrap().items[0].difference.clone();
     let asked = world().when("ana", found(DifferenceKind::Changed));
     let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
     let planned = format!("promotion.plan production promotion v{id} done");
     let asked = asked.recording([&planned, &planned, "secret.read production app/db v1 done"]).by("ana");
-    assert_eq!(told(&asked.world), Difference { kind: DifferenceKind::Changed, from_bytes: 7, ..Difference::default() });
+    assert_eq!(difference_of(&asked.world), Difference { kind: DifferenceKind::Changed, from_bytes: 7, ..Difference::default() });
     // Asking again with another guess about the same versions is the same plan.
     let words = format!("the same plan of ana, promotion {id}, exists already");
     let world = asked.when("ana", found(DifferenceKind::Changed)).then_refuses(&words).world;
     let world = world.and(granted_in("production", "ana", "read", "app/*"));
     let world = world.when("ana", found(DifferenceKind::Changed)).then_is_done();
-    assert_eq!((told(&world).to_bytes, told(&world).changed), (9, vec!["password".to_owned()]));
+    assert_eq!((difference_of(&world).to_bytes, difference_of(&world).changed), (9, vec!["password".to_owned()]));
 }
 
 #[test]
-fn who_promotes_without_reading_is_told_no_more_of_the_plans_of_others() {
+fn promote_without_read_permission_does_not_reveal_differences_in_the_plans_of_others() {
     let world = world().and(granted_in("production", "ana", "read", "app/*"));
     let world =
         world.and(granted_in("production", "dan", "promote", "*")).and(granted_in("production", "erin", "promote read", "*"));
@@ -407,25 +407,25 @@ fn who_promotes_without_reading_is_told_no_more_of_the_plans_of_others() {
     let plan = world.state.guard().promotions.plans().next().unwrap();
     let sees = |who: &str| {
         let token = world.state.token(&world.credential(who)).unwrap();
-        let asking = node_domain::policy::AccessContext::at(token, world.now);
-        assert!(world.state.may_see_promotion(&asking, plan), "{who}");
-        world.state.may_see_difference(&asking, plan, &plan.items[0])
+        let context = node_domain::policy::AccessContext::at(token, world.now);
+        assert!(world.state.may_see_promotion(&context, plan), "{who}");
+        world.state.may_see_difference(&context, plan, &plan.items[0])
     };
     assert_eq!(["ana", "bob", "erin", "dan"].map(sees), [true, true, true, false]);
 }
 
 #[test]
-fn whoever_has_nothing_to_do_with_a_plan_is_told_that_there_is_none() {
+fn a_plan_appears_not_to_exist_to_an_unrelated_caller() {
     let (world, id) = planned();
     let world = world.and(granted("dan", "read list", "*"));
-    let told = format!("promotion {id} does not exist");
+    let expected = format!("promotion {id} does not exist");
     world
         .when("dan", guard(GuardCommand::ReadPromotion { id }))
-        .then_refuses(&told)
+        .then_refuses(&expected)
         .when("dan", approve(id))
-        .then_refuses(&told)
+        .then_refuses(&expected)
         .when("dan", apply(id))
-        .then_refuses(&told)
+        .then_refuses(&expected)
         .when("bob", guard(GuardCommand::ReadPromotion { id }))
         .recording([&format!("promotion.read production promotion-{id} done")]);
 }
@@ -522,7 +522,7 @@ fn a_plan_that_cannot_be_right_is_refused() {
 }
 
 #[test]
-fn promotions_are_bounded_and_those_that_are_over_make_room() {
+fn promotions_are_bounded_and_finished_ones_are_evicted() {
     let mut world = world();
     let names = (0..limits::PROMOTIONS_MAX / limits::OWN_PROMOTIONS_MAX).map(|number| &*format!("p{number}").leak());
     for name in names {
@@ -590,8 +590,8 @@ fn a_plan_that_needs_approval_notifies_people_and_pages_nobody() {
     assert_eq!(notified(upgraded.clone()), ["chat", "opted-in"]);
     let newest = upgraded.clone().and(members::all_understand(node_domain::operation::APPROVALS_LEVEL));
     let newest = newest.and(pager("outcomes", vec![AlertKind::ApprovalOutcome]));
-    let told = newest.state.guard().outbox.sinks_for(AlertKind::ApprovalOutcome, Severity::Note);
-    assert_eq!(told.map(|sink| sink.name.to_string()).collect::<Vec<_>>(), ["outcomes"]);
+    let sinks = newest.state.guard().outbox.sinks_for(AlertKind::ApprovalOutcome, Severity::Note);
+    assert_eq!(sinks.map(|sink| sink.name.to_string()).collect::<Vec<_>>(), ["outcomes"]);
     assert!(notified(upgraded.and(done(needing(0)))).is_empty());
 }
 

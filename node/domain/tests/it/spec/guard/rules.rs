@@ -65,8 +65,8 @@ fn a_value_that_breaks_a_rule_is_refused_recorded_and_reported_without_a_word_of
 fn a_value_checked_by_older_rules_or_for_another_type_is_checked_again() {
     let world = given([done(put_rule(rule("strong")))]);
     let changed = world.state.guard().rules.changed();
-    let told = format!("the rules for a have changed at record {}: try again", changed.0);
-    let world = world.when("root", put("a")).then_refuses(&told).world;
+    let expected = format!("the rules for a have changed at record {}: try again", changed.0);
+    let world = world.when("root", put("a")).then_refuses(&expected).world;
     let older: Request = Box::new(|world| {
         let sealed = world.seal("value");
         let mut sealed = checked(world, sealed, SecretType::Generic, None);
@@ -76,7 +76,7 @@ fn a_value_checked_by_older_rules_or_for_another_type_is_checked_again() {
         let about = Default::default();
         Command::Put { environment, path, sealed, expect: None, about, patch: false }
     });
-    let world = world.when("root", older).then_refuses(&told).world;
+    let world = world.when("root", older).then_refuses(&expected).world;
     let other_type: Request = Box::new(|world| {
         let sealed = world.seal("value");
         let sealed = checked(world, sealed, SecretType::Generic, None);
@@ -85,18 +85,18 @@ fn a_value_checked_by_older_rules_or_for_another_type_is_checked_again() {
         let about = of_type(SecretType::Password);
         Command::Put { environment, path, sealed, expect: None, about, patch: false }
     });
-    world.when("root", other_type).then_refuses(&told);
+    world.when("root", other_type).then_refuses(&expected);
 }
 
 #[test]
-fn what_a_door_found_is_told_to_those_alone_who_may_write() {
+fn a_failed_value_check_is_revealed_only_to_callers_who_may_write() {
     given([done(put_rule(rule("strong"))), granted("ana", "read", "*")])
         .when("ana", put_checked("production", "a", 1, Some("strong")))
         .then_denies("ana may not write a in production: no rule allows it");
 }
 
 #[test]
-fn what_the_door_found_does_not_travel_beyond_the_decision() {
+fn the_result_of_a_value_check_is_not_stored_in_the_event() {
     let asked = given([done(put_rule(rule("strong")))]).when("root", put_checked("production", "a", 1, None));
     let added = asked.decision.events.iter().find_map(|event| match event {
         node_domain::Event::SecretVersionAdded { sealed, .. } => Some(sealed.clone()),
@@ -106,7 +106,7 @@ fn what_the_door_found_does_not_travel_beyond_the_decision() {
 }
 
 #[test]
-fn a_longest_validity_is_held_against_what_the_type_or_the_caller_says() {
+fn the_maximum_ttl_of_a_rule_applies_to_default_and_requested_ttls() {
     let short = ValueRule { ttl_ms_max: Some(DAY_MS), ..rule("short") };
     let put_for = |ttl_ms: u64| -> Request {
         Box::new(move |world| {
@@ -118,12 +118,12 @@ fn a_longest_validity_is_held_against_what_the_type_or_the_caller_says() {
             Command::Put { environment, path, sealed, expect: None, about, patch: false }
         })
     };
-    let told = "rule short refuses the value of a in production: a version may be valid for 1d at most";
+    let expected = "rule short refuses the value of a in production: a version may be valid for 1d at most";
     given([done(put_rule(short))])
         .when("root", put_checked("production", "a", 1, None))
-        .then_refuses(told)
+        .then_refuses(expected)
         .when("root", put_for(DAY_MS + 1))
-        .then_refuses(told)
+        .then_refuses(expected)
         .when("root", put_for(DAY_MS))
         .then_writes(1);
 }
@@ -133,17 +133,17 @@ fn a_value_of_another_environment_is_refused_reported_or_allowed_as_the_rule_say
     let with = |reuse| ValueRule { reuse, environment: Some(environment("production")), ..rule("own") };
     let world = given([done(put_rule(with(Reuse::Refuse)))]);
     let world = world.when("root", put_checked("staging", "a", 7, None)).then_is_done();
-    let told = "rule own refuses the value of b in production: the value is used in another environment too";
-    let asked = world.when("root", put_checked("production", "b", 7, None)).then_refuses(told);
-    // The same value twice in one environment is nobody's concern, nor is another value.
+    let expected = "rule own refuses the value of b in production: the value is used in another environment too";
+    let asked = world.when("root", put_checked("production", "b", 7, None)).then_refuses(expected);
+    // The rule allows the same value twice in one environment, and it allows a different value.
     let asked = asked.when("root", put_checked("staging", "c", 7, None)).then_writes(1);
     let asked = asked.when("root", put_checked("production", "b", 8, None)).then_writes(1);
     let world = asked.world.and(done(put_rule(with(Reuse::Alert))));
     let asked = world.when("root", put_checked("production", "b", 7, None)).then_writes(2);
     assert_eq!(alerts(&asked.world), ["governance note root: rule own ×1", "governance warning production:b ×1"]);
     let found = asked.world.secret("b");
-    let elsewhere = asked.world.state.reused_in(&environment("production"), found.versions.last().unwrap());
-    assert_eq!(elsewhere, Some(&environment("staging")));
+    let reused_in = asked.world.state.reused_in(&environment("production"), found.versions.last().unwrap());
+    assert_eq!(reused_in, Some(&environment("staging")));
 }
 
 #[test]
@@ -157,7 +157,7 @@ fn secrets_of_an_environment_with_the_same_value_are_found() {
 }
 
 #[test]
-fn nobody_learns_by_a_rotation_that_he_guessed_the_value_of_another_secret() {
+fn a_rotation_does_not_confirm_a_guess_of_the_value_of_another_secret() {
     let world = given([granted("eve", "create read", "eve/*"), granted("ana", "create read", "*")]);
     let puts = [("root", "db/orders"), ("eve", "eve/guess"), ("ana", "web/orders")];
     let world =
@@ -259,7 +259,7 @@ pub(crate) fn retype_held(broken: Option<&'static str>) -> Request {
 }
 
 #[test]
-fn what_is_moved_under_a_rule_is_held_against_it() {
+fn a_secret_moved_under_a_rule_is_checked_against_it() {
     let world = given([added("app/db", 1), done(put_rule(rule("strong")))]);
     let asked = world.when("root", rename("app/db", "db/main"));
     assert!(matches!(asked.rejection(), node_domain::Rejection::RulesMoved { .. }), "nobody has looked at it");
@@ -271,7 +271,7 @@ fn what_is_moved_under_a_rule_is_held_against_it() {
 }
 
 #[test]
-fn what_is_hidden_is_held_against_the_rules_where_it_goes_and_what_was_destroyed_is_not() {
+fn a_move_checks_soft_deleted_versions_against_the_rules_but_not_destroyed_ones() {
     let world = given([added("app/db", 1), done(put_rule(rule("strong"))), done(delete("app/db"))]);
     world
         .when("root", move_held("db/main", Some("strong")))
@@ -282,7 +282,7 @@ fn what_is_hidden_is_held_against_the_rules_where_it_goes_and_what_was_destroyed
 }
 
 #[test]
-fn a_value_of_another_type_is_held_against_the_rules_for_it() {
+fn changing_the_type_of_a_secret_checks_the_rules_for_the_new_type() {
     given([added("app/db", 1), done(put_rule(rule("strong")))])
         .when("root", retype_held(Some("strong")))
         .then_refuses("rule strong refuses the value of app/db in production: the value must contain a digit")
@@ -315,7 +315,7 @@ pub(crate) fn rollback_checked(broken: Option<&'static str>) -> Request {
 }
 
 #[test]
-fn whoever_has_a_rule_look_into_a_value_may_read_it_and_it_stands_in_the_journal() {
+fn triggering_a_rule_that_inspects_a_value_requires_read_permission_and_is_recorded() {
     let world = || {
         given([
             added("app/db", 1),
@@ -324,23 +324,23 @@ fn whoever_has_a_rule_look_into_a_value_may_read_it_and_it_stands_in_the_journal
             granted("ana", "metadata update create delete read", "*"),
         ])
     };
-    let told =
+    let expected =
         "eve may not read app/db in production: no rule allows it, and the value rule strong inspects the value stored there";
     for broken in [None, Some("strong")] {
         world()
             .when("eve", retype_held(broken))
-            .then_denies(told)
+            .then_denies(expected)
             .when("eve", patch_checked(broken))
-            .then_denies(told)
+            .then_denies(expected)
             .when("eve", rollback_checked(broken))
-            .then_denies(told);
+            .then_denies(expected);
     }
     let read = "secret.read production app/db v1 done";
     world().when("ana", retype_held(None)).recording([read, "secret.set-metadata production app/db done"]);
     world().when("ana", patch_checked(None)).recording([read, "secret.patch production app/db v2 done"]);
     world().when("ana", rollback_checked(None)).recording([read, "secret.rollback production app/db v2 done"]);
     world().when("ana", move_held("db/main", None)).recording([read, "secret.move production app/db done"]);
-    // A refusal tells something of the value too.
+    // A refusal also reveals something about the value.
     let alert = "alert.raise - ana: rule strong done";
     let refused = |request, word: &str| {
         world().when("ana", request).recording([&format!("secret.{word} production app/db refused"), read, alert]);

@@ -1,4 +1,4 @@
-//! Issuers and certificate roles that let in more people than were meant: who makes one is warned.
+//! Creating an issuer or certificate role that admits more people than intended causes a warning.
 
 use super::*;
 use node_domain::identity::{CertRole, Issuer, IssuerKeys, NONCE, NameGlob, OIDC_ONLY};
@@ -21,9 +21,9 @@ fn issuer(url: &str, claims: &[&str]) -> Issuer {
 }
 
 #[test]
-fn a_binding_that_strangers_fit_is_warned_of() {
+fn a_binding_that_matches_unrelated_accounts_causes_a_warning() {
     let github = "https://token.actions.githubusercontent.com";
-    let strangers = [
+    let too_broad = [
         (github, vec![]),
         (github, vec!["ref"]),
         (github, vec!["environment", "actor", "job_workflow_ref"]),
@@ -33,7 +33,7 @@ fn a_binding_that_strangers_fit_is_warned_of() {
         ("https://issuer.example.org", vec!["aud"]),
         ("https://kubernetes.default.svc", vec!["/kubernetes.io/serviceaccount/name"]),
     ];
-    for (url, claims) in strangers {
+    for (url, claims) in too_broad {
         assert_eq!(issuer(url, &claims).warnings().len(), 1, "{url} {claims:?}");
     }
     let meant = [

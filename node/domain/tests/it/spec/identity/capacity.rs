@@ -75,8 +75,8 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         create: |world, number| {
             let hash = hash_of(number);
             let payload = vec![0; 4096].into();
-            let wish = WrapSpec { hash, payload, about: String::new(), ttl_ms: 60_000, of: None };
-            world.establish_all([asks(IdentityCommand::Wrap(wish))]);
+            let spec = WrapSpec { hash, payload, about: String::new(), ttl_ms: 60_000, of: None };
+            world.establish_all([asks(IdentityCommand::Wrap(spec))]);
         },
         delete: |world, _| later_ms(60_000)(world),
     },

@@ -17,7 +17,7 @@ fn kept_by(world: &World, who: &str) -> Vec<String> {
 }
 
 #[test]
-fn everybody_with_a_token_has_a_place_of_his_own_that_goes_with_it() {
+fn each_token_has_a_private_cubbyhole_that_is_deleted_with_it() {
     let world = given([risen(), holds_token("ana", &["root"], 0), holds_token("bob", &["root"], 0)]);
     let asked = world.when("ana", keeps("note", 1)).recording(["cubbyhole.write - note done"]);
     let world = asked.when("ana", keeps("a/b", 1)).then_is_done().when("bob", keeps("note", 2)).then_is_done();

@@ -38,10 +38,10 @@ fn directory() -> World {
     roles.into_iter().fold(world, World::and)
 }
 
-/// The directory has taken the password of `name`. The door names roles that may be about him.
+/// A login of `name`, whose password the directory has accepted. The API lists the roles that may apply to the user.
 fn logs_in_at(issuer: &'static str, name: &'static str, roles: &'static [&'static str]) -> Request {
     Box::new(move |world| {
-        let token = world.draw_hash();
+        let token = world.next_token_hash();
         world.hold(name, token);
         let version = world.state.identity().issuer(&called(issuer)).map_or(0, |issuer| issuer.version);
         let expires = world.now.plus_ms(30_000).as_clock_time();
@@ -53,7 +53,7 @@ fn logs_in_at(issuer: &'static str, name: &'static str, roles: &'static [&'stati
 }
 
 #[test]
-fn somebody_has_the_policies_of_his_directory_of_his_groups_and_his_own() {
+fn a_user_gets_the_policies_of_the_directory_their_groups_and_their_user_entry() {
     let named = &["ldap.groups.ops", "ldap.groups.admin", "ldap.users.ana", "corp.groups.ops", "ldap.groups.gone"];
     for (name, policies) in [("ana", &["staff", "ops", "hers"][..]), ("bob", &["staff", "ops"])] {
         let world = directory().when("nobody", logs_in_at("ldap.people", name, named)).then_is_done();
@@ -75,7 +75,7 @@ fn nobody_logs_in_by_a_directory_before_every_member_reads_that() {
 }
 
 #[test]
-fn nobody_takes_off_what_a_group_of_his_directory_denies_him() {
+fn a_user_cannot_remove_a_denial_that_comes_from_their_directory_group() {
     let denial = Rule { deny: true, ..rule("read", "a") };
     let world = directory().and(done(put_policy("no-a", vec![denial])));
     let world = world.and(done(put_policy("keepers", vec![rule("identities", "*")])));
@@ -91,24 +91,24 @@ fn nobody_takes_off_what_a_group_of_his_directory_denies_him() {
 }
 
 #[test]
-fn nobody_writes_what_a_group_of_his_directory_may_give_him() {
+fn a_user_cannot_write_a_policy_that_a_directory_group_may_grant_them() {
     let writers = done(put_policy("writers", vec![rule("policies", "*")]));
     let world = directory().and(writers).and(holds_token("boss", &["writers"], 0)).and(are_one(["boss", "jwt/ldap.people/ana"]));
     let widens = |name| put_policy(name, vec![rule("read update", "*")]);
-    let told = |name: &str, why: &str| format!("boss may not write policy {name} in the system: {why}");
+    let expected = |name: &str, why: &str| format!("boss may not write policy {name} in the system: {why}");
     let unknown =
         "one of your LDAP groups may grant it to you: log in through LDAP again, or ask another administrator to change it";
-    let world = world.when("boss", widens("admin")).then_denies(&told("admin", unknown)).world;
+    let world = world.when("boss", widens("admin")).then_denies(&expected("admin", unknown)).world;
     // Her login tells which groups she is in.
     let named = &["ldap.groups.ops", "ldap.groups.admin"];
     let world = world.when("nobody", logs_in_at("ldap.people", "ana", named)).then_is_done();
     let held =
         "it is held by a token with your name, or by a parent or child of your token: another administrator must change it";
-    let world = world.when("boss", widens("ops")).then_denies(&told("ops", held)).world;
+    let world = world.when("boss", widens("ops")).then_denies(&expected("ops", held)).world;
     let world = world.when("boss", widens("admin")).then_versions([2]).world;
     // She may be in this one, which had no role then.
     let world = world.and(role("ldap.groups.dev", "ldap", Some((GROUPS, "dev")), "admin"));
-    world.when("boss", widens("admin")).then_denies(&told("admin", unknown));
+    world.when("boss", widens("admin")).then_denies(&expected("admin", unknown));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Entities and groups: what their policies add to the tokens of logins, and who may say so.
+//! Entities and groups: what their policies add to the tokens of logins, and who may change them.
 
 use super::mounts::{JWT, issuer, settings};
 use super::*;
@@ -169,7 +169,7 @@ fn policies_of_an_entity_and_of_all_groups_above_it_count_at_once() {
 }
 
 #[test]
-fn whoever_is_disabled_is_neither_let_in_nor_listened_to() {
+fn a_disabled_entity_can_neither_log_in_nor_use_its_tokens() {
     let world = with_ana().and(done(puts(1, disabled())));
     let world = world.when("ana", read("a")).then_is_not_authenticated().world;
     let world = world.when("nobody", with_password("ana")).then_denies(NOT_LOGGED_IN).world;
@@ -178,14 +178,14 @@ fn whoever_is_disabled_is_neither_let_in_nor_listened_to() {
 }
 
 #[test]
-fn what_somebody_was_given_counts_no_more_once_his_entity_is_disabled() {
-    let world = with_ana().and(done(puts(1, entity(&["writers"])))).and(done(ssh::put_door())).and(leases::with_role(None));
+fn issued_credentials_become_invalid_when_their_entity_is_disabled() {
+    let world = with_ana().and(done(puts(1, entity(&["writers"])))).and(done(ssh::put_otp_role())).and(leases::with_role(None));
     let world = world.when("ana", ssh::create_password()).then_is_done();
     let world = world.when("ana", leases::ask(leases::create())).then_is_done();
     let lease = world.state.areas().leases.all().next().unwrap().name.clone();
     let expire = || -> Request {
         let over = LeasesSystemCommand::Expire { environment: environment(HOME), lease: lease.clone() };
-        Box::new(move |_| leases::upkeep(over))
+        Box::new(move |_| leases::system_command(over))
     };
     let asked = world.when("nobody", expire()).then_refuses(&format!("lease {lease} is at active, not over"));
     let asked = asked.and(done(puts(1, disabled()))).when("nobody", ssh::log_in_once());
@@ -194,12 +194,12 @@ fn what_somebody_was_given_counts_no_more_once_his_entity_is_disabled() {
 }
 
 #[test]
-fn nobody_gives_by_an_entity_what_he_has_not_himself() {
+fn a_caller_cannot_give_an_entity_a_policy_they_do_not_hold() {
     let world = with_ana().and(granted("ida", "identities", "*"));
     let refused = "ida may not grant policy writers in the system: only the holder of a policy may grant it";
     let world = world.when("ida", puts(1, entity(&["writers"]))).then_denies(refused).world;
     let world = world.when("root", puts(1, entity(&["writers"]))).then_is_done();
-    // Nor does she let herself in as somebody who has more.
+    // Nor can she set the password of a user with more permissions.
     let change = IdentityCommand::SetPassword(node_domain::identity::PasswordChange {
         name: called("ana"),
         password: hashed(2),
@@ -221,7 +221,7 @@ fn puts_role(policies: &[&str]) -> Request {
 }
 
 #[test]
-fn whoever_says_who_logs_in_holds_what_the_entities_of_all_have_whom_others_vouch_for() {
+fn configuring_external_logins_requires_the_policies_of_the_entities_they_can_reach() {
     let world = with_ana().and(done(put_policy("keepers", vec![rule("identities", "*")])));
     let world = world.and(holds_token("ida", &["keepers", "readers"], 0)).and(done(puts(1, entity(&["writers"]))));
     let world = world.when("ida", puts_role(&["readers"])).then_is_done();
@@ -232,25 +232,25 @@ fn whoever_says_who_logs_in_holds_what_the_entities_of_all_have_whom_others_vouc
 }
 
 #[test]
-fn what_the_entity_of_one_denies_is_not_denied_to_all_whom_somebody_lets_in() {
+fn a_denial_on_one_entity_does_not_apply_to_everyone_a_login_role_admits() {
     const BOSS: EntityId = EntityId([6; 16]);
     let denial = Rule { deny: true, ..rule("read", "a") };
     let world = with_ana().and(done(put_policy("keepers", vec![rule("identities", "*")])));
     let world = world.and(done(put_policy("no-a", vec![denial]))).and(holds_token("ida", &["keepers", "readers", "no-a"], 0));
     let world = world.and(done(puts(1, entity(&["no-a"])))).and(done(puts(5, login_at("jwt_1", ANA, "ana", &[]))));
-    let told = "ida may not grant fewer denials than no-a in the system: policy no-a denies ida part of what this would grant: grant \
+    let expected = "ida may not grant fewer denials than no-a in the system: policy no-a denies ida part of what this would grant: grant \
          that policy, too";
-    let world = world.when("ida", puts_role(&["readers"])).then_denies(told).world;
+    let world = world.when("ida", puts_role(&["readers"])).then_denies(expected).world;
     let world = world.when("ida", puts_role(&["readers", "no-a"])).then_is_done();
     let world = world.when("ida", puts_role(&["keepers"])).then_is_done();
-    // She would come as the boss, who reads everything.
+    // She could log in as the boss, who reads everything.
     let boss = Entity { name: "boss".into(), policies: [policy("readers")].into(), ..Entity::default() };
     let world = world.and(done(puts(6, EntryBody::Entity(boss)))).and(done(puts(7, login_at("jwt_1", BOSS, "boss", &[]))));
-    world.when("ida", puts_role(&["keepers"])).then_denies(told);
+    world.when("ida", puts_role(&["keepers"])).then_denies(expected);
 }
 
 #[test]
-fn whoever_looks_after_one_entity_brings_nobody_else_under_it() {
+fn the_manager_of_one_entity_cannot_attach_the_login_of_another_to_it() {
     let boss = Entity { name: "boss".into(), ..Entity::default() };
     let mut world = with_ana().and(done(create_user("boss", gives(&["readers"])))).and(done(puts(6, EntryBody::Entity(boss))));
     world = world.and(granted("eve", "identities", "entity/ana")).and(granted("eve", "identities", "group/ops"));
@@ -267,16 +267,16 @@ fn whoever_looks_after_one_entity_brings_nobody_else_under_it() {
 #[test]
 fn who_is_denied_an_entity_by_its_name_does_not_look_at_it_by_anything_else() {
     let world = with_ana().and(granted("eve", "identities", "entity/*")).and(denied("eve", "identities", "entity/ana"));
-    let told = "eve may not identities entity/ana in the system: policy of-eve denies entity/ana";
+    let expected = "eve may not identities entity/ana in the system: policy of-eve denies entity/ana";
     for called in ["entity/", "entity/ANA"] {
-        world.clone().when("eve", look_at(Operation::EntityRead, called, Some(ANA))).then_denies(told);
+        world.clone().when("eve", look_at(Operation::EntityRead, called, Some(ANA))).then_denies(expected);
     }
     let asked = world.when("eve", look_at(Operation::EntityRead, "entity/nobody", None));
     asked.recording(["entity.read - entity/nobody done"]);
 }
 
 #[test]
-fn nobody_takes_off_what_his_group_denies_him() {
+fn a_user_cannot_remove_a_denial_that_comes_from_their_group() {
     let denial = Rule { deny: true, ..rule("read", "a") };
     let world = with_ana().and(done(put_policy("keepers", vec![rule("identities", "*")])));
     let ops = |members: &[EntityId]| puts(2, group("ops", &["keepers", "no-a"], members, &[]));
@@ -286,13 +286,13 @@ fn nobody_takes_off_what_his_group_denies_him() {
     let aside = puts(4, login("aside", &[]));
     let world = world.when("ana", drops(Operation::GroupDelete, 2)).then_denies(refused).world;
     let world = world.when("ana", ops(&[])).then_denies(refused).when("ana", aside).then_denies(refused).world;
-    // Somebody else does it, and she may take off herself what only allows.
+    // Another caller removes the denial. She may then leave a group that only allows.
     let world = world.and(done(puts(2, group("ops", &["keepers"], &[ANA], &[]))));
     world.when("ana", read("a")).then_reads(["a v1"]).when("ana", drops(Operation::GroupDelete, 2)).then_is_done();
 }
 
 #[test]
-fn whoever_is_denied_something_takes_out_others_who_lose_no_denial() {
+fn a_user_with_a_denial_may_remove_other_members_who_lose_no_denial() {
     const BOSS: EntityId = EntityId([6; 16]);
     let denial = Rule { deny: true, ..rule("read", "a") };
     let boss = Entity { name: "boss".into(), ..Entity::default() };
@@ -305,10 +305,10 @@ fn whoever_is_denied_something_takes_out_others_who_lose_no_denial() {
     let refused = "ana may not remove policy no-a in the system: you cannot change a policy that you hold, unless you hold the policy \
          root";
     let world = world.when("ana", ops(&[ANA])).then_denies(refused).world;
-    // Another group denies him the same.
+    // Another group gives the boss the same denial.
     let world = world.and(done(all(&[BOSS]))).when("ana", ops(&[ANA])).then_is_done();
     let world = world.when("ana", all(&[])).then_denies(refused).world;
-    // He is gone.
+    // The boss's user is deleted.
     let world = world.and(done(asks(IdentityCommand::DeleteUser { name: called("boss") })));
     world.when("ana", all(&[])).then_is_done();
 }
@@ -327,7 +327,7 @@ fn entries_that_others_changed_meanwhile_are_not_written_over() {
 }
 
 #[test]
-fn whoever_logs_in_is_known_by_the_name_of_his_mount() {
+fn a_login_is_linked_to_an_entity_by_its_alias_at_the_mount() {
     let world = given(a_user()).when("nobody", meet("ana")).by("holdfast").recording(["entity.met - ana done"]).then_is_done();
     let entities = &world.state.areas().entities;
     let (entry, _) = entities.entity_for(&principal("ana")).unwrap();
@@ -340,26 +340,26 @@ fn whoever_logs_in_is_known_by_the_name_of_his_mount() {
 }
 
 #[test]
-fn nobody_sheds_what_his_entity_denies_him_by_logging_in_at_another_address() {
+fn logging_in_at_another_mount_does_not_escape_the_denials_of_an_entity() {
     const BOSS: EntityId = EntityId([6; 16]);
     let denial = Rule { deny: true, ..rule("read", "a") };
     let boss = Entity { name: "boss".into(), ..Entity::default() };
     let ops = group("ops", &["no-a"], &[ANA], &[]);
     let world = with_ana().and(done(put_policy("no-a", vec![denial]))).and(done(puts(2, ops)));
     let world = world.and(done(puts(6, EntryBody::Entity(boss)))).and(done(puts(7, login_at("userpass_3", BOSS, "ana", &[]))));
-    let told = "ana may not read a in production: policy no-a denies a";
-    let world = world.when("ana", read("a")).then_denies(told).world;
-    // Nobody has her name at the second mount: it is hers, and she is still Ana. At the third it is somebody else's.
+    let expected = "ana may not read a in production: policy no-a denies a";
+    let world = world.when("ana", read("a")).then_denies(expected).world;
+    // Her name is unused at the second mount, so it becomes an alias of Ana. At the third mount it belongs to another entity.
     let world = world.when("nobody", meet_at("userpass_2", "ana", "ana")).then_is_done();
     assert_eq!(world.state.areas().entities.alias_at(false, "userpass_2", "ana").unwrap().1.of, ANA);
     let refused = "the entity of this name lacks a deny rule that the user has: someone who may remove that rule must write the alias \
          again";
     let world = world.when("nobody", meet_at("userpass_3", "ana", "ana")).then_refuses(refused).world;
-    world.when("ana", read("a")).then_denies(told);
+    world.when("ana", read("a")).then_denies(expected);
 }
 
 #[test]
-fn nobody_chooses_a_subject_by_which_he_belongs_to_the_entity_of_somebody_else() {
+fn a_crafted_subject_does_not_map_to_the_entity_of_another_user() {
     let named = |subject: &str| jwt_principal(&called("idp"), subject).unwrap();
     let ana = named("auth0|5f7c");
     let world = with_ana().and(done(puts(4, login("auth0|5f7c", &[ana.as_str()]))));

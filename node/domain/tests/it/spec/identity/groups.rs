@@ -15,7 +15,7 @@ const ANA: &str = "jwt/idp/ana";
 const NOT_A_HOLDER: &str = "ida may not grant policy writers in the system: only the holder of a policy may grant it";
 
 fn ids(world: &mut World) -> [EntityId; 2] {
-    [(); 2].map(|()| EntityId(u128::from(world.draw()).to_be_bytes()))
+    [(); 2].map(|()| EntityId(u128::from(world.next_id()).to_be_bytes()))
 }
 
 pub(super) fn named(name: &'static str, action: Action) -> Request {
@@ -64,7 +64,7 @@ pub(super) fn issuer(name: &str, groups_claim: Option<&str>) -> Request {
 /// Ana logs in at an issuer and holds the token. The request is what the node then asks for.
 fn reports(at: &'static str, groups: Option<&'static [&'static str]>) -> Request {
     Box::new(move |world| {
-        let token = world.draw_hash();
+        let token = world.next_token_hash();
         let version = world.state.identity().issuer(&called(at)).unwrap().version;
         let expires = world.now.plus_ms(30_000).as_clock_time();
         let login = JwtLogin { issuer: called(at), version, subject: "ana".into(), id: String::new(), expires, token };

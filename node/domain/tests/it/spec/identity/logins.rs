@@ -32,25 +32,25 @@ pub(super) fn issue(hash: TokenHash, ttl_ms: u64, uses: u32) -> Request {
 
 pub(super) fn machine_logs_in(role_id: [u8; 16], secret: TokenHash) -> Request {
     Box::new(move |world| {
-        let token = world.draw_hash();
+        let token = world.next_token_hash();
         world.hold("ci", token);
         Command::Login(Box::new(LoginCommand::Machine(MachineLogin { role_id, secret, token })))
     })
 }
 
-/// The machine with a secret id, and one thing that a client of Vault has said of it.
-fn machine_said(name: &'static str, value: &'static str) -> World {
-    said_of(machine(0, 0), name, value)
+/// A world with the machine, a secret id, and one AppRole setting written by a Vault client.
+fn machine_with_setting(name: &'static str, value: &'static str) -> World {
+    with_vault_setting(machine(0, 0), name, value)
 }
 
-fn said_of(machine: World, name: &'static str, value: &'static str) -> World {
-    let said: Fact = Box::new(move |world| {
+fn with_vault_setting(machine: World, name: &'static str, value: &'static str) -> World {
+    let setting: Fact = Box::new(move |world| {
         let about = MetadataPatch { custom: Some([(name.to_owned(), value.to_owned())].into()), ..MetadataPatch::default() };
         let environment = environment("vault");
         let path = path("approles/ci");
         world.establish(Command::SetMetadata { environment, path, about, held: None });
     });
-    let kept = machine.and(done(create_environment("vault"))).and(added_in("vault", "approles/ci", 1)).and(said);
+    let kept = machine.and(done(create_environment("vault"))).and(added_in("vault", "approles/ci", 1)).and(setting);
     kept.and(done(issue([1; 32], 0, 0)))
 }
 
@@ -130,31 +130,32 @@ fn a_secret_id_with_networks_logs_in_from_there_alone_and_so_do_its_tokens() {
 
 #[test]
 fn a_token_of_a_machine_is_good_for_as_many_requests_as_a_client_of_vault_says() {
-    let world = machine_said("token_uses", "2").when("nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
+    let world = machine_with_setting("token_uses", "2").when("nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
     let world = world.when("ci", lookup_self()).then_is_done().when("ci", lookup_self()).then_is_done();
     world.when("ci", lookup_self()).then_is_not_authenticated();
 }
 
 #[test]
-fn a_machine_logs_in_from_the_networks_that_a_client_of_vault_says_and_its_tokens_are_good_elsewhere() {
-    let world = machine_said("login_networks", "10.1.0.0/16,10.3.0.0/16");
+fn vault_login_networks_restrict_machine_logins_but_not_the_use_of_their_tokens() {
+    let world = machine_with_setting("login_networks", "10.1.0.0/16,10.3.0.0/16");
     let world = not_logged_in(world.when_from("10.2.0.1", "nobody", machine_logs_in(ROLE_ID, [1; 32])));
     let world = world.when_from("10.3.0.1", "nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
     world.when_from("10.2.0.1", "ci", lookup_self()).then_is_done();
-    let world = machine_said("login_networks", "everywhere");
+    let world = machine_with_setting("login_networks", "everywhere");
     not_logged_in(world.when_from("10.1.0.1", "nobody", machine_logs_in(ROLE_ID, [1; 32])));
 }
 
 #[test]
 fn a_token_of_a_machine_may_nothing_without_a_policy_where_a_client_of_vault_says_so() {
-    let world = said_of(machine_with("of-bob", 0, 0), "no_default_policy", "yes").and(members::all_understand(ENTITIES_LEVEL));
+    let world =
+        with_vault_setting(machine_with("of-bob", 0, 0), "no_default_policy", "yes").and(members::all_understand(ENTITIES_LEVEL));
     let asked = world.when("nobody", machine_logs_in(ROLE_ID, [1; 32]));
     let asked = asked.recording(["login.machine - ci done", "token.create - machine/ci done"]).by("machine/ci");
     assert!(asked.when("ci", lookup_self()).rejection().is_denial());
 }
 
-/// As many tokens of logins of the machine as count at most, and one more that has ended.
-fn a_crowd(world: &World) -> Vec<Event> {
+/// Events that create the maximum number of login tokens for the machine, and one more token that has expired.
+fn tokens_up_to_the_cap(world: &World) -> Vec<Event> {
     let one = world.state.token_by_accessor(&world.accessor("ci")).unwrap();
     let of_login = |number: u32, expires| {
         let mut hash = [0xCC; 32];
@@ -172,11 +173,11 @@ fn a_crowd(world: &World) -> Vec<Event> {
 fn one_principal_does_not_use_up_the_tokens_there_may_be() {
     let world = machine(0, 0).and(done(issue([1; 32], 0, 0)));
     let world = world.when("nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
-    let crowd = a_crowd(&world);
-    let world = world.recorded(crowd);
+    let events = tokens_up_to_the_cap(&world);
+    let world = world.recorded(events);
     let cap = node_domain::capacity::caps().find(|cap| cap.name == "logins").unwrap();
-    let crowded = node_domain::capacity::usage(cap, &world.state, world.now).remove(0);
-    assert_eq!((crowded.holder.as_str(), crowded.severity()), ("machine/ci", Some(node_domain::guard::Severity::Critical)));
+    let usage = node_domain::capacity::usage(cap, &world.state, world.now).remove(0);
+    assert_eq!((usage.holder.as_str(), usage.severity()), ("machine/ci", Some(node_domain::guard::Severity::Critical)));
     world
         .when("nobody", machine_logs_in(ROLE_ID, [1; 32]))
         .then_refuses("machine/ci has reached the limit of 10000 login tokens: `holdfast machine update ci --policy …` revokes them all; have each run \
@@ -191,7 +192,7 @@ fn one_principal_does_not_use_up_the_tokens_there_may_be() {
 }
 
 #[test]
-fn whoever_may_not_grant_what_a_machine_may_makes_no_secret_id_of_it() {
+fn issuing_a_secret_id_requires_permission_to_grant_the_policies_of_the_machine() {
     let world = machine(0, 0).and(granted("eve", "identities", "*"));
     let asked = world.when("eve", issue([1; 32], 0, 0));
     assert!(asked.rejection().is_denial());
@@ -208,7 +209,7 @@ fn a_weaker_token_of_the_same_name_could_not_let_others_in_with_more() {
 }
 
 #[test]
-fn a_door_that_asks_again_for_the_same_token_is_told_the_same() {
+fn a_login_retried_with_the_same_token_gets_the_same_response() {
     let world = machine(0, 1).and(done(issue([1; 32], 0, 0)));
     let login = || -> Request {
         Box::new(|_| {
@@ -229,7 +230,7 @@ pub(super) fn certificate(name: &'static str, common_name: &'static str, lasts_m
 fn certificate_for(names: &[&str], common_name: &'static str, lasts_ms: u64) -> Request {
     let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
     Box::new(move |world| {
-        let token = world.draw_hash();
+        let token = world.next_token_hash();
         world.hold("cert", token);
         let login = CertificateLogin {
             role: None,
@@ -283,7 +284,7 @@ fn certificates_and_jwts_expire_by_the_clock_while_log_time_is_ahead() {
 }
 
 #[test]
-fn whoever_logs_in_by_his_authority_is_known_by_what_his_certificate_shows() {
+fn a_login_matched_by_its_ca_is_named_after_its_certificate() {
     let names = vec![NameGlob::parse("signed-by:aa").unwrap()];
     let role = IdentityCommand::PutCertRole { name: called("all"), names, common_names: Vec::new(), grants: gives(&["root"]) };
     let asked = given([done(asks(role))]).when("nobody", certificate("signed-by:aa", "ana", 30_000)).by("cert/all/ana");
@@ -345,7 +346,7 @@ fn put_issuer(audience: &str) -> Request {
 fn jwt(version: Option<u64>, lasts_ms: u64) -> Request {
     Box::new(move |world| {
         let issuer = world.state.identity().issuer(&called("github")).map_or(0, |issuer| issuer.version);
-        let token = world.draw_hash();
+        let token = world.next_token_hash();
         world.hold("jwt", token);
         let login = JwtLogin {
             issuer: called("github"),

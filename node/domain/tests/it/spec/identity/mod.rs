@@ -1,4 +1,4 @@
-//! Who is calling: tokens with terms, users, machines, certificates, issuers, wrapping; and the bytes of what happens to them.
+//! Identities: token terms, users, machines, certificates, issuers and wrapping, and the encoding of their events.
 
 mod bindings;
 pub(super) mod capacity;
@@ -64,10 +64,10 @@ fn a_user() -> [Fact; 2] {
     [done(put_policy("readers", vec![rule("read list", "*")])), done(create_user("ana", gives(&["readers"])))]
 }
 
-/// Logs in as a user; the token is held by `who` when it worked. `factor` is made at the moment of asking.
+/// Logs in as a user, who holds the token if the login succeeds. `factor` is called when the request is sent.
 fn logs_in(name: &'static str, fits: bool, factor: impl FnOnce(&World) -> SecondFactor + 'static) -> Request {
     Box::new(move |world| {
-        let token = world.draw_hash();
+        let token = world.next_token_hash();
         let credential = world.state.identity().user(&called(name)).map_or(0, |user| user.credential);
         let factor = factor(world);
         world.hold(name, token);

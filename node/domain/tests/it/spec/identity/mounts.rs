@@ -1,4 +1,4 @@
-//! Who has names at a mount of Vault: people who come by the keys that its settings name.
+//! Aliases at a Vault auth mount belong to users whose tokens are signed by the keys in the mount's settings.
 
 use super::entities::{entity, login_at, meet_at, puts};
 use super::*;
@@ -48,8 +48,8 @@ fn settings_at(at: &'static str, keys: Option<&'static str>) -> Fact {
         if world.state.environment(&environment(VAULT)).is_err() {
             world.establish_all([create_environment(VAULT)]);
         }
-        let said = keys.map(|keys| (Issuer::SOURCE.to_owned(), Issuer::source_of(URL, keys)));
-        let about = MetadataPatch { custom: Some(said.into_iter().collect()), ..MetadataPatch::default() };
+        let source = keys.map(|keys| (Issuer::SOURCE.to_owned(), Issuer::source_of(URL, keys)));
+        let about = MetadataPatch { custom: Some(source.into_iter().collect()), ..MetadataPatch::default() };
         let environment = environment(VAULT);
         let path = path(at);
         let sealed = world.seal("settings");
@@ -75,7 +75,7 @@ fn alias(name: &str, principals: &[&str]) -> Request {
 const BOTH: [&str; 2] = ["jwt/people/ana", "jwt/eve/ana"];
 
 #[test]
-fn who_may_change_one_role_gives_it_no_keys_by_which_he_is_somebody_else() {
+fn the_editor_of_one_role_cannot_set_keys_that_impersonate_another_user() {
     let world = with_eve().and(settings(Some("1"))).and(done(issuer("people", "1"))).and(done(eves("1")));
     // Another mount, which is hers, takes tokens by her keys.
     let world = world.and(done(alias("ana", &BOTH))).and(settings_at("logins-elsewhere/eve", Some("2")));
@@ -83,14 +83,14 @@ fn who_may_change_one_role_gives_it_no_keys_by_which_he_is_somebody_else() {
     let gone = asks(IdentityCommand::DeleteIssuer { name: called("eve") });
     let world = asked.then_is_done().when("eve", gone).then_is_done();
     let asked = world.when("eve", eves("2")).then_denies(NOT_THESE_KEYS).when("eve", eves("1"));
-    // Root may say of everybody who he is. Eve changes the rest of the role after that, and not the keys.
+    // Root may set any keys. Afterwards Eve can change the rest of the role, but not the keys.
     let world = asked.then_is_done().and(done(eves("3")));
     world.when("eve", eves("2")).then_denies(NOT_THESE_KEYS).when("eve", eves("3")).then_is_done();
 }
 
 #[test]
-fn a_role_gets_the_keys_that_its_mount_names_from_whoever_may_write_it() {
-    // The alias waits for a role that is not in force, because nobody has said whose tokens the mount takes.
+fn anyone_who_may_write_a_role_may_give_it_the_keys_of_its_mount() {
+    // The alias refers to a role that is not active yet, because the mount has no keys configured.
     let world = with_eve().and(done(alias("ana", &["jwt/eve/ana"])));
     let asked = world.when("eve", eves("1")).then_denies(NOT_THESE_KEYS);
     let asked = asked.and(settings(Some("1"))).when("eve", eves("1"));
@@ -99,7 +99,7 @@ fn a_role_gets_the_keys_that_its_mount_names_from_whoever_may_write_it() {
     let asked = asked.then_is_done().when("eve", eves("3")).then_denies(NOT_THESE_KEYS).when("eve", eves("2"));
     let over = Command::Delete { environment: environment(VAULT), path: path(SETTINGS), versions: Selection::Newest };
     let asked = asked.then_is_done().and(done(Box::new(|_| over))).when("eve", eves("1")).then_denies(NOT_THESE_KEYS);
-    // What an earlier release has kept does not tell whose keys count.
+    // Settings stored by an earlier release do not record which keys are trusted.
     asked.and(settings(None)).when("eve", eves("1")).then_is_done();
 }
 
@@ -108,19 +108,19 @@ fn an_alias_gets_nobody_who_comes_by_other_keys_than_those_of_its_mount() {
     let world = with_eve().and(settings(Some("1"))).and(done(issuer("people", "1")));
     let world = world.when("eve", eves("2")).then_is_done();
     let world = world.when("root", alias("ana", &BOTH)).then_refuses("ana is at changed, not unchanged since it was read").world;
-    // Nor does a login take the name of somebody who has yet to come, or change its own into one.
+    // A login also cannot take an alias that is reserved for a future user, or rename its own to one.
     let hers = |name: &'static str| meet_at(JWT.as_str(), "jwt/eve/ana", name);
-    let told = |name: &str| format!("{name:?} is reserved for users who log in with that mount's keys");
-    let world = world.and(done(alias("ana", &[]))).when("nobody", hers("ana")).then_refuses(&told("ana")).world;
+    let expected = |name: &str| format!("{name:?} is reserved for users who log in with that mount's keys");
+    let world = world.and(done(alias("ana", &[]))).when("nobody", hers("ana")).then_refuses(&expected("ana")).world;
     let world = world.when("nobody", hers("jwt/eve/ana")).then_is_done();
-    let world = world.when("nobody", hers("boss")).then_refuses(&told("boss")).world;
+    let world = world.when("nobody", hers("boss")).then_refuses(&expected("boss")).world;
     // Her people have their names in the journal, whatever keys she gives them.
     let world = world.when("eve", eves("3")).then_is_done();
     world.when("nobody", meet_at(JWT.as_str(), "jwt/people/ana", "ana")).then_is_done();
 }
 
 #[test]
-fn who_has_a_name_keeps_it_when_his_role_gets_other_keys() {
+fn an_alias_stays_valid_when_its_role_gets_other_keys() {
     let world = with_eve().and(settings(Some("1"))).and(done(issuer("people", "1"))).and(done(eves("1")));
     let world = world.and(done(alias("ana", &BOTH))).and(done(eves("2")));
     let world = world.when("root", alias("ana.b", &BOTH)).then_is_done();
@@ -143,8 +143,8 @@ fn no_way_to_log_in_covers_the_one_that_issuers_come_by_or_takes_the_names_of_us
         ("logins/ana", "userpass", create_user("ana.smith", gives(&["readers"]))),
     ] {
         world.clone().when("eve", enable(at, kind)).then_is_done();
-        let told = world.clone().and(done(fact)).when("eve", enable(at, kind)).rejection().to_string();
-        assert!(told.ends_with("choose another path"), "{told}");
+        let message = world.clone().and(done(fact)).when("eve", enable(at, kind)).rejection().to_string();
+        assert!(message.ends_with("choose another path"), "{message}");
     }
 }
 
@@ -162,9 +162,12 @@ fn no_way_to_log_in_goes_from_under_its_users_or_covers_issuers_that_give_more()
         versions: Selection::Newest,
     });
     for request in [delete, say("logins/people", "off", "true")] {
-        let told = world.clone().when("eve", request).rejection().to_string();
-        assert!(told.ends_with("the auth method still has users: `vault auth disable` deletes them together with it"), "{told}");
+        let message = world.clone().when("eve", request).rejection().to_string();
+        assert!(
+            message.ends_with("the auth method still has users: `vault auth disable` deletes them together with it"),
+            "{message}"
+        );
     }
-    let told = world.when("eve", say("logins/production/jwt", "type", "jwt")).rejection().to_string();
-    assert!(told.contains("readers"), "{told}");
+    let message = world.when("eve", say("logins/production/jwt", "type", "jwt")).rejection().to_string();
+    assert!(message.contains("readers"), "{message}");
 }

@@ -1,4 +1,4 @@
-//! Tokens of which more is said than of others, and those that go on without the one that made them.
+//! Tokens with Vault attributes, and orphan tokens, which outlive their parent.
 
 use super::entities::{disabled, entity, login_at, puts};
 use super::*;
@@ -10,12 +10,12 @@ fn understood() -> Fact {
     members::all_understand(ENTITIES_LEVEL)
 }
 
-/// A token with a note; it has the policy root where `change` says no other.
+/// Creates a token with attributes. It has the policy root unless `change` sets others.
 fn noted(who: &'static str, change: impl FnOnce(&mut VaultTokenSpec) + 'static) -> Request {
     Box::new(move |world| {
-        let hash = world.draw_hash();
-        let wish = TokenSpec::plain(hash, principal(who), vec![policy("root")], 0);
-        let mut noted = VaultTokenSpec { spec: wish, note: TokenAttributes::new(Accessor::from_hash(&hash)) };
+        let hash = world.next_token_hash();
+        let spec = TokenSpec::plain(hash, principal(who), vec![policy("root")], 0);
+        let mut noted = VaultTokenSpec { spec, note: TokenAttributes::new(Accessor::from_hash(&hash)) };
         change(&mut noted);
         world.hold(who, hash);
         asks(IdentityCommand::CreateToken(Box::new(noted)))(world)
@@ -51,7 +51,7 @@ fn a_token_may_no_more_than_its_note_leaves_it() {
 }
 
 #[test]
-fn whoever_may_make_tokens_fills_no_memory_by_what_he_says_of_them() {
+fn token_metadata_is_bounded() {
     let says = |bytes| noted("ana", move |noted| drop(noted.note.metadata.insert("a".to_owned(), "x".repeat(bytes))));
     let most = limits::TOKEN_METADATA_BYTES_MAX - 1;
     let asked = given([understood()]).when("root", says(most + 1));
@@ -83,15 +83,15 @@ fn a_token_with_an_alias_has_the_policies_of_its_entity() {
     let world = given(facts).and(added("a", 1)).when("root", puts(1, entity(&["of-ops"]))).then_is_done();
     let alias = login_at("token_1", EntityId([1; 16]), "ci", &[holder().as_str()]);
     let world = world.when("root", puts(4, alias)).then_is_done();
-    let told = "other may not grant policy of-ops in the system: only the holder of a policy may grant it";
-    let world = world.when("other", job()).then_denies(told).world;
+    let expected = "other may not grant policy of-ops in the system: only the holder of a policy may grant it";
+    let world = world.when("other", job()).then_denies(expected).world;
     let world = world.when("root", job()).then_is_done();
     let token = world.state.token_by_accessor(&world.accessor("job")).unwrap();
     assert_eq!(world.state.policies_by_entity(token), [policy("of-ops")]);
 }
 
 #[test]
-fn whoever_makes_a_token_with_an_alias_may_make_tokens_in_that_name() {
+fn creating_a_token_with_an_alias_requires_permission_for_that_name() {
     let job = |who: &'static str, alias: &'static str| {
         noted(who, move |noted| {
             noted.spec.policies = vec![policy("of-eve")];
@@ -110,7 +110,7 @@ fn whoever_makes_a_token_with_an_alias_may_make_tokens_in_that_name() {
 }
 
 #[test]
-fn nobody_takes_off_what_the_entity_of_his_token_denies_him() {
+fn a_token_cannot_remove_a_denial_that_comes_from_its_entity() {
     let job = || {
         noted("job", |noted| {
             noted.spec.policies = vec![policy("keepers")];
@@ -128,7 +128,7 @@ fn nobody_takes_off_what_the_entity_of_his_token_denies_him() {
 }
 
 #[test]
-fn tokens_go_on_without_the_one_that_made_them_where_somebody_may_leave_them() {
+fn with_the_orphan_permission_a_token_can_be_revoked_without_its_children() {
     let world = given([understood(), granted("eve", "tokens", "*"), granted("max", "tokens", "*")]);
     let world = world.and(granted_in("vault", "max", "identities", "token/create-orphan"));
     let bob = noted("bob", |noted| noted.spec.ttl_ms = 60_000);
@@ -145,15 +145,15 @@ fn tokens_go_on_without_the_one_that_made_them_where_somebody_may_leave_them() {
 }
 
 #[test]
-fn what_outlives_its_maker_lasts_as_long_as_a_login_unless_root_makes_it() {
-    let rights = [granted("max", "tokens", "*"), granted_in("vault", "max", "identities", "token/orphan")];
+fn an_orphan_token_lasts_no_longer_than_a_login_unless_root_creates_it() {
+    let permissions = [granted("max", "tokens", "*"), granted_in("vault", "max", "identities", "token/orphan")];
     let alone = |who| {
         noted(who, |noted| {
             noted.spec.orphan = true;
             noted.spec.policies = vec![policy("of-max")];
         })
     };
-    let world = rights.into_iter().fold(given([understood()]), World::and);
+    let world = permissions.into_iter().fold(given([understood()]), World::and);
     let world = world.when("max", alone("left")).when("root", alone("kept")).then_is_done();
     let end = world.end_of_token("left").unwrap();
     assert!(end <= world.now.plus_ms(limits::LOGIN_TTL_MS_MAX) && world.end_of_token("kept").is_none());

@@ -4,13 +4,13 @@ use super::*;
 use node_domain::command::TokenSpec;
 use node_domain::{Event, RequestMeta};
 
-fn wish(who: &'static str, change: impl FnOnce(&mut TokenSpec) + 'static) -> Request {
+fn token_with(who: &'static str, change: impl FnOnce(&mut TokenSpec) + 'static) -> Request {
     Box::new(move |world| {
-        let hash = world.draw_hash();
-        let mut wish = TokenSpec::plain(hash, principal(who), vec![policy("root")], 0);
-        change(&mut wish);
+        let hash = world.next_token_hash();
+        let mut spec = TokenSpec::plain(hash, principal(who), vec![policy("root")], 0);
+        change(&mut spec);
         world.hold(who, hash);
-        Command::CreateToken(Box::new(wish))
+        Command::CreateToken(Box::new(spec))
     })
 }
 
@@ -23,7 +23,7 @@ fn from(world: World, who: &str, address: Option<&str>, command: Command) -> Ask
     world.now = Stamp(world.now.0 + 1000);
     let ask = RequestMeta {
         credential: Some(world.credential(who)),
-        request: u128::from(world.draw()).to_be_bytes(),
+        request: u128::from(world.next_id()).to_be_bytes(),
         fingerprint: 0,
         source: "1/somewhere".into(),
         address: address.map(|text| text.parse().unwrap()),
@@ -36,9 +36,9 @@ fn a_renewal_counts_from_now_and_never_beyond_the_latest_end() {
     let world = given([])
         .when(
             "root",
-            wish("ana", |wish| {
-                wish.renewal_ms = 60_000;
-                wish.ttl_ms_max = 150_000;
+            token_with("ana", |spec| {
+                spec.renewal_ms = 60_000;
+                spec.ttl_ms_max = 150_000;
             }),
         )
         .then_is_done();
@@ -56,7 +56,7 @@ fn a_renewal_counts_from_now_and_never_beyond_the_latest_end() {
 
 #[test]
 fn a_token_without_a_latest_end_is_renewed_for_ever() {
-    let mut world = given([]).when("root", wish("ana", |wish| wish.renewal_ms = 60_000)).then_is_done();
+    let mut world = given([]).when("root", token_with("ana", |spec| spec.renewal_ms = 60_000)).then_is_done();
     for _ in 0..50 {
         world = world.and(later_ms(59_000)).when("ana", renew_own(0)).then_is_done();
     }
@@ -65,10 +65,10 @@ fn a_token_without_a_latest_end_is_renewed_for_ever() {
 
 #[test]
 fn what_cannot_be_renewed_says_so_and_others_may_renew_with_the_capability() {
-    let world = given([granted("bob", "read", "*")]).when("root", wish("ana", |wish| wish.ttl_ms = 60_000)).then_is_done();
+    let world = given([granted("bob", "read", "*")]).when("root", token_with("ana", |spec| spec.ttl_ms = 60_000)).then_is_done();
     let accessor = world.accessor("ana");
     let asked = world.when("ana", renew_own(0)).then_refuses(&format!("token {accessor} cannot be renewed: create a new one"));
-    let world = asked.when("root", wish("ana", |wish| wish.renewal_ms = 60_000)).then_is_done();
+    let world = asked.when("root", token_with("ana", |spec| spec.renewal_ms = 60_000)).then_is_done();
     let accessor = Some(world.accessor("ana"));
     let of_ana = || asks(IdentityCommand::RenewToken { accessor, increment_ms: 0 });
     let asked = world.when("bob", of_ana());
@@ -77,8 +77,8 @@ fn what_cannot_be_renewed_says_so_and_others_may_renew_with_the_capability() {
 }
 
 #[test]
-fn whoever_lost_the_right_to_a_token_is_not_shown_it_by_renewing_it_again() {
-    let renewable = wish("ana", |wish| wish.renewal_ms = 60_000);
+fn retrying_a_renewal_does_not_reveal_the_token_after_permission_is_lost() {
+    let renewable = token_with("ana", |spec| spec.renewal_ms = 60_000);
     let world = given([granted("bob", "tokens", "*")]).when("root", renewable).then_is_done();
     let accessor = Some(world.accessor("ana"));
     let of_ana = || asks(IdentityCommand::RenewToken { accessor, increment_ms: 0 });
@@ -89,8 +89,8 @@ fn whoever_lost_the_right_to_a_token_is_not_shown_it_by_renewing_it_again() {
 
 #[test]
 fn a_child_is_never_renewed_beyond_its_parent() {
-    let world = given([]).when("root", wish("ana", |wish| wish.ttl_ms = 60_000)).then_is_done();
-    let world = world.when("ana", wish("bob", |wish| wish.renewal_ms = 50_000)).then_is_done();
+    let world = given([]).when("root", token_with("ana", |spec| spec.ttl_ms = 60_000)).then_is_done();
+    let world = world.when("ana", token_with("bob", |spec| spec.renewal_ms = 50_000)).then_is_done();
     let world = world.and(later_ms(40_000)).when("bob", renew_own(0)).then_is_done();
     assert_eq!(world.end_of_token("bob"), world.end_of_token("ana"));
 }
@@ -98,7 +98,7 @@ fn a_child_is_never_renewed_beyond_its_parent() {
 #[test]
 fn each_request_is_a_use_refusals_included_and_the_last_one_ends_the_token() {
     given([added("a", 1)])
-        .when("root", wish("ana", |wish| wish.uses_max = 3))
+        .when("root", token_with("ana", |spec| spec.uses_max = 3))
         .when("ana", read("a"))
         .then_reads(["a v1"])
         .recording(["secret.read production a v1 done", "token.use - ana done"])
@@ -111,9 +111,9 @@ fn each_request_is_a_use_refusals_included_and_the_last_one_ends_the_token() {
 }
 
 #[test]
-fn a_token_whose_uses_are_counted_makes_no_others_and_may_revoke_itself() {
+fn a_token_with_a_use_limit_cannot_create_tokens_but_can_revoke_itself() {
     given([])
-        .when("root", wish("ana", |wish| wish.uses_max = 3))
+        .when("root", token_with("ana", |spec| spec.uses_max = 3))
         .when("ana", create_token("bob", &["root"]))
         .then_refuses("a token with a use limit cannot create tokens: use a token without one")
         .when("ana", revoke("ana"))
@@ -124,7 +124,7 @@ fn a_token_whose_uses_are_counted_makes_no_others_and_may_revoke_itself() {
 
 #[test]
 fn a_token_bound_to_networks_counts_from_there_alone_and_its_theft_names_it() {
-    let bound = wish("ana", |wish| wish.networks = vec!["10.0.0.0/8".parse().unwrap(), "fd00::/8".parse().unwrap()]);
+    let bound = token_with("ana", |spec| spec.networks = vec!["10.0.0.0/8".parse().unwrap(), "fd00::/8".parse().unwrap()]);
     let mut world = given([]).when("root", bound).then_is_done();
     let accessor = world.accessor("ana");
     for good in ["10.1.2.3", "fd00::1"] {
@@ -139,11 +139,11 @@ fn a_token_bound_to_networks_counts_from_there_alone_and_its_theft_names_it() {
 
 #[test]
 fn a_token_made_by_a_bound_one_is_bound_as_narrowly() {
-    let bound = wish("ana", |wish| wish.networks = vec!["10.0.0.0/8".parse().unwrap()]);
+    let bound = token_with("ana", |spec| spec.networks = vec!["10.0.0.0/8".parse().unwrap()]);
     let world = given([]).when("root", bound).then_is_done();
     let plain = |hash| TokenSpec::plain(hash, principal("bob"), vec![policy("root")], 0);
     let wider = TokenSpec { networks: vec!["0.0.0.0/0".parse().unwrap()], ..plain([1; 32]) };
-    let ask = |world, wish| from(world, "ana", Some("10.0.0.1"), Command::CreateToken(Box::new(wish)));
+    let ask = |world, spec| from(world, "ana", Some("10.0.0.1"), Command::CreateToken(Box::new(spec)));
     let asked = ask(world, wider).then_refuses("0.0.0.0/0 is not within the networks of the calling token");
     let world = ask(asked.world, plain([3; 32])).then_is_done();
     let made = world.state.token_by_accessor(&Accessor::from_hash(&[3; 32])).unwrap();
@@ -151,16 +151,16 @@ fn a_token_made_by_a_bound_one_is_bound_as_narrowly() {
 }
 
 #[test]
-fn a_token_bound_to_networks_makes_no_login_from_elsewhere() {
-    let bound = wish("ana", |wish| wish.networks = vec!["10.0.0.0/8".parse().unwrap()]);
+fn a_token_bound_to_networks_cannot_create_a_login_for_other_networks() {
+    let bound = token_with("ana", |spec| spec.networks = vec!["10.0.0.0/8".parse().unwrap()]);
     let world = given([]).when("root", bound).then_is_done();
     let ask = |networks: &[&str]| {
         let networks = networks.iter().map(|text| text.parse().unwrap()).collect();
         let password = hashed(1);
         let grants = Grants { networks, ..gives(&["root"]) };
-        let wish = UserSpec { name: called("zed"), password, grants, requires_totp: false };
+        let spec = UserSpec { name: called("zed"), password, grants, requires_totp: false };
         let world = world.clone();
-        from(world, "ana", Some("10.1.2.3"), Command::Identity(Box::new(IdentityCommand::CreateUser(wish))))
+        from(world, "ana", Some("10.1.2.3"), Command::Identity(Box::new(IdentityCommand::CreateUser(spec))))
     };
     ask(&[]).then_refuses(
         "the calling token is restricted to certain networks, so the login must be restricted to networks within them",
@@ -171,9 +171,9 @@ fn a_token_bound_to_networks_makes_no_login_from_elsewhere() {
 
 #[test]
 fn a_token_bound_to_networks_changes_no_settings_of_logins_that_count_from_anywhere() {
-    let bound = wish("ana", |wish| {
-        wish.networks = vec!["10.0.0.0/8".parse().unwrap()];
-        wish.policies = vec![policy("all")];
+    let bound = token_with("ana", |spec| {
+        spec.networks = vec!["10.0.0.0/8".parse().unwrap()];
+        spec.policies = vec![policy("all")];
     });
     let all = put_policy("all", vec![rule("create update identities", "*")]);
     // The role has no entry of its own, and counts all the same.
@@ -197,7 +197,7 @@ fn a_token_bound_to_networks_changes_no_settings_of_logins_that_count_from_anywh
 
 #[test]
 fn a_token_bound_to_environments_makes_no_others() {
-    let bound = wish("ana", |wish| wish.environments = vec![environment("staging")]);
+    let bound = token_with("ana", |spec| spec.environments = vec![environment("staging")]);
     given([])
         .when("root", bound)
         .when("ana", create_token("bob", &["root"]))
@@ -207,11 +207,11 @@ fn a_token_bound_to_environments_makes_no_others() {
 #[test]
 fn what_a_token_made_ends_with_it_down_to_the_last() {
     let world = given([])
-        .when("root", wish("ana", |_| ()))
-        .when("ana", wish("bob", |_| ()))
-        .when("bob", wish("carol", |_| ()))
-        .when("ana", wish("dora", |_| ()))
-        .when("root", wish("else", |_| ()))
+        .when("root", token_with("ana", |_| ()))
+        .when("ana", token_with("bob", |_| ()))
+        .when("bob", token_with("carol", |_| ()))
+        .when("ana", token_with("dora", |_| ()))
+        .when("root", token_with("else", |_| ()))
         .then_is_done();
     let world = world.when("root", revoke("bob")).recording(["token.revoke - bob done"]).then_is_done();
     let world = world.when("carol", lookup_self()).then_is_not_authenticated().world;
@@ -223,7 +223,10 @@ fn what_a_token_made_ends_with_it_down_to_the_last() {
 
 #[test]
 fn a_parent_that_ends_by_its_stamp_takes_its_children_with_it() {
-    let world = given([]).when("root", wish("ana", |wish| wish.ttl_ms = 60_000)).when("ana", wish("bob", |_| ())).then_is_done();
+    let world = given([])
+        .when("root", token_with("ana", |spec| spec.ttl_ms = 60_000))
+        .when("ana", token_with("bob", |_| ()))
+        .then_is_done();
     let world = world.and(later_ms(60_000)).when("bob", lookup_self()).then_is_not_authenticated().world;
     // Swept together, by the record of the one that made the other.
     let world =
@@ -232,18 +235,18 @@ fn a_parent_that_ends_by_its_stamp_takes_its_children_with_it() {
 }
 
 #[test]
-fn only_who_may_say_who_logs_in_makes_a_token_that_outlives_his_own() {
+fn creating_an_orphan_token_requires_the_identities_capability() {
     given([granted("eve", "tokens", "*")])
-        .when("root", wish("ana", |wish| wish.ttl_ms = 60_000))
-        .when("ana", wish("bob", |wish| wish.orphan = true))
+        .when("root", token_with("ana", |spec| spec.ttl_ms = 60_000))
+        .when("ana", token_with("bob", |spec| spec.orphan = true))
         .when("root", revoke("ana"))
         .when("bob", lookup_self())
         .by("bob")
         .when(
             "eve",
             Box::new(|_| {
-                let wish = TokenSpec::plain([9; 32], principal("x"), vec![policy("of-eve")], 0);
-                Command::CreateToken(Box::new(TokenSpec { orphan: true, ..wish }))
+                let spec = TokenSpec::plain([9; 32], principal("x"), vec![policy("of-eve")], 0);
+                Command::CreateToken(Box::new(TokenSpec { orphan: true, ..spec }))
             }),
         )
         .then_denies(
@@ -256,13 +259,13 @@ fn only_who_may_say_who_logs_in_makes_a_token_that_outlives_his_own() {
 fn tokens_make_tokens_eight_deep_and_no_deeper() {
     const NAMES: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
     let mut world = given([]);
-    let mut maker = "root";
+    let mut creator = "root";
     for name in &NAMES[..limits::TOKEN_DEPTH_MAX - 1] {
-        world = world.when(maker, wish(name, |_| ())).then_is_done();
-        maker = name;
+        world = world.when(creator, token_with(name, |_| ())).then_is_done();
+        creator = name;
     }
     world
-        .when(maker, wish("h", |_| ()))
+        .when(creator, token_with("h", |_| ()))
         .then_refuses("child tokens can be nested at most 8 deep: use a token higher up the chain");
 }
 
@@ -282,7 +285,7 @@ fn a_lookup_by_accessor_needs_the_capability_and_tells_nothing_without() {
 
 #[test]
 fn a_use_that_is_counted_makes_no_receipt() {
-    let world = given([added("a", 1)]).when("root", wish("ana", |wish| wish.uses_max = 9)).then_is_done();
+    let world = given([added("a", 1)]).when("root", token_with("ana", |spec| spec.uses_max = 9)).then_is_done();
     let asked = world.when_under(7, 7, "ana", read("a")).then_reads(["a v1"]);
     let asked = asked.when_under(7, 7, "ana", read("a")).then_reads(["a v1"]);
     assert!(!asked.decision.events.iter().any(|event| matches!(event, Event::AnsweredAgain { .. })));
@@ -291,7 +294,7 @@ fn a_use_that_is_counted_makes_no_receipt() {
 #[test]
 fn what_a_node_asks_for_its_own_sake_and_wrapping_an_answer_are_no_uses() {
     let world = given([granted("ana", "read", "*"), added("a", 1)]);
-    let mut world = world.when("root", wish("ana", |wish| wish.uses_max = 2)).then_is_done();
+    let mut world = world.when("root", token_with("ana", |spec| spec.uses_max = 2)).then_is_done();
     let left = |world: &World| world.state.token(&world.credential("ana")).unwrap().terms.uses_left;
     for _ in 0..3 {
         world = world.when("ana", Box::new(|_| Command::CatchUp)).then_is_done();

@@ -6,16 +6,16 @@ use super::*;
 use node_domain::identity::NameGlob;
 use node_domain::operation::ENTITIES_LEVEL;
 
-const TOLD: &str =
+const HELD_BY_RELATED_TOKEN: &str =
     "it is held by a token with your name, or by a parent or child of your token: another administrator must change it";
 
-const VOUCHED: &str = "it is held by someone who controls logins by machine, certificate or issuer, and so could log in as you: a user must \
+const HELD_BY_LOGIN_ADMIN: &str = "it is held by someone who controls logins by machine, certificate or issuer, and so could log in as you: a user must \
      change it";
 
-const GIVEN: &str = "it is granted by a login with your name, or with the name of a parent or child of your token: another administrator must \
+const GRANTED_BY_RELATED_LOGIN: &str = "it is granted by a login with your name, or with the name of a parent or child of your token: another administrator must \
      change it";
 
-/// Dora may write policies and say who logs in, and holds `ops` besides; bob may write policies.
+/// Dora and Bob may write policies and manage identities and tokens. Dora also holds `ops`.
 fn world() -> World {
     given([
         done(put_policy("vouching", vec![rule("policies identities tokens", "*")])),
@@ -30,33 +30,33 @@ fn widen() -> Request {
 }
 
 fn denied(who: &str, world: World, named: &str) {
-    denied_as(who, world, named, TOLD);
+    denied_as(who, world, named, HELD_BY_RELATED_TOKEN);
 }
 
 fn denied_as(who: &str, world: World, named: &str, why: &str) {
-    let told = format!("{named} may not write policy ops in the system: {why}");
-    world.when(who.to_owned().leak(), widen()).then_denies(&told);
+    let expected = format!("{named} may not write policy ops in the system: {why}");
+    world.when(who.to_owned().leak(), widen()).then_denies(&expected);
 }
 
-/// `maker` has made the user `name`, who may write policies and has logged in.
-fn user_made_by(maker: &str, name: &'static str, world: World) -> World {
-    let world = world.when(maker, create_user(name, gives(&["vouching"]))).then_is_done();
+/// `creator` has created the user `name`, who may write policies and has logged in.
+fn user_made_by(creator: &str, name: &'static str, world: World) -> World {
+    let world = world.when(creator, create_user(name, gives(&["vouching"]))).then_is_done();
     world.when("nobody", with_password(name)).then_is_done()
 }
 
-/// `maker` has made the machine `ci`, which may write policies. It has logged in by a secret id from dora, which is good for `uses` logins, or for
-/// any number if that is 0.
-fn machine_made_by(maker: &str, uses: u32) -> World {
+/// `creator` has created the machine `ci`, which may write policies. It has logged in with a secret id from Dora, which is valid for
+/// `uses` logins, or for any number if that is 0.
+fn machine_made_by(creator: &str, uses: u32) -> World {
     let name = called("ci");
     let grants = gives(&["vouching"]);
     let machine = IdentityCommand::CreateMachine { name, role_id: ROLE_ID, grants, secret_ttl_ms: 0, secret_uses: 0 };
-    let world = world().when(maker, asks(machine)).then_is_done();
+    let world = world().when(creator, asks(machine)).then_is_done();
     let world = world.when("dora", issue([5; 32], 0, uses)).then_is_done();
     world.when("nobody", machine_logs_in(ROLE_ID, [5; 32])).then_is_done()
 }
 
 #[test]
-fn a_token_of_a_new_name_does_not_write_what_its_maker_holds_by_another() {
+fn a_token_with_a_new_name_cannot_write_a_policy_that_its_creator_holds_through_another_token() {
     let mut world = world();
     // Dora's second token, from root, holds no `ops`; what she makes with it does not, either.
     world = world.and(holds_token("dora", &["vouching"], 0));
@@ -65,17 +65,17 @@ fn a_token_of_a_new_name_does_not_write_what_its_maker_holds_by_another() {
 }
 
 #[test]
-fn nobody_writes_what_a_token_holds_that_came_of_his_own_and_outlives_it() {
+fn a_caller_cannot_write_a_policy_held_by_an_orphan_that_descends_from_their_token() {
     let mut world = world().and(members::all_understand(ENTITIES_LEVEL));
     world.token_for("dora", "between", vec![policy("vouching"), policy("ops")], 0);
-    let wish = TokenSpec::plain(world.draw_hash(), principal("left"), vec![policy("ops")], 60_000);
-    let left: Request = Box::new(move |_| Command::CreateToken(Box::new(TokenSpec { orphan: true, ..wish })));
+    let spec = TokenSpec::plain(world.next_token_hash(), principal("left"), vec![policy("ops")], 60_000);
+    let left: Request = Box::new(move |_| Command::CreateToken(Box::new(TokenSpec { orphan: true, ..spec })));
     let world = world.when("between", left).when("root", revoke("dora")).then_is_done();
     denied("dora", world.and(holds_token("dora", &["vouching"], 0)), "dora");
 }
 
 #[test]
-fn a_user_does_not_write_what_its_maker_holds() {
+fn a_user_cannot_write_a_policy_that_its_creator_holds() {
     let world = user_made_by("dora", "zed", world());
     denied("zed", world.clone(), "zed");
     // Nor does one that this one makes, and so on.
@@ -83,18 +83,18 @@ fn a_user_does_not_write_what_its_maker_holds() {
 }
 
 #[test]
-fn a_user_does_not_write_what_a_login_of_its_maker_gives() {
+fn a_user_cannot_write_a_policy_that_a_login_of_its_creator_grants() {
     let world = given([
         done(put_policy("vouching", vec![rule("policies identities", "*")])),
         done(put_policy("ops", vec![rule("read", "app/*")])),
         done(create_user("dora", gives(&["ops"]))),
         holds_token("dora", &["vouching"], 0),
     ]);
-    denied_as("zed", user_made_by("dora", "zed", world), "zed", GIVEN);
+    denied_as("zed", user_made_by("dora", "zed", world), "zed", GRANTED_BY_RELATED_LOGIN);
 }
 
 #[test]
-fn a_machine_does_not_write_what_whoever_has_its_secret_id_holds() {
+fn a_machine_cannot_write_a_policy_held_by_the_owner_of_its_secret_id() {
     denied("ci", machine_made_by("bob", 0), "machine/ci");
 }
 
@@ -102,30 +102,30 @@ fn a_machine_does_not_write_what_whoever_has_its_secret_id_holds() {
 fn a_machine_does_not_write_what_anybody_holds_who_may_have_had_a_secret_id_that_is_used_up() {
     let world = machine_made_by("bob", 1);
     assert_eq!(world.state.identity().secret_ids_of(&called("ci")).count(), 0, "nobody knows any more who issued it");
-    denied_as("ci", world, "machine/ci", VOUCHED);
+    denied_as("ci", world, "machine/ci", HELD_BY_LOGIN_ADMIN);
 }
 
 #[test]
-fn what_a_machine_made_that_is_gone_does_not_write_what_its_maker_holds() {
+fn a_user_created_by_a_deleted_machine_cannot_write_a_policy_of_the_machine_creator() {
     let world = user_made_by("ci", "zed", machine_made_by("dora", 0));
     denied("zed", world.clone(), "zed");
     let world = world.when("dora", asks(IdentityCommand::DeleteMachine { name: called("ci") })).then_is_done();
-    denied_as("zed", world, "zed", VOUCHED);
+    denied_as("zed", world, "zed", HELD_BY_LOGIN_ADMIN);
 }
 
 #[test]
-fn a_login_that_a_certificate_vouches_for_does_not_write_what_anybody_holds_who_may_vouch() {
+fn a_certificate_login_cannot_write_a_policy_held_by_anyone_who_controls_such_logins() {
     let names = vec![NameGlob::parse("*.ci.example.org").unwrap()];
     let role = IdentityCommand::PutCertRole { name: called("ci"), names, common_names: Vec::new(), grants: gives(&["vouching"]) };
     let world = world().when("dora", asks(role)).then_is_done();
     let world = world.when("nobody", certificate("a.ci.example.org", "", 30_000)).then_is_done();
-    denied_as("cert", world.clone(), "cert/ci/a.ci.example.org", VOUCHED);
-    // What nobody holds who may vouch, it writes.
+    denied_as("cert", world.clone(), "cert/ci/a.ci.example.org", HELD_BY_LOGIN_ADMIN);
+    // It can write a policy that no manager of logins holds.
     world.and(done(put_policy("other", vec![]))).when("cert", put_policy("other", vec![])).then_versions([2]);
 }
 
 #[test]
-fn a_colleague_whom_somebody_else_made_writes_it() {
+fn an_independently_created_administrator_can_write_the_policy() {
     world().when("bob", widen()).then_versions([2]);
     let world = world().and(done(create_user("zed", gives(&["vouching"]))));
     let world = world.when("nobody", with_password("zed")).then_is_done();
@@ -133,12 +133,12 @@ fn a_colleague_whom_somebody_else_made_writes_it() {
 }
 
 #[test]
-fn nobody_writes_what_another_login_of_his_entity_holds() {
+fn a_caller_cannot_write_a_policy_held_by_another_login_of_their_entity() {
     denied("bob", world().and(are_one(["bob", "dora"])), "bob");
-    // That he could also log in by an issuer puts him in nobody's hands.
+    // An additional login through an issuer does not put Bob under another principal's control.
     world().and(are_one(["bob", "jwt/idp/bob"])).when("bob", widen()).then_versions([2]);
     let names = vec![NameGlob::parse("bob.example.org").unwrap()];
     let role = IdentityCommand::PutCertRole { name: called("web"), names, common_names: Vec::new(), grants: gives(&["ops"]) };
     let world = world().and(done(asks(role))).and(are_one(["bob", "cert/web/bob.example.org"]));
-    denied_as("bob", world, "bob", GIVEN);
+    denied_as("bob", world, "bob", GRANTED_BY_RELATED_LOGIN);
 }

@@ -73,7 +73,7 @@ fn failures_far_apart_and_failures_before_a_success_do_not_lock() {
 }
 
 #[test]
-fn a_lock_is_taken_away_by_whoever_may() {
+fn a_caller_with_permission_can_unlock_a_user() {
     let mut world = given(a_user());
     for _ in 0..5 {
         world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
@@ -135,8 +135,8 @@ fn a_recovery_code_logs_in_once() {
 
 #[test]
 fn who_must_have_a_second_factor_does_not_log_in_without() {
-    let wish = UserSpec { name: called("bob"), password: hashed(1), grants: gives(&["readers"]), requires_totp: true };
-    let world = given(a_user()).and(done(asks(IdentityCommand::CreateUser(wish))));
+    let spec = UserSpec { name: called("bob"), password: hashed(1), grants: gives(&["readers"]), requires_totp: true };
+    let world = given(a_user()).and(done(asks(IdentityCommand::CreateUser(spec))));
     let world = fails(world.when("nobody", with_password("bob")), LoginFailure::NoCode);
     let world = world.and(done(enrol("bob"))).and(done(confirm("bob", 0))).and(later_ms(60_000));
     world.when("nobody", with_code("bob", 0)).by("bob");
@@ -200,7 +200,7 @@ fn the_requirement_cannot_be_changed_until_all_nodes_are_upgraded() {
 }
 
 #[test]
-fn what_a_door_verified_against_another_credential_does_not_count_and_is_no_failure() {
+fn a_password_verified_against_a_stale_credential_is_a_conflict_and_not_a_failed_login() {
     let stale: Request = Box::new(|_| {
         let user = called("ana");
         let factor = SecondFactor::None;
@@ -234,7 +234,7 @@ fn people_change_their_own_password_by_showing_the_one_there_is() {
 }
 
 #[test]
-fn nobody_makes_a_user_who_may_more_than_he_may_himself() {
+fn a_caller_cannot_create_a_user_with_policies_they_do_not_hold() {
     given([granted("eve", "identities", "*"), granted("bob", "read", "*")])
         .when("eve", create_user("x", gives(&["of-bob"])))
         .then_denies("eve may not grant policy of-bob in the system: only the holder of a policy may grant it")
@@ -287,8 +287,8 @@ fn set_machine(policies: &[&str]) -> Request {
 }
 
 #[test]
-fn nobody_gives_a_user_or_machine_more_than_he_may_himself() {
-    let told = "eve may not grant policy readers in the system: only the holder of a policy may grant it";
+fn a_caller_cannot_grant_a_user_or_machine_policies_they_do_not_hold() {
+    let expected = "eve may not grant policy readers in the system: only the holder of a policy may grant it";
     let world = given(a_user()).and(granted("eve", "identities", "*"));
     let world = a_machine().into_iter().fold(world, World::and);
     world
@@ -296,10 +296,10 @@ fn nobody_gives_a_user_or_machine_more_than_he_may_himself() {
         .then_is_done()
         .and(done(set_grants("ana", gives(&["of-eve"]))))
         .when("eve", set_grants("ana", gives(&["readers"])))
-        .then_denies(told)
+        .then_denies(expected)
         .and(done(set_machine(&["none"])))
         .when("eve", set_machine(&["readers"]))
-        .then_denies(told)
+        .then_denies(expected)
         .when("eve", set_grants("zoe", gives(&["of-eve"])))
         .then_refuses("user zoe does not exist")
         .when("eve", set_grants("ana", Grants { ttl_ms: 0, ..gives(&["of-eve"]) }))
@@ -314,7 +314,7 @@ fn nobody_gives_a_user_or_machine_more_than_he_may_himself() {
 fn a_machine_with_other_grants_logs_in_again_with_the_secret_id_it_has() {
     fn log_in() -> Request {
         Box::new(|world| {
-            let token = world.draw_hash();
+            let token = world.next_token_hash();
             world.hold("ci", token);
             Command::Login(Box::new(LoginCommand::Machine(MachineLogin { role_id: [5; 16], secret: [6; 32], token })))
         })

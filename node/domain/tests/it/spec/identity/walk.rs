@@ -9,10 +9,10 @@ const NAMES: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
 
 #[derive(Clone, Debug)]
 enum Step {
-    Make { maker: usize, whose: usize, ttl_s: u64, uses: u32, renewal_s: u64 },
-    Use { whose: usize },
-    Renew { whose: usize },
-    Revoke { whose: usize },
+    Make { creator: usize, owner: usize, ttl_s: u64, uses: u32, renewal_s: u64 },
+    Use { owner: usize },
+    Renew { owner: usize },
+    Revoke { owner: usize },
     LogIn { fits: bool },
     Wait { seconds: u64 },
 }
@@ -20,12 +20,12 @@ enum Step {
 fn step() -> impl Strategy<Value = Step> {
     let who = || 0..NAMES.len();
     prop_oneof![
-        3 => (0..=NAMES.len(), who(), 0..120_u64, 0..4_u32, 0..60_u64).prop_map(|(maker, whose, ttl_s, uses, renewal_s)| {
-            Step::Make { maker, whose, ttl_s, uses, renewal_s }
+        3 => (0..=NAMES.len(), who(), 0..120_u64, 0..4_u32, 0..60_u64).prop_map(|(creator, owner, ttl_s, uses, renewal_s)| {
+            Step::Make { creator, owner, ttl_s, uses, renewal_s }
         }),
-        4 => who().prop_map(|whose| Step::Use { whose }),
-        1 => who().prop_map(|whose| Step::Renew { whose }),
-        1 => who().prop_map(|whose| Step::Revoke { whose }),
+        4 => who().prop_map(|owner| Step::Use { owner }),
+        1 => who().prop_map(|owner| Step::Renew { owner }),
+        1 => who().prop_map(|owner| Step::Revoke { owner }),
         4 => prop::bool::weighted(0.2).prop_map(|fits| Step::LogIn { fits }),
         2 => (1..400_u64).prop_map(|seconds| Step::Wait { seconds }),
     ]
@@ -56,8 +56,8 @@ impl Model {
         own && token.parent.is_none_or(|parent| self.counts(parent, now))
     }
 
-    fn counts_of(&self, whose: usize, now: u64) -> Option<usize> {
-        self.shows.get(&whose).copied().filter(|at| self.counts(*at, now))
+    fn counts_of(&self, owner: usize, now: u64) -> Option<usize> {
+        self.shows.get(&owner).copied().filter(|at| self.counts(*at, now))
     }
 
     /// Takes one use away.
@@ -104,35 +104,35 @@ impl Walk {
                 assert_eq!(asked.answer.is_ok(), model.log_in(fits, if locked { now } else { at }), "a login");
                 asked.world
             }
-            Step::Use { whose } => Self::ask(world, &mut model, whose, lookup_self()),
-            Step::Renew { whose } => Self::renew(world, &mut model, whose),
-            Step::Revoke { whose } => {
-                let Some(at) = model.shows.get(&whose).copied() else { return Walk { world, model } };
-                let asked = world.when("root", revoke(NAMES[whose]));
+            Step::Use { owner } => Self::ask(world, &mut model, owner, lookup_self()),
+            Step::Renew { owner } => Self::renew(world, &mut model, owner),
+            Step::Revoke { owner } => {
+                let Some(at) = model.shows.get(&owner).copied() else { return Walk { world, model } };
+                let asked = world.when("root", revoke(NAMES[owner]));
                 model.tokens[at].gone |= asked.answer.is_ok();
                 asked.world
             }
-            Step::Make { maker, whose, ttl_s, uses, renewal_s } => {
-                Self::make(world, &mut model, maker, whose, (ttl_s, uses, renewal_s))
+            Step::Make { creator, owner, ttl_s, uses, renewal_s } => {
+                Self::make(world, &mut model, creator, owner, (ttl_s, uses, renewal_s))
             }
         };
         Walk { world, model }
     }
 
-    fn ask(world: World, model: &mut Model, whose: usize, request: Request) -> World {
-        let asked = world.when(NAMES[whose], request);
-        let counts = model.counts_of(whose, asked.decision.stamp.0);
-        assert_eq!(asked.decision.actor.is_some(), counts.is_some(), "{} at {:?}", NAMES[whose], asked.decision.stamp);
+    fn ask(world: World, model: &mut Model, owner: usize, request: Request) -> World {
+        let asked = world.when(NAMES[owner], request);
+        let counts = model.counts_of(owner, asked.decision.stamp.0);
+        assert_eq!(asked.decision.actor.is_some(), counts.is_some(), "{} at {:?}", NAMES[owner], asked.decision.stamp);
         if let Some(at) = counts {
             model.used(at);
         }
         asked.world
     }
 
-    fn renew(world: World, model: &mut Model, whose: usize) -> World {
-        let asked = world.when(NAMES[whose], asks(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 }));
+    fn renew(world: World, model: &mut Model, owner: usize) -> World {
+        let asked = world.when(NAMES[owner], asks(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 }));
         let now = asked.decision.stamp.0;
-        let Some(at) = model.counts_of(whose, now) else {
+        let Some(at) = model.counts_of(owner, now) else {
             assert!(asked.answer.is_err());
             return asked.world;
         };
@@ -146,16 +146,16 @@ impl Walk {
         asked.world
     }
 
-    fn make(mut world: World, model: &mut Model, maker: usize, whose: usize, terms: (u64, u32, u64)) -> World {
+    fn make(mut world: World, model: &mut Model, creator: usize, owner: usize, terms: (u64, u32, u64)) -> World {
         let (ttl_s, uses, renewal_s) = terms;
-        let hash = world.draw_hash();
-        let plain = TokenSpec::plain(hash, principal(NAMES[whose]), vec![policy("root")], ttl_s * 1000);
-        let wish = TokenSpec { uses_max: uses, renewal_ms: renewal_s * 1000, ..plain };
-        let who = NAMES.get(maker).copied().unwrap_or("root");
-        let asked = world.when(who, Box::new(move |_| Command::CreateToken(Box::new(wish))));
+        let hash = world.next_token_hash();
+        let plain = TokenSpec::plain(hash, principal(NAMES[owner]), vec![policy("root")], ttl_s * 1000);
+        let spec = TokenSpec { uses_max: uses, renewal_ms: renewal_s * 1000, ..plain };
+        let who = NAMES.get(creator).copied().unwrap_or("root");
+        let asked = world.when(who, Box::new(move |_| Command::CreateToken(Box::new(spec))));
         let now = asked.decision.stamp.0;
-        let parent = model.counts_of(maker, now);
-        let is_root = maker == NAMES.len();
+        let parent = model.counts_of(creator, now);
+        let is_root = creator == NAMES.len();
         let depth = std::iter::successors(parent, |at| model.tokens[*at].parent).count() + 1;
         let may = is_root || parent.is_some_and(|at| model.tokens[at].uses.is_none() && depth < limits::TOKEN_DEPTH_MAX);
         assert_eq!(asked.answer.is_ok(), may, "{who} makes one: {:?}", asked.answer);
@@ -167,8 +167,8 @@ impl Walk {
             let end = [asked_end, parents].into_iter().flatten().min();
             let uses = (uses > 0).then_some(uses);
             model.tokens.push(Known { parent, end, uses, renewal: renewal_s * 1_000_000, gone: false });
-            model.shows.insert(whose, model.tokens.len() - 1);
-            world.hold(NAMES[whose], hash);
+            model.shows.insert(owner, model.tokens.len() - 1);
+            world.hold(NAMES[owner], hash);
         } else if let Some(at) = parent {
             model.used(at);
         }

@@ -1,4 +1,4 @@
-//! Wrapping: opened once, seen by nobody unnoticed.
+//! A wrapped value can be unwrapped once, and never without leaving a trace.
 
 use super::*;
 use node_domain::identity::{IdentityReply, WrapSource};
@@ -51,18 +51,18 @@ fn a_wrapping_waits_until_its_stamp_and_is_swept_by_the_next() {
 
 #[test]
 fn what_is_wrapped_is_bounded() {
-    let wish = |bytes: usize, ttl_ms| {
+    let wrap_bytes = |bytes: usize, ttl_ms| {
         let payload = vec![0; bytes].into();
         asks(IdentityCommand::Wrap(WrapSpec { hash: [1; 32], payload, about: String::new(), ttl_ms, of: None }))
     };
     given([])
-        .when("root", wish(limits::WRAPPED_BYTES_MAX + 1, 1))
+        .when("root", wrap_bytes(limits::WRAPPED_BYTES_MAX + 1, 1))
         .then_refuses("the data to wrap has 65537 bytes after encryption; the limit is 65536")
-        .when("root", wish(1, 0))
+        .when("root", wrap_bytes(1, 0))
         .then_refuses("the TTL of a wrapping token must be 1 to 604800000 ms")
-        .when("nobody", wish(1, 1))
+        .when("nobody", wrap_bytes(1, 1))
         .then_is_not_authenticated()
-        .when("root", wish(limits::WRAPPED_BYTES_MAX, 1))
+        .when("root", wrap_bytes(limits::WRAPPED_BYTES_MAX, 1))
         .then_is_done();
 }
 
@@ -114,16 +114,16 @@ fn whatever_was_wrapped_of_an_environment_waits_while_that_is_sealed() {
 
 #[test]
 fn a_wrapped_value_does_not_outlive_its_version() {
-    let told = |state: &str| format!("secret production:db/password v1 is {state}: wrapped data from it cannot be unwrapped");
+    let expected = |state: &str| format!("secret production:db/password v1 is {state}: wrapped data from it cannot be unwrapped");
     given([added("db/password", 1), done(wrap_value([1; 32])), done(delete("db/password"))])
         .when("nobody", unwrap([1; 32]))
-        .then_refuses(&told("deleted"))
+        .then_refuses(&expected("deleted"))
         .and(done(undelete("db/password")))
         .and(done(rename("db/password", "db/old")))
         .when("nobody", look([1; 32]))
         .and(done(destroy("db/old")))
         .when("nobody", unwrap([1; 32]))
-        .then_refuses(&told("destroyed"));
+        .then_refuses(&expected("destroyed"));
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn a_wrapped_value_does_not_open_once_it_has_expired() {
 }
 
 #[test]
-fn whoever_has_many_wrappings_asked_for_again_raises_one_alert_that_counts_up() {
+fn repeated_unwraps_of_tokens_from_one_creator_raise_a_single_alert_with_a_count() {
     let mut world = given([]);
     for number in 0..5 {
         world = world.and(done(wrap([number; 32], 60_000))).when("nobody", unwrap([number; 32])).then_is_done();

@@ -1,6 +1,6 @@
-//! Sealing one environment: nobody reads or writes there, on any node, from that record on.
+//! Sealing one environment stops all reads and writes in it, on every node, from that record on.
 
-use super::super::world::{ELSEWHERE, HOME};
+use super::super::world::{HOME, STAGING};
 use super::super::*;
 use super::{rewrap, rotate, seal, unseal};
 
@@ -46,7 +46,7 @@ fn in_a_sealed_environment_nothing_is_read_written_or_listed_not_even_by_root() 
         .then_refuses(WORDS)
         .when("holdfast", rewrap(1, &[("a", 1)]))
         .then_refuses(WORDS);
-    asked.when("root", put_in(ELSEWHERE, "a")).then_writes(1);
+    asked.when("root", put_in(STAGING, "a")).then_writes(1);
 }
 
 #[test]
@@ -79,7 +79,7 @@ fn sealing_and_unsealing_need_the_capability_keys() {
 }
 
 #[test]
-fn whoever_may_nothing_there_is_not_told_that_it_is_sealed() {
+fn a_caller_without_permission_does_not_learn_that_an_environment_is_sealed() {
     given([granted("ana", "read", "web/*"), granted("eve", "create", "db/*")])
         .when("root", seal(HOME))
         .when("ana", read("db/a"))

@@ -24,7 +24,7 @@ pub(super) fn ask(command: KeysCommand) -> Request {
     Box::new(|_| Command::Keys(Box::new(command)))
 }
 
-pub(super) fn upkeep(command: KeysSystemCommand) -> Request {
+pub(super) fn system_command(command: KeysSystemCommand) -> Request {
     Box::new(|_| Command::System(Box::new(SystemCommand::Keys(command))))
 }
 
@@ -60,8 +60,8 @@ pub(super) fn rewrap(key: u32, items: &[(&'static str, u64)]) -> Request {
             world.know(&sealed);
             Rewrap { path: path(at), secret, version: *version, sealed }
         });
-        let upkeep = KeysSystemCommand::Rewrap { environment: environment(HOME), items: rewrapped.collect() };
-        Command::System(Box::new(SystemCommand::Keys(upkeep)))
+        let rewrap = KeysSystemCommand::Rewrap { environment: environment(HOME), items: rewrapped.collect() };
+        Command::System(Box::new(SystemCommand::Keys(rewrap)))
     })
 }
 
@@ -71,7 +71,7 @@ fn put_under(at: &'static str, key: u32) -> Request {
 }
 
 fn retire(version: u32) -> Request {
-    upkeep(KeysSystemCommand::RetireEnvironmentKey { environment: environment(HOME), version })
+    system_command(KeysSystemCommand::RetireEnvironmentKey { environment: environment(HOME), version })
 }
 
 pub(in crate::spec) const TURNOVERS: &[Turnover] = &[

@@ -1,8 +1,8 @@
 //! A new root key: everything is wrapped anew by one record, or nothing is.
 
-use super::super::world::{ELSEWHERE, HOME};
+use super::super::world::{HOME, STAGING};
 use super::super::*;
-use super::{ask, rotate, seal, upkeep, wrapped};
+use super::{ask, rotate, seal, system_command, wrapped};
 use node_domain::keys::{KeysCommand, KeysSystemCommand, SealMetadata, WrappedKeys};
 use node_domain::operation::Operation;
 
@@ -26,7 +26,7 @@ fn rotate_root(version: u32, change: impl FnOnce(&mut WrappedKeys) + 'static) ->
     Box::new(move |world| {
         let mut wrapped = all_wrapped(world, &format!("by root v{version}"));
         change(&mut wrapped);
-        upkeep(KeysSystemCommand::RotateRoot { version, wrapped })(world)
+        system_command(KeysSystemCommand::RotateRoot { version, wrapped })(world)
     })
 }
 
@@ -35,7 +35,7 @@ fn a_new_root_key_wraps_every_key_of_the_state() {
     let asked = given([added("a", 1)])
         .when("root", rotate(HOME, 2))
         .when("root", ask(KeysCommand::RotateSystem { version: 1, wrapped_key: wrapped("system") }))
-        .when("root", seal(ELSEWHERE))
+        .when("root", seal(STAGING))
         .when("holdfast", rotate_root(2, |_| {}))
         .recording(["key.rotate-root - - v2 done", "alert.raise - the root key v2 done"])
         .by("holdfast");
@@ -67,7 +67,7 @@ fn a_key_that_is_missing_or_left_over_lets_the_whole_rotation_wait() {
 }
 
 #[test]
-fn versions_of_the_root_key_are_dense_and_the_same_may_be_said_twice() {
+fn root_key_versions_are_consecutive_and_a_repeated_rotation_is_idempotent() {
     given([])
         .when("holdfast", rotate_root(3, |_| {}))
         .then_refuses("the root key is at v1, not v2")
@@ -111,7 +111,7 @@ fn what_leads_to_every_right_needs_the_policy_root_besides_the_capability() {
 fn a_changed_seal_is_remembered_by_its_generation() {
     let changed = |generation, set: &str| {
         let seal = SealMetadata { kind: "shamir".into(), shares: 5, threshold: 3, set: set.into(), generation };
-        upkeep(KeysSystemCommand::SealChanged(seal))
+        system_command(KeysSystemCommand::SealChanged(seal))
     };
     let asked = given([])
         .when("holdfast", changed(4, "0011"))
@@ -127,7 +127,7 @@ fn a_changed_seal_is_remembered_by_its_generation() {
 #[test]
 fn nodes_say_that_they_were_unsealed_and_are_about_to_be_sealed() {
     given([])
-        .when("holdfast", upkeep(KeysSystemCommand::NodeUnsealed { node: 2, kind: "shamir".into() }))
+        .when("holdfast", system_command(KeysSystemCommand::NodeUnsealed { node: 2, kind: "shamir".into() }))
         .recording(["seal.unseal - node-2 done", "alert.raise - node-2 unsealed done"])
         .by("holdfast")
         .when("root", ask(KeysCommand::SealNode { node: 2 }))
@@ -136,7 +136,7 @@ fn nodes_say_that_they_were_unsealed_and_are_about_to_be_sealed() {
     let world = given([granted("ana", "keys", "*")]);
     let alone = KeysSystemCommand::NodeSealedAlone { node: 3, accessor: world.accessor("ana"), at_ms: 1_790_000_000_000 };
     world
-        .when("holdfast", upkeep(alone))
+        .when("holdfast", system_command(alone))
         .recording(["seal.seal - node-3 done", "alert.raise - node-3 sealed alone done"])
         .by("holdfast");
     given([granted("ana", "keys", "node-1")])
@@ -145,13 +145,13 @@ fn nodes_say_that_they_were_unsealed_and_are_about_to_be_sealed() {
 }
 
 #[test]
-fn whoever_opens_the_seal_gets_a_token_of_root_though_the_first_is_gone() {
+fn the_seal_holder_can_create_a_root_token_after_the_first_is_revoked() {
     let first = given([added("a", 1)]).when("root", revoke("root")).then_is_done();
     let mut world = first.when("root", read("a")).then_is_not_authenticated().world;
     world.hold("root", [8; 32]);
     let accessor = world.accessor("root");
     let asked = world
-        .when("holdfast", upkeep(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 3_600_000 }))
+        .when("holdfast", system_command(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 3_600_000 }))
         .recording([
             &format!("seal.root - {accessor} done"),
             "token.create - root done",

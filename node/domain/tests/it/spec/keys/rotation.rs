@@ -1,4 +1,4 @@
-//! A new version of an environment's key, values brought under it, and the old one gone.
+//! Rotating an environment's key: a new version is added, values are re-encrypted with it, and the old version is dropped.
 
 use super::super::world::HOME;
 use super::super::*;
@@ -118,8 +118,8 @@ fn another_value_is_never_taken_for_a_rewrapped_one() {
         let other = super::under(&world.fetch(HOME, "b", Some(1)), 2);
         let secret = world.secret("a").id;
         let items = vec![node_domain::keys::Rewrap { path: path("a"), secret, version: 1, sealed: other }];
-        let upkeep = node_domain::keys::KeysSystemCommand::Rewrap { environment: environment(HOME), items };
-        node_domain::Command::System(Box::new(node_domain::command::SystemCommand::Keys(upkeep)))
+        let rewrap = node_domain::keys::KeysSystemCommand::Rewrap { environment: environment(HOME), items };
+        node_domain::Command::System(Box::new(node_domain::command::SystemCommand::Keys(rewrap)))
     });
     world.when("holdfast", swapped).then_refuses("all of the values changed while they were being re-encrypted");
 }

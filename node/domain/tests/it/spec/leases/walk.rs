@@ -9,15 +9,15 @@ use std::collections::{HashSet, VecDeque};
 /// So often time goes on: until it is clear whether the user was made, and until its time is up.
 const WAITS: u8 = 2;
 
-/// The node that took the request.
+/// The state of the node that accepted the request and creates the user.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Maker {
+enum CreatorState {
     /// The lease is on the log, and the database has not been asked yet.
     Begun,
     /// The database was asked for the user.
     Asked,
-    /// The database has said that the user is there.
-    Told,
+    /// The database has confirmed that the user exists.
+    Confirmed,
     /// It has died, or done its work.
     Gone,
 }
@@ -25,7 +25,7 @@ enum Maker {
 #[derive(Clone)]
 struct Place {
     world: World,
-    maker: Maker,
+    creator: CreatorState,
     /// What was sent to the database may still arrive.
     is_on_its_way: bool,
     /// The database has made the user, and may have removed it since.
@@ -42,7 +42,7 @@ impl Place {
         let was_made = false;
         let has_user = false;
         let was_revoked = false;
-        Place { world, maker: Maker::Begun, is_on_its_way, was_made, has_user, was_revoked, waited: 0 }
+        Place { world, creator: CreatorState::Begun, is_on_its_way, was_made, has_user, was_revoked, waited: 0 }
     }
 
     fn lease(&self) -> Option<&Lease> {
@@ -56,35 +56,40 @@ impl Place {
 
     /// What makes a difference from here on.
     fn sign(&self) -> String {
-        let Place { maker, is_on_its_way, was_made, has_user, was_revoked, waited, .. } = self;
+        let Place { creator, is_on_its_way, was_made, has_user, was_revoked, waited, .. } = self;
         let lease = (self.lease().map(|lease| lease.phase), self.is_removable());
-        format!("{lease:?} {maker:?} {is_on_its_way} {was_made} {has_user} {was_revoked} {waited}")
+        format!("{lease:?} {creator:?} {is_on_its_way} {was_made} {has_user} {was_revoked} {waited}")
     }
 
-    /// A node records something of the lease. `None`: it is refused, or there is none any more.
-    fn recorded(&self, said: impl FnOnce(EnvironmentName, LeaseName) -> LeasesSystemCommand) -> Option<Place> {
-        let said = upkeep(said(environment(HOME), self.lease()?.name.clone()));
-        let asked = self.world.clone().when("nobody", Box::new(|_| said));
+    /// A node records a step of the lease. Returns `None` if the step is refused or the lease no longer exists.
+    fn recorded(&self, build: impl FnOnce(EnvironmentName, LeaseName) -> LeasesSystemCommand) -> Option<Place> {
+        let command = system_command(build(environment(HOME), self.lease()?.name.clone()));
+        let asked = self.world.clone().when("nobody", Box::new(|_| command));
         asked.answer.is_ok().then(|| Place { world: asked.world, ..self.clone() })
     }
 
     fn abandoned(&self) -> Place {
         let why = "the password was never delivered to the client".to_owned();
         let abandoned = self.recorded(|environment, lease| LeasesSystemCommand::Abandon { environment, lease, why });
-        Place { maker: Maker::Gone, ..abandoned.unwrap_or_else(|| self.clone()) }
+        Place { creator: CreatorState::Gone, ..abandoned.unwrap_or_else(|| self.clone()) }
     }
 
     /// The node that took the request goes on, or dies.
     fn make(&self) -> Vec<Place> {
-        let gone = Place { maker: Maker::Gone, ..self.clone() };
-        match self.maker {
-            Maker::Gone => Vec::new(),
-            Maker::Begun if self.waited == 0 => vec![Place { maker: Maker::Asked, is_on_its_way: true, ..self.clone() }, gone],
-            Maker::Begun => vec![self.abandoned(), gone],
-            Maker::Asked if self.was_made => vec![Place { maker: Maker::Told, ..self.clone() }, self.abandoned(), gone],
-            Maker::Asked => vec![self.abandoned(), gone],
-            Maker::Told => match self.recorded(|environment, lease| LeasesSystemCommand::Made { environment, lease }) {
-                Some(made) => vec![made.abandoned(), Place { maker: Maker::Gone, ..made }, gone],
+        let gone = Place { creator: CreatorState::Gone, ..self.clone() };
+        match self.creator {
+            CreatorState::Gone => Vec::new(),
+            CreatorState::Begun if self.waited == 0 => {
+                vec![Place { creator: CreatorState::Asked, is_on_its_way: true, ..self.clone() }, gone]
+            }
+            CreatorState::Begun => vec![self.abandoned(), gone],
+            CreatorState::Asked if self.was_made => {
+                vec![Place { creator: CreatorState::Confirmed, ..self.clone() }, self.abandoned(), gone]
+            }
+            CreatorState::Asked => vec![self.abandoned(), gone],
+            CreatorState::Confirmed => match self.recorded(|environment, lease| LeasesSystemCommand::Made { environment, lease })
+            {
+                Some(made) => vec![made.abandoned(), Place { creator: CreatorState::Gone, ..made }, gone],
                 None => vec![Place { has_user: false, ..gone.clone() }, gone],
             },
         }
@@ -133,7 +138,7 @@ impl Place {
 
     /// Whether the leader alone ends the lease in time.
     fn ends_by_itself(&self) -> bool {
-        let last = Place { maker: Maker::Gone, is_on_its_way: false, ..self.clone() };
+        let last = Place { creator: CreatorState::Gone, is_on_its_way: false, ..self.clone() };
         let last = Place { world: last.world.clone().and(later_ms(u64::from(WAITS) * limits::LEASE_CREATION_MS)), ..last };
         let expired = last.recorded(|environment, lease| LeasesSystemCommand::Expire { environment, lease }).unwrap_or(last);
         expired.lease().is_none() || expired.end().iter().any(|ended| ended.lease().is_none())
@@ -141,7 +146,7 @@ impl Place {
 }
 
 #[test]
-fn whoever_dies_and_whatever_comes_late_no_user_is_left_that_no_lease_knows() {
+fn no_crash_or_late_request_leaves_a_user_without_a_lease() {
     let mut seen = HashSet::new();
     let mut ahead = VecDeque::from([Place::start()]);
     while let Some(place) = ahead.pop_front() {

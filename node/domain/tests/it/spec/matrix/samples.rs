@@ -1,7 +1,7 @@
-//! A sample of operations: a request that nothing but a policy could stand in the way of, with what has to be there for it.
+//! A sample request for each operation, with its prerequisites, so that only a policy can refuse it.
 
 use super::super::archive;
-use super::super::guard::{guard, sink, test_alert, upkeep as guard_upkeep};
+use super::super::guard::{guard, sink, system_command as guard_system_command, test_alert};
 use super::super::identity::entities;
 use super::super::keys;
 use super::super::leases;
@@ -90,10 +90,10 @@ samples! {
     TokenList => By(list_tokens()),
     TokenRevoke => By(revoke("somebody")),
     TokenRenew => By(Box::new(|world| {
-        let mut wish = TokenSpec::plain(world.draw_hash(), principal("zoe"), vec![policy("shared")], 60_000);
-        wish.renewal_ms = 60_000;
-        let accessor = Some(Accessor::from_hash(&wish.hash));
-        world.establish(Command::CreateToken(Box::new(wish)));
+        let mut spec = TokenSpec::plain(world.next_token_hash(), principal("zoe"), vec![policy("shared")], 60_000);
+        spec.renewal_ms = 60_000;
+        let accessor = Some(Accessor::from_hash(&spec.hash));
+        world.establish(Command::CreateToken(Box::new(spec)));
         identity(IdentityCommand::RenewToken { accessor, increment_ms: 0 })
     })),
     TokenLookup => By(Box::new(|world| identity(IdentityCommand::LookupToken { accessor: world.accessor("somebody") }))),
@@ -143,11 +143,11 @@ samples! {
     MemberAnnounced => Itself(members::announce(1, 1)),
     LevelRaised => Beside(Box::new(full_world().and(done(members::see(&[(1, "a", true)])))), members::announce(1, 1)),
     SnapshotSave => By(snapshots_as(Operation::SnapshotSave)),
-    SnapshotSaved => Itself(recovery::upkeep(RecoverySystemCommand::Saved(recovery::saved(None, 4)))),
-    SnapshotFailed => Itself(recovery::upkeep(RecoverySystemCommand::Failed { to: "s3://backups".into(), why: "full".into() })),
+    SnapshotSaved => Itself(recovery::system_command(RecoverySystemCommand::Saved(recovery::saved(None, 4)))),
+    SnapshotFailed => Itself(recovery::system_command(RecoverySystemCommand::Failed { to: "s3://backups".into(), why: "full".into() })),
     SnapshotList => By(snapshots_as(Operation::SnapshotList)),
     SnapshotPrune => By(snapshots_as(Operation::SnapshotPrune)),
-    SnapshotPruned => Itself(recovery::upkeep(RecoverySystemCommand::Pruned { from: "s3://backups".into(), count: 1, bytes: 9 })),
+    SnapshotPruned => Itself(recovery::system_command(RecoverySystemCommand::Pruned { from: "s3://backups".into(), count: 1, bytes: 9 })),
     SnapshotRestore => By(recovery::ask(RecoveryCommand::Restore { environment: environment(HOME), subject: "db/".into() })),
     DrillReport => By(recovery::ask(RecoveryCommand::ReportDrill(recovery::drill(true)))),
     JournalArchived => Itself(archive::archived(1, 1)),
@@ -157,14 +157,14 @@ samples! {
     VersionsReserved => Offline,
     StandbyPromote => Offline,
     BranchUpload => By(recovery::failback::promoted(recovery::ask(RecoveryCommand::UploadBranch))),
-    BranchKept => Itself(recovery::failback::promoted(recovery::upkeep(RecoverySystemCommand::KeepBranch(recovery::failback::branch(1, 3, 30))))),
+    BranchKept => Itself(recovery::failback::promoted(recovery::system_command(RecoverySystemCommand::KeepBranch(recovery::failback::branch(1, 3, 30))))),
     BranchClose => By(recovery::failback::promoted(recovery::ask(RecoveryCommand::CloseBranch { epoch: 1 }))),
     SealInit => Beside(Box::new(newborn()), Box::new(|_| {
         let keys = BootstrapKeys { system_key: wrapped_key("system"), seal: SealMetadata::default() };
         Command::Found(Box::new(BootstrapSpec { keys: Some(keys), ..founding_of(["production"], [0; 32]) }))
     })),
-    SealUnseal => Itself(keys::upkeep(KeysSystemCommand::NodeUnsealed { node: 2, kind: "shamir".into() })),
-    RootMint => Itself(keys::upkeep(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })),
+    SealUnseal => Itself(keys::system_command(KeysSystemCommand::NodeUnsealed { node: 2, kind: "shamir".into() })),
+    RootMint => Itself(keys::system_command(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })),
     SealSeal => By(keys::ask(KeysCommand::SealNode { node: 2 })),
     SealRekey => By(ask_about_keys(Operation::SealRekey)),
     KeyRotateRoot => By(ask_about_keys(Operation::KeyRotateRoot)),
@@ -205,7 +205,7 @@ samples! {
     LoginPassword => Open(log_in(true)),
     LoginMachine => Open(Box::new(|world| {
         let secret = with_a_machine(world);
-        let token = world.draw_hash();
+        let token = world.next_token_hash();
         Command::Login(Box::new(LoginCommand::Machine(MachineLogin { role_id: [5; 16], secret, token })))
     })),
     LoginCertificate => Open(Box::new(|world| {
@@ -216,7 +216,7 @@ samples! {
             common_name: String::new(),
             fingerprint: [4; 32],
             not_after: world.now.plus_ms(DAY_MS).as_clock_time(),
-            token: world.draw_hash(),
+            token: world.next_token_hash(),
         })))
     })),
     LoginJwt => Open(Box::new(|world| {
@@ -227,7 +227,7 @@ samples! {
             subject: "repo:org/app".into(),
             id: String::new(),
             expires: world.now.plus_ms(DAY_MS).as_clock_time(),
-            token: world.draw_hash(),
+            token: world.next_token_hash(),
         })))
     })),
     LoginFailed => Beside(Box::new(full_world()), log_in(false)),
@@ -288,7 +288,7 @@ samples! {
     AlertTest => By(test_alert(Severity::Note)),
     AlertDeliver => Itself(Box::new(|world| {
         let alert = with_an_alert(world);
-        guard_upkeep(GuardSystemCommand::Delivered { alert, sink: SinkName::parse("chat").unwrap() })(world)
+        guard_system_command(GuardSystemCommand::Delivered { alert, sink: SinkName::parse("chat").unwrap() })(world)
     })),
     SinkPut => By(sink("chat", Severity::Note)),
     SinkDelete => By(with_root(
@@ -383,7 +383,7 @@ samples! {
         leases::command(leases::create())
     })),
     CredsMade => Itself(leases::leased(false, |lease| {
-        leases::upkeep(LeasesSystemCommand::Made { environment: environment(HOME), lease })
+        leases::system_command(LeasesSystemCommand::Made { environment: environment(HOME), lease })
     })),
     LeaseList => By(leases::ask(LeasesCommand::List { environment: environment(HOME), prefix: String::new() })),
     LeaseRenew => By(leases::leased(true, |lease| {
@@ -397,14 +397,14 @@ samples! {
     })),
     LeaseExpire => Itself(leases::leased(true, |lease| {
         let why = "the answer was lost".to_owned();
-        leases::upkeep(LeasesSystemCommand::Abandon { environment: environment(HOME), lease, why })
+        leases::system_command(LeasesSystemCommand::Abandon { environment: environment(HOME), lease, why })
     })),
     LeaseFail => Itself(leases::revoked(|lease| {
         let why = "the database is away".to_owned();
-        leases::upkeep(LeasesSystemCommand::Fail { environment: environment(HOME), lease, failures: 0, why })
+        leases::system_command(LeasesSystemCommand::Fail { environment: environment(HOME), lease, failures: 0, why })
     })),
     LeaseEnd => Itself(leases::revoked(|lease| {
-        leases::upkeep(LeasesSystemCommand::End { environment: environment(HOME), lease })
+        leases::system_command(LeasesSystemCommand::End { environment: environment(HOME), lease })
     })),
     UserGrant => By(of_user(|name| IdentityCommand::SetUserGrants { name, grants: grants() })),
     MachineGrant => By(of_machine(|name| IdentityCommand::SetMachineGrants { name, grants: grants() })),
@@ -441,10 +441,10 @@ samples! {
         SshCommand::DeleteRole { environment: environment(HOME), name: path("web") }
     }))),
     SshSign => By(ssh::after([ssh::put_authority("ca"), ssh::put_web()], ssh::sign())),
-    SshPasswordCreate => By(ssh::after([ssh::put_door()], ssh::create_password())),
-    SshPasswordUse => Open(ssh::after([ssh::put_door(), ssh::create_password()], ssh::log_in_once())),
+    SshPasswordCreate => By(ssh::after([ssh::put_otp_role()], ssh::create_password())),
+    SshPasswordUse => Open(ssh::after([ssh::put_otp_role(), ssh::create_password()], ssh::log_in_once())),
     SshPasswordList => By(ssh::ask(|_| SshCommand::ListPasswords { environment: environment(HOME), roles: String::new() })),
-    SshPasswordRevoke => By(ssh::after([ssh::put_door(), ssh::create_password()], ssh::revoke_passwords())),
+    SshPasswordRevoke => By(ssh::after([ssh::put_otp_role(), ssh::create_password()], ssh::revoke_passwords())),
     EntityPut => By(entities::puts_entity()),
     EntityDelete => By(with_root(entities::puts_entity(), entities::drops(Operation::EntityDelete, 1))),
     EntityMerge => By(entities::change(Operation::EntityMerge, "entity/ana", |_| Vec::new())),
@@ -477,12 +477,12 @@ fn with_root(first: Request, then: Request) -> Request {
     })
 }
 
-/// A world in which what `root` shows is a token with a number of uses, and root's rights.
+/// A world in which `root` uses a token with a use limit and the policy root.
 fn with_a_limited_token() -> World {
     let mut world = full_world();
-    let wish = TokenSpec::plain(world.draw_hash(), principal("root"), vec![policy("root")], 0);
-    let hash = wish.hash;
-    world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: 3, ..wish })));
+    let spec = TokenSpec::plain(world.next_token_hash(), principal("root"), vec![policy("root")], 0);
+    let hash = spec.hash;
+    world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: 3, ..spec })));
     world.hold("root", hash);
     world
 }
@@ -528,7 +528,7 @@ fn enrol(name: IdentityName) -> IdentityCommand {
 fn log_in(password_fits: bool) -> Request {
     Box::new(move |world| {
         world.establish(identity(create_user("ursula")));
-        let token = world.draw_hash();
+        let token = world.next_token_hash();
         password_login(world, "ursula", password_fits, token)
     })
 }
@@ -540,13 +540,13 @@ fn password_login(world: &World, name: &str, password_fits: bool, token: [u8; 32
     Command::Login(Box::new(LoginCommand::Password(PasswordLogin { user, credential, password_fits, factor, token })))
 }
 
-/// `who` has logged in with his own password and may what his policy says: nobody made his token for him.
+/// Logs `who` in with their own password and policy, so that no other principal has created their token.
 pub(super) fn has_logged_in(world: &mut World, who: &str) {
     let policies = vec![policy(&format!("of-{who}"))];
     let grants = Grants { policies, ttl_ms: DAY_MS, ..Grants::default() };
-    let wish = UserSpec { name: called(who), password: password(3), grants, requires_totp: false };
-    world.establish(identity(IdentityCommand::CreateUser(wish)));
-    let token = world.draw_hash();
+    let spec = UserSpec { name: called(who), password: password(3), grants, requires_totp: false };
+    world.establish(identity(IdentityCommand::CreateUser(spec)));
+    let token = world.next_token_hash();
     world.establish(password_login(world, who, true, token));
     world.hold(who, token);
 }
@@ -662,6 +662,6 @@ fn value_rule() -> ValueRule {
 }
 
 fn repair(step: RepairStep) -> Request {
-    let upkeep = RepairSystemCommand::Report { node: 2, part: RepairPart::Journal, step };
-    Box::new(move |_| Command::System(Box::new(SystemCommand::Repair(upkeep))))
+    let report = RepairSystemCommand::Report { node: 2, part: RepairPart::Journal, step };
+    Box::new(move |_| Command::System(Box::new(SystemCommand::Repair(report))))
 }

@@ -1,7 +1,7 @@
-//! Every way by which a value, or a bit of one, reaches somebody who asks, and the right that it takes.
+//! Every way in which a value, or part of one, can reach a caller, and the permission that it requires.
 //!
-//! An operation without a line fails the tests, unless its area says its ways. `tests/golden/ways.txt` is the table; the walk below asks
-//! for each line with every right but the one that it names.
+//! An operation without a line fails the tests, unless its area lists its ways. `tests/golden/ways.txt` is the table. The test below
+//! tries each line with every permission except the one that the line names.
 
 use super::super::guard::rules::{looking, patch_checked, put_rule, retype_held, rollback_checked};
 use super::super::leases;
@@ -130,7 +130,7 @@ ways! {
         "names of fields that differ, and how long the value is that stands at the target": RightToKnow(HOME, "read", knows_fields),
     }
     PromotionRead {
-        "names of fields that differ, in the plan of somebody else": RightToKnow(HOME, "read approve", is_told_fields),
+        "names of fields that differ, in the plan of somebody else": RightToKnow(HOME, "read approve", sees_changed_fields),
     }
     PromotionApprove { "names of fields that differ": Right(HOME, "approve"), }
     PromotionReject { "names of fields that differ": Right(HOME, "approve"), }
@@ -156,8 +156,8 @@ ways! {
         "the password of an administrator, at an address that somebody chooses": RightFor(HOME, "read", || {
             rotation::ask(rotation::put_connection(Some("live")))
         }),
-        "values of today and new ones, at an address that somebody chooses": RightFor(HOME, "read", || led_elsewhere()),
-        "what readers get from now on": RightFor(HOME, "update", || led_elsewhere()),
+        "values of today and new ones, at an address that somebody chooses": RightFor(HOME, "read", || redirect_webhook()),
+        "what readers get from now on": RightFor(HOME, "update", || redirect_webhook()),
     }
     ConnectionCheck {
         "the password of an administrator, at an address that somebody chooses": RightFor(HOME, "read", || {
@@ -225,8 +225,8 @@ fn sent_somewhere() -> Request {
     })
 }
 
-/// The webhook that new values of `live` go to stands elsewhere.
-fn led_elsewhere() -> Request {
+/// Changes the address of the webhook that receives new values of `live`.
+fn redirect_webhook() -> Request {
     Box::new(|world| {
         let command = sent_somewhere()(world);
         world.establish(command);
@@ -251,8 +251,8 @@ fn newest_item(asked: &Asked) -> &PromotionItem {
     &asked.world.state.guard().promotions.plans().next_back().unwrap().items[0]
 }
 
-/// Whether he is shown in what the values of somebody else's plan differ.
-fn is_told_fields(asked: &Asked, who: &str) -> bool {
+/// Whether `who` may see which fields differ in another user's plan.
+fn sees_changed_fields(asked: &Asked, who: &str) -> bool {
     let state = &asked.world.state;
     let token = state.token(&asked.world.credential(who)).unwrap();
     let plan = state.guard().promotions.plans().next_back().unwrap();

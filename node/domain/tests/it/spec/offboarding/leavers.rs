@@ -11,7 +11,7 @@ const SELF_ENABLING: &str = "ana is disabled and could be using this token";
 /// An orphan token in the name of `whom`, which the test then knows as `label`.
 fn orphan(label: &'static str, whom: &'static str) -> Request {
     Box::new(move |world| {
-        let hash = world.draw_hash();
+        let hash = world.next_token_hash();
         world.hold(label, hash);
         Command::CreateToken(Box::new(TokenSpec {
             orphan: true,
@@ -107,7 +107,7 @@ fn a_token_that_she_made_cannot_enable_her_user_or_her_entity() {
 }
 
 #[test]
-fn an_administrator_whose_account_she_created_can_enable_her() {
+fn a_disabled_user_can_be_enabled_by_an_administrator_that_the_user_created() {
     let world = given([people(), by("ana", create_user("cat", &["admin"])), logged_in("cat"), done(disable("ana"))]);
     assert_eq!(inventory(&world), ["account:cat"]);
     world.when("cat", enable()).then_is_done();
@@ -122,7 +122,7 @@ fn enabling_an_entity_brings_back_its_tokens_unless_they_were_revoked() {
 }
 
 #[test]
-fn taking_the_name_of_a_service_does_not_end_its_tokens() {
+fn disabling_a_user_named_like_a_service_does_not_revoke_the_tokens_of_the_service() {
     let world = given([people(), done(orphan("ci", "ci")), by("ana", create_user("ci", &["admin"])), by("ana", disable("ci"))]);
     world.when("ci", read("app/db")).then_is_done();
 }

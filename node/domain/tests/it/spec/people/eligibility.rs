@@ -57,7 +57,7 @@ fn populate(world: &mut World, dice: &mut Dice) -> Vec<&'static str> {
 }
 
 #[test]
-fn exactly_those_are_listed_whose_approval_succeeds_also_after_their_tokens_expire() {
+fn the_list_contains_exactly_those_who_can_approve_even_after_their_tokens_expire() {
     let team = team();
     let mut approvals = 0;
     for seed in 0..12 {

@@ -167,7 +167,7 @@ fn refused_by_node(cause: &'static str) -> Request {
 
 fn jwt_login(world: &mut World, holder: &str, issuer: &str, subject: String) -> JwtLogin {
     let issuer = called(issuer);
-    let token = world.draw_hash();
+    let token = world.next_token_hash();
     world.hold(holder, token);
     let version = world.state.identity().issuer(&issuer).unwrap().version;
     JwtLogin { issuer, version, subject, id: String::new(), expires: world.now.plus_ms(30_000).as_clock_time(), token }
@@ -178,7 +178,7 @@ fn provided(login: LoginCommand, report: ProviderReport) -> Command {
 }
 
 fn ids(world: &mut World) -> [[u8; 16]; 2] {
-    [(); 2].map(|()| u128::from(world.draw()).to_be_bytes())
+    [(); 2].map(|()| u128::from(world.next_id()).to_be_bytes())
 }
 
 fn people_command(command: PeopleCommand) -> Request {

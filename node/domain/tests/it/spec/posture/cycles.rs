@@ -41,12 +41,12 @@ fn scheduled_secret() -> World {
 /// The leader could not produce a new value.
 fn failed_to_begin(at: &'static str) -> Fact {
     done(Box::new(move |world| {
-        let Command::System(mut upkeep) = rotation::begin(at, "unused")(world) else { panic!("it is the leader's") };
-        let SystemCommand::Rotation(begin) = &mut *upkeep else { panic!("it is about a rotation") };
+        let Command::System(mut command) = rotation::begin(at, "unused")(world) else { panic!("it is the leader's") };
+        let SystemCommand::Rotation(begin) = &mut *command else { panic!("it is about a rotation") };
         let RotationSystemCommand::Begin { beginning, failure, .. } = &mut **begin else { panic!("it begins one") };
         beginning.candidate = None;
         *failure = "no password field".into();
-        Command::System(upkeep)
+        Command::System(command)
     }))
 }
 

@@ -75,8 +75,8 @@ pub(super) fn ask(command: PostureCommand) -> Request {
     after([current()], Box::new(|_| Command::Area(Box::new(AreaCommand::Posture(command)))))
 }
 
-fn leader(upkeep: PostureSystemCommand) -> Command {
-    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Posture(upkeep))))
+fn leader(command: PostureSystemCommand) -> Command {
+    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Posture(command))))
 }
 
 /// A person has written a password.

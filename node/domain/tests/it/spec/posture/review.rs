@@ -1,7 +1,7 @@
-//! The access review. Its proposals are judged by the real rules: what was used still works, and nothing new does.
+//! The access review. Its proposals are evaluated with the real rules: what was used still works, and nothing new does.
 
 use super::*;
-use crate::spec::world::{Asked, ELSEWHERE};
+use crate::spec::world::{Asked, STAGING};
 use node_domain::policy::{AccessContext, Capability, Rule};
 use node_domain::review::{AccessReview, RequestGroup};
 
@@ -41,7 +41,7 @@ fn text(rule: &Rule) -> String {
 fn wide() -> History {
     let rules = vec![rule("read list create update delete audit", "*"), Rule { deny: true, ..rule("read", "app/root") }];
     let holders = [holds_token("ana", &["wide"], 0), holds_token("bob", &["wide"], 0)];
-    let world = given([added("app/a", 1), added("db/a", 1), added_in(ELSEWHERE, "top", 1), done(put_policy("wide", rules))]);
+    let world = given([added("app/a", 1), added("db/a", 1), added_in(STAGING, "top", 1), done(put_policy("wide", rules))]);
     History(holders.into_iter().fold(world, World::and), Vec::new())
 }
 
@@ -50,7 +50,7 @@ fn a_proposal_keeps_what_any_holder_used_and_all_denials() {
     let history = wide()
         .when("ana", read("app/a"))
         .when("ana", list("app/"))
-        .when("bob", read_in(ELSEWHERE, "top"))
+        .when("bob", read_in(STAGING, "top"))
         .when("bob", query_audit(""));
     let proposal: Vec<_> = history.proposal("wide").unwrap().iter().map(text).collect();
     assert_eq!(
@@ -128,8 +128,8 @@ fn after_its_proposal_is_stored_every_operation_that_was_used_is_still_allowed()
         let rules = History(world.clone(), requests).proposal("of-eve").unwrap();
         let world = world.and(done(put_policy("of-eve", rules)));
         let token = world.state.token(&world.credential("eve")).unwrap();
-        let asking = AccessContext::at(token, world.now);
-        let held = |(capability, _): &&(Capability, &str)| world.state.evaluate(&asking, *capability, None, "").is_allowed();
+        let context = AccessContext::at(token, world.now);
+        let held = |(capability, _): &&(Capability, &str)| world.state.evaluate(&context, *capability, None, "").is_allowed();
         assert!(Capability::ALL.iter().filter(held).count() < Capability::ALL.len() / 2, "{}", operation.word());
         broken.extend(world.when("eve", Box::new(|_| same)).answer.err().map(|why| format!("{}: {why}", operation.word())));
     }

@@ -104,7 +104,9 @@ fn a_finding_of_several_principals_imposes_nothing() {
 #[test]
 fn a_finding_that_a_new_leader_reports_again_is_refused() {
     let at = |record| {
-        upkeep(move |world| ProtectionSystemCommand::Report(Box::new(finding(RuleKind::Volume, record, world, Some("mal")))))
+        system_command(move |world| {
+            ProtectionSystemCommand::Report(Box::new(finding(RuleKind::Volume, record, world, Some("mal"))))
+        })
     };
     let world = given([secrets(), done(at(5))]).when("root", at(5)).then_fails_with("does not exist");
     world.when("root", at(6)).then_is_done();

@@ -89,7 +89,7 @@ fn ask(command: ProtectionCommand) -> Request {
     )
 }
 
-fn upkeep(step: impl FnOnce(&World) -> ProtectionSystemCommand + 'static) -> Request {
+fn system_command(step: impl FnOnce(&World) -> ProtectionSystemCommand + 'static) -> Request {
     let command: Request =
         Box::new(|world| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Protection(step(world))))));
     after([members::all_understand(Operation::DetectionSet.level())], command)
@@ -128,20 +128,20 @@ fn finding(rule: RuleKind, record: u64, world: &World, who: Option<&str>) -> Fin
 
 /// The detector reports a finding at the newest record.
 pub(super) fn report(rule: RuleKind, who: Option<&'static str>) -> Request {
-    upkeep(move |world| ProtectionSystemCommand::Report(Box::new(finding(rule, world.state.revision().0, world, who))))
+    system_command(move |world| ProtectionSystemCommand::Report(Box::new(finding(rule, world.state.revision().0, world, who))))
 }
 
 /// The first step that the leader's task would take.
 fn due() -> Request {
-    upkeep(|world| world.state.protection_due(world.now).next().expect("a step is due"))
+    system_command(|world| world.state.protection_due(world.now).next().expect("a step is due"))
 }
 
 fn end() -> Request {
-    upkeep(|world| ProtectionSystemCommand::End { id: newest(world).id })
+    system_command(|world| ProtectionSystemCommand::End { id: newest(world).id })
 }
 
 fn rotate(paths: &'static [&'static str]) -> Request {
-    upkeep(move |world| {
+    system_command(move |world| {
         let secrets = paths.iter().map(|at| (environment(HOME), world.secret(at).id, 1)).collect();
         ProtectionSystemCommand::Rotate { id: newest(world).id, secrets, not_rotated: Some(0) }
     })
@@ -152,7 +152,11 @@ pub(super) fn responding(world: World, at: &'static str) -> World {
     let world = world.and(secrets()).and(trap(&[Action::Rotate])).and(by("mal", read("app/bait")));
     let secret = world.secret(at);
     let secrets = vec![(environment(HOME), secret.id, secret.newest)];
-    world.and(done(upkeep(|world| ProtectionSystemCommand::Rotate { id: newest(world).id, secrets, not_rotated: Some(0) })))
+    world.and(done(system_command(|world| ProtectionSystemCommand::Rotate {
+        id: newest(world).id,
+        secrets,
+        not_rotated: Some(0),
+    })))
 }
 
 fn lift() -> Request {

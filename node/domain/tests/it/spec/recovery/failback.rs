@@ -32,14 +32,14 @@ fn a_branch_is_the_most_advanced_log_and_is_complete_with_a_majority_of_the_old_
     for (node, (term, index), ended) in
         [(1, (3, 30), None), (1, (3, 30), None), (7, (3, 25), None), (2, (2, 50), Some(Stamp(30)))]
     {
-        world.establish_all([promoted(upkeep(RecoverySystemCommand::KeepBranch(branch(node, term, index))))]);
+        world.establish_all([promoted(system_command(RecoverySystemCommand::KeepBranch(branch(node, term, index))))]);
         assert_eq!(world.state.recovery().failback_from(1).unwrap().stopped_at(), ended, "after node {node}");
     }
     crate::invariants::pieces_round_trip(&world.state);
 }
 
 #[test]
-fn closing_a_branch_ends_it_without_making_it_complete() {
+fn closing_a_branch_stops_its_failback_without_completing_it() {
     let close = |epoch| promoted(ask(RecoveryCommand::CloseBranch { epoch }));
     let refused = given([]).when("root", close(2)).then_refuses("no promotion has replaced epoch 2");
     let world = refused.when("root", close(1)).then_is_done();

@@ -18,8 +18,8 @@ pub(crate) fn ask(command: RecoveryCommand) -> Request {
     Box::new(move |_| Command::Recovery(Box::new(command)))
 }
 
-pub(crate) fn upkeep(upkeep: RecoverySystemCommand) -> Request {
-    Box::new(move |_| Command::System(Box::new(SystemCommand::Recovery(upkeep))))
+pub(crate) fn system_command(command: RecoverySystemCommand) -> Request {
+    Box::new(move |_| Command::System(Box::new(SystemCommand::Recovery(command))))
 }
 
 pub(crate) fn saved(after: Option<u64>, revision: u64) -> SavedSnapshot {
@@ -83,13 +83,13 @@ pub(crate) fn begun_anew(state: &State) -> Decision {
     begun(state, RecoveryEvent::Restored(Box::new(restored(state))))
 }
 
-/// A world in which something is lent to somebody in every way there is.
+/// A world with every kind of temporary access outstanding.
 fn lending() -> World {
     let mut world = given([added("db/password", 1), granted("ana", "read", "*")]);
-    let hash = world.draw_hash();
+    let hash = world.next_token_hash();
     let payload = world::wrapped_key("wrapped");
-    let wish = WrapSpec { hash, payload, about: "token of ana".into(), ttl_ms: 60_000, of: None };
-    world.establish(Command::Identity(Box::new(IdentityCommand::Wrap(wish))));
+    let spec = WrapSpec { hash, payload, about: "token of ana".into(), ttl_ms: 60_000, of: None };
+    world.establish(Command::Identity(Box::new(IdentityCommand::Wrap(spec))));
     world
 }
 
@@ -120,7 +120,7 @@ fn a_snapshot_that_stands_in_the_new_epoch_already_takes_the_record_as_well() {
 }
 
 #[test]
-fn whoever_goes_on_after_a_loss_keeps_what_was_lent() {
+fn recovery_after_a_loss_keeps_issued_tokens_valid() {
     let world = lending();
     let mut state = world.state.clone();
     state.apply(&begun(&state, RecoveryEvent::Recovered(Box::new(recovered(&state))))).unwrap();
@@ -146,8 +146,8 @@ fn a_timeline_starts_where_the_state_stands_and_at_a_later_epoch() {
 #[test]
 fn the_newest_snapshot_and_the_newest_whole_one_are_known_until_a_timeline_starts() {
     let world = given([]);
-    let world = world.when("root", upkeep(RecoverySystemCommand::Saved(saved(None, 4)))).by("holdfast").then_is_done();
-    let world = world.when("root", upkeep(RecoverySystemCommand::Saved(saved(Some(4), 6)))).then_is_done();
+    let world = world.when("root", system_command(RecoverySystemCommand::Saved(saved(None, 4)))).by("holdfast").then_is_done();
+    let world = world.when("root", system_command(RecoverySystemCommand::Saved(saved(Some(4), 6)))).then_is_done();
     let known = world.state.recovery();
     assert_eq!(known.last_snapshot().map(|saved| saved.snapshot.revision), Some(Revision(6)));
     assert_eq!(known.last_full_snapshot().map(|saved| saved.snapshot.revision), Some(Revision(4)));
@@ -159,12 +159,12 @@ fn the_newest_snapshot_and_the_newest_whole_one_are_known_until_a_timeline_start
 #[test]
 fn a_snapshot_that_was_due_and_failed_is_an_alert_until_one_is_saved() {
     let failed = RecoverySystemCommand::Failed { to: "s3://backups".into(), why: "no such bucket".into() };
-    let world = given([]).when("root", upkeep(failed)).then_is_done();
+    let world = given([]).when("root", system_command(failed)).then_is_done();
     let alert = world.state.guard().outbox.alerts().next_back().unwrap().clone();
     assert_eq!((alert.kind, alert.severity), (AlertKind::Snapshot, Severity::Critical));
     assert!(alert.text.contains("no such bucket"), "{}", alert.text);
     assert!(world.state.recovery().failed_at().is_some());
-    let world = world.when("root", upkeep(RecoverySystemCommand::Saved(saved(None, 4)))).then_is_done();
+    let world = world.when("root", system_command(RecoverySystemCommand::Saved(saved(None, 4)))).then_is_done();
     assert!(world.state.recovery().failed_at().is_none());
 }
 

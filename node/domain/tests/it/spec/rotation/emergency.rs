@@ -61,8 +61,8 @@ fn nothing_changes_in_an_emergency_before_another_person_has_approved_it() {
     let asked = asked.when("eve", approve(id)).then_refuses(&format!("emergency {id} does not exist"));
     let asked = asked.when("bob", approve(id)).then_versions([1]);
     let home = home(&asked.world);
-    let wish = home.queued.values().next().expect("it changes now");
-    assert!(wish.asked.is_emergency && wish.asked.reason == "requested by ana: a laptop is gone", "{wish:?}");
+    let spec = home.queued.values().next().expect("it changes now");
+    assert!(spec.asked.is_emergency && spec.asked.reason == "requested by ana: a laptop is gone", "{spec:?}");
     assert!(home.emergencies.is_empty());
 }
 
@@ -107,7 +107,7 @@ fn an_approval_of_an_emergency_counts_for_as_long_as_who_gave_it_could_give_it_s
 }
 
 #[test]
-fn nobody_approves_an_emergency_twice_by_a_token_that_he_made_in_another_name() {
+fn an_emergency_cannot_be_approved_twice_with_a_token_created_under_another_name() {
     let people = [granted("ana", "update", "db/*"), granted("bob", "tokens approve", "*")];
     let world = people.into_iter().fold(given([done(wants(2)), added("db/a", 1), daily("db/a")]), World::and);
     let asked = world.when("ana", emergency("db/a"));
@@ -126,11 +126,11 @@ fn an_emergency_that_one_person_may_have_asked_for_and_approved_raises_an_alert(
     let asked = world.when("zoe", emergency("db/a"));
     let id = newest(&asked.world);
     let world = asked.when("yan", approve(id)).then_versions([1]).world;
-    let told = format!(
+    let expected = format!(
         "zoe asked for emergency {id} in production, yan approved it, and ana created the tokens of both: check that they are \
          two different people"
     );
-    assert!(world.state.guard().outbox.alerts().any(|alert| alert.text == told));
+    assert!(world.state.guard().outbox.alerts().any(|alert| alert.text == expected));
 }
 
 #[test]
@@ -153,8 +153,8 @@ fn an_ordinary_change_does_not_take_the_place_of_an_emergency() {
     };
     let words = "db/a is at in an emergency rotation, not done with it first: a normal rotation would keep the old value valid for \
          longer";
-    let wished = given([added("db/a", 1), daily_outside("db/a")]).when("root", emergency("db/a")).then_is_done();
-    let refused = wished.when("root", at_leisure()).then_refuses(words);
+    let requested = given([added("db/a", 1), daily_outside("db/a")]).when("root", emergency("db/a")).then_is_done();
+    let refused = requested.when("root", at_leisure()).then_refuses(words);
     let begun = refused.when("nobody", begin("db/a", "drawn")).then_is_done();
     begun.when("root", at_leisure()).then_refuses(words);
 }
@@ -191,11 +191,11 @@ fn approvals_of_promotions_and_of_emergencies_are_set_by_one_record_or_not_at_al
     let asked = refused.when("ana", set(3, 2)).recording(["environment.set production - done"]);
     assert_eq!(needed(&asked.world), (3, 2));
     let world = asked.when("ana", set(0, 0)).then_is_done();
-    for told in [
+    for expected in [
         "ana allowed promotions to production to be applied without any approval",
         "ana allowed emergency rotations in production without a second person's approval",
     ] {
-        assert!(world.state.guard().outbox.alerts().any(|alert| alert.text == told), "{told}");
+        assert!(world.state.guard().outbox.alerts().any(|alert| alert.text == expected), "{expected}");
     }
 }
 
@@ -219,7 +219,7 @@ fn an_emergency_that_ends_without_a_new_value_raises_an_alert_and_an_ordinary_ro
 }
 
 #[test]
-fn rotations_that_do_not_end_leave_room_for_an_emergency() {
+fn unfinished_rotations_do_not_block_an_emergency_rotation() {
     let all = put_schedule(sending(Target::Folder("db/".into())));
     let mut world = given([done(ask(put_connection(None))), done(ask(all)), added("db/a", 1)]);
     for number in 0..node_domain::limits::UNFINISHED_RUNS_MAX {

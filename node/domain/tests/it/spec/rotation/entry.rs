@@ -1,4 +1,4 @@
-//! Who says whose password changes in an outside system, and by which password somebody gets in there.
+//! Who may choose the user whose password is rotated in a target, and the password that gives access to it.
 
 use super::*;
 
@@ -10,9 +10,9 @@ pub(crate) fn of_user(at: &str, user: &str) -> RotationCommand {
 }
 
 #[test]
-fn whoever_says_whose_password_changes_outside_could_log_in_there_himself() {
+fn choosing_the_user_to_rotate_requires_read_access_to_the_admin_secret() {
     let world = given([added("db/admin", 1), added("eve/x", 1), granted("eve", "governance read update", "eve/*")]);
-    // She is told the same before there is such a connection, and after that.
+    // She gets the same denial whether or not the connection exists.
     let denied = "eve may not governance orders-db in production: no rule allows it";
     let asked = world.when("eve", ask(of_user("eve/x", "billing"))).then_denies(denied);
     let world = asked.and(done(ask(put_connection(Some("db/admin")))));
@@ -23,7 +23,7 @@ fn whoever_says_whose_password_changes_outside_could_log_in_there_himself() {
 }
 
 #[test]
-fn whoever_governs_a_connection_by_its_path_governs_no_secret_of_its_name() {
+fn governance_of_a_connection_does_not_extend_to_a_secret_of_the_same_name() {
     let world = given([added("orders-db", 1), granted("ana", "governance", "~databases/config/*")]);
     let world = world.when("ana", ask(put_connection(None))).then_is_done();
     let asked = world.when("ana", ask(put_schedule(schedule(of("orders-db"), When::Never))));
@@ -57,7 +57,7 @@ fn no_schedule_for_many_secrets_reaches_the_administrator_of_a_database() {
 }
 
 #[test]
-fn a_secret_changes_when_somebody_has_put_a_better_value_and_asks_again() {
+fn a_refused_rotation_restarts_after_a_new_value_is_written_and_rotation_is_requested() {
     let world = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     let refused = RunStep::Refused { why: "no".into() };
     let world = world.when("nobody", step("db/a", refused)).when("nobody", step("db/a", RunStep::Undone)).then_is_done();
@@ -71,7 +71,7 @@ fn a_secret_changes_when_somebody_has_put_a_better_value_and_asks_again() {
 }
 
 #[test]
-fn whoever_may_not_read_a_secret_chooses_no_password_for_an_outside_system() {
+fn writing_a_value_that_may_reach_a_rotation_target_requires_read_permission() {
     const DENIED: &str =
         "eve may not read db/a in production: no rule allows it; a value written there may be sent to a rotation target";
     let world = given([
@@ -111,7 +111,7 @@ fn a_connection_that_nobody_has_checked_is_a_read_of_its_administrator() {
 }
 
 #[test]
-fn whoever_brings_a_secret_under_a_schedule_by_its_type_may_write_it() {
+fn changing_a_type_so_that_a_schedule_applies_requires_write_permission() {
     let passwords = schedule(Target::Kind(SecretType::Password), When::Every(DAY_MS));
     let world = given([added("a", 1), done(ask(put_schedule(passwords))), granted("eve", "metadata", "*")]);
     let asked = world.when("eve", set_metadata("a", of_type(SecretType::Password)));

@@ -193,11 +193,11 @@ fn the_bytes_of_every_piece_of_rotation_never_drift() {
     let world = given([]).when("root", under_way(read("under-way"))).then_is_done();
     let run = self::run(&world, "under-way");
     let run = Run { beginning: beginning(), ..run };
-    let wish = QueuedRotation { secret: SecretId(70_000), asked: wanted(), since: Stamp(5) };
+    let spec = QueuedRotation { secret: SecretId(70_000), asked: wanted(), since: Stamp(5) };
     let pieces = [
         ("Connection", RotationRow::Connection(place(), Arc::new(*connection(Some("db/admin"))))),
         ("Schedule", RotationRow::Schedule(place(), Arc::new(schedules().swap_remove(0).1))),
-        ("Wish", RotationRow::Wish(place(), Arc::new(wish))),
+        ("Wish", RotationRow::Wish(place(), Arc::new(spec))),
         ("Run", RotationRow::Run(place(), Arc::new(run))),
         ("Read", RotationRow::Read(place(), SecretId(70_000), 12, Stamp(5))),
         ("Approvals", RotationRow::Approvals(place(), 2)),

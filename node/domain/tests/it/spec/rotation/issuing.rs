@@ -42,8 +42,8 @@ pub(crate) fn begun(request: Request) -> Request {
         let connect = ask(put_issuer(SystemKind::KeyWebhook));
         world.establish_all([put("vendor-admin"), put(AT), connect, ask(put_schedule(sending(of(AT))))]);
         let mut command = begin(AT, "unused")(world);
-        let Command::System(upkeep) = &mut command else { panic!("it is the leader's") };
-        let SystemCommand::Rotation(begin) = &mut **upkeep else { panic!("it is of a rotation") };
+        let Command::System(system) = &mut command else { panic!("it is the leader's") };
+        let SystemCommand::Rotation(begin) = &mut **system else { panic!("it is of a rotation") };
         let RotationSystemCommand::Begin { beginning, .. } = &mut **begin else { panic!("it begins one") };
         beginning.candidate = None;
         world.establish(command);
@@ -84,8 +84,9 @@ fn the_ledger_follows_a_key_from_its_request_until_readers_have_it() {
     let asked = given([]).when("nobody", begun(requested())).recording(["rotation.key-requested production vendor-key done"]);
     assert_eq!(run(&asked.world, AT).failures, 0, "beginning without a value is no failure");
     let mut world = asked.when("nobody", issued()).then_is_done();
-    let drawn = RunStep::Drawn { account: account(), candidate: Box::new(world.seal("issued")) };
-    let asked = world.when("nobody", step(AT, drawn)).when("nobody", finish(AT)).when("root", read(AT)).then_reads(["issued"]);
+    let generated = RunStep::Drawn { account: account(), candidate: Box::new(world.seal("issued")) };
+    let asked =
+        world.when("nobody", step(AT, generated)).when("nobody", finish(AT)).when("root", read(AT)).then_reads(["issued"]);
     let world = asked.when("nobody", step(AT, RunStep::Ending)).when("nobody", revoked()).then_is_done();
     let KeyLedger { owned, current, .. } = stored_ledger(&world);
     assert_eq!((owned, current), (vec!["new".to_owned()], Some((2, "new".to_owned()))));

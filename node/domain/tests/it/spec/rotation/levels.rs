@@ -44,7 +44,7 @@ fn a_rotation_is_cancelled_in_words_that_every_member_reads() {
 }
 
 #[test]
-fn a_wish_goes_on_meaning_what_it_meant_at_the_level_of_its_record() {
+fn a_rotation_request_keeps_the_meaning_it_had_at_the_level_of_its_record() {
     let world = at_work(BEFORE).when("root", cancel()).when("root", change_now()).then_is_done();
     assert!(run(&world, "db/a").beginning.asked.is_some(), "it joins the rotation that is given up");
     let risen = world.clone().and(members::all_understand(ROTATION_CANCEL_LEVEL));

@@ -23,7 +23,7 @@ use node_domain::rotation::{
 use node_domain::secret::{MetadataPatch, SecretType, VersionState};
 use node_domain::{Command, Event};
 use words::{Fact, Request};
-use world::{ELSEWHERE, HOME};
+use world::{HOME, STAGING};
 
 fn command(command: RotationCommand) -> Command {
     Command::Rotation(Box::new(command))
@@ -135,13 +135,13 @@ pub(crate) fn begin(at: &'static str, value: &'static str) -> Request {
         let beginning = RunStart {
             from: secret.newest,
             due: world.state.stamp(),
-            asked: home.queued.get(&secret.id).map(|wish| wish.asked.clone()),
+            asked: home.queued.get(&secret.id).map(|queued| queued.asked.clone()),
             grace_ms: (schedule.grace_ms_min, schedule.grace_ms_max),
             account: schedule.outside.as_ref().map(|_| account()),
             candidate: Some(Box::new(sealed)),
         };
         let schedule = (schedule.target.clone(), schedule.version);
-        upkeep(RotationSystemCommand::Begin {
+        system_command(RotationSystemCommand::Begin {
             environment: environment(HOME),
             secret: secret.id,
             schedule,
@@ -151,7 +151,7 @@ pub(crate) fn begin(at: &'static str, value: &'static str) -> Request {
     })
 }
 
-fn upkeep(asked: RotationSystemCommand) -> Command {
+fn system_command(asked: RotationSystemCommand) -> Command {
     Command::System(Box::new(SystemCommand::Rotation(Box::new(asked))))
 }
 
@@ -160,14 +160,14 @@ pub(crate) fn step(at: &'static str, step: RunStep) -> Request {
     Box::new(move |world| {
         let Run { id: run, secret, turn, .. } = self::run(world, at);
         let newest = world.secret(at).newest;
-        upkeep(RotationSystemCommand::Step { environment: environment(HOME), secret, run, turn, newest, step })
+        system_command(RotationSystemCommand::Step { environment: environment(HOME), secret, run, turn, newest, step })
     })
 }
 
 fn finish(at: &'static str) -> Request {
     Box::new(move |world| {
         let Run { id: run, secret, turn, .. } = self::run(world, at);
-        upkeep(RotationSystemCommand::Finish { environment: environment(HOME), secret, run, turn, sealed: None })
+        system_command(RotationSystemCommand::Finish { environment: environment(HOME), secret, run, turn, sealed: None })
     })
 }
 
@@ -211,20 +211,20 @@ fn a_value_that_nobody_outside_knows_changes_at_once_and_the_old_one_ends_after_
 
 #[test]
 fn a_rotation_leaves_the_same_path_in_another_environment_unchanged() {
-    let world = given([added("db/a", 1), added_in(ELSEWHERE, "db/a", 1), daily("db/a")]);
-    let before = world.secret_in(ELSEWHERE, "db/a").unwrap();
+    let world = given([added("db/a", 1), added_in(STAGING, "db/a", 1), daily("db/a")]);
+    let before = world.secret_in(STAGING, "db/a").unwrap();
     let world = world.when("nobody", begin("db/a", "rotated")).then_is_done();
     let runs = |name: &str| world.state.rotation().environment(&environment(name)).runs.len();
-    assert_eq!((runs(HOME), runs(ELSEWHERE)), (1, 0));
+    assert_eq!((runs(HOME), runs(STAGING)), (1, 0));
     let world = world.when("nobody", step("db/a", RunStep::Ended)).then_is_done();
     assert_eq!(world.secret("db/a").versions[0].state, VersionState::Deleted);
-    assert_eq!(world.secret_in(ELSEWHERE, "db/a").unwrap(), before);
+    assert_eq!(world.secret_in(STAGING, "db/a").unwrap(), before);
     let asked = world.when("root", read("db/a")).then_reads(["rotated"]);
-    asked.when("root", read_in(ELSEWHERE, "db/a")).then_reads(["db/a v1"]);
+    asked.when("root", read_in(STAGING, "db/a")).then_reads(["db/a v1"]);
 }
 
 #[test]
-fn readers_get_the_new_value_only_when_the_outside_system_has_it() {
+fn readers_get_the_new_value_only_after_the_rotation_target_has_it() {
     let world = given([added("db/a", 1), daily_outside("db/a")]);
     let asked = world.when("nobody", begin("db/a", "drawn")).recording(["rotation.began production db/a v1 done"]);
     let asked = asked.when("root", read("db/a")).then_reads(["db/a v1"]);
@@ -244,7 +244,7 @@ fn a_leader_that_has_not_seen_the_last_step_decides_nothing() {
 }
 
 #[test]
-fn a_value_that_somebody_puts_meanwhile_stays() {
+fn a_value_written_during_a_rotation_is_kept() {
     let world = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     let asked = world.when("root", put("db/a")).then_writes(2);
     let asked = asked.when("nobody", finish("db/a")).then_refuses("db/a is at v2, not v1");
@@ -282,7 +282,7 @@ fn what_would_have_no_effect_on_a_schedule_is_refused() {
     let about = MetadataPatch { kind: Some(SecretType::ApiKey), ..Default::default() };
     let world = given([added("db/a", 1), done(put_about("api/key", about))]);
     let monthly = |target| schedule(target, When::Monthly);
-    let draws = |target, generator| Schedule { generator, ..monthly(target) };
+    let generating = |target, generator| Schedule { generator, ..monthly(target) };
     let prefix = || Generator { prefix: "sk_".into(), ..Generator::default() };
     let hex = Generator { alphabet: Alphabet::Hex, ..Generator::default() };
     let passwords = Generator { kind: Some(GeneratorKind::Password), ..prefix() };
@@ -292,22 +292,22 @@ fn what_would_have_no_effect_on_a_schedule_is_refused() {
             Schedule { strategy: Strategy::Immediate, ..monthly(of("db/a")) },
             "a strategy that revokes the old value at once has no grace",
         ),
-        (draws(of("db/a"), prefix()), "a generated password has no prefix: omit that option, or generate token"),
-        (draws(Target::Kind(SecretType::Database), hex), "a generated password has no alphabet: omit"),
-        (draws(Target::Folder("db/".into()), passwords), "a generated password has no prefix: omit"),
-        (draws(of("api/key"), certificates), "a generated token has no days: omit that option, or generate tls"),
+        (generating(of("db/a"), prefix()), "a generated password has no prefix: omit that option, or generate token"),
+        (generating(Target::Kind(SecretType::Database), hex), "a generated password has no alphabet: omit"),
+        (generating(Target::Folder("db/".into()), passwords), "a generated password has no prefix: omit"),
+        (generating(of("api/key"), certificates), "a generated token has no days: omit that option, or generate tls"),
     ] {
         let refused = world.clone().when("root", ask(put_schedule(schedule))).rejection().to_string();
         assert!(refused.contains(why), "{refused}");
     }
     let at_once = Schedule { strategy: Strategy::Immediate, grace_ms_max: 0, ..monthly(of("db/a")) };
-    for schedule in [at_once, draws(of("api/key"), prefix()), draws(Target::Folder("api/".into()), prefix())] {
+    for schedule in [at_once, generating(of("api/key"), prefix()), generating(Target::Folder("api/".into()), prefix())] {
         world.clone().when("root", ask(put_schedule(schedule))).then_is_done();
     }
 }
 
 #[test]
-fn whoever_sends_new_values_somewhere_could_read_and_write_all_of_them() {
+fn scheduling_rotation_to_a_target_requires_read_and_write_access_to_all_affected_secrets() {
     let everything = "governance read update";
     let world = given([
         added("db/a", 1),
@@ -330,22 +330,22 @@ fn whoever_sends_new_values_somewhere_could_read_and_write_all_of_them() {
 }
 
 #[test]
-fn whoever_leads_a_connection_in_use_elsewhere_could_read_and_write_what_it_is_used_for() {
+fn redirecting_a_connection_in_use_requires_read_and_write_access_to_its_secrets() {
     let all = [("ana", "governance", "*"), ("bob", "governance read update", "*"), ("eve", "governance read", "*")];
     let world = given(all.map(|(who, what, at)| granted(who, what, at)));
-    let elsewhere = || ask(put_connection(None));
-    world.clone().when("ana", elsewhere()).then_is_done();
+    let redirect = || ask(put_connection(None));
+    world.clone().when("ana", redirect()).then_is_done();
     let in_use = world.and(added("db/a", 1)).and(daily_outside("db/a"));
     for who in ["ana", "eve"] {
-        assert!(in_use.clone().when(who, elsewhere()).rejection().is_denial(), "{who}");
+        assert!(in_use.clone().when(who, redirect()).rejection().is_denial(), "{who}");
     }
-    in_use.clone().when("bob", elsewhere()).then_is_done();
+    in_use.clone().when("bob", redirect()).then_is_done();
     // What is under way goes on when its schedule has gone.
     let under_way = in_use.and(done(begin("db/a", "drawn")));
     let of_run = RotationCommand::DeleteSchedule { environment: environment(HOME), target: of("db/a") };
     let under_way = under_way.and(done(ask(of_run)));
-    assert!(under_way.clone().when("ana", elsewhere()).rejection().is_denial());
-    under_way.when("bob", elsewhere()).then_is_done();
+    assert!(under_way.clone().when("ana", redirect()).rejection().is_denial());
+    under_way.when("bob", redirect()).then_is_done();
 }
 
 #[test]
@@ -378,36 +378,36 @@ fn several_secrets_are_changed_now_and_each_is_answered_by_itself() {
 #[test]
 fn a_secret_that_does_not_change_for_a_week_stays_readable_and_becomes_more_urgent_each_day() {
     let mut world = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
-    let told = |world: &World, severity| {
+    let alert_texts = |world: &World, severity| {
         let alerts = world.state.guard().outbox.alerts().filter(|alert| alert.kind == AlertKind::Rotation);
         alerts.filter(|alert| alert.severity == severity).map(|alert| alert.text.clone()).collect::<Vec<_>>()
     };
     let mut warnings = Vec::new();
     for _ in 0..4 {
         world = world.when("nobody", step("db/a", failed())).then_is_done();
-        warnings.push(told(&world, Severity::Warning).len());
+        warnings.push(alert_texts(&world, Severity::Warning).len());
     }
     assert_eq!(warnings, [0, 1, 1, 1], "the second failure is somebody's business");
     for hour in 1..=7 * 24 {
         world = world.and(later_ms(DAY_MS / 24)).when("nobody", step("db/a", failed())).then_is_done();
-        assert_eq!(told(&world, Severity::Critical).len(), hour / 24, "after {hour} hours");
+        assert_eq!(alert_texts(&world, Severity::Critical).len(), hour / 24, "after {hour} hours");
     }
-    let last = told(&world, Severity::Critical).pop().unwrap();
+    let last = alert_texts(&world, Severity::Critical).pop().unwrap();
     assert!(last.contains("is 7 days late; readers still get") && last.contains("(manual: "), "{last}");
     world.when("root", read("db/a")).then_reads(["db/a v1"]);
 }
 
 #[test]
-fn an_old_value_that_does_not_end_is_told_as_that_and_is_late_only_after_its_grace() {
+fn a_failed_revocation_is_reported_as_such_and_is_late_only_after_the_grace_period() {
     let world = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     let world = world.when("nobody", finish("db/a")).then_is_done().and(later_ms(DAY_MS + 1));
     let mut world = world.when("nobody", step("db/a", RunStep::Ending)).then_is_done();
-    for told in [0, 1] {
+    for alert_texts in [0, 1] {
         world = world.when("nobody", step("db/a", failed())).then_is_done();
         let alerts: Vec<_> = world.state.guard().outbox.alerts().filter(|alert| alert.kind == AlertKind::Rotation).collect();
         let is_about_the_end =
             |text: &str| text.starts_with("the old value of db/a in production could not be revoked, and may still log in");
-        assert!(alerts.len() == told && alerts.iter().all(|alert| is_about_the_end(&alert.text)), "{alerts:?}");
+        assert!(alerts.len() == alert_texts && alerts.iter().all(|alert| is_about_the_end(&alert.text)), "{alerts:?}");
     }
     assert_eq!(world.state.rotation().environment(&environment(HOME)).revoking().count(), 1);
     let world = world.when("nobody", step("db/a", RunStep::Ended)).then_is_done();
@@ -435,7 +435,7 @@ fn a_value_past_its_end_goes_on_while_its_successor_is_under_way() {
 }
 
 #[test]
-fn whoever_cancels_a_rotation_keeps_the_value_until_the_next_one_begins() {
+fn the_value_of_a_cancelled_rotation_is_kept_until_the_next_rotation_begins() {
     let world = given([members::all_understand(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_outside("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done();
     let cancel = ask(RotationCommand::Cancel { environment: environment(HOME), path: path("db/a") });
@@ -452,7 +452,7 @@ fn whoever_cancels_a_rotation_keeps_the_value_until_the_next_one_begins() {
 }
 
 #[test]
-fn what_is_wanted_while_an_outside_system_gets_the_current_value_back_is_done_after_that() {
+fn a_rotation_requested_during_a_rollback_of_the_target_runs_afterwards() {
     let world = given([members::all_understand(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_outside("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done();
     let ended = |world: World| {
@@ -489,7 +489,7 @@ fn a_key_stays_while_a_new_value_waits_that_it_wraps() {
     }
     let retire = || {
         let retired = node_domain::keys::KeysSystemCommand::RetireEnvironmentKey { environment: environment(HOME), version: 1 };
-        keys::upkeep(retired)
+        keys::system_command(retired)
     };
     let asked = world.when("nobody", retire());
     let asked = asked.then_refuses("the data encrypted with v1 of the key of production is at a pending rotated value, not none");
@@ -498,7 +498,7 @@ fn a_key_stays_while_a_new_value_waits_that_it_wraps() {
 }
 
 #[test]
-fn after_a_restore_nothing_outside_changes_before_somebody_has_looked() {
+fn after_a_restore_rotation_targets_are_paused_until_an_operator_resumes_them() {
     let mut world = given([added("db/a", 1), daily_outside("db/a")]);
     let mut state = world.state.clone();
     state.apply(&recovery::begun_anew(&state)).unwrap();

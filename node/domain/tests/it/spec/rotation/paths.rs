@@ -7,7 +7,7 @@ fn folder(name: &str) -> Target {
 }
 
 #[test]
-fn a_secret_does_not_move_away_from_its_own_schedule_or_its_outside_system() {
+fn a_secret_cannot_be_moved_away_from_its_own_schedule_or_its_rotation_target() {
     let words = |to| {
         format!(
             "db/a is at in use by a rotation schedule, not unused before it can be moved: first give {to} the same schedule, or \

@@ -1,4 +1,4 @@
-//! Every interleaving of two leaders, late effects, refusals, silence and people, against a model of an outside system.
+//! Every interleaving of two leaders, late effects, refusals, timeouts and user actions, against a model of a rotation target.
 //!
 //! A leader goes by the state as it stood at its last record, or when it began to lead. In the end exactly one password works outside, and it
 //! is the one that readers get. From wherever a rotation can come, it can come to its end by itself.
@@ -29,11 +29,11 @@ enum Effect {
     ShutOut(&'static str),
 }
 
-/// All there is: the log, the outside system, and who leads.
+/// The complete state: the log, the rotation target and the leaders.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct World {
     log: Log,
-    /// What whoever leads goes by.
+    /// The log as the leader knows it.
     known: Log,
     /// The password of each user that can log in.
     outside: BTreeMap<&'static str, u8>,
@@ -42,8 +42,8 @@ struct World {
     /// Whether leaders that are deposed go on for a moment.
     is_lingering: bool,
     rival: Option<Rival>,
-    /// So many passwords were drawn.
-    drawn: u8,
+    /// The number of passwords generated so far.
+    generated: u8,
     /// So much may still go wrong.
     faults: u8,
     leaders: u8,
@@ -148,7 +148,7 @@ impl World {
             seen: TargetObservations { works: Some(false), ..TargetObservations::default() },
             is_lingering: false,
             rival: None,
-            drawn: 1,
+            generated: 1,
             faults,
             leaders,
             people,
@@ -188,8 +188,8 @@ impl World {
         let mut after = self.clone();
         let mut candidate = self.log.run.as_ref().and_then(|run| run.candidate);
         if matches!(step, RunStep::Drawn { .. }) {
-            after.drawn += 1;
-            candidate = Some((user(two), after.drawn));
+            after.generated += 1;
+            candidate = Some((user(two), after.generated));
         }
         candidate = candidate.filter(|_| run.beginning.candidate.is_some());
         let position = Position { phase: run.phase, is_given_up: run.is_given_up, version: run.version, candidate };
@@ -230,18 +230,18 @@ impl World {
         vec![done, faulty(true), late]
     }
 
-    /// What whoever leads does next, in every way that it can go.
+    /// Every possible outcome of the leader's next action.
     fn act(&self, two: bool) -> Vec<World> {
         let Some(action) = self.known.next(two, &self.seen) else { return self.looked_again() };
         match action {
             Action::Wait => self.looked_again(),
             Action::Test(whose) => {
                 let (user, password) = self.known.login(whose);
-                let mut told = self.clone();
-                told.seen.works = Some(self.outside.get(user) == Some(&password));
+                let mut answered = self.clone();
+                answered.seen.works = Some(self.outside.get(user) == Some(&password));
                 let mut away = World { faults: self.faults.saturating_sub(1), ..self.clone() };
                 away.seen.failure = Some(("silence".to_owned(), false));
-                if self.faults > 0 { vec![told, away] } else { vec![told] }
+                if self.faults > 0 { vec![answered, away] } else { vec![answered] }
             }
             Action::Generate if self.log.is_deleted => {
                 vec![self.record(two, &RunStep::GivenUp { why: "it has no value any more".to_owned() })]
@@ -419,7 +419,7 @@ fn an_emergency_ends_the_sessions_of_a_user_that_stays() {
 }
 
 #[test]
-fn the_other_user_goes_on_for_a_while_where_somebody_has_put_a_value_of_the_next_one() {
+fn the_other_user_keeps_a_grace_period_when_a_value_for_the_next_user_is_written() {
     let undoing = Position { phase: Phase::Undoing, is_given_up: true, version: 0, candidate: Some(("b", 1)) };
     let log = Log { run: Some(undoing), current: (("b", 100), 2), is_deleted: false };
     let mut run = log.run(true).unwrap();

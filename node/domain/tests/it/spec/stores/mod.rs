@@ -180,15 +180,15 @@ fn rotate(at: &str) -> Request {
     ask(StoresCommand::Rotate { environment: environment(HOME), path: path(at), every_ms: None })
 }
 
-fn upkeep(upkeep: StoresSystemCommand) -> Command {
-    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Stores(upkeep))))
+fn system_command(command: StoresSystemCommand) -> Command {
+    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Stores(command))))
 }
 
 fn set_breaker(store: &'static str, is_open: bool) -> Request {
     Box::new(move |world| {
         let version = home(world).stores[store].version;
         let error = is_open.then(|| "connection refused".to_owned());
-        upkeep(StoresSystemCommand::SetBreaker { environment: environment(HOME), store: name(store), version, error })
+        system_command(StoresSystemCommand::SetBreaker { environment: environment(HOME), store: name(store), version, error })
     })
 }
 
@@ -197,7 +197,7 @@ fn scanned(route: &'static str, store: &'static str) -> Request {
         let scan = Scan { index: world.state.revision().0, begins: world.now, ends: world.now, error: String::new() };
         let environment = environment(HOME);
         let version = home(world).routes[route].version;
-        upkeep(StoresSystemCommand::Scanned {
+        system_command(StoresSystemCommand::Scanned {
             environment,
             route: name(route),
             version,
@@ -209,7 +209,7 @@ fn scanned(route: &'static str, store: &'static str) -> Request {
 }
 
 fn removed(route: &'static str) -> Request {
-    Box::new(move |_| upkeep(StoresSystemCommand::Removed { environment: environment(HOME), route: name(route) }))
+    Box::new(move |_| system_command(StoresSystemCommand::Removed { environment: environment(HOME), route: name(route) }))
 }
 
 /// The update that the leader would plan now for one secret.
@@ -223,7 +223,7 @@ fn planned(world: &World, store: &str, at: &str, step: CopyStep) -> CopyUpdate {
 
 fn submit(store: &'static str, updates: Vec<CopyUpdate>) -> Request {
     Box::new(move |world| {
-        upkeep(StoresSystemCommand::Update {
+        system_command(StoresSystemCommand::Update {
             environment: environment(HOME),
             store: name(store),
             version: home(world).stores[store].version,

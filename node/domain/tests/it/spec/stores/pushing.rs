@@ -50,7 +50,7 @@ fn drift_raises_an_alert_and_holds_up_a_grace_period() {
 
 #[test]
 fn the_losing_value_is_kept_even_by_a_secret_that_keeps_one_version() {
-    let world = given([routes(), done(put_about("app/key", keeping(1))), synced("app/key"), drifted("app/key")]);
+    let world = given([routes(), done(put_about("app/key", max_versions(1))), synced("app/key"), drifted("app/key")]);
     let ours = world.secret("app/key").live().unwrap().seal.clone();
     let resolved = update("bao", "app/key", CopyStep::Resolved, |world, update| {
         update.values = vec![world.seal("theirs"), world.fetch(HOME, "app/key", None)];

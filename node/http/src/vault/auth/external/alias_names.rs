@@ -122,7 +122,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn whoever_logs_in_is_known_at_the_mount_of_his_role_and_by_no_subject_of_another_issuer() {
+    fn a_login_alias_belongs_to_the_mount_of_its_role_and_never_to_another_issuer() {
         let mounts = [("ci/prod", "jwt"), ("jwt", "jwt"), ("kubernetes", "kubernetes"), ("oidc", "oidc")];
         let logins = BTreeMap::from(mounts.map(|(path, kind)| (path.to_owned(), entry([("type", kind.to_owned())]))));
         let roles = ["ci/prod/app", "jwt/deploy", "kubernetes/web", "oidc/people"];
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_names_its_holder_by_the_claim_of_the_role_if_all_with_his_subject_have_it() {
+    fn a_role_claim_names_the_alias_only_if_all_tokens_of_the_subject_share_it() {
         let claims = json!({
             "sub": "system:serviceaccount:shop:web",
             "email": "ana@example.org",

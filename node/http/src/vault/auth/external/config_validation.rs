@@ -114,7 +114,7 @@ mod tests {
     #[tokio::test]
     async fn a_client_is_named_with_its_secret_and_with_its_issuer() {
         let url = "https://idp.example.org";
-        let found = async |said: Value, has_secret| has_oidc_client(&Call::test_write(said).await, has_secret);
+        let found = async |body: Value, has_secret| has_oidc_client(&Call::test_write(body).await, has_secret);
         assert!(!found(json!({ "oidc_discovery_url": url }), false).await.unwrap());
         let whole = json!({ "oidc_discovery_url": url, "oidc_client_id": "holdfast", "oidc_response_mode": "form_post" });
         assert!(found(whole.clone(), true).await.unwrap());
@@ -126,9 +126,9 @@ mod tests {
             json!({ "oidc_discovery_url": url, "oidc_response_types": "id_token" }),
             json!({ "oidc_discovery_url": url, "oidc_response_mode": "fragment" }),
         ] {
-            let mut said = json!({ "oidc_client_id": "holdfast" });
-            said.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
-            assert!(found(said, true).await.is_err(), "{more}");
+            let mut body = json!({ "oidc_client_id": "holdfast" });
+            body.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+            assert!(found(body, true).await.is_err(), "{more}");
         }
     }
 }

@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_stranger_does_not_fill_the_log_with_where_he_wants_to_come_back_to() {
+    fn a_long_redirect_uri_is_truncated_for_the_log() {
         assert_eq!(truncate("http://localhost/oidc"), "http://localhost/oidc");
         assert_eq!(truncate(&"ü".repeat(30_000)).len(), QUOTE_BYTES_MAX);
     }

@@ -43,7 +43,7 @@ mod tests {
     use rcgen::{CertificateParams, KeyPair, PKCS_ECDSA_P256_SHA256, PKCS_ECDSA_P384_SHA384, PKCS_ED25519};
 
     #[test]
-    fn public_keys_become_a_set_that_tokens_are_held_against() {
+    fn pem_public_keys_become_a_key_set_that_verifies_tokens() {
         let pair = |algorithm| KeyPair::generate_for(algorithm).unwrap();
         let curve = pair(&PKCS_ECDSA_P256_SHA256);
         let edwards = pair(&PKCS_ED25519);

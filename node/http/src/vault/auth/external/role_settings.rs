@@ -85,16 +85,16 @@ mod tests {
     use serde_json::json;
 
     #[tokio::test]
-    async fn policies_that_a_role_does_not_give_are_not_taken_for_said() {
+    async fn policies_that_a_role_does_not_grant_are_dropped_from_its_stored_settings() {
         let call = Call::test_write(json!({})).await;
         let app = [PolicyName::parse("app").unwrap()];
-        for (said, left) in [
+        for (settings, left) in [
             (json!({ "token_policies": "app,default", "ttl": "1h" }), json!({ "token_policies": "app,default", "ttl": "1h" })),
             (json!({ "token_policies": ["app", "admin"] }), json!({ "token_policies": ["app"] })),
             (json!({ "policies": "root" }), json!({ "policies": [] })),
         ] {
-            let said = said.as_object().unwrap().clone();
-            assert_eq!(Value::Object(retain_granted(&call, said, &app).unwrap()), left);
+            let settings = settings.as_object().unwrap().clone();
+            assert_eq!(Value::Object(retain_granted(&call, settings, &app).unwrap()), left);
         }
     }
 
@@ -105,13 +105,13 @@ mod tests {
         let given = Grants { policies, networks: vec!["10.0.0.0/8".parse().unwrap()], ..Default::default() };
         let whole = json!({ "token_policies": ["staff", "no-payroll"], "token_bound_cidrs": ["10.0.0.0/8"] });
         let older = json!({ "policies": "no-payroll,staff", "bound_cidrs": "10.0.0.0/8" });
-        for (said, left) in [
+        for (settings, left) in [
             (json!({ "token_policies": "staff", "token_bound_cidrs": "" }), whole.clone()),
             (json!({}), whole),
             (older.clone(), older),
         ] {
-            let said = said.as_object().unwrap().clone();
-            assert_eq!(Value::Object(align_with_grants(&call, said, &given).unwrap()), left);
+            let settings = settings.as_object().unwrap().clone();
+            assert_eq!(Value::Object(align_with_grants(&call, settings, &given).unwrap()), left);
         }
     }
 

@@ -248,18 +248,18 @@ mod tests {
     }
 
     #[test]
-    fn a_version_is_believed_for_a_while_after_the_next_one_came() {
+    fn a_key_version_stays_valid_for_verification_for_a_while_after_rotation() {
         let key =
             TransitKey { versions: [version(1, 1), version(2, 10), version(3, 20)].into_iter().collect(), ..Default::default() };
         let settings = Settings { verification_seconds: 15 * 3600, ..Settings::new() };
-        let believed = |settings: &Settings, hour: u64| {
+        let valid_versions = |settings: &Settings, hour: u64| {
             settings.trusted_versions(&key, Stamp(hour * 3_600_000_000)).iter().map(|version| version.number).collect::<Vec<_>>()
         };
         assert_eq!(
-            (believed(&settings, 21), believed(&settings, 26), believed(&settings, 36)),
+            (valid_versions(&settings, 21), valid_versions(&settings, 26), valid_versions(&settings, 36)),
             (vec![1, 2, 3], vec![2, 3], vec![3])
         );
         let hurried = Settings { ttl_override: Some((2, 0)), ..settings };
-        assert_eq!(believed(&hurried, 21), [3], "nobody believes a key that was lost");
+        assert_eq!(valid_versions(&hurried, 21), [3], "nobody believes a key that was lost");
     }
 }

@@ -155,10 +155,10 @@ mod tests {
 
     use super::*;
 
-    /// Answers what it was told to, and notes what it was asked.
-    struct Told(RefCell<Vec<(u16, &'static str)>>, RefCell<Vec<String>>);
+    /// Returns scripted responses, and records the requested addresses.
+    struct FakeVault(RefCell<Vec<(u16, &'static str)>>, RefCell<Vec<String>>);
 
-    impl VaultApi for Told {
+    impl VaultApi for FakeVault {
         fn name(&self) -> &'static str {
             "Vault"
         }
@@ -170,25 +170,26 @@ mod tests {
         }
     }
 
-    fn told(mut answers: Vec<(u16, &'static str)>) -> Told {
+    fn fake_vault(mut answers: Vec<(u16, &'static str)>) -> FakeVault {
         answers.reverse();
-        Told(RefCell::new(answers), RefCell::default())
+        FakeVault(RefCell::new(answers), RefCell::default())
     }
 
     #[tokio::test(start_paused = true)]
     async fn what_passes_is_asked_again_and_what_stays_is_not() {
         let server =
-            told(vec![(503, "{}"), (429, ""), (200, r#"{"data": {"keys": ["a b", "c/"]}}"#), (404, r#"{"errors": []}"#)]);
+            fake_vault(vec![(503, "{}"), (429, ""), (200, r#"{"data": {"keys": ["a b", "c/"]}}"#), (404, r#"{"errors": []}"#)]);
         assert_eq!(server.list("secret/metadata/é /").await.unwrap(), ["a b", "c/"]);
         assert_eq!(server.1.borrow()[0], "/v1/secret/metadata/%C3%A9%20/?list=true");
         assert!(server.read("secret/data/none").await.unwrap().is_none());
-        let nowhere = told(vec![(404, r#"{"errors": ["no handler for route \"a\""]}"#)]).write("a", &json!({})).await;
+        let nowhere = fake_vault(vec![(404, r#"{"errors": ["no handler for route \"a\""]}"#)]).write("a", &json!({})).await;
         assert!(matches!(nowhere, Err(ApiError::Refused(_))), "what nobody takes is not written");
-        let refused = told(vec![(400, r#"{"errors": ["1 error occurred:\n\t* no"]}"#)]).write("a", &json!({})).await.unwrap_err();
+        let refused =
+            fake_vault(vec![(400, r#"{"errors": ["1 error occurred:\n\t* no"]}"#)]).write("a", &json!({})).await.unwrap_err();
         assert!(matches!(refused, ApiError::Refused(why) if why == "1 error occurred: * no"));
-        let silent = told(Vec::new()).read("a").await.unwrap_err();
+        let silent = fake_vault(Vec::new()).read("a").await.unwrap_err();
         assert!(matches!(silent, ApiError::Fatal(failure) if failure.exit == Exit::Unavailable));
-        let broken = told(vec![(500, "{}"); ATTEMPTS as usize]).read("a").await.unwrap_err();
+        let broken = fake_vault(vec![(500, "{}"); ATTEMPTS as usize]).read("a").await.unwrap_err();
         assert!(matches!(broken, ApiError::Refused(why) if why == "status 500"));
     }
 }

@@ -222,7 +222,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_comes_without_a_policy_that_denies_him_something() {
+    fn a_login_with_a_deny_policy_that_was_not_imported_is_rejected() {
         let untaken = BTreeSet::from(["no-payroll".to_owned()]);
         let held =
             |policies: [&str; 2]| find_rejected_policy(&normalize_grants(&json!({ "token_policies": policies })), &untaken);
@@ -231,11 +231,11 @@ mod tests {
 
     #[test]
     fn what_would_count_otherwise_is_named() {
-        let told = json!({
+        let response = json!({
             "token_period": 60, "token_num_uses": 0, "token_strictly_bind_ip": true, "bind_secret_id": false,
             "token_bound_cidrs": ["10.0.0.0/8"], "secret_id_bound_cidrs": ["192.0.2.0/24"],
         });
         let named = ["token_period", "token_strictly_bind_ip", "bind_secret_id=false", "networks for secret ids alone"];
-        assert_eq!(unsupported_settings(&told), named);
+        assert_eq!(unsupported_settings(&response), named);
     }
 }

@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn a_secret_is_read_as_vault_tells_it() {
-        let told = json!({
+        let response = json!({
             "current_version": 5, "oldest_version": 2, "custom_metadata": null, "max_versions": 500,
             "versions": {
                 "2": { "deletion_time": "2026-12-20T01:41:43.479293031Z", "destroyed": false },
@@ -144,7 +144,7 @@ mod tests {
                 "5": { "deletion_time": "", "destroyed": false },
             },
         });
-        let read = KvMetadata::parse(&told, "2026-12-21T00:00:00Z".parse().unwrap());
+        let read = KvMetadata::parse(&response, "2026-12-21T00:00:00Z".parse().unwrap());
         let expiring = [(4, "2027-12-20T01:41:43Z".parse().unwrap())].into();
         assert_eq!(
             read,

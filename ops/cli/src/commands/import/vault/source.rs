@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_or_wrong_is_said_before_anybody_is_asked() {
+    fn missing_or_invalid_settings_are_reported_before_any_request() {
         let folder = tempfile::tempdir().unwrap();
         let home = ("HOME", folder.path().to_str().unwrap());
         let refused = |variables: &[(&str, &str)]| open(SourceArgs::default(), variables).err().unwrap();

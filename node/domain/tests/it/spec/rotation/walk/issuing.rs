@@ -1,7 +1,7 @@
 //! The same walk for a target that issues keys: every order of two leaders, lost replies, late effects, slow keys and people.
 //!
-//! At every moment readers have a key that works, and no key of anybody else is revoked. In the end no other key of Holdfast is left,
-//! unless the target has no labels and a person was told its id.
+//! At every moment readers have a key that works, and no foreign key is revoked. In the end no other key of Holdfast is left,
+//! unless the target has no labels and the key's id was reported to an operator.
 
 use super::{LATE, account, explore, sealed};
 use node_domain::ids::{SecretId, Stamp};
@@ -126,14 +126,14 @@ impl World {
         self.keys.contains_key(id) && self.slow.as_ref() != Some(id)
     }
 
-    fn has_room(&self) -> bool {
+    fn can_add_key(&self) -> bool {
         !self.is_iam || self.keys.len() < 2
     }
 
     /// Whether the target did it.
     fn land(&mut self, effect: &Effect) -> bool {
         match effect {
-            Effect::Issue(..) if !self.has_room() => return false,
+            Effect::Issue(..) if !self.can_add_key() => return false,
             Effect::Issue(id, label) => assert_eq!(self.keys.insert(id.clone(), label.clone()), None, "it was requested twice"),
             Effect::Revoke(id) => {
                 assert_ne!(id, FOREIGN, "{self:?}");
@@ -289,7 +289,7 @@ impl World {
             cancelled.log.follow(&step);
             cancelled
         });
-        self.has_room().then_some(foreign).into_iter().chain(cancelled).collect()
+        self.can_add_key().then_some(foreign).into_iter().chain(cancelled).collect()
     }
 
     /// What was sent arrives or is lost, a slow key begins to work, and a person deletes a key that was named.

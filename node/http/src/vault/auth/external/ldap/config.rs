@@ -229,13 +229,14 @@ mod tests {
             json!({ "url": "LDAPS://dc1.example.org", "starttls": "true", "request_timeout": "1m", "bindpass": "hunter2" });
         let first = merge_config(&Call::test_write(first).await, &Map::new()).unwrap();
         let then = merge_config(&Call::test_write(json!({ "userdn": "ou=People" })).await, &first).unwrap();
-        let told = ["url", "starttls", "request_timeout", "userdn", "userattr", "max_page_size"].map(|name| then[name].clone());
-        assert_eq!(Value::from(told.to_vec()), json!(["ldaps://dc1.example.org", true, 60, "ou=People", "cn", 0]));
+        let shown_values =
+            ["url", "starttls", "request_timeout", "userdn", "userattr", "max_page_size"].map(|name| then[name].clone());
+        assert_eq!(Value::from(shown_values.to_vec()), json!(["ldaps://dc1.example.org", true, 60, "ou=People", "cn", 0]));
         assert!(!Value::Object(first).to_string().contains("hunter2"));
     }
 
     #[tokio::test]
-    async fn whoever_finds_people_by_something_else_than_their_name_is_warned() {
+    async fn a_user_filter_on_another_attribute_than_the_username_causes_a_warning() {
         let warned =
             async |body: Value| filter_warning(&merge_config(&Call::test_write(body).await, &Map::new()).unwrap()).is_some();
         assert!(!warned(json!({})).await && !warned(json!({ "userattr": "uid", "userfilter": "(uid={{.Username}})" })).await);
