@@ -34,10 +34,11 @@ mod audit_files;
 mod aws_files;
 mod aws_login;
 mod certificates;
+mod cli_input;
 mod cloud_credentials;
+mod config_files;
 mod connection_strings;
 mod external;
-mod files;
 mod forwarded_for;
 mod issued_keys;
 mod journal;
@@ -58,7 +59,6 @@ mod seals;
 mod snapshot_archive;
 mod snapshots;
 mod state;
-mod tools;
 mod vault_texts;
 
 use crate::memory::{BOUNDED, PIECES, PLAIN, Worth};
@@ -97,18 +97,18 @@ pub(crate) const ALL: &[Target] = &[
     target("seal-file", seals::file, seals::files, PLAIN),
     target("shares", seals::shares, seals::share_texts, PLAIN),
     target("sealed-blobs", seals::blobs, seals::blob_seeds, PLAIN),
-    target("journal-bundle", tools::bundle, tools::bundles, PLAIN),
+    target("journal-bundle", cli_input::bundle, cli_input::bundles, PLAIN),
     target("proofs", proofs::run, proofs::seeds, PLAIN),
-    target("dotenv", tools::dotenv, tools::dotenvs, PLAIN),
-    target("documents", tools::trees, tools::tree_texts, BOUNDED),
+    target("dotenv", cli_input::dotenv, cli_input::dotenvs, PLAIN),
+    target("documents", cli_input::trees, cli_input::tree_texts, BOUNDED),
     target("references", references::run, references::seeds, PLAIN),
     target("scan", scan::run, scan::seeds, BOUNDED),
     target("scan-baseline", scan::baseline, scan::baselines, PLAIN),
-    target("ticket", tools::ticket, tools::tickets, PLAIN),
-    target("node-files", tools::node_files, tools::packages, PLAIN),
-    Target { prepare: files::prepare, ..target("settings", files::settings, files::settings_seeds, PLAIN) },
-    target("node-plan", files::plan, files::plans, PLAIN),
-    target("identity-file", files::identity, files::identities, PLAIN),
+    target("ticket", cli_input::ticket, cli_input::tickets, PLAIN),
+    target("node-files", cli_input::node_files, cli_input::packages, PLAIN),
+    Target { prepare: config_files::prepare, ..target("settings", config_files::settings, config_files::settings_seeds, PLAIN) },
+    target("node-plan", config_files::plan, config_files::plans, PLAIN),
+    target("identity-file", config_files::identity, config_files::identities, PLAIN),
     target("names", names::run, names::seeds, PLAIN),
     target("policy", rules::policy, rules::policies, PLAIN),
     target("value-rules", rules::values, rules::value_seeds, BOUNDED),

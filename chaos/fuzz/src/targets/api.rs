@@ -4,7 +4,7 @@
 //! deep places are reached; a new node starts after so many. Every input since the last start is in `api-history` of the working directory:
 //! `HOLDFAST_FUZZ_REPLAY=<file>` asks all of it again, where an input fails only after others.
 
-use super::files::directory;
+use super::config_files::directory;
 use crate::input::{Input, part};
 use crate::protobuf::{self, Call};
 use bytes::{Buf, BufMut, Bytes};
