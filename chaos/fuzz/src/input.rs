@@ -1,6 +1,6 @@
-//! Cuts an input into the parts that a target is about. What is missing is zero or empty, so that no input is useless.
+//! Splits a fuzz input into the fields that a target needs. Missing bytes read as zero or empty, so every input is usable.
 
-/// What is left of an input.
+/// The unread rest of an input.
 pub(crate) struct Input<'a>(pub(crate) &'a [u8]);
 
 impl<'a> Input<'a> {
@@ -9,7 +9,7 @@ impl<'a> Input<'a> {
     }
 
     pub(crate) fn number(&mut self) -> u64 {
-        // Small ones mostly: they are what reaches far.
+        // Most numbers are small, because small numbers pass more checks and reach deeper code.
         match self.byte() {
             255 => u64::from_be_bytes(self.array()),
             small => small.into(),
@@ -24,7 +24,7 @@ impl<'a> Input<'a> {
         array
     }
 
-    /// As many bytes as the two before them say.
+    /// Reads a byte string with a two-byte length prefix.
     pub(crate) fn part(&mut self) -> &'a [u8] {
         let length = usize::from(u16::from_be_bytes(self.array())).min(self.0.len());
         let (part, rest) = self.0.split_at(length);
@@ -33,13 +33,13 @@ impl<'a> Input<'a> {
     }
 }
 
-/// The opposite of [`Input::part`], for seeds.
+/// Adds the length prefix that [`Input::part`] reads. Used to build seeds.
 pub(crate) fn part(bytes: &[u8]) -> Vec<u8> {
     let length = u16::try_from(bytes.len()).unwrap_or(u16::MAX);
     [&length.to_be_bytes()[..], &bytes[..length.into()]].concat()
 }
 
-/// A text as a parser is given it: what is no text is nothing that it could be given.
+/// The longest prefix that is valid UTF-8. A parser of `&str` can never receive anything else.
 pub(crate) fn text(bytes: &[u8]) -> &str {
     match std::str::from_utf8(bytes) {
         Ok(text) => text,
@@ -47,9 +47,9 @@ pub(crate) fn text(bytes: &[u8]) -> &str {
     }
 }
 
-/// That a form is stable: what was read and written once reads and writes the same again. `again` reads and writes.
-pub(crate) fn stable(bytes: &[u8], again: impl Fn(&[u8]) -> Option<Vec<u8>>) {
-    let Some(once) = again(bytes) else { return };
-    let twice = again(&once).expect("what was written reads");
-    assert_eq!(once, twice, "a form changes when it is read and written again");
+/// Asserts that an encoding is stable: after one round trip, a second one gives the same bytes. `reencode` decodes and encodes.
+pub(crate) fn assert_stable_encoding(bytes: &[u8], reencode: impl Fn(&[u8]) -> Option<Vec<u8>>) {
+    let Some(once) = reencode(bytes) else { return };
+    let twice = reencode(&once).expect("encoded output can be decoded");
+    assert_eq!(once, twice, "the encoding changes in a second round trip");
 }

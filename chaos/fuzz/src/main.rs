@@ -20,13 +20,13 @@
 //! A finding in `api` can depend on earlier calls. `api-history` contains all calls since the node started, and can be replayed.
 //!
 //! # This program never
-//! reaches out: nothing of what it feeds makes a connection, and what it writes lies in directories of its own.
+//! opens an outbound connection, whatever the input, or writes outside its own directories.
 
 #![no_main]
 
 mod input;
 mod memory;
-// The parser of references finds it here, as it does in the command line.
+// The reference parser expects this module at the crate root, as in the CLI.
 #[allow(dead_code)]
 #[path = "../../../ops/cli/src/numbers.rs"]
 mod numbers;
@@ -43,7 +43,7 @@ static ALLOCATOR: peak_alloc::PeakAlloc = peak_alloc::PeakAlloc;
 
 static TARGET: LazyLock<&Target> = LazyLock::new(|| {
     let name = std::env::var("HOLDFAST_FUZZ_TARGET").unwrap_or_default();
-    targets::named(&name).unwrap_or_else(|| {
+    targets::find(&name).unwrap_or_else(|| {
         let names: Vec<&str> = targets::ALL.iter().map(|target| target.name).collect();
         println!("{}", names.join("\n"));
         std::process::exit(if name.is_empty() { 0 } else { 2 })
@@ -60,8 +60,8 @@ fuzz_target!(
         (target.prepare)();
     },
     |bytes: &[u8]| {
-        let before = memory::begin();
+        let before = memory::start_measuring();
         (TARGET.run)(bytes);
-        memory::end(before, TARGET.memory, bytes.len());
+        memory::assert_within_budget(before, TARGET.memory, bytes.len());
     }
 );

@@ -1,30 +1,30 @@
-//! How much memory one execution took, against how much its input may be worth.
+//! Checks the peak memory of one execution against a budget that grows with the input's length.
 
 use crate::ALLOCATOR;
 
-/// What an input of `length` bytes may take: so much, and so much for each byte.
+/// The memory that one execution may use: a fixed amount, plus an amount for each byte of input.
 #[derive(Clone, Copy)]
-pub(crate) struct Worth {
-    pub(crate) bytes: usize,
-    pub(crate) each: usize,
+pub(crate) struct MemoryBudget {
+    pub(crate) base_bytes: usize,
+    pub(crate) bytes_per_input_byte: usize,
 }
 
-/// For parsers: what they keep is bounded by what they read.
-pub(crate) const PLAIN: Worth = Worth { bytes: 4 << 20, each: 256 };
-/// Where pieces have a longest length of their own: chunks of snapshots.
-pub(crate) const PIECES: Worth = Worth { bytes: 64 << 20, each: 256 };
-/// Where a whole node answers, or something compiles what it reads under a bound of its own.
-pub(crate) const BOUNDED: Worth = Worth { bytes: 96 << 20, each: 1024 };
+/// For parsers whose memory use is bounded by the size of their input.
+pub(crate) const SMALL: MemoryBudget = MemoryBudget { base_bytes: 4 << 20, bytes_per_input_byte: 256 };
+/// For snapshots, whose chunks have their own maximum size.
+pub(crate) const CHUNKED: MemoryBudget = MemoryBudget { base_bytes: 64 << 20, bytes_per_input_byte: 256 };
+/// For targets that run a whole node, or that compile their input under a limit of their own.
+pub(crate) const LARGE: MemoryBudget = MemoryBudget { base_bytes: 96 << 20, bytes_per_input_byte: 1024 };
 
-/// The memory in use, from where the peak is counted.
-pub(crate) fn begin() -> usize {
+/// Resets the peak, and returns the number of bytes in use.
+pub(crate) fn start_measuring() -> usize {
     ALLOCATOR.reset_peak_usage();
     ALLOCATOR.current_usage()
 }
 
-/// Ends the program where the execution since [`begin`] took more than its input is worth.
-pub(crate) fn end(before: usize, worth: Worth, length: usize) {
-    let taken = ALLOCATOR.peak_usage().saturating_sub(before);
-    let most = worth.bytes + worth.each * length;
-    assert!(taken <= most, "an input of {length} bytes took {taken} bytes of memory, at most {most} are expected");
+/// Panics if the execution since [`start_measuring`] used more memory than the budget allows for an input of `length` bytes.
+pub(crate) fn assert_within_budget(before: usize, budget: MemoryBudget, length: usize) {
+    let used = ALLOCATOR.peak_usage().saturating_sub(before);
+    let limit = budget.base_bytes + budget.bytes_per_input_byte * length;
+    assert!(used <= limit, "an input of {length} bytes used {used} bytes of memory, but the budget is {limit}");
 }

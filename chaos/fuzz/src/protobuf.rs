@@ -1,4 +1,4 @@
-//! The contract as its descriptors tell it: which calls there are, and a plausible message of each, so that no call is without a seed.
+//! Reads the protobuf descriptors to list all gRPC methods and to generate a plausible request for each, so that every method has a seed.
 
 use prost::Message;
 use prost_types::field_descriptor_proto::{Label, Type};
@@ -6,43 +6,43 @@ use prost_types::{DescriptorProto, FieldDescriptorProto, FileDescriptorSet};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
-/// One call of a service.
-pub(crate) struct Call {
+/// A gRPC method.
+pub(crate) struct Method {
     /// `/holdfast.v1.Secrets/Put`.
     pub(crate) path: String,
-    /// What it is asked with.
+    /// The full name of its request type.
     pub(crate) input: String,
-    /// Whether answers, or questions, come in a stream.
-    pub(crate) streams: bool,
+    /// Whether its requests or its responses are streamed.
+    pub(crate) is_streaming: bool,
 }
 
-struct Contract {
-    calls: Vec<Call>,
+struct Schema {
+    methods: Vec<Method>,
     messages: BTreeMap<String, DescriptorProto>,
 }
 
-static CONTRACT: LazyLock<Contract> = LazyLock::new(|| {
-    let files = FileDescriptorSet::decode(proto::DESCRIPTORS).expect("the descriptors come with the program");
-    let mut contract = Contract { calls: Vec::new(), messages: BTreeMap::new() };
+static SCHEMA: LazyLock<Schema> = LazyLock::new(|| {
+    let files = FileDescriptorSet::decode(proto::DESCRIPTORS).expect("the embedded descriptors are valid");
+    let mut schema = Schema { methods: Vec::new(), messages: BTreeMap::new() };
     for file in files.file {
         let package = file.package().to_owned();
         for message in &file.message_type {
-            contract.add(&package, message);
+            schema.add(&package, message);
         }
         for service in &file.service {
             for method in &service.method {
-                contract.calls.push(Call {
+                schema.methods.push(Method {
                     path: format!("/{package}.{}/{}", service.name(), method.name()),
                     input: method.input_type().trim_start_matches('.').to_owned(),
-                    streams: method.client_streaming() || method.server_streaming(),
+                    is_streaming: method.client_streaming() || method.server_streaming(),
                 });
             }
         }
     }
-    contract
+    schema
 });
 
-impl Contract {
+impl Schema {
     fn add(&mut self, outer: &str, message: &DescriptorProto) {
         let name = format!("{outer}.{}", message.name());
         for inner in &message.nested_type {
@@ -52,45 +52,45 @@ impl Contract {
     }
 }
 
-/// The calls of clients, in the order of the descriptors.
-pub(crate) fn calls() -> impl Iterator<Item = &'static Call> {
-    CONTRACT.calls.iter().filter(|call| call.path.starts_with("/holdfast.v1."))
+/// The methods of the client API, in the order of the descriptors.
+pub(crate) fn methods() -> impl Iterator<Item = &'static Method> {
+    SCHEMA.methods.iter().filter(|method| method.path.starts_with("/holdfast.v1."))
 }
 
-/// Whether a message of this type can name a place outside the node, by the names of its fields.
-pub(crate) fn names_a_destination(name: &str) -> bool {
+/// Whether a message of this type can contain a network destination, judging by the names of its fields.
+pub(crate) fn has_destination(name: &str) -> bool {
     let is_destination = |field: &FieldDescriptorProto| {
         let words = ["url", "address", "endpoint", "webhook"];
         field.r#type() == Type::String && words.iter().any(|word| field.name().ends_with(word))
     };
-    let mut open = vec![name];
+    let mut pending = vec![name];
     let mut seen = BTreeSet::new();
-    while let Some(name) = open.pop() {
-        let Some(message) = CONTRACT.messages.get(name).filter(|_| seen.insert(name)) else { continue };
+    while let Some(name) = pending.pop() {
+        let Some(message) = SCHEMA.messages.get(name).filter(|_| seen.insert(name)) else { continue };
         if message.field.iter().any(is_destination) {
             return true;
         }
-        open.extend(message.field.iter().map(|field| field.type_name().trim_start_matches('.')));
+        pending.extend(message.field.iter().map(|field| field.type_name().trim_start_matches('.')));
     }
     false
 }
 
-/// A message of this type: each field once, with what its name suggests; texts that suggest nothing are `filler`.
-pub(crate) fn message(name: &str, filler: &str) -> Vec<u8> {
-    written(name, filler, 0)
+/// Encodes a sample message of this type. Each field occurs once, with a value that suits its name. Other strings are `filler`.
+pub(crate) fn sample_message(name: &str, filler: &str) -> Vec<u8> {
+    encode_sample(name, filler, 0)
 }
 
-fn written(name: &str, filler: &str, depth: usize) -> Vec<u8> {
+fn encode_sample(name: &str, filler: &str, depth: usize) -> Vec<u8> {
     let mut bytes = Vec::new();
-    let Some(message) = CONTRACT.messages.get(name).filter(|_| depth < 4) else { return bytes };
+    let Some(message) = SCHEMA.messages.get(name).filter(|_| depth < 4) else { return bytes };
     for field in &message.field {
         let number = u64::try_from(field.number()).unwrap_or(0);
         match field.r#type() {
-            Type::String => long(&mut bytes, number, suggested(field, filler).as_bytes()),
-            Type::Bytes => long(&mut bytes, number, filler.as_bytes()),
+            Type::String => length_delimited(&mut bytes, number, sample_string(field, filler).as_bytes()),
+            Type::Bytes => length_delimited(&mut bytes, number, filler.as_bytes()),
             Type::Message => {
-                let inner = written(field.type_name().trim_start_matches('.'), filler, depth + 1);
-                long(&mut bytes, number, &inner);
+                let inner = encode_sample(field.type_name().trim_start_matches('.'), filler, depth + 1);
+                length_delimited(&mut bytes, number, &inner);
             }
             Type::Double | Type::Fixed64 | Type::Sfixed64 => {
                 varint(&mut bytes, number << 3 | 1);
@@ -101,7 +101,7 @@ fn written(name: &str, filler: &str, depth: usize) -> Vec<u8> {
                 bytes.extend_from_slice(&1u32.to_le_bytes());
             }
             Type::Group => {}
-            // A flag that is set often says the contrary of the rest; numbers start from 1.
+            // Flags stay unset, because a set flag often contradicts the other fields. Numbers are 1.
             Type::Bool if field.label() != Label::Repeated => {}
             _ => {
                 varint(&mut bytes, number << 3);
@@ -112,7 +112,7 @@ fn written(name: &str, filler: &str, depth: usize) -> Vec<u8> {
     bytes
 }
 
-fn suggested(field: &FieldDescriptorProto, filler: &str) -> String {
+fn sample_string(field: &FieldDescriptorProto, filler: &str) -> String {
     let text = match field.name() {
         "environment" | "environments" => "development",
         "to_environment" | "target" => "production",
@@ -132,7 +132,7 @@ fn suggested(field: &FieldDescriptorProto, filler: &str) -> String {
     text.to_owned()
 }
 
-fn long(bytes: &mut Vec<u8>, number: u64, contents: &[u8]) {
+fn length_delimited(bytes: &mut Vec<u8>, number: u64, contents: &[u8]) {
     varint(bytes, number << 3 | 2);
     varint(bytes, contents.len() as u64);
     bytes.extend_from_slice(contents);

@@ -1,4 +1,4 @@
-//! The targets, one file for what belongs together.
+//! The fuzz targets. Related targets share a file.
 //!
 //! | target | input |
 //! |---|---|
@@ -61,82 +61,82 @@ mod snapshots;
 mod state;
 mod vault_texts;
 
-use crate::memory::{BOUNDED, PIECES, PLAIN, Worth};
+use crate::memory::{CHUNKED, LARGE, MemoryBudget, SMALL};
 
-/// One parser, or a few that read the same thing.
+/// A fuzz target: one parser, or a few that read the same input.
 pub(crate) struct Target {
     pub(crate) name: &'static str,
-    /// What it needs once.
+    /// Runs once before the first input.
     pub(crate) prepare: fn(),
     pub(crate) run: fn(&[u8]),
     pub(crate) seeds: fn() -> Vec<Vec<u8>>,
-    pub(crate) memory: Worth,
+    pub(crate) memory: MemoryBudget,
 }
 
-const fn target(name: &'static str, run: fn(&[u8]), seeds: fn() -> Vec<Vec<u8>>, memory: Worth) -> Target {
-    Target { name, prepare: nothing, run, seeds, memory }
+const fn target(name: &'static str, run: fn(&[u8]), seeds: fn() -> Vec<Vec<u8>>, memory: MemoryBudget) -> Target {
+    Target { name, prepare: no_preparation, run, seeds, memory }
 }
 
-fn nothing() {}
+fn no_preparation() {}
 
-/// Every target there is. `ops/checks/fuzz.sh` runs them in this order.
+/// All targets. `ops/checks/fuzz.sh` runs them in this order.
 pub(crate) const ALL: &[Target] = &[
-    target("records", records::run, records::seeds, PLAIN),
-    target("leaf", records::leaf, records::leaves, PLAIN),
-    target("state", state::run, state::seeds, PLAIN),
-    target("log-body", log::body, log::bodies, PLAIN),
-    Target { prepare: log::prepare, ..target("log-files", log::files, log::segments, PLAIN) },
-    target("journal-body", journal::body, journal::bodies, PLAIN),
-    Target { prepare: log::prepare, ..target("journal-files", journal::files, journal::segments, PLAIN) },
-    target("snapshot-file", snapshots::file, snapshots::files, PIECES),
-    target("snapshot-records", snapshots::records, snapshots::record_lists, PIECES),
-    target("snapshot-archive", snapshot_archive::run, snapshot_archive::seeds, PLAIN),
-    target("backup-entry", snapshots::entry, snapshots::entries, PLAIN),
-    target("succession", snapshots::succession, snapshots::successions, PLAIN),
-    target("audit-files", audit_files::run, audit_files::seeds, PLAIN),
-    target("seal-file", seals::file, seals::files, PLAIN),
-    target("shares", seals::shares, seals::share_texts, PLAIN),
-    target("sealed-blobs", seals::blobs, seals::blob_seeds, PLAIN),
-    target("journal-bundle", cli_input::bundle, cli_input::bundles, PLAIN),
-    target("proofs", proofs::run, proofs::seeds, PLAIN),
-    target("dotenv", cli_input::dotenv, cli_input::dotenvs, PLAIN),
-    target("documents", cli_input::trees, cli_input::tree_texts, BOUNDED),
-    target("references", references::run, references::seeds, PLAIN),
-    target("scan", scan::run, scan::seeds, BOUNDED),
-    target("scan-baseline", scan::baseline, scan::baselines, PLAIN),
-    target("ticket", cli_input::ticket, cli_input::tickets, PLAIN),
-    target("node-files", cli_input::node_files, cli_input::packages, PLAIN),
-    Target { prepare: config_files::prepare, ..target("settings", config_files::settings, config_files::settings_seeds, PLAIN) },
-    target("node-plan", config_files::plan, config_files::plans, PLAIN),
-    target("identity-file", config_files::identity, config_files::identities, PLAIN),
-    target("names", names::run, names::seeds, PLAIN),
-    target("policy", rules::policy, rules::policies, PLAIN),
-    target("value-rules", rules::values, rules::value_seeds, BOUNDED),
-    target("signed-tokens", certificates::tokens, certificates::token_seeds, PLAIN),
-    target("certificates", certificates::run, certificates::seeds, BOUNDED),
-    target("connection-strings", connection_strings::run, connection_strings::seeds, PLAIN),
-    target("issued-keys", issued_keys::run, issued_keys::seeds, BOUNDED),
-    target("key-texts", key_texts::run, key_texts::seeds, PLAIN),
-    target("redis-replies", external::redis, external::redis_seeds, PLAIN),
-    target("ldap-names", external::ldap, external::ldap_seeds, PLAIN),
-    target("aws-files", aws_files::run, aws_files::seeds, PLAIN),
-    target("aws-login", aws_login::run, aws_login::seeds, PLAIN),
-    target("cloud-credentials", cloud_credentials::run, cloud_credentials::seeds, PLAIN),
-    target("forwarded-for", forwarded_for::run, forwarded_for::seeds, PLAIN),
-    target("proxy-protocol", proxy_protocol::run, proxy_protocol::seeds, PLAIN),
-    target("ping-frames", ping_frames::run, ping_frames::seeds, PLAIN),
-    target("rest", rest::run, rest::seeds, BOUNDED),
-    target("vault-patterns", vault_texts::patterns, vault_texts::pattern_seeds, PLAIN),
-    target("vault-settings", vault_texts::settings, vault_texts::setting_seeds, PLAIN),
-    target("message-limits", requests::message, requests::messages, BOUNDED),
-    target("json-limits", requests::json, requests::documents, PLAIN),
-    target("vault-policy", requests::policy, requests::policies, BOUNDED),
-    target("password-policy", requests::password_policy, requests::password_policies, BOUNDED),
-    target("peer-messages", peers::run, peers::seeds, PLAIN),
-    Target { prepare: api::prepare, ..target("api", api::run, api::seeds, BOUNDED) },
+    target("records", records::run, records::seeds, SMALL),
+    target("leaf", records::leaf, records::leaf_seeds, SMALL),
+    target("state", state::run, state::seeds, SMALL),
+    target("log-body", log::body, log::body_seeds, SMALL),
+    Target { prepare: log::prepare, ..target("log-files", log::files, log::file_seeds, SMALL) },
+    target("journal-body", journal::body, journal::body_seeds, SMALL),
+    Target { prepare: log::prepare, ..target("journal-files", journal::files, journal::file_seeds, SMALL) },
+    target("snapshot-file", snapshots::file, snapshots::file_seeds, CHUNKED),
+    target("snapshot-records", snapshots::records, snapshots::record_seeds, CHUNKED),
+    target("snapshot-archive", snapshot_archive::run, snapshot_archive::seeds, SMALL),
+    target("backup-entry", snapshots::entry, snapshots::entry_seeds, SMALL),
+    target("succession", snapshots::succession, snapshots::succession_seeds, SMALL),
+    target("audit-files", audit_files::run, audit_files::seeds, SMALL),
+    target("seal-file", seals::file, seals::file_seeds, SMALL),
+    target("shares", seals::shares, seals::share_seeds, SMALL),
+    target("sealed-blobs", seals::blobs, seals::blob_seeds, SMALL),
+    target("journal-bundle", cli_input::bundle, cli_input::bundle_seeds, SMALL),
+    target("proofs", proofs::run, proofs::seeds, SMALL),
+    target("dotenv", cli_input::dotenv, cli_input::dotenv_seeds, SMALL),
+    target("documents", cli_input::document, cli_input::document_seeds, LARGE),
+    target("references", references::run, references::seeds, SMALL),
+    target("scan", scan::run, scan::seeds, LARGE),
+    target("scan-baseline", scan::baseline, scan::baseline_seeds, SMALL),
+    target("ticket", cli_input::ticket, cli_input::ticket_seeds, SMALL),
+    target("node-files", cli_input::node_files, cli_input::node_file_seeds, SMALL),
+    Target { prepare: config_files::prepare, ..target("settings", config_files::settings, config_files::settings_seeds, SMALL) },
+    target("node-plan", config_files::plan, config_files::plan_seeds, SMALL),
+    target("identity-file", config_files::identity, config_files::identity_seeds, SMALL),
+    target("names", names::run, names::seeds, SMALL),
+    target("policy", rules::policy, rules::policy_seeds, SMALL),
+    target("value-rules", rules::values, rules::value_seeds, LARGE),
+    target("signed-tokens", certificates::tokens, certificates::token_seeds, SMALL),
+    target("certificates", certificates::run, certificates::seeds, LARGE),
+    target("connection-strings", connection_strings::run, connection_strings::seeds, SMALL),
+    target("issued-keys", issued_keys::run, issued_keys::seeds, LARGE),
+    target("key-texts", key_texts::run, key_texts::seeds, SMALL),
+    target("redis-replies", external::redis, external::redis_seeds, SMALL),
+    target("ldap-names", external::ldap, external::ldap_seeds, SMALL),
+    target("aws-files", aws_files::run, aws_files::seeds, SMALL),
+    target("aws-login", aws_login::run, aws_login::seeds, SMALL),
+    target("cloud-credentials", cloud_credentials::run, cloud_credentials::seeds, SMALL),
+    target("forwarded-for", forwarded_for::run, forwarded_for::seeds, SMALL),
+    target("proxy-protocol", proxy_protocol::run, proxy_protocol::seeds, SMALL),
+    target("ping-frames", ping_frames::run, ping_frames::seeds, SMALL),
+    target("rest", rest::run, rest::seeds, LARGE),
+    target("vault-patterns", vault_texts::patterns, vault_texts::pattern_seeds, SMALL),
+    target("vault-settings", vault_texts::settings, vault_texts::setting_seeds, SMALL),
+    target("message-limits", requests::message, requests::message_seeds, LARGE),
+    target("json-limits", requests::json, requests::json_seeds, SMALL),
+    target("vault-policy", requests::policy, requests::policy_seeds, LARGE),
+    target("password-policy", requests::password_policy, requests::password_policy_seeds, LARGE),
+    target("peer-messages", peers::run, peers::seeds, SMALL),
+    Target { prepare: api::prepare, ..target("api", api::run, api::seeds, LARGE) },
 ];
 
 /// The target with this name.
-pub(crate) fn named(name: &str) -> Option<&'static Target> {
+pub(crate) fn find(name: &str) -> Option<&'static Target> {
     ALL.iter().find(|target| target.name == name)
 }

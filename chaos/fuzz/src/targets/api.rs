@@ -1,12 +1,12 @@
-//! Every call of the contract, on a node that runs in this process: message, conversion, decision, record, answer.
+//! Fuzzes every gRPC method on an in-process node, from decoding the request to the journal record and the response.
 //!
-//! The first two bytes say which call, the third by whom, the rest is the message. What a call leaves behind stays for the next ones, so that
-//! deep places are reached; a new node starts after so many. Every input since the last start is in `api-history` of the working directory:
-//! `HOLDFAST_FUZZ_REPLAY=<file>` asks all of it again, where an input fails only after others.
+//! The first two bytes select the method, the third selects the caller, and the rest is the request. State is kept between calls so that
+//! deeper code is reached, and a new node starts after `CALLS_PER_NODE` calls. Every input since the last start is saved to `api-history`
+//! in the working directory. If an input fails only after earlier ones, replay that file with `HOLDFAST_FUZZ_REPLAY=<file>`.
 
-use super::config_files::directory;
+use super::config_files::temp_directory;
 use crate::input::{Input, part};
-use crate::protobuf::{self, Call};
+use crate::protobuf::{self, Method};
 use bytes::{Buf, BufMut, Bytes};
 use http::uri::PathAndQuery;
 use node::boot::{Node, Platform};
@@ -24,15 +24,15 @@ use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
 use tonic::service::Routes;
 use tonic::{Code, Request, Status};
 
-/// Calls of one node; its journal grows with each.
-const CALLS_MAX: u32 = 20_000;
-/// How long one call may take before it counts as one that hangs.
-const PATIENCE: Duration = Duration::from_secs(8);
-/// How long it is waited for the next message of a stream.
-const LISTENING: Duration = Duration::from_millis(2);
-/// Messages of a stream that are read.
-const HEARD_MAX: usize = 8;
-/// What a node of a fuzzer is set to: nothing costly, nothing that goes on by itself, room for whatever is asked.
+/// The number of calls after which the node is replaced, because its journal grows with each.
+const CALLS_PER_NODE: u32 = 20_000;
+/// A call that takes longer is reported as a hang.
+const CALL_TIMEOUT: Duration = Duration::from_secs(8);
+/// How long to wait for the next message of a stream.
+const STREAM_TIMEOUT: Duration = Duration::from_millis(2);
+/// The maximum number of messages that are read from a stream.
+const STREAM_MESSAGES_MAX: usize = 8;
+/// The node's settings: free local ports, small segments, cheap password hashing and no logging.
 const SETTINGS: [&str; 7] = [
     "listen.client=127.0.0.1:0",
     "listen.peer=127.0.0.1:0",
@@ -42,8 +42,9 @@ const SETTINGS: [&str; 7] = [
     "login.password_lanes=1",
     "log.level=off",
 ];
-/// Calls that reach out, or end or change the node itself: they are asked by somebody who may do nothing, so that only parsing is reached.
-const POWERLESS: [&str; 30] = [
+/// Methods that open outbound connections, or that stop or reconfigure the node. They are called with an invalid token, so that only
+/// their parsing is reached.
+const PARSE_ONLY: [&str; 30] = [
     // Its payload can be the request of another call in this list.
     "/holdfast.v1.Edits/Apply",
     "/holdfast.v1.AuditStreams/Put",
@@ -77,37 +78,37 @@ const POWERLESS: [&str; 30] = [
     "/holdfast.v1.Keys/SealEnvironment",
 ];
 
-static CALLS: LazyLock<Vec<&'static Call>> = LazyLock::new(|| protobuf::calls().collect());
+static METHODS: LazyLock<Vec<&'static Method>> = LazyLock::new(|| protobuf::methods().collect());
 
 thread_local! {
-    static STAGE: RefCell<Option<Stage>> = const { RefCell::new(None) };
+    static HARNESS: RefCell<Option<Harness>> = const { RefCell::new(None) };
 }
 
-/// A node, and what is asked of it.
-struct Stage {
+/// The node under test, and the state that is needed to call it.
+struct Harness {
     runtime: Runtime,
     node: Node,
     routes: Routes,
-    /// Makes the others, and is never shown to a call that could revoke it.
+    /// The root token. It only creates `token`, and is never sent with a fuzzed call, which could revoke it.
     root: String,
-    /// What most calls are made with. It may do everything, even end itself.
+    /// The token for most calls. It has all permissions, so a call may revoke it.
     token: String,
     calls: u32,
     history: File,
     _home: tempfile::TempDir,
 }
 
-impl Stage {
-    fn start() -> Stage {
-        let home = directory();
+impl Harness {
+    fn start() -> Harness {
+        let home = temp_directory();
         let kit = home.path().join("kit");
-        kit::create(&kit, &NodePlan::local(1, 7000)).expect("a kit can be made");
+        kit::create(&kit, &NodePlan::local(1, 7000)).expect("a kit can be created");
         let root = std::fs::read_to_string(kit.join("root-token")).expect("a kit has a token").trim().to_owned();
         let settings: Vec<String> = SETTINGS.iter().map(|setting| (*setting).to_owned()).collect();
         let file = kit::node_directory(&kit, 1).join("holdfast.toml");
-        let config = Config::load(&file, std::iter::empty(), &settings).expect("the settings are sound");
+        let config = Config::load(&file, std::iter::empty(), &settings).expect("the settings are valid");
         let runtime =
-            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime can be made");
+            tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build().expect("a runtime can be created");
         let node = runtime.block_on(async {
             let node = Node::boot(config, Platform::real()).await.expect("the node starts");
             while !node.is_ready() {
@@ -116,40 +117,40 @@ impl Stage {
             node
         });
         let history = File::create("api-history").expect("the working directory can be written to");
-        let mut stage =
-            Stage { runtime, routes: node.routes(), node, root, token: String::new(), calls: 0, history, _home: home };
-        stage.renew();
-        stage
+        let mut harness =
+            Harness { runtime, routes: node.routes(), node, root, token: String::new(), calls: 0, history, _home: home };
+        harness.renew_token();
+        harness
     }
 
-    /// Another token, in place of one that has ended; another node, where none can be made any more.
-    fn renew(&mut self) {
-        let asked = v1::CreateTokenRequest {
+    /// Creates a new token. If that fails, the node is replaced before the next call.
+    fn renew_token(&mut self) {
+        let body = v1::CreateTokenRequest {
             principal: "fuzz".to_owned(),
             policies: vec!["root".to_owned()],
             ttl_ms: 86_400_000,
             ..v1::CreateTokenRequest::default()
         };
-        let mut request = Request::new(asked);
+        let mut request = Request::new(body);
         if let Ok(bearer) = format!("Bearer {}", self.root).parse() {
             request.metadata_mut().insert("authorization", bearer);
         }
         let mut tokens = TokensClient::new(self.routes.clone());
         match self.runtime.block_on(tokens.create(request)) {
-            Ok(made) => self.token = made.into_inner().token,
-            Err(_) => self.calls = CALLS_MAX,
+            Ok(created) => self.token = created.into_inner().token,
+            Err(_) => self.calls = CALLS_PER_NODE,
         }
     }
 
     fn stop(self) {
-        let Stage { runtime, node, routes, .. } = self;
+        let Harness { runtime, node, routes, .. } = self;
         drop(routes);
         runtime.block_on(node.shutdown());
     }
 
-    fn ask(&mut self, call: &Call, whose: u8, message: &[u8]) {
-        let token = match whose {
-            _ if is_powerless(call) => Some("hf.nobody"),
+    fn call_method(&mut self, method: &Method, caller: u8, message: &[u8]) {
+        let token = match caller {
+            _ if is_parse_only(method) => Some("hf.nobody"),
             0..=199 => Some(self.token.as_str()),
             200..=227 => None,
             _ => Some("hf.nobody"),
@@ -158,33 +159,37 @@ impl Stage {
         if let Some(bearer) = token.and_then(|token| format!("Bearer {token}").parse().ok()) {
             request.metadata_mut().insert("authorization", bearer);
         }
-        let is_ours = token == Some(self.token.as_str());
-        let asking = asked(self.routes.clone(), call, request);
-        let answered = self.runtime.block_on(async { tokio::time::timeout(PATIENCE, asking).await });
-        let code = answered.unwrap_or_else(|_| panic!("{} hangs", call.path));
-        if is_ours && code == Code::Unauthenticated {
-            self.renew();
+        let is_valid_token = token == Some(self.token.as_str());
+        let sending = send(self.routes.clone(), method, request);
+        let result = self.runtime.block_on(async { tokio::time::timeout(CALL_TIMEOUT, sending).await });
+        let code = result.unwrap_or_else(|_| panic!("{} hangs", method.path));
+        if is_valid_token && code == Code::Unauthenticated {
+            self.renew_token();
         }
     }
 }
 
 /// Also true for any other call that takes an address, so that a new one cannot make the node connect to a generated host.
-fn is_powerless(call: &Call) -> bool {
-    POWERLESS.contains(&call.path.as_str()) || protobuf::names_a_destination(&call.input)
+fn is_parse_only(method: &Method) -> bool {
+    PARSE_ONLY.contains(&method.path.as_str()) || protobuf::has_destination(&method.input)
 }
 
-async fn asked(routes: Routes, call: &Call, request: Request<impl tokio_stream::Stream<Item = Bytes> + Send + 'static>) -> Code {
+async fn send(
+    routes: Routes,
+    method: &Method,
+    request: Request<impl tokio_stream::Stream<Item = Bytes> + Send + 'static>,
+) -> Code {
     let mut client = tonic::client::Grpc::new(routes).max_decoding_message_size(64 << 20);
     client.ready().await.expect("services in this process are always ready");
-    let path = PathAndQuery::from_maybe_shared(call.path.clone()).expect("the path of a call is one");
-    let mut messages = match client.streaming(request, path, Raw).await {
-        Ok(answer) => answer.into_inner(),
+    let path = PathAndQuery::from_maybe_shared(method.path.clone()).expect("the path of a method is valid");
+    let mut messages = match client.streaming(request, path, RawCodec).await {
+        Ok(response) => response.into_inner(),
         Err(status) => return status.code(),
     };
-    for _ in 0..HEARD_MAX {
-        // A stream that has nothing to say yet is left; one call's answer is waited for.
-        let next = if call.streams {
-            let Ok(next) = tokio::time::timeout(LISTENING, messages.message()).await else { return Code::Ok };
+    for _ in 0..STREAM_MESSAGES_MAX {
+        // A stream without a ready message is abandoned. A unary response is awaited.
+        let next = if method.is_streaming {
+            let Ok(next) = tokio::time::timeout(STREAM_TIMEOUT, messages.message()).await else { return Code::Ok };
             next
         } else {
             messages.message().await
@@ -198,26 +203,26 @@ async fn asked(routes: Routes, call: &Call, request: Request<impl tokio_stream::
     Code::Ok
 }
 
-/// Messages as bytes.
+/// A codec that passes messages through as raw bytes.
 #[derive(Clone, Copy, Default)]
-struct Raw;
+struct RawCodec;
 
-impl Codec for Raw {
+impl Codec for RawCodec {
     type Encode = Bytes;
     type Decode = Bytes;
-    type Encoder = Raw;
-    type Decoder = Raw;
+    type Encoder = RawCodec;
+    type Decoder = RawCodec;
 
-    fn encoder(&mut self) -> Raw {
-        Raw
+    fn encoder(&mut self) -> RawCodec {
+        RawCodec
     }
 
-    fn decoder(&mut self) -> Raw {
-        Raw
+    fn decoder(&mut self) -> RawCodec {
+        RawCodec
     }
 }
 
-impl Encoder for Raw {
+impl Encoder for RawCodec {
     type Item = Bytes;
     type Error = Status;
 
@@ -227,7 +232,7 @@ impl Encoder for Raw {
     }
 }
 
-impl Decoder for Raw {
+impl Decoder for RawCodec {
     type Item = Bytes;
     type Error = Status;
 
@@ -237,11 +242,11 @@ impl Decoder for Raw {
     }
 }
 
-/// The first node; and, where it is asked for, what an earlier run asked, to the end.
+/// Starts the first node. If `HOLDFAST_FUZZ_REPLAY` is set, replays that history and exits.
 pub(super) fn prepare() {
-    let replayed = std::env::var_os("HOLDFAST_FUZZ_REPLAY").map(|path| std::fs::read(path).expect("the history can be read"));
-    STAGE.set(Some(Stage::start()));
-    let Some(history) = replayed else { return };
+    let saved = std::env::var_os("HOLDFAST_FUZZ_REPLAY").map(|path| std::fs::read(path).expect("the history can be read"));
+    HARNESS.set(Some(Harness::start()));
+    let Some(history) = saved else { return };
     let mut inputs = Input(&history);
     while !inputs.0.is_empty() {
         run(inputs.part());
@@ -251,26 +256,26 @@ pub(super) fn prepare() {
 
 pub(super) fn run(bytes: &[u8]) {
     let mut input = Input(bytes);
-    let which = usize::from(u16::from_be_bytes(input.array()));
-    let whose = input.byte();
-    let call = CALLS[which % CALLS.len()];
-    STAGE.with_borrow_mut(|stage| {
-        let worn = stage.as_ref().is_some_and(|stage| stage.calls >= CALLS_MAX);
-        if worn && let Some(worn) = stage.take() {
-            worn.stop();
+    let index = usize::from(u16::from_be_bytes(input.array()));
+    let caller = input.byte();
+    let method = METHODS[index % METHODS.len()];
+    HARNESS.with_borrow_mut(|harness| {
+        let is_exhausted = harness.as_ref().is_some_and(|harness| harness.calls >= CALLS_PER_NODE);
+        if is_exhausted && let Some(old) = harness.take() {
+            old.stop();
         }
-        let stage = stage.get_or_insert_with(Stage::start);
-        stage.calls += 1;
-        // What is not written does not keep the call from being made.
-        drop(stage.history.write_all(&part(bytes)));
-        stage.ask(call, whose, input.0);
+        let harness = harness.get_or_insert_with(Harness::start);
+        harness.calls += 1;
+        // A failure to save the history does not prevent the call.
+        drop(harness.history.write_all(&part(bytes)));
+        harness.call_method(method, caller, input.0);
     });
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {
-    let seeds = |(number, call): (u16, &&Call)| {
+    let seeds = |(number, method): (u16, &&Method)| {
         let empty = [&number.to_be_bytes()[..], &[0]].concat();
-        [[empty.clone(), protobuf::message(&call.input, "fuzz")].concat(), empty]
+        [[empty.clone(), protobuf::sample_message(&method.input, "fuzz")].concat(), empty]
     };
-    (0..).zip(CALLS.iter()).flat_map(seeds).collect()
+    (0..).zip(METHODS.iter()).flat_map(seeds).collect()
 }

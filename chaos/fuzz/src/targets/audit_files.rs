@@ -16,18 +16,18 @@ use storage_crypto::SeededEntropy;
 
 const ROW: &[u8] = b"row";
 
-/// A name, then the contents. Only what a seed has encrypted may decrypt.
+/// The input is a file name, then the contents. Only the unchanged contents of a seed may decrypt.
 pub(super) fn run(bytes: &[u8]) {
     let mut input = Input(bytes);
     let name = text(input.part());
     if let Some(file) = AuditFile::parse(name, 0) {
-        assert_eq!(AuditFile::parse(&file.name(), 0), Some(file), "a name changes when it is written");
+        assert_eq!(AuditFile::parse(&file.name(), 0), Some(file), "a name changes in a round trip");
         if let Ok(decrypted) = file.decrypt(&key(), input.0) {
             assert_eq!(decrypted, block(), "a changed copy decrypts");
         }
     }
     if let Some(id) = BaselineId::parse(name) {
-        assert_eq!(BaselineId::parse(&id.name()), Some(id), "a name changes when it is written");
+        assert_eq!(BaselineId::parse(&id.name()), Some(id), "a name changes in a round trip");
         if let Some(decrypted) = Baseline::decrypt(id, &key(), input.0) {
             let rows: Vec<Bytes> = decrypted.rows().flatten().collect();
             assert_eq!(rows, block().leaves, "a changed baseline decrypts");

@@ -1,4 +1,4 @@
-//! Certificates and keys of nodes and clients, and signed tokens of other issuers.
+//! Certificates and keys of nodes and clients, and JWTs from external issuers.
 
 use crate::input::{Input, part, text};
 use base64::Engine as _;
@@ -7,11 +7,11 @@ use node_domain::ids::Stamp;
 use raft::transport::grpc::{PeerCredentials, PeerTls};
 use rcgen::{CertificateParams, KeyPair, SanType};
 
-/// A client's certificate as bytes, then what a node shows others: certificate, key and authority as PEM.
+/// The input is a client certificate in DER, then a node's peer credentials: certificate, key and CA in PEM.
 pub(super) fn run(bytes: &[u8]) {
     let mut input = Input(bytes);
     if let Ok(names) = node::fuzzing::names_in_certificate(input.part()) {
-        assert!(names.len() <= node_domain::limits::CERTIFICATE_NAMES_MAX, "more names than are kept");
+        assert!(names.len() <= node_domain::limits::CERTIFICATE_NAMES_MAX, "the certificate has more names than the limit");
     }
     let mut pem = || input.part().to_vec();
     let credentials = PeerCredentials { cert_pem: pem(), key_pem: pem(), ca_pem: pem() };
@@ -19,40 +19,43 @@ pub(super) fn run(bytes: &[u8]) {
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {
-    let key = KeyPair::generate().expect("a key can be made");
-    let mut params = CertificateParams::new(vec!["node-1".to_owned()]).expect("the name is one");
-    params.subject_alt_names.push(SanType::URI("spiffe://example.com/a".try_into().expect("it is ASCII")));
-    params.subject_alt_names.push(SanType::Rfc822Name("ana@example.com".try_into().expect("it is ASCII")));
-    let several = params.self_signed(&key).expect("it can be signed");
-    let peer =
-        CertificateParams::new(vec!["node-1".to_owned()]).expect("the name is one").self_signed(&key).expect("it can be signed");
+    let key = KeyPair::generate().expect("a key can be generated");
+    let mut params = CertificateParams::new(vec!["node-1".to_owned()]).expect("the name is valid");
+    params.subject_alt_names.push(SanType::URI("spiffe://example.com/a".try_into().expect("the name is ASCII")));
+    params.subject_alt_names.push(SanType::Rfc822Name("ana@example.com".try_into().expect("the name is ASCII")));
+    let with_many_names = params.self_signed(&key).expect("the certificate can be signed");
+    let peer = CertificateParams::new(vec!["node-1".to_owned()])
+        .expect("the name is valid")
+        .self_signed(&key)
+        .expect("the certificate can be signed");
     let seed = |der: &[u8], cert: &str| {
         [part(der), part(cert.as_bytes()), part(key.serialize_pem().as_bytes()), part(peer.pem().as_bytes())].concat()
     };
-    vec![seed(several.der(), &peer.pem()), seed(peer.der(), &several.pem()), seed(b"", &peer.pem())]
+    vec![seed(with_many_names.der(), &peer.pem()), seed(peer.der(), &with_many_names.pem()), seed(b"", &peer.pem())]
 }
 
-/// Keys, a claim with its value, and a token: as it is, and with its claims under a sound header.
+/// The input is a JWKS, the name and expected value of a claim, and the rest. The rest is tried as a token, and as the claims of a
+/// validly signed token.
 pub(super) fn tokens(bytes: &[u8]) {
     let mut input = Input(bytes);
     let keys = input.part();
     let claim = text(input.part());
-    let wanted = text(input.part());
+    let expected = text(input.part());
     let now = Stamp(1_790_000_000_000_000);
-    drop(node::fuzzing::verify_jwt(text(input.0), keys, claim, wanted, now));
-    drop(node::fuzzing::verify_jwt(text(input.0), JWKS.as_bytes(), claim, wanted, now));
-    // Signed here, so that what is looked at behind the signature is reached.
+    drop(node::fuzzing::verify_jwt(text(input.0), keys, claim, expected, now));
+    drop(node::fuzzing::verify_jwt(text(input.0), JWKS.as_bytes(), claim, expected, now));
+    // A valid signature lets the input reach the checks that follow signature verification.
     let header = URL_SAFE_NO_PAD.encode(br#"{"alg":"EdDSA","kid":"one"}"#);
     let body = format!("{header}.{}", URL_SAFE_NO_PAD.encode(input.0));
     let key = jsonwebtoken::EncodingKey::from_ed_der(PKCS8);
     let signature = jsonwebtoken::crypto::sign(body.as_bytes(), &key, jsonwebtoken::Algorithm::EdDSA).expect("the key signs");
-    drop(node::fuzzing::verify_jwt(&format!("{body}.{signature}"), JWKS.as_bytes(), claim, wanted, now));
+    drop(node::fuzzing::verify_jwt(&format!("{body}.{signature}"), JWKS.as_bytes(), claim, expected, now));
 }
 
 pub(super) fn token_seeds() -> Vec<Vec<u8>> {
     let claims = br#"{"iss":"https://issuer.example.com","aud":"holdfast","sub":"ana","exp":1790009999,"nbf":1.5e9,"jti":"7","a":{"b":[1,"x"]}}"#;
-    let seed = |claim: &str, wanted: &str, last: &[u8]| {
-        [part(JWKS.as_bytes()), part(claim.as_bytes()), part(wanted.as_bytes()), last.to_vec()].concat()
+    let seed = |claim: &str, expected: &str, last: &[u8]| {
+        [part(JWKS.as_bytes()), part(claim.as_bytes()), part(expected.as_bytes()), last.to_vec()].concat()
     };
     let token = format!(
         "{}.{}.c2ln",

@@ -2,7 +2,7 @@
 
 use proto_cloud::credential::Credential;
 
-/// Its secrets are removed from error messages, so an empty one would match everywhere.
+/// No secret may be empty: secrets are redacted from error messages, and an empty one would match everywhere.
 pub(super) fn run(bytes: &[u8]) {
     let Ok(credential) = Credential::parse(bytes) else { return };
     assert!(credential.secrets().iter().all(|secret| !secret.is_empty()), "a secret is empty");

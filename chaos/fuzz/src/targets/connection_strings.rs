@@ -4,11 +4,11 @@ use crate::input::text;
 
 const PASSWORD: &str = "NewPassw0rd";
 
-/// A rotation refuses the value, or the result has the new password.
+/// A rotation must either refuse the value or produce one that contains the new password.
 pub(super) fn run(bytes: &[u8]) {
     for is_structured in [false, true] {
         let found = node_core::credentials::fingerprints(bytes, is_structured, &|part| (part.len() as u128).to_le_bytes());
-        assert!(!found.primary().is_empty(), "every value has a credential, or is one");
+        assert!(!found.primary().is_empty(), "no credential was found, not even the value itself");
     }
     if let Some(rotated) = node::fuzzing::rotate(text(bytes), PASSWORD, "second") {
         assert!(rotated.contains(PASSWORD), "the new password is missing");

@@ -1,4 +1,4 @@
-//! The formats of external systems that Holdfast parses by itself: replies of Redis, and LDAP's names and filters.
+//! The formats of external systems that Holdfast parses itself: Redis replies, and LDAP names and filters.
 
 #[allow(dead_code)]
 #[path = "../../../../node/adapters/src/ldap/names.rs"]
@@ -19,13 +19,13 @@ pub(super) fn redis_seeds() -> Vec<Vec<u8>> {
     ["*4\r\n$5\r\na\r\nbc\r\n:7\r\n$-1\r\n*1\r\n+OK\r\n", "-ERR no\r\n"].map(|text| text.as_bytes().to_vec()).to_vec()
 }
 
-/// No user name can add a part to the distinguished name that it is put into.
+/// No username can inject a component into the distinguished name that it is inserted into.
 pub(super) fn ldap(bytes: &[u8]) {
     let text = text(bytes);
     drop((ldap_names::common_name(text), ldap_names::format_sid(bytes), node::fuzzing::is_ldap_filter(text)));
     if !text.is_empty() {
         let name = format!("uid={},ou=people", ldap_names::escape(text));
-        assert_eq!(ldap_names::rdn_value(&name).as_deref(), Some(text), "a name changes when it is escaped and read");
+        assert_eq!(ldap_names::rdn_value(&name).as_deref(), Some(text), "a name changes when it is escaped and parsed");
     }
 }
 

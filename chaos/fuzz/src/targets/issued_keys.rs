@@ -2,7 +2,7 @@
 
 use prost::Message;
 
-/// What is accepted can be stored, and its id can be recorded.
+/// Every accepted key must be storable, and its id must be safe to record in the journal.
 pub(super) fn run(bytes: &[u8]) {
     assert!(node::fuzzing::replace_access_key(bytes, "AKIA2").is_none_or(|id| id == "AKIA2"), "the new key is not found");
     let (keys, ids) = node::fuzzing::keys_in_reply(bytes);

@@ -1,6 +1,6 @@
-//! The journal: blocks, and whole segments, as they are and with every seal in place.
+//! The journal (audit log): blocks, and whole segments, both raw and with valid checksums and encryption.
 
-use super::log::{OWNER, SEGMENT_BYTES, key, laid_out};
+use super::log::{OWNER, SEGMENT_BYTES, disk_from_input, key};
 use crate::input::{Input, part};
 use bytes::Bytes;
 use std::path::Path;
@@ -15,43 +15,39 @@ pub(super) fn body(bytes: &[u8]) {
     let count = input.number();
     let Some(block) = decode_block(first, count as u32, input.0) else { return };
     assert_eq!(block.leaves.len() as u64, u64::from(count as u32), "leaves were lost");
-    assert_eq!(
-        decode_block(first, count as u32, &encode_block(&block)),
-        Some(block),
-        "a block is another one when it is written and read"
-    );
+    assert_eq!(decode_block(first, count as u32, &encode_block(&block)), Some(block), "a block changes in a round trip");
 }
 
 fn blocks() -> Vec<Block> {
-    let leaves = super::records::leaves().into_iter().map(Bytes::from).collect::<Vec<_>>();
+    let leaves = super::records::leaf_seeds().into_iter().map(Bytes::from).collect::<Vec<_>>();
     let one = Block::new(1, [1; 32], vec![Bytes::from_static(b"one"), Bytes::new(), Bytes::from_static(b"three")]);
     let two = Block::new(one.next_seq(), one.chain_after, leaves[..2].to_vec());
     vec![one, two, Block::new(9, [0; 32], leaves), Block::new(1, [0; 32], Vec::new())]
 }
 
-pub(super) fn bodies() -> Vec<Vec<u8>> {
+pub(super) fn body_seeds() -> Vec<Vec<u8>> {
     let body = |block: &Block| [&[block.first_seq as u8, block.leaves.len() as u8][..], &encode_block(block)].concat();
     blocks().iter().map(body).collect()
 }
 
-/// Whole directories: what is refused is refused, and what opens says the same twice.
+/// Opens a directory of segments. It may be refused, but if it opens, it must open again with the same head.
 pub(super) fn files(bytes: &[u8]) {
     let dir = Path::new("/journal");
-    let disk = Arc::new(laid_out(bytes, dir, false));
+    let disk = Arc::new(disk_from_input(bytes, dir, false));
     let options = JournalOptions { segment_bytes: SEGMENT_BYTES, ..JournalOptions::default() };
     let Ok((journal, head)) = Journal::open(disk.clone(), dir, key(), OWNER, options.clone()) else { return };
     let verified = journal.verify();
     drop(journal.read(head.first_seq, 100, 1 << 20));
     if let Ok(verified) = verified {
-        assert_eq!(verified, head, "a journal that verifies ends elsewhere");
+        assert_eq!(verified, head, "verification ends at a different head than opening");
     }
     journal.close();
-    let (journal, again) = Journal::open(disk, dir, key(), OWNER, options).expect("what opened once opens again");
-    assert_eq!(again, head, "a journal is another one when it is opened a second time");
+    let (journal, reopened) = Journal::open(disk, dir, key(), OWNER, options).expect("a journal that opened once opens again");
+    assert_eq!(reopened, head, "the head changes when the journal is reopened");
     journal.close();
 }
 
-pub(super) fn segments() -> Vec<Vec<u8>> {
+pub(super) fn file_seeds() -> Vec<Vec<u8>> {
     let start = |flags: u8, seq: u64, chain: &[u8; 32]| [&[flags][..], &seq.to_be_bytes(), chain].concat();
     let blocks = blocks();
     let frame = |block: &Block| {

@@ -1,4 +1,4 @@
-//! Names, paths, patterns, hours and words, as people write them in every request.
+//! The names, paths, patterns, time windows and keywords that users write in requests.
 
 use crate::input::text;
 use node_domain::areas::{administration::Grantee, changes::Exception, exposures::ExposureCause};
@@ -12,19 +12,19 @@ use node_domain::policy::{Capabilities, Capability, Hours, PathPattern};
 use node_domain::redaction;
 use node_domain::secret::SecretType;
 
-/// Each line by every parser; what reads is written as it was, and what a path can be tested against is.
+/// Gives each line to every parser and checks its round trip. Then matches each line that is a pattern against all lines.
 pub(super) fn run(bytes: &[u8]) {
     let lines: Vec<&str> = text(bytes).lines().take(8).collect();
     for line in &lines {
-        one(line);
+        parse_line(line);
     }
     for pattern in lines.iter().filter_map(|line| PathPattern::parse(line).ok()) {
         for line in &lines {
-            let whole = pattern.matches(line);
+            let is_match = pattern.matches(line);
             let all = pattern.matches_all_under(line);
             let some = pattern.matches_some_under(line);
-            assert!(!all || some, "a pattern matches everything under {line:?} and nothing");
-            let _ = (whole, pattern.to_string());
+            assert!(!all || some, "a pattern claims to match both all paths and no path under {line:?}");
+            let _ = (is_match, pattern.to_string());
         }
     }
     for glob in lines.iter().filter_map(|line| NameGlob::parse(line).ok()) {
@@ -34,28 +34,28 @@ pub(super) fn run(bytes: &[u8]) {
     }
 }
 
-fn one(line: &str) {
+fn parse_line(line: &str) {
     if let Some(timeline) = proto::Timeline::parse(line) {
-        assert_eq!(proto::Timeline::parse(&timeline.to_string()), Some(timeline), "a timeline changes when it is written");
+        assert_eq!(proto::Timeline::parse(&timeline.to_string()), Some(timeline), "a timeline changes in a round trip");
     }
     if let Ok(path) = SecretPath::parse(line) {
-        assert_eq!(path.as_str(), line, "a path changes when it is read");
+        assert_eq!(path.as_str(), line, "parsing changes a path");
         assert_eq!(redaction::path_or_placeholder(line), line, "a valid path is redacted");
-        let pattern = PathPattern::parse(line).expect("a path is a pattern");
+        let pattern = PathPattern::parse(line).expect("every path is a valid pattern");
         assert!(pattern.matches(line), "a path does not match itself");
     }
     if let Ok(pattern) = PathPattern::parse(line) {
-        assert_eq!(PathPattern::parse(&pattern.to_string()).ok(), Some(pattern), "a pattern changes when it is written");
+        assert_eq!(PathPattern::parse(&pattern.to_string()).ok(), Some(pattern), "a pattern changes in a round trip");
     }
     if let Ok(hours) = Hours::parse(line) {
-        assert_eq!(Hours::parse(&hours.to_string()).ok(), Some(hours), "hours change when they are written");
+        assert_eq!(Hours::parse(&hours.to_string()).ok(), Some(hours), "a time window changes in a round trip");
         for day in 0..8u64 {
             let _ = hours.contains(ClockTime(day * 86_400_000_000));
         }
         let _ = hours.contains(ClockTime(u64::MAX));
     }
     if let Ok(accessor) = Accessor::parse(line) {
-        assert_eq!(Accessor::parse(&accessor.to_string()).ok(), Some(accessor), "an accessor changes when it is written");
+        assert_eq!(Accessor::parse(&accessor.to_string()).ok(), Some(accessor), "an accessor changes in a round trip");
     }
     drop((EnvironmentName::parse(line), IdentityName::parse(line), PolicyName::parse(line), PrincipalName::parse(line)));
     drop((RoleName::parse(line), RuleName::parse(line), SinkName::parse(line), SecretType::parse(line)));

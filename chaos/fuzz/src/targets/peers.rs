@@ -1,4 +1,4 @@
-//! What nodes say to each other.
+//! The messages that nodes send to each other.
 
 use crate::input::Input;
 use crate::protobuf;
@@ -21,7 +21,7 @@ pub(super) fn run(bytes: &[u8]) {
             if let Ok(message) = RaftMessage::decode(input.0) {
                 let _ = raft::fuzzing::count_decodable(&message);
             }
-            // The same behind a sound envelope.
+            // The same bytes inside a valid envelope.
             let body = [&[Kind::RaftMessage as u8, codec::VERSION][..], input.0].concat();
             let _ = raft::fuzzing::count_decodable(&RaftMessage { body: body.into() });
         }
@@ -44,10 +44,10 @@ pub(super) fn run(bytes: &[u8]) {
 pub(super) fn seeds() -> Vec<Vec<u8>> {
     let kinds = ["RaftAppend", "RaftMessage", "CommandBundle", "OutcomeBundle", "RecordsPiece"];
     let message = |(number, name): (u8, &&str)| {
-        [vec![number.min(3)], protobuf::message(&format!("holdfast.peer.v1.{name}"), "node-1")].concat()
+        [vec![number.min(3)], protobuf::sample_message(&format!("holdfast.peer.v1.{name}"), "node-1")].concat()
     };
     let mut seeds: Vec<Vec<u8>> = (0u8..).zip(&kinds).map(message).collect();
-    // A vote in bincode: term, node, committed or not, and a place in the log.
+    // Votes in bincode: the term, the node, whether it is committed, and a log position.
     seeds.push(vec![1, 3, 2, 1, 0, 0]);
     seeds.push(vec![1, 3, 2, 1, 1, 2, 1, 9, 0]);
     seeds

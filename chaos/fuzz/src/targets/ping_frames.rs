@@ -6,7 +6,7 @@ mod ping_finder;
 use crate::input::Input;
 use ping_finder::PingFinder;
 
-/// A read size, then the bytes of a connection. The result does not depend on how they are split.
+/// The input is a read size, then the bytes of a connection. The result must not depend on how they are split.
 pub(super) fn run(bytes: &[u8]) {
     let mut input = Input(bytes);
     let read_bytes = usize::from(input.byte()) + 1;

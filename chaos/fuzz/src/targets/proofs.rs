@@ -7,10 +7,10 @@ use proto_proof::{Checkpoint, Consistency, Inclusion, KeyFile, NodePublicKey, Or
 pub(super) fn run(bytes: &[u8]) {
     let text = text(bytes);
     if let Ok(checkpoint) = Checkpoint::parse(text) {
-        assert_eq!(Checkpoint::parse(&checkpoint.to_string()), Ok(checkpoint), "a checkpoint changes when it is read again");
+        assert_eq!(Checkpoint::parse(&checkpoint.to_string()), Ok(checkpoint), "a checkpoint changes in a round trip");
     }
     if let Ok(keys) = KeyFile::parse(text) {
-        assert_eq!(KeyFile::parse(&keys.to_string()), Ok(keys), "a key file changes when it is read again");
+        assert_eq!(KeyFile::parse(&keys.to_string()), Ok(keys), "a key file changes in a round trip");
     }
     if let Some((policy, checkpoint)) = text.split_once('\0')
         && let (Ok(policy), Ok(checkpoint)) = (WitnessPolicy::parse(policy), Checkpoint::parse(checkpoint))

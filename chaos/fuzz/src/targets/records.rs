@@ -1,6 +1,6 @@
-//! Envelopes of the codec and leaves of the journal.
+//! The codec's envelopes, and the leaves (encoded records) of the journal.
 
-use crate::input::{Input, stable};
+use crate::input::{Input, assert_stable_encoding};
 use node_domain::head::RequestMeta;
 use node_domain::sealed::Payload;
 use node_domain::{Batch, Command, Event};
@@ -8,7 +8,7 @@ use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
 use serde::{Serialize, de::DeserializeOwned};
 
-/// Bytes of every event, batch and leaf that was ever released.
+/// The golden files with the encoding of every event, batch and leaf that was ever released.
 const GOLDEN: [&str; 16] = [
     include_str!("../../../../node/domain/tests/golden/events.txt"),
     include_str!("../../../../node/domain/tests/golden/identity_events.txt"),
@@ -28,32 +28,32 @@ const GOLDEN: [&str; 16] = [
     include_str!("../../../../node/domain/tests/golden/final_answer_pieces.txt"),
 ];
 
-/// The bytes in the golden files.
+/// The byte strings in the golden files.
 pub(super) fn golden() -> Vec<Vec<u8>> {
     let lines = GOLDEN.iter().flat_map(|text| text.lines());
     lines.filter_map(|line| storage_crypto::hex::decode(line.rsplit_once(": ")?.1).ok()).collect()
 }
 
-fn again<T: Serialize + DeserializeOwned>(kind: Kind) -> impl Fn(&[u8]) -> Option<Vec<u8>> {
+fn reencode<T: Serialize + DeserializeOwned>(kind: Kind) -> impl Fn(&[u8]) -> Option<Vec<u8>> {
     move |bytes| Some(codec::encode(kind, &codec::decode::<T>(kind, bytes).ok()?))
 }
 
-/// The kind in the envelope says as what it is read.
+/// Tries the input as every type. The kind in its envelope determines which one decodes.
 pub(super) fn run(bytes: &[u8]) {
-    stable(bytes, again::<Batch>(Kind::Batch));
-    stable(bytes, again::<Event>(Kind::Event));
-    stable(bytes, again::<(RequestMeta, Command)>(Kind::Command));
-    stable(bytes, again::<Payload>(Kind::Row));
-    stable(bytes, node::fuzzing::reencode_outcome);
-    stable(bytes, node::fuzzing::reencode_snapshot_record);
-    stable(bytes, raft::fuzzing::roundtrip_vote);
-    stable(bytes, raft::fuzzing::roundtrip_log_id);
-    stable(bytes, raft::fuzzing::roundtrip_entry);
-    // A record of the log is an envelope behind its length.
+    assert_stable_encoding(bytes, reencode::<Batch>(Kind::Batch));
+    assert_stable_encoding(bytes, reencode::<Event>(Kind::Event));
+    assert_stable_encoding(bytes, reencode::<(RequestMeta, Command)>(Kind::Command));
+    assert_stable_encoding(bytes, reencode::<Payload>(Kind::Row));
+    assert_stable_encoding(bytes, node::fuzzing::reencode_outcome);
+    assert_stable_encoding(bytes, node::fuzzing::reencode_snapshot_record);
+    assert_stable_encoding(bytes, raft::fuzzing::roundtrip_vote);
+    assert_stable_encoding(bytes, raft::fuzzing::roundtrip_log_id);
+    assert_stable_encoding(bytes, raft::fuzzing::roundtrip_entry);
+    // A Raft log record is an envelope with a length prefix.
     let mut input = Input(bytes);
     let head = usize::from(input.byte());
     let record = [&u32::try_from(head).unwrap_or(0).to_le_bytes()[..], input.0].concat();
-    stable(&record, raft::fuzzing::roundtrip_entry);
+    assert_stable_encoding(&record, raft::fuzzing::roundtrip_entry);
     if let Ok(position) = raft::timeline::read_position(bytes) {
         assert!(position.members.len() <= bytes.len(), "more members than bytes");
     }
@@ -81,13 +81,16 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
 
 pub(super) fn leaf(bytes: &[u8]) {
     let Ok(leaf) = Leaf::decode(bytes) else { return };
-    assert_eq!(leaf.encode(), bytes, "a leaf has one form");
+    assert_eq!(leaf.encode(), bytes, "a leaf has more than one encoding");
     let proto_record::source::Source { origin, program, .. } = proto_record::source::Source::parse(leaf.source);
-    assert!(origin.len() + program.len() <= leaf.source.len() && !program.contains(' '), "a program is one word of its source");
-    stable(leaf.detail, again::<Event>(Kind::Event));
+    assert!(
+        origin.len() + program.len() <= leaf.source.len() && !program.contains(' '),
+        "the program is not a single word from the source field"
+    );
+    assert_stable_encoding(leaf.detail, reencode::<Event>(Kind::Event));
 }
 
-pub(super) fn leaves() -> Vec<Vec<u8>> {
+pub(super) fn leaf_seeds() -> Vec<Vec<u8>> {
     let leaf = |detail: &[u8]| {
         let leaf = Leaf {
             cluster: [3; 16],

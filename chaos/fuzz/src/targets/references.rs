@@ -17,10 +17,14 @@ pub(super) fn run(bytes: &[u8]) {
     }
     match Reference::parse(text) {
         Ok(Some(reference)) => {
-            assert_eq!(Reference::parse(&written(&reference)), Ok(Some(reference)), "a reference changes when it is read again");
+            assert_eq!(
+                Reference::parse(&format_reference(&reference)),
+                Ok(Some(reference)),
+                "a reference changes in a round trip"
+            );
         }
-        Ok(None) => assert!(!text.to_ascii_lowercase().contains("holdfast://"), "a reference is taken for plain text"),
-        Err(why) => assert!(!why.is_empty(), "an error says nothing"),
+        Ok(None) => assert!(!text.to_ascii_lowercase().contains("holdfast://"), "a reference is treated as plain text"),
+        Err(why) => assert!(!why.is_empty(), "an error has no message"),
     }
 }
 
@@ -38,7 +42,7 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
     texts.map(|text| text.as_bytes().to_vec()).to_vec()
 }
 
-fn written(Reference { environment, path, field, version }: &Reference) -> String {
+fn format_reference(Reference { environment, path, field, version }: &Reference) -> String {
     let field = field.as_ref().map(|name| format!("#{}", utf8_percent_encode(name, NON_ALPHANUMERIC))).unwrap_or_default();
     let version = if *version == 0 { String::new() } else { format!("?version={version}") };
     format!("holdfast://{}/{path}{field}{version}", environment.as_deref().unwrap_or_default())

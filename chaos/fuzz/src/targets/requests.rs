@@ -8,21 +8,22 @@ use serde_json::Value;
 /// Small enough for short inputs to reach each limit.
 const SMALL: JsonLimits = JsonLimits { bytes: 256, depth: 4, values: 32, objects: 6, members: 4, items: 5 };
 
-/// The first number chooses the method.
+/// The first two bytes select the method. The scanner reduces a message to its names, and reducing that again must change nothing.
 pub(super) fn message(bytes: &[u8]) {
     let mut input = Input(bytes);
-    let index = usize::from(u16::from_be_bytes(input.array())) % protobuf::calls().count();
-    let Some(call) = protobuf::calls().nth(index) else { return };
-    let Some((_, names)) = scan_message(&call.path, input.0) else { return };
+    let index = usize::from(u16::from_be_bytes(input.array())) % protobuf::methods().count();
+    let Some(method) = protobuf::methods().nth(index) else { return };
+    let Some((_, names)) = scan_message(&method.path, input.0) else { return };
     assert!(names.len() <= input.0.len(), "a reduced message is longer than the original");
-    let again = scan_message(&call.path, &names).map(|(_, again)| again);
-    assert_eq!(again, Some(names), "a reduced message has more than names");
+    let rescanned = scan_message(&method.path, &names).map(|(_, rescanned)| rescanned);
+    assert_eq!(rescanned, Some(names), "a reduced message contains more than names");
 }
 
-pub(super) fn messages() -> Vec<Vec<u8>> {
-    let seed =
-        |(index, call): (u16, &protobuf::Call)| [index.to_be_bytes().to_vec(), protobuf::message(&call.input, "app")].concat();
-    (0u16..).zip(protobuf::calls()).map(seed).collect()
+pub(super) fn message_seeds() -> Vec<Vec<u8>> {
+    let seed = |(index, method): (u16, &protobuf::Method)| {
+        [index.to_be_bytes().to_vec(), protobuf::sample_message(&method.input, "app")].concat()
+    };
+    (0u16..).zip(protobuf::methods()).map(seed).collect()
 }
 
 /// A document that passes the scan parses to a tree within the limits.
@@ -36,16 +37,16 @@ pub(super) fn json(bytes: &[u8]) {
 
 /// The number of values in a tree that is inside `depth` brackets.
 fn values(tree: &Value, depth: usize) -> usize {
-    let (children, most): (Vec<&Value>, usize) = match tree {
+    let (children, children_max): (Vec<&Value>, usize) = match tree {
         Value::Array(items) => (items.iter().collect(), SMALL.items),
         Value::Object(members) => (members.values().collect(), SMALL.members),
         _ => return 1,
     };
-    assert!(depth < SMALL.depth && children.len() <= most, "too deep or too wide a document passed the scan");
+    assert!(depth < SMALL.depth && children.len() <= children_max, "too deep or too wide a document passed the scan");
     1 + children.into_iter().map(|child| values(child, depth + 1)).sum::<usize>()
 }
 
-pub(super) fn documents() -> Vec<Vec<u8>> {
+pub(super) fn json_seeds() -> Vec<Vec<u8>> {
     let texts = [r#"{"data": {"a": [1, 2, {"b": null}]}}"#, r#"["\"[", "\\", "\u0041]"]"#, "[[[[]]]]", "[1,2,3,4,5]"];
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()
 }
@@ -55,7 +56,7 @@ pub(super) fn policy(bytes: &[u8]) {
     let _ = patterns_in_policy(text(bytes));
 }
 
-pub(super) fn policies() -> Vec<Vec<u8>> {
+pub(super) fn policy_seeds() -> Vec<Vec<u8>> {
     let texts = [
         "# comment\npath \"secret/*\" {\n  capabilities = [\"read\", \"list\"]\n}\n",
         "path = { \"a/+/b\" = { capabilities = [\"deny\"] } } /* HCL 2 */",
@@ -71,7 +72,7 @@ pub(super) fn password_policy(bytes: &[u8]) {
     assert!((4..=100).contains(&password.chars().count()) && !password.contains(char::is_control));
 }
 
-pub(super) fn password_policies() -> Vec<Vec<u8>> {
+pub(super) fn password_policy_seeds() -> Vec<Vec<u8>> {
     let texts = [
         "length = 20\nrule \"charset\" {\n  charset = \"abcä\"\n  min-chars = 2\n}\nrule \"charset\" { charset = \"01\" }\n",
         r#"{"length": "4", "rule": {"charset": [{"charset": "a", "min-chars": 3}, {"charset": "1"}]}}"#,

@@ -1,4 +1,4 @@
-//! Policies with their conditions, rules for values, and where alerts go, as they are asked for.
+//! Requests that define policies with conditions, value rules and alert sinks.
 
 use crate::input::{Input, part};
 use crate::protobuf;
@@ -9,35 +9,36 @@ use proto::v1;
 use std::sync::Arc;
 
 pub(super) fn policy(bytes: &[u8]) {
-    let Ok(asked) = v1::PutPolicyRequest::decode(bytes) else { return };
-    let Some(policy) = asked.policy else { return };
-    let Ok((rules, shown)) = node::fuzzing::policy_rules(&policy.rules) else { return };
-    let (again, _) = node::fuzzing::policy_rules(&shown).expect("what is shown can be asked for");
-    assert_eq!(again, rules, "rules change when they are shown and asked for again");
+    let Ok(request) = v1::PutPolicyRequest::decode(bytes) else { return };
+    let Some(policy) = request.policy else { return };
+    let Ok((rules, returned)) = node::fuzzing::policy_rules(&policy.rules) else { return };
+    let (reparsed, _) = node::fuzzing::policy_rules(&returned).expect("the API accepts what it returns");
+    assert_eq!(reparsed, rules, "the rules change in a round trip through the API");
     let Ok(name) = PolicyName::parse(&policy.name) else { return };
-    judged(Policy { name, rules, version: 1, updated: Stamp(0) });
+    evaluate_policy(Policy { name, rules, version: 1, updated: Stamp(0) });
 }
 
-fn judged(policy: Policy) {
-    let about: Vec<(Option<_>, String)> =
+/// Evaluates every capability on paths derived from the policy's first rules.
+fn evaluate_policy(policy: Policy) {
+    let subjects: Vec<(Option<_>, String)> =
         policy.rules.iter().map(|rule| (rule.environment.clone(), rule.path.to_string().replace('*', "x"))).collect();
     let capabilities: Vec<_> = node_domain::policy::Capability::ALL.iter().map(|(capability, _)| *capability).collect();
     let grants = Grants::compile([Arc::new(policy)]);
-    let at = ConditionContext {
+    let context = ConditionContext {
         address: None,
         now: Stamp(1_790_000_000_000_000),
         clock: ClockTime(1_790_000_000_000_000),
         mfa: false,
         token_created: Stamp(5),
     };
-    for (environment, path) in about.iter().take(4) {
+    for (environment, path) in subjects.iter().take(4) {
         for capability in &capabilities {
-            drop(grants.evaluate(*capability, environment.as_ref(), path, &at));
+            drop(grants.evaluate(*capability, environment.as_ref(), path, &context));
         }
     }
 }
 
-pub(super) fn policies() -> Vec<Vec<u8>> {
+pub(super) fn policy_seeds() -> Vec<Vec<u8>> {
     let rule = |path: &str, deny| v1::Rule {
         environment: "production".to_owned(),
         path: path.to_owned(),
@@ -58,21 +59,21 @@ pub(super) fn policies() -> Vec<Vec<u8>> {
     vec![v1::PutPolicyRequest { policy: Some(policy), ..v1::PutPolicyRequest::default() }.encode_to_vec()]
 }
 
-/// A rule for values and a value, then a sink.
+/// The input is a value rule, a value to check against it, and a sink request.
 pub(super) fn values(bytes: &[u8]) {
     let mut input = Input(bytes);
     let rule = input.part();
     let is_structured = input.byte() % 2 == 1;
     let plaintext = input.part();
-    if let Ok(asked) = v1::ValueRule::decode(rule)
-        && let Ok((rule, shown)) = node::fuzzing::value_rule(&asked)
+    if let Ok(request) = v1::ValueRule::decode(rule)
+        && let Ok((rule, returned)) = node::fuzzing::value_rule(&request)
     {
-        let (again, _) = node::fuzzing::value_rule(&shown).expect("what is shown can be asked for");
-        assert_eq!(again, rule, "a rule changes when it is shown and asked for again");
+        let (reparsed, _) = node::fuzzing::value_rule(&returned).expect("the API accepts what it returns");
+        assert_eq!(reparsed, rule, "a rule changes in a round trip through the API");
         drop(node::fuzzing::rule_violation(rule, plaintext, is_structured));
     }
-    if let Ok(asked) = v1::PutSinkRequest::decode(input.0) {
-        drop(node::fuzzing::parse_sink(&asked));
+    if let Ok(request) = v1::PutSinkRequest::decode(input.0) {
+        drop(node::fuzzing::parse_sink(&request));
     }
 }
 
@@ -110,6 +111,6 @@ pub(super) fn value_seeds() -> Vec<Vec<u8>> {
     vec![
         seed(rule("[a-z]{3}[0-9]+|x(?i)y", ""), 0, b"abc12", sink(v1::put_sink_request::To::Webhook(webhook))),
         seed(rule("", schema), 1, &fields.encode_to_vec(), sink(v1::put_sink_request::To::Smtp(smtp))),
-        protobuf::message("holdfast.v1.ValueRule", "strong"),
+        protobuf::sample_message("holdfast.v1.ValueRule", "strong"),
     ]
 }

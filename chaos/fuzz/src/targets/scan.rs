@@ -32,6 +32,6 @@ pub(super) fn baseline(bytes: &[u8]) {
     drop(Baseline::open(file.path(), &std::env::temp_dir()));
 }
 
-pub(super) fn baselines() -> Vec<Vec<u8>> {
+pub(super) fn baseline_seeds() -> Vec<Vec<u8>> {
     vec![b"# accepted\n0123456789abcdef0123456789ABCDEF github-token  docs/a b.md\r\n".to_vec(), b"\xff\xfe#\0\n\0".to_vec()]
 }

@@ -1,4 +1,4 @@
-//! Seal files, the shares that people type, and sealed blobs.
+//! Seal files, typed Shamir shares, and encrypted blobs.
 
 use crate::input::{Input, part, text};
 use storage_crypto::seal_key::SealKey;
@@ -13,8 +13,12 @@ fn keyring() -> Keyring {
 pub(super) fn file(bytes: &[u8]) {
     let Ok(file) = SealFile::parse(bytes) else { return };
     let json = file.to_json();
-    assert_eq!(SealFile::parse(&json).expect("what was written reads").to_json(), json, "a seal file changes when it is read");
-    let key = SealKey::from_key_file(KEY_FILE).expect("the text is one of a key file");
+    assert_eq!(
+        SealFile::parse(&json).expect("a written seal file parses").to_json(),
+        json,
+        "a seal file changes in a round trip"
+    );
+    let key = SealKey::from_key_file(KEY_FILE).expect("the key file is valid");
     drop(file.open(&key));
     drop(file.kdf().map(Kdf::check_for_new_seal));
     if let Some(set) = file.shamir() {
@@ -26,14 +30,15 @@ pub(super) fn file(bytes: &[u8]) {
 
 const KEY_FILE: &str = "0505050505050505050505050505050505050505050505050505050505050505";
 
-pub(super) fn files() -> Vec<Vec<u8>> {
+pub(super) fn file_seeds() -> Vec<Vec<u8>> {
     let entropy = SeededEntropy::new(2);
-    let plain = SealKey::from_key_file(KEY_FILE).expect("the text is one of a key file");
-    let (shared, _) = SealKey::split(2, 3, &entropy).expect("2 of 3 can be");
+    let from_file = SealKey::from_key_file(KEY_FILE).expect("the key file is valid");
+    let (from_shamir, _) = SealKey::split(2, 3, &entropy).expect("2 of 3 is a valid threshold");
     let costs = Kdf::with_cost(19 * 1024, 2, 1, &entropy);
-    let typed = SealKey::from_passphrase(&SecretBytes::from(b"correct horse".to_vec()), &costs).expect("the costs are in bounds");
+    let from_password =
+        SealKey::from_passphrase(&SecretBytes::from(b"correct horse".to_vec()), &costs).expect("the costs are in bounds");
     let sealed =
-        |key: &SealKey| SealFile::create(key, &CLUSTER, &keyring(), 1, &entropy).expect("a ring can be sealed").to_json();
+        |key: &SealKey| SealFile::create(key, &CLUSTER, &keyring(), 1, &entropy).expect("a keyring can be sealed").to_json();
     let kms = storage_crypto::KmsReference {
         key_id: "token/key".into(),
         region: None,
@@ -41,40 +46,41 @@ pub(super) fn files() -> Vec<Vec<u8>> {
         encrypted_seal_key: vec![1; 60],
     };
     let additional = vec![storage_crypto::KmsSeal { kind: storage_crypto::SealKind::Pkcs11, kms }];
-    let several = plain.duplicate().with_additional(additional).expect("the seal is valid");
-    vec![sealed(&plain), sealed(&shared), sealed(&typed), sealed(&several)]
+    let with_kms = from_file.duplicate().with_additional(additional).expect("the seal is valid");
+    vec![sealed(&from_file), sealed(&from_shamir), sealed(&from_password), sealed(&with_kms)]
 }
 
-/// A list of shares as people type them, for a set that is known or not; key files; keys of signers.
+/// Tries each line as a key file, a signer's public key and a share. Then combines the lines as shares of a known set.
 pub(super) fn shares(bytes: &[u8]) {
     let lines: Vec<&str> = text(bytes).lines().take(8).collect();
     for line in &lines {
         drop(SealKey::from_key_file(line));
         if let Some(key) = PublicKey::parse(line) {
-            assert_eq!(PublicKey::parse(&key.to_string()), Some(key), "a key is another one when it is written and read");
+            assert_eq!(PublicKey::parse(&key.to_string()), Some(key), "a key changes in a round trip");
         }
         if let Ok(share) = Share::parse(line) {
-            let again = Share::parse(&share.text()).expect("what was written reads");
-            assert_eq!((again.index(), again.params()), (share.index(), share.params()), "a share changes when it is read");
+            let reparsed = Share::parse(&share.text()).expect("a formatted share parses");
+            assert_eq!((reparsed.index(), reparsed.params()), (share.index(), share.params()), "a share changes in a round trip");
         }
     }
-    let (set, _) = storage_crypto::shamir::split(&Key::from_bytes([5; 32]), 2, 3, &SeededEntropy::new(2)).expect("2 of 3 can be");
-    let mut gathered = Shares::new(&set);
+    let (set, _) = storage_crypto::shamir::split(&Key::from_bytes([5; 32]), 2, 3, &SeededEntropy::new(2))
+        .expect("2 of 3 is a valid threshold");
+    let mut collected = Shares::new(&set);
     for line in lines {
-        drop(gathered.add(line));
+        drop(collected.add(line));
     }
-    drop(SealKey::from_shares(&gathered));
+    drop(SealKey::from_shares(&collected));
 }
 
-pub(super) fn share_texts() -> Vec<Vec<u8>> {
-    let (_, shares) =
-        storage_crypto::shamir::split(&Key::from_bytes([5; 32]), 2, 3, &SeededEntropy::new(2)).expect("2 of 3 can be");
+pub(super) fn share_seeds() -> Vec<Vec<u8>> {
+    let (_, shares) = storage_crypto::shamir::split(&Key::from_bytes([5; 32]), 2, 3, &SeededEntropy::new(2))
+        .expect("2 of 3 is a valid threshold");
     let texts: Vec<String> = shares.iter().map(|share| share.text().to_string()).collect();
     let signer = storage_crypto::Signer::derive(&Key::from_bytes([7; 32]), "holdfast/v1/fuzz signing", b"").public().to_string();
     vec![texts[0].clone().into_bytes(), texts.join("\n").into_bytes(), KEY_FILE.as_bytes().to_vec(), signer.into_bytes()]
 }
 
-/// A blob as it is, and one that is sealed here and changed in one place.
+/// Decrypts the input as a raw blob. Then encrypts it and flips bits in one byte, which must make decryption fail.
 pub(super) fn blobs(bytes: &[u8]) {
     let mut input = Input(bytes);
     let key = Key::from_bytes([5; 32]);
@@ -87,7 +93,7 @@ pub(super) fn blobs(bytes: &[u8]) {
     let at = at as usize % blob.len();
     blob[at] ^= mask;
     let opened = storage_crypto::open_bulk(&key, &binding, &blob);
-    assert_eq!(opened.is_ok(), mask == 0, "a changed blob opens, or one that was not changed does not");
+    assert_eq!(opened.is_ok(), mask == 0, "a modified blob decrypts, or an unmodified one does not");
     drop(storage_crypto::hex::decode(text(input.0)));
 }
 

@@ -1,6 +1,6 @@
-//! Snapshot files, as they are and with every seal in place, and entries of backup sets.
+//! Snapshot files, both raw and with valid encryption and signatures, and the entries and succession records of backup sets.
 
-use crate::input::{Input, part, stable};
+use crate::input::{Input, assert_stable_encoding, part};
 use std::path::Path;
 use std::sync::Arc;
 use storage::snapshot::check;
@@ -8,7 +8,7 @@ use storage::{Contents, Disk, MemoryDisk, SnapshotHeader, SnapshotReader, Snapsh
 use storage_backup::{CheckedSnapshot, Entry, Succession};
 use storage_crypto::{Key, SeededEntropy, Signer};
 
-const PLACE: &str = "/snapshots/one";
+const PATH: &str = "/snapshots/one";
 
 fn key() -> Key {
     Key::from_bytes([5; 32])
@@ -33,51 +33,51 @@ fn header(position: &[u8], contents: Contents) -> SnapshotHeader {
     }
 }
 
-fn written(header: &SnapshotHeader, records: &[&[u8]]) -> MemoryDisk {
+fn write_snapshot(header: &SnapshotHeader, records: &[&[u8]]) -> MemoryDisk {
     let disk = MemoryDisk::new();
     let shared = Arc::new(disk.clone());
     let entropy = Arc::new(SeededEntropy::new(3));
     let mut writer =
-        SnapshotWriter::create(shared, Path::new(PLACE), header, &key(), entropy).expect("a disk in memory takes it");
+        SnapshotWriter::create(shared, Path::new(PATH), header, &key(), entropy).expect("the in-memory disk is writable");
     for record in records {
-        writer.push(record).expect("a disk in memory takes it");
+        writer.push(record).expect("the in-memory disk is writable");
     }
-    writer.finish(&signer()).expect("a disk in memory takes it");
+    writer.finish(&signer()).expect("the in-memory disk is writable");
     disk
 }
 
-/// Reads everything; how many records, if the snapshot is whole.
+/// Reads the whole snapshot. Returns the number of records if it verifies.
 fn read(disk: &MemoryDisk) -> Option<u64> {
-    let place = Path::new(PLACE);
-    let checked = check(disk, place, |_| ());
-    let reader = SnapshotReader::open(disk, place, &key()).ok()?;
+    let path = Path::new(PATH);
+    let checked = check(disk, path, |_| ());
+    let reader = SnapshotReader::open(disk, path, &key()).ok()?;
     let records = reader.records().take_while(Result::is_ok).count();
     let summary = reader.verify().ok()?;
-    assert!(checked.is_ok(), "a snapshot verifies with its key and does not without");
-    assert_eq!(records as u64, summary.records, "a snapshot that verifies does not read to its end");
+    assert!(checked.is_ok(), "a snapshot verifies with its key but fails the keyless check");
+    assert_eq!(records as u64, summary.records, "a verified snapshot cannot be read to its end");
     Some(summary.records)
 }
 
 pub(super) fn file(bytes: &[u8]) {
     let disk = MemoryDisk::new();
-    let file = disk.create_new(Path::new(PLACE)).expect("a disk in memory takes a file");
-    file.write_all_at(bytes, 0).expect("a disk in memory takes bytes");
+    let file = disk.create_new(Path::new(PATH)).expect("the in-memory disk can create a file");
+    file.write_all_at(bytes, 0).expect("the in-memory disk is writable");
     read(&disk);
 }
 
-pub(super) fn files() -> Vec<Vec<u8>> {
+pub(super) fn file_seeds() -> Vec<Vec<u8>> {
     let increment = Contents::Increment { revision: 4, chain: [8; 32] };
     [header(b"position", Contents::Full), header(b"", increment)]
         .iter()
         .map(|header| {
-            let disk = written(header, &[b"one", b"", b"three"]);
-            let file = disk.open(Path::new(PLACE)).expect("it was written");
-            storage::disk::read_all(&*file, 1 << 20).expect("it was written")
+            let disk = write_snapshot(header, &[b"one", b"", b"three"]);
+            let file = disk.open(Path::new(PATH)).expect("the file was just written");
+            storage::disk::read_all(&*file, 1 << 20).expect("the file was just written")
         })
         .collect()
 }
 
-/// Any records come back as they were given, and reading what they hold does not fail.
+/// Writes arbitrary records to a valid snapshot. They must read back unchanged, and decoding them must not panic.
 pub(super) fn records(bytes: &[u8]) {
     let mut input = Input(bytes);
     let contents =
@@ -87,19 +87,19 @@ pub(super) fn records(bytes: &[u8]) {
     while !input.0.is_empty() && records.len() < 64 {
         records.push(input.part());
     }
-    let disk = written(&header, &records);
-    assert_eq!(read(&disk), Some(records.len() as u64), "what was written verifies");
-    let reader = SnapshotReader::open(&disk, Path::new(PLACE), &key()).expect("what was written opens");
-    assert_eq!(reader.header(), &header, "a header is another one when it is read");
+    let disk = write_snapshot(&header, &records);
+    assert_eq!(read(&disk), Some(records.len() as u64), "a written snapshot does not verify");
+    let reader = SnapshotReader::open(&disk, Path::new(PATH), &key()).expect("a written snapshot opens");
+    assert_eq!(reader.header(), &header, "a header changes in a round trip");
     drop(raft::timeline::read_position(&header.position));
     for (record, written) in reader.records().zip(records) {
-        let record = record.expect("what was written reads");
-        assert_eq!(record, written, "a record is another one when it is read");
-        stable(&record, node::fuzzing::reencode_snapshot_record);
+        let record = record.expect("a written record can be read");
+        assert_eq!(record, written, "a record changes in a round trip");
+        assert_stable_encoding(&record, node::fuzzing::reencode_snapshot_record);
     }
 }
 
-pub(super) fn record_lists() -> Vec<Vec<u8>> {
+pub(super) fn record_seeds() -> Vec<Vec<u8>> {
     let all: Vec<u8> = super::records::golden().iter().flat_map(|bytes| part(bytes)).collect();
     vec![[vec![0], part(b"position"), all].concat(), [vec![1, 4], part(b""), part(b"record")].concat()]
 }
@@ -108,7 +108,7 @@ pub(super) fn entry(bytes: &[u8]) {
     if let Ok(entry) = Entry::parse(bytes) {
         drop(entry.name());
     }
-    // Signed as it is: an entry is read before it is known whose it is.
+    // Also try the input with a valid signature, because an entry is parsed before its signer is known to be trusted.
     let mut signed = bytes.to_vec();
     signed.push(b'\n');
     signed.extend_from_slice(
@@ -116,15 +116,11 @@ pub(super) fn entry(bytes: &[u8]) {
     );
     signed.push(b'\n');
     if let Ok(entry) = Entry::parse(&signed) {
-        assert_eq!(
-            Entry::parse(&entry.sign(&signer())).as_ref(),
-            Ok(&entry),
-            "an entry is another one when it is written and read"
-        );
+        assert_eq!(Entry::parse(&entry.sign(&signer())).as_ref(), Ok(&entry), "an entry changes in a round trip");
     }
 }
 
-pub(super) fn entries() -> Vec<Vec<u8>> {
+pub(super) fn entry_seeds() -> Vec<Vec<u8>> {
     let checked = |contents| CheckedSnapshot {
         header: header(b"", contents),
         bytes: 100,
@@ -134,20 +130,20 @@ pub(super) fn entries() -> Vec<Vec<u8>> {
     };
     let increment = Contents::Increment { revision: 4, chain: [8; 32] };
     let entries = [Entry::new(&checked(Contents::Full), 7), Entry::new(&checked(increment), 9)];
-    let whole = entries.iter().map(|entry| entry.sign(&signer()));
-    let unsigned = whole.clone().map(|bytes| bytes.split(|byte| *byte == b'\n').next().unwrap_or_default().to_vec());
-    whole.chain(unsigned).collect()
+    let signed = entries.iter().map(|entry| entry.sign(&signer()));
+    let unsigned = signed.clone().map(|bytes| bytes.split(|byte| *byte == b'\n').next().unwrap_or_default().to_vec());
+    signed.chain(unsigned).collect()
 }
 
 pub(super) fn succession(bytes: &[u8]) {
     drop(Succession::parse(bytes));
     let signature = storage_crypto::hex::encode(&signer().sign(&[b"holdfast/v1/succession\n", bytes].concat()));
     if let Some(record) = Succession::parse(&[bytes, b"\n", signature.as_bytes()].concat()) {
-        assert_eq!(Succession::parse(&record.sign(&signer())), Some(record), "a record changes when it is written and read");
+        assert_eq!(Succession::parse(&record.sign(&signer())), Some(record), "a record changes in a round trip");
     }
 }
 
-pub(super) fn successions() -> Vec<Vec<u8>> {
+pub(super) fn succession_seeds() -> Vec<Vec<u8>> {
     let record = Succession {
         cluster: "07".into(),
         epoch: 9,

@@ -18,7 +18,10 @@ pub(super) fn patterns(bytes: &[u8]) {
         return;
     }
     for (end, _) in path.char_indices().take(256) {
-        assert!(pattern::may_match_below(pattern, &path[..end]), "a pattern matches a path, and nothing below its prefix");
+        assert!(
+            pattern::may_match_below(pattern, &path[..end]),
+            "a pattern matches a path but claims to match nothing below a prefix of it"
+        );
     }
 }
 
