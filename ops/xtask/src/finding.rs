@@ -1,13 +1,13 @@
-//! What a check found.
+//! A problem that a rule found.
 
 use std::fmt;
 
-/// One thing to change, with its place.
+/// A problem and its location.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Finding {
     /// Relative to the root of the workspace, with `/`.
     pub(crate) path: String,
-    /// From 1; 0 where the whole file or folder is meant.
+    /// Starts at 1. It is 0 if the finding concerns the whole file or folder.
     pub(crate) line: usize,
     /// The name of the rule, as in `--only`.
     pub(crate) rule: &'static str,

@@ -1,10 +1,10 @@
-//! `cargo xtask`: the checks that every commit passes, the quick tests, and the files that are made from the code.
+//! `cargo xtask`: runs the checks that every commit must pass and the quick tests, and regenerates files from the code.
 //!
-//! `verify` reads the workspace and prints what is wrong as `path:line: rule: what to do`; `test` runs tests; `bless` writes golden
-//! files and the reference pages.
+//! `verify` reads the workspace and prints each finding as `path:line: rule: what to do`. `test` runs tests. `bless` regenerates the
+//! golden files and the reference pages.
 //!
 //! # This crate never
-//! writes a file but for `bless`: it reports, people change.
+//! writes a file, except in `bless`. The checks only report problems.
 
 mod finding;
 mod manual;
@@ -24,7 +24,11 @@ use clap::{Parser, Subcommand};
 use crate::{rules::Rule, workspace::Workspace};
 
 #[derive(Parser)]
-#[command(name = "cargo xtask", about = "What contributors run: checks, tests, golden files", arg_required_else_help = true)]
+#[command(
+    name = "cargo xtask",
+    about = "Tasks for contributors: run checks, run tests, regenerate golden files",
+    arg_required_else_help = true
+)]
 struct Cli {
     #[command(subcommand)]
     command: Command,
@@ -34,10 +38,10 @@ struct Cli {
 enum Command {
     /// Check the whole workspace; exits 1 when there is a finding.
     Verify {
-        /// Only these rules, separated by commas (see `--list`).
+        /// Run only these rules, separated by commas (see `--list`).
         #[arg(long, value_delimiter = ',', value_name = "RULE")]
         only: Vec<String>,
-        /// All rules but these.
+        /// Run all rules except these.
         #[arg(long, value_delimiter = ',', value_name = "RULE", conflicts_with = "only")]
         except: Vec<String>,
         /// Show the rules and what each is for.
@@ -46,13 +50,13 @@ enum Command {
     },
     /// Run the quick tests, which need neither the server nor a cluster.
     ///
-    /// `test NAME` runs all tests with that in their name, `test server` the unit tests of the libraries, and `test all` everything that a
-    /// change must pass. Each calls ops/test.sh.
+    /// `test NAME` runs all tests whose name contains NAME. `test server` runs the unit tests of the libraries, and `test all` runs
+    /// everything that a change must pass. Each calls ops/test.sh.
     Test {
-        /// A part of the names of the tests to run, or `server`, `area NAME` or `all`.
+        /// A substring of the test names to run, or `server`, `area NAME` or `all`.
         filter: Vec<String>,
     },
-    /// Write golden files and the reference pages of the manual as the code has them now.
+    /// Regenerate the golden files and the reference pages of the manual from the current code.
     Bless,
 }
 
@@ -68,7 +72,7 @@ fn main() -> ExitCode {
         Ok(true) => ExitCode::SUCCESS,
         Ok(false) => ExitCode::FAILURE,
         Err(error) => {
-            // Nothing is left to be done when even standard error is gone.
+            // A failure to write to standard error cannot be reported anywhere.
             let _ = writeln!(io::stderr(), "error: {error}");
             ExitCode::from(2)
         }
@@ -82,12 +86,12 @@ fn print_rules(out: &mut impl Write) -> io::Result<()> {
     Ok(())
 }
 
-/// Runs the chosen rules, prints every finding, and says whether all is well.
+/// Runs the selected rules and prints every finding. Returns whether there were none.
 fn verify(only: &[String], except: &[String], out: &mut impl Write) -> io::Result<bool> {
-    let chosen = chosen_rules(only, except).map_err(io::Error::other)?;
+    let selected = select_rules(only, except).map_err(io::Error::other)?;
     let workspace = Workspace::load().map_err(io::Error::other)?;
     let mut findings = 0;
-    for rule in chosen {
+    for rule in selected {
         let found = (rule.check)(&workspace);
         findings += found.len();
         for finding in found {
@@ -102,7 +106,7 @@ fn verify(only: &[String], except: &[String], out: &mut impl Write) -> io::Resul
     Ok(findings == 0)
 }
 
-fn chosen_rules(only: &[String], except: &[String]) -> Result<Vec<&'static Rule>, String> {
+fn select_rules(only: &[String], except: &[String]) -> Result<Vec<&'static Rule>, String> {
     if let Some(name) = only.iter().chain(except).find(|name| rules::ALL.iter().all(|rule| rule.name != **name)) {
         return Err(format!("no rule is named {name}; `cargo xtask verify --list` shows them"));
     }
@@ -117,12 +121,12 @@ mod tests {
     #[test]
     fn rules_are_chosen_by_name_and_an_unknown_name_is_refused() {
         let named = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
-        assert_eq!(chosen_rules(&[], &[]).unwrap().len(), rules::ALL.len());
-        let two = chosen_rules(&named(&["size", "edges"]), &[]).unwrap();
+        assert_eq!(select_rules(&[], &[]).unwrap().len(), rules::ALL.len());
+        let two = select_rules(&named(&["size", "edges"]), &[]).unwrap();
         assert_eq!(two.iter().map(|rule| rule.name).collect::<Vec<_>>(), ["edges", "size"]);
-        let others = chosen_rules(&[], &named(&["size", "edges"])).unwrap();
+        let others = select_rules(&[], &named(&["size", "edges"])).unwrap();
         assert!(others.len() == rules::ALL.len() - 2 && others.iter().all(|rule| !["size", "edges"].contains(&rule.name)));
-        assert!(chosen_rules(&named(&["sise"]), &[]).is_err() && chosen_rules(&[], &named(&["sise"])).is_err());
+        assert!(select_rules(&named(&["sise"]), &[]).is_err() && select_rules(&[], &named(&["sise"])).is_err());
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! The rules, one a file. Each is a function from the workspace to findings, with a test that shows it can fail.
+//! The rules of `cargo xtask verify`, one per file. Each is a function from the workspace to findings, with a test that it can fail.
 
 mod cargo;
 mod closed_sets;
@@ -27,36 +27,44 @@ pub(crate) struct Rule {
     pub(crate) check: fn(&Workspace) -> Vec<Finding>,
 }
 
-/// In the order they run: the quick ones first.
+/// All rules in the order in which they run, with the fast ones first.
 pub(crate) const ALL: &[Rule] = &[
-    Rule { name: "layout", purpose: "the root holds the agreed folders and nothing else", check: layout::check },
-    Rule { name: "edges", purpose: "crates depend along the agreed DAG; a package has one owner", check: edges::check },
-    Rule { name: "features", purpose: "tests do not have packages compiled again", check: features::check },
-    Rule { name: "order", purpose: "modules of a crate do not use each other in a circle", check: order::check },
+    Rule { name: "layout", purpose: "the repository root contains only the listed entries", check: layout::check },
+    Rule { name: "edges", purpose: "crates have only the allowed dependencies", check: edges::check },
+    Rule {
+        name: "features",
+        purpose: "tests enable no extra features, which would recompile dependencies",
+        check: features::check,
+    },
+    Rule { name: "order", purpose: "the modules of a crate have no dependency cycle", check: order::check },
     Rule { name: "size", purpose: "files ≤ 500 lines, functions ≤ 80 lines, without tests", check: size::check },
     Rule { name: "tuples", purpose: "one name per binding, no tuple parameters", check: tuples::check },
     Rule { name: "naming", purpose: "no utils, no handle_, do_, get_", check: naming::check },
     Rule { name: "vocabulary", purpose: "names use standard terms, not retired words", check: vocabulary::check },
-    Rule { name: "rejections", purpose: "code asks a rejection for its kind or reason", check: rejections::check },
+    Rule {
+        name: "rejections",
+        purpose: "code matches a rejection by its kind or reason, not by its variant",
+        check: rejections::check,
+    },
     Rule { name: "secrecy", purpose: "types that hold secrets are not printable", check: secrecy::check },
     Rule { name: "messages", purpose: "no search in the text of our own errors, alerts or hints", check: messages::check },
     Rule {
         name: "places",
-        purpose: "sled, bincode, tonic, clock, entropy and disk are named only where they belong",
+        purpose: "sled, bincode, tonic, clock, entropy and disk are used only in the allowed files",
         check: places::check,
     },
     Rule { name: "closed-sets", purpose: "a state or a kind is compared as an enum, not as a string", check: closed_sets::check },
     Rule {
         name: "unfinished",
-        purpose: "no marks of unfinished work, no test that is ignored or never run",
+        purpose: "no markers of unfinished work, no test that is ignored or never run",
         check: unfinished::check,
     },
+    Rule { name: "manual", purpose: "generated pages are up to date; referenced pages and tests exist", check: manual::check },
     Rule {
-        name: "manual",
-        purpose: "reference pages say what the code says; every page that is named exists",
-        check: manual::check,
+        name: "watched",
+        purpose: "dashboards and alert rules refer to metrics and sections that exist",
+        check: watched::check,
     },
-    Rule { name: "watched", purpose: "dashboards and alert rules name metrics and sections that exist", check: watched::check },
     Rule { name: "fmt", purpose: "cargo fmt --check", check: cargo::fmt },
     Rule { name: "clippy", purpose: "cargo clippy, every warning an error", check: cargo::clippy },
     Rule { name: "doc", purpose: "cargo doc, every warning an error", check: cargo::doc },

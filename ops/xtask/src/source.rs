@@ -1,4 +1,4 @@
-//! One Rust file as its text, its tokens and its outline.
+//! A parsed Rust file: its text, its tokens and its outline.
 
 use proc_macro2::{Delimiter, LineColumn, TokenStream, TokenTree};
 
@@ -12,11 +12,11 @@ pub(crate) struct Source {
     /// Every leaf token outside comments, in order.
     pub(crate) tokens: Vec<Token>,
     pub(crate) outline: Outline,
-    /// The whole file is test code, because of where it stands or because its parent says so.
+    /// Whether the whole file is test code, because of its path or because its parent module declares it with `#[cfg(test)]`.
     pub(crate) is_test: bool,
 }
 
-/// A word, a sign or a literal, with its place.
+/// An identifier, punctuation character or literal, with its position.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Token {
     pub(crate) line: usize,
@@ -40,18 +40,18 @@ impl Source {
         self.is_test || self.outline.test_lines.iter().any(|range| range.contains(&line))
     }
 
-    /// Lines where `words` stand one after another as tokens, outside tests.
-    pub(crate) fn lines_naming(&self, words: &[&str]) -> Vec<usize> {
+    /// The lines outside tests on which `words` occur as consecutive tokens.
+    pub(crate) fn lines_with_tokens(&self, words: &[&str]) -> Vec<usize> {
         // The text rules out most files, and is much faster to search than the tokens.
         if !words.iter().all(|word| self.text.contains(word)) {
             return Vec::new();
         }
-        let named = |window: &&[Token]| window.iter().zip(words).all(|(token, word)| token.text == *word);
-        let lines = self.tokens.windows(words.len()).filter(named).map(|window| window[0].line);
+        let is_match = |window: &&[Token]| window.iter().zip(words).all(|(token, word)| token.text == *word);
+        let lines = self.tokens.windows(words.len()).filter(is_match).map(|window| window[0].line);
         lines.filter(|line| !self.is_test_line(*line)).collect()
     }
 
-    /// The text with every token blanked: what is left are the plain comments.
+    /// The text with every token replaced by spaces, so that only the comments remain.
     pub(crate) fn comments(&self) -> String {
         let mut bytes = self.text.clone().into_bytes();
         for token in &self.tokens {
@@ -65,7 +65,7 @@ impl Source {
     }
 }
 
-/// Test code by its place: a `tests` folder, or a file that is named as tests are.
+/// Whether a path is test code: it is in a test folder, or the file is named `tests.rs` or `*_tests.rs`.
 pub(crate) fn is_test_path(path: &str) -> bool {
     let stem = path.rsplit('/').next().unwrap_or(path).trim_end_matches(".rs");
     path.split('/').any(|part| part == "tests")
@@ -119,7 +119,7 @@ fn flatten(file: &Lines<'_>, stream: TokenStream, tokens: &mut Vec<Token>) {
     }
 }
 
-/// A doc comment reaches us as `#[doc = "…"]`, but its place in the file is that of the comment.
+/// The lexer turns a doc comment into `#[doc = "…"]`, but its span still points at the comment.
 fn is_doc_comment(file: &Lines<'_>, group: &proc_macro2::Group) -> bool {
     group.delimiter() == Delimiter::Bracket && file.is_comment_at(file.offset(group.span().start()))
 }
@@ -127,8 +127,8 @@ fn is_doc_comment(file: &Lines<'_>, group: &proc_macro2::Group) -> bool {
 fn leaf(file: &Lines<'_>, text: &str, span: proc_macro2::Span) -> Option<Token> {
     let position = span.start();
     let start = file.offset(position);
-    let known = !text.is_empty() && !file.is_comment_at(start);
-    known.then(|| Token { line: position.line, text: text.to_owned(), range: start..start + text.len() })
+    let is_code = !text.is_empty() && !file.is_comment_at(start);
+    is_code.then(|| Token { line: position.line, text: text.to_owned(), range: start..start + text.len() })
 }
 
 fn delimiters(delimiter: Delimiter) -> (&'static str, &'static str) {
@@ -150,7 +150,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_has_its_own_bytes_after_wide_characters() {
+    fn token_ranges_are_correct_after_multibyte_characters() {
         let file = source("a.rs", "/// …\r\nconst A: [&str; 2] = [\"größe\", r#\"a\nß\"#]; /* ü */ fn r#type<'a>() {}");
         assert_eq!(file.tokens[0].text, "const");
         for token in &file.tokens {
@@ -161,13 +161,13 @@ mod tests {
     #[test]
     fn a_name_in_a_comment_or_a_string_is_not_a_token() {
         let file = source("node/src/a.rs", "//! sled\n/// sled\nfn a() { /* sled */ let x = \"sled\"; sled::open(x) }\n");
-        assert_eq!(file.lines_naming(&["sled"]), [3]);
+        assert_eq!(file.lines_with_tokens(&["sled"]), [3]);
     }
 
     #[test]
-    fn what_stands_in_tests_is_not_counted() {
+    fn tokens_in_test_modules_are_ignored() {
         let file = source("node/src/a.rs", "fn a() {}\n#[cfg(test)]\nmod tests {\n    fn b() { sled::open() }\n}\n");
-        assert!(file.lines_naming(&["sled"]).is_empty());
+        assert!(file.lines_with_tokens(&["sled"]).is_empty());
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Tests and golden files. Both go through `ops/test.sh`, so that they share its build.
+//! The commands `test` and `bless`. Both call `ops/test.sh`, so that they share its build.
 
 use std::{fs, io, path::Path, process::Command};
 
@@ -17,7 +17,7 @@ pub(crate) fn test(root: &Path, words: &[String]) -> io::Result<bool> {
     Ok(test_script(root).args(arguments).status()?.success())
 }
 
-/// Writes golden files and the generated pages of the manual as the code has them now.
+/// Regenerates the golden files and the generated pages of the manual from the current code.
 pub(crate) fn bless(out: &mut impl io::Write) -> io::Result<bool> {
     let workspace = Workspace::load().map_err(io::Error::other)?;
     let settings = [("HOLDFAST_BLESS", "1"), ("INSTA_UPDATE", "always")];
@@ -27,17 +27,17 @@ pub(crate) fn bless(out: &mut impl io::Write) -> io::Result<bool> {
     for page in manual::pages(&workspace).map_err(|finding| io::Error::other(finding.to_string()))? {
         if workspace.text_of(page.path).as_deref() != Some(&page.text) {
             fs::write(workspace.root.join(page.path), page.text)?;
-            writeln!(out, "{} is written", page.path)?;
+            writeln!(out, "wrote {}", page.path)?;
         }
     }
-    writeln!(out, "read `git diff` before you commit: a line that a release has written must not change")?;
+    writeln!(out, "review `git diff` before you commit: lines from a released version must not change")?;
     Ok(true)
 }
 
 fn test_script(root: &Path) -> Command {
     let mut command = Command::new(root.join("ops/test.sh"));
     command.current_dir(root);
-    // `cargo run` describes this package in these variables. Build scripts that watch them would run again.
+    // `cargo run` sets these variables for this package. Build scripts that depend on them would run again.
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
     for name in names.filter(|name| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_")) {
         command.env_remove(name);

@@ -1,4 +1,4 @@
-//! The workspace as the rules see it: its files, its parsed sources, its packages.
+//! Loads the files, parsed sources and packages of the workspace for the rules.
 
 use std::{
     collections::HashSet,
@@ -10,7 +10,7 @@ use serde::Deserialize;
 
 use crate::source::Source;
 
-/// Everything a rule may look at.
+/// The input of every rule.
 pub(crate) struct Workspace {
     pub(crate) root: PathBuf,
     /// Every file that git tracks or would track, relative to the root, sorted.
@@ -19,7 +19,7 @@ pub(crate) struct Workspace {
     pub(crate) packages: Vec<Package>,
 }
 
-/// A package of the workspace, as `cargo metadata` tells it.
+/// A package of the workspace, as `cargo metadata` reports it.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Package {
     pub(crate) name: String,
@@ -28,26 +28,26 @@ pub(crate) struct Package {
     pub(crate) targets: Vec<Target>,
 }
 
-/// A library or a program of a package.
+/// A library or binary target of a package.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Target {
-    /// Its first source.
+    /// The path of its crate root.
     pub(crate) src_path: String,
     /// Whether the tests in its sources are run.
     pub(crate) test: bool,
 }
 
-/// What a package asks for.
+/// A dependency of a package.
 #[derive(Debug, Deserialize)]
 pub(crate) struct Dependency {
     pub(crate) name: String,
-    /// `dev`, `build`, or none for a plain one.
+    /// `dev`, `build`, or `None` for a normal dependency.
     pub(crate) kind: Option<String>,
     /// Present for packages of the workspace.
     pub(crate) path: Option<String>,
 }
 
-/// Where the workspace is that this program was built in.
+/// The root of the workspace that this program was built in.
 pub(crate) fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../..")
 }
@@ -67,20 +67,20 @@ impl Workspace {
         Ok(Workspace { root, files, sources, packages })
     }
 
-    /// The sources that are not test code as a whole.
+    /// The sources other than test files. They may still contain inline test modules.
     pub(crate) fn product_sources(&self) -> impl Iterator<Item = &Source> {
         self.sources.iter().filter(|source| !source.is_test)
     }
 
-    /// Text of a file of the workspace; nothing where it is not text.
+    /// The contents of a workspace file, or `None` if it cannot be read as UTF-8.
     pub(crate) fn text_of(&self, path: &str) -> Option<String> {
         std::fs::read_to_string(self.root.join(path)).ok()
     }
 }
 
-/// What git tracks, and what it would track because nothing ignores it.
+/// The files that git tracks, and the untracked files that it does not ignore.
 fn files_known_to_git(root: &Path) -> Result<Vec<String>, String> {
-    let listed = output(root, "git", &["ls-files", "--cached", "--others", "--exclude-standard", "-z"])?;
+    let listed = run_for_stdout(root, "git", &["ls-files", "--cached", "--others", "--exclude-standard", "-z"])?;
     let paths = listed.split('\0').filter(|path| !path.is_empty() && root.join(path).is_file());
     let mut files: Vec<String> = paths.map(str::to_owned).collect();
     files.sort();
@@ -93,7 +93,7 @@ fn packages(root: &Path) -> Result<Vec<Package>, String> {
     struct Metadata {
         packages: Vec<Package>,
     }
-    let text = output(root, "cargo", &["metadata", "--no-deps", "--format-version", "1"])?;
+    let text = run_for_stdout(root, "cargo", &["metadata", "--no-deps", "--format-version", "1"])?;
     let mut metadata: Metadata = serde_json::from_str(&text).map_err(|error| format!("cargo metadata: {error}"))?;
     let prefix = format!("{}/", root.display());
     for package in &mut metadata.packages {
@@ -103,31 +103,31 @@ fn packages(root: &Path) -> Result<Vec<Package>, String> {
     Ok(metadata.packages)
 }
 
-fn output(root: &Path, program: &str, arguments: &[&str]) -> Result<String, String> {
-    let ran = Command::new(program).args(arguments).current_dir(root).output();
-    let ran = ran.map_err(|error| format!("{program}: {error}"))?;
-    if !ran.status.success() {
-        return Err(format!("{program} {}: {}", arguments.join(" "), String::from_utf8_lossy(&ran.stderr).trim()));
+fn run_for_stdout(root: &Path, program: &str, arguments: &[&str]) -> Result<String, String> {
+    let output = Command::new(program).args(arguments).current_dir(root).output();
+    let output = output.map_err(|error| format!("{program}: {error}"))?;
+    if !output.status.success() {
+        return Err(format!("{program} {}: {}", arguments.join(" "), String::from_utf8_lossy(&output.stderr).trim()));
     }
-    String::from_utf8(ran.stdout).map_err(|error| format!("{program}: {error}"))
+    String::from_utf8(output.stdout).map_err(|error| format!("{program}: {error}"))
 }
 
-/// `#[cfg(test)] mod name;` makes test code of `name.rs` and of all below `name/`.
+/// Marks `name.rs` and all files below `name/` as test code for each `#[cfg(test)] mod name;`.
 pub(crate) fn mark_test_files(sources: &mut [Source]) {
     let mut roots = HashSet::new();
     for source in sources.iter() {
         for module in source.outline.modules.iter().filter(|module| module.is_test_file) {
-            roots.insert(format!("{}/{}", folder_of_children(&source.path), module.name));
+            roots.insert(format!("{}/{}", child_module_folder(&source.path), module.name));
         }
     }
     for source in sources {
-        let below = |root: &String| source.path == format!("{root}.rs") || source.path.starts_with(&format!("{root}/"));
-        source.is_test |= roots.iter().any(below);
+        let is_in_module = |root: &String| source.path == format!("{root}.rs") || source.path.starts_with(&format!("{root}/"));
+        source.is_test |= roots.iter().any(is_in_module);
     }
 }
 
-/// Where the child modules of a file stand.
-fn folder_of_children(path: &str) -> String {
+/// The folder that contains the child modules of a file.
+fn child_module_folder(path: &str) -> String {
     let (folder, file) = path.rsplit_once('/').unwrap_or((".", path));
     match file.trim_end_matches(".rs") {
         "lib" | "main" | "mod" => folder.to_owned(),
@@ -137,7 +137,7 @@ fn folder_of_children(path: &str) -> String {
 
 #[cfg(test)]
 impl Workspace {
-    /// A workspace that exists only in a test.
+    /// An in-memory workspace for tests.
     pub(crate) fn of(sources: Vec<Source>) -> Workspace {
         let mut sources = sources;
         mark_test_files(&mut sources);
@@ -152,8 +152,8 @@ mod tests {
     use crate::source::source;
 
     #[test]
-    fn a_module_declared_for_tests_makes_its_file_test_code() {
-        let files = vec![source("raft/src/lib.rs", "#[cfg(test)]\nmod twin;\nmod log;\n"), source("raft/src/twin.rs", "")];
+    fn the_file_of_a_cfg_test_module_is_test_code() {
+        let files = vec![source("raft/src/lib.rs", "#[cfg(test)]\nmod fake;\nmod log;\n"), source("raft/src/fake.rs", "")];
         let workspace = Workspace::of(files);
         assert!(!workspace.sources[0].is_test);
         assert!(workspace.sources[1].is_test);

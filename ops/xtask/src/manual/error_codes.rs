@@ -1,4 +1,4 @@
-//! The section on error codes in the API reference, from the crate `proto/reason`. The rest of that page is written by hand.
+//! Generates the section on error codes in the API reference from the crate `proto/reason`. The rest of that page is written by hand.
 
 use std::fmt::Write;
 
@@ -9,7 +9,7 @@ use syn::{
     visit::{self, Visit},
 };
 
-use super::{Page, cell, doc, text_of};
+use super::{Page, cell, doc, string_literal};
 use crate::{finding::Finding, workspace::Workspace};
 
 const PAGE: &str = "ops/docs/reference/api.md";
@@ -18,7 +18,7 @@ const KINDS: &str = "proto/reason/src/kind.rs";
 const OBJECT_KINDS: &str = "proto/reason/src/object_kind.rs";
 const ACCESS: &str = "proto/reason/src/access.rs";
 
-/// The generated section reaches from this heading to the next one of the same level.
+/// The generated section extends from this heading to the next one of the same level.
 const HEADING: &str = "\n## Error codes\n";
 
 const CODES_HEAD: &str = "
@@ -51,7 +51,7 @@ struct Entry {
     code: String,
     /// The name of a variant of `Kind`.
     kind: String,
-    about: String,
+    description: String,
     fields: FieldsNamed,
 }
 
@@ -59,17 +59,17 @@ struct Entry {
 struct Kind {
     name: String,
     word: String,
-    about: String,
+    description: String,
 }
 
 pub(super) fn page(workspace: &Workspace) -> Result<Page, Finding> {
-    let wrong = |path: &str, what: String| Finding::new("manual", path, 0, what);
-    let read = |path: &str| workspace.text_of(path).ok_or_else(|| wrong(path, "cannot be read".to_owned()));
-    let parsed = |path: &str| syn::parse_file(&read(path)?).map_err(|error| wrong(path, error.to_string()));
-    let section = section(&parsed(TABLE)?, &parsed(KINDS)?, &parsed(ACCESS)?).map_err(|what| wrong(TABLE, what))?;
+    let finding = |path: &str, problem: String| Finding::new("manual", path, 0, problem);
+    let read = |path: &str| workspace.text_of(path).ok_or_else(|| finding(path, "cannot be read".to_owned()));
+    let parse = |path: &str| syn::parse_file(&read(path)?).map_err(|error| finding(path, error.to_string()));
+    let section = section(&parse(TABLE)?, &parse(KINDS)?, &parse(ACCESS)?).map_err(|problem| finding(TABLE, problem))?;
     let section = section + &object_kinds(&read(OBJECT_KINDS)?);
     let text =
-        with_section(&read(PAGE)?, &section).ok_or_else(|| wrong(PAGE, format!("needs the heading {}", HEADING.trim())))?;
+        with_section(&read(PAGE)?, &section).ok_or_else(|| finding(PAGE, format!("needs the heading {}", HEADING.trim())))?;
     Ok(Page { path: PAGE, text })
 }
 
@@ -90,21 +90,21 @@ fn with_section(page: &str, section: &str) -> Option<String> {
 fn section(table: &syn::File, kinds_file: &syn::File, access: &syn::File) -> Result<String, String> {
     let kinds = kinds(kinds_file);
     let mut text = CODES_HEAD.to_owned();
-    for Entry { code, kind, about, fields } in entries(table)? {
+    for Entry { code, kind, description, fields } in entries(table)? {
         let Some(known) = kinds.iter().find(|known| known.name == kind) else {
             return Err(format!("{code} has the kind {kind}, which `Kind::word` does not list"));
         };
         let fields: Vec<String> = fields.named.iter().map(field_text).collect();
-        let _ = writeln!(text, "| `{code}` | `{}` | {} | {} |", known.word, cell(&about), fields.join("<br>"));
+        let _ = writeln!(text, "| `{code}` | `{}` | {} | {} |", known.word, cell(&description), fields.join("<br>"));
     }
     text.push_str(ACCESS_HEAD);
     for field in access_fields(access) {
-        let about = doc(&field.attrs).replace("[`SYSTEM`]", "`the system`");
-        let _ = writeln!(text, "| `{}` | {} |", field_name(field), cell(&about));
+        let description = doc(&field.attrs).replace("[`SYSTEM`]", "`the system`");
+        let _ = writeln!(text, "| `{}` | {} |", field_name(field), cell(&description));
     }
     text.push_str(KINDS_HEAD);
-    for Kind { word, about, .. } in &kinds {
-        let _ = writeln!(text, "| `{word}` | {} |", cell(about));
+    for Kind { word, description, .. } in &kinds {
+        let _ = writeln!(text, "| `{word}` | {} |", cell(description));
     }
     Ok(text)
 }
@@ -122,7 +122,7 @@ fn entries(table: &syn::File) -> Result<Vec<Entry>, String> {
 fn parse_entries(input: ParseStream<'_>) -> syn::Result<Vec<Entry>> {
     let mut entries = Vec::new();
     while !input.is_empty() {
-        let about = doc(&input.call(Attribute::parse_outer)?);
+        let description = doc(&input.call(Attribute::parse_outer)?);
         input.parse::<Ident>()?;
         let code = input.parse::<LitStr>()?.value();
         let kind = input.parse::<Ident>()?.to_string();
@@ -130,13 +130,13 @@ fn parse_entries(input: ParseStream<'_>) -> syn::Result<Vec<Entry>> {
         input.parse::<Token![=>]>()?;
         input.parse::<TokenTree>()?;
         input.parse::<Token![;]>()?;
-        entries.push(Entry { code, kind, about, fields });
+        entries.push(Entry { code, kind, description, fields });
     }
     Ok(entries)
 }
 
 fn field_text(field: &syn::Field) -> String {
-    let has_type = |name: &str| matches!(&field.ty, Type::Path(written) if written.path.is_ident(name));
+    let has_type = |name: &str| matches!(&field.ty, Type::Path(type_path) if type_path.path.is_ident(name));
     if has_type("Access") {
         return "The [access fields](#access-fields).".to_owned();
     }
@@ -172,7 +172,7 @@ fn kinds(file: &syn::File) -> Vec<Kind> {
     });
     for variant in variants.into_iter().flatten() {
         if let Some(kind) = words.0.iter_mut().find(|kind| variant.ident == kind.name) {
-            kind.about = doc(&variant.attrs);
+            kind.description = doc(&variant.attrs);
         }
     }
     words.0
@@ -191,8 +191,8 @@ impl<'ast> Visit<'ast> for KindWords {
     fn visit_arm(&mut self, arm: &'ast syn::Arm) {
         let Pat::Path(pattern) = &arm.pat else { return };
         let Some(variant) = pattern.path.segments.last() else { return };
-        let Some(word) = text_of(&arm.body) else { return };
-        self.0.push(Kind { name: variant.ident.to_string(), word, about: String::new() });
+        let Some(word) = string_literal(&arm.body) else { return };
+        self.0.push(Kind { name: variant.ident.to_string(), word, description: String::new() });
     }
 }
 
@@ -224,8 +224,8 @@ mod tests {
                 fn label(self) -> &'static str { match self { Kind::NotFound => "Not found" } }
             }"#;
         let access = "struct Access {\n/// The caller.\nprincipal: String }";
-        let parsed = |source: &str| syn::parse_file(source).unwrap();
-        let text = section(&parsed(table), &parsed(kinds), &parsed(access)).unwrap();
+        let parse = |source: &str| syn::parse_file(source).unwrap();
+        let text = section(&parse(table), &parse(kinds), &parse(access)).unwrap();
         let rows: Vec<&str> = text.lines().filter(|line| line.starts_with("| `") && !line.starts_with("| `reason`")).collect();
         assert_eq!(
             rows,

@@ -1,10 +1,10 @@
-//! The page of metrics, from the tables named `METRICS`.
+//! Generates the metrics reference from the tables named `METRICS`.
 
 use std::fmt::Write;
 
 use syn::{Expr, Item};
 
-use super::{Page, cell, text_of};
+use super::{Page, cell, string_literal};
 use crate::{finding::Finding, workspace::Workspace};
 
 const SOURCE: &str = "node/services/src/prometheus.rs";
@@ -41,52 +41,53 @@ const TAIL: &str = "
 This page is generated from `node/services/src/prometheus.rs` and `node/areas/src/*/metrics.rs` by `cargo xtask bless`.
 ";
 
-/// A line of the table.
-struct Number {
+/// An entry of a `METRICS` table.
+struct Metric {
     kind: String,
-    texts: Vec<String>,
+    /// The name, the labels and the description.
+    arguments: Vec<String>,
 }
 
 pub(super) fn page(workspace: &Workspace) -> Result<Page, Finding> {
-    let numbers = numbers(workspace)?;
+    let metrics = all_metrics(workspace)?;
     let mut text = HEAD.to_owned();
-    for Number { kind, texts } in &numbers {
-        if let [name, labels, about] = texts.as_slice() {
-            let _ = writeln!(text, "| `{name}` | {kind} | {labels} | {} |", cell(about));
+    for Metric { kind, arguments } in &metrics {
+        if let [name, labels, description] = arguments.as_slice() {
+            let _ = writeln!(text, "| `{name}` | {kind} | {labels} | {} |", cell(description));
         }
     }
     Ok(Page { path: "ops/docs/reference/metrics.md", text: text + TAIL })
 }
 
-/// The names in the table.
+/// The names of all metrics.
 pub(crate) fn names(workspace: &Workspace) -> Result<Vec<String>, Finding> {
-    Ok(numbers(workspace)?.into_iter().filter_map(|number| number.texts.into_iter().next()).collect())
+    Ok(all_metrics(workspace)?.into_iter().filter_map(|metric| metric.arguments.into_iter().next()).collect())
 }
 
-fn numbers(workspace: &Workspace) -> Result<Vec<Number>, Finding> {
-    let of_features = workspace.files.iter().filter(|path| path.starts_with(FEATURES) && path.ends_with("/metrics.rs"));
-    let tables = std::iter::once(SOURCE).chain(of_features.map(String::as_str)).map(|path| table(workspace, path));
+fn all_metrics(workspace: &Workspace) -> Result<Vec<Metric>, Finding> {
+    let feature_files = workspace.files.iter().filter(|path| path.starts_with(FEATURES) && path.ends_with("/metrics.rs"));
+    let tables = std::iter::once(SOURCE).chain(feature_files.map(String::as_str)).map(|path| table(workspace, path));
     Ok(tables.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
 }
 
-fn table(workspace: &Workspace, path: &str) -> Result<Vec<Number>, Finding> {
-    let wrong = |what: String| Finding::new("manual", path, 0, what);
-    let source = workspace.text_of(path).ok_or_else(|| wrong("cannot be read".to_owned()))?;
-    let file = syn::parse_file(&source).map_err(|error| wrong(error.to_string()))?;
+fn table(workspace: &Workspace, path: &str) -> Result<Vec<Metric>, Finding> {
+    let finding = |problem: String| Finding::new("manual", path, 0, problem);
+    let source = workspace.text_of(path).ok_or_else(|| finding("cannot be read".to_owned()))?;
+    let file = syn::parse_file(&source).map_err(|error| finding(error.to_string()))?;
     let table = file.items.into_iter().find_map(|item| match item {
         Item::Const(table) if table.ident == "METRICS" => Some(*table.expr),
         _ => None,
     });
-    let Some(Expr::Reference(table)) = table else { return Err(wrong("has no table METRICS".to_owned())) };
-    let Expr::Array(lines) = *table.expr else { return Err(wrong("METRICS is no list".to_owned())) };
-    Ok(lines.elems.iter().filter_map(number).collect())
+    let Some(Expr::Reference(table)) = table else { return Err(finding("has no table METRICS".to_owned())) };
+    let Expr::Array(entries) = *table.expr else { return Err(finding("METRICS is not an array".to_owned())) };
+    Ok(entries.elems.iter().filter_map(parse_metric).collect())
 }
 
-/// `counter("name", "labels", "what it says")`.
-fn number(line: &Expr) -> Option<Number> {
-    let Expr::Call(call) = line else { return None };
+/// Parses an entry such as `counter("name", "labels", "description")`.
+fn parse_metric(entry: &Expr) -> Option<Metric> {
+    let Expr::Call(call) = entry else { return None };
     let Expr::Path(kind) = &*call.func else { return None };
-    Some(Number { kind: kind.path.get_ident()?.to_string(), texts: call.args.iter().filter_map(text_of).collect() })
+    Some(Metric { kind: kind.path.get_ident()?.to_string(), arguments: call.args.iter().filter_map(string_literal).collect() })
 }
 
 #[cfg(test)]
@@ -94,11 +95,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_of_the_table_is_read() {
-        let line = syn::parse_str(r#"histogram("holdfast_x_seconds", "operation", "How long", &SECONDS)"#).unwrap();
-        let number = number(&line).unwrap();
+    fn a_table_entry_is_parsed() {
+        let entry = syn::parse_str(r#"histogram("holdfast_x_seconds", "operation", "How long", &SECONDS)"#).unwrap();
+        let metric = parse_metric(&entry).unwrap();
         assert_eq!(
-            (number.kind.as_str(), number.texts.join("|")),
+            (metric.kind.as_str(), metric.arguments.join("|")),
             ("histogram", "holdfast_x_seconds|operation|How long".to_owned())
         );
     }

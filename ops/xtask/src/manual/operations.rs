@@ -1,4 +1,4 @@
-//! The page of operations and the rights that they need, from `node/domain/src/operation.rs` and the files of areas beside it.
+//! Generates the reference of operations and their required capabilities from `node/domain/src/operation.rs` and the area files.
 
 use std::fmt::Write;
 
@@ -8,7 +8,7 @@ use super::{Page, cell, doc_lines};
 use crate::{finding::Finding, workspace::Workspace};
 
 const SOURCE: &str = "node/domain/src/operation.rs";
-/// Folder with a file for each area, which holds the operations of the area.
+/// The folder with one file of operations for each area.
 const AREAS: &str = "node/domain/src/operation";
 
 const HEAD: &str = "\
@@ -29,50 +29,50 @@ This page is generated from `node/domain/src/operation.rs` and the files beside 
 struct Operation {
     word: String,
     number: String,
-    right: String,
-    about: String,
+    capability: String,
+    description: String,
     /// Text that the page shows above all operations of the area. Only the first operation of an area has it.
     preface: String,
 }
 
 pub(super) fn page(workspace: &Workspace) -> Result<Page, Finding> {
-    let wrong = |what: String| Finding::new("manual", SOURCE, 0, what);
-    let parsed = |path: &str| {
-        let source = workspace.text_of(path).ok_or_else(|| wrong(format!("{path} cannot be read")))?;
-        syn::parse_file(&source).map_err(|error| wrong(error.to_string()))
+    let finding = |problem: String| Finding::new("manual", SOURCE, 0, problem);
+    let parse = |path: &str| {
+        let source = workspace.text_of(path).ok_or_else(|| finding(format!("{path} cannot be read")))?;
+        syn::parse_file(&source).map_err(|error| finding(error.to_string()))
     };
-    let table = parsed(SOURCE)?;
+    let table = parse(SOURCE)?;
     let mut operations = operations(&table);
     for area in areas(&table) {
-        let file = parsed(&format!("{AREAS}/{area}.rs"))?;
-        let mut own = self::operations(&file);
-        own.iter_mut().take(1).for_each(|first| first.preface = preface(&file));
-        operations.extend(own);
+        let file = parse(&format!("{AREAS}/{area}.rs"))?;
+        let mut area_operations = self::operations(&file);
+        area_operations.iter_mut().take(1).for_each(|first| first.preface = preface(&file));
+        operations.extend(area_operations);
     }
-    if let Some(silent) = operations.iter().find(|operation| operation.about.is_empty()) {
-        return Err(wrong(format!("{} needs a doc comment: what does a caller ask for?", silent.word)));
+    if let Some(undocumented) = operations.iter().find(|operation| operation.description.is_empty()) {
+        return Err(finding(format!("{} needs a doc comment that describes the request", undocumented.word)));
     }
     let order: Vec<String> = operations.iter().map(|operation| noun_of(&operation.word).to_owned()).collect();
     operations.sort_by_key(|operation| order.iter().position(|noun| noun == noun_of(&operation.word)));
-    Ok(Page { path: "ops/docs/reference/operations.md", text: text(&operations) })
+    Ok(Page { path: "ops/docs/reference/operations.md", text: render(&operations) })
 }
 
-/// A section for each noun.
-fn text(operations: &[Operation]) -> String {
+/// Renders the page, with one section for each noun (the part of an operation's name before the dot).
+fn render(operations: &[Operation]) -> String {
     let mut text = HEAD.to_owned();
     let mut noun = "";
     for operation in operations {
-        let of = noun_of(&operation.word);
-        if of != noun {
-            noun = of;
+        let current_noun = noun_of(&operation.word);
+        if current_noun != noun {
+            noun = current_noun;
             let _ = write!(text, "\n## {noun}\n\n");
             if !operation.preface.is_empty() {
                 let _ = write!(text, "{}\n\n", operation.preface);
             }
             text.push_str("| operation | right | what is asked | number |\n|---|---|---|---|\n");
         }
-        let Operation { word, number, right, about, .. } = operation;
-        let _ = writeln!(text, "| `{word}` | {right} | {} | {number} |", cell(about));
+        let Operation { word, number, capability, description, .. } = operation;
+        let _ = writeln!(text, "| `{word}` | {capability} | {} | {number} |", cell(description));
     }
     text
 }
@@ -87,7 +87,7 @@ fn tokens(file: &syn::File) -> TokenStream {
     macros.map(|found| found.tokens.clone()).collect()
 }
 
-/// The areas that the table names before its rows: `[transit ssh]`.
+/// The areas that the table lists before its rows, as in `[transit ssh]`.
 fn areas(table: &syn::File) -> Vec<String> {
     let names = tokens(table).into_iter().next().and_then(|first| match first {
         TokenTree::Group(names) => Some(names.stream()),
@@ -98,12 +98,12 @@ fn areas(table: &syn::File) -> Vec<String> {
 
 /// Reads each row: `/// doc  Name = 12 "noun.verb" Capability,`. The rows begin with the first doc comment.
 fn operations(file: &syn::File) -> Vec<Operation> {
-    let is_sign = |token: &TokenTree, sign: char| matches!(token, TokenTree::Punct(found) if found.as_char() == sign);
-    let rows: Vec<TokenTree> = innermost(tokens(file)).into_iter().skip_while(|token| !is_sign(token, '#')).collect();
-    rows.split(|token| is_sign(token, ',')).filter(|row| !row.is_empty()).map(operation).collect()
+    let is_punct = |token: &TokenTree, character: char| matches!(token, TokenTree::Punct(found) if found.as_char() == character);
+    let rows: Vec<TokenTree> = innermost(tokens(file)).into_iter().skip_while(|token| !is_punct(token, '#')).collect();
+    rows.split(|token| is_punct(token, ',')).filter(|row| !row.is_empty()).map(operation).collect()
 }
 
-/// The tokens inside the innermost braces. There a file of an area has its rows: in a macro that adds them to the table.
+/// The tokens inside the innermost braces. An area file has its rows there, in a macro that appends them to the table.
 fn innermost(tokens: TokenStream) -> TokenStream {
     let in_braces = |token: TokenTree| match token {
         TokenTree::Group(group) if group.delimiter() == Delimiter::Brace => Some(group.stream()),
@@ -116,12 +116,12 @@ fn innermost(tokens: TokenStream) -> TokenStream {
 }
 
 fn operation(row: &[TokenTree]) -> Operation {
-    let mut about = Vec::new();
+    let mut description = Vec::new();
     let mut names = Vec::new();
     let mut literals = Vec::new();
     for token in row {
         match token {
-            TokenTree::Group(attribute) => about.extend(doc_of(attribute.stream())),
+            TokenTree::Group(attribute) => description.extend(doc_of(attribute.stream())),
             TokenTree::Ident(name) => names.push(name.to_string()),
             TokenTree::Literal(literal) => literals.push(literal.to_string()),
             TokenTree::Punct(_) => {}
@@ -130,17 +130,23 @@ fn operation(row: &[TokenTree]) -> Operation {
     let mut literals = literals.into_iter();
     let number = literals.next().unwrap_or_default();
     let word = literals.next().unwrap_or_default();
-    let right = match names.get(1).map(String::as_str) {
+    let capability = match names.get(1).map(String::as_str) {
         None | Some("nothing") => "-".to_owned(),
-        Some(capability) => format!("`{}`", capability.to_lowercase()),
+        Some(name) => format!("`{}`", name.to_lowercase()),
     };
-    Operation { word: word.trim_matches('"').to_owned(), number, right, about: about.join(" "), preface: String::new() }
+    Operation {
+        word: word.trim_matches('"').to_owned(),
+        number,
+        capability,
+        description: description.join(" "),
+        preface: String::new(),
+    }
 }
 
 /// The text of `doc = "…"`.
 fn doc_of(tokens: TokenStream) -> Option<String> {
     let pair: syn::MetaNameValue = syn::parse2(tokens).ok()?;
-    super::text_of(&pair.value).map(|text| text.trim().to_owned())
+    super::string_literal(&pair.value).map(|text| text.trim().to_owned())
 }
 
 /// The doc comment at the start of a file, without its first paragraph.
@@ -154,11 +160,11 @@ mod tests {
     use super::*;
 
     fn rows(file: &syn::File) -> Vec<[String; 4]> {
-        operations(file).into_iter().map(|found| [found.word, found.right, found.number, found.about]).collect()
+        operations(file).into_iter().map(|found| [found.word, found.capability, found.number, found.description]).collect()
     }
 
     #[test]
-    fn each_row_says_number_word_right_and_meaning() {
+    fn a_row_has_a_number_name_capability_and_description() {
         let file = "mod kinds;\ntable! {\n[ssh]\n/// Read\n/// one.\nSecretRead = 12 \"secret.read\" Read,\n/// Begin.\nFound = 1 \"cluster.found\" nothing,\n}";
         let file = syn::parse_file(file).unwrap();
         assert_eq!(rows(&file), [["secret.read", "`read`", "12", "Read one."], ["cluster.found", "-", "1", "Begin."]]);
@@ -166,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn an_area_has_rows_of_its_own_and_says_where_they_count() {
+    fn an_area_file_has_its_own_rows_and_a_preface() {
         let file = "//! Of SSH.\n//!\n//! Paths are\n//! below `ssh/`.\nmacro_rules! ssh {\n($($before:tt)*) => {\ntable! { $($before)*\n/// List.\nSshRoleList = 405 \"ssh-role.list\" List Below,\n}\n};\n}";
         let file = syn::parse_file(file).unwrap();
         assert_eq!(rows(&file), [["ssh-role.list", "`list`", "405", "List."]]);

@@ -1,5 +1,5 @@
-//! The page of settings: names and meanings from the doc comments of `node/core/src/config`, defaults from a golden file that a test of
-//! `node-core` keeps.
+//! Generates the settings reference. Names and descriptions come from the doc comments in `node/core/src/config`. Defaults come from a
+//! golden file that a test of `node-core` maintains.
 
 use std::{collections::HashMap, fmt::Write};
 
@@ -9,7 +9,7 @@ use super::{Page, cell, doc};
 use crate::{finding::Finding, workspace::Workspace};
 
 const FOLDER: &str = "node/core/src/config/";
-/// Every setting with its default, a line each.
+/// Lists every setting with its default, one per line.
 const GOLDEN: &str = "node/core/tests/golden/settings.txt";
 
 const HEAD: &str = "\
@@ -37,19 +37,20 @@ pub(super) fn page(workspace: &Workspace) -> Result<Page, Finding> {
     let defaults: HashMap<&str, &str> = golden.lines().filter_map(|line| line.split_once(": ")).collect();
     let mut text = HEAD.to_owned();
     for table in tables(workspace)? {
-        let _ = write!(text, "\n## `[{}]`\n\n{}\n\n| setting | default | meaning |\n|---|---|---|\n", table.name, table.about);
+        let _ =
+            write!(text, "\n## `[{}]`\n\n{}\n\n| setting | default | meaning |\n|---|---|---|\n", table.name, table.description);
         for setting in &table.settings {
             let name = format!("{}.{}", table.name, setting.name);
-            let default = match setting.when_left_out {
-                LeftOut::Refused => "required".to_owned(),
-                LeftOut::NotSet => "not set".to_owned(),
-                LeftOut::Default => {
-                    let known = defaults.get(name.as_str());
-                    let advice = || format!("{name} has no line here: `cargo xtask bless` adds it");
-                    shown(&setting.name, known.ok_or_else(|| Finding::new("manual", GOLDEN, 0, advice()))?)
+            let default = match setting.presence {
+                Presence::Required => "required".to_owned(),
+                Presence::Optional => "not set".to_owned(),
+                Presence::Default => {
+                    let value = defaults.get(name.as_str());
+                    let advice = || format!("{name} is missing from this file: `cargo xtask bless` adds it");
+                    format_default(&setting.name, value.ok_or_else(|| Finding::new("manual", GOLDEN, 0, advice()))?)
                 }
             };
-            let _ = writeln!(text, "| `{}` | {default} | {} |", setting.name, cell(&setting.about));
+            let _ = writeln!(text, "| `{}` | {default} | {} |", setting.name, cell(&setting.description));
         }
     }
     Ok(Page { path: "ops/docs/reference/settings.md", text })
@@ -57,73 +58,74 @@ pub(super) fn page(workspace: &Workspace) -> Result<Page, Finding> {
 
 struct Table {
     name: String,
-    about: String,
+    description: String,
     settings: Vec<Setting>,
 }
 
 struct Setting {
     name: String,
-    about: String,
-    when_left_out: LeftOut,
+    description: String,
+    presence: Presence,
 }
 
-enum LeftOut {
-    Refused,
-    NotSet,
+/// What happens if a setting is omitted.
+enum Presence {
+    Required,
+    Optional,
     Default,
 }
 
 fn tables(workspace: &Workspace) -> Result<Vec<Table>, Finding> {
-    let missing = |path: &str, what: String| Finding::new("manual", path, 0, what);
+    let finding = |path: &str, problem: String| Finding::new("manual", path, 0, problem);
     let mut structs = HashMap::new();
     for source in workspace.product_sources().filter(|source| source.path.starts_with(FOLDER)) {
-        let file = syn::parse_file(&source.text).map_err(|error| missing(&source.path, error.to_string()))?;
+        let file = syn::parse_file(&source.text).map_err(|error| finding(&source.path, error.to_string()))?;
         let found =
             file.items.into_iter().filter_map(|item| if let syn::Item::Struct(found) = item { Some(found) } else { None });
         structs.extend(found.map(|found| (found.ident.to_string(), found)));
     }
-    let structure = |name: &str| structs.get(name).ok_or_else(|| missing(FOLDER, format!("there is no struct {name}")));
-    let top = structure("Config")?;
+    let find_struct = |name: &str| structs.get(name).ok_or_else(|| finding(FOLDER, format!("there is no struct {name}")));
+    let config = find_struct("Config")?;
     let table = |field: &Field| {
-        let table = structure(&name_of_type(&field.ty))?;
+        let table = find_struct(&type_name(&field.ty))?;
         let settings = table.fields.iter().map(|field| setting(table, field)).collect();
-        Ok(Table { name: name_of(field), about: doc(&field.attrs), settings })
+        Ok(Table { name: field_name(field), description: doc(&field.attrs), settings })
     };
-    top.fields.iter().map(table).collect()
+    config.fields.iter().map(table).collect()
 }
 
 fn setting(table: &ItemStruct, field: &Field) -> Setting {
-    let when_left_out = if name_of_type(&field.ty) == "Option" {
-        LeftOut::NotSet
-    } else if says_default(&table.attrs) || says_default(&field.attrs) {
-        LeftOut::Default
+    let presence = if type_name(&field.ty) == "Option" {
+        Presence::Optional
+    } else if has_serde_default(&table.attrs) || has_serde_default(&field.attrs) {
+        Presence::Default
     } else {
-        LeftOut::Refused
+        Presence::Required
     };
-    Setting { name: name_of(field), about: doc(&field.attrs), when_left_out }
+    Setting { name: field_name(field), description: doc(&field.attrs), presence }
 }
 
-fn name_of(field: &Field) -> String {
+fn field_name(field: &Field) -> String {
     field.ident.as_ref().map(ToString::to_string).unwrap_or_default()
 }
 
-fn name_of_type(of: &Type) -> String {
-    match of {
+fn type_name(field_type: &Type) -> String {
+    match field_type {
         Type::Path(path) => path.path.segments.last().map(|segment| segment.ident.to_string()).unwrap_or_default(),
         _ => String::new(),
     }
 }
 
-fn says_default(attributes: &[Attribute]) -> bool {
-    let of_serde = attributes.iter().filter(|attribute| attribute.path().is_ident("serde"));
-    of_serde.filter_map(|attribute| attribute.meta.require_list().ok()).any(|list| {
+fn has_serde_default(attributes: &[Attribute]) -> bool {
+    let serde_attributes = attributes.iter().filter(|attribute| attribute.path().is_ident("serde"));
+    serde_attributes.filter_map(|attribute| attribute.meta.require_list().ok()).any(|list| {
         let words = list.tokens.to_string();
         words.split(',').any(|word| word.trim() == "default")
     })
 }
 
-/// A default as people read it: `86400000 (1 day)`.
-fn shown(name: &str, value: &str) -> String {
+/// Formats a default value, with a readable unit if one fits: `86400000 (1 day)`.
+fn format_default(name: &str, value: &str) -> String {
     if value.is_empty() {
         return "empty".to_owned();
     }
@@ -137,8 +139,8 @@ fn shown(name: &str, value: &str) -> String {
     } else {
         &[]
     };
-    let fitting = units.iter().find(|(size, _)| number >= *size && number.is_multiple_of(*size));
-    match fitting {
+    let largest_unit = units.iter().find(|(size, _)| number >= *size && number.is_multiple_of(*size));
+    match largest_unit {
         Some((size, unit)) if number / size == 1 => format!("`{value}` (1 {})", unit.trim_end_matches("ays").replace('d', "day")),
         Some((size, unit)) => format!("`{value}` ({} {unit})", number / size),
         None => format!("`{value}`"),
@@ -151,27 +153,27 @@ mod tests {
     use crate::source::source;
 
     #[test]
-    fn settings_come_with_their_table_their_meaning_and_what_holds_without_them() {
-        let top = "pub struct Config {\n    /// Who.\n    pub node: NodeConfig,\n}\n";
+    fn a_setting_has_a_table_a_description_and_a_presence() {
+        let config = "pub struct Config {\n    /// Who.\n    pub node: NodeConfig,\n}\n";
         let node = "pub struct NodeConfig {\n    /// Its\n    /// number.\n    pub id: u64,\n    /// Place.\n    #[serde(default)]\n    pub zone: String,\n    pub data: Option<u8>,\n}\n";
         let workspace =
-            Workspace::of(vec![source("node/core/src/config/mod.rs", top), source("node/core/src/config/node.rs", node)]);
+            Workspace::of(vec![source("node/core/src/config/mod.rs", config), source("node/core/src/config/node.rs", node)]);
         let tables = tables(&workspace).unwrap_or_default();
-        assert_eq!((tables[0].name.as_str(), tables[0].about.as_str()), ("node", "Who."));
+        assert_eq!((tables[0].name.as_str(), tables[0].description.as_str()), ("node", "Who."));
         let [id, zone, data] = &tables[0].settings[..] else { panic!("three settings") };
-        assert_eq!(id.about, "Its number.");
+        assert_eq!(id.description, "Its number.");
         assert!(matches!(
-            (&id.when_left_out, &zone.when_left_out, &data.when_left_out),
-            (LeftOut::Refused, LeftOut::Default, LeftOut::NotSet)
+            (&id.presence, &zone.presence, &data.presence),
+            (Presence::Required, Presence::Default, Presence::Optional)
         ));
     }
 
     #[test]
-    fn a_number_with_a_unit_is_shown_in_the_largest_one() {
-        assert_eq!(shown("keep_ms", "604800000"), "`604800000` (7 days)");
-        assert_eq!(shown("full_every_ms", "86400000"), "`86400000` (1 day)");
-        assert_eq!(shown("segment_bytes", "16777216"), "`16777216` (16 MiB)");
-        assert_eq!(shown("heartbeat_ms", "50"), "`50`");
-        assert_eq!(shown("zone", ""), "empty");
+    fn a_default_is_shown_in_the_largest_unit_that_divides_it() {
+        assert_eq!(format_default("keep_ms", "604800000"), "`604800000` (7 days)");
+        assert_eq!(format_default("full_every_ms", "86400000"), "`86400000` (1 day)");
+        assert_eq!(format_default("segment_bytes", "16777216"), "`16777216` (16 MiB)");
+        assert_eq!(format_default("heartbeat_ms", "50"), "`50`");
+        assert_eq!(format_default("zone", ""), "empty");
     }
 }

@@ -1,4 +1,4 @@
-//! The checks that cargo itself makes. Their output goes to the terminal as it is; a failure is one finding.
+//! The checks that cargo runs: fmt, clippy and doc. Their output goes straight to the terminal, and a failure is one finding.
 
 use std::process::Command;
 
@@ -16,17 +16,19 @@ pub(super) fn doc(workspace: &Workspace) -> Vec<Finding> {
     run(workspace, "doc", &["doc", "--workspace", "--no-deps", "--quiet"], Some(("RUSTDOCFLAGS", "-D warnings")))
 }
 
-fn run(workspace: &Workspace, rule: &'static str, arguments: &[&str], setting: Option<(&str, &str)>) -> Vec<Finding> {
+fn run(workspace: &Workspace, rule: &'static str, arguments: &[&str], variable: Option<(&str, &str)>) -> Vec<Finding> {
     let mut command = Command::new("cargo");
     command.args(arguments).current_dir(&workspace.root);
-    if let Some((name, value)) = setting {
+    if let Some((name, value)) = variable {
         command.env(name, value);
     }
-    let told = format!("cargo {}", arguments.join(" "));
+    let command_line = format!("cargo {}", arguments.join(" "));
     match command.status() {
         Ok(status) if status.success() => Vec::new(),
-        Ok(_) => vec![Finding::new(rule, "Cargo.toml", 0, format!("`{told}` found something (see above): mend it"))],
-        Err(error) => vec![Finding::new(rule, "Cargo.toml", 0, format!("`{told}` did not start: {error}"))],
+        Ok(_) => {
+            vec![Finding::new(rule, "Cargo.toml", 0, format!("`{command_line}` failed: fix the problems that it printed above"))]
+        }
+        Err(error) => vec![Finding::new(rule, "Cargo.toml", 0, format!("`{command_line}` did not start: {error}"))],
     }
 }
 

@@ -1,4 +1,5 @@
-//! Code branches on a closed set, such as a `state` or a `kind`, through an enum: the compiler does not notice a misspelled string.
+//! Requires an enum wherever code branches on a closed set of values, such as a `state` or a `kind`. The compiler cannot detect a
+//! misspelled string.
 
 use crate::{finding::Finding, source::Source, workspace::Workspace};
 
@@ -23,11 +24,11 @@ const FIELDS: &[&str] = &[
 const ALLOWED: &[&str] = &[
     // The domain stores a seal's kind as a string, and may not depend on `storage-crypto`, which has the enum.
     "node/domain/src/decide/guard/event_alerts.rs",
-    // The kinds of dependencies are Cargo's set.
+    // Cargo defines the kinds of dependencies.
     "ops/xtask/src/rules/edges.rs",
 ];
 const ADVICE: &str = "a closed set is compared with a string: use an enum, as in `request.state() == Some(v1::RequestState::Open)`; \
-                      those of the API are in proto/src/sets";
+                      the API's enums are in proto/src/sets";
 
 pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
     workspace.product_sources().filter(|source| !ALLOWED.contains(&source.path.as_str())).flat_map(check_source).collect()
@@ -70,7 +71,7 @@ fn is_field(expression: &[&str]) -> bool {
     }
 }
 
-/// As [`is_field`], but also looks into a tuple. There the field has to be viewed as `&str`, because it may be an enum beside a string.
+/// Like [`is_field`], but also looks into a tuple. There the field must be converted to `&str`, because it may be an enum next to a string.
 fn is_matched_field(expression: &[&str]) -> bool {
     match expression {
         ["(", items @ .., ")"] => items.split(|word| *word == ",").any(|item| item.ends_with(&[")"]) && is_field(item)),
@@ -99,7 +100,7 @@ fn has_string(pattern: &[&str]) -> bool {
     until(pattern, "if").iter().any(|word| is_string(word))
 }
 
-/// An empty string stands for a field that is not set, and is not a member of the set.
+/// Whether a token is a non-empty string. An empty string means that the field is not set, and is not a member of the set.
 fn is_string(word: &str) -> bool {
     word.starts_with('"') && word.len() > 2
 }
@@ -110,7 +111,7 @@ fn operand<'a>(words: &'a [&'a str]) -> &'a [&'a str] {
     &words[..words.iter().take_while(is_part).count()]
 }
 
-/// The words before the first `end` that is outside any brackets. A `>` ends them only as part of `=>`.
+/// The tokens before the first `end` that is outside any brackets. A `>` matches only as part of `=>`.
 fn until<'a>(words: &'a [&'a str], end: &str) -> &'a [&'a str] {
     let mut depth = 0;
     for (at, word) in words.iter().enumerate() {

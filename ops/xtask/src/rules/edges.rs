@@ -1,4 +1,4 @@
-//! Which crate may depend on which: folders form a DAG, and it is written down here.
+//! Checks the dependencies between crates against the directed acyclic graph (DAG) that is defined here.
 
 use crate::{
     finding::Finding,
@@ -11,7 +11,7 @@ const SHARED: &str = "proto-time";
 /// The top folders, lowest first. No package may depend on a later folder, even in tests or if [`ALLOWED`] lists it.
 const FOLDERS: [&str; 7] = ["proto", "storage", "raft", "node", "chaos", "ops", "cluster-tests"];
 
-/// Package → the packages of the workspace it may use. `None`: any.
+/// Each package, and the workspace packages that it may depend on. `None` allows all.
 const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("proto", Some(&[])),
     ("proto-reason", Some(&[])),
@@ -61,7 +61,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
             "node-core",
         ]),
     ),
-    // These two are siblings: a change to a feature must not compile the Vault API, nor the reverse.
+    // These two are siblings, so that a change to a feature does not recompile the Vault API, or the reverse.
     (
         "node-areas",
         Some(&[
@@ -133,7 +133,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("ops-testrunner-features", None),
 ];
 
-/// What the pure crate may not use: they bring a clock, chance, threads, a disk or a network.
+/// The crates that `node-domain` may not use. It must be deterministic, and they provide a clock, randomness, threads or I/O.
 const FORBIDDEN_IN_DOMAIN: &[&str] = &[
     "tokio",
     "tokio-stream",
@@ -161,7 +161,7 @@ const FORBIDDEN_IN_DOMAIN: &[&str] = &[
     "aes-gcm-siv",
 ];
 
-/// Packages with one owner: nobody else may name them.
+/// External crates, and the only packages that may depend on them.
 const OWNERS: &[(&str, &[&str])] = &[
     ("sled", &["storage"]),
     ("bincode", &["proto-record"]),
@@ -175,46 +175,51 @@ pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
     let mut findings = Vec::new();
     for package in &workspace.packages {
         let manifest = workspace.text_of(&package.manifest_path).unwrap_or_default();
-        let place = |dependency: &str| (package.manifest_path.as_str(), line_of(&manifest, dependency));
-        for advice in edges_of(package) {
-            let (path, line) = place(&advice.dependency);
-            findings.push(Finding::new("edges", path, line, advice.text));
+        let location = |dependency: &str| (package.manifest_path.as_str(), line_of(&manifest, dependency));
+        for violation in violations_of(package) {
+            let (path, line) = location(&violation.dependency);
+            findings.push(Finding::new("edges", path, line, violation.text));
         }
-        findings.extend(name_follows_path(package));
+        findings.extend(check_package_name(package));
     }
     findings
 }
 
-struct Advice {
+/// A dependency that is not allowed.
+struct Violation {
     dependency: String,
     text: String,
 }
 
-fn edges_of(package: &Package) -> Vec<Advice> {
+fn violations_of(package: &Package) -> Vec<Violation> {
     let Some((_, allowed)) = ALLOWED.iter().find(|(name, _)| *name == package.name) else {
-        let text = format!("package {} is not in the table of edges: add it to ops/xtask/src/rules/edges.rs", package.name);
-        return vec![Advice { dependency: "name".to_owned(), text }];
+        let text = format!(
+            "package {} is not in the table of allowed dependencies: add it to ops/xtask/src/rules/edges.rs",
+            package.name
+        );
+        return vec![Violation { dependency: "name".to_owned(), text }];
     };
-    let judged = package.dependencies.iter().filter_map(|dependency| {
+    let violations = package.dependencies.iter().filter_map(|dependency| {
         let text = if dependency.path.is_some() {
-            inner_edge(package, dependency, *allowed).or_else(|| backward_edge(&package.name, &dependency.name))
+            check_workspace_dependency(package, dependency, *allowed)
+                .or_else(|| check_folder_order(&package.name, &dependency.name))
         } else {
-            outer_edge(package, dependency)
+            check_external_dependency(package, dependency)
         };
-        text.map(|text| Advice { dependency: dependency.name.clone(), text })
+        text.map(|text| Violation { dependency: dependency.name.clone(), text })
     });
-    judged.collect()
+    violations.collect()
 }
 
-fn inner_edge(package: &Package, dependency: &Dependency, allowed: Option<&[&str]>) -> Option<String> {
+fn check_workspace_dependency(package: &Package, dependency: &Dependency, allowed: Option<&[&str]>) -> Option<String> {
     let allowed = allowed?;
     (dependency.name != SHARED && !allowed.contains(&dependency.name.as_str())).then(|| {
-        let names = if allowed.is_empty() { "nothing of ours".to_owned() } else { allowed.join(", ") };
+        let names = if allowed.is_empty() { "no workspace package".to_owned() } else { allowed.join(", ") };
         format!("{} may not depend on {}: it may use {names}", package.name, dependency.name)
     })
 }
 
-fn backward_edge(package: &str, dependency: &str) -> Option<String> {
+fn check_folder_order(package: &str, dependency: &str) -> Option<String> {
     (folder_rank(dependency)? > folder_rank(package)?).then(|| {
         format!("{package} may not depend on {dependency}: a folder may use only those before it in {}", FOLDERS.join(", "))
     })
@@ -225,22 +230,23 @@ fn folder_rank(package: &str) -> Option<usize> {
     FOLDERS.iter().position(|folder| package.starts_with(*folder))
 }
 
-fn outer_edge(package: &Package, dependency: &Dependency) -> Option<String> {
+fn check_external_dependency(package: &Package, dependency: &Dependency) -> Option<String> {
     let is_dev = dependency.kind.as_deref() == Some("dev");
     let name = dependency.name.as_str();
     if package.name == "node-domain" && !is_dev && FORBIDDEN_IN_DOMAIN.contains(&name) {
-        return Some(format!("node-domain is pure and may not use {name}: pass what it gives as an argument"));
+        return Some(format!("node-domain is pure and may not use {name}: pass the value in as an argument"));
     }
     let (_, owners) = OWNERS.iter().find(|(owned, _)| *owned == name)?;
-    let strange = !owners.contains(&package.name.as_str()) && package.name != "cluster-tests";
-    strange.then(|| format!("{name} belongs to {}: go through that crate", owners.join(", ")))
+    let is_forbidden = !owners.contains(&package.name.as_str()) && package.name != "cluster-tests";
+    is_forbidden.then(|| format!("{name} belongs to {}: go through that crate", owners.join(", ")))
 }
 
-/// `node/domain` is the package `node-domain`.
-fn name_follows_path(package: &Package) -> Option<Finding> {
+/// Requires a package to be named after its path: `node/domain` is the package `node-domain`.
+fn check_package_name(package: &Package) -> Option<Finding> {
     let expected = package.manifest_path.trim_end_matches("/Cargo.toml").replace('/', "-");
-    (expected != package.name)
-        .then(|| Finding::new("edges", &package.manifest_path, 2, format!("a package is named by its path: call it {expected}")))
+    (expected != package.name).then(|| {
+        Finding::new("edges", &package.manifest_path, 2, format!("a package is named after its path: rename it to {expected}"))
+    })
 }
 
 fn line_of(manifest: &str, dependency: &str) -> usize {
@@ -256,10 +262,10 @@ mod tests {
     use super::*;
 
     fn package(name: &str, path: &str, dependencies: &[(&str, bool, Option<&str>)]) -> Package {
-        let dependencies = dependencies.iter().map(|(name, ours, kind)| Dependency {
+        let dependencies = dependencies.iter().map(|(name, is_in_workspace, kind)| Dependency {
             name: (*name).to_owned(),
             kind: kind.map(str::to_owned),
-            path: ours.then(String::new),
+            path: is_in_workspace.then(String::new),
         });
         let manifest_path = format!("{path}/Cargo.toml");
         let dependencies = dependencies.collect();
@@ -267,11 +273,11 @@ mod tests {
     }
 
     fn advice(package: &Package) -> Vec<String> {
-        edges_of(package).into_iter().map(|advice| advice.text).collect()
+        violations_of(package).into_iter().map(|violation| violation.text).collect()
     }
 
     #[test]
-    fn an_edge_against_the_dag_is_found() {
+    fn a_dependency_outside_the_dag_is_found() {
         let storage = package("storage", "storage", &[("proto-record", true, None), ("raft", true, None)]);
         assert_eq!(advice(&storage), ["storage may not depend on raft: it may use storage-crypto, proto-record"]);
         let tests = package("cluster-tests", "cluster-tests", &[("node", true, None)]);
@@ -290,7 +296,7 @@ mod tests {
         for (name, allowed) in ALLOWED {
             assert!(folder_rank(name).is_some(), "add the folder of {name} to FOLDERS");
             for used in allowed.unwrap_or_default() {
-                assert_eq!(backward_edge(name, used), None);
+                assert_eq!(check_folder_order(name, used), None);
             }
         }
     }
@@ -302,27 +308,30 @@ mod tests {
     }
 
     #[test]
-    fn the_pure_crate_may_use_a_clock_only_in_its_tests() {
+    fn the_domain_may_use_impure_crates_only_in_its_tests() {
         let bad = package("node-domain", "node/domain", &[("jiff", false, None), ("tempfile", false, Some("dev"))]);
         assert_eq!(advice(&bad).len(), 1);
     }
 
     #[test]
-    fn a_package_with_an_owner_and_a_crate_nobody_knows_are_found() {
+    fn restricted_dependencies_unlisted_packages_and_wrong_names_are_found() {
         assert_eq!(
             advice(&package("node", "node", &[("sled", false, None)])),
             ["sled belongs to storage: go through that crate"]
         );
         assert_eq!(advice(&package("extras", "extras", &[])).len(), 1);
-        assert!(name_follows_path(&package("domain", "node/domain", &[])).is_some());
-        assert!(name_follows_path(&package("node-domain", "node/domain", &[])).is_none());
+        assert!(check_package_name(&package("domain", "node/domain", &[])).is_some());
+        assert!(check_package_name(&package("node-domain", "node/domain", &[])).is_none());
     }
 
     #[test]
-    fn the_table_is_a_dag_because_each_package_uses_only_those_above_it() {
+    fn the_table_is_acyclic_because_each_package_uses_only_earlier_ones() {
         for (index, (name, allowed)) in ALLOWED.iter().enumerate() {
             for used in allowed.unwrap_or_default() {
-                assert!(ALLOWED[..index].iter().any(|(above, _)| above == used), "{name} uses {used}, which stands below it");
+                assert!(
+                    ALLOWED[..index].iter().any(|(earlier, _)| earlier == used),
+                    "{name} uses {used}, which is listed after it"
+                );
             }
         }
     }

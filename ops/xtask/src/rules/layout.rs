@@ -1,4 +1,4 @@
-//! The visible root is fixed; tool settings are dotfiles.
+//! Allows only the listed entries in the repository root, and dotfiles for the settings of tools.
 
 use std::collections::BTreeSet;
 
@@ -9,8 +9,10 @@ const ROOT: &[&str] =
 
 pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
     let names: BTreeSet<&str> = workspace.files.iter().filter_map(|path| path.split('/').next()).collect();
-    let strange = names.into_iter().filter(|name| !name.starts_with('.') && !ROOT.contains(name));
-    strange.map(|name| Finding::new("layout", name, 0, "does not belong at the root: move it below one of the folders")).collect()
+    let unexpected = names.into_iter().filter(|name| !name.starts_with('.') && !ROOT.contains(name));
+    unexpected
+        .map(|name| Finding::new("layout", name, 0, "is not allowed in the repository root: move it into one of the folders"))
+        .collect()
 }
 
 #[cfg(test)]
@@ -18,7 +20,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_new_name_at_the_root_is_found() {
+    fn an_unlisted_entry_in_the_root_is_found() {
         let mut workspace = Workspace::of(Vec::new());
         workspace.files = ["Cargo.toml", ".gitignore", "node/src/lib.rs", "scripts/run.sh"].map(str::to_owned).to_vec();
         let found = check(&workspace);

@@ -1,7 +1,7 @@
-//! Code never searches the text of Holdfast's own errors, alerts or hints, so that they can be reworded.
+//! Refuses code that searches the text of Holdfast's own errors, alerts or hints, so that those texts can be reworded safely.
 //!
-//! Tokens have no types, so a search is recognized in two ways: by the name of what it searches, or by a phrase that product code
-//! also writes. Text that released versions stored or send is recognized in `legacy_text.rs`, or below `legacy_text/`.
+//! Tokens have no types, so a search is recognized in two ways: by the name of the value that it searches, or by a phrase that product
+//! code also writes. Code that must match texts from released versions belongs in `legacy_text.rs`, or below `legacy_text/`.
 
 mod exemptions;
 

@@ -1,11 +1,11 @@
-//! Modules of a crate have an order: of two, at most one uses the other, directly or by way of others. Then a crate can be read from the
-//! ground up, and cut in two.
+//! Refuses dependency cycles among the top-level modules of a crate. Without cycles, a crate can be read from the bottom up, and can be
+//! split.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::{finding::Finding, source::Source, workspace::Workspace};
 
-/// Which module uses which, each with a place where it does.
+/// For each module, the modules that it uses, with the file and line of one use.
 type Uses<'a> = BTreeMap<String, BTreeMap<String, (&'a str, usize)>>;
 
 pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
@@ -19,9 +19,9 @@ fn check_crate<'a>(sources: impl Iterator<Item = &'a Source>, folder: &str) -> V
     let mut uses = Uses::new();
     for (source, path) in sources {
         let module = module(path);
-        // What a file may name is a module only where there is one.
+        // Some of these names are not modules. They are removed below.
         let used = uses.entry(module.clone()).or_default();
-        for (name, line) in named(source, height(path)) {
+        for (name, line) in root_names(source, module_depth(path)) {
             let name = exported.get(&name).cloned().unwrap_or(name);
             if name != module {
                 used.entry(name).or_insert((&source.path, line));
@@ -30,29 +30,29 @@ fn check_crate<'a>(sources: impl Iterator<Item = &'a Source>, folder: &str) -> V
     }
     let modules: BTreeSet<String> = uses.keys().cloned().collect();
     uses.values_mut().for_each(|used| used.retain(|name, _| modules.contains(name)));
-    let circles = modules.iter().filter_map(|start| circle(&uses, start));
-    // A circle is told once, from its first module on.
-    let first = circles.filter(|path| path.iter().min() == path.first());
-    first
+    let cycles = modules.iter().filter_map(|start| shortest_cycle(&uses, start));
+    // Each cycle is reported once, starting at its alphabetically first module.
+    let distinct = cycles.filter(|path| path.iter().min() == path.first());
+    distinct
         .map(|path| {
             let (file, line) = uses[&path[0]][path.get(1).unwrap_or(&path[0])];
-            let way = path.iter().chain(path.first()).map(String::as_str).collect::<Vec<_>>().join(" → ");
+            let route = path.iter().chain(path.first()).map(String::as_str).collect::<Vec<_>>().join(" → ");
             Finding::new(
                 "order",
                 file,
                 line,
-                format!("modules use each other in a circle: {way}; move what both need below them"),
+                format!("modules form a dependency cycle: {route}; move the shared code into a module below them"),
             )
         })
         .collect()
 }
 
-/// `engine/fold.rs` and `engine.rs` are of `engine`.
+/// The top-level module of a file: `engine` for both `engine/fold.rs` and `engine.rs`.
 fn module(path: &str) -> String {
     path.split('/').next().unwrap_or_default().trim_end_matches(".rs").to_owned()
 }
 
-/// Names that `lib.rs` exports from a module, each with that module: whoever names `crate::State` uses `state`.
+/// The names that `lib.rs` re-exports, each with its module. Code that refers to `crate::State` uses the module `state`.
 fn exported(lib: &Source) -> BTreeMap<String, String> {
     let words: Vec<&str> = lib.tokens.iter().map(|token| token.text.as_str()).collect();
     let mut exported = BTreeMap::new();
@@ -64,33 +64,33 @@ fn exported(lib: &Source) -> BTreeMap<String, String> {
     exported
 }
 
-/// How many modules lie between the root of its crate and the items of a file: 1 in `engine.rs` and `engine/mod.rs`, 2 in `engine/fold.rs`.
-fn height(path: &str) -> usize {
+/// The depth of a file's module below the crate root: 1 for `engine.rs` and `engine/mod.rs`, 2 for `engine/fold.rs`.
+fn module_depth(path: &str) -> usize {
     path.trim_end_matches("/mod.rs").split('/').count()
 }
 
-/// Modules that a file names from the root of its crate, outside its tests: as `crate::name`, in `crate::{…}`, or behind as many
-/// `super` as lead there.
-fn named(source: &Source, height: usize) -> Vec<(String, usize)> {
+/// The names that a file uses from the crate root, outside its tests: as `crate::name`, in `crate::{…}`, or after enough `super::`
+/// to reach the root.
+fn root_names(source: &Source, module_depth: usize) -> Vec<(String, usize)> {
     let tokens = &source.tokens;
     let words: Vec<&str> = tokens.iter().map(|token| token.text.as_str()).collect();
-    let roots = [vec!["crate", ":", ":"], ["super", ":", ":"].repeat(height)];
-    let behind_root = |at: usize| roots.iter().find(|root| words[at..].starts_with(root)).map(|root| at + root.len());
+    let roots = [vec!["crate", ":", ":"], ["super", ":", ":"].repeat(module_depth)];
+    let after_root = |at: usize| roots.iter().find(|root| words[at..].starts_with(root)).map(|root| at + root.len());
     let mut found = Vec::new();
-    for at in (0..tokens.len()).filter_map(behind_root).filter(|at| !source.is_test_line(tokens[at - 1].line)) {
+    for at in (0..tokens.len()).filter_map(after_root).filter(|at| !source.is_test_line(tokens[at - 1].line)) {
         let mut depth = 0;
-        let mut begins = true;
+        let mut is_path_start = true;
         for token in &tokens[at..] {
             match token.text.as_str() {
                 "{" => {
-                    begins = depth == 0;
+                    is_path_start = depth == 0;
                     depth += 1;
                 }
                 "}" => depth -= 1,
-                "," => begins = depth == 1,
-                name if begins => {
+                "," => is_path_start = depth == 1,
+                name if is_path_start => {
                     found.push((name.to_owned(), token.line));
-                    begins = false;
+                    is_path_start = false;
                 }
                 _ => {}
             }
@@ -102,17 +102,17 @@ fn named(source: &Source, height: usize) -> Vec<(String, usize)> {
     found
 }
 
-/// The shortest way from a module back to itself.
-fn circle(uses: &Uses<'_>, start: &str) -> Option<Vec<String>> {
-    let mut ways = std::collections::VecDeque::from([vec![start.to_owned()]]);
+/// The shortest cycle from a module back to itself.
+fn shortest_cycle(uses: &Uses<'_>, start: &str) -> Option<Vec<String>> {
+    let mut queue = std::collections::VecDeque::from([vec![start.to_owned()]]);
     let mut seen = BTreeSet::new();
-    while let Some(way) = ways.pop_front() {
-        for next in way.last().and_then(|last| uses.get(last)).into_iter().flat_map(BTreeMap::keys) {
+    while let Some(path) = queue.pop_front() {
+        for next in path.last().and_then(|last| uses.get(last)).into_iter().flat_map(BTreeMap::keys) {
             if next == start {
-                return Some(way);
+                return Some(path);
             }
             if seen.insert(next.clone()) {
-                ways.push_back(way.iter().chain([next]).cloned().collect());
+                queue.push_back(path.iter().chain([next]).cloned().collect());
             }
         }
     }
@@ -124,7 +124,7 @@ mod tests {
     use super::*;
     use crate::source::source;
 
-    fn circles(files: &[(&str, &str)]) -> Vec<String> {
+    fn cycles(files: &[(&str, &str)]) -> Vec<String> {
         let sources = files.iter().map(|(name, text)| source(&format!("node/new/src/{name}.rs"), text)).collect();
         let mut workspace = Workspace::of(sources);
         workspace.files.push("node/new/Cargo.toml".to_owned());
@@ -132,8 +132,8 @@ mod tests {
     }
 
     #[test]
-    fn modules_that_use_each_other_are_found_with_the_way() {
-        let found = circles(&[
+    fn a_cycle_is_reported_with_its_path() {
+        let found = cycles(&[
             ("a", "use crate::{b::X, d};"),
             ("b/inner", "fn f() { crate::c::g(); }"),
             ("c", "use crate::a::Y;"),
@@ -144,8 +144,8 @@ mod tests {
     }
 
     #[test]
-    fn a_name_that_the_crate_exports_counts_as_its_module() {
-        let found = circles(&[
+    fn a_reexported_name_is_a_use_of_its_module() {
+        let found = cycles(&[
             ("lib", "mod a; mod b; pub use a::{Other, X}; pub use b::Y;"),
             ("a", "use crate::Y;"),
             ("b", "fn f(x: &crate::X) {}"),
@@ -155,17 +155,17 @@ mod tests {
     }
 
     #[test]
-    fn super_names_a_module_of_the_crate_where_it_leads_to_the_root() {
-        let with = |file, text| circles(&[("a", "use crate::b::X;"), (file, text)]).len();
+    fn super_refers_to_a_top_level_module_only_if_it_reaches_the_root() {
+        let with = |file, text| cycles(&[("a", "use crate::b::X;"), (file, text)]).len();
         assert_eq!(with("b", "use super::a::Y;"), 1);
         assert_eq!(with("b/mod", "use super::{a::Y};"), 1);
         assert_eq!(with("b/inner", "use super::super::a::Y;"), 1);
-        assert_eq!(with("b/inner", "use super::a::Y;"), 0, "that is b::a");
+        assert_eq!(with("b/inner", "use super::a::Y;"), 0, "this refers to b::a");
     }
 
     #[test]
-    fn tests_and_what_lies_below_are_no_circle() {
+    fn uses_in_tests_and_nested_names_do_not_form_a_cycle() {
         let text = "use crate::b::X;\n#[cfg(test)]\nmod tests {\n    use crate::c::Y;\n}";
-        assert!(circles(&[("a", text), ("b", "fn f() {}"), ("c", "use crate::{a::{b, c}, b};")]).is_empty());
+        assert!(cycles(&[("a", text), ("b", "fn f() {}"), ("c", "use crate::{a::{b, c}, b};")]).is_empty());
     }
 }

@@ -1,18 +1,18 @@
-//! Some names may stand in few places: what touches the world is easy to find, and easy to replace.
+//! Restricts I/O, clocks, entropy and some libraries to a few files, so that their uses are easy to find and to replace.
 
 use std::collections::BTreeSet;
 
 use crate::{finding::Finding, source::Source, workspace::Workspace};
 
-/// Words, the files or folders that may name them, the folder in which the rule holds, and why.
-struct Place {
+/// A token sequence (`words`) that, below the folder `within`, only the `allowed` files and folders may contain.
+struct Restriction {
     words: &'static [&'static str],
     within: &'static str,
     allowed: &'static [&'static str],
     advice: &'static str,
 }
 
-const BOOT: &[&str] = &[
+const BOOT_FILES: &[&str] = &[
     "node/core/src/platform.rs",
     "node/src/boot.rs",
     "node/src/boot/",
@@ -22,74 +22,87 @@ const BOOT: &[&str] = &[
     "node/src/dev/",
     "node/core/src/kit.rs",
 ];
-/// The one implementation of the clock that boot hands out.
-const CLOCK: &[&str] = &["node/core/src/clock.rs", "node/core/src/platform.rs", "node/src/main.rs", "node/src/dev.rs"];
-/// A file with one of these imports measures on the runtime's clock, which a test can hold still.
-const RUNTIME_CLOCK: [&[&str]; 2] =
+/// The files that implement the real clock, and those that pass it to the rest of the node at boot.
+const CLOCK_FILES: &[&str] = &["node/core/src/clock.rs", "node/core/src/platform.rs", "node/src/main.rs", "node/src/dev.rs"];
+/// A file with one of these imports uses Tokio's clock, which tests can pause.
+const TOKIO_CLOCK_IMPORTS: [&[&str]; 2] =
     [&["tokio", ":", ":", "time", ":", ":", "Instant"], &["tokio", ":", ":", "time", ":", ":", "{", "Instant"]];
-const WORLD: &str = "only boot names the real clock, disk, network and entropy: take it as an argument";
-const PURE: &str = "the domain is pure: take it as an argument";
-const PROTOCOL: &str = "handlers know no protocol: they take a Call and give a Reply, and request/grpc.rs makes services of them";
-const CODEC: &str = "bytes are made in proto/record/src/codec.rs alone: use its encode and decode";
+const BOOT_ADVICE: &str = "only the boot code may use the real clock, disk, network and entropy: take it as an argument";
+const DOMAIN_ADVICE: &str = "the domain is pure: take it as an argument";
+const PROTOCOL_ADVICE: &str =
+    "handlers are protocol-independent: they take a Call and return a Reply, and request/grpc.rs wraps them";
+const CODEC_ADVICE: &str = "only proto/record/src/codec.rs may serialize with bincode: use its encode and decode";
 
-const PLACES: &[Place] = &[
-    Place { words: &["bincode"], within: "", allowed: &["proto/record/src/codec.rs"], advice: CODEC },
-    Place { words: &["sled"], within: "", allowed: &["storage/"], advice: "sled stays behind storage: use its types" },
-    Place { words: &["tonic"], within: "node/services/src/api/", allowed: &[], advice: PROTOCOL },
-    Place {
+const RESTRICTIONS: &[Restriction] = &[
+    Restriction { words: &["bincode"], within: "", allowed: &["proto/record/src/codec.rs"], advice: CODEC_ADVICE },
+    Restriction {
+        words: &["sled"],
+        within: "",
+        allowed: &["storage/"],
+        advice: "only the storage crate may use sled: use that crate's types",
+    },
+    Restriction { words: &["tonic"], within: "node/services/src/api/", allowed: &[], advice: PROTOCOL_ADVICE },
+    Restriction {
         words: &["tonic"],
         within: "node/services/src/request/",
         allowed: &["node/services/src/request/grpc.rs"],
-        advice: PROTOCOL,
+        advice: PROTOCOL_ADVICE,
     },
-    Place { words: &["tonic"], within: "node/areas/", allowed: &[], advice: PROTOCOL },
-    // Nodes speak gRPC among themselves.
-    Place { words: &["tonic"], within: "node/core/src/seal/", allowed: &["node/core/src/seal/peers.rs"], advice: PROTOCOL },
-    Place { words: &["Instant", ":", ":", "now"], within: "node/", allowed: BOOT, advice: WORLD },
-    Place { words: &["SystemTime", ":", ":", "now"], within: "node/", allowed: CLOCK, advice: WORLD },
-    Place { words: &["OsEntropy"], within: "node/", allowed: BOOT, advice: WORLD },
-    Place { words: &["RealDisk"], within: "node/", allowed: BOOT, advice: WORLD },
-    Place { words: &["std", ":", ":", "time"], within: "node/domain/", allowed: &[], advice: PURE },
-    Place { words: &["std", ":", ":", "fs"], within: "node/domain/", allowed: &[], advice: PURE },
-    // An address is data; a socket is the world.
-    Place { words: &["TcpStream"], within: "node/domain/", allowed: &[], advice: PURE },
-    Place { words: &["TcpListener"], within: "node/domain/", allowed: &[], advice: PURE },
-    Place { words: &["UdpSocket"], within: "node/domain/", allowed: &[], advice: PURE },
-    Place { words: &["ToSocketAddrs"], within: "node/domain/", allowed: &[], advice: PURE },
-    Place { words: &["std", ":", ":", "thread"], within: "node/domain/", allowed: &[], advice: PURE },
-    Place { words: &["std", ":", ":", "env"], within: "node/domain/", allowed: &[], advice: PURE },
+    Restriction { words: &["tonic"], within: "node/areas/", allowed: &[], advice: PROTOCOL_ADVICE },
+    // Nodes use gRPC to talk to each other.
+    Restriction {
+        words: &["tonic"],
+        within: "node/core/src/seal/",
+        allowed: &["node/core/src/seal/peers.rs"],
+        advice: PROTOCOL_ADVICE,
+    },
+    Restriction { words: &["Instant", ":", ":", "now"], within: "node/", allowed: BOOT_FILES, advice: BOOT_ADVICE },
+    Restriction { words: &["SystemTime", ":", ":", "now"], within: "node/", allowed: CLOCK_FILES, advice: BOOT_ADVICE },
+    Restriction { words: &["OsEntropy"], within: "node/", allowed: BOOT_FILES, advice: BOOT_ADVICE },
+    Restriction { words: &["RealDisk"], within: "node/", allowed: BOOT_FILES, advice: BOOT_ADVICE },
+    Restriction { words: &["std", ":", ":", "time"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { words: &["std", ":", ":", "fs"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    // The domain may use address types, but not sockets.
+    Restriction { words: &["TcpStream"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { words: &["TcpListener"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { words: &["UdpSocket"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { words: &["ToSocketAddrs"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { words: &["std", ":", ":", "thread"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { words: &["std", ":", ":", "env"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
 ];
 
-/// How many files under `storage/` may name sled.
+/// The number of files under `storage/` that may use sled.
 const SLED_FILES_MAX: usize = 2;
 
 pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
     let mut findings: Vec<Finding> = workspace.product_sources().flat_map(check_source).collect();
-    findings.extend(few_files_name_sled(workspace));
+    findings.extend(check_sled_file_count(workspace));
     findings
 }
 
 fn check_source(source: &Source) -> Vec<Finding> {
-    let on_runtime_clock = RUNTIME_CLOCK.iter().any(|import| !source.lines_naming(import).is_empty());
-    let held = PLACES.iter().filter(|place| source.path.starts_with(place.within));
-    let held = held.filter(|place| !(on_runtime_clock && place.words[0] == "Instant"));
-    let strange = held.filter(|place| !place.allowed.iter().any(|allowed| source.path.starts_with(allowed)));
-    strange
-        .flat_map(|place| {
-            let named = place.words.concat();
-            let lines = source.lines_naming(place.words).into_iter();
-            lines.map(move |line| Finding::new("places", &source.path, line, format!("`{named}`: {}", place.advice)))
+    let uses_tokio_clock = TOKIO_CLOCK_IMPORTS.iter().any(|import| !source.lines_with_tokens(import).is_empty());
+    let applicable = RESTRICTIONS.iter().filter(|restriction| source.path.starts_with(restriction.within));
+    let applicable = applicable.filter(|restriction| !(uses_tokio_clock && restriction.words[0] == "Instant"));
+    let forbidden = applicable.filter(|restriction| !restriction.allowed.iter().any(|allowed| source.path.starts_with(allowed)));
+    forbidden
+        .flat_map(|restriction| {
+            let name = restriction.words.concat();
+            let lines = source.lines_with_tokens(restriction.words).into_iter();
+            lines.map(move |line| Finding::new("places", &source.path, line, format!("`{name}`: {}", restriction.advice)))
         })
         .collect()
 }
 
-fn few_files_name_sled(workspace: &Workspace) -> Vec<Finding> {
-    let naming = workspace.product_sources().filter(|source| source.path.starts_with("storage/"));
+fn check_sled_file_count(workspace: &Workspace) -> Vec<Finding> {
+    let storage_sources = workspace.product_sources().filter(|source| source.path.starts_with("storage/"));
     let paths: BTreeSet<_> =
-        naming.filter(|source| !source.lines_naming(&["sled"]).is_empty()).map(|source| &source.path).collect();
+        storage_sources.filter(|source| !source.lines_with_tokens(&["sled"]).is_empty()).map(|source| &source.path).collect();
     let extra = paths.into_iter().skip(SLED_FILES_MAX);
     extra
-        .map(|path| Finding::new("places", path, 0, "a third file names sled: keep it to two, so that it can be replaced"))
+        .map(|path| {
+            Finding::new("places", path, 0, "more than two files use sled: limit it to two, so that it stays replaceable")
+        })
         .collect()
 }
 
@@ -99,13 +112,13 @@ mod tests {
     use crate::source::source;
 
     #[test]
-    fn the_clock_is_named_by_boot_alone() {
+    fn only_the_boot_code_may_use_the_real_clock() {
         let text = "fn a() { let _ = std::time::Instant::now(); }";
         assert_eq!(check_source(&source("node/core/src/engine/view.rs", text)).len(), 1);
         assert!(check_source(&source("node/src/boot.rs", text)).is_empty());
         for import in ["use tokio::time::Instant;", "use tokio::time::{Instant, Interval};"] {
-            let on_runtime = format!("{import} fn a() {{ let _ = Instant::now(); }}");
-            assert!(check_source(&source("node/core/src/engine/view.rs", &on_runtime)).is_empty());
+            let with_tokio_clock = format!("{import} fn a() {{ let _ = Instant::now(); }}");
+            assert!(check_source(&source("node/core/src/engine/view.rs", &with_tokio_clock)).is_empty());
         }
         assert!(check_source(&source("ops/cli/src/main.rs", text)).is_empty());
         assert_eq!(check_source(&source("node/domain/src/state.rs", text)).len(), 2);
@@ -118,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn a_handler_that_names_a_protocol_is_found() {
+    fn a_handler_that_uses_a_protocol_crate_is_found() {
         let text = "use tonic::Status;";
         assert_eq!(check_source(&source("node/services/src/api/leases/create.rs", text)).len(), 1);
         assert_eq!(check_source(&source("node/areas/src/ssh/mod.rs", text)).len(), 1);
@@ -126,10 +139,10 @@ mod tests {
     }
 
     #[test]
-    fn a_third_file_that_names_sled_is_found() {
+    fn a_third_file_that_uses_sled_is_found() {
         let file = |name: &str| source(&format!("storage/src/{name}.rs"), "fn a() { sled::open() }");
         let workspace = Workspace::of(vec![file("a"), file("b"), file("c")]);
-        assert_eq!(few_files_name_sled(&workspace).len(), 1);
+        assert_eq!(check_sled_file_count(&workspace).len(), 1);
         assert_eq!(check_source(&source("node/src/a.rs", "use sled::Db;")).len(), 1);
     }
 }

@@ -1,4 +1,5 @@
-//! Code asks a rejection for its kind. A pattern such as `Rejection::Conflict { .. }` would miss the conflicts that have a typed reason.
+//! Requires code to classify a rejection with `kind()` or `reason()`. A pattern such as `Rejection::Conflict { .. }` would miss the
+//! conflicts that have a typed reason.
 
 use crate::{
     finding::Finding,
@@ -8,7 +9,7 @@ use crate::{
 
 /// The variants whose kind also has entries in the table of reasons.
 const PARTIAL_VARIANTS: [&str; 8] = ["Conflict", "Denied", "Invalid", "Limit", "NotReadable", "Sealed", "Throttled", "Violation"];
-/// These handle the typed reasons beside the variant.
+/// These files handle the typed reasons as well as the variant.
 const ALLOWED: [&str; 3] =
     ["node/domain/src/rejection", "node/domain/src/decide/guard/alerts.rs", "node/domain/src/decide/transact.rs"];
 
@@ -22,7 +23,8 @@ fn check_source(source: &Source) -> Vec<Finding> {
     for (index, token) in source.tokens.iter().enumerate().filter(|(_, token)| token.text == "Rejection") {
         let [_, _, _, variant, rest @ ..] = &source.tokens[index..] else { continue };
         if PARTIAL_VARIANTS.contains(&variant.text.as_str()) && is_pattern(rest) && !source.is_test_line(token.line) {
-            let advice = format!("Rejection::{} is only a part of its kind: use `kind()` or `reason()`", variant.text);
+            let advice =
+                format!("Rejection::{} does not match every rejection of its kind: use `kind()` or `reason()`", variant.text);
             findings.push(Finding::new("rejections", &source.path, token.line, advice));
         }
     }
@@ -68,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn constructing_one_and_matching_a_whole_kind_pass() {
+    fn constructing_a_variant_and_matching_a_complete_kind_are_allowed() {
         for body in [
             "return Err(Rejection::Conflict { path, found: name(found), expected });",
             "if a { return Err(Rejection::Limit(why)) } if b { c() }",

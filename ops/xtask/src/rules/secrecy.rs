@@ -1,14 +1,14 @@
-//! A type that holds a secret derives no `Debug`: one stray `{:?}` would put it in a log.
+//! Refuses `#[derive(Debug)]` on types that hold a secret, because one stray `{:?}` would write it to a log.
 
 use crate::{finding::Finding, source::Source, workspace::Workspace};
 
-/// Words after `Secret` that make a name a label of a secret and not a holder of one.
-const LABELS: &[&str] = &["Id", "Path", "Name", "Kind", "Type", "Summary", "Metadata", "Error", "Head", "Version"];
-/// Keys that may be shown: public halves, and keys that are themselves sealed or only look things up.
+/// Suffixes of types that identify or describe a secret but do not contain one, as in `SecretPath`.
+const HARMLESS_SUFFIXES: &[&str] = &["Id", "Path", "Name", "Kind", "Type", "Summary", "Metadata", "Error", "Head", "Version"];
+/// Keys that may be printed: public keys, encrypted keys, and keys for lookups.
 const HARMLESS_KEYS: &[&str] = &["PublicKey", "WrappedKey", "SealedKey", "LookupKey", "RowKey", "SortKey"];
 
 pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
-    // The pure crate never sees a plaintext or an open key: its types that speak of secrets may be printed.
+    // The domain crate never sees a plaintext or an unencrypted key, so all its types may be printed.
     workspace.product_sources().filter(|source| !source.path.starts_with("node/domain/")).flat_map(check_source).collect()
 }
 
@@ -17,7 +17,7 @@ fn check_source(source: &Source) -> Vec<Finding> {
     let secret = printable.filter(|found| holds_a_secret(&found.name) && !source.is_test_line(found.line));
     secret
         .map(|found| {
-            let advice = format!("`{}` derives Debug: write one by hand that shows no content", found.name);
+            let advice = format!("`{}` derives Debug: implement it by hand without printing the contents", found.name);
             Finding::new("secrecy", &source.path, found.line, advice)
         })
         .collect()
@@ -25,7 +25,7 @@ fn check_source(source: &Source) -> Vec<Finding> {
 
 fn holds_a_secret(name: &str) -> bool {
     let key = name.ends_with("Key") && !HARMLESS_KEYS.iter().any(|harmless| name.ends_with(harmless));
-    let secret = name.contains("Secret") && !LABELS.iter().any(|label| name.ends_with(label));
+    let secret = name.contains("Secret") && !HARMLESS_SUFFIXES.iter().any(|suffix| name.ends_with(suffix));
     key || secret || name.contains("Plaintext")
 }
 
@@ -43,7 +43,7 @@ mod tests {
     }
 
     #[test]
-    fn labels_of_secrets_may_be_printed() {
+    fn types_that_only_describe_secrets_may_be_printed() {
         let text = "#[derive(Debug)]\nstruct SecretPath;\n#[derive(Debug)]\nstruct WrappedKey;\nstruct Key;";
         assert!(check_source(&source("node/src/a.rs", text)).is_empty());
     }

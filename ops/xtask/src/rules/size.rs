@@ -1,4 +1,4 @@
-//! One idea a file, one act a function.
+//! Limits the length of files and functions. Test code is not counted.
 
 use crate::{finding::Finding, source::Source, workspace::Workspace};
 
@@ -13,12 +13,15 @@ fn check_source(source: &Source) -> Vec<Finding> {
     let mut findings = Vec::new();
     let lines = (1..=source.text.lines().count()).filter(|line| !source.is_test_line(*line)).count();
     if lines > FILE_LINES_MAX {
-        let advice = format!("{lines} lines without tests, at most {FILE_LINES_MAX}: give the second idea its own file");
+        let advice = format!("{lines} lines without tests, at most {FILE_LINES_MAX}: split the file by topic");
         findings.push(Finding::new("size", &source.path, 0, advice));
     }
     for function in &source.outline.functions {
         if function.lines > FUNCTION_LINES_MAX && !source.is_test_line(function.line) {
-            let advice = format!("{} has {} lines, at most {FUNCTION_LINES_MAX}: name its steps", function.name, function.lines);
+            let advice = format!(
+                "{} has {} lines, at most {FUNCTION_LINES_MAX}: extract its steps into functions",
+                function.name, function.lines
+            );
             findings.push(Finding::new("size", &source.path, function.line, advice));
         }
     }

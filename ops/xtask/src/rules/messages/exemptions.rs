@@ -3,7 +3,7 @@
 /// The allowed searches of one file.
 pub(super) struct Exemption {
     pub(super) file: &'static str,
-    /// What is searched, and whose it is.
+    /// Describes the text that is searched and where it comes from.
     pub(super) text: &'static str,
     /// What is searched for: a literal without its quotes, or the name of a constant or variable.
     pub(super) patterns: &'static [&'static str],
