@@ -1,4 +1,4 @@
-//! The verdicts of a run, from everything that was seen.
+//! Runs every checker over the observations of a run.
 //!
 //! # Invariants
 //!
@@ -28,81 +28,80 @@ use chaos_history::{
 
 use crate::{
     fault_kind::Skipped,
-    final_state::{ALIVE, Journal},
-    minimum_work::Answered,
+    final_state::{Journal, RECOVERY_TIME_MAX},
+    minimum_work::CompletedWork,
     nemesis::{Assertion, FaultEvent},
     observations::FinalState,
     options::RunOptions,
     plan::FaultPlan,
 };
 
-/// Everything that was seen.
-pub(crate) struct Seen<'a> {
+pub(crate) struct CheckInput<'a> {
     pub(crate) operations: &'a [Operation],
-    pub(crate) end: Result<&'a FinalState, &'a String>,
-    pub(crate) alive_after_ms: Option<u64>,
-    /// Nodes that ended though nothing was done to them, and panics in their logs.
-    pub(crate) deaths: &'a [String],
-    /// What faults tried that must come out well.
+    pub(crate) final_state: Result<&'a FinalState, &'a String>,
+    pub(crate) recovered_after_ms: Option<u64>,
+    /// Nodes that exited without a fault, and panics in their logs.
+    pub(crate) unexpected_exits: &'a [String],
+    /// The checks that faults and feature areas made during the run.
     pub(crate) assertions: &'a [Assertion],
 }
 
-/// Verdicts on the cluster.
-pub(crate) fn of_the_cluster(seen: &Seen<'_>) -> Vec<CheckResult> {
-    let mut verdicts = of_a_history(seen.operations);
-    match seen.end {
+/// Checks the invariants of the cluster.
+pub(crate) fn check_cluster(input: &CheckInput<'_>) -> Vec<CheckResult> {
+    let mut results = check_history(input.operations);
+    match input.final_state {
         Ok(FinalState { secrets, replica_states, journals, verified }) => {
-            let records = whole_journal(journals);
-            let judged = [
-                exactly_once(seen.operations, records),
-                no_lost_writes(seen.operations, secrets),
-                every_read_is_audited(seen.operations, records),
-                journal_matches_history(seen.operations, records),
+            let records = longest_journal(journals);
+            let checked = [
+                exactly_once(input.operations, records),
+                no_lost_writes(input.operations, secrets),
+                every_read_is_audited(input.operations, records),
+                journal_matches_history(input.operations, records),
                 replicas_agree(replica_states),
                 journals_verify(journals),
             ];
-            verdicts.extend(judged.map(of_something));
-            verdicts.extend(verified.as_ref().map(|verified| {
+            results.extend(checked.map(undecided_if_empty));
+            results.extend(verified.as_ref().map(|verified| {
                 let refused: Vec<String> = verified.as_ref().err().cloned().into_iter().collect();
-                said("`holdfast audit verify --all-nodes` finds nothing", &refused)
+                result_from_violations("`holdfast audit verify --all-nodes` finds nothing", &refused)
             }));
         }
-        Err(why) => verdicts.push(said("everything can be read back at the end", std::slice::from_ref(why))),
+        Err(reason) => results.push(result_from_violations("the final state can be read", std::slice::from_ref(reason))),
     }
-    verdicts.push(alive(seen.alive_after_ms));
-    verdicts.push(said("no node panicked, or ended though nothing was done to it", seen.deaths));
-    verdicts.extend(of_trials(seen.assertions));
-    verdicts
+    results.push(check_recovery(input.recovered_after_ms));
+    results.push(result_from_violations("no node panicked or exited unexpectedly", input.unexpected_exits));
+    results.extend(check_assertions(input.assertions));
+    results
 }
 
-/// Each invariant that faults held the cluster to while they struck.
-fn of_trials(assertions: &[Assertion]) -> Vec<CheckResult> {
-    let promises: BTreeSet<&str> = assertions.iter().map(|trial| trial.invariant).collect();
-    let verdict = |invariant: &str| {
-        let tried: Vec<&Assertion> = assertions.iter().filter(|trial| trial.invariant == invariant).collect();
-        let violations: Vec<String> = tried.iter().filter_map(|trial| trial.violation.clone()).collect();
-        CheckResult { examined: tried.len(), ..said(invariant, &violations) }
+/// Returns one result for each invariant that was asserted during the run.
+fn check_assertions(assertions: &[Assertion]) -> Vec<CheckResult> {
+    let invariants: BTreeSet<&str> = assertions.iter().map(|assertion| assertion.invariant).collect();
+    let result = |invariant: &str| {
+        let checked: Vec<&Assertion> = assertions.iter().filter(|assertion| assertion.invariant == invariant).collect();
+        let violations: Vec<String> = checked.iter().filter_map(|assertion| assertion.violation.clone()).collect();
+        CheckResult { examined: checked.len(), ..result_from_violations(invariant, &violations) }
     };
-    promises.into_iter().map(verdict).collect()
+    invariants.into_iter().map(result).collect()
 }
 
-/// Verdicts that need nothing but the history.
-pub(crate) fn of_a_history(operations: &[Operation]) -> Vec<CheckResult> {
-    [no_stale_reads(operations), linearizable(operations, BUDGET_DEFAULT)].map(of_something).into()
+/// The checks that need only the history.
+pub(crate) fn check_history(operations: &[Operation]) -> Vec<CheckResult> {
+    [no_stale_reads(operations), linearizable(operations, BUDGET_DEFAULT)].map(undecided_if_empty).into()
 }
 
-/// A invariant that nothing put to the test is not known to be kept.
-fn of_something(mut verdict: CheckResult) -> CheckResult {
-    if verdict.holds() && verdict.examined == 0 {
-        verdict.status = Status::Undecided;
-        verdict.findings = vec![Finding { description: "there was nothing to look at".to_owned(), operations: Vec::new() }];
-        verdict.findings_total = 1;
+/// An invariant that was never exercised is not known to hold.
+fn undecided_if_empty(mut result: CheckResult) -> CheckResult {
+    if result.holds() && result.examined == 0 {
+        result.status = Status::Undecided;
+        result.findings = vec![Finding { description: "there was nothing to examine".to_owned(), operations: Vec::new() }];
+        result.findings_total = 1;
     }
-    verdict
+    result
 }
 
-/// The longest of the journals: a node that joined late, or was rebuilt, holds the end only.
-fn whole_journal(journals: &[Journal]) -> &[chaos_history::Record] {
+/// A node that joined late or was rebuilt has only the newest records.
+fn longest_journal(journals: &[Journal]) -> &[chaos_history::Record] {
     journals.iter().min_by_key(|journal| journal.read.first_seq).map_or(&[], |journal| journal.read.records.as_slice())
 }
 
@@ -111,52 +110,56 @@ fn journals_verify(journals: &[Journal]) -> CheckResult {
         .iter()
         .filter_map(|journal| Some(format!("node {}: {}", journal.node, journal.read.violation.as_ref()?)))
         .collect();
-    let mut verdict = said("every node's journal verifies, link by link, to its head", &violations);
-    verdict.examined = journals.iter().map(|journal| journal.records_total).sum();
-    verdict
+    let mut result = result_from_violations("the hash chain of every node's journal verifies up to its head", &violations);
+    result.examined = journals.iter().map(|journal| journal.records_total).sum();
+    result
 }
 
-fn alive(after_ms: Option<u64>) -> CheckResult {
-    let invariant = format!("a write succeeds within {} s once everything is whole", ALIVE.as_secs());
+fn check_recovery(after_ms: Option<u64>) -> CheckResult {
+    let invariant = format!("a write succeeds within {} s of healing", RECOVERY_TIME_MAX.as_secs());
     let late = match after_ms {
-        Some(ms) if u128::from(ms) <= ALIVE.as_millis() => Vec::new(),
+        Some(ms) if u128::from(ms) <= RECOVERY_TIME_MAX.as_millis() => Vec::new(),
         Some(ms) => vec![format!("the first one succeeded after {ms} ms")],
         None => vec!["none succeeded".to_owned()],
     };
-    said(&invariant, &late)
+    result_from_violations(&invariant, &late)
 }
 
-/// Verdicts on the run itself: one that did too little proves nothing.
-pub(crate) fn of_the_run(
+/// Checks that the run did enough to be meaningful: enough requests completed, and every fault was injected.
+pub(crate) fn check_coverage(
     options: &RunOptions,
     faults: &[FaultPlan],
     skipped: &[Skipped],
-    strikes: &[FaultEvent],
+    fault_events: &[FaultEvent],
     operations: &[Operation],
 ) -> Vec<CheckResult> {
-    let answered = Answered::of(operations, strikes);
-    let enough = said("enough was asked and answered for the run to mean something", &answered.lacks(options));
-    let rare = faults.iter().filter_map(|fault| {
-        let fired = strikes.iter().filter(|strike| strike.kind == fault.kind && strike.fired).count();
-        let last = strikes.iter().rev().find(|strike| strike.kind == fault.kind && !strike.fired);
-        let why = last.map_or("it never had its turn".to_owned(), |strike| strike.evidence.clone());
-        (fired < fault.times_min as usize)
-            .then(|| format!("{} struck {fired} times, the plan wants {}: {why}", fault.kind.name(), fault.times_min))
+    let answered = CompletedWork::of(operations, fault_events);
+    let enough = result_from_violations("enough requests completed for the run to be meaningful", &answered.shortfalls(options));
+    let too_rare = faults.iter().filter_map(|fault| {
+        let injected = fault_events.iter().filter(|event| event.kind == fault.kind && event.injected).count();
+        let last = fault_events.iter().rev().find(|event| event.kind == fault.kind && !event.injected);
+        let reason = last.map_or("it was never scheduled".to_owned(), |event| event.evidence.clone());
+        (injected < fault.times_min as usize).then(|| {
+            format!("{} was injected {injected} times, but the plan requires {}: {reason}", fault.kind.name(), fault.times_min)
+        })
     });
-    let mut rare: Vec<String> = rare.collect();
+    let mut too_rare: Vec<String> = too_rare.collect();
     if options.strict {
-        rare.extend(skipped.iter().map(|Skipped { kind, why }| format!("{} was skipped: {why}", kind.name())));
+        too_rare.extend(skipped.iter().map(|Skipped { kind, reason }| format!("{} was skipped: {reason}", kind.name())));
     }
-    // The invariant says no more than what was looked at.
-    let struck = match options.strict || skipped.is_empty() {
-        true => "every fault of the plan really struck".to_owned(),
-        false => format!("every fault of the plan really struck but {} that can not strike here", skipped.len()),
+    // The wording must not claim more than was checked.
+    let invariant = match options.strict || skipped.is_empty() {
+        true => "every fault of the plan was injected".to_owned(),
+        false => format!("every fault of the plan was injected, except {} unsupported here", skipped.len()),
     };
     let calls = usize::try_from(answered.calls).unwrap_or(usize::MAX);
-    vec![CheckResult { examined: calls, ..enough }, CheckResult { examined: strikes.len(), ..said(&struck, &rare) }]
+    vec![
+        CheckResult { examined: calls, ..enough },
+        CheckResult { examined: fault_events.len(), ..result_from_violations(&invariant, &too_rare) },
+    ]
 }
 
-fn said(invariant: &str, findings: &[String]) -> CheckResult {
+fn result_from_violations(invariant: &str, findings: &[String]) -> CheckResult {
     let shown = findings.iter().take(20).map(|what| Finding { description: what.clone(), operations: Vec::new() });
     CheckResult {
         invariant: invariant.to_owned(),
@@ -172,57 +175,59 @@ mod tests {
     use super::*;
     use crate::{fault_kind::FaultKind, plan::Plan};
 
-    fn order() -> RunOptions {
+    fn smoke_options() -> RunOptions {
         RunOptions::of_plan("smoke", Plan::find("smoke").unwrap())
     }
 
     #[test]
-    fn a_run_whose_fault_never_fired_or_that_asked_too_little_fails() {
-        let options = order();
-        let verdicts = of_the_run(&options, &options.plan.fault, &[], &[], &[]);
-        assert!(verdicts.iter().all(|verdict| !verdict.holds()));
-        assert!(verdicts[1].findings[0].description.contains("it never had its turn"));
+    fn a_run_fails_without_its_faults_or_with_too_few_requests() {
+        let options = smoke_options();
+        let results = check_coverage(&options, &options.plan.fault, &[], &[], &[]);
+        assert!(results.iter().all(|result| !result.holds()));
+        assert!(results[1].findings[0].description.contains("it was never scheduled"));
     }
 
     #[test]
-    fn a_promise_that_nothing_put_to_the_test_is_undecided() {
-        assert!(of_a_history(&[]).iter().all(|verdict| verdict.status == Status::Undecided));
-        let lost = of_something(no_lost_writes(&[], &[]));
-        assert!(!lost.holds() && lost.to_string().contains("there was nothing to look at"), "{lost}");
+    fn an_invariant_that_examined_nothing_is_undecided() {
+        assert!(check_history(&[]).iter().all(|result| result.status == Status::Undecided));
+        let lost = undecided_if_empty(no_lost_writes(&[], &[]));
+        assert!(!lost.holds() && lost.to_string().contains("there was nothing to examine"), "{lost}");
     }
 
     #[test]
-    fn a_fault_that_was_skipped_is_said_and_fails_a_strict_run() {
-        let skipped = [Skipped { kind: FaultKind::SlowDisk, why: "this needs root".into() }];
-        let of_faults = |strict: bool| of_the_run(&RunOptions { strict, ..order() }, &[], &skipped, &[], &[]).remove(1);
+    fn a_skipped_fault_is_reported_and_fails_a_strict_run() {
+        let skipped = [Skipped { kind: FaultKind::SlowDisk, reason: "this needs root".into() }];
+        let of_faults =
+            |strict: bool| check_coverage(&RunOptions { strict, ..smoke_options() }, &[], &skipped, &[], &[]).remove(1);
         let lenient = of_faults(false);
-        assert!(lenient.holds() && lenient.invariant.contains("but 1 that can not strike here"), "{lenient}");
+        assert!(lenient.holds() && lenient.invariant.contains("except 1 unsupported here"), "{lenient}");
         let strict = of_faults(true);
         assert!(!strict.holds() && strict.findings[0].description == "slow-disk was skipped: this needs root", "{strict}");
     }
 
     #[test]
-    fn what_went_wrong_though_it_must_come_out_well_fails_the_run() {
-        let trial = |invariant, violation: Option<&str>| Assertion { invariant, violation: violation.map(str::to_owned) };
-        let verdicts = of_trials(&[trial("b", None), trial("a", None), trial("b", Some("it came back otherwise"))]);
-        assert_eq!(verdicts.iter().map(|verdict| verdict.examined).collect::<Vec<_>>(), [1, 2]);
-        assert!(verdicts[0].holds() && !verdicts[1].holds());
-        assert_eq!(verdicts[1].findings[0].description, "it came back otherwise");
-        assert!(of_trials(&[]).is_empty());
+    fn a_violated_assertion_fails_the_run() {
+        let assertion = |invariant, violation: Option<&str>| Assertion { invariant, violation: violation.map(str::to_owned) };
+        let results =
+            check_assertions(&[assertion("b", None), assertion("a", None), assertion("b", Some("the restored state differs"))]);
+        assert_eq!(results.iter().map(|result| result.examined).collect::<Vec<_>>(), [1, 2]);
+        assert!(results[0].holds() && !results[1].holds());
+        assert_eq!(results[1].findings[0].description, "the restored state differs");
+        assert!(check_assertions(&[]).is_empty());
     }
 
     #[test]
-    fn a_cluster_that_comes_back_late_has_not_kept_its_promise() {
-        assert!(alive(Some(9_000)).holds());
-        assert!(!alive(Some(11_000)).holds());
-        assert!(!alive(None).holds());
+    fn a_late_recovery_is_a_violation() {
+        assert!(check_recovery(Some(9_000)).holds());
+        assert!(!check_recovery(Some(11_000)).holds());
+        assert!(!check_recovery(None).holds());
     }
 
     #[test]
-    fn a_journal_with_a_flaw_is_named() {
+    fn a_journal_that_does_not_verify_is_reported_with_its_node() {
         let read = chaos_rig::evidence::Journal { first_seq: 1, records: Vec::new(), violation: Some("record 7 …".into()) };
         let journal = Journal { node: 2, records_total: 0, read };
-        let verdict = journals_verify(&[journal]);
-        assert!(!verdict.holds() && verdict.findings[0].description.starts_with("node 2: record 7"));
+        let result = journals_verify(&[journal]);
+        assert!(!result.holds() && result.findings[0].description.starts_with("node 2: record 7"));
     }
 }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster::capabilities::{Capabilities, Requirement};
 
-/// Something that goes wrong in the field.
+/// A fault that the nemesis can inject.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub(crate) enum FaultKind {
@@ -12,57 +12,57 @@ pub(crate) enum FaultKind {
     Kill,
     /// `kill -9` of all nodes at once.
     KillAll,
-    /// One process stands still, and goes on as if nothing had been.
+    /// One process is paused with SIGSTOP, and resumed.
     Pause,
-    /// One node is asked to stop, and comes back.
+    /// One node is stopped with SIGTERM, and restarted.
     Restart,
-    /// Each node in turn is asked to stop, and comes back.
+    /// Each node in turn is stopped with SIGTERM, and restarted.
     RollingRestart,
-    /// The power of one node goes: what was not synced is lost.
+    /// One node loses power, and with it all unsynced data.
     PowerCut,
-    /// The power of all nodes goes at once.
+    /// All nodes lose power at once.
     PowerCutAll,
-    /// One node is cut off from the others, both ways.
+    /// One node is partitioned from the others, in both directions.
     Isolate,
-    /// One node hears the others, and they do not hear it.
+    /// One node is partitioned from the others, in one direction.
     IsolateOneWay,
-    /// Nodes reach their neighbours on a line only: two of them each see a majority that the other is not in.
+    /// Each node reaches only its two neighbours, so nodes see different, overlapping majorities.
     Ring,
-    /// One node is cut off and joined again, several times in a second.
+    /// One node is partitioned and reconnected, several times a second.
     Flap,
-    /// Everything between nodes is slow, and overtakes itself.
+    /// Packets between nodes are delayed and reordered.
     Delay,
-    /// A part of everything between nodes is lost or comes twice.
+    /// Some packets between nodes are dropped or duplicated.
     Loss,
     /// A client's first attempt arrives after its retry was answered.
     LateRequest,
     /// An attempt that a follower forwards arrives after its retry was answered.
     LateForward,
-    /// One node's disk serves few writes.
+    /// One node's disk is throttled to a few writes per second.
     SlowDisk,
-    /// One node's disk does not answer.
+    /// One node's file system is frozen.
     HungDisk,
     /// One node's disk has no space left.
     FullDisk,
     /// Syncs of one node fail.
     FailingDisk,
-    /// The leader hands over.
+    /// Leadership is transferred to another node.
     HandOver,
     /// A node takes a snapshot.
     Snapshot,
-    /// A new node joins, votes, and is taken out again.
+    /// A new node joins, becomes a voter, and is removed again.
     Member,
-    /// The environment gets another key.
+    /// The environment's key is rotated.
     RotateKey,
     /// The environment is sealed for a while.
     SealEnvironment,
     /// Nodes get new certificates while they run.
     Certificates,
-    /// A snapshot is saved, verified, and restored beside the cluster.
+    /// A snapshot is saved, verified, and restored outside the cluster.
     SaveAndRestore,
-    /// One node's clock is minutes off.
+    /// One node's clock is skewed by minutes.
     Clock,
-    /// The votes move to the standbys.
+    /// A planned switchover makes the standbys the voters.
     RegionSwitch,
     /// All voters are killed, and the standbys are promoted.
     RegionLoss,
@@ -101,7 +101,7 @@ impl FaultKind {
         FaultKind::RegionLoss,
     ];
 
-    /// The word in plans and reports.
+    /// The name in plans and reports.
     pub(crate) fn name(self) -> &'static str {
         match self {
             FaultKind::Kill => "kill",
@@ -136,48 +136,47 @@ impl FaultKind {
         }
     }
 
-    /// What it does, in words.
+    /// A description for the user.
     pub(crate) fn about(self) -> &'static str {
         match self {
             FaultKind::Kill => "kill -9 of one node",
             FaultKind::KillAll => "kill -9 of all nodes at once",
-            FaultKind::Pause => "one process stands still (SIGSTOP) and goes on",
-            FaultKind::Restart => "one node is asked to stop and comes back",
-            FaultKind::RollingRestart => "each node in turn is asked to stop and comes back",
-            FaultKind::PowerCut => "one node loses its power, and what it had not synced",
-            FaultKind::PowerCutAll => "all nodes lose their power at once, and what they had not synced",
-            FaultKind::Isolate => "one node is cut off, both ways",
-            FaultKind::IsolateOneWay => "one node hears the others, they do not hear it",
-            FaultKind::Ring => "nodes reach their neighbours on a line only",
-            FaultKind::Flap => "one node is cut off and joined again several times a second",
-            FaultKind::Delay => "messages between nodes are slow and overtake each other",
-            FaultKind::Loss => "packets between nodes are lost or come twice",
+            FaultKind::Pause => "one process is paused (SIGSTOP) and resumed",
+            FaultKind::Restart => "one node is stopped (SIGTERM) and restarted",
+            FaultKind::RollingRestart => "each node in turn is stopped (SIGTERM) and restarted",
+            FaultKind::PowerCut => "one node loses power, and its unsynced data",
+            FaultKind::PowerCutAll => "all nodes lose power at once, and their unsynced data",
+            FaultKind::Isolate => "one node is partitioned in both directions",
+            FaultKind::IsolateOneWay => "one node is partitioned in one direction",
+            FaultKind::Ring => "each node reaches only its neighbours",
+            FaultKind::Flap => "one node is partitioned and reconnected several times a second",
+            FaultKind::Delay => "packets between nodes are delayed and reordered",
+            FaultKind::Loss => "packets between nodes are dropped or duplicated",
             FaultKind::LateRequest => "a client's first attempt arrives after its retry was answered",
             FaultKind::LateForward => "an attempt that a follower forwards arrives after its retry was answered",
-            FaultKind::SlowDisk => "one disk serves few writes a second",
-            FaultKind::HungDisk => "one disk does not answer",
+            FaultKind::SlowDisk => "one disk is throttled to a few writes a second",
+            FaultKind::HungDisk => "one file system is frozen",
             FaultKind::FullDisk => "one disk has no space left",
             FaultKind::FailingDisk => "syncs of one node fail (EIO)",
-            FaultKind::HandOver => "the leader hands over",
+            FaultKind::HandOver => "leadership is transferred",
             FaultKind::Snapshot => "a node takes a snapshot",
-            FaultKind::Member => "a new node joins, votes, and is taken out again",
-            FaultKind::RotateKey => "the environment gets another key",
+            FaultKind::Member => "a new node joins, becomes a voter, and is removed",
+            FaultKind::RotateKey => "the environment's key is rotated",
             FaultKind::SealEnvironment => "the environment is sealed for a while",
             FaultKind::Certificates => "nodes get new certificates while they run",
-            FaultKind::SaveAndRestore => "a snapshot is saved, verified, and restored beside the cluster",
-            FaultKind::Clock => "one node's clock is minutes off (debug builds of the server)",
-            FaultKind::RegionSwitch => "the votes move to the standbys; a node is killed meanwhile",
+            FaultKind::SaveAndRestore => "a snapshot is saved, verified, and restored outside the cluster",
+            FaultKind::Clock => "one node's clock is skewed by minutes (debug builds of the server)",
+            FaultKind::RegionSwitch => "a switchover makes the standbys the voters; a node is killed during it",
             FaultKind::RegionLoss => "all voters are lost, and the standbys are promoted; one is killed meanwhile",
         }
     }
 
-    /// What has to be there for it to strike.
-    pub(crate) fn needs(self) -> &'static [Requirement] {
+    pub(crate) fn requirements(self) -> &'static [Requirement] {
         match self {
             FaultKind::Kill | FaultKind::KillAll | FaultKind::RollingRestart | FaultKind::Restart => &[Requirement::Processes],
             FaultKind::Pause | FaultKind::Member | FaultKind::Certificates => &[Requirement::OwnProcesses],
             FaultKind::SaveAndRestore | FaultKind::RegionSwitch | FaultKind::RegionLoss => {
-                &[Requirement::OwnProcesses, Requirement::CommandLine]
+                &[Requirement::OwnProcesses, Requirement::Cli]
             }
             FaultKind::Clock => &[Requirement::OwnProcesses, Requirement::ClockOffset],
             FaultKind::PowerCut | FaultKind::PowerCutAll | FaultKind::HungDisk | FaultKind::FullDisk => &[Requirement::Disks],
@@ -198,21 +197,24 @@ impl FaultKind {
         }
     }
 
-    /// Whether it needs a plan with standbys.
-    pub(crate) fn is_regional(self) -> bool {
+    pub(crate) fn needs_standbys(self) -> bool {
         matches!(self, FaultKind::RegionSwitch | FaultKind::RegionLoss)
     }
 
-    /// Why it cannot strike here.
-    pub(crate) fn lack(self, capabilities: &Capabilities) -> Option<String> {
-        let lacking = self.needs().iter().find_map(|need| capabilities.lack(*need).map(|why| (need, why)));
-        lacking.map(|(need, why)| format!("{why} ({})", need.about()))
+    /// Returns the reason if the fault cannot be injected with these capabilities.
+    pub(crate) fn unmet_reason(self, capabilities: &Capabilities) -> Option<String> {
+        let lacking = self
+            .requirements()
+            .iter()
+            .find_map(|requirement| capabilities.unmet_reason(*requirement).map(|reason| (requirement, reason)));
+        lacking.map(|(requirement, reason)| format!("{reason} ({})", requirement.about()))
     }
 }
 
-/// A fault that can not strike here.
+/// A fault of the plan whose requirements are not met.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Skipped {
     pub(crate) kind: FaultKind,
-    pub(crate) why: String,
+    #[serde(rename = "why")]
+    pub(crate) reason: String,
 }

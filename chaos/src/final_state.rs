@@ -1,4 +1,4 @@
-//! After the faults: whether the cluster works again, what it holds, and what its nodes say of themselves.
+//! After healing: waits for the cluster to recover, and reads its final state.
 
 use std::time::{Duration, Instant};
 
@@ -11,24 +11,23 @@ use uuid::Uuid;
 use crate::{
     error::RunError,
     recorder::Recorder,
-    workload::{Keys, outcome},
+    workload::{KeySpace, outcome},
 };
 
-/// A write must succeed within this time once everything is whole.
-pub(crate) const ALIVE: Duration = Duration::from_secs(10);
-/// How long is waited for it all the same, so that the rest can be judged.
-const ALIVE_AFTER_ALL: Duration = Duration::from_secs(120);
-/// A version that is there can be read within so long.
-const READABLE: Duration = Duration::from_secs(10);
-const ASK_AGAIN: Duration = Duration::from_millis(50);
-const CALL: Duration = Duration::from_secs(30);
-/// Calls under way while everything is read back.
-const AT_ONCE: usize = 16;
-/// Clients of a plan have smaller numbers.
+/// A write must succeed within this time after healing.
+pub(crate) const RECOVERY_TIME_MAX: Duration = Duration::from_secs(10);
+/// After a late recovery the other invariants can still be checked, so the runner waits this long.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long an unreadable version is retried.
+const READABLE_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+const CONCURRENT_READS: usize = 16;
+/// The client number of the checker's own requests. The workload's clients have lower numbers.
 pub(crate) const CHECKER_CLIENT: u32 = 1_000;
 
-/// Writes until a write succeeds; how long that took.
-pub(crate) async fn liveness(client: &Client, keys: &Keys, recorder: &Recorder) -> Result<Duration, RunError> {
+/// Retries a write until it succeeds, and returns how long that took.
+pub(crate) async fn wait_for_recovery(client: &Client, keys: &KeySpace, recorder: &Recorder) -> Result<Duration, RunError> {
     let began = Instant::now();
     let key = format!("{}alive", keys.prefix);
     loop {
@@ -42,9 +41,9 @@ pub(crate) async fn liveness(client: &Client, keys: &Keys, recorder: &Recorder) 
             expect: None,
             metadata: None,
         };
-        let asked = client.with_timeout(Duration::from_secs(2)).with_request_id(request).secrets().put(put).await;
-        let (outcome, message) = match &asked {
-            Ok(answer) => (Outcome::Written { version: answer.version }, String::new()),
+        let result = client.with_timeout(Duration::from_secs(2)).with_request_id(request).secrets().put(put).await;
+        let (outcome, message) = match &result {
+            Ok(response) => (Outcome::Written { version: response.version }, String::new()),
             Err(error) => (outcome::failed(error, &key), error.to_string()),
         };
         let call = Call::Put { value: name, expect: chaos_history::Expect::Anything };
@@ -61,17 +60,17 @@ pub(crate) async fn liveness(client: &Client, keys: &Keys, recorder: &Recorder) 
             outcome,
             message,
         });
-        match asked {
+        match result {
             Ok(_) => return Ok(began.elapsed()),
-            Err(error) if began.elapsed() > ALIVE_AFTER_ALL => return Err(RunError::call("write after healing")(error)),
-            Err(_) => tokio::time::sleep(ASK_AGAIN).await,
+            Err(error) if began.elapsed() > RECOVERY_TIMEOUT => return Err(RunError::call("write after healing")(error)),
+            Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
         }
     }
 }
 
-/// Every secret of the run as it stands. Reading them is told to the recorder too: the history ends with what is there.
-pub(crate) async fn final_secrets(client: &Client, keys: &Keys, recorder: &Recorder) -> Result<Vec<FinalSecret>, RunError> {
-    let client = client.with_timeout(CALL);
+/// Reads every secret of the run. The reads are recorded too, so that the history ends with the final state.
+pub(crate) async fn final_secrets(client: &Client, keys: &KeySpace, recorder: &Recorder) -> Result<Vec<FinalSecret>, RunError> {
+    let client = client.with_timeout(REQUEST_TIMEOUT);
     let mut paths = Vec::new();
     let mut cursor = String::new();
     loop {
@@ -83,7 +82,7 @@ pub(crate) async fn final_secrets(client: &Client, keys: &Keys, recorder: &Recor
             include_deleted: true,
             ..Default::default()
         };
-        let page = client.secrets().list(request).await.map_err(RunError::call("list what is there"))?;
+        let page = client.secrets().list(request).await.map_err(RunError::call("list the secrets"))?;
         paths.extend(page.entries.into_iter().filter(|entry| entry.secret.is_some()).map(|entry| entry.path));
         cursor = page.next_cursor;
         if cursor.is_empty() {
@@ -91,17 +90,17 @@ pub(crate) async fn final_secrets(client: &Client, keys: &Keys, recorder: &Recor
         }
     }
     let read = paths.into_iter().map(|path| final_secret(&client, keys, recorder, path));
-    let read: Vec<Result<FinalSecret, RunError>> = stream::iter(read).buffer_unordered(AT_ONCE).collect().await;
+    let read: Vec<Result<FinalSecret, RunError>> = stream::iter(read).buffer_unordered(CONCURRENT_READS).collect().await;
     read.into_iter().collect()
 }
 
-async fn final_secret(client: &Client, keys: &Keys, recorder: &Recorder, path: String) -> Result<FinalSecret, RunError> {
+async fn final_secret(client: &Client, keys: &KeySpace, recorder: &Recorder, path: String) -> Result<FinalSecret, RunError> {
     let environment = keys.environment.clone();
     let request = Uuid::new_v4();
     let called_ns = recorder.now_ns();
-    let got = v1::GetRequest { environment: environment.clone(), path: path.clone(), version: 0 };
-    let outcome = match client.with_request_id(request).secrets().get(got).await {
-        Ok(answer) => outcome::found(&answer),
+    let get = v1::GetRequest { environment: environment.clone(), path: path.clone(), version: 0 };
+    let outcome = match client.with_request_id(request).secrets().get(get).await {
+        Ok(response) => outcome::found(&response),
         Err(error) => outcome::failed(&error, &path),
     };
     let returned_ns = recorder.now_ns();
@@ -111,22 +110,22 @@ async fn final_secret(client: &Client, keys: &Keys, recorder: &Recorder, path: S
     let record = None;
     recorder.record(Operation { client: CHECKER_CLIENT, request, record, called_ns, returned_ns, key, call, outcome, message });
 
-    // A node that is mending its copy of a value may not have it for a moment.
-    let deadline = Instant::now() + READABLE;
+    // A value may be briefly unreadable while a node repairs its copy.
+    let deadline = Instant::now() + READABLE_TIMEOUT;
     loop {
         let secret = evidence::secret(client, &environment, &path, outcome::name_of).await?;
         let unreadable = secret.versions.iter().any(|version| matches!(version.content, VersionContent::Unreadable(_)));
         if !unreadable || Instant::now() > deadline {
             return Ok(secret);
         }
-        tokio::time::sleep(ASK_AGAIN).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
 /// One node's journal.
 pub(crate) struct Journal {
     pub(crate) node: u64,
-    /// How many records it has, also where they are not kept.
+    /// The number of records, even if `read.records` was dropped to save memory.
     pub(crate) records_total: usize,
     pub(crate) read: evidence::Journal,
 }

@@ -5,10 +5,10 @@ use chaos_history::{Operation, Outcome};
 pub(crate) const INVARIANT: &str = "a promotion loses at most the last 5 s of the lost region";
 const LOSS_NS_MAX: u64 = 5_000_000_000;
 
-/// One promotion. Times are those of the recorder.
+/// The point at which a promotion forked the audit log's timeline. Times are those of the recorder.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fork {
-    /// The last record that was kept.
+    /// The last record that survived the promotion.
     pub(crate) record: u64,
     /// When the voters were killed.
     pub(crate) lost_ns: u64,
@@ -18,23 +18,29 @@ pub(crate) struct Fork {
 
 impl Fork {
     /// Marks the old timeline's responses after the fork as unknown, and fails if one of them is too old to be lost.
-    pub(crate) fn excuse(&self, operations: &mut [Operation]) -> Result<(), String> {
+    pub(crate) fn mark_lost_as_unknown(&self, operations: &mut [Operation]) -> Result<(), String> {
         // Reads on a stream are reported together, and are never retried.
-        let is_old = |one: &Operation| self.promoted_ns > if one.request.is_nil() { one.called_ns } else { one.returned_ns };
-        let old: Vec<&mut Operation> = operations.iter_mut().filter(|one| one.is_answered() && is_old(one)).collect();
-        // A refusal names no record. It was kept if it came before a call that was kept.
-        let kept = old.iter().filter(|one| one.record.is_some_and(|record| record <= self.record));
-        let kept_ns = kept.map(|one| one.called_ns).max().unwrap_or(0);
-        let mut verdict = Ok(());
-        for lost in old.into_iter().filter(|one| one.record.map_or(one.returned_ns >= kept_ns, |record| record > self.record)) {
+        let is_old = |operation: &Operation| {
+            self.promoted_ns > if operation.request.is_nil() { operation.called_ns } else { operation.returned_ns }
+        };
+        let old: Vec<&mut Operation> =
+            operations.iter_mut().filter(|operation| operation.is_answered() && is_old(operation)).collect();
+        // A refusal has no record number. It survived if it returned before a surviving request was sent.
+        let kept = old.iter().filter(|operation| operation.record.is_some_and(|record| record <= self.record));
+        let kept_ns = kept.map(|operation| operation.called_ns).max().unwrap_or(0);
+        let mut result = Ok(());
+        for lost in old
+            .into_iter()
+            .filter(|operation| operation.record.map_or(operation.returned_ns >= kept_ns, |record| record > self.record))
+        {
             if lost.record.is_some() && lost.returned_ns + LOSS_NS_MAX < self.lost_ns {
-                verdict = verdict.and(Err(format!("the promotion at record {} lost {lost}", self.record)));
+                result = result.and(Err(format!("the promotion at record {} lost {lost}", self.record)));
             }
             lost.outcome = Outcome::Unknown;
             lost.record = None;
             lost.message = format!("answered by a region that was lost after record {}", self.record);
         }
-        verdict
+        result
     }
 }
 
@@ -55,12 +61,12 @@ mod tests {
     }
 
     #[test]
-    fn only_recent_responses_of_the_old_timeline_after_the_fork_are_excused() {
+    fn only_recent_responses_after_the_fork_may_be_lost() {
         let fork = Fork { record: 7, lost_ns: 10 * SECOND, promoted_ns: 12 * SECOND };
         let mut history =
             [(6, None), (7, Some(7)), (8, None), (9, Some(9)), (13, Some(9))].map(|(second, record)| answered(second, record));
-        assert_eq!(fork.excuse(&mut history), Ok(()));
-        assert_eq!(history.map(|one| one.is_answered()), [true, true, false, false, true]);
-        assert!(fork.excuse(&mut [answered(4, Some(8))]).is_err());
+        assert_eq!(fork.mark_lost_as_unknown(&mut history), Ok(()));
+        assert_eq!(history.map(|operation| operation.is_answered()), [true, true, false, false, true]);
+        assert!(fork.mark_lost_as_unknown(&mut [answered(4, Some(8))]).is_err());
     }
 }

@@ -1,13 +1,13 @@
-//! What the nodes' logs give away by themselves.
+//! Finds panics in the nodes' logs.
 
 use std::path::{Path, PathBuf};
 
 use crate::error::RunError;
 
-/// sled panics where a file is not what it expects, most of all after a power cut; the server catches that and rebuilds the database.
-const CAUGHT: &str = "/sled-";
+/// sled panics on a damaged file, mostly after a power cut. The server catches that panic and rebuilds the database.
+const CAUGHT_PANIC_PATH: &str = "/sled-";
 
-/// A panic in a node's log is a bug, even where the node went on, or was taken out of the cluster later.
+/// A panic in a node's log is a bug, even if the node kept running or was removed later.
 pub(crate) fn panics(directory: &Path) -> Result<Vec<String>, RunError> {
     let mut found = Vec::new();
     for path in logs(directory)? {
@@ -18,7 +18,7 @@ pub(crate) fn panics(directory: &Path) -> Result<Vec<String>, RunError> {
     Ok(found)
 }
 
-/// The logs of all nodes that ever ran in it.
+/// The logs of all nodes that ever ran in `directory`.
 fn logs(directory: &Path) -> Result<Vec<PathBuf>, RunError> {
     let listed = std::fs::read_dir(directory).and_then(Iterator::collect::<Result<Vec<_>, _>>);
     let paths = listed.map_err(RunError::io("list", directory))?.into_iter().map(|entry| entry.path());
@@ -32,7 +32,7 @@ fn logs(directory: &Path) -> Result<Vec<PathBuf>, RunError> {
 }
 
 fn panics_in(log: &str) -> impl Iterator<Item = &str> {
-    log.lines().filter(|line| line.contains("panicked at") && !line.contains(CAUGHT)).map(str::trim)
+    log.lines().filter(|line| line.contains("panicked at") && !line.contains(CAUGHT_PANIC_PATH)).map(str::trim)
 }
 
 #[cfg(test)]
@@ -40,7 +40,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_panic_of_a_node_that_was_taken_away_is_found() {
+    fn panics_are_found_even_in_the_log_of_a_removed_node() {
         let directory = tempfile::tempdir().unwrap();
         let write = |name: &str, text: &str| std::fs::write(directory.path().join(name), text).unwrap();
         write("node1.log", "all is well\n");

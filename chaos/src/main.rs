@@ -1,8 +1,9 @@
-//! `holdfast-chaos`: breaks a real cluster on purpose, and checks that it kept every invariant.
+//! `holdfast-chaos`: injects faults into a real cluster, and checks that every invariant holds.
 //!
-//! A run starts real servers (each with a network and a disk of its own where the machine lets it), has clients work, strikes by a
-//! plan, heals, and judges what clients were told, what the journal says and what the nodes hold. It runs against a staging cluster of
-//! somebody else's too, with the faults that go over the wire or by commands of theirs.
+//! A run starts real servers, each with its own network namespace and disk if the machine supports that. It runs a client
+//! workload, injects the faults of a plan, and heals the cluster. Then it checks the clients' history, the journal (audit log)
+//! and the nodes' final state. With `--attach`, it tests an existing staging cluster instead, using only API calls and the
+//! operator's commands.
 //!
 //! # Outcome
 //!
@@ -26,7 +27,7 @@
 //! - The commands may contain a token, so reports show `$EXEC_STOP` and `$EXEC_START` instead.
 //!
 //! # This crate never
-//! ends a process that it did not start, sets the machine's clock, or changes a network that is not its own.
+//! kills a process that it did not start, sets the machine's clock, or changes a network that is not its own.
 
 mod areas;
 mod checks;
@@ -64,18 +65,18 @@ use crate::{
     error::RunError,
     fault_kind::FaultKind,
     nemesis::Hooks,
-    options::{ENVIRONMENT, RunOptions},
-    plan::{BUILT_IN, Plan, Span},
+    options::{DEFAULT_ENVIRONMENT, RunOptions},
+    plan::{BUILT_IN, Plan, PlanDuration},
 };
 
-/// Exit code of a run that found something, or proves nothing.
-const FOUND: u8 = 1;
-/// Exit code for plans, settings and usage, as clap has it.
-const USAGE: u8 = 2;
-/// Exit code for everything else that kept a run from its end.
-const TROUBLE: u8 = 3;
+/// An invariant was violated, or the run was inconclusive.
+const EXIT_FAILED: u8 = 1;
+/// An invalid plan, configuration or command line. clap uses the same code.
+const EXIT_USAGE: u8 = 2;
+/// Any other error that kept the run from finishing.
+const EXIT_NO_RESULT: u8 = 3;
 
-/// Breaks a real cluster on purpose, and checks that it kept every invariant.
+/// Injects faults into a real cluster, and checks that every invariant holds.
 #[derive(Parser)]
 #[command(name = "holdfast-chaos", version, after_help = EXAMPLES)]
 struct Arguments {
@@ -84,25 +85,25 @@ struct Arguments {
 }
 
 const EXAMPLES: &str = "Examples:
-  holdfast-chaos run smoke                           a minute, with what this machine allows
-  sudo holdfast-chaos run everything --for 30m       every fault there is, on three new nodes
+  holdfast-chaos run smoke                           a minute, with the faults that this machine supports
+  sudo holdfast-chaos run everything --for 30m       every fault, on three new nodes
   holdfast-chaos run staging --attach client.toml --environment staging --i-know-this-is-not-production
-  holdfast-chaos check chaos-out/history.jsonl       judge a history again, without a cluster
+  holdfast-chaos check chaos-out/history.jsonl       check a history again, without a cluster
 
-Exit codes: 0 every invariant was kept, 1 one was not or the run proves nothing, 2 usage, 3 the run did not come to its end.";
+Exit codes: 0 every invariant held, 1 an invariant was violated or the run was inconclusive, 2 usage, 3 the run did not finish.";
 
 #[derive(Subcommand)]
 enum Subcommands {
     /// Run a plan
     Run(RunArguments),
-    /// Say which plans there are, and which of their faults can strike here
+    /// List the plans, and which of their faults this machine supports
     Plans,
-    /// Judge a history
+    /// Check a recorded history
     Check {
-        /// The file: one operation a line, as a run writes it
+        /// The history.jsonl of a run, with one operation per line
         history: PathBuf,
     },
-    /// Make the page of a run anew, and show what it came to
+    /// Regenerate the HTML report of a run, and print its summary
     Report {
         /// The run's directory
         directory: PathBuf,
@@ -111,36 +112,36 @@ enum Subcommands {
 
 #[derive(Args)]
 struct RunArguments {
-    /// A plan that comes with this program (see `plans`), or a file
+    /// A built-in plan (see `plans`), or a file
     plan: String,
-    /// Decides which fault strikes whom and when; chosen by rng where it is not given
+    /// Determines the order, targets and timing of the faults; random by default
     #[arg(long)]
     seed: Option<u64>,
-    /// How long faults strike, such as 90s or 30m; the plan says where this does not
+    /// How long to inject faults, such as 90s or 30m; the plan sets the default
     #[arg(long = "for", value_name = "TIME")]
-    lasts: Option<Span>,
-    /// A directory for the report, the history and the nodes; a new one below the working directory where it is not given
+    duration: Option<PlanDuration>,
+    /// The directory for the report, the history and the nodes; by default, a new one in the working directory
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
-    /// Leave the disks and logs of the nodes; a run that did not pass leaves them in any case, but not one that was interrupted
+    /// Keep the nodes' disks and logs; they are always kept after a run that did not pass, unless it was interrupted
     #[arg(long)]
     keep: bool,
-    /// Fail where a fault of the plan can not strike here; without this it is skipped, and said
+    /// Fail if this machine does not support a fault of the plan; by default, the fault is skipped and reported
     #[arg(long)]
     strict: bool,
-    /// The server to run; the one beside this program where it is not given
+    /// The server to run; by default, the one in this program's directory
     #[arg(long, value_name = "PROGRAM", conflicts_with = "attach")]
     holdfastd: Option<PathBuf>,
-    /// FaultEvent a running cluster instead, by its client.toml; only faults that go over the wire or by the commands below
+    /// Test a running cluster instead, given its client.toml; only faults that use the API or the commands below are injected
     #[arg(long, value_name = "CLIENT.TOML", requires = "i_know_this_is_not_production")]
     attach: Option<PathBuf>,
-    /// Faults hit everybody who uses the cluster: say that nobody relies on it
+    /// Confirm that nobody relies on the cluster, because faults affect all of its users
     #[arg(long)]
     i_know_this_is_not_production: bool,
-    /// The environment to work in; a run writes below chaos/ only, but seals and rotates the whole environment where the plan says so
-    #[arg(long, default_value = ENVIRONMENT)]
+    /// The environment to use; a run writes only below chaos/, but a plan may seal the whole environment and rotate its key
+    #[arg(long, default_value = DEFAULT_ENVIRONMENT)]
     environment: String,
-    /// A command that stops a node of a running cluster; {id} and {host} stand for the node
+    /// A command that stops a node of a running cluster; {id} and {host} are replaced with the node's id and host
     #[arg(long, value_name = "COMMAND", requires = "attach")]
     exec_stop: Option<String>,
     /// A command that starts it again
@@ -159,17 +160,17 @@ fn main() -> ExitCode {
             Ok(true)
         }
         Subcommands::Check { history } => check(&history),
-        Subcommands::Report { directory } => report::again(&directory).map(|report| {
+        Subcommands::Report { directory } => report::regenerate(&directory).map(|report| {
             show(&report::summary(&report, &directory));
             report.passed
         }),
     });
     match done {
         Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::from(FOUND),
+        Ok(false) => ExitCode::from(EXIT_FAILED),
         Err(error) => {
             progress(&format!("error: {error}"));
-            ExitCode::from(if matches!(error, RunError::Invalid { .. }) { USAGE } else { TROUBLE })
+            ExitCode::from(if matches!(error, RunError::Invalid { .. }) { EXIT_USAGE } else { EXIT_NO_RESULT })
         }
     }
 }
@@ -184,7 +185,7 @@ async fn run(arguments: RunArguments) -> Result<bool, RunError> {
     let name = Path::new(&arguments.plan).file_stem().map_or(arguments.plan.clone(), |stem| stem.to_string_lossy().into_owned());
     let out = arguments.out.unwrap_or_else(|| PathBuf::from(format!("chaos-{name}-{seed}")));
     let options = RunOptions {
-        lasts: arguments.lasts.unwrap_or(plan.lasts).0,
+        duration: arguments.duration.unwrap_or(plan.duration).0,
         plan,
         name: arguments.plan,
         seed,
@@ -192,7 +193,7 @@ async fn run(arguments: RunArguments) -> Result<bool, RunError> {
         keep: arguments.keep,
         strict: arguments.strict,
         binary,
-        named_binary: arguments.holdfastd,
+        binary_argument: arguments.holdfastd,
         environment: arguments.environment,
         attach: arguments.attach,
         hooks: Hooks { stop: arguments.exec_stop, start: arguments.exec_start },
@@ -207,18 +208,24 @@ fn plans() -> String {
     let capabilities = Capabilities::of_this_machine();
     let mut text = String::new();
     for (name, source) in BUILT_IN {
-        let plan = Plan::parse(name, source).expect("plans that come with the program are tested");
-        text.push_str(&format!("{name}: {} ({} nodes, {})\n", plan.about, plan.nodes, plan.lasts));
+        let plan = Plan::parse(name, source).expect("the built-in plans are tested");
+        text.push_str(&format!("{name}: {} ({} nodes, {})\n", plan.about, plan.nodes, plan.duration));
         for fault in &plan.fault {
-            let lack = fault.kind.lack(&capabilities).map(|why| format!(" [not here: {why}]")).unwrap_or_default();
-            text.push_str(&format!("    {:<18} {} for {}{lack}\n", fault.kind.name(), fault.kind.about(), fault.lasts));
+            let unmet_reason =
+                fault.kind.unmet_reason(&capabilities).map(|reason| format!(" [unsupported: {reason}]")).unwrap_or_default();
+            text.push_str(&format!(
+                "    {:<18} {} for {}{unmet_reason}\n",
+                fault.kind.name(),
+                fault.kind.about(),
+                fault.duration
+            ));
         }
     }
-    text.push_str("Faults for plans of your own:\n");
+    text.push_str("Faults for your own plans:\n");
     for kind in FaultKind::ALL {
-        let needs: Vec<&str> = kind.needs().iter().map(|need| need.about()).collect();
-        let needs = if needs.is_empty() { "nothing but the cluster".to_owned() } else { needs.join("; ") };
-        text.push_str(&format!("    {:<18} needs {needs}\n", kind.name()));
+        let requirements: Vec<&str> = kind.requirements().iter().map(|requirement| requirement.about()).collect();
+        let requirements = if requirements.is_empty() { "only a cluster".to_owned() } else { requirements.join("; ") };
+        text.push_str(&format!("    {:<18} needs {requirements}\n", kind.name()));
     }
     text.pop();
     text
@@ -228,34 +235,34 @@ fn check(path: &Path) -> Result<bool, RunError> {
     let text = std::fs::read_to_string(path).map_err(RunError::io("read", path))?;
     let operations = parse_history(&text).map_err(|error| RunError::invalid(path.display().to_string(), error))?;
     if operations.is_empty() {
-        let why = "there is no operation in it: name the history.jsonl that a run left";
-        return Err(RunError::invalid(path.display().to_string(), why));
+        let reason = "it contains no operations; pass the history.jsonl of a run";
+        return Err(RunError::invalid(path.display().to_string(), reason));
     }
-    let mut verdicts = checks::of_a_history(&operations);
-    verdicts.push(chaos_history::exactly_once(&operations, &[]));
-    for verdict in &verdicts {
-        show(&verdict.to_string());
+    let mut results = checks::check_history(&operations);
+    results.push(chaos_history::exactly_once(&operations, &[]));
+    for result in &results {
+        show(&result.to_string());
     }
-    Ok(verdicts.iter().all(chaos_history::CheckResult::holds))
+    Ok(results.iter().all(chaos_history::CheckResult::holds))
 }
 
-/// What a person who waits wants to know.
+/// Prints a progress message to standard error.
 fn progress(text: &str) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
-/// What was asked for.
+/// Prints a result to standard output.
 fn show(text: &str) {
     let _ = writeln!(std::io::stdout(), "{text}");
 }
 
 async fn interrupted() {
-    // Whoever hung up has a run that goes on only where that was wanted, as by nohup.
+    // SIGHUP stops the run unless it was ignored at startup, as under nohup.
     let kinds = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::hangup()];
     let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let heard = kinds.into_iter().filter(|kind| !(*kind == SignalKind::hangup() && ignores(&status, *kind)));
-    let mut signals: Vec<_> = heard.filter_map(|kind| signal(kind).ok()).collect();
-    // Without signals there is nothing to wait for.
+    let handled = kinds.into_iter().filter(|kind| !(*kind == SignalKind::hangup() && is_signal_ignored(&status, *kind)));
+    let mut signals: Vec<_> = handled.filter_map(|kind| signal(kind).ok()).collect();
+    // If no handler could be installed, this waits forever.
     std::future::poll_fn(|context| {
         let any = signals.iter_mut().any(|signal| signal.poll_recv(context).is_ready());
         if any { std::task::Poll::Ready(()) } else { std::task::Poll::Pending }
@@ -263,8 +270,8 @@ async fn interrupted() {
     .await;
 }
 
-/// Whether whoever started a process had it ignore a signal, by what the kernel says of the process.
-fn ignores(status: &str, signal: SignalKind) -> bool {
+/// Whether the `SigIgn` mask in `/proc/PID/status` contains the signal.
+fn is_signal_ignored(status: &str, signal: SignalKind) -> bool {
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
     let mask = mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).unwrap_or(0);
     mask >> (signal.as_raw_value() - 1) & 1 == 1
@@ -275,9 +282,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_hangup_that_was_to_be_ignored_is_known() {
+    fn an_ignored_sighup_is_detected() {
         let status = "Name:\tx\nSigBlk:\t0000000000000001\nSigIgn:\t0000000000001001\n";
-        assert!(ignores(status, SignalKind::hangup()) && !ignores(status, SignalKind::terminate()));
-        assert!(!ignores("", SignalKind::hangup()));
+        assert!(is_signal_ignored(status, SignalKind::hangup()) && !is_signal_ignored(status, SignalKind::terminate()));
+        assert!(!is_signal_ignored("", SignalKind::hangup()));
     }
 }

@@ -1,4 +1,4 @@
-//! How much a run must have asked, and been answered, to mean something.
+//! The minimum number of completed requests that makes a run meaningful.
 //!
 //! At least the plan's `operations_min` calls complete, scaled by `--for`. A twentieth as many changes are acknowledged, and a
 //! tenth as many reads return a value. During faults, calls complete at a tenth of that rate. An invariant that was never
@@ -10,85 +10,86 @@ use chaos_history::{Operation, Outcome};
 
 use crate::{final_state::CHECKER_CLIENT, nemesis::FaultEvent, options::RunOptions};
 
-/// Of the calls that a plan wants answered, one in so many is a change that was acknowledged, at least, …
-const CHANGES: u64 = 20;
-/// … and one in so many a read that gave a value.
-const READS: u64 = 10;
-/// While faults are under way, calls may be answered so many times more rarely than the plan wants.
-const UNDER_FAULTS: u64 = 10;
+/// At least one in this many of the required calls must be an acknowledged change.
+const CALLS_PER_CHANGE: u64 = 20;
+/// At least one in this many of the required calls must be a read that returned a value.
+const CALLS_PER_READ: u64 = 10;
+/// While faults are active, the required rate is divided by this factor.
+const SLOWDOWN_UNDER_FAULTS: u64 = 10;
 
-/// What clients of a run were answered.
+/// Counts the responses that the workload's clients received.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Answered {
-    /// Calls, however many secrets each was about.
+pub(crate) struct CompletedWork {
+    /// A call that covers several secrets is counted once.
     pub(crate) calls: u64,
     changes: u64,
     reads: u64,
-    /// Calls that were asked and answered while a fault was under way, …
+    /// Calls that began and completed while a fault was active.
     under_faults: u64,
-    /// … for how long one was.
+    /// The total time during which a fault was active.
     faults_ms: u64,
 }
 
-impl Answered {
-    pub(crate) fn of(operations: &[Operation], strikes: &[FaultEvent]) -> Answered {
-        let times = times(strikes);
-        let mut answered = Answered { faults_ms: times.iter().map(|(from, to)| to - from).sum(), ..Answered::default() };
+impl CompletedWork {
+    pub(crate) fn of(operations: &[Operation], fault_events: &[FaultEvent]) -> CompletedWork {
+        let fault_intervals = fault_intervals(fault_events);
+        let mut work =
+            CompletedWork { faults_ms: fault_intervals.iter().map(|(from, to)| to - from).sum(), ..CompletedWork::default() };
         let mut calls = HashSet::new();
-        // What is asked to judge says nothing of how clients fared.
+        // The checker's own requests are not part of the workload.
         for operation in operations.iter().filter(|operation| operation.client < CHECKER_CLIENT && operation.is_answered()) {
-            answered.changes += u64::from(operation.changed_version().is_some());
-            answered.reads += u64::from(matches!(operation.outcome, Outcome::Found { .. }));
-            // Reads on a stream have no request: each is a call.
+            work.changes += u64::from(operation.changed_version().is_some());
+            work.reads += u64::from(matches!(operation.outcome, Outcome::Found { .. }));
+            // Reads on a stream have no request id, and each is counted as one call.
             if operation.request.is_nil() || calls.insert(operation.request) {
-                answered.calls += 1;
-                answered.under_faults += u64::from(is_within(operation, &times));
+                work.calls += 1;
+                work.under_faults += u64::from(is_within(operation, &fault_intervals));
             }
         }
-        answered
+        work
     }
 
-    /// What is less than a run of this plan, for so long, must have.
-    pub(crate) fn lacks(&self, options: &RunOptions) -> Vec<String> {
-        let wanted = share(options.plan.operations_min, options.lasts, options.plan.lasts.0);
-        let under_faults = share(options.plan.operations_min, Duration::from_millis(self.faults_ms), options.plan.lasts.0);
-        let floors = [
-            ("calls were answered", self.calls, wanted),
-            ("changes were acknowledged", self.changes, wanted / CHANGES),
-            ("reads gave a value", self.reads, wanted / READS),
-            ("calls were answered while faults were under way", self.under_faults, under_faults / UNDER_FAULTS),
+    /// Returns a message for each minimum that the run did not reach.
+    pub(crate) fn shortfalls(&self, options: &RunOptions) -> Vec<String> {
+        let required = scale(options.plan.operations_min, options.duration, options.plan.duration.0);
+        let under_faults = scale(options.plan.operations_min, Duration::from_millis(self.faults_ms), options.plan.duration.0);
+        let minimums = [
+            ("calls were answered", self.calls, required),
+            ("changes were acknowledged", self.changes, required / CALLS_PER_CHANGE),
+            ("reads returned a value", self.reads, required / CALLS_PER_READ),
+            ("calls were answered while faults were active", self.under_faults, under_faults / SLOWDOWN_UNDER_FAULTS),
         ];
-        let low = floors.into_iter().filter(|(_, found, floor)| found < floor);
-        low.map(|(what, found, floor)| format!("{found} {what}, this run wants {floor} at least")).collect()
+        let low = minimums.into_iter().filter(|(_, found, minimum)| found < minimum);
+        low.map(|(what, found, minimum)| format!("{found} {what}, but this run requires at least {minimum}")).collect()
     }
 }
 
-/// A plan says what it wants for its own time.
-fn share(wanted: u64, lasts: Duration, of: Duration) -> u64 {
+/// Scales a minimum from the plan's duration (`of`) to the actual one.
+fn scale(required: u64, duration: Duration, of: Duration) -> u64 {
     let of = of.as_millis().max(1);
-    u64::try_from(u128::from(wanted) * lasts.as_millis() / of).unwrap_or(u64::MAX)
+    u64::try_from(u128::from(required) * duration.as_millis() / of).unwrap_or(u64::MAX)
 }
 
-/// When at least one fault was under way, in milliseconds, in order and apart.
-fn times(strikes: &[FaultEvent]) -> Vec<(u64, u64)> {
+/// The sorted, disjoint intervals in which at least one fault was active, in milliseconds.
+fn fault_intervals(fault_events: &[FaultEvent]) -> Vec<(u64, u64)> {
     let mut all: Vec<(u64, u64)> =
-        strikes.iter().filter(|strike| strike.fired).map(|strike| (strike.began_ms, strike.ended_ms)).collect();
+        fault_events.iter().filter(|event| event.injected).map(|event| (event.began_ms, event.ended_ms)).collect();
     all.sort_unstable();
-    let mut apart: Vec<(u64, u64)> = Vec::new();
+    let mut merged: Vec<(u64, u64)> = Vec::new();
     for (from, to) in all {
-        match apart.last_mut() {
+        match merged.last_mut() {
             Some(last) if from <= last.1 => last.1 = last.1.max(to),
-            _ => apart.push((from, to)),
+            _ => merged.push((from, to)),
         }
     }
-    apart
+    merged
 }
 
-fn is_within(operation: &Operation, times: &[(u64, u64)]) -> bool {
+fn is_within(operation: &Operation, fault_intervals: &[(u64, u64)]) -> bool {
     let called_ms = operation.called_ns / 1_000_000;
     let returned_ms = operation.returned_ns / 1_000_000;
-    let later = times.partition_point(|(from, _)| *from <= called_ms);
-    later.checked_sub(1).is_some_and(|at| returned_ms <= times[at].1)
+    let later = fault_intervals.partition_point(|(from, _)| *from <= called_ms);
+    later.checked_sub(1).is_some_and(|at| returned_ms <= fault_intervals[at].1)
 }
 
 #[cfg(test)]
@@ -99,19 +100,19 @@ mod tests {
     use super::*;
     use crate::{
         fault_kind::FaultKind,
-        plan::{Plan, Span},
+        plan::{Plan, PlanDuration},
     };
 
-    /// A plan that wants a hundred calls in ten seconds.
-    fn order(lasts: u64) -> RunOptions {
-        let plan = Plan { operations_min: 100, lasts: Span(Duration::from_secs(10)), ..Plan::find("smoke").unwrap() };
-        RunOptions { lasts: Duration::from_secs(lasts), ..RunOptions::of_plan("smoke", plan) }
+    /// Options for a plan that requires a hundred calls in ten seconds.
+    fn options_for(duration: u64) -> RunOptions {
+        let plan = Plan { operations_min: 100, duration: PlanDuration(Duration::from_secs(10)), ..Plan::find("smoke").unwrap() };
+        RunOptions { duration: Duration::from_secs(duration), ..RunOptions::of_plan("smoke", plan) }
     }
 
-    fn strike(began_ms: u64, ended_ms: u64) -> FaultEvent {
+    fn event(began_ms: u64, ended_ms: u64) -> FaultEvent {
         let target = String::new();
         let evidence = String::new();
-        FaultEvent { kind: FaultKind::Kill, target, began_ms, ended_ms, fired: true, evidence }
+        FaultEvent { kind: FaultKind::Kill, target, began_ms, ended_ms, injected: true, evidence }
     }
 
     fn answer(request: u128, at_ms: u64, call: Call, outcome: Outcome) -> Operation {
@@ -137,27 +138,27 @@ mod tests {
         (0..100).flat_map(|number| [put(number), get(number)]).collect()
     }
 
-    fn lacks(operations: &[Operation]) -> Vec<String> {
-        Answered::of(operations, &[strike(100, 400), strike(300, 900)]).lacks(&order(10))
+    fn shortfalls(operations: &[Operation]) -> Vec<String> {
+        CompletedWork::of(operations, &[event(100, 400), event(300, 900)]).shortfalls(&options_for(10))
     }
 
     #[test]
-    fn a_run_that_was_answered_throughout_means_something() {
-        assert_eq!(lacks(&healthy()), [""; 0]);
+    fn a_run_with_responses_throughout_is_sufficient() {
+        assert_eq!(shortfalls(&healthy()), [""; 0]);
     }
 
     #[test]
     fn a_listing_is_one_call_however_many_secrets_it_shows() {
-        let look = |_| answer(7, 20, Call::List, Outcome::Listed { version: 1, live: true });
-        let listed: Vec<Operation> = (0..500).map(look).collect();
-        assert_eq!(Answered::of(&listed, &[]).calls, 1);
-        assert!(lacks(&listed)[0].starts_with("1 calls were answered, this run wants 100"));
+        let listing = |_| answer(7, 20, Call::List, Outcome::Listed { version: 1, live: true });
+        let listed: Vec<Operation> = (0..500).map(listing).collect();
+        assert_eq!(CompletedWork::of(&listed, &[]).calls, 1);
+        assert!(shortfalls(&listed)[0].starts_with("1 calls were answered, but this run requires at least 100"));
         let streamed = [answer(0, 20, Call::Get, Outcome::Refused { found: Some(0) }), answer(0, 20, Call::Get, get(1).outcome)];
-        assert_eq!(Answered::of(&streamed, &[]).calls, 2);
+        assert_eq!(CompletedWork::of(&streamed, &[]).calls, 2);
     }
 
     #[test]
-    fn a_cluster_that_refuses_every_change_or_gives_no_value_does_not_pass() {
+    fn a_run_without_acknowledged_changes_or_successful_reads_is_insufficient() {
         let refused = |mut operation: Operation| {
             operation.outcome = Outcome::Refused { found: Some(0) };
             operation
@@ -168,28 +169,31 @@ mod tests {
                 .map(|operation| if operation.is_write() == puts { refused(operation) } else { operation })
                 .collect()
         };
-        assert_eq!(lacks(&refusing(true)), ["0 changes were acknowledged, this run wants 5 at least"]);
-        assert_eq!(lacks(&refusing(false)), ["0 reads gave a value, this run wants 10 at least"]);
+        assert_eq!(shortfalls(&refusing(true)), ["0 changes were acknowledged, but this run requires at least 5"]);
+        assert_eq!(shortfalls(&refusing(false)), ["0 reads returned a value, but this run requires at least 10"]);
     }
 
     #[test]
-    fn a_cluster_that_is_dead_through_every_fault_does_not_pass() {
+    fn a_run_without_responses_during_faults_is_insufficient() {
         let after = |mut operation: Operation| {
             operation.called_ns += 901_000_000;
             operation.returned_ns += 901_000_000;
             operation
         };
         let late: Vec<Operation> = healthy().into_iter().map(after).collect();
-        let through = [strike(0, 900), strike(10_000, 19_000)];
-        let lacks = Answered::of(&late, &through).lacks(&order(10));
-        assert_eq!(lacks, ["0 calls were answered while faults were under way, this run wants 9 at least"]);
+        let through = [event(0, 900), event(10_000, 19_000)];
+        let shortfalls = CompletedWork::of(&late, &through).shortfalls(&options_for(10));
+        assert_eq!(shortfalls, ["0 calls were answered while faults were active, but this run requires at least 9"]);
     }
 
     #[test]
-    fn a_shorter_run_must_have_less_and_what_the_judge_asks_does_not_count() {
-        assert!(Answered::of(&healthy(), &[]).lacks(&order(40))[0].starts_with("200 calls were answered, this run wants 400"));
-        assert_eq!(Answered::of(&healthy()[..40], &[]).lacks(&order(4)), [""; 0]);
-        let judge = Operation { client: CHECKER_CLIENT, ..get(1) };
-        assert_eq!(Answered::of(&[judge], &[]), Answered::default());
+    fn minimums_scale_with_the_duration_and_exclude_the_checkers_requests() {
+        assert!(
+            CompletedWork::of(&healthy(), &[]).shortfalls(&options_for(40))[0]
+                .starts_with("200 calls were answered, but this run requires at least 400")
+        );
+        assert_eq!(CompletedWork::of(&healthy()[..40], &[]).shortfalls(&options_for(4)), [""; 0]);
+        let checker_read = Operation { client: CHECKER_CLIENT, ..get(1) };
+        assert_eq!(CompletedWork::of(&[checker_read], &[]), CompletedWork::default());
     }
 }

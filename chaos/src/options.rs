@@ -1,39 +1,37 @@
-//! What the command line asks of a run.
+//! The options of a run, from the command line.
 
 use std::{path::PathBuf, time::Duration};
 
 use crate::{nemesis::Hooks, plan::Plan};
 
-/// Where clients work unless the command line says otherwise.
-pub(crate) const ENVIRONMENT: &str = "development";
+pub(crate) const DEFAULT_ENVIRONMENT: &str = "development";
 
-/// What the command line asks for.
 #[derive(Clone, Debug)]
 pub(crate) struct RunOptions {
     pub(crate) plan: Plan,
     pub(crate) name: String,
     pub(crate) seed: u64,
-    pub(crate) lasts: Duration,
+    pub(crate) duration: Duration,
     pub(crate) out: PathBuf,
-    /// Leave the nodes' disks and logs where they are.
+    /// Keep the nodes' disks and logs after the run.
     pub(crate) keep: bool,
-    /// A fault that can not strike here fails the run.
+    /// Fail the run if a fault of the plan is unsupported.
     pub(crate) strict: bool,
-    /// The server to run, and how the command line named it.
+    /// The resolved path of the server, and the value of `--holdfastd`.
     pub(crate) binary: PathBuf,
-    pub(crate) named_binary: Option<PathBuf>,
+    pub(crate) binary_argument: Option<PathBuf>,
     pub(crate) environment: String,
-    /// Somebody else's cluster, by its settings.
+    /// The client configuration of an existing cluster to test.
     pub(crate) attach: Option<PathBuf>,
     pub(crate) hooks: Hooks,
 }
 
 #[cfg(test)]
 impl RunOptions {
-    /// Nothing but a plan, by seed 7.
+    /// The default options for a plan, with seed 7.
     pub(crate) fn of_plan(name: &str, plan: Plan) -> RunOptions {
         RunOptions {
-            lasts: plan.lasts.0,
+            duration: plan.duration.0,
             plan,
             name: name.to_owned(),
             seed: 7,
@@ -41,8 +39,8 @@ impl RunOptions {
             keep: false,
             strict: false,
             binary: PathBuf::new(),
-            named_binary: None,
-            environment: ENVIRONMENT.to_owned(),
+            binary_argument: None,
+            environment: DEFAULT_ENVIRONMENT.to_owned(),
             attach: None,
             hooks: Hooks::default(),
         }

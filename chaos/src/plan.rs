@@ -1,4 +1,4 @@
-//! A plan: how long, how much work, which faults. Plans are TOML; those that come with the program are in `plans/`.
+//! A plan is a TOML file that sets a run's duration, workload and faults. The built-in plans are in `plans/`.
 
 use std::{path::Path, time::Duration};
 
@@ -6,7 +6,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::{cluster::capabilities::Requirement, error::RunError, fault_kind::FaultKind};
 
-/// Plans that come with the program, by name.
+/// The name and the text of each built-in plan.
 pub(crate) const BUILT_IN: &[(&str, &str)] = &[
     ("smoke", include_str!("../plans/smoke.toml")),
     ("everything", include_str!("../plans/everything.toml")),
@@ -18,52 +18,49 @@ pub(crate) const BUILT_IN: &[(&str, &str)] = &[
     ("staging", include_str!("../plans/staging.toml")),
 ];
 
-/// What to do to a cluster, and for how long.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Plan {
-    /// What it is for, in a sentence.
+    /// A one-line description.
     pub(crate) about: String,
-    /// How long faults strike, unless the command line says otherwise.
+    /// How long faults are injected, unless `--for` is given.
     #[serde(rename = "for")]
-    pub(crate) lasts: Span,
+    pub(crate) duration: PlanDuration,
     /// Nodes at the start.
-    #[serde(default = "three")]
+    #[serde(default = "default_nodes")]
     pub(crate) nodes: u64,
     /// Standby members at the start, besides `nodes`.
     #[serde(default)]
     pub(crate) standbys: u64,
-    /// How many faults may be under way at once.
-    #[serde(default = "one")]
-    pub(crate) hands: usize,
-    /// Quiet after each fault, so that the cluster finds itself again.
-    pub(crate) rest: Span,
-    /// A run of the plan's time with fewer calls answered proves nothing, and fails; a longer one must have more. What else it must
-    /// have follows from it: see `floors`.
+    /// How many faults may be active at once.
+    #[serde(rename = "hands", default = "default_concurrency")]
+    pub(crate) concurrency: usize,
+    /// The average pause after each fault, in which the cluster can recover.
+    pub(crate) rest: PlanDuration,
+    /// The minimum number of answered requests in a run of the plan's duration. A run with fewer proves nothing, and fails.
+    /// `minimum_work` scales this number and derives the other minimums from it.
     pub(crate) operations_min: u64,
-    /// What clients do meanwhile.
     pub(crate) workload: WorkloadPlan,
-    /// What strikes.
     pub(crate) fault: Vec<FaultPlan>,
     /// Settings of the nodes, such as `replication.snapshot_entries=2000`.
     #[serde(default)]
     pub(crate) settings: Vec<String>,
 }
 
-/// What clients do.
+/// The client load during a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct WorkloadPlan {
-    /// Clients, each of which asks one thing at a time.
+    /// The number of clients. Each sends one request at a time.
     pub(crate) clients: u32,
     /// Secrets in use at a time.
     pub(crate) keys: u32,
-    /// After so long other secrets are used: each has a history that can be judged.
-    pub(crate) keys_for: Span,
-    /// Calls in a second, of all clients together, at most.
+    /// How long a set of secrets is used before the next one, which keeps each secret's history short enough to check.
+    pub(crate) keys_for: PlanDuration,
+    /// The maximum number of requests per second, over all clients.
     pub(crate) rate: u32,
-    /// How long a call may take.
-    pub(crate) timeout: Span,
+    /// The timeout of each request.
+    pub(crate) timeout: PlanDuration,
     /// The largest value, in bytes.
     pub(crate) value_bytes_max: usize,
     /// Also use break-glass, pipelines, a sync to a store and checkpoints.
@@ -75,29 +72,29 @@ pub(crate) struct WorkloadPlan {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct FaultPlan {
-    /// What strikes.
     pub(crate) kind: FaultKind,
-    /// How long each time.
-    pub(crate) lasts: Span,
-    /// How often it must really have struck, or the run fails.
-    #[serde(default = "once")]
+    /// How long the fault stays active each time.
+    #[serde(rename = "lasts")]
+    pub(crate) duration: PlanDuration,
+    /// The run fails unless the fault was injected at least this many times.
+    #[serde(default = "default_times_min")]
     pub(crate) times_min: u32,
 }
 
-fn three() -> u64 {
+fn default_nodes() -> u64 {
     3
 }
 
-fn one() -> usize {
+fn default_concurrency() -> usize {
     1
 }
 
-fn once() -> u32 {
+fn default_times_min() -> u32 {
     1
 }
 
 impl Plan {
-    /// A plan that comes with the program, or one in a file.
+    /// Loads the built-in plan of this name, or else the file.
     pub(crate) fn find(name: &str) -> Result<Plan, RunError> {
         if let Some((_, text)) = BUILT_IN.iter().find(|(known, _)| *known == name) {
             return Plan::parse(name, text);
@@ -105,64 +102,64 @@ impl Plan {
         let path = Path::new(name);
         if !path.exists() {
             let known: Vec<&str> = BUILT_IN.iter().map(|(name, _)| *name).collect();
-            let why = format!("neither a file nor one of {}", known.join(", "));
-            return Err(RunError::invalid(format!("plan {name}"), why));
+            let reason = format!("neither a file nor one of {}", known.join(", "));
+            return Err(RunError::invalid(format!("plan {name}"), reason));
         }
         Plan::parse(name, &std::fs::read_to_string(path).map_err(RunError::io("read", path))?)
     }
 
-    /// A plan as text.
+    /// Parses and validates a plan. `name` is used in errors.
     pub(crate) fn parse(name: &str, text: &str) -> Result<Plan, RunError> {
-        let wrong = |why: String| RunError::invalid(format!("plan {name}"), why);
-        let plan: Plan = toml::from_str(text).map_err(|error| wrong(error.to_string().trim().to_owned()))?;
+        let invalid = |reason: String| RunError::invalid(format!("plan {name}"), reason);
+        let plan: Plan = toml::from_str(text).map_err(|error| invalid(error.to_string().trim().to_owned()))?;
         let workload = &plan.workload;
-        if plan.nodes == 0 || plan.nodes > 9 || plan.hands == 0 || plan.hands > 4 {
-            return Err(wrong("use 1 to 9 nodes and 1 to 4 hands".into()));
+        if plan.nodes == 0 || plan.nodes > 9 || plan.concurrency == 0 || plan.concurrency > 4 {
+            return Err(invalid("use 1 to 9 nodes, and 1 to 4 concurrent faults (`hands`)".into()));
         }
         if workload.clients == 0 || workload.keys == 0 || workload.rate == 0 || workload.clients > 256 {
-            return Err(wrong("use 1 to 256 clients, and at least one key and one call a second".into()));
+            return Err(invalid("use 1 to 256 clients, at least one key, and a rate of at least 1".into()));
         }
         if plan.fault.is_empty() {
-            return Err(wrong("name at least one fault".into()));
+            return Err(invalid("name at least one fault".into()));
         }
-        let has = |is_so: fn(FaultKind) -> bool| plan.fault.iter().any(|fault| is_so(fault.kind));
-        if plan.standbys > 9 || (has(FaultKind::is_regional) && (plan.standbys == 0 || plan.hands > 1)) {
-            return Err(wrong("use at most 9 standbys; faults of a region need at least one, and one hand".into()));
+        let has = |predicate: fn(FaultKind) -> bool| plan.fault.iter().any(|fault| predicate(fault.kind));
+        if plan.standbys > 9 || (has(FaultKind::needs_standbys) && (plan.standbys == 0 || plan.concurrency > 1)) {
+            return Err(invalid("use at most 9 standbys; region faults need at least one standby, and `hands = 1`".into()));
         }
         // The checks of `areas` allow no lost change, and a replacement cannot take over an address in another network namespace.
         if has(|kind| kind == FaultKind::RegionLoss)
-            && (workload.areas || has(|kind| kind.needs().contains(&Requirement::Network)))
+            && (workload.areas || has(|kind| kind.requirements().contains(&Requirement::Network)))
         {
-            return Err(wrong("region-loss cannot be combined with `areas` or with network faults".into()));
+            return Err(invalid("region-loss cannot be combined with `areas` or with network faults".into()));
         }
         Ok(plan)
     }
 }
 
-/// A time as people write it: `90s`, `5m`, `250ms`, `1h`.
+/// A duration with a unit: `250ms`, `90s`, `5m` or `1h`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Span(pub(crate) Duration);
+pub(crate) struct PlanDuration(pub(crate) Duration);
 
-impl std::str::FromStr for Span {
+impl std::str::FromStr for PlanDuration {
     type Err = String;
 
-    fn from_str(text: &str) -> Result<Span, String> {
-        let wrong = || format!("{text:?} is no time: use a whole number and ms, s, m or h, such as 90s");
-        let digits = text.find(|letter: char| !letter.is_ascii_digit()).ok_or_else(wrong)?;
+    fn from_str(text: &str) -> Result<PlanDuration, String> {
+        let invalid = || format!("{text:?} is not a duration: use a whole number and ms, s, m or h, such as 90s");
+        let digits = text.find(|character: char| !character.is_ascii_digit()).ok_or_else(invalid)?;
         let (count, unit) = text.split_at(digits);
-        let count: u64 = count.parse().map_err(|_| wrong())?;
-        let each_ms = match unit {
+        let count: u64 = count.parse().map_err(|_| invalid())?;
+        let unit_ms = match unit {
             "ms" => 1,
             "s" => 1_000,
             "m" => 60_000,
             "h" => 3_600_000,
-            _ => return Err(wrong()),
+            _ => return Err(invalid()),
         };
-        count.checked_mul(each_ms).map(|ms| Span(Duration::from_millis(ms))).ok_or_else(wrong)
+        count.checked_mul(unit_ms).map(|ms| PlanDuration(Duration::from_millis(ms))).ok_or_else(invalid)
     }
 }
 
-impl std::fmt::Display for Span {
+impl std::fmt::Display for PlanDuration {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let ms = self.0.as_millis();
         match ms {
@@ -175,14 +172,14 @@ impl std::fmt::Display for Span {
     }
 }
 
-impl Serialize for Span {
+impl Serialize for PlanDuration {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(self)
     }
 }
 
-impl<'de> Deserialize<'de> for Span {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Span, D::Error> {
+impl<'de> Deserialize<'de> for PlanDuration {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<PlanDuration, D::Error> {
         String::deserialize(deserializer)?.parse().map_err(serde::de::Error::custom)
     }
 }
@@ -192,7 +189,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_plan_that_comes_with_the_program_can_be_used() {
+    fn every_built_in_plan_is_valid() {
         for (name, text) in BUILT_IN {
             let plan = Plan::parse(name, text).unwrap();
             assert!(!plan.about.is_empty());
@@ -200,15 +197,15 @@ mod tests {
     }
 
     #[test]
-    fn the_plan_with_everything_has_every_fault_of_one_region() {
+    fn the_everything_and_regions_plans_cover_every_fault() {
         for kind in FaultKind::ALL {
-            let plan = Plan::find(if kind.is_regional() { "regions" } else { "everything" }).unwrap();
+            let plan = Plan::find(if kind.needs_standbys() { "regions" } else { "everything" }).unwrap();
             assert!(plan.fault.iter().any(|fault| fault.kind == *kind), "{kind:?} is missing");
         }
     }
 
     #[test]
-    fn what_is_wrong_with_a_plan_is_said() {
+    fn an_invalid_plan_is_rejected_with_the_reason() {
         let (_, smoke) = BUILT_IN[0];
         let error = |text: &str| Plan::parse("p", text).unwrap_err().to_string();
         assert!(error(&smoke.replace("about", "abuot")).contains("abuot"));
@@ -218,12 +215,12 @@ mod tests {
     }
 
     #[test]
-    fn a_time_is_read_and_shown_as_people_write_it() {
+    fn a_duration_is_parsed_and_displayed_with_its_unit() {
         for text in ["250ms", "90s", "5m", "1h"] {
-            assert_eq!(text.parse::<Span>().unwrap().to_string(), text);
+            assert_eq!(text.parse::<PlanDuration>().unwrap().to_string(), text);
         }
         for bad in ["", "5", "s", "5 s", "-5s", "99999999999999999999s"] {
-            assert!(bad.parse::<Span>().is_err(), "{bad}");
+            assert!(bad.parse::<PlanDuration>().is_err(), "{bad}");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Where clients say what they were told: in memory for the judge, and line by line in a file for whoever wants to judge again.
+//! Records the clients' history: in memory for the checkers, and in a file for `holdfast-chaos check`.
 
 use std::{
     fs::File,
@@ -16,7 +16,7 @@ use tokio::{sync::mpsc, task::JoinHandle};
 
 use crate::error::RunError;
 
-/// Takes operations as they end. Cloning is cheap.
+/// Records operations as they complete. Cloning is cheap.
 #[derive(Clone, Debug)]
 pub(crate) struct Recorder {
     began: Instant,
@@ -29,52 +29,52 @@ struct Shared {
     power_is_failing: AtomicBool,
     power_cuts: AtomicU64,
     answered: AtomicU64,
-    /// Answers that count as unknown, because the power was failing.
-    doubted: AtomicU64,
+    /// Responses that were recorded as unknown, because all nodes were losing power.
+    uncertain_responses: AtomicU64,
 }
 
-/// The power of all nodes fails for as long as this lives, whichever way the fault ends.
+/// Marks a power failure of all nodes until it is dropped, which also happens if the fault returns an error.
 #[derive(Debug)]
-pub(crate) struct PowerFails(Arc<Shared>);
+pub(crate) struct PowerFailureGuard(Arc<Shared>);
 
-impl Drop for PowerFails {
+impl Drop for PowerFailureGuard {
     fn drop(&mut self) {
         self.0.power_is_failing.store(false, Ordering::SeqCst);
     }
 }
 
-/// Keeps what the recorder takes, until nobody can say anything any more.
+/// The background task that stores operations until every `Recorder` has been dropped.
 #[derive(Debug)]
-pub(crate) struct Kept {
+pub(crate) struct HistoryWriter {
     task: JoinHandle<Result<Vec<Operation>, RunError>>,
 }
 
-/// A recorder that writes to `path`, and its other end.
-pub(crate) fn start(path: &Path) -> Result<(Recorder, Kept), RunError> {
-    let file = File::create(path).map_err(RunError::io("make", path))?;
+/// Starts recording to `path`.
+pub(crate) fn start(path: &Path) -> Result<(Recorder, HistoryWriter), RunError> {
+    let file = File::create(path).map_err(RunError::io("create", path))?;
     let (sender, operations) = mpsc::unbounded_channel();
-    let task = tokio::spawn(keep(operations, BufWriter::new(file), path.to_owned()));
+    let task = tokio::spawn(write_history(operations, BufWriter::new(file), path.to_owned()));
     let recorder = Recorder { began: Instant::now(), sender, shared: Arc::default() };
-    Ok((recorder, Kept { task }))
+    Ok((recorder, HistoryWriter { task }))
 }
 
-async fn keep(
+async fn write_history(
     mut operations: mpsc::UnboundedReceiver<Operation>,
     mut file: BufWriter<File>,
     path: PathBuf,
 ) -> Result<Vec<Operation>, RunError> {
-    let mut kept = Vec::new();
+    let mut history = Vec::new();
     while let Some(operation) = operations.recv().await {
         writeln!(file, "{}", to_json_line(&operation)).map_err(RunError::io("write", &path))?;
-        kept.push(operation);
+        history.push(operation);
     }
     file.flush().map_err(RunError::io("write", &path))?;
-    Ok(kept)
+    Ok(history)
 }
 
-impl Kept {
+impl HistoryWriter {
     /// All operations, once every recorder has been dropped.
-    pub(crate) async fn all(self) -> Result<Vec<Operation>, RunError> {
+    pub(crate) async fn finish(self) -> Result<Vec<Operation>, RunError> {
         self.task.await.map_err(|error| RunError::invalid("the history", error))?
     }
 }
@@ -90,17 +90,17 @@ impl Recorder {
         self.now_ns() / 1_000_000
     }
 
-    /// Takes an operation that has just ended.
+    /// Records an operation that has just completed.
     pub(crate) fn record(&self, mut operation: Operation) {
         if self.shared.power_is_failing.load(Ordering::SeqCst) && operation.is_answered() {
             operation.outcome = Outcome::Unknown;
             operation.message = "answered while the power was failing".to_owned();
-            self.shared.doubted.fetch_add(1, Ordering::Relaxed);
+            self.shared.uncertain_responses.fetch_add(1, Ordering::Relaxed);
         }
         if operation.is_answered() {
             self.shared.answered.fetch_add(1, Ordering::Relaxed);
         }
-        // Nobody keeps it any more only when the run has been given up.
+        // The receiver is gone only if the run was cancelled.
         let _ = self.sender.send(operation);
     }
 
@@ -109,17 +109,17 @@ impl Recorder {
         self.shared.answered.load(Ordering::Relaxed)
     }
 
-    /// Answers so far that count as unknown, because the power was failing.
-    pub(crate) fn doubted(&self) -> u64 {
-        self.shared.doubted.load(Ordering::Relaxed)
+    /// The number of responses that were recorded as unknown, because all nodes were losing power.
+    pub(crate) fn uncertain_responses(&self) -> u64 {
+        self.shared.uncertain_responses.load(Ordering::Relaxed)
     }
 
-    /// While all disks die at once, a sync under way may still report success: what is answered until this is dropped counts as
-    /// unknown.
-    pub(crate) fn power_fails(&self) -> PowerFails {
+    /// While all disks fail at once, a sync in flight may still report success. Responses are therefore recorded as unknown until
+    /// the guard is dropped.
+    pub(crate) fn begin_power_failure(&self) -> PowerFailureGuard {
         self.shared.power_is_failing.store(true, Ordering::SeqCst);
         self.shared.power_cuts.fetch_add(1, Ordering::SeqCst);
-        PowerFails(self.shared.clone())
+        PowerFailureGuard(self.shared.clone())
     }
 
     /// Changes with each power cut of all nodes, and is `None` during one.
@@ -148,21 +148,21 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn answers_count_again_once_the_fault_is_over_even_where_it_broke_off() {
+    async fn responses_are_trusted_again_after_a_power_cut_even_if_the_fault_failed() {
         let directory = tempfile::tempdir().unwrap();
-        let (recorder, kept) = start(&directory.path().join("history.jsonl")).unwrap();
-        let broken_off = || -> Result<(), RunError> {
-            let _dark = recorder.power_fails();
+        let (recorder, history) = start(&directory.path().join("history.jsonl")).unwrap();
+        let failing_fault = || -> Result<(), RunError> {
+            let _power_failure = recorder.begin_power_failure();
             assert_eq!(recorder.power_epoch(), None);
             recorder.record(found());
             Err(RunError::invalid("a disk", "it does not unmount"))
         };
-        broken_off().unwrap_err();
+        failing_fault().unwrap_err();
         assert_eq!(recorder.power_epoch(), Some(1));
         recorder.record(found());
-        assert_eq!((recorder.answered(), recorder.doubted()), (1, 1));
+        assert_eq!((recorder.answered(), recorder.uncertain_responses()), (1, 1));
         drop(recorder);
-        let outcomes: Vec<Outcome> = kept.all().await.unwrap().into_iter().map(|operation| operation.outcome).collect();
+        let outcomes: Vec<Outcome> = history.finish().await.unwrap().into_iter().map(|operation| operation.outcome).collect();
         assert_eq!(outcomes, [Outcome::Unknown, found().outcome]);
     }
 }

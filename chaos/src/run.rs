@@ -1,4 +1,4 @@
-//! One run: set the stage, let clients work, strike, heal, judge, report.
+//! One run: start the cluster and the workload, inject faults, heal, check, and report.
 
 use std::{
     path::{Path, PathBuf},
@@ -12,11 +12,11 @@ use proto_client::Client;
 
 use crate::{
     areas::Areas,
-    checks::{self, Seen},
+    checks::{self, CheckInput},
     cluster::{
         LocalCluster,
         capabilities::{Capabilities, Requirement, cli_path},
-        cpu::Window,
+        cpu::CpuWindow,
     },
     error::RunError,
     fault_kind::Skipped,
@@ -25,59 +25,59 @@ use crate::{
     nemesis::{self, Assertion, Cleanup, FaultContext, FaultEvent, Members},
     observations::{FinalState, Observations},
     options::RunOptions,
-    plan::{FaultPlan, Plan, Span},
+    plan::{FaultPlan, Plan, PlanDuration},
     profile, progress,
     recorder::{self, Recorder},
     report::{self, Report},
     shell,
     supervisor::Supervisor,
-    workload::{Keys, Workload},
+    workload::{KeySpace, Workload},
 };
 
 const HISTORY: &str = "history.jsonl";
-/// Clients work so long before the first fault, …
+/// How long the workload runs before the first fault.
 const WARM_UP: Duration = Duration::from_secs(2);
-/// … and after the last.
+/// How long the workload runs after the last fault.
 const COOL_DOWN: Duration = Duration::from_secs(3);
 
-/// What is to be undone on every way out, as far as the run came.
+/// What must be undone on every exit path, however far the run got.
 #[derive(Default)]
-struct Undo {
-    /// Our own cluster.
-    stage: Option<Arc<LocalCluster>>,
-    /// What faults owe a cluster that is not ours.
+struct Teardown {
+    /// The cluster that this run started.
+    cluster: Option<Arc<LocalCluster>>,
+    /// Undoes faults in an attached cluster.
     cleanup: Option<Arc<Cleanup>>,
 }
 
-/// Runs a plan; the report, which is also in the order's directory. Nothing of ours is left in the system, and nothing of somebody
-/// else's is left stopped or sealed, whatever happened; what cannot be undone is told.
+/// Runs a plan, and writes the report to the output directory. Whatever happens, a local cluster is torn down and the faults in
+/// an attached cluster are undone. Anything that cannot be undone is printed.
 pub(crate) async fn run(options: &RunOptions, stopped: impl Future<Output = ()>) -> Result<Report, RunError> {
-    std::fs::create_dir_all(&options.out).map_err(RunError::io("make", &options.out))?;
-    let mut undo = Undo::default();
+    std::fs::create_dir_all(&options.out).map_err(RunError::io("create", &options.out))?;
+    let mut teardown = Teardown::default();
     let outcome = tokio::select! {
-        outcome = on_stage(options, &mut undo) => outcome,
+        outcome = run_and_report(options, &mut teardown) => outcome,
         () = stopped => Err(RunError::Interrupted),
     };
-    let mut left = Vec::new();
-    // A cluster of our own goes as it is.
-    if let (Some(cleanup), None) = (undo.cleanup, &undo.stage) {
-        left.extend(let_go(cleanup).await.settle().await);
+    let mut failures = Vec::new();
+    // A local cluster is about to be torn down, so its faults need not be undone.
+    if let (Some(cleanup), None) = (teardown.cleanup, &teardown.cluster) {
+        failures.extend(wait_for_sole_ownership(cleanup).await.run().await);
     }
-    if let Some(stage) = undo.stage {
-        let keep = options.keep || keeps(&outcome);
+    if let Some(cluster) = teardown.cluster {
+        let keep = options.keep || should_keep_files(&outcome);
         if keep {
-            progress(&format!("the disks and logs of the nodes stay in {}", stage.directory().display()));
+            progress(&format!("the disks and logs of the nodes stay in {}", cluster.directory().display()));
         }
-        left.extend(let_go(stage).await.tear_down(keep).await);
+        failures.extend(wait_for_sole_ownership(cluster).await.tear_down(keep).await);
     }
-    for left in left {
-        progress(&format!("left behind: {left}"));
+    for failures in failures {
+        progress(&format!("left behind: {failures}"));
     }
     outcome
 }
 
-/// Whether disks and logs are worth a look: after everything but a pass, and a run that somebody gave up.
-fn keeps(outcome: &Result<Report, RunError>) -> bool {
+/// Disks and logs are kept for debugging, unless the run passed or was interrupted.
+fn should_keep_files(outcome: &Result<Report, RunError>) -> bool {
     match outcome {
         Ok(report) => !report.passed,
         Err(RunError::Interrupted) => false,
@@ -85,126 +85,127 @@ fn keeps(outcome: &Result<Report, RunError>) -> bool {
     }
 }
 
-/// Waits until tasks that were given up have let go of it, one after the other.
-async fn let_go<T>(mut shared: Arc<T>) -> T {
+/// Waits until cancelled tasks have dropped their references.
+async fn wait_for_sole_ownership<T>(mut shared: Arc<T>) -> T {
     loop {
         match Arc::try_unwrap(shared) {
-            Ok(alone) => return alone,
-            Err(still) => shared = still,
+            Ok(value) => return value,
+            Err(still_shared) => shared = still_shared,
         }
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
-async fn on_stage(options: &RunOptions, undo: &mut Undo) -> Result<Report, RunError> {
+async fn run_and_report(options: &RunOptions, teardown: &mut Teardown) -> Result<Report, RunError> {
     let capabilities = match &options.attach {
-        Some(_) => Capabilities::of_a_running_cluster(options.hooks.stop.is_some() && options.hooks.start.is_some()),
+        Some(_) => Capabilities::of_attached_cluster(options.hooks.stop.is_some() && options.hooks.start.is_some()),
         None => Capabilities::of_this_machine().with_server(&options.binary).await,
     };
-    let (faults, skipped) = choose(&options.plan, &capabilities);
-    for Skipped { kind, why } in &skipped {
-        progress(&format!("skipping {}: {why}", kind.name()));
+    let (faults, skipped) = partition_faults(&options.plan, &capabilities);
+    for Skipped { kind, reason } in &skipped {
+        progress(&format!("skipping {}: {reason}", kind.name()));
     }
     if faults.is_empty() {
-        return Err(RunError::invalid(format!("plan {}", options.name), "none of its faults can strike here"));
+        return Err(RunError::invalid(format!("plan {}", options.name), "none of its faults is supported here"));
     }
     let client = match &options.attach {
         Some(path) => Client::connect(profile::read(path)?).await.map_err(RunError::cluster("connect to the cluster"))?,
         None => {
-            let stage = start_stage(options, &capabilities, &mut undo.stage).await?;
-            stage.client(None).await?
+            let cluster = start_cluster(options, &capabilities, &mut teardown.cluster).await?;
+            cluster.client(None).await?
         }
     };
     let cleanup = Arc::new(Cleanup::new(&client, &options.environment, &options.hooks));
-    undo.cleanup = Some(cleanup.clone());
-    let observations = play(options, &faults, client, undo.stage.clone(), cleanup).await?;
-    let verdicts = judge(options, &faults, &skipped, &observations);
-    let report = report::of_run(options, &faults, skipped, &observations, verdicts);
+    teardown.cleanup = Some(cleanup.clone());
+    let observations = execute(options, &faults, client, teardown.cluster.clone(), cleanup).await?;
+    let results = run_checks(options, &faults, &skipped, &observations);
+    let report = report::of_run(options, &faults, skipped, &observations, results);
     report::write(&options.out, &report, &observations.operations)?;
     Ok(report)
 }
 
-/// The faults that can strike here, and those that cannot.
-fn choose(plan: &Plan, capabilities: &Capabilities) -> (Vec<FaultPlan>, Vec<Skipped>) {
+/// Splits the plan's faults into the supported and the skipped ones.
+fn partition_faults(plan: &Plan, capabilities: &Capabilities) -> (Vec<FaultPlan>, Vec<Skipped>) {
     let mut faults = Vec::new();
     let mut skipped = Vec::new();
     for fault in &plan.fault {
-        match fault.kind.lack(capabilities) {
+        match fault.kind.unmet_reason(capabilities) {
             None => faults.push(fault.clone()),
-            Some(why) => skipped.push(Skipped { kind: fault.kind, why }),
+            Some(reason) => skipped.push(Skipped { kind: fault.kind, reason }),
         }
     }
     (faults, skipped)
 }
 
-async fn start_stage(
+async fn start_cluster(
     options: &RunOptions,
     capabilities: &Capabilities,
-    set: &mut Option<Arc<LocalCluster>>,
+    teardown_slot: &mut Option<Arc<LocalCluster>>,
 ) -> Result<Arc<LocalCluster>, RunError> {
     let directory = options.out.join("cluster");
-    std::fs::create_dir(&directory).map_err(RunError::io("make (is there a run in this directory already?)", &directory))?;
+    std::fs::create_dir(&directory).map_err(RunError::io("create (is there a run in this directory already?)", &directory))?;
     let directory = directory.canonicalize().map_err(RunError::io("find", &directory))?;
-    // A disk that nothing of the plan touches is a plain directory.
-    let touches = |need: Requirement| options.plan.fault.iter().any(|fault| fault.kind.needs().contains(&need));
+    // Set up only what the plan's faults need. For example, without disk faults the nodes use plain directories.
+    let is_needed =
+        |requirement: Requirement| options.plan.fault.iter().any(|fault| fault.kind.requirements().contains(&requirement));
     let mut capabilities = capabilities.clone();
-    for need in [Requirement::Network, Requirement::Disks, Requirement::Throttle] {
-        if !touches(need) {
-            capabilities = capabilities.without(need, "the plan has no fault that needs it");
+    for requirement in [Requirement::Network, Requirement::Disks, Requirement::Throttle] {
+        if !is_needed(requirement) {
+            capabilities = capabilities.without(requirement, "the plan has no fault that needs it");
         }
     }
     progress(&format!("starting {} nodes in {}", options.plan.nodes, directory.display()));
     let plan = &options.plan;
-    let stage = Arc::new(LocalCluster::empty(&directory, &options.binary, &capabilities, &plan.settings));
-    // From here on it is taken down, however far it came.
-    *set = Some(stage.clone());
-    stage.set_up(plan.nodes, options.seed).await?;
-    stage.wait_until_ready().await?;
+    let cluster = Arc::new(LocalCluster::new(&directory, &options.binary, &capabilities, &plan.settings));
+    // From here on the cluster is torn down, even if its setup fails.
+    *teardown_slot = Some(cluster.clone());
+    cluster.set_up(plan.nodes, options.seed).await?;
+    cluster.wait_until_ready().await?;
     for id in plan.nodes + 1..=plan.nodes + plan.standbys {
-        nemesis::add_standby(&stage, id, None).await?;
+        nemesis::add_standby(&cluster, id, None).await?;
     }
-    Ok(stage)
+    Ok(cluster)
 }
 
-async fn play(
+async fn execute(
     options: &RunOptions,
     faults: &[FaultPlan],
     client: Client,
-    stage: Option<Arc<LocalCluster>>,
+    cluster: Option<Arc<LocalCluster>>,
     cleanup: Arc<Cleanup>,
 ) -> Result<Observations, RunError> {
     let began = jiff::Timestamp::now();
-    let (recorder, kept) = recorder::start(&options.out.join(HISTORY))?;
-    let keys = Keys::new(&options.environment, &format!("{}-{}", options.seed, began.as_second()), &options.plan.workload);
-    // Where the journal of somebody else's cluster stands before we add to it.
+    let (recorder, history) = recorder::start(&options.out.join(HISTORY))?;
+    let keys = KeySpace::new(&options.environment, &format!("{}-{}", options.seed, began.as_second()), &options.plan.workload);
+    // In an attached cluster, only the audit records from this point on belong to the run.
     let from_seq = match options.attach {
-        Some(_) => client.audit().head(Default::default()).await.map_err(RunError::call("ask for the journal's head"))?.seq,
+        Some(_) => client.audit().head(Default::default()).await.map_err(RunError::call("get the journal's head"))?.seq,
         None => 1,
     };
-    let areas = start_areas(options, stage.as_deref(), &client, &recorder).await?;
-    let window = match &stage {
-        Some(stage) => Some(Window::open(stage.cpu().await)),
+    let areas = start_areas(options, cluster.as_deref(), &client, &recorder).await?;
+    let window = match &cluster {
+        Some(cluster) => Some(CpuWindow::open(cluster.cpu().await)),
         None => None,
     };
     let workload = Workload::start(&client, &options.plan.workload, &keys, &recorder, options.seed);
-    let watch = stage.clone().map(|stage| Supervisor::start(stage, recorder.clone()));
+    let supervisor = cluster.clone().map(|cluster| Supervisor::start(cluster, recorder.clone()));
     tokio::time::sleep(WARM_UP).await;
-    let context = Arc::new(context(options, &client, &keys, &recorder, stage.as_ref(), &cleanup));
-    progress(&format!("striking for {}", Span(options.lasts)));
-    let strikes = strike(options, faults, &context).await;
+    let context = Arc::new(context(options, &client, &keys, &recorder, cluster.as_ref(), &cleanup));
+    progress(&format!("injecting faults for {}", PlanDuration(options.duration)));
+    let fault_events = inject_faults(options, faults, &context).await;
     progress("healing");
-    let healed = match &stage {
-        Some(stage) => stage.heal().await,
+    let healed = match &cluster {
+        Some(cluster) => cluster.heal().await,
         None => Ok(()),
     };
-    // What is still cleanup after this is told when the run ends.
-    let _ = cleanup.settle().await;
+    // Failures are retried and reported when the run ends.
+    let _ = cleanup.run().await;
     let healed_at_ms = recorder.now_ms();
-    let alive = final_state::liveness(&client, &keys, &recorder).await;
+    let recovery = final_state::wait_for_recovery(&client, &keys, &recorder).await;
     tokio::time::sleep(COOL_DOWN).await;
     workload.stop().await;
-    let busy = match (&stage, window) {
-        (Some(stage), Some(window)) => Some(window.close(stage.cpu().await)),
+    let cpu_usage = match (&cluster, window) {
+        (Some(cluster), Some(window)) => Some(window.close(cluster.cpu().await)),
         _ => None,
     };
     let mut assertions = context.assertions();
@@ -214,32 +215,32 @@ async fn play(
         assertions.extend(areas.finish().await);
     }
     drop(context);
-    progress("reading everything back");
-    let end = match healed {
-        Ok(()) => read_back(&client, &keys, &recorder, stage.as_ref(), from_seq).await,
+    progress("reading the final state");
+    let final_state = match healed {
+        Ok(()) => read_final_state(&client, &keys, &recorder, cluster.as_ref(), from_seq).await,
         Err(error) => Err(error),
     };
-    let doubted = recorder.doubted();
+    let uncertain_responses = recorder.uncertain_responses();
     drop(recorder);
-    let deaths = deaths(watch, stage.as_deref()).await?;
-    let operations = excuse_losses(options, &forks, kept.all().await?, &mut assertions)?;
+    let unexpected_exits = unexpected_exits(supervisor, cluster.as_deref()).await?;
+    let operations = mark_lost_responses(options, &forks, history.finish().await?, &mut assertions)?;
     Ok(Observations {
         began,
         took_ms: u64::try_from(began.duration_until(jiff::Timestamp::now()).as_millis()).unwrap_or(0),
         operations,
-        strikes,
-        deaths,
+        fault_events,
+        unexpected_exits,
         assertions,
-        doubted,
-        busy,
+        uncertain_responses,
+        cpu_usage,
         healed_at_ms,
-        alive_after_ms: alive.ok().map(|after| u64::try_from(after.as_millis()).unwrap_or(u64::MAX)),
-        end: end.map_err(|error| error.to_string()),
+        recovered_after_ms: recovery.ok().map(|after| u64::try_from(after.as_millis()).unwrap_or(u64::MAX)),
+        final_state: final_state.map_err(|error| error.to_string()),
     })
 }
 
-/// Marks what promotions lost, also in the file that `check` reads.
-fn excuse_losses(
+/// Marks the responses that promotions lost as unknown, and rewrites the history file for `holdfast-chaos check`.
+fn mark_lost_responses(
     options: &RunOptions,
     forks: &[fork::Fork],
     mut operations: Vec<Operation>,
@@ -247,7 +248,10 @@ fn excuse_losses(
 ) -> Result<Vec<Operation>, RunError> {
     if !forks.is_empty() {
         assertions.extend(
-            forks.iter().map(|one| Assertion { invariant: fork::INVARIANT, violation: one.excuse(&mut operations).err() }),
+            forks.iter().map(|item| Assertion {
+                invariant: fork::INVARIANT,
+                violation: item.mark_lost_as_unknown(&mut operations).err(),
+            }),
         );
         let path = options.out.join(HISTORY);
         let lines = operations.iter().map(|operation| to_json_line(operation) + "\n");
@@ -258,13 +262,13 @@ fn excuse_losses(
 
 async fn start_areas(
     options: &RunOptions,
-    stage: Option<&LocalCluster>,
+    cluster: Option<&LocalCluster>,
     client: &Client,
     recorder: &Recorder,
 ) -> Result<Option<Areas>, RunError> {
-    match (options.plan.workload.areas, stage) {
+    match (options.plan.workload.areas, cluster) {
         (false, _) => Ok(None),
-        (true, Some(stage)) => Areas::start(stage, client, &options.environment, recorder).await.map(Some),
+        (true, Some(cluster)) => Areas::start(cluster, client, &options.environment, recorder).await.map(Some),
         (true, None) => {
             progress("skipping the workloads of `areas`: they would leave users, a pipeline and a store in a running cluster");
             Ok(None)
@@ -272,143 +276,151 @@ async fn start_areas(
     }
 }
 
-/// What faults have at hand.
 fn context(
     options: &RunOptions,
     client: &Client,
-    keys: &Keys,
+    keys: &KeySpace,
     recorder: &Recorder,
-    stage: Option<&Arc<LocalCluster>>,
+    cluster: Option<&Arc<LocalCluster>>,
     cleanup: &Arc<Cleanup>,
 ) -> FaultContext {
     FaultContext {
-        stage: stage.cloned(),
+        cluster: cluster.cloned(),
         client: client.clone(),
         recorder: recorder.clone(),
         secrets: keys.clone(),
         cleanup: cleanup.clone(),
-        network: Default::default(),
+        network_lock: Default::default(),
         members: Members { next_id: options.plan.nodes + options.plan.standbys + 1, extra: Vec::new() }.into(),
-        keys: Default::default(),
+        environment_lock: Default::default(),
         assertions: Default::default(),
         forks: Default::default(),
     }
 }
 
-async fn deaths(watch: Option<Supervisor>, stage: Option<&LocalCluster>) -> Result<Vec<String>, RunError> {
-    let mut deaths = match watch {
-        Some(watch) => watch.stop().await,
+async fn unexpected_exits(supervisor: Option<Supervisor>, cluster: Option<&LocalCluster>) -> Result<Vec<String>, RunError> {
+    let mut unexpected_exits = match supervisor {
+        Some(supervisor) => supervisor.stop().await,
         None => Vec::new(),
     };
-    if let Some(stage) = stage {
-        deaths.extend(logs::panics(stage.directory())?);
+    if let Some(cluster) = cluster {
+        unexpected_exits.extend(logs::panics(cluster.directory())?);
     }
-    Ok(deaths)
+    Ok(unexpected_exits)
 }
 
-async fn strike(options: &RunOptions, faults: &[FaultPlan], context: &Arc<FaultContext>) -> Vec<FaultEvent> {
+async fn inject_faults(options: &RunOptions, faults: &[FaultPlan], context: &Arc<FaultContext>) -> Vec<FaultEvent> {
     let recorder = context.recorder.clone();
-    let told = Arc::new(move |strike: &FaultEvent| {
-        let (word, what) = match strike.fired {
-            true => ("struck", format!("{}: {}", strike.target, strike.evidence)),
-            false => ("missed", strike.evidence.clone()),
+    let print_event = Arc::new(move |event: &FaultEvent| {
+        let (word, what) = match event.injected {
+            true => ("injected", format!("{}: {}", event.target, event.evidence)),
+            false => ("missed", event.evidence.clone()),
         };
-        let from = strike.began_ms as f64 / 1e3;
-        let to = strike.ended_ms as f64 / 1e3;
-        progress(&format!("{from:7.1} – {to:7.1} s  {word} {} {what} ({} answers)", strike.kind.name(), recorder.answered()));
+        let from = event.began_ms as f64 / 1e3;
+        let to = event.ended_ms as f64 / 1e3;
+        progress(&format!("{from:7.1} – {to:7.1} s  {word} {} {what} ({} responses)", event.kind.name(), recorder.answered()));
     });
-    nemesis::run_schedule(context, faults, options.plan.hands, options.plan.rest.0, options.lasts, options.seed, told).await
+    nemesis::run_schedule(
+        context,
+        faults,
+        options.plan.concurrency,
+        options.plan.rest.0,
+        options.duration,
+        options.seed,
+        print_event,
+    )
+    .await
 }
 
-async fn read_back(
+async fn read_final_state(
     client: &Client,
-    keys: &Keys,
+    keys: &KeySpace,
     recorder: &Recorder,
-    stage: Option<&Arc<LocalCluster>>,
+    cluster: Option<&Arc<LocalCluster>>,
     from_seq: u64,
 ) -> Result<FinalState, RunError> {
-    if let Some(stage) = stage {
-        stage.wait_until_ready().await?;
+    if let Some(cluster) = cluster {
+        cluster.wait_until_ready().await?;
     }
     let secrets = final_state::final_secrets(client, keys, recorder).await?;
-    let nodes = nodes_of(client, stage).await?;
+    let nodes = node_clients(client, cluster).await?;
     let clients: Vec<Client> = nodes.iter().map(|(_, client)| client.clone()).collect();
     let replica_states = evidence::replica_states(&clients).await?;
     let mut journals: Vec<Journal> = Vec::new();
     for (node, client) in &nodes {
         let mut read = evidence::journal(client, from_seq).await?;
         let records_total = read.records.len();
-        // One whole journal is held against the history; of the others the chain is enough.
+        // The history is checked against the longest journal. For the others, verifying the hash chain is enough.
         if journals.iter().any(|other| other.read.first_seq <= read.first_seq) {
             read.records = Vec::new();
         }
         journals.push(Journal { node: *node, records_total, read });
     }
-    let verified = match stage {
-        Some(stage) => verify_by_command(stage).await,
+    let verified = match cluster {
+        Some(cluster) => verify_with_cli(cluster).await,
         None => None,
     };
     Ok(FinalState { secrets, replica_states, journals, verified })
 }
 
-/// The command line's own verifier, from outside: another program than the one that judges here.
-async fn verify_by_command(stage: &LocalCluster) -> Option<Result<String, String>> {
-    let program = cli_path(&stage.binary);
+/// Verifies the journals with the CLI, whose implementation is independent of this program's checkers.
+async fn verify_with_cli(cluster: &LocalCluster) -> Option<Result<String, String>> {
+    let program = cli_path(&cluster.binary);
     if !program.exists() {
         return None;
     }
-    let settings = format!("HOLDFAST_CONFIG={}", stage.client_toml().display());
-    // The settings also name the spare nodes, which do not run.
-    let nodes = match stage.settings(None).await {
+    let settings = format!("HOLDFAST_CONFIG={}", cluster.client_toml().display());
+    // The configuration file may also list nodes that are not running.
+    let nodes = match cluster.client_config(None).await {
         Ok(running) => format!("HOLDFAST_ADDR={}", running.endpoints.join(",")),
         Err(error) => return Some(Err(error.to_string())),
     };
-    let words =
+    let arguments =
         [settings.as_ref(), nodes.as_ref(), program.as_os_str(), "audit".as_ref(), "verify".as_ref(), "--all-nodes".as_ref()];
-    Some(shell::run("env", words).await.map_err(|error| error.to_string()))
+    Some(shell::run("env", arguments).await.map_err(|error| error.to_string()))
 }
 
-async fn nodes_of(client: &Client, stage: Option<&Arc<LocalCluster>>) -> Result<Vec<(u64, Client)>, RunError> {
-    if let Some(stage) = stage {
+async fn node_clients(client: &Client, cluster: Option<&Arc<LocalCluster>>) -> Result<Vec<(u64, Client)>, RunError> {
+    if let Some(cluster) = cluster {
         let mut nodes = Vec::new();
-        for (id, _) in stage.nodes() {
-            nodes.push((id, stage.client(Some(id)).await?));
+        for (id, _) in cluster.nodes() {
+            nodes.push((id, cluster.client(Some(id)).await?));
         }
         return Ok(nodes);
     }
     let mut nodes = Vec::new();
     for (_, client) in client.each_node() {
-        let status = client.cluster().status(Default::default()).await.map_err(RunError::call("ask a node where it stands"))?;
+        let status = client.cluster().status(Default::default()).await.map_err(RunError::call("get a node's status"))?;
         nodes.push((status.node_id, client));
     }
     Ok(nodes)
 }
 
-fn judge(
+fn run_checks(
     options: &RunOptions,
     faults: &[FaultPlan],
     skipped: &[Skipped],
     observations: &Observations,
 ) -> Vec<chaos_history::CheckResult> {
-    progress(&format!("judging {} operations", observations.operations.len()));
-    let seen = Seen {
+    progress(&format!("checking {} operations", observations.operations.len()));
+    let input = CheckInput {
         operations: &observations.operations,
-        end: observations.end.as_ref(),
-        alive_after_ms: observations.alive_after_ms,
-        deaths: &observations.deaths,
+        final_state: observations.final_state.as_ref(),
+        recovered_after_ms: observations.recovered_after_ms,
+        unexpected_exits: &observations.unexpected_exits,
         assertions: &observations.assertions,
     };
-    let mut verdicts = checks::of_the_cluster(&seen);
-    verdicts.extend(checks::of_the_run(options, faults, skipped, &observations.strikes, &observations.operations));
-    verdicts
+    let mut results = checks::check_cluster(&input);
+    results.extend(checks::check_coverage(options, faults, skipped, &observations.fault_events, &observations.operations));
+    results
 }
 
-/// The server beside this program, unless the command line names another.
+/// The path given by `--holdfastd`, or else the server in this program's directory.
 pub(crate) fn server_binary(named: Option<&Path>) -> Result<PathBuf, RunError> {
     let own = std::env::current_exe().map_err(RunError::io("find", Path::new("this program")))?;
     let path = named.map_or_else(|| own.with_file_name("holdfastd"), Path::to_owned);
-    let why = "build it beside this program (cargo build --workspace --bins), or name it with --holdfastd";
-    path.canonicalize().map_err(|_| RunError::invalid(format!("server {}", path.display()), why))
+    let reason = "build it beside this program (cargo build --workspace --bins), or name it with --holdfastd";
+    path.canonicalize().map_err(|_| RunError::invalid(format!("server {}", path.display()), reason))
 }
 
 #[cfg(test)]
@@ -416,8 +428,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_run_that_came_to_no_result_leaves_its_logs_and_one_that_was_given_up_does_not() {
-        assert!(keeps(&Err(RunError::invalid("node 2", "it does not answer"))));
-        assert!(!keeps(&Err(RunError::Interrupted)));
+    fn logs_are_kept_after_an_error_but_not_after_an_interrupt() {
+        assert!(should_keep_files(&Err(RunError::invalid("node 2", "it does not respond"))));
+        assert!(!should_keep_files(&Err(RunError::Interrupted)));
     }
 }

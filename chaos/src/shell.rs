@@ -1,4 +1,4 @@
-//! Programs of the system that do what no library of ours does: ip, mount, mkfs.ext4, strace.
+//! Runs external programs, such as ip, mount and mkfs.ext4.
 
 use std::{ffi::OsStr, process::Stdio};
 
@@ -6,7 +6,7 @@ use tokio::process::Command;
 
 use crate::error::RunError;
 
-/// Runs a program to its end; what it wrote to its standard output.
+/// Runs a program until it exits, and returns its standard output.
 pub(crate) async fn run<S: AsRef<OsStr>>(program: &str, arguments: impl IntoIterator<Item = S>) -> Result<String, RunError> {
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::null());
@@ -16,29 +16,29 @@ pub(crate) async fn run<S: AsRef<OsStr>>(program: &str, arguments: impl IntoIter
 /// Runs a prepared command. Dropping the future kills it.
 pub(crate) async fn output(mut command: Command) -> Result<String, RunError> {
     command.kill_on_drop(true);
-    let told = shown(&command);
-    let failed = |why: String| RunError::Program { command: told.clone(), why };
+    let command_line = format_command(&command);
+    let failed = |reason: String| RunError::Program { command: command_line.clone(), reason };
     let output = command.output().await.map_err(|error| failed(error.to_string()))?;
     if output.status.success() {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
-    let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-    Err(failed(if said.is_empty() { output.status.to_string() } else { said }))
+    let stderr = String::from_utf8_lossy(&output.stderr).trim().to_owned();
+    Err(failed(if stderr.is_empty() { output.status.to_string() } else { stderr }))
 }
 
-/// Runs a line of words, none of which holds a space.
+/// Runs a command line that is split at spaces, without a shell.
 pub(crate) async fn words(line: &str) -> Result<String, RunError> {
     let mut words = line.split(' ');
     let program = words.next().unwrap_or_default();
     run(program, words).await
 }
 
-/// Runs a line of an operator's by the shell.
+/// Runs an operator's command line with `sh -c`.
 pub(crate) async fn line(line: &str) -> Result<String, RunError> {
     run("sh", ["-c", line]).await
 }
 
-fn shown(command: &Command) -> String {
+fn format_command(command: &Command) -> String {
     let command = command.as_std();
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")

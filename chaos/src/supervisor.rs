@@ -1,4 +1,4 @@
-//! What a service manager does: a node that ended by itself is started again, and that it ended is told.
+//! Restarts nodes that exit unexpectedly, as a service manager would, and records each exit.
 
 use std::{
     collections::HashMap,
@@ -14,67 +14,71 @@ use crate::{
     recorder::Recorder,
 };
 
-const LOOK: Duration = Duration::from_millis(500);
-/// A node that ends again within this time has not come back: it is not told once more, and is left alone for as long.
-const COME_BACK: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// The minimum time between two restarts of one node, which also limits how often a crash loop is reported.
+const RESTART_BACKOFF: Duration = Duration::from_secs(5);
 
-/// Deaths that the watch saw, shared with its task.
-type Deaths = Arc<Mutex<Vec<String>>>;
+/// One message per exit, shared with the background task.
+type UnexpectedExits = Arc<Mutex<Vec<String>>>;
 
-/// The running watch.
 pub(crate) struct Supervisor {
-    deaths: Deaths,
+    unexpected_exits: UnexpectedExits,
     stop: oneshot::Sender<()>,
     task: JoinHandle<()>,
 }
 
 impl Supervisor {
-    pub(crate) fn start(stage: Arc<LocalCluster>, recorder: Recorder) -> Supervisor {
-        let deaths = Deaths::default();
+    pub(crate) fn start(cluster: Arc<LocalCluster>, recorder: Recorder) -> Supervisor {
+        let unexpected_exits = UnexpectedExits::default();
         let (stop, mut stopped) = oneshot::channel();
-        let seen = deaths.clone();
+        let shared_exits = unexpected_exits.clone();
         let task = tokio::spawn(async move {
             let mut started = HashMap::new();
             loop {
                 tokio::select! {
                     _ = &mut stopped => return,
-                    () = tokio::time::sleep(LOOK) => look(&stage, &recorder, &seen, &mut started).await,
+                    () = tokio::time::sleep(POLL_INTERVAL) => restart_exited_nodes(&cluster, &recorder, &shared_exits, &mut started).await,
                 }
             }
         });
-        Supervisor { deaths, stop, task }
+        Supervisor { unexpected_exits, stop, task }
     }
 
-    /// Ends it; who had ended by itself.
+    /// Stops the supervisor, and returns a message for each unexpected exit.
     pub(crate) async fn stop(self) -> Vec<String> {
-        // It may have ended with the runtime.
+        // The task may already have stopped with the runtime.
         let _ = self.stop.send(());
         let _ = self.task.await;
-        std::mem::take(&mut *self.deaths.lock().unwrap_or_else(PoisonError::into_inner))
+        std::mem::take(&mut *self.unexpected_exits.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
-/// A node that a fault has at the moment is the fault's.
-async fn look(stage: &LocalCluster, recorder: &Recorder, deaths: &Deaths, started: &mut HashMap<u64, Instant>) {
-    for (id, node) in stage.nodes() {
+/// Skips locked nodes, because the fault that holds a node is responsible for it.
+async fn restart_exited_nodes(
+    cluster: &LocalCluster,
+    recorder: &Recorder,
+    unexpected_exits: &UnexpectedExits,
+    started: &mut HashMap<u64, Instant>,
+) {
+    for (id, node) in cluster.nodes() {
         let Ok(mut node) = node.try_lock() else { continue };
-        let came_back = started.get(&id).is_none_or(|started| started.elapsed() > COME_BACK);
-        if !node.should_run || node.is_running() || !came_back {
+        let backoff_elapsed = started.get(&id).is_none_or(|started| started.elapsed() > RESTART_BACKOFF);
+        if !node.should_run || node.is_running() || !backoff_elapsed {
             continue;
         }
-        let at = recorder.now_ms() as f64 / 1e3;
-        let told = format!("node {id} ended by itself at {at:.1} s: {}", node.log_tail(2).replace('\n', " / "));
-        progress(&told);
-        deaths.lock().unwrap_or_else(PoisonError::into_inner).push(told);
-        // A fault that missed may have left its disk as it was.
+        let seconds = recorder.now_ms() as f64 / 1e3;
+        let message = format!("node {id} exited unexpectedly at {seconds:.1} s: {}", node.log_tail(2).replace('\n', " / "));
+        progress(&message);
+        unexpected_exits.lock().unwrap_or_else(PoisonError::into_inner).push(message);
+        // A fault that failed halfway may not have healed the disk.
         if let Some(disk) = node.disk.clone()
-            && let Err(error) = cluster::mend(&mut node, &disk).await
+            && let Err(error) = cluster::heal_disk(&mut node, &disk).await
         {
             progress(&format!("the disk of node {id}: {error}"));
         }
         started.insert(id, Instant::now());
         if let Err(error) = node.start() {
-            progress(&format!("node {id} was not started again: {error}"));
+            progress(&format!("node {id} could not be restarted: {error}"));
         }
     }
 }

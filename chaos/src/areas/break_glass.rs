@@ -1,4 +1,4 @@
-//! Break-glass: request, two approvals, activation, a read, the end and the review.
+//! Break-glass (emergency access): a request, two approvals, activation, a read, ending the grant, and the review.
 
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use super::{
     Area, Failure,
-    calls::{Cluster, call, refused, remembered},
+    calls::{Cluster, call, require_not_lost, require_refusal},
     require,
 };
 use crate::error::RunError;
@@ -20,7 +20,7 @@ const USER_POLICY: &str = "chaos-user";
 const SECRET: &str = "chaos-areas/emergency";
 const REQUESTER: &str = "chaos-requester";
 const APPROVERS: [&str; 2] = ["chaos-approver-1", "chaos-approver-2"];
-/// Longer than a run, including the leaps of skewed clocks.
+/// Longer than a run, even with clock skew.
 const LOGIN_TTL_MS: u64 = 7 * 24 * 3_600_000;
 
 pub(super) struct BreakGlass {
@@ -29,7 +29,7 @@ pub(super) struct BreakGlass {
     approvers: [Client; 2],
 }
 
-/// A grant that has read one version and was ended.
+/// A grant that read one version and was then ended.
 pub(super) struct Grant {
     id: u64,
     client: Client,
@@ -75,7 +75,8 @@ impl BreakGlass {
 impl Area for BreakGlass {
     type Round = Grant;
     const INVARIANT: &'static str = "a break-glass grant needs two approvals, stays ended, and its report lists what it read";
-    /// The cluster keeps a grant until its planned end, an hour by default, and refuses requests while a profile has 400. This pace stays below.
+    /// The cluster keeps a grant until its planned end, an hour by default, and refuses requests while a profile has 400. This
+    /// pause keeps the number below that limit.
     const PAUSE: Duration = Duration::from_secs(10);
 
     async fn round(&self) -> Result<Grant, Failure> {
@@ -85,16 +86,17 @@ impl Area for BreakGlass {
         let id = call!(self.requester, break_glass.request, request).map_err(RunError::call("request access"))?.id;
         let approval = v1::ApproveBreakGlassRequest { id, ..Default::default() };
         let activation = v1::ActivateBreakGlassRequest { id };
-        remembered(call!(self.approvers[0], break_glass.approve, approval.clone()), Code::NotFound, "approve")?;
+        require_not_lost(call!(self.approvers[0], break_glass.approve, approval.clone()), Code::NotFound, "approve")?;
         let early = call!(self.requester, break_glass.activate, activation);
-        refused(early, Code::FailedPrecondition, format!("request {id} was activated with one approval"))?;
-        remembered(call!(self.approvers[1], break_glass.approve, approval), Code::NotFound, "approve")?;
+        require_refusal(early, Code::FailedPrecondition, format!("request {id} was activated with one approval"))?;
+        require_not_lost(call!(self.approvers[1], break_glass.approve, approval), Code::NotFound, "approve")?;
         let approved = call!(self.requester, break_glass.get, v1::GetBreakGlassRequest { id });
-        let approvals = remembered(approved, Code::NotFound, "get a request")?.approvals.len();
+        let approvals = require_not_lost(approved, Code::NotFound, "get a request")?.approvals.len();
         require(approvals == APPROVERS.len(), || format!("request {id} was approved twice, and has {approvals} approvals"))?;
         let token = call!(self.requester, break_glass.activate, activation).map_err(RunError::call("activate"))?.token;
         let client = self.cluster.with_token(&token)?;
-        let version_read = remembered(self.cluster.read(&client, SECRET).await, Code::Unauthenticated, "read under a grant")?;
+        let version_read =
+            require_not_lost(self.cluster.read(&client, SECRET).await, Code::Unauthenticated, "read under a grant")?;
         let close = v1::CloseBreakGlassRequest { id, reason: String::new() };
         call!(self.requester, break_glass.end, close).map_err(RunError::call("end a grant"))?;
         let grant = Grant { id, client, version_read };
@@ -103,7 +105,7 @@ impl Area for BreakGlass {
     }
 
     async fn recheck(&self, grant: &Grant) -> Result<(), Failure> {
-        self.cluster.is_revoked(&grant.client, SECRET, &format!("grant {}", grant.id)).await?;
+        self.cluster.require_revoked(&grant.client, SECRET, &format!("grant {}", grant.id)).await?;
         let report = call!(self.cluster.root, break_glass.report, v1::GetBreakGlassRequest { id: grant.id });
         check_report(&report.map_err(RunError::call("get the report of a grant"))?, grant.version_read)
     }
@@ -158,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_grant_that_is_active_again_lacks_an_approval_or_hides_a_read_is_a_violation() {
+    fn a_reactivated_grant_a_missing_approval_or_an_unreported_read_is_a_violation() {
         assert!(check_report(&report("ended", 2), 3).is_ok());
         assert_eq!(violation(check_report(&report("active", 2), 3)), "grant 7 was ended, and is active");
         assert_eq!(violation(check_report(&report("ended", 1), 3)), "grant 7 has 1 approvals");

@@ -1,4 +1,4 @@
-//! Calls that are repeated under one request id until their outcome is known.
+//! Retries calls under one request id until their outcome is known.
 
 use std::time::{Duration, Instant};
 
@@ -43,8 +43,8 @@ fn is_transient(error: &ClientError) -> bool {
     error.outcome_unknown || matches!(error.code, Code::Unavailable | Code::ResourceExhausted)
 }
 
-/// Passes if the call was refused with `code`. Another error shows nothing, and success is the `violation`.
-pub(super) fn refused<T>(outcome: Result<T, ClientError>, code: Code, violation: String) -> Result<(), Failure> {
+/// Passes if the call was refused with `code`. Any other error is inconclusive, and success is the `violation`.
+pub(super) fn require_refusal<T>(outcome: Result<T, ClientError>, code: Code, violation: String) -> Result<(), Failure> {
     match outcome {
         Ok(_) => Err(Failure::Violated(violation)),
         Err(error) if error.code == code => Ok(()),
@@ -52,11 +52,12 @@ pub(super) fn refused<T>(outcome: Result<T, ClientError>, code: Code, violation:
     }
 }
 
-/// Passes on the response to a call that depends on an acknowledged step. The error `lost` capabilities that the cluster has forgotten that step.
-pub(super) fn remembered<T>(outcome: Result<T, ClientError>, lost: Code, doing: &'static str) -> Result<T, Failure> {
+/// Returns the response to a call that depends on an acknowledged step. The error code `lost` means that the cluster has lost
+/// that step, which is a violation.
+pub(super) fn require_not_lost<T>(outcome: Result<T, ClientError>, lost: Code, action: &'static str) -> Result<T, Failure> {
     outcome.map_err(|error| {
         let is_lost = error.code == lost;
-        let error = RunError::call(doing)(error);
+        let error = RunError::call(action)(error);
         if is_lost { Failure::Violated(format!("an acknowledged step was lost: {error}")) } else { error.into() }
     })
 }
@@ -93,9 +94,13 @@ impl Cluster {
         Ok(call!(client, secrets.get, request)?.version.map_or(0, |version| version.version))
     }
 
-    /// Checks that a token whose access has ended reads nothing.
-    pub(super) async fn is_revoked(&self, client: &Client, path: &str, owner: &str) -> Result<(), Failure> {
-        refused(self.read(client, path).await, Code::Unauthenticated, format!("the token of {owner} read a secret after its end"))
+    /// Checks that a revoked token can no longer read.
+    pub(super) async fn require_revoked(&self, client: &Client, path: &str, owner: &str) -> Result<(), Failure> {
+        require_refusal(
+            self.read(client, path).await,
+            Code::Unauthenticated,
+            format!("the token of {owner} read a secret after it was revoked"),
+        )
     }
 }
 
@@ -122,7 +127,7 @@ mod tests {
 
     #[test]
     fn only_the_expected_refusal_passes_and_success_is_a_violation() {
-        let check = |outcome| refused(outcome, Code::Unauthenticated, "it was read".to_owned());
+        let check = |outcome| require_refusal(outcome, Code::Unauthenticated, "it was read".to_owned());
         assert!(check(refusal(Code::Unauthenticated)).is_ok());
         assert!(matches!(check(refusal(Code::Unavailable)), Err(Failure::Incomplete(_))));
         assert_eq!(violation(check(Ok(()))), "it was read");
@@ -130,7 +135,7 @@ mod tests {
 
     #[test]
     fn a_refusal_that_shows_a_lost_step_is_a_violation() {
-        let check = |outcome| remembered(outcome, Code::NotFound, "approve");
+        let check = |outcome| require_not_lost(outcome, Code::NotFound, "approve");
         assert!(check(Ok(())).is_ok());
         assert!(matches!(check(refusal(Code::Unavailable)), Err(Failure::Incomplete(_))));
         assert!(violation(check(refusal(Code::NotFound))).starts_with("an acknowledged step was lost: approve: NotFound"));

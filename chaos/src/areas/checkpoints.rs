@@ -25,13 +25,13 @@ pub(super) struct Checkpoints {
 }
 
 impl Checkpoints {
-    pub(super) fn set_up(cluster: Cluster, stage: &LocalCluster) -> Result<Checkpoints, RunError> {
-        let verifier = cli_path(&stage.binary);
+    pub(super) fn set_up(cluster: Cluster, local_cluster: &LocalCluster) -> Result<Checkpoints, RunError> {
+        let verifier = cli_path(&local_cluster.binary);
         if !verifier.exists() {
-            let why = "it verifies checkpoints; build it beside the server, or set `areas = false` in the plan";
-            return Err(RunError::invalid(format!("program {}", verifier.display()), why));
+            let reason = "it verifies checkpoints; build it beside the server, or set `areas = false` in the plan";
+            return Err(RunError::invalid(format!("program {}", verifier.display()), reason));
         }
-        let files = ["audit.keys", "old.checkpoint", "consistency.proof"].map(|name| stage.aside(name));
+        let files = ["audit.keys", "old.checkpoint", "consistency.proof"].map(|name| local_cluster.scratch_path(name));
         Ok(Checkpoints { cluster, verifier: verifier.display().to_string(), files })
     }
 }
@@ -64,7 +64,7 @@ impl Area for Checkpoints {
             arguments.extend([OsStr::new(flag), file.as_os_str()]);
         }
         let verified = shell::run(&self.verifier, arguments).await;
-        verified.map(drop).map_err(|why| Failure::Violated(format!("the checkpoint at record {}: {why}", old.last_seq)))
+        verified.map(drop).map_err(|reason| Failure::Violated(format!("the checkpoint at record {}: {reason}", old.last_seq)))
     }
 }
 

@@ -1,13 +1,13 @@
 //! Workloads of the feature areas, one [`Area`] each.
 //!
 //! With `areas = true` in its `[workload]`, a plan also repeats a full round of each of these features during the faults. A round
-//! that the cluster cannot finish is dropped, but a forgotten request, approval, run or token is a violation. After healing, one
+//! that the cluster cannot finish is dropped, but a lost request, approval, run or token is a violation. After healing, one
 //! more must finish within two minutes, and the newest 200 are checked again. The plans `everything`, `disk`, `network` and
 //! `power` have this setting; `smoke` does not.
 //!
 //! | round | invariant |
 //! |---|---|
-//! | break-glass: request, approvals, activation, a read, the end | No activation with one approval. The token stays revoked, and the report lists the version that was read |
+//! | break-glass: request, approvals, activation, a read, ending the grant | No activation with one approval. The token stays revoked, and the report lists the version that was read |
 //! | pipeline: open a run, read, end it | A retry returns the same run, and its identity token opens no other. The run stays ended, and its token revoked |
 //! | a write to a folder that is pushed to a store, which is a separate one-node cluster | The store is never behind the version that is reported as synced. Nothing drifts, and every write arrives |
 //! | a checkpoint | It covers all earlier records and has a majority of signers. `holdfast audit verify` confirms that the final log extends it |
@@ -27,18 +27,18 @@ use crate::{cluster::LocalCluster, error::RunError, nemesis::Assertion, recorder
 use calls::Cluster;
 
 /// How long an area may take to work again after healing. A store's circuit breaker alone waits up to 30 s.
-const RECOVERY: Duration = Duration::from_secs(120);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
 /// The newest rounds that are checked again at the end. The cluster keeps 500 break-glass requests, dropped rounds included.
 const RECHECKED_MAX: usize = 200;
-/// A node waits a quarter of a second before it refuses a revoked token, so rounds are checked side by side.
-const RECHECKED_AT_ONCE: usize = 8;
+/// A node waits a quarter of a second before it refuses a revoked token, so rounds are checked concurrently.
+const CONCURRENT_RECHECKS: usize = 8;
 
 /// Why a round or a check did not pass.
 #[derive(Debug)]
 enum Failure {
-    /// The cluster did not respond, or refused what it may refuse during a fault.
+    /// The cluster did not respond, or returned an error that is allowed during a fault.
     Incomplete(RunError),
-    /// The cluster did what it must never do.
+    /// The cluster violated the area's invariant.
     Violated(String),
 }
 
@@ -54,9 +54,9 @@ fn require(holds: bool, violation: impl FnOnce() -> String) -> Result<(), Failur
 
 /// The workload and the invariant of one feature area.
 trait Area: Send + Sync + 'static {
-    /// What a finished round was told.
+    /// The responses of a finished round, which `recheck` verifies later.
     type Round: Send + Sync;
-    /// The invariant, as the report words it.
+    /// The invariant's description in the report.
     const INVARIANT: &'static str;
     /// The wait between two rounds.
     const PAUSE: Duration = Duration::from_millis(700);
@@ -64,7 +64,7 @@ trait Area: Send + Sync + 'static {
     /// Uses the feature once, from start to end.
     fn round(&self) -> impl Future<Output = Result<Self::Round, Failure>> + Send;
 
-    /// Checks in the healed cluster that what a round was told is still true.
+    /// Checks that the responses of a round are still true in the healed cluster.
     fn recheck(&self, round: &Self::Round) -> impl Future<Output = Result<(), Failure>> + Send;
 }
 
@@ -75,9 +75,9 @@ pub(crate) struct Areas {
 }
 
 impl Areas {
-    /// Creates the users, the pipeline and the store, and starts the rounds. No fault may strike before it returns.
+    /// Creates the users, the pipeline and the store, and starts the rounds. No fault may be injected before it returns.
     pub(crate) async fn start(
-        stage: &LocalCluster,
+        local_cluster: &LocalCluster,
         client: &Client,
         environment: &str,
         recorder: &Recorder,
@@ -86,18 +86,19 @@ impl Areas {
         let (break_glass, pipelines, sync) = tokio::try_join!(
             break_glass::BreakGlass::set_up(cluster.clone()),
             pipelines::Pipelines::set_up(cluster.clone()),
-            sync::StoreSync::set_up(cluster.clone(), stage),
+            sync::StoreSync::set_up(cluster.clone(), local_cluster),
         )?;
         let (healed, is_healed) = watch::channel(false);
         let mut tasks = JoinSet::new();
         tasks.spawn(exercise(break_glass, recorder.clone(), is_healed.clone()));
         tasks.spawn(exercise(pipelines, recorder.clone(), is_healed.clone()));
         tasks.spawn(exercise(sync, recorder.clone(), is_healed.clone()));
-        tasks.spawn(exercise(checkpoints::Checkpoints::set_up(cluster, stage)?, recorder.clone(), is_healed));
+        tasks.spawn(exercise(checkpoints::Checkpoints::set_up(cluster, local_cluster)?, recorder.clone(), is_healed));
         Ok(Areas { healed, tasks })
     }
 
-    /// Ends the rounds once the cluster is healed, and returns one trial for each round that finished or violated its invariant.
+    /// Stops the rounds once the cluster is healed, and returns one assertion for each round that finished or violated its
+    /// invariant.
     pub(crate) async fn finish(self) -> Vec<Assertion> {
         self.healed.send_replace(true);
         self.tasks.join_all().await.into_iter().flatten().collect()
@@ -110,7 +111,7 @@ async fn exercise<A: Area>(area: A, recorder: Recorder, mut is_healed: watch::Re
     while !*is_healed.borrow() {
         let before = recorder.power_epoch();
         let outcome = area.round().await;
-        // Responses given while all disks fail may be untrue: see `Recorder::power_fails`.
+        // Responses may be untrue while all disks fail: see `Recorder::begin_power_failure`.
         if before.is_some() && before == recorder.power_epoch() {
             match outcome {
                 Ok(round) => rounds.push(round),
@@ -120,19 +121,19 @@ async fn exercise<A: Area>(area: A, recorder: Recorder, mut is_healed: watch::Re
         }
         let _ = tokio::time::timeout(A::PAUSE, is_healed.changed()).await;
     }
-    violations.extend(conclude(&area, rounds, Instant::now() + RECOVERY).await);
+    violations.extend(final_checks(&area, rounds, Instant::now() + RECOVERY_TIMEOUT).await);
     violations.into_iter().map(|violation| Assertion { invariant: A::INVARIANT, violation }).collect()
 }
 
-/// Runs the last round, and returns what is wrong with each round.
-async fn conclude<A: Area>(area: &A, mut rounds: Vec<A::Round>, deadline: Instant) -> Vec<Option<String>> {
+/// Runs a last round and rechecks the newest ones. Returns one entry per round: its violation, or `None`.
+async fn final_checks<A: Area>(area: &A, mut rounds: Vec<A::Round>, deadline: Instant) -> Vec<Option<String>> {
     match eventually(deadline, || area.round()).await {
         Ok(round) => rounds.push(round),
         Err(violation) => return vec![Some(violation)],
     }
     let unchecked = rounds.len().saturating_sub(RECHECKED_MAX);
     let mut violations = vec![None; unchecked];
-    for batch in rounds[unchecked..].chunks(RECHECKED_AT_ONCE) {
+    for batch in rounds[unchecked..].chunks(CONCURRENT_RECHECKS) {
         let checks: Vec<_> = batch.iter().map(|round| eventually(deadline, move || area.recheck(round))).collect();
         violations.extend(futures::future::join_all(checks).await.into_iter().map(Result::err));
     }
@@ -140,7 +141,7 @@ async fn conclude<A: Area>(area: &A, mut rounds: Vec<A::Round>, deadline: Instan
     violations
 }
 
-/// Repeats what is incomplete until the deadline. A violation is final.
+/// Retries an incomplete attempt until the deadline. A violation is not retried.
 async fn eventually<T, F: Future<Output = Result<T, Failure>>>(deadline: Instant, attempt: impl Fn() -> F) -> Result<T, String> {
     loop {
         match attempt().await {
@@ -163,7 +164,7 @@ mod tests {
         }
     }
 
-    /// A round is whether it is still true at the end.
+    /// A fake area. Each round is a flag that says whether its recheck passes.
     struct Scripted {
         works: bool,
     }
@@ -183,13 +184,13 @@ mod tests {
 
     #[tokio::test]
     async fn a_round_that_is_no_longer_true_at_the_end_is_a_violation() {
-        let violations = conclude(&Scripted { works: true }, vec![true, false], Instant::now()).await;
+        let violations = final_checks(&Scripted { works: true }, vec![true, false], Instant::now()).await;
         assert_eq!(violations, [None, Some("it was lost".to_owned()), None]);
     }
 
     #[tokio::test]
     async fn an_area_that_does_not_work_after_healing_is_a_violation() {
-        let violations = conclude(&Scripted { works: false }, vec![true], Instant::now()).await;
+        let violations = final_checks(&Scripted { works: false }, vec![true], Instant::now()).await;
         assert_eq!(violations, [Some("after healing: the area: it is down".to_owned())]);
     }
 }

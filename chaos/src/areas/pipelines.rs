@@ -8,7 +8,7 @@ use uuid::Uuid;
 
 use super::{
     Area, Failure,
-    calls::{Cluster, call, refused, remembered},
+    calls::{Cluster, call, require_not_lost, require_refusal},
     require,
 };
 use crate::error::RunError;
@@ -19,8 +19,8 @@ const FOLDER: &str = "chaos-areas/ci/";
 const SECRET: &str = "chaos-areas/ci/key";
 /// Never contacted: the pipeline contains its keys.
 const ISSUER: &str = "https://ci.invalid";
-/// Identity tokens are valid for so long before and after now, which covers skewed clocks.
-const VALID_SECONDS: i64 = 1_800;
+/// Identity tokens are valid for this long before and after now, which covers clock skew.
+const VALIDITY_SECONDS: i64 = 1_800;
 
 pub(super) struct Pipelines {
     cluster: Cluster,
@@ -62,8 +62,8 @@ impl Pipelines {
     async fn identity_token(&self) -> Result<String, RunError> {
         let now = jiff::Timestamp::now().as_second();
         let jti = Uuid::new_v4().to_string();
-        let iat = now - VALID_SECONDS;
-        let exp = now + VALID_SECONDS;
+        let iat = now - VALIDITY_SECONDS;
+        let exp = now + VALIDITY_SECONDS;
         let claims = json!({ "iss": ISSUER, "aud": "holdfast", "sub": NAME, "jti": jti, "iat": iat, "exp": exp });
         let signed = [json!({ "alg": "EdDSA", "kid": NAME }), claims]
             .map(|part| BASE64URL_NOPAD.encode(part.to_string().as_bytes()))
@@ -92,18 +92,18 @@ impl Area for Pipelines {
         let retried = call!(root, pipelines.begin, request).map_err(RunError::call("open a run again"))?;
         let id = same_run(&opened, &retried)?;
         let client = self.cluster.with_token(&opened.token)?;
-        remembered(self.cluster.read(&client, SECRET).await, Code::Unauthenticated, "read in a run")?;
+        require_not_lost(self.cluster.read(&client, SECRET).await, Code::Unauthenticated, "read in a run")?;
         let end = v1::EndPipelineRunRequest { id, outcome: "succeeded".to_owned(), no_hold: false };
-        remembered(call!(root, pipelines.end, end), Code::NotFound, "end a run")?;
+        require_not_lost(call!(root, pipelines.end, end), Code::NotFound, "end a run")?;
         let run = Run { id, jwt, client };
         self.recheck(&run).await?;
         Ok(run)
     }
 
     async fn recheck(&self, Run { id, jwt, client }: &Run) -> Result<(), Failure> {
-        self.cluster.is_revoked(client, SECRET, &format!("run {id}")).await?;
+        self.cluster.require_revoked(client, SECRET, &format!("run {id}")).await?;
         let replayed = call!(self.cluster.root, pipelines.begin, begin(jwt));
-        refused(replayed, Code::Unauthenticated, format!("the identity token of run {id} opened another run"))?;
+        require_refusal(replayed, Code::Unauthenticated, format!("the identity token of run {id} opened another run"))?;
         let run = call!(self.cluster.root, pipelines.get_run, v1::PipelineRunRequest { id: *id });
         check_ended(&run.map_err(RunError::call("get a run"))?)
     }

@@ -42,10 +42,10 @@ pub(super) struct Written {
 }
 
 impl StoreSync {
-    pub(super) async fn set_up(cluster: Cluster, stage: &LocalCluster) -> Result<StoreSync, RunError> {
-        let kit = stage.aside("store");
-        let address = format!("{}:{}", stage.host(), ports::free()?);
-        let server = start_store(stage, &kit, &address).await?;
+    pub(super) async fn set_up(cluster: Cluster, local_cluster: &LocalCluster) -> Result<StoreSync, RunError> {
+        let kit = local_cluster.scratch_path("store");
+        let address = format!("{}:{}", local_cluster.host(), ports::free()?);
+        let server = start_store(local_cluster, &kit, &address).await?;
         let store = Client::connect(kit::client_config(&kit, [address.clone()])?).await;
         let store = store.map_err(RunError::cluster("connect to the store"))?;
         call!(store, tokens.lookup_self, v1::LookupSelfRequest {}).map_err(RunError::call("wait for the store"))?;
@@ -68,7 +68,7 @@ impl StoreSync {
         Ok(StoreSync { cluster, store, rounds: AtomicUsize::new(0), _server: server })
     }
 
-    /// What the cluster says of a copy, after comparing that with the store.
+    /// Returns the cluster's status of a synced copy, after comparing it with the store.
     async fn checked_copy(&self, path: &str) -> Result<v1::StoreCopy, Failure> {
         let environment = self.cluster.environment.clone();
         let request = v1::ListStoreCopiesRequest { environment, prefix: path.to_owned(), ..Default::default() };
@@ -78,7 +78,7 @@ impl StoreSync {
         Ok(copy)
     }
 
-    /// The version whose value the store has; 0 if it has none.
+    /// The version that the store contains, or 0 if it has none.
     async fn stored_version(&self, path: &str) -> Result<u64, RunError> {
         let request = v1::GetRequest { environment: STORE_ENVIRONMENT.to_owned(), path: path.to_owned(), version: 0 };
         let value = match call!(self.store, secrets.get, request) {
@@ -113,15 +113,15 @@ impl Area for StoreSync {
     }
 }
 
-async fn start_store(stage: &LocalCluster, kit: &Path, address: &str) -> Result<Server, RunError> {
+async fn start_store(local_cluster: &LocalCluster, kit: &Path, address: &str) -> Result<Server, RunError> {
     let peer = format!("127.0.0.1:{}", ports::free()?);
-    kit::create(&stage.binary, kit, &[], [(1, (address.to_owned(), peer))]).await?;
-    let mut command = Command::new(&stage.binary);
+    kit::create(&local_cluster.binary, kit, &[], [(1, (address.to_owned(), peer))]).await?;
+    let mut command = Command::new(&local_cluster.binary);
     command.arg("server").args(node_arguments(&kit::home(kit, 1), ["log.level=warn"]));
-    Ok(Server::start("the store", command, &stage.aside("store.log"))?)
+    Ok(Server::start("the store", command, &local_cluster.scratch_path("store.log"))?)
 }
 
-/// `stored` was read after `copy`. Nobody else writes to the store, so drift is the cluster's mistake.
+/// `stored` was read after `copy`. Only the cluster writes to the store, so any drift is the cluster's error.
 fn check_copy(v1::StoreCopy { path, version, drift, .. }: &v1::StoreCopy, stored: u64) -> Result<(), Failure> {
     require(stored >= *version, || format!("{path}: v{version} is reported as synced, and the store has v{stored}"))?;
     require(drift.is_empty(), || format!("{path} has drifted ({drift})"))

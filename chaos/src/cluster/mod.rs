@@ -1,4 +1,4 @@
-//! The stage: a new cluster of real processes, each with an address and a disk of its own, and everything needed to take it down again.
+//! A local cluster of real processes, each with its own address and disk, and its teardown.
 
 pub(crate) mod capabilities;
 pub(crate) mod cpu;
@@ -29,21 +29,20 @@ use crate::{
     shell,
 };
 
-/// How long a cluster may take until every node answers, on a busy machine.
-pub(crate) const READY: Duration = Duration::from_secs(90);
-/// One question whether a node answers, and the wait before the next.
-const ASKED: Duration = Duration::from_secs(2);
-const ASKED_AGAIN: Duration = Duration::from_millis(50);
+/// How long a node may take to respond, on a busy machine.
+pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(90);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// Size of a node's disk.
 const DISK_MEBIBYTES: u64 = 2_048;
-/// Where nodes listen in their own network.
+/// The ports of a node that has its own network namespace.
 const CLIENT_PORT: u16 = 7100;
 const PEER_PORT: u16 = 7200;
-/// Our side of the switch.
-const HOST: Port = 0;
+/// The runner's port on the virtual switch, and the last byte of its address.
+const HOST_PORT: Port = 0;
 const HOST_ADDRESS: u8 = 254;
 
-/// A node that one fault at a time may touch.
+/// A fault holds this lock for as long as it affects the node.
 pub(crate) type SharedNode = Arc<tokio::sync::Mutex<Node>>;
 
 /// The cluster of one run.
@@ -53,39 +52,37 @@ pub(crate) struct LocalCluster {
     kit: PathBuf,
     pub(crate) binary: PathBuf,
     nodes: Mutex<BTreeMap<u64, SharedNode>>,
-    /// CPU time of nodes that were taken away.
-    cpu_of_gone: Mutex<Duration>,
-    /// The network, where nodes have one of their own.
-    pub(crate) wire: OnceLock<Network>,
-    /// What was made in the system so far, and is to be undone however far the run came.
-    made: Mutex<Made>,
+    removed_nodes_cpu: Mutex<Duration>,
+    /// Set if the nodes run in their own network namespaces.
+    pub(crate) network: OnceLock<Network>,
+    resources: Mutex<SystemResources>,
     capabilities: Capabilities,
     settings: Vec<String>,
-    /// Begins the names of everything that we make in the system.
+    /// The prefix of the names of this run's namespaces, taps and cgroups.
     name: String,
     /// The third byte of the addresses.
     subnet: u8,
 }
 
-/// Things in the system that outlive a process.
+/// What the run has created that would outlive the process. Teardown removes it, however far the run got.
 #[derive(Debug, Default)]
-struct Made {
+struct SystemResources {
     namespaces: Vec<String>,
     disks: Vec<LoopDisk>,
 }
 
 impl LocalCluster {
-    /// A stage in `directory` on which nothing stands yet.
-    pub(crate) fn empty(directory: &Path, binary: &Path, capabilities: &Capabilities, settings: &[String]) -> LocalCluster {
+    /// A cluster in `directory` that has no nodes yet.
+    pub(crate) fn new(directory: &Path, binary: &Path, capabilities: &Capabilities, settings: &[String]) -> LocalCluster {
         let process = std::process::id();
         LocalCluster {
             directory: directory.to_owned(),
             kit: directory.join("kit"),
             binary: binary.to_owned(),
             nodes: Mutex::default(),
-            cpu_of_gone: Mutex::default(),
-            wire: OnceLock::new(),
-            made: Mutex::default(),
+            removed_nodes_cpu: Mutex::default(),
+            network: OnceLock::new(),
+            resources: Mutex::default(),
             capabilities: capabilities.clone(),
             settings: settings.to_vec(),
             name: format!("hfc{process}"),
@@ -93,30 +90,30 @@ impl LocalCluster {
         }
     }
 
-    /// Lays everything out for so many nodes, and starts none yet.
+    /// Creates the network, the kit (certificates and configuration) and `count` nodes, without starting them.
     pub(crate) async fn set_up(&self, count: u64, seed: u64) -> Result<(), RunError> {
         if self.capabilities.meets(Requirement::Network) {
-            let wire = self.wire.get_or_init(|| Network::new(seed));
+            let network = self.network.get_or_init(|| Network::new(seed));
             let tap = format!("{}h", self.name);
-            wire.plug(HOST, &tap)?;
+            network.plug(HOST_PORT, &tap)?;
             let address = self.address(HOST_ADDRESS);
-            shell::words(&format!("ip link set {tap} address {} mtu {}", network::mac(HOST), network::MTU)).await?;
+            shell::words(&format!("ip link set {tap} address {} mtu {}", network::mac(HOST_PORT), network::MTU)).await?;
             shell::words(&format!("ip addr add {address}/24 dev {tap}")).await?;
             shell::words(&format!("ip link set {tap} up")).await?;
         }
-        let mut places = Vec::new();
+        let mut specs = Vec::new();
         for id in 1..=count {
-            places.push(self.place(id).await?);
+            specs.push(self.allocate_node(id).await?);
         }
-        self.make_kit(&places, &[]).await?;
-        for place in places {
-            self.furnish(place).await?;
+        self.create_kit(&specs, &[]).await?;
+        for spec in specs {
+            self.create_node(spec).await?;
         }
         Ok(())
     }
 
-    fn made(&self) -> MutexGuard<'_, Made> {
-        self.made.lock().unwrap_or_else(PoisonError::into_inner)
+    fn resources(&self) -> MutexGuard<'_, SystemResources> {
+        self.resources.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn address(&self, host: u8) -> String {
@@ -125,16 +122,17 @@ impl LocalCluster {
 
     /// The address of this machine at which the nodes reach it.
     pub(crate) fn host(&self) -> String {
-        if self.wire.get().is_some() { self.address(HOST_ADDRESS) } else { "127.0.0.1".to_owned() }
+        if self.network.get().is_some() { self.address(HOST_ADDRESS) } else { "127.0.0.1".to_owned() }
     }
 
-    async fn place(&self, id: u64) -> Result<NodeSpec, RunError> {
+    /// Allocates a node's addresses and, with a virtual network, its namespace.
+    async fn allocate_node(&self, id: u64) -> Result<NodeSpec, RunError> {
         let port = Port::try_from(id).ok().filter(|port| *port < HOST_ADDRESS);
         let port = port.ok_or_else(|| RunError::invalid("a node", "this network is full"))?;
-        let (namespace, client, peer) = match self.wire.get() {
-            Some(wire) => {
+        let (namespace, client, peer) = match self.network.get() {
+            Some(network) => {
                 let address = self.address(port);
-                let namespace = self.lay_cable(wire, port, &address).await?;
+                let namespace = self.create_namespace(network, port, &address).await?;
                 (Some(namespace), format!("{address}:{CLIENT_PORT}"), format!("{address}:{PEER_PORT}"))
             }
             None => (None, free_address()?, free_address()?),
@@ -151,86 +149,86 @@ impl LocalCluster {
         })
     }
 
-    async fn lay_cable(&self, wire: &Network, port: Port, address: &str) -> Result<String, RunError> {
+    async fn create_namespace(&self, network: &Network, port: Port, address: &str) -> Result<String, RunError> {
         let namespace = format!("{}-n{port}", self.name);
         let tap = format!("{}n{port}", self.name);
-        wire.plug(port, &tap)?;
-        self.made().namespaces.push(namespace.clone());
+        network.plug(port, &tap)?;
+        self.resources().namespaces.push(namespace.clone());
         shell::words(&format!("ip netns add {namespace}")).await?;
         shell::words(&format!("ip link set {tap} netns {namespace}")).await?;
-        let within = format!("ip -n {namespace}");
-        shell::words(&format!("{within} link set {tap} address {} mtu {}", network::mac(port), network::MTU)).await?;
-        shell::words(&format!("{within} addr add {address}/24 dev {tap}")).await?;
-        shell::words(&format!("{within} link set {tap} up")).await?;
-        shell::words(&format!("{within} link set lo up")).await?;
+        let ip = format!("ip -n {namespace}");
+        shell::words(&format!("{ip} link set {tap} address {} mtu {}", network::mac(port), network::MTU)).await?;
+        shell::words(&format!("{ip} addr add {address}/24 dev {tap}")).await?;
+        shell::words(&format!("{ip} link set {tap} up")).await?;
+        shell::words(&format!("{ip} link set lo up")).await?;
         Ok(namespace)
     }
 
-    async fn make_kit(&self, places: &[NodeSpec], options: &[&str]) -> Result<(), RunError> {
-        let nodes: Vec<_> = places.iter().map(|place| (place.id, (place.client.clone(), place.peer.clone()))).collect();
+    async fn create_kit(&self, specs: &[NodeSpec], options: &[&str]) -> Result<(), RunError> {
+        let nodes: Vec<_> = specs.iter().map(|spec| (spec.id, (spec.client.clone(), spec.peer.clone()))).collect();
         Ok(kit::create(&self.binary, &self.kit, options, nodes).await?)
     }
 
-    /// Gives a node its disk, with what the kit laid out for it.
-    async fn furnish(&self, place: NodeSpec) -> Result<SharedNode, RunError> {
+    /// Creates a node and its disk, and copies the node's initial data from the kit to that disk.
+    async fn create_node(&self, spec: NodeSpec) -> Result<SharedNode, RunError> {
         let mut settings = vec!["log.level=info".to_owned()];
         settings.extend(self.settings.iter().cloned());
         let mut disk = None;
         if self.capabilities.meets(Requirement::Disks) {
-            let made = LoopDisk::new(&self.directory, &format!("disk{}", place.id));
-            self.made().disks.push(made.clone());
-            made.create(DISK_MEBIBYTES).await?;
-            let data = made.path().join("data");
-            shell::run("cp", ["-a".as_ref(), place.home.join("data").as_os_str(), data.as_os_str()]).await?;
-            // An operator who moves a directory would not cut the power meanwhile.
+            let new_disk = LoopDisk::new(&self.directory, &format!("disk{}", spec.id));
+            self.resources().disks.push(new_disk.clone());
+            new_disk.create(DISK_MEBIBYTES).await?;
+            let data = new_disk.path().join("data");
+            shell::run("cp", ["-a".as_ref(), spec.home.join("data").as_os_str(), data.as_os_str()]).await?;
+            // The initial data must survive the first power cut.
             shell::run("sync", ["-f".as_ref(), data.as_os_str()]).await?;
             settings.push(format!("node.data={}", data.display()));
-            disk = Some(made);
+            disk = Some(new_disk);
         }
         let throttle = match self.capabilities.meets(Requirement::Throttle) {
-            true => Some(Throttle::create(&format!("{}-n{}", self.name, place.id))?),
+            true => Some(Throttle::create(&format!("{}-n{}", self.name, spec.id))?),
             false => None,
         };
-        let id = place.id;
-        let node = Arc::new(tokio::sync::Mutex::new(Node::new(place, disk, throttle, settings)));
+        let id = spec.id;
+        let node = Arc::new(tokio::sync::Mutex::new(Node::new(spec, disk, throttle, settings)));
         self.nodes.lock().unwrap_or_else(PoisonError::into_inner).insert(id, node.clone());
         Ok(node)
     }
 
-    /// Lays out and starts one more node, which the cluster still has to be told of. Ids are never used twice.
-    /// It can take over the `client` address of a node that is gone.
+    /// Creates and starts a node; the caller adds it to the membership. Ids are never reused. The node can take over the `client`
+    /// address of a removed node.
     pub(crate) async fn add_node(&self, id: u64, client: Option<String>) -> Result<(SharedNode, NodeSpec), RunError> {
-        let mut place = self.place(id).await?;
-        self.make_kit(std::slice::from_ref(&place), &["--add"]).await?;
-        place.client = client.unwrap_or(place.client);
-        let node = self.furnish(place.clone()).await?;
-        node.lock().await.settings.push(format!("listen.client={}", place.client));
+        let mut spec = self.allocate_node(id).await?;
+        self.create_kit(std::slice::from_ref(&spec), &["--add"]).await?;
+        spec.client = client.unwrap_or(spec.client);
+        let node = self.create_node(spec.clone()).await?;
+        node.lock().await.settings.push(format!("listen.client={}", spec.client));
         node.lock().await.start()?;
-        Ok((node, place))
+        Ok((node, spec))
     }
 
-    /// A node that is taken out of the cluster may end by itself.
-    pub(crate) async fn expect_end(&self, id: u64) {
+    /// Tells the supervisor that the node may exit, because it is about to be removed from the membership.
+    pub(crate) async fn expect_exit(&self, id: u64) {
         let node = self.nodes().into_iter().find(|(known, _)| *known == id);
         if let Some((_, node)) = node {
             node.lock().await.should_run = false;
         }
     }
 
-    /// Takes a node away that the cluster has let go of.
+    /// Kills a node that is no longer a member, and releases its disk and namespace.
     pub(crate) async fn remove_node(&self, id: u64) -> Result<(), RunError> {
         let node = self.nodes.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
         let Some(node) = node else { return Ok(()) };
         let mut node = node.lock().await;
         node.kill().await?;
-        *self.cpu_of_gone.lock().unwrap_or_else(PoisonError::into_inner) += node.cpu();
+        *self.removed_nodes_cpu.lock().unwrap_or_else(PoisonError::into_inner) += node.cpu();
         if let Some(disk) = &node.disk {
             disk.unmount().await?;
-            self.made().disks.retain(|made| made.path() != disk.path());
+            self.resources().disks.retain(|other| other.path() != disk.path());
         }
         if let Some(namespace) = &node.spec.namespace {
             shell::words(&format!("ip netns del {namespace}")).await?;
-            self.made().namespaces.retain(|made| made != namespace);
+            self.resources().namespaces.retain(|other| other != namespace);
         }
         Ok(())
     }
@@ -241,74 +239,72 @@ impl LocalCluster {
         nodes.iter().map(|(id, node)| (*id, node.clone())).collect()
     }
 
-    /// New certificates for a node, by the kit's authority, in place of those that it shows.
+    /// Replaces a node's certificate files with new ones from the kit's certificate authority.
     pub(crate) async fn renew_certificates(&self, id: u64) -> Result<(), RunError> {
         let kit = self.kit.display().to_string();
         let id = id.to_string();
         shell::run(&self.binary.display().to_string(), ["kit", "--out", &kit, "--renew", "--id", &id]).await.map(drop)
     }
 
-    /// The directory with the cluster's seal, and what opens it.
+    /// The directory that contains the cluster's seal file and seal key.
     pub(crate) fn seal(&self) -> PathBuf {
         kit::home(&self.kit, 1)
     }
 
-    /// Where everything of it lies, the logs of all its nodes among it.
+    /// The directory that contains the kit, the disks and the nodes' logs.
     pub(crate) fn directory(&self) -> &Path {
         &self.directory
     }
 
-    /// A place for the files of one fault; it goes with the stage.
-    pub(crate) fn aside(&self, name: &str) -> PathBuf {
+    /// A path for temporary files, which is removed at teardown.
+    pub(crate) fn scratch_path(&self, name: &str) -> PathBuf {
         self.directory.join(name)
     }
 
-    /// CPU time that all nodes took so far, over all their lives.
+    /// The total CPU time of all nodes so far, including removed ones.
     pub(crate) async fn cpu(&self) -> Duration {
-        let mut total = *self.cpu_of_gone.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut total = *self.removed_nodes_cpu.lock().unwrap_or_else(PoisonError::into_inner);
         for (_, node) in self.nodes() {
             total += node.lock().await.cpu();
         }
         total
     }
 
-    /// How to talk to the cluster, or to one of its nodes.
-    pub(crate) async fn settings(&self, only: Option<u64>) -> Result<ClientConfig, RunError> {
+    /// The client configuration for all nodes, or `only` for one.
+    pub(crate) async fn client_config(&self, only: Option<u64>) -> Result<ClientConfig, RunError> {
         let mut addresses = Vec::new();
         for (id, node) in self.nodes() {
             if only.is_none_or(|only| only == id) {
                 addresses.push(node.lock().await.spec.client.clone());
             }
         }
-        self.settings_for(addresses)
+        self.client_config_for(addresses)
     }
 
-    /// How to talk to the nodes at these addresses.
-    pub(crate) fn settings_for(&self, addresses: impl IntoIterator<Item = String>) -> Result<ClientConfig, RunError> {
+    pub(crate) fn client_config_for(&self, addresses: impl IntoIterator<Item = String>) -> Result<ClientConfig, RunError> {
         Ok(kit::client_config(&self.kit, addresses)?)
     }
 
     /// A client of all nodes, or of one.
     pub(crate) async fn client(&self, only: Option<u64>) -> Result<Client, RunError> {
-        Client::connect(self.settings(only).await?).await.map_err(RunError::cluster("connect to the cluster"))
+        Client::connect(self.client_config(only).await?).await.map_err(RunError::cluster("connect to the cluster"))
     }
 
-    /// Where the command line finds the cluster.
+    /// The CLI's configuration file for this cluster.
     pub(crate) fn client_toml(&self) -> PathBuf {
         self.kit.join("client.toml")
     }
 
-    /// Undoes whatever a fault may have left behind: links, frozen, full, slow and unmounted disks, processes that stand still or
-    /// do not run.
+    /// Undoes whatever faults left behind: heals the network and the disks, resumes paused nodes, and starts stopped ones.
     pub(crate) async fn heal(&self) -> Result<(), RunError> {
-        if let Some(wire) = self.wire.get() {
-            wire.heal();
+        if let Some(network) = self.network.get() {
+            network.heal();
         }
         for (_, node) in self.nodes() {
             let mut node = node.lock().await;
             node.signal(Signal::CONT);
             if let Some(disk) = node.disk.clone() {
-                mend(&mut node, &disk).await?;
+                heal_disk(&mut node, &disk).await?;
             }
             if !node.is_running() {
                 node.start()?;
@@ -317,7 +313,7 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// Starts what does not run, and waits until every node answers.
+    /// Starts the nodes that are not running, and waits until every node responds.
     pub(crate) async fn wait_until_ready(&self) -> Result<(), RunError> {
         for (_, node) in self.nodes() {
             let mut node = node.lock().await;
@@ -326,70 +322,70 @@ impl LocalCluster {
             }
         }
         for (id, node) in self.nodes() {
-            let client = self.client(Some(id)).await?.with_timeout(ASKED);
-            self.answers(id, &node, &client).await?;
+            let client = self.client(Some(id)).await?.with_timeout(REQUEST_TIMEOUT);
+            self.wait_for_node(id, &node, &client).await?;
         }
         Ok(())
     }
 
-    async fn answers(&self, id: u64, node: &SharedNode, client: &Client) -> Result<(), RunError> {
-        let deadline = Instant::now() + READY;
+    async fn wait_for_node(&self, id: u64, node: &SharedNode, client: &Client) -> Result<(), RunError> {
+        let deadline = Instant::now() + READY_TIMEOUT;
         while let Err(error) = client.tokens().lookup_self(v1::LookupSelfRequest {}).await {
             let mut node = node.lock().await;
             let running = node.is_running();
             if !running || Instant::now() > deadline {
-                let state = if running { "does not answer" } else { "has ended" };
-                let why = format!("node {id} {state}: {error}\n{}", node.log_tail(8));
-                return Err(RunError::Cluster { doing: "wait for the cluster", why });
+                let state = if running { "does not respond" } else { "has exited" };
+                let reason = format!("node {id} {state}: {error}\n{}", node.log_tail(8));
+                return Err(RunError::Cluster { action: "wait for the cluster", reason });
             }
             drop(node);
-            tokio::time::sleep(ASKED_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 
-    /// Ends every process, unmounts every disk and removes every namespace. What cannot be undone is told.
+    /// Kills every node, unmounts every disk and removes every namespace. Returns a message for each step that failed.
     pub(crate) async fn tear_down(&mut self, keep: bool) -> Vec<String> {
-        let mut left = Vec::new();
+        let mut failures = Vec::new();
         for (_, node) in self.nodes() {
             let mut node = node.lock().await;
             if let Some(disk) = &node.disk {
-                // A disk that hangs would keep its process from ending; one that does not hang says so here.
+                // A frozen disk would keep the process from exiting. Thawing fails harmlessly if the disk is not frozen.
                 let _ = disk.thaw().await;
             }
-            node.begin_to_kill();
+            node.send_kill();
         }
         for (_, node) in self.nodes() {
-            left.extend(node.lock().await.kill().await.err().map(|error| error.to_string()));
+            failures.extend(node.lock().await.kill().await.err().map(|error| error.to_string()));
         }
-        let made = std::mem::take(&mut *self.made());
-        for disk in made.disks {
+        let resources = std::mem::take(&mut *self.resources());
+        for disk in resources.disks {
             if disk.device().await.is_ok() {
-                left.extend(disk.unmount().await.err().map(|error| error.to_string()));
+                failures.extend(disk.unmount().await.err().map(|error| error.to_string()));
             }
         }
-        for namespace in made.namespaces.iter().filter(|name| Path::new("/var/run/netns").join(name).exists()) {
-            left.extend(shell::words(&format!("ip netns del {namespace}")).await.err().map(|error| error.to_string()));
+        for namespace in resources.namespaces.iter().filter(|name| Path::new("/var/run/netns").join(name).exists()) {
+            failures.extend(shell::words(&format!("ip netns del {namespace}")).await.err().map(|error| error.to_string()));
         }
-        self.wire = OnceLock::new();
+        self.network = OnceLock::new();
         self.nodes = Mutex::default();
         if !keep && let Err(error) = std::fs::remove_dir_all(&self.directory) {
-            left.push(format!("remove {}: {error}", self.directory.display()));
+            failures.push(format!("remove {}: {error}", self.directory.display()));
         }
-        left
+        failures
     }
 }
 
 /// Undoes what a fault may have done to a disk.
-pub(crate) async fn mend(node: &mut Node, disk: &LoopDisk) -> Result<(), RunError> {
-    // What is not frozen cannot be thawed, and says so.
+pub(crate) async fn heal_disk(node: &mut Node, disk: &LoopDisk) -> Result<(), RunError> {
+    // Thawing fails harmlessly if the disk is not frozen.
     let _ = disk.thaw().await;
     match disk.device().await {
-        Ok(device) => node.throttle.iter().try_for_each(|throttle| throttle.writes_per_second(&device, 0))?,
+        Ok(device) => node.throttle.iter().try_for_each(|throttle| throttle.limit_writes_per_second(&device, 0))?,
         Err(_) => disk.mount().await?,
     }
-    disk.empty()?;
-    if disk.is_dead() {
+    disk.remove_filler()?;
+    if disk.rejects_writes() {
         node.kill().await?;
         disk.unmount().await?;
         disk.mount().await?;

@@ -1,8 +1,7 @@
 //! The network between the nodes: a switch in this program, with a tap in each node's namespace.
 //!
-//! Every Ethernet frame between nodes (and between clients and nodes) passes through here, so a link can be cut in one direction, lose,
-//! delay, reorder and double frames, while TCP, TLS and the kernel on both ends are the real ones. It needs nothing of the kernel but
-//! `/dev/net/tun`.
+//! Every Ethernet frame between nodes, or between clients and nodes, passes through the switch. It can therefore cut a link in
+//! one direction, and drop, delay, reorder or duplicate frames, under the real TCP and TLS stacks. It needs only `/dev/net/tun`.
 
 use std::{
     cmp::Reverse,
@@ -33,68 +32,65 @@ const IFF_NO_PI: i16 = 0x1000;
 /// Large frames, so that few are needed.
 pub(crate) const MTU: usize = 9_000;
 const FRAME_BYTES_MAX: usize = MTU + 64;
-/// Frames that wait for their time; more are lost, as in any queue.
-const WAITING_MAX: usize = 20_000;
-/// How often new taps are looked for.
-const LOOK_AROUND: Duration = Duration::from_millis(10);
-/// Frames taken from one tap before the others have their turn.
-const TURN: usize = 64;
+/// The capacity of the delay queue. Further frames are dropped.
+const DELAYED_FRAMES_MAX: usize = 20_000;
+/// Limits how long the switch takes to notice a new tap or a stop request.
+const POLL_TIMEOUT: Duration = Duration::from_millis(10);
+/// How many frames are read from one tap before the next tap is served.
+const FRAMES_PER_TURN: usize = 64;
 
-/// Where a tap is plugged in: 0 is the clients' side, others are node ids.
+/// A port of the switch: 0 is the clients' side, and the others are node ids.
 pub(crate) type Port = u8;
 
 /// What happens to frames from one port to another.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub(crate) struct Link {
-    /// None arrives.
+    /// Drops every frame.
     pub(crate) cut: bool,
-    /// All arrive so much later,
+    /// Delays every frame by this much.
     pub(crate) delay: Duration,
-    /// and up to so much more, each by itself: they overtake each other.
+    /// Adds a random delay of up to this much to each frame, which reorders frames.
     pub(crate) jitter: Duration,
-    /// So many of a hundred are lost,
     pub(crate) loss_percent: u32,
-    /// and so many arrive twice.
-    pub(crate) double_percent: u32,
+    pub(crate) duplicate_percent: u32,
 }
 
-/// What the switch has done to frames.
+/// Counters that the switch thread updates.
 #[derive(Debug, Default)]
-pub(crate) struct Counts {
+pub(crate) struct AtomicFrameCounts {
     passed: AtomicU64,
     lost: AtomicU64,
     delayed: AtomicU64,
-    doubled: AtomicU64,
+    duplicated: AtomicU64,
 }
 
-/// The same, at one moment.
+/// A snapshot of the counters.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct FrameCounts {
     pub(crate) passed: u64,
     pub(crate) lost: u64,
     pub(crate) delayed: u64,
-    pub(crate) doubled: u64,
+    pub(crate) duplicated: u64,
 }
 
 impl FrameCounts {
-    /// What was done since an earlier moment.
     pub(crate) fn since(self, before: FrameCounts) -> FrameCounts {
         FrameCounts {
             passed: self.passed - before.passed,
             lost: self.lost - before.lost,
             delayed: self.delayed - before.delayed,
-            doubled: self.doubled - before.doubled,
+            duplicated: self.duplicated - before.duplicated,
         }
     }
 }
 
 type Links = BTreeMap<(Port, Port), Link>;
 
-/// The switch. It ends, and its taps with it, when it is dropped.
+/// A handle to the switch thread. Dropping it stops the thread and removes the taps.
 #[derive(Debug)]
 pub(crate) struct Network {
     links: Arc<Mutex<Links>>,
-    counts: Arc<Counts>,
+    counts: Arc<AtomicFrameCounts>,
     taps: Option<mpsc::Sender<(Port, File)>>,
     stop: Arc<AtomicBool>,
     thread: Option<JoinHandle<()>>,
@@ -105,26 +101,26 @@ impl Network {
     pub(crate) fn new(seed: u64) -> Network {
         let (taps, plugged) = mpsc::channel();
         let links = Arc::<Mutex<Links>>::default();
-        let counts = Arc::<Counts>::default();
+        let counts = Arc::<AtomicFrameCounts>::default();
         let stop = Arc::<AtomicBool>::default();
         let switch = Switch {
             links: links.clone(),
             counts: counts.clone(),
             rng: ChaCha8Rng::seed_from_u64(seed),
             taps: BTreeMap::new(),
-            waiting: BinaryHeap::new(),
-            number: 0,
+            delayed_frames: BinaryHeap::new(),
+            sequence: 0,
         };
         let stopped = stop.clone();
         let thread = std::thread::spawn(move || switch.run(&plugged, &stopped));
         Network { links, counts, taps: Some(taps), stop, thread: Some(thread) }
     }
 
-    /// Makes the tap `name` and plugs it in. The interface exists as long as the switch does.
+    /// Creates the tap device `name` and connects it to `port`. The device exists as long as the switch does.
     pub(crate) fn plug(&self, port: Port, name: &str) -> Result<(), RunError> {
-        let tap = tap(name).map_err(RunError::io("make a tap by", Path::new("/dev/net/tun")))?;
-        let sender = self.taps.as_ref().ok_or_else(|| RunError::invalid("the switch", "it has ended"))?;
-        sender.send((port, tap)).map_err(|_| RunError::invalid("the switch", "it has ended"))
+        let tap = tap(name).map_err(RunError::io("create a tap with", Path::new("/dev/net/tun")))?;
+        let sender = self.taps.as_ref().ok_or_else(|| RunError::invalid("the switch", "it has stopped"))?;
+        sender.send((port, tap)).map_err(|_| RunError::invalid("the switch", "it has stopped"))
     }
 
     /// Changes the link from one port to another, in this direction.
@@ -132,16 +128,15 @@ impl Network {
         self.links.lock().unwrap_or_else(PoisonError::into_inner).insert((from, to), link);
     }
 
-    /// Every link is whole again.
+    /// Restores every link.
     pub(crate) fn heal(&self) {
         self.links.lock().unwrap_or_else(PoisonError::into_inner).clear();
     }
 
-    /// What has been done to frames so far.
-    pub(crate) fn tally(&self) -> FrameCounts {
+    pub(crate) fn frame_counts(&self) -> FrameCounts {
         let count = |count: &AtomicU64| count.load(Ordering::Relaxed);
-        let Counts { passed, lost, delayed, doubled } = &*self.counts;
-        FrameCounts { passed: count(passed), lost: count(lost), delayed: count(delayed), doubled: count(doubled) }
+        let AtomicFrameCounts { passed, lost, delayed, duplicated } = &*self.counts;
+        FrameCounts { passed: count(passed), lost: count(lost), delayed: count(delayed), duplicated: count(duplicated) }
     }
 }
 
@@ -150,13 +145,13 @@ impl Drop for Network {
         self.stop.store(true, Ordering::Relaxed);
         self.taps = None;
         if let Some(thread) = self.thread.take() {
-            // A switch that panicked has nothing left to end.
+            // If the thread panicked, there is nothing left to stop.
             let _ = thread.join();
         }
     }
 }
 
-/// The address of a port's tap: the last byte names the port, so that the switch never has to learn.
+/// The MAC address of a port's tap. Its last byte is the port, so the switch needs no address learning.
 pub(crate) fn mac(port: Port) -> String {
     format!("02:48:46:00:00:{port:02x}")
 }
@@ -175,27 +170,27 @@ fn tap(name: &str) -> std::io::Result<File> {
     for (to, from) in request.name.iter_mut().take(15).zip(name.bytes()) {
         *to = from;
     }
-    // SAFETY: the descriptor is open, and the kernel reads and writes one `ifreq`, whose 40 bytes the request has.
+    // SAFETY: the descriptor is open, and the kernel reads and writes one `ifreq`, which has the same 40 bytes as `request`.
     let done = unsafe { libc::ioctl(file.as_raw_fd(), TUNSETIFF, &raw mut request) };
     if done == 0 { Ok(file) } else { Err(std::io::Error::last_os_error()) }
 }
 
-/// A frame that waits: first by when it is due, then by when it came.
+/// Ordered by due time, and then by arrival.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
-struct Waiting {
+struct DelayedFrame {
     due: Instant,
-    number: u64,
+    sequence: u64,
     to: Port,
     frame: Vec<u8>,
 }
 
 struct Switch {
     links: Arc<Mutex<Links>>,
-    counts: Arc<Counts>,
+    counts: Arc<AtomicFrameCounts>,
     rng: ChaCha8Rng,
     taps: BTreeMap<Port, File>,
-    waiting: BinaryHeap<Reverse<Waiting>>,
-    number: u64,
+    delayed_frames: BinaryHeap<Reverse<DelayedFrame>>,
+    sequence: u64,
 }
 
 impl Switch {
@@ -207,7 +202,7 @@ impl Switch {
             let ready = self.wait();
             let links = self.links.lock().unwrap_or_else(PoisonError::into_inner).clone();
             for port in ready {
-                for _ in 0..TURN {
+                for _ in 0..FRAMES_PER_TURN {
                     let Some(Ok(length)) = self.taps.get(&port).map(|mut tap| tap.read(&mut buffer)) else { break };
                     self.route(port, &buffer[..length], &links);
                 }
@@ -215,47 +210,52 @@ impl Switch {
         }
     }
 
-    /// The ports with something to read, or none when it is time for something else.
+    /// Returns the readable ports. Returns none after the poll timeout, or when a delayed frame is due.
     fn wait(&mut self) -> Vec<Port> {
-        let due = self.waiting.peek().map(|Reverse(first)| first.due.saturating_duration_since(Instant::now()));
-        let timeout = due.unwrap_or(LOOK_AROUND).min(LOOK_AROUND);
+        let due = self.delayed_frames.peek().map(|Reverse(first)| first.due.saturating_duration_since(Instant::now()));
+        let timeout = due.unwrap_or(POLL_TIMEOUT).min(POLL_TIMEOUT);
         let timeout = Timespec { tv_sec: 0, tv_nsec: i64::from(timeout.subsec_nanos()) };
-        let mut asked: Vec<PollFd<'_>> = self.taps.values().map(|tap| PollFd::new(tap, PollFlags::IN)).collect();
-        if poll(&mut asked, Some(&timeout)).is_err() {
+        let mut poll_fds: Vec<PollFd<'_>> = self.taps.values().map(|tap| PollFd::new(tap, PollFlags::IN)).collect();
+        if poll(&mut poll_fds, Some(&timeout)).is_err() {
             return Vec::new();
         }
         let with = |flag| -> Vec<Port> {
-            self.taps.keys().zip(&asked).filter(|(_, asked)| asked.revents().contains(flag)).map(|(port, _)| *port).collect()
+            self.taps
+                .keys()
+                .zip(&poll_fds)
+                .filter(|(_, poll_fds)| poll_fds.revents().contains(flag))
+                .map(|(port, _)| *port)
+                .collect()
         };
         let ready = with(PollFlags::IN);
-        let gone = with(PollFlags::ERR);
-        // The device of a removed node ends with its namespace, and would end every wait at once.
-        self.taps.retain(|port, _| !gone.contains(port));
+        let removed = with(PollFlags::ERR);
+        // A removed node's tap is destroyed with its namespace, and would make every poll return at once.
+        self.taps.retain(|port, _| !removed.contains(port));
         ready
     }
 
     fn route(&mut self, from: Port, frame: &[u8], links: &Links) {
         let Some(target) = frame.get(..6) else { return };
-        // Address questions go to everybody; other calls to many are nobody's here.
-        let everybody = target == [0xff; 6];
+        // Broadcasts (ARP) go to every port. Multicast frames are dropped.
+        let is_broadcast = target == [0xff; 6];
         let ports: Vec<Port> = match target {
             [0x02, 0x48, 0x46, 0, 0, port] => vec![*port],
-            _ if everybody => self.taps.keys().copied().collect(),
+            _ if is_broadcast => self.taps.keys().copied().collect(),
             _ => Vec::new(),
         };
         for to in ports.into_iter().filter(|to| *to != from) {
-            self.pass(to, frame, links.get(&(from, to)).copied().unwrap_or_default());
+            self.forward(to, frame, links.get(&(from, to)).copied().unwrap_or_default());
         }
     }
 
-    fn pass(&mut self, to: Port, frame: &[u8], link: Link) {
-        if link.cut || self.strikes(link.loss_percent) || self.waiting.len() >= WAITING_MAX {
+    fn forward(&mut self, to: Port, frame: &[u8], link: Link) {
+        if link.cut || self.happens(link.loss_percent) || self.delayed_frames.len() >= DELAYED_FRAMES_MAX {
             self.counts.lost.fetch_add(1, Ordering::Relaxed);
             return;
         }
-        let copies = if self.strikes(link.double_percent) { 2 } else { 1 };
+        let copies = if self.happens(link.duplicate_percent) { 2 } else { 1 };
         if copies == 2 {
-            self.counts.doubled.fetch_add(1, Ordering::Relaxed);
+            self.counts.duplicated.fetch_add(1, Ordering::Relaxed);
         }
         for _ in 0..copies {
             let wait = link.delay + link.jitter.mul_f64(self.rng.random());
@@ -264,21 +264,21 @@ impl Switch {
                 self.send(to, frame);
             } else {
                 self.counts.delayed.fetch_add(1, Ordering::Relaxed);
-                self.number += 1;
+                self.sequence += 1;
                 let due = Instant::now() + wait;
-                self.waiting.push(Reverse(Waiting { due, number: self.number, to, frame: frame.to_vec() }));
+                self.delayed_frames.push(Reverse(DelayedFrame { due, sequence: self.sequence, to, frame: frame.to_vec() }));
             }
         }
     }
 
-    fn strikes(&mut self, percent: u32) -> bool {
+    fn happens(&mut self, percent: u32) -> bool {
         percent > 0 && self.rng.random_range(0..100) < percent
     }
 
     fn deliver_due(&mut self) {
         let now = Instant::now();
-        while self.waiting.peek().is_some_and(|Reverse(first)| first.due <= now) {
-            if let Some(Reverse(Waiting { to, frame, .. })) = self.waiting.pop() {
+        while self.delayed_frames.peek().is_some_and(|Reverse(first)| first.due <= now) {
+            if let Some(Reverse(DelayedFrame { to, frame, .. })) = self.delayed_frames.pop() {
                 self.counts.passed.fetch_add(1, Ordering::Relaxed);
                 self.send(to, &frame);
             }
@@ -287,7 +287,7 @@ impl Switch {
 
     fn send(&self, to: Port, frame: &[u8]) {
         if let Some(mut tap) = self.taps.get(&to) {
-            // A full queue, or an interface that is down, loses the frame: networks do.
+            // A full queue or an interface that is down drops the frame, as in a real network.
             let _ = tap.write(frame);
         }
     }

@@ -1,4 +1,4 @@
-//! One node of ours: a `holdfastd server`, with a disk and a network of its own where the machine has them.
+//! One local node: a `holdfastd server` process, with its own disk and network namespace if the plan needs them.
 
 use std::{
     path::PathBuf,
@@ -8,24 +8,24 @@ use std::{
 
 use chaos_rig::{Server, Signal, last_lines, node_arguments};
 
-use super::{cpu::Meter, disk::LoopDisk, throttle::Throttle};
+use super::{cpu::CpuMeter, disk::LoopDisk, throttle::Throttle};
 use crate::error::RunError;
 
-/// Where a node's parts are.
+/// A node's identity, addresses and files.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeSpec {
     pub(crate) id: u64,
     pub(crate) zone: String,
-    /// `address:port` for clients, and for other nodes.
+    /// The `address:port` for clients, and the one for other nodes.
     pub(crate) client: String,
     pub(crate) peer: String,
     /// Its directory in the kit.
     pub(crate) home: PathBuf,
-    /// What it writes to standard error, over all its lives.
+    /// The file that collects its standard error, across restarts.
     pub(crate) log: PathBuf,
     /// The network namespace that it runs in.
     pub(crate) namespace: Option<String>,
-    /// The server.
+    /// The path of `holdfastd`.
     pub(crate) binary: PathBuf,
 }
 
@@ -35,17 +35,15 @@ pub(crate) struct Node {
     pub(crate) spec: NodeSpec,
     pub(crate) disk: Option<LoopDisk>,
     pub(crate) throttle: Option<Throttle>,
-    /// Settings over those of the file.
+    /// Settings that override the configuration file.
     pub(crate) settings: Vec<String>,
-    /// Variables for the next start.
+    /// Environment variables for the next start.
     pub(crate) variables: Vec<(String, String)>,
     server: Option<Server>,
-    /// When this life began.
-    born: Instant,
-    /// Bytes of its log before this life.
-    log_before: u64,
-    cpu: Meter,
-    /// Whether it was ended on purpose, so that its end is no news.
+    started_at: Instant,
+    log_offset_at_start: u64,
+    cpu: CpuMeter,
+    /// False once the node was stopped on purpose, so that the supervisor does not report its exit.
     pub(crate) should_run: bool,
 }
 
@@ -53,116 +51,113 @@ impl Node {
     pub(crate) fn new(spec: NodeSpec, disk: Option<LoopDisk>, throttle: Option<Throttle>, settings: Vec<String>) -> Node {
         let variables = Vec::new();
         let server = None;
-        let born = Instant::now();
-        let cpu = Meter::default();
-        Node { spec, disk, throttle, settings, variables, server, born, log_before: 0, cpu, should_run: false }
+        let started_at = Instant::now();
+        let cpu = CpuMeter::default();
+        Node { spec, disk, throttle, settings, variables, server, started_at, log_offset_at_start: 0, cpu, should_run: false }
     }
 
-    /// Starts it.
     pub(crate) fn start(&mut self) -> Result<(), RunError> {
-        let place = &self.spec;
-        let mut command = match &place.namespace {
+        let spec = &self.spec;
+        let mut command = match &spec.namespace {
             Some(namespace) => {
-                // Not `ip netns exec`: that gives it mounts of its own, which keep a disk alive whose power was cut.
+                // `ip netns exec` would copy the mount table, and that copy would keep a disk mounted after its power was cut.
                 let mut command = Command::new("nsenter");
-                command.arg(format!("--net=/var/run/netns/{namespace}")).arg("--").arg(&place.binary);
+                command.arg(format!("--net=/var/run/netns/{namespace}")).arg("--").arg(&spec.binary);
                 command
             }
-            None => Command::new(&place.binary),
+            None => Command::new(&spec.binary),
         };
-        command.arg("server").args(node_arguments(&place.home, &self.settings)).current_dir(&place.home);
+        command.arg("server").args(node_arguments(&spec.home, &self.settings)).current_dir(&spec.home);
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
-        let log_before = self.log_bytes();
-        let server = Server::start(format!("node {}", place.id), command, &place.log)?;
+        let log_offset_at_start = self.log_bytes();
+        let server = Server::start(format!("node {}", spec.id), command, &spec.log)?;
         if let Some(throttle) = &self.throttle {
-            throttle.take(server.id())?;
+            throttle.add_process(server.id())?;
         }
         self.server = Some(server);
-        self.born = Instant::now();
-        self.log_before = log_before;
+        self.started_at = Instant::now();
+        self.log_offset_at_start = log_offset_at_start;
         self.should_run = true;
         Ok(())
     }
 
-    /// The process, while it runs.
+    /// The process id, while the node runs.
     pub(crate) fn process(&self) -> Option<u32> {
         self.server.as_ref().map(Server::id)
     }
 
     /// How long ago it was last started.
     pub(crate) fn age(&self) -> Duration {
-        self.born.elapsed()
+        self.started_at.elapsed()
     }
 
-    /// Whether it runs; notices when it has ended.
+    /// Whether the process is running. Reaps it if it has exited.
     pub(crate) fn is_running(&mut self) -> bool {
-        // Once somebody has waited for it, nobody knows any more what it took.
-        self.cpu.look(self.process());
+        // The CPU time can no longer be read once the process has been reaped.
+        self.cpu.sample(self.process());
         let runs = self.server.as_mut().is_some_and(|server| server.exit_status().is_none());
         if !runs {
-            self.end_life();
+            self.record_exit();
         }
         runs
     }
 
-    fn end_life(&mut self) {
+    fn record_exit(&mut self) {
         self.server = None;
-        self.cpu.end_life();
+        self.cpu.record_exit();
     }
 
-    /// CPU time that it took over all its lives; of one that was asked to stop, all but its last moments.
+    /// The CPU time across restarts. The time that a process spent shutting down is not included.
     pub(crate) fn cpu(&mut self) -> Duration {
-        self.cpu.look(self.process());
+        self.cpu.sample(self.process());
         self.cpu.total()
     }
 
-    /// Sends it a signal; whether there was somebody to take it.
+    /// Sends a signal, and returns whether there was a process to receive it.
     pub(crate) fn signal(&self, signal: Signal) -> bool {
         self.server.as_ref().is_some_and(|server| server.signal(signal))
     }
 
     /// `kill -9`, without waiting.
-    pub(crate) fn begin_to_kill(&mut self) {
+    pub(crate) fn send_kill(&mut self) {
         self.should_run = false;
-        self.cpu.look(self.process());
+        self.cpu.sample(self.process());
         self.signal(Signal::KILL);
     }
 
-    /// `kill -9`, and waits until it is gone.
+    /// `kill -9`, and waits for the exit.
     pub(crate) async fn kill(&mut self) -> Result<(), RunError> {
-        self.begin_to_kill();
+        self.send_kill();
         if let Some(server) = &mut self.server {
             server.kill().await?;
-            self.end_life();
+            self.record_exit();
         }
         Ok(())
     }
 
-    /// Waits until it has ended; how, where it ran.
-    pub(crate) async fn ended_within(&mut self, timeout: Duration) -> Result<Option<ExitStatus>, RunError> {
-        self.cpu.look(self.process());
+    /// Waits for the exit, and returns its status. Returns `None` if the node was not running.
+    pub(crate) async fn wait_for_exit(&mut self, timeout: Duration) -> Result<Option<ExitStatus>, RunError> {
+        self.cpu.sample(self.process());
         let Some(server) = &mut self.server else { return Ok(None) };
         let status = server.wait_for_exit(timeout).await?;
-        self.end_life();
+        self.record_exit();
         Ok(Some(status))
     }
 
-    /// The last lines that it wrote.
     pub(crate) fn log_tail(&self, lines: usize) -> String {
         last_lines(&self.spec.log, lines)
     }
 
-    /// Bytes of its log so far, to look at what comes after.
+    /// The current size of the log, for use with `log_after`.
     pub(crate) fn log_bytes(&self) -> u64 {
         std::fs::metadata(&self.spec.log).map_or(0, |file| file.len())
     }
 
-    /// What it wrote since it was last started.
-    pub(crate) fn log_of_this_life(&self) -> String {
-        self.log_after(self.log_before)
+    pub(crate) fn log_since_start(&self) -> String {
+        self.log_after(self.log_offset_at_start)
     }
 
-    /// Its log after so many bytes.
+    /// The log from the offset `bytes` to its end.
     pub(crate) fn log_after(&self, bytes: u64) -> String {
         let text = std::fs::read(&self.spec.log).unwrap_or_default();
         String::from_utf8_lossy(text.get(usize::try_from(bytes).unwrap_or(0)..).unwrap_or_default()).into_owned()

@@ -1,5 +1,5 @@
-//! Nodes of somebody else's cluster, stopped and started by that operator's commands, which may be as rude as the operator likes. That
-//! they did something shows at the node itself: it answers before, not while it is stopped, and again.
+//! Process faults for an attached cluster (`--attach`), whose nodes are stopped and started by the operator's commands. Each
+//! command's effect is verified: the node must respond before the stop, not respond after it, and respond again after the start.
 
 use std::time::{Duration, Instant};
 
@@ -10,125 +10,123 @@ use rand_chacha::ChaCha8Rng;
 use super::{FaultContext, Injection};
 use crate::error::RunError;
 
-const ASKED: Duration = Duration::from_millis(800);
-/// How long a node may go on answering after the command that stops it has ended well, …
-const STOPS: Duration = Duration::from_secs(10);
-/// … and how long it may take until it answers after the one that starts it.
-const STARTS: Duration = Duration::from_secs(60);
-/// So many questions in a row have no answer where nobody is there.
-const SILENT: u32 = 2;
-const LOOK_AGAIN: Duration = Duration::from_millis(100);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(800);
+/// How long a node may keep responding after the stop command has succeeded.
+const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a node may take to respond after the start command.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// A node is considered stopped after this many consecutive failed health requests.
+const FAILED_PROBES_MIN: u32 = 2;
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A member, and how it is asked by itself.
+/// A member, and a client that is connected only to it.
 struct Target {
     member: v1::Member,
-    alone: Client,
+    client: Client,
 }
 
-pub(super) async fn stop_one(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+pub(super) async fn stop_one(context: &FaultContext, duration: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
     let targets = targets(context).await?;
     let target = targets.choose(rng).ok_or_else(|| RunError::invalid("a target", "the cluster names no member"))?;
     let stopped = target.stop(context).await;
     if stopped.is_ok() {
-        tokio::time::sleep(lasts).await;
+        tokio::time::sleep(duration).await;
     }
-    // Whatever the first command did: the node is to run again.
-    let back = target.start(context).await;
+    // Start the node even if the stop failed, because the command may have stopped it anyway.
+    let restarted = target.start(context).await;
     stopped?;
-    let evidence = format!("it did not answer once it was stopped, and answered {} ms after its start", back?.as_millis());
+    let evidence = format!("it stopped responding, and responded again {} ms after its start", restarted?.as_millis());
     Ok(Injection::of(format!("node {}", target.member.node_id), evidence))
 }
 
-pub(super) async fn stop_all(context: &FaultContext, lasts: Duration) -> Result<Injection, RunError> {
+pub(super) async fn stop_all(context: &FaultContext, duration: Duration) -> Result<Injection, RunError> {
     let targets = targets(context).await?;
     let mut stopped = Ok(());
     for target in &targets {
         stopped = stopped.and(target.stop(context).await);
     }
-    tokio::time::sleep(lasts).await;
-    // None is waited for before all are started: together they are a quorum.
+    tokio::time::sleep(duration).await;
+    // Start all nodes before waiting for any, because a node needs a quorum to respond.
     let mut started = Ok(());
     for target in &targets {
         started = started.and(context.cleanup.start(&target.member).await);
     }
     started?;
     for target in &targets {
-        target.answers().await?;
+        target.wait_until_responding().await?;
     }
     stopped?;
-    Ok(Injection::of(
-        "all nodes",
-        format!("none of {} nodes answered once they were stopped, and all answer again", targets.len()),
-    ))
+    Ok(Injection::of("all nodes", format!("all {} nodes stopped responding, and all respond again", targets.len())))
 }
 
-pub(super) async fn restart_each(context: &FaultContext, lasts: Duration) -> Result<Injection, RunError> {
+pub(super) async fn restart_each(context: &FaultContext, duration: Duration) -> Result<Injection, RunError> {
     let targets = targets(context).await?;
     for target in &targets {
         let stopped = target.stop(context).await;
-        let back = target.start(context).await;
+        let restarted = target.start(context).await;
         stopped?;
-        back?;
-        tokio::time::sleep(lasts).await;
+        restarted?;
+        tokio::time::sleep(duration).await;
     }
-    Ok(Injection::of("all nodes, one by one", format!("{} nodes did not answer once stopped, and answer again", targets.len())))
+    Ok(Injection::of("all nodes, one by one", format!("{} nodes stopped responding in turn, and respond again", targets.len())))
 }
 
-/// Members that answer, with a way to ask each. One that the settings do not lead to could be stopped without anybody seeing it.
+/// Pairs each member with its own client. Fails if a member is unreachable, because its stop could not be verified.
 async fn targets(context: &FaultContext) -> Result<Vec<Target>, RunError> {
-    let mut alone = Vec::new();
+    let mut clients = Vec::new();
     for (_, client) in context.client.each_node() {
-        let client = client.with_timeout(ASKED);
+        let client = client.with_timeout(REQUEST_TIMEOUT);
         if let Ok(health) = client.cluster().health(v1::HealthRequest {}).await {
-            alone.push((health.node_id, client));
+            clients.push((health.node_id, client));
         }
     }
     let target = |member: v1::Member| {
-        let found = alone.iter().find(|(id, _)| *id == member.node_id).map(|(_, client)| client.clone());
-        let lost = || RunError::invalid(format!("node {}", member.node_id), "no address of the settings was answered by it");
-        Ok(Target { alone: found.ok_or_else(lost)?, member })
+        let found = clients.iter().find(|(id, _)| *id == member.node_id).map(|(_, client)| client.clone());
+        let unreachable =
+            || RunError::invalid(format!("node {}", member.node_id), "it does not respond at any address in the client settings");
+        Ok(Target { client: found.ok_or_else(unreachable)?, member })
     };
     context.status().await?.members.into_iter().map(target).collect()
 }
 
 impl Target {
-    async fn is_silent(&self) -> bool {
-        self.alone.cluster().health(v1::HealthRequest {}).await.is_err()
+    async fn is_unresponsive(&self) -> bool {
+        self.client.cluster().health(v1::HealthRequest {}).await.is_err()
     }
 
-    /// Stops it, and sees that it does not answer.
+    /// Stops the node and verifies that it no longer responds.
     async fn stop(&self, context: &FaultContext) -> Result<(), RunError> {
         context.cleanup.stop(&self.member).await?;
-        let deadline = Instant::now() + STOPS;
-        let mut silent = 0;
-        while silent < SILENT {
-            silent = if self.is_silent().await { silent + 1 } else { 0 };
+        let deadline = Instant::now() + STOP_TIMEOUT;
+        let mut failed_probes = 0;
+        while failed_probes < FAILED_PROBES_MIN {
+            failed_probes = if self.is_unresponsive().await { failed_probes + 1 } else { 0 };
             if Instant::now() > deadline {
-                return Err(self.missed(&format!("it still answers {STOPS:?} after it was stopped")));
+                return Err(self.missed(&format!("it still responds {STOP_TIMEOUT:?} after it was stopped")));
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(())
     }
 
-    /// Starts it, and sees that it answers; how long that took.
+    /// Starts the node, and returns how long it took to respond.
     async fn start(&self, context: &FaultContext) -> Result<Duration, RunError> {
         context.cleanup.start(&self.member).await?;
-        self.answers().await
+        self.wait_until_responding().await
     }
 
-    async fn answers(&self) -> Result<Duration, RunError> {
+    async fn wait_until_responding(&self) -> Result<Duration, RunError> {
         let began = Instant::now();
-        while self.is_silent().await {
-            if began.elapsed() > STARTS {
-                return Err(self.missed(&format!("it does not answer {STARTS:?} after it was started")));
+        while self.is_unresponsive().await {
+            if began.elapsed() > START_TIMEOUT {
+                return Err(self.missed(&format!("it does not respond {START_TIMEOUT:?} after it was started")));
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         Ok(began.elapsed())
     }
 
-    fn missed(&self, why: &str) -> RunError {
-        RunError::invalid(format!("node {}", self.member.node_id), why)
+    fn missed(&self, reason: &str) -> RunError {
+        RunError::invalid(format!("node {}", self.member.node_id), reason)
     }
 }

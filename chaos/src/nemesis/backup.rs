@@ -1,4 +1,4 @@
-//! A snapshot that is saved while everything goes on, verified, and restored beside the cluster, by the programs that operators use.
+//! Saves a snapshot under load, verifies it, and restores it outside the cluster, with the programs that operators use.
 
 use std::{
     path::PathBuf,
@@ -17,59 +17,55 @@ use crate::{
     shell,
 };
 
-/// What must come out well.
-const INVARIANT: &str =
-    "a snapshot that was saved under way verifies, and comes back with the chain of its record and the state that it names";
-/// A number that no cluster gives its nodes.
-const SCRATCH_ID: u64 = 1 << 40;
-/// What lies in the directory of one snapshot.
-const SET: &str = "backups";
-const KIT: &str = "kit";
-/// How long one of the programs may take on a busy machine.
-const PATIENCE: Duration = Duration::from_secs(180);
-/// How long it may take until a node can say what the journal has at a record.
-const JOURNAL: Duration = Duration::from_secs(60);
-const ASKED: Duration = Duration::from_secs(2);
-const ASK_AGAIN: Duration = Duration::from_millis(200);
+const INVARIANT: &str = "a snapshot saved during faults verifies, and restores to its recorded state and audit chain";
+/// An id that no node of the cluster under test has.
+const RESTORED_NODE_ID: u64 = 1 << 40;
+/// Subdirectories of one drill's directory.
+const BACKUP_DIRECTORY: &str = "backups";
+const KIT_DIRECTORY: &str = "kit";
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(180);
+/// How long to wait for a node that can return the audit log's chain hash at a record.
+const CHAIN_LOOKUP_TIMEOUT: Duration = Duration::from_secs(60);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Saves, verifies and restores. A save that is refused is a miss: others strike. What was saved has to come back.
+/// A refused save is only a miss, because other faults are active. A snapshot that was saved must verify and restore.
 pub(super) async fn save_and_restore(context: &FaultContext) -> Result<Injection, RunError> {
-    let desk = Desk::new(context.stage()?, context.recorder.now_ms())?;
+    let drill = BackupDrill::new(context.cluster()?, context.recorder.now_ms())?;
     let began = Instant::now();
-    let brought = match desk.save().await {
-        Ok(saved) => desk.bring_back(context, &saved).await.map(|brought| (saved.revision, brought)),
+    let outcome = match drill.save().await {
+        Ok(saved) => drill.verify_and_restore(context, &saved).await.map(|outcome| (saved.revision, outcome)),
         Err(error) => Err(error),
     };
-    // What is wrong is left to be looked at.
-    if !matches!(brought, Ok((_, Err(_)))) {
-        desk.clear()?;
+    // After a violation, the files are kept for debugging.
+    if !matches!(outcome, Ok((_, Err(_)))) {
+        drill.remove_files()?;
     }
-    let (revision, brought) = brought?;
-    context.record_assertion(INVARIANT, brought.as_ref().err().cloned());
+    let (revision, outcome) = outcome?;
+    context.record_assertion(INVARIANT, outcome.as_ref().err().cloned());
     let took = began.elapsed().as_millis();
-    let told = |Came { secrets, values, .. }| {
+    let describe = |Restored { secrets, values, .. }| {
         format!("{secrets} secrets and {values} values, saved, verified and restored in {took} ms")
     };
-    Ok(Injection::of(format!("record {revision}"), brought.map_or_else(|violation| violation, told)))
+    Ok(Injection::of(format!("record {revision}"), outcome.map_or_else(|violation| violation, describe)))
 }
 
-/// What `holdfast snapshot save` says.
+/// The output of `holdfast snapshot save`.
 #[derive(Debug, Deserialize)]
-struct Saved {
-    snapshot: Entry,
+struct SaveOutput {
+    snapshot: SnapshotSummary,
 }
 
-/// What was saved.
 #[derive(Debug, PartialEq, Eq, Deserialize)]
-struct Entry {
+struct SnapshotSummary {
     revision: u64,
     chain: String,
     state_digest: String,
 }
 
-/// What `holdfastd restore` says came back.
+/// The output of `holdfastd restore`.
 #[derive(Debug, Deserialize)]
-struct Came {
+struct Restored {
     revision: u64,
     chain: String,
     state_digest: String,
@@ -77,114 +73,123 @@ struct Came {
     values: u64,
 }
 
-/// Where one snapshot is put, and brought back.
-struct Desk<'a> {
-    stage: &'a LocalCluster,
+/// One save, verify and restore cycle, with its own scratch directory.
+struct BackupDrill<'a> {
+    cluster: &'a LocalCluster,
     directory: PathBuf,
 }
 
-impl Desk<'_> {
-    fn new(stage: &LocalCluster, at_ms: u64) -> Result<Desk<'_>, RunError> {
-        let directory = stage.aside(&format!("save-and-restore-{at_ms}"));
-        std::fs::create_dir(&directory).map_err(RunError::io("make", &directory))?;
-        Ok(Desk { stage, directory })
+impl BackupDrill<'_> {
+    fn new(cluster: &LocalCluster, at_ms: u64) -> Result<BackupDrill<'_>, RunError> {
+        let directory = cluster.scratch_path(&format!("save-and-restore-{at_ms}"));
+        std::fs::create_dir(&directory).map_err(RunError::io("create", &directory))?;
+        Ok(BackupDrill { cluster, directory })
     }
 
-    fn clear(&self) -> Result<(), RunError> {
+    fn remove_files(&self) -> Result<(), RunError> {
         std::fs::remove_dir_all(&self.directory).map_err(RunError::io("remove", &self.directory))
     }
 
-    /// Where something of it lies, as a word of a command.
-    fn at(&self, name: &str) -> String {
+    /// The path of a file in the scratch directory, as a command argument.
+    fn path_of(&self, name: &str) -> String {
         self.directory.join(name).display().to_string()
     }
 
-    async fn save(&self) -> Result<Entry, RunError> {
-        let said = self.holdfast(&["snapshot", "save", "-o", "json", "--to", &self.at(SET)]).await?;
-        read::<Saved>("holdfast snapshot save", &said).map(|saved| saved.snapshot)
+    async fn save(&self) -> Result<SnapshotSummary, RunError> {
+        let output = self.holdfast(&["snapshot", "save", "-o", "json", "--to", &self.path_of(BACKUP_DIRECTORY)]).await?;
+        parse_output::<SaveOutput>("holdfast snapshot save", &output).map(|saved| saved.snapshot)
     }
 
-    /// What came back of it; or what is wrong with it. RunError only where nothing can be said.
-    async fn bring_back(&self, context: &FaultContext, saved: &Entry) -> Result<Result<Came, String>, RunError> {
+    /// The inner error is a violation. The outer error means that the check could not be completed.
+    async fn verify_and_restore(
+        &self,
+        context: &FaultContext,
+        saved: &SnapshotSummary,
+    ) -> Result<Result<Restored, String>, RunError> {
         if let Err(error) = self.verify().await {
-            return Ok(Err(format!("it was saved, but does not verify: {error}")));
+            return Ok(Err(format!("the saved snapshot does not verify: {error}")));
         }
-        self.lay_out().await?;
-        let came = match self.restore().await {
-            Ok(came) => came,
-            Err(error) => return Ok(Err(format!("it verifies, but does not come back: {error}"))),
+        self.create_kit().await?;
+        let restored = match self.restore().await {
+            Ok(restored) => restored,
+            Err(error) => return Ok(Err(format!("the snapshot verifies, but cannot be restored: {error}"))),
         };
-        if let Some(violation) = differs(saved, &came) {
+        if let Some(violation) = describe_mismatch(saved, &restored) {
             return Ok(Err(violation));
         }
         let chain = chain_at(context, saved.revision).await?;
-        if chain != came.chain {
-            return Ok(Err(format!("it came back with chain {}, the journal has {chain} at its record", came.chain)));
+        if chain != restored.chain {
+            return Ok(Err(format!(
+                "the restored chain hash is {}, but the audit log has {chain} at that record",
+                restored.chain
+            )));
         }
-        Ok(Ok(came))
+        Ok(Ok(restored))
     }
 
-    /// Opens everything with the cluster's keys.
+    /// Decrypts the whole snapshot with the cluster's seal key.
     async fn verify(&self) -> Result<(), RunError> {
-        let key = |name: &str| self.stage.seal().join(name).display().to_string();
+        let key = |name: &str| self.cluster.seal().join(name).display().to_string();
         let file = key("seal.json");
-        let opens = key("seal.key");
-        let verify = ["snapshot", "verify", &self.at(SET), "--seal-file", &file, "--seal-key-file", &opens];
+        let key_file = key("seal.key");
+        let verify = ["snapshot", "verify", &self.path_of(BACKUP_DIRECTORY), "--seal-file", &file, "--seal-key-file", &key_file];
         self.holdfast(&verify).await.map(drop)
     }
 
-    /// One new node around the cluster's seal. It is never started: where it would listen does not matter.
-    async fn lay_out(&self) -> Result<(), RunError> {
-        let seal = self.stage.seal().display().to_string();
-        let node = format!("id={SCRATCH_ID},zone=scratch,client=127.0.0.1:7100,peer=127.0.0.1:7200");
-        self.holdfastd(&["kit", "--out", &self.at(KIT), "--around", &seal, "--node", &node]).await.map(drop)
+    /// Creates a one-node kit that uses the cluster's seal. The node is never started, so its addresses do not matter.
+    async fn create_kit(&self) -> Result<(), RunError> {
+        let seal = self.cluster.seal().display().to_string();
+        let node = format!("id={RESTORED_NODE_ID},zone=scratch,client=127.0.0.1:7100,peer=127.0.0.1:7200");
+        self.holdfastd(&["kit", "--out", &self.path_of(KIT_DIRECTORY), "--around", &seal, "--node", &node]).await.map(drop)
     }
 
-    async fn restore(&self) -> Result<Came, RunError> {
-        let kit = self.at(KIT);
-        let token = self.at("root-token");
-        let config = self.at(&format!("{KIT}/node{SCRATCH_ID}/holdfast.toml"));
-        let from = ["restore", "--json", "--from", &self.at(SET)];
+    async fn restore(&self) -> Result<Restored, RunError> {
+        let kit = self.path_of(KIT_DIRECTORY);
+        let token = self.path_of("root-token");
+        let config = self.path_of(&format!("{KIT_DIRECTORY}/node{RESTORED_NODE_ID}/holdfast.toml"));
+        let from = ["restore", "--json", "--from", &self.path_of(BACKUP_DIRECTORY)];
         let to = ["--config", &config, "--kit", &kit, "--token-file", &token];
-        let said = self.holdfastd(&[&from[..], &to[..]].concat()).await?;
-        read("holdfastd restore", &said)
+        let output = self.holdfastd(&[&from[..], &to[..]].concat()).await?;
+        parse_output("holdfastd restore", &output)
     }
 
-    /// The command line, for this cluster.
+    /// Runs the CLI against this cluster.
     async fn holdfast(&self, arguments: &[&str]) -> Result<String, RunError> {
-        let settings = format!("HOLDFAST_CONFIG={}", self.stage.client_toml().display());
-        let program = cli_path(&self.stage.binary).display().to_string();
-        in_time(shell::run("env", [settings.as_str(), &program].iter().chain(arguments))).await
+        let settings = format!("HOLDFAST_CONFIG={}", self.cluster.client_toml().display());
+        let program = cli_path(&self.cluster.binary).display().to_string();
+        with_timeout(shell::run("env", [settings.as_str(), &program].iter().chain(arguments))).await
     }
 
-    /// The server's program.
     async fn holdfastd(&self, arguments: &[&str]) -> Result<String, RunError> {
-        in_time(shell::run(&self.stage.binary.display().to_string(), arguments)).await
+        with_timeout(shell::run(&self.cluster.binary.display().to_string(), arguments)).await
     }
 }
 
-async fn in_time(ran: impl Future<Output = Result<String, RunError>>) -> Result<String, RunError> {
-    let late = |_| RunError::invalid("a program", format!("it did not end within {PATIENCE:?}"));
-    tokio::time::timeout(PATIENCE, ran).await.map_err(late)?
+async fn with_timeout(command: impl Future<Output = Result<String, RunError>>) -> Result<String, RunError> {
+    let timed_out = |_| RunError::invalid("a program", format!("it did not exit within {COMMAND_TIMEOUT:?}"));
+    tokio::time::timeout(COMMAND_TIMEOUT, command).await.map_err(timed_out)?
 }
 
-fn read<T: for<'a> Deserialize<'a>>(program: &str, said: &str) -> Result<T, RunError> {
-    serde_json::from_str(said).map_err(|error| RunError::invalid(program, format!("it says what cannot be read: {error}")))
+fn parse_output<T: for<'a> Deserialize<'a>>(program: &str, output: &str) -> Result<T, RunError> {
+    serde_json::from_str(output).map_err(|error| RunError::invalid(program, format!("its output cannot be parsed: {error}")))
 }
 
-/// What came back otherwise than it was saved.
-fn differs(saved: &Entry, came: &Came) -> Option<String> {
-    let back = Entry { revision: came.revision, chain: came.chain.clone(), state_digest: came.state_digest.clone() };
-    (back != *saved).then(|| format!("{saved:?} was saved, and came back as {back:?}"))
+fn describe_mismatch(saved: &SnapshotSummary, restored: &Restored) -> Option<String> {
+    let actual = SnapshotSummary {
+        revision: restored.revision,
+        chain: restored.chain.clone(),
+        state_digest: restored.state_digest.clone(),
+    };
+    (actual != *saved).then(|| format!("{saved:?} was saved, but was restored as {actual:?}"))
 }
 
-/// The journal's chain at a record, from the first node that has it.
+/// The audit log's chain hash at a record, from the first node that has the record.
 async fn chain_at(context: &FaultContext, record: u64) -> Result<String, RunError> {
-    let deadline = Instant::now() + JOURNAL;
+    let deadline = Instant::now() + CHAIN_LOOKUP_TIMEOUT;
     loop {
         for (_, client) in context.client.each_node() {
             let request = v1::ExportRequest { from_seq: record, to_seq: record };
-            let Ok(mut records) = client.with_timeout(ASKED).audit().export(request).await else { continue };
+            let Ok(mut records) = client.with_timeout(REQUEST_TIMEOUT).audit().export(request).await else { continue };
             if let Some(Ok(exported)) = records.next().await
                 && exported.seq == record
             {
@@ -192,9 +197,9 @@ async fn chain_at(context: &FaultContext, record: u64) -> Result<String, RunErro
             }
         }
         if Instant::now() > deadline {
-            return Err(RunError::invalid(format!("record {record}"), "no node said what the journal's chain is at it"));
+            return Err(RunError::invalid(format!("record {record}"), "no node returned its chain hash"));
         }
-        tokio::time::sleep(ASK_AGAIN).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
 }
 
@@ -203,26 +208,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_comes_back_otherwise_than_it_was_saved_is_told() {
-        let saved = Entry { revision: 7, chain: "c7".into(), state_digest: "d7".into() };
-        let came = |revision: u64, chain: &str, digest: &str| Came {
+    fn a_restore_that_differs_from_the_saved_snapshot_is_reported() {
+        let saved = SnapshotSummary { revision: 7, chain: "c7".into(), state_digest: "d7".into() };
+        let restored = |revision: u64, chain: &str, digest: &str| Restored {
             revision,
             chain: chain.into(),
             state_digest: digest.into(),
             secrets: 1,
             values: 1,
         };
-        assert_eq!(differs(&saved, &came(7, "c7", "d7")), None);
-        for other in [came(6, "c7", "d7"), came(7, "c6", "d7"), came(7, "c7", "d6")] {
-            assert!(differs(&saved, &other).unwrap().contains("came back as"), "{other:?}");
+        assert_eq!(describe_mismatch(&saved, &restored(7, "c7", "d7")), None);
+        for other in [restored(6, "c7", "d7"), restored(7, "c6", "d7"), restored(7, "c7", "d6")] {
+            assert!(describe_mismatch(&saved, &other).unwrap().contains("restored as"), "{other:?}");
         }
     }
 
     #[test]
-    fn what_the_programs_say_is_read() {
+    fn the_json_output_of_the_programs_is_parsed() {
         let saved =
             r#"{"place": "p", "note": "", "snapshot": {"file": "f", "revision": 7, "chain": "c7", "state_digest": "d7"}}"#;
-        assert_eq!(read::<Saved>("save", saved).unwrap().snapshot.revision, 7);
-        assert!(read::<Came>("restore", "restored").unwrap_err().to_string().starts_with("restore: it says"));
+        assert_eq!(parse_output::<SaveOutput>("save", saved).unwrap().snapshot.revision, 7);
+        assert!(parse_output::<Restored>("restore", "restored").unwrap_err().to_string().starts_with("restore: its output"));
     }
 }

@@ -1,4 +1,4 @@
-//! Certificates that change while nodes run: laid out anew by the same authority, in place of those that are shown.
+//! Renews the certificates of running nodes, with the same certificate authority.
 
 use std::time::{Duration, Instant};
 
@@ -9,83 +9,85 @@ use rand_chacha::ChaCha8Rng;
 use super::{FaultContext, Injection, process::name};
 use crate::{cluster::node::Node, error::RunError};
 
-/// What must come out well.
-const INVARIANT: &str = "a node takes new certificates while it runs, and shows them to whoever connects";
-/// What a node says when it has read the certificates of its start, …
-const STARTED: &str = "node started";
-/// … and when it has taken others.
-const REPLACED: &str = "certificates were replaced";
-/// It looks every two seconds; this is for a machine that is busy.
-const TAKES: Duration = Duration::from_secs(30);
-/// How long a new connection to a node may take that nothing else is done to.
-const SHOWS: Duration = Duration::from_secs(20);
-const ASKED: Duration = Duration::from_secs(2);
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+const INVARIANT: &str = "a running node loads renewed certificates and presents them to new connections";
+/// Logged once a node has loaded its initial certificates.
+const STARTED_LOG_LINE: &str = "node started";
+/// Logged once a node has loaded renewed certificates.
+const REPLACED_LOG_LINE: &str = "certificates were replaced";
+/// A node checks its certificate files every two seconds. The rest is a margin for busy machines.
+const RELOAD_TIMEOUT: Duration = Duration::from_secs(30);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(20);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// One node gets new certificates, or all do, one after the other.
-pub(super) async fn certificates(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+/// Renews the certificates of one node, or of all nodes in turn.
+pub(super) async fn certificates(
+    context: &FaultContext,
+    duration: Duration,
+    rng: &mut ChaCha8Rng,
+) -> Result<Injection, RunError> {
     if rng.random_bool(0.5) {
-        let mut node = context.one_node(rng).await?;
+        let mut node = context.lock_random_node(rng).await?;
         let evidence = renew(context, &mut node).await?;
         return Ok(Injection::of(name(&node), evidence));
     }
-    let mut told = Vec::new();
+    let mut descriptions = Vec::new();
     let mut missed = Err(RunError::invalid("certificates", "no node runs"));
-    for (_, node) in context.stage()?.nodes() {
+    for (_, node) in context.cluster()?.nodes() {
         let mut node = node.lock_owned().await;
         match renew(context, &mut node).await {
-            Ok(evidence) => told.push(format!("{}: {evidence}", name(&node))),
+            Ok(evidence) => descriptions.push(format!("{}: {evidence}", name(&node))),
             Err(error) => missed = Err(error),
         }
         drop(node);
-        tokio::time::sleep(lasts).await;
+        tokio::time::sleep(duration).await;
     }
-    if told.is_empty() { missed } else { Ok(Injection::of("all nodes, one by one", told.join("; "))) }
+    if descriptions.is_empty() { missed } else { Ok(Injection::of("all nodes, one by one", descriptions.join("; "))) }
 }
 
-/// Nobody else does anything to a node whose lock is held; the network may be broken all the same.
+/// The caller holds the node's lock, so no other fault affects the process. A network fault may still be active.
 async fn renew(context: &FaultContext, node: &mut Node) -> Result<String, RunError> {
-    if !node.is_running() || !node.log_of_this_life().contains(STARTED) {
-        return Err(RunError::invalid(name(node), "it is only just coming up"));
+    if !node.is_running() || !node.log_since_start().contains(STARTED_LOG_LINE) {
+        return Err(RunError::invalid(name(node), "it is still starting"));
     }
     let before = node.log_bytes();
     let began = Instant::now();
-    context.stage()?.renew_certificates(node.spec.id).await?;
-    while !node.log_after(before).contains(REPLACED) {
+    context.cluster()?.renew_certificates(node.spec.id).await?;
+    while !node.log_after(before).contains(REPLACED_LOG_LINE) {
         if !node.is_running() {
-            return Err(RunError::invalid(name(node), "it ended before it could take new certificates"));
+            return Err(RunError::invalid(name(node), "it exited before it could load the new certificates"));
         }
-        if began.elapsed() > TAKES {
-            let violation = format!("{} has not taken them after {TAKES:?}: {}", name(node), node.log_tail(2));
+        if began.elapsed() > RELOAD_TIMEOUT {
+            let violation = format!("{} has not loaded them after {RELOAD_TIMEOUT:?}: {}", name(node), node.log_tail(2));
             context.record_assertion(INVARIANT, Some(violation.clone()));
             return Ok(violation);
         }
-        tokio::time::sleep(LOOK_AGAIN).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
-    let taken = format!("new certificates taken after {} ms", began.elapsed().as_millis());
-    let shown = shown(context, node).await?;
-    context.record_assertion(INVARIANT, shown.as_ref().err().cloned());
-    let (Ok(shown) | Err(shown)) = shown;
-    Ok(format!("{taken}; {shown}"))
+    let reloaded = format!("new certificates loaded after {} ms", began.elapsed().as_millis());
+    let connection = check_new_connection(context, node).await?;
+    context.record_assertion(INVARIANT, connection.as_ref().err().cloned());
+    let (Ok(connection) | Err(connection)) = connection;
+    Ok(format!("{reloaded}; {connection}"))
 }
 
-/// Whether somebody who has no connection yet can make one. Where the network is broken, nothing can be said.
-async fn shown(context: &FaultContext, node: &mut Node) -> Result<Result<String, String>, RunError> {
-    let Ok(_quiet) = context.network.try_lock() else {
-        return Ok(Ok("the network was broken meanwhile".to_owned()));
+/// Checks that the node accepts a new connection; the inner error is a violation. The check is skipped during a network fault.
+async fn check_new_connection(context: &FaultContext, node: &mut Node) -> Result<Result<String, String>, RunError> {
+    let Ok(_healthy_network) = context.network_lock.try_lock() else {
+        return Ok(Ok("no new connection was tried, because a network fault was active".to_owned()));
     };
-    let config = context.stage()?.settings_for([node.spec.client.clone()])?;
-    let deadline = Instant::now() + SHOWS;
+    let config = context.cluster()?.client_config_for([node.spec.client.clone()])?;
+    let deadline = Instant::now() + CONNECT_TIMEOUT;
     loop {
-        // A client keeps its connection: each try is a new one's.
+        // A client reuses its connection, so each attempt needs a new client.
         let client = Client::connect(config.clone()).await.map_err(RunError::cluster("connect to a node"))?;
-        match client.with_timeout(ASKED).cluster().health(v1::HealthRequest {}).await {
-            Ok(_) => return Ok(Ok("a new connection is answered".to_owned())),
-            Err(_) if !node.is_running() => return Ok(Ok("it ended before a new connection was made".to_owned())),
+        match client.with_timeout(REQUEST_TIMEOUT).cluster().health(v1::HealthRequest {}).await {
+            Ok(_) => return Ok(Ok("a new connection succeeded".to_owned())),
+            Err(_) if !node.is_running() => return Ok(Ok("it exited before a new connection was made".to_owned())),
             Err(error) if Instant::now() > deadline => {
-                return Ok(Err(format!("{} answers no new connection: {}", name(node), error.message)));
+                return Ok(Err(format!("{} accepts no new connection: {}", name(node), error.message)));
             }
-            Err(_) => tokio::time::sleep(LOOK_AGAIN).await,
+            Err(_) => tokio::time::sleep(POLL_INTERVAL).await,
         }
     }
 }

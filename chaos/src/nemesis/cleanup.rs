@@ -1,5 +1,5 @@
-//! What faults owe a cluster that outlives the run: nodes that a command stopped, an environment that was sealed. It is settled on
-//! every way out of a run, an error and an interrupt included.
+//! Undoes faults in an attached cluster, which outlives the run: starts stopped nodes and unseals the environment. It runs on
+//! every exit path, including errors and interrupts.
 
 use std::{
     collections::BTreeMap,
@@ -12,24 +12,22 @@ use proto_client::{Client, v1};
 use super::hooks::{Hooks, START};
 use crate::{error::RunError, progress};
 
-/// How often a node is started that was stopped.
-const TRIES: u32 = 3;
-/// How long an environment may take to be unsealed once no fault strikes any more.
-const UNSEAL: Duration = Duration::from_secs(30);
-const ASKED: Duration = Duration::from_secs(5);
-const TRY_AGAIN: Duration = Duration::from_millis(200);
+const START_ATTEMPTS: u32 = 3;
+const UNSEAL_TIMEOUT: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Kept from before the act, so that it is known however far the act came.
+/// Tracks what must be undone. Each entry is recorded before the action, in case the action is interrupted.
 pub(crate) struct Cleanup {
     client: Client,
     pub(crate) environment: String,
     pub(crate) hooks: Hooks,
-    debts: Mutex<Debts>,
+    pending: Mutex<Pending>,
 }
 
 #[derive(Debug, Default)]
-struct Debts {
-    /// Nodes that a command was to stop.
+struct Pending {
+    /// Nodes for which the stop command was run.
     stopped: BTreeMap<u64, v1::Member>,
     /// Whether the environment may be sealed.
     sealed: bool,
@@ -37,85 +35,84 @@ struct Debts {
 
 impl Cleanup {
     pub(crate) fn new(client: &Client, environment: &str, hooks: &Hooks) -> Cleanup {
-        let client = client.with_timeout(ASKED);
+        let client = client.with_timeout(REQUEST_TIMEOUT);
         let environment = environment.to_owned();
-        Cleanup { client, environment, hooks: hooks.clone(), debts: Mutex::default() }
+        Cleanup { client, environment, hooks: hooks.clone(), pending: Mutex::default() }
     }
 
-    fn debts(&self) -> MutexGuard<'_, Debts> {
-        self.debts.lock().unwrap_or_else(PoisonError::into_inner)
+    fn pending(&self) -> MutexGuard<'_, Pending> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Stops a node by the operator's command; from before, it is cleanup its start.
+    /// Stops a node with the operator's command, and remembers to start it again.
     pub(super) async fn stop(&self, member: &v1::Member) -> Result<(), RunError> {
-        self.debts().stopped.insert(member.node_id, member.clone());
+        self.pending().stopped.insert(member.node_id, member.clone());
         self.hooks.stop(member).await
     }
 
-    /// Starts it again.
     pub(super) async fn start(&self, member: &v1::Member) -> Result<(), RunError> {
         self.hooks.start(member).await?;
-        self.debts().stopped.remove(&member.node_id);
+        self.pending().stopped.remove(&member.node_id);
         Ok(())
     }
 
-    /// The environment is about to be sealed, …
-    pub(super) fn will_seal(&self) {
-        self.debts().sealed = true;
+    /// Call this before sending a request to seal the environment.
+    pub(super) fn mark_sealed(&self) {
+        self.pending().sealed = true;
     }
 
-    /// … and is known to be open again.
-    pub(super) fn is_open(&self) {
-        self.debts().sealed = false;
+    /// Call this once the environment is known to be unsealed.
+    pub(super) fn mark_unsealed(&self) {
+        self.pending().sealed = false;
     }
 
-    /// Starts what is stopped and opens what is sealed. What is left over, with what mends it.
-    pub(crate) async fn settle(&self) -> Vec<String> {
-        let mut left = Vec::new();
-        let stopped: Vec<v1::Member> = self.debts().stopped.values().cloned().collect();
+    /// Starts stopped nodes and unseals the environment. Returns a message, with the remedy, for each step that failed.
+    pub(crate) async fn run(&self) -> Vec<String> {
+        let mut failures = Vec::new();
+        let stopped: Vec<v1::Member> = self.pending().stopped.values().cloned().collect();
         for member in stopped {
             progress(&format!("starting node {} again", member.node_id));
-            left.extend(self.start_at_last(&member).await.err().map(|error| left_stopped(&member, &error)));
+            failures.extend(self.start_with_retries(&member).await.err().map(|error| describe_stopped_node(&member, &error)));
         }
-        if self.debts().sealed {
+        if self.pending().sealed {
             progress(&format!("unsealing environment {} again", self.environment));
-            left.extend(self.unseal().await.err().map(|error| left_sealed(&self.environment, &error)));
+            failures.extend(self.unseal().await.err().map(|error| describe_sealed_environment(&self.environment, &error)));
         }
-        left
+        failures
     }
 
-    async fn start_at_last(&self, member: &v1::Member) -> Result<(), RunError> {
-        for _ in 1..TRIES {
+    async fn start_with_retries(&self, member: &v1::Member) -> Result<(), RunError> {
+        for _ in 1..START_ATTEMPTS {
             if self.start(member).await.is_ok() {
                 return Ok(());
             }
-            tokio::time::sleep(TRY_AGAIN).await;
+            tokio::time::sleep(RETRY_INTERVAL).await;
         }
         self.start(member).await
     }
 
     async fn unseal(&self) -> Result<(), RunError> {
-        let deadline = Instant::now() + UNSEAL;
+        let deadline = Instant::now() + UNSEAL_TIMEOUT;
         loop {
             let request = v1::SealEnvironmentRequest { environment: self.environment.clone() };
             match self.client.keys().unseal_environment(request).await {
                 Ok(_) => break,
                 Err(error) if Instant::now() > deadline => return Err(RunError::call("unseal the environment")(error)),
-                Err(_) => tokio::time::sleep(TRY_AGAIN).await,
+                Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
             }
         }
-        self.is_open();
+        self.mark_unsealed();
         Ok(())
     }
 }
 
-fn left_stopped(member: &v1::Member, error: &RunError) -> String {
+fn describe_stopped_node(member: &v1::Member, error: &RunError) -> String {
     let id = member.node_id;
     let host = super::hooks::host(member);
     format!("node {id} may be stopped ({error}): run the command of {START} by hand, with {{id}} = {id} and {{host}} = {host}")
 }
 
-fn left_sealed(environment: &str, error: &RunError) -> String {
+fn describe_sealed_environment(environment: &str, error: &RunError) -> String {
     format!("environment {environment} may be sealed ({error}): holdfast env unseal {environment}")
 }
 
@@ -139,27 +136,27 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_node_whose_stop_failed_half_way_is_started_again() {
+    async fn a_node_is_restarted_even_if_its_stop_command_failed() {
         let directory = tempfile::tempdir().unwrap();
-        let there = directory.path().join("started");
-        let cleanup = cleanup(commands("exit 3".into(), format!("echo {{id}} {{host}} > {}", there.display()))).await;
+        let marker = directory.path().join("started");
+        let cleanup = cleanup(commands("exit 3".into(), format!("echo {{id}} {{host}} > {}", marker.display()))).await;
         cleanup.stop(&member()).await.unwrap_err();
-        assert!(cleanup.settle().await.is_empty());
-        assert_eq!(std::fs::read_to_string(&there).unwrap(), "2 two.example\n");
-        std::fs::remove_file(&there).unwrap();
-        assert!(cleanup.settle().await.is_empty());
-        assert!(!there.exists(), "nothing is cleanup any more");
+        assert!(cleanup.run().await.is_empty());
+        assert_eq!(std::fs::read_to_string(&marker).unwrap(), "2 two.example\n");
+        std::fs::remove_file(&marker).unwrap();
+        assert!(cleanup.run().await.is_empty());
+        assert!(!marker.exists(), "a second cleanup has nothing to do");
     }
 
     #[tokio::test]
-    async fn what_cannot_be_undone_is_named_with_what_mends_it_and_without_the_command() {
+    async fn a_failed_cleanup_reports_the_remedy_but_not_the_command() {
         let cleanup = cleanup(commands("true".into(), "echo hfs.token > /dev/null; exit 7".into())).await;
         cleanup.stop(&member()).await.unwrap();
-        let left = cleanup.settle().await;
-        assert_eq!(left.len(), 1);
-        assert!(left[0].contains("node 2 may be stopped") && left[0].contains("--exec-start"), "{left:?}");
-        assert!(left[0].contains("{host} = two.example") && !left[0].contains("hfs.token"), "{left:?}");
-        let sealed = left_sealed("staging", &RunError::Interrupted);
+        let failures = cleanup.run().await;
+        assert_eq!(failures.len(), 1);
+        assert!(failures[0].contains("node 2 may be stopped") && failures[0].contains("--exec-start"), "{failures:?}");
+        assert!(failures[0].contains("{host} = two.example") && !failures[0].contains("hfs.token"), "{failures:?}");
+        let sealed = describe_sealed_environment("staging", &RunError::Interrupted);
         assert!(sealed.ends_with("holdfast env unseal staging"), "{sealed}");
     }
 }

@@ -1,4 +1,4 @@
-//! A clock that is minutes off. The machine's own is never touched: a debug build of the server takes an offset from its environment.
+//! Clock skew. The machine's clock is never changed: a debug build of the server reads an offset from its environment.
 
 use std::time::{Duration, Instant};
 
@@ -8,53 +8,57 @@ use rand_chacha::ChaCha8Rng;
 
 use super::{FaultContext, Injection, process::name};
 use crate::{
-    cluster::{capabilities::CLOCK_OFFSET, node::Node},
+    cluster::{capabilities::CLOCK_OFFSET_VARIABLE, node::Node},
     error::RunError,
 };
 
-/// What a debug build of the server says when it took the offset, whether it leads or not.
-const TAKEN: &str = "the clock of this node is off";
-/// Receipts are kept for an hour of log time: no single leap comes near.
+/// Logged by a debug build that has applied the offset, on leaders and followers alike.
+const OFFSET_LOG_LINE: &str = "the clock of this node is off";
+/// Well below the hour of log time for which receipts (the records that deduplicate retries) are kept.
 const OFFSET_MS_MAX: i64 = 5 * 60 * 1000;
-/// How long a node may take to lead, while others strike.
-const LEADS: Duration = Duration::from_secs(10);
-const ASK_AGAIN: Duration = Duration::from_millis(200);
+/// How long a node may take to become the leader while other faults are active.
+const LEADERSHIP_TIMEOUT: Duration = Duration::from_secs(10);
+const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
-/// One node comes back with another clock, and leads: only a leader's clock counts.
-pub(super) async fn clock(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
-    let mut node = context.one_node(rng).await?;
+/// Restarts one node with a skewed clock and makes it the leader, because only the leader's clock is used.
+pub(super) async fn clock(context: &FaultContext, duration: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let mut node = context.lock_random_node(rng).await?;
     let offset_ms = rng.random_range(30_000..OFFSET_MS_MAX) * if rng.random_bool(0.5) { 1 } else { -1 };
     let before = node.log_bytes();
     node.kill().await?;
-    node.variables = vec![(CLOCK_OFFSET.to_owned(), offset_ms.to_string())];
+    node.variables = vec![(CLOCK_OFFSET_VARIABLE.to_owned(), offset_ms.to_string())];
     let led = match context.start_and_wait(&mut node).await {
-        Ok(_) => lead(context, &node, lasts).await,
+        Ok(_) => make_leader(context, &node, duration).await,
         Err(error) => Err(error),
     };
-    let taken = node.log_after(before).contains(TAKEN);
+    let offset_applied = node.log_after(before).contains(OFFSET_LOG_LINE);
     node.variables.clear();
     node.kill().await?;
-    let back = context.start_and_wait(&mut node).await?;
+    let restarted = context.start_and_wait(&mut node).await?;
     led?;
-    if !taken {
-        return Err(RunError::invalid(name(&node), "its clock was not asked for anything"));
+    if !offset_applied {
+        return Err(RunError::invalid(name(&node), "it never applied the clock offset"));
     }
-    let off = offset_ms.abs() / 1000;
-    let way = if offset_ms > 0 { "ahead" } else { "behind" };
-    Ok(Injection::of(name(&node), format!("it led with a clock {off} s {way}, and {back}")))
+    let offset_seconds = offset_ms.abs() / 1000;
+    let direction = if offset_ms > 0 { "ahead" } else { "behind" };
+    Ok(Injection::of(name(&node), format!("it led with a clock {offset_seconds} s {direction}, and {restarted}")))
 }
 
-/// Has a node lead for so long, and sees that it did when the time began.
-async fn lead(context: &FaultContext, node: &Node, lasts: Duration) -> Result<(), RunError> {
-    let deadline = Instant::now() + LEADS;
+/// Transfers leadership to the node, and then waits for `duration`.
+async fn make_leader(context: &FaultContext, node: &Node, duration: Duration) -> Result<(), RunError> {
+    let deadline = Instant::now() + LEADERSHIP_TIMEOUT;
     while context.leader().await != Some(node.spec.id) {
         if Instant::now() > deadline {
-            return Err(RunError::invalid(name(node), format!("with its clock off, it did not get to lead within {LEADS:?}")));
+            return Err(RunError::invalid(
+                name(node),
+                format!("with a skewed clock, it did not become the leader within {LEADERSHIP_TIMEOUT:?}"),
+            ));
         }
-        // Refused while it lacks a part of the log, or nobody leads: asked again.
-        let _ = context.asking().cluster().transfer_leader(v1::MemberRequest { node_id: node.spec.id, even_so: false }).await;
-        tokio::time::sleep(ASK_AGAIN).await;
+        // A transfer is refused while the node lags or there is no leader, so errors are ignored and it is retried.
+        let _ =
+            context.admin_client().cluster().transfer_leader(v1::MemberRequest { node_id: node.spec.id, even_so: false }).await;
+        tokio::time::sleep(RETRY_INTERVAL).await;
     }
-    tokio::time::sleep(lasts).await;
+    tokio::time::sleep(duration).await;
     Ok(())
 }

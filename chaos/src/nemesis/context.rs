@@ -1,4 +1,4 @@
-//! What a fault has at hand: the nodes, a client, the recorder, and how to choose.
+//! The state that all faults share: the nodes, a client, the recorder, and the locks that keep faults from conflicting.
 
 use std::{
     sync::{Arc, Mutex as StdMutex, PoisonError},
@@ -16,113 +16,114 @@ use crate::{
     error::RunError,
     fork::Fork,
     recorder::Recorder,
-    workload::Keys,
+    workload::KeySpace,
 };
 
-/// How long a question to the cluster may take while it is being broken.
-const ASKED: Duration = Duration::from_secs(5);
-const ASKED_ONE: Duration = Duration::from_millis(800);
-/// How long a node that comes back may take until it answers, before the next fault strikes anyway.
-const BACK: Duration = Duration::from_secs(20);
-const LOOK_AGAIN: Duration = Duration::from_millis(50);
+/// The timeout of an administrative request while faults are active.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+const PROBE_TIMEOUT: Duration = Duration::from_millis(800);
+/// How long to wait for a restarted node to respond before moving on.
+const RESTART_TIMEOUT: Duration = Duration::from_secs(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// How a node came back.
+/// The state of a node after it was restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Back {
-    Answers,
-    /// It runs; without a quorum it has nothing to say.
-    Silent,
+pub(crate) enum RestartOutcome {
+    Responding,
+    /// The process runs but does not respond, which is expected without a quorum.
+    Unresponsive,
 }
 
-impl std::fmt::Display for Back {
+impl std::fmt::Display for RestartOutcome {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Back::Answers => write!(formatter, "answers again"),
-            Back::Silent => write!(formatter, "runs again, and had not answered after {} s", BACK.as_secs()),
+            RestartOutcome::Responding => write!(formatter, "responds again"),
+            RestartOutcome::Unresponsive => {
+                write!(formatter, "runs again, but had not responded after {} s", RESTART_TIMEOUT.as_secs())
+            }
         }
     }
 }
 
-/// Everything that a fault may touch.
 pub(crate) struct FaultContext {
-    /// Our own cluster; nothing where it is somebody else's.
-    pub(crate) stage: Option<Arc<LocalCluster>>,
+    /// The cluster that this run started; `None` with `--attach`.
+    pub(crate) cluster: Option<Arc<LocalCluster>>,
     pub(crate) client: Client,
     pub(crate) recorder: Recorder,
-    /// The secrets whose history is checked.
-    pub(crate) secrets: Keys,
-    /// What is to be undone in a cluster that outlives the run; it knows the environment, too.
+    /// The secrets that the workload uses.
+    pub(crate) secrets: KeySpace,
+    /// Undoes faults in an attached cluster. It also has the name of the environment.
     pub(crate) cleanup: Arc<Cleanup>,
-    /// One fault at a time changes the network, …
-    pub(crate) network: Mutex<()>,
-    /// … the members, and the keys of the environment.
+    /// Held by the fault that is changing the network.
+    pub(crate) network_lock: Mutex<()>,
+    /// Held by the fault that is changing the membership.
     pub(crate) members: Mutex<Members>,
-    pub(crate) keys: Mutex<()>,
-    /// How that came out which must not go wrong whatever else goes on.
+    /// Held by the fault that is rotating the environment's key or sealing it.
+    pub(crate) environment_lock: Mutex<()>,
+    /// The results of the invariants that faults check themselves.
     pub(crate) assertions: StdMutex<Vec<Assertion>>,
     /// The promotions so far, oldest first.
     pub(crate) forks: Mutex<Vec<Fork>>,
 }
 
-/// Something that operators do under way, and that must come out well: what went wrong is no miss, it fails the run.
+/// One check of an invariant, made during a fault. Unlike a missed fault, a violation fails the run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Assertion {
     pub(crate) invariant: &'static str,
-    /// What went wrong; nothing where it was kept.
+    /// `None` if the invariant held.
     pub(crate) violation: Option<String>,
 }
 
-/// Who has been a member beyond those at the start.
+/// Tracks the members that faults add.
 #[derive(Debug)]
 pub(crate) struct Members {
     /// No id is used twice.
     pub(crate) next_id: u64,
-    /// Those that could not be taken out yet.
+    /// Added members that could not be removed yet.
     pub(crate) extra: Vec<u64>,
 }
 
 impl FaultContext {
-    /// Our own cluster.
-    pub(crate) fn stage(&self) -> Result<&Arc<LocalCluster>, RunError> {
-        self.stage.as_ref().ok_or_else(|| RunError::invalid("this fault", "the cluster is not ours"))
+    /// Fails for an attached cluster.
+    pub(crate) fn cluster(&self) -> Result<&Arc<LocalCluster>, RunError> {
+        self.cluster.as_ref().ok_or_else(|| RunError::invalid("this fault", "it needs a cluster that this run started"))
     }
 
-    /// Notes how something came out that is judged.
+    /// Records one check of an invariant. `violation` is `None` if the invariant held.
     pub(crate) fn record_assertion(&self, invariant: &'static str, violation: Option<String>) {
         self.assertions.lock().unwrap_or_else(PoisonError::into_inner).push(Assertion { invariant, violation });
     }
 
-    /// Everything that was tried so far.
     pub(crate) fn assertions(&self) -> Vec<Assertion> {
         self.assertions.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// A client that does not wait for long.
-    pub(crate) fn asking(&self) -> Client {
-        self.client.with_timeout(ASKED)
+    /// A client with a short timeout.
+    pub(crate) fn admin_client(&self) -> Client {
+        self.client.with_timeout(REQUEST_TIMEOUT)
     }
 
-    /// What the cluster, or the first node that answers, says of itself.
+    /// The cluster's status, according to the first node that responds.
     pub(crate) async fn status(&self) -> Result<v1::StatusResponse, RunError> {
-        let status = self.asking().cluster().status(v1::StatusRequest {}).await;
-        status.map_err(RunError::call("ask where the cluster stands"))
+        let status = self.admin_client().cluster().status(v1::StatusRequest {}).await;
+        status.map_err(RunError::call("get the cluster status"))
     }
 
-    /// Who leads, where anybody knows.
+    /// The leader's id, if the node that responds knows one.
     pub(crate) async fn leader(&self) -> Option<u64> {
-        let status = self.client.with_timeout(ASKED_ONE).cluster().status(v1::StatusRequest {}).await.ok()?;
+        let status = self.client.with_timeout(PROBE_TIMEOUT).cluster().status(v1::StatusRequest {}).await.ok()?;
         Some(status.leader_id).filter(|id| *id > 0)
     }
 
-    /// A node for one fault alone: half of the time the leader. None where others have all of them.
-    pub(crate) async fn one_node(&self, rng: &mut ChaCha8Rng) -> Result<OwnedMutexGuard<Node>, RunError> {
-        let mut nodes = self.stage()?.nodes();
+    /// Locks a random running node, preferring the leader half of the time. Fails if other faults hold every node.
+    pub(crate) async fn lock_random_node(&self, rng: &mut ChaCha8Rng) -> Result<OwnedMutexGuard<Node>, RunError> {
+        let mut nodes = self.cluster()?.nodes();
         nodes.shuffle(rng);
         if rng.random_bool(0.5)
             && let Some(leader) = self.leader().await
-            && let Some(at) = nodes.iter().position(|(id, _)| *id == leader)
+            && let Some(index) = nodes.iter().position(|(id, _)| *id == leader)
         {
-            nodes.swap(0, at);
+            nodes.swap(0, index);
         }
         for (_, node) in nodes {
             if let Ok(mut node) = node.try_lock_owned()
@@ -131,50 +132,53 @@ impl FaultContext {
                 return Ok(node);
             }
         }
-        Err(RunError::invalid("a target", "other faults have every node"))
+        Err(RunError::invalid("a target", "other faults hold every node"))
     }
 
-    /// All nodes for one fault alone, by id; waits for the others to let go.
-    pub(crate) async fn all_nodes(&self) -> Result<Vec<OwnedMutexGuard<Node>>, RunError> {
+    /// Locks all nodes in the order of their ids, waiting for other faults to release them.
+    pub(crate) async fn lock_all_nodes(&self) -> Result<Vec<OwnedMutexGuard<Node>>, RunError> {
         let mut locked = Vec::new();
-        for (_, node) in self.stage()?.nodes() {
+        for (_, node) in self.cluster()?.nodes() {
             locked.push(node.lock_owned().await);
         }
         Ok(locked)
     }
 
-    /// Starts a node and waits until it answers, but not for ever: the cluster may be without a quorum.
-    pub(crate) async fn start_and_wait(&self, node: &mut Node) -> Result<Back, RunError> {
+    /// Starts a node and waits until it responds. The wait is limited, because the cluster may have no quorum.
+    pub(crate) async fn start_and_wait(&self, node: &mut Node) -> Result<RestartOutcome, RunError> {
         node.start()?;
-        self.wait_until_it_answers(node).await
+        self.wait_until_responding(node).await
     }
 
-    pub(crate) async fn wait_until_it_answers(&self, node: &mut Node) -> Result<Back, RunError> {
+    pub(crate) async fn wait_until_responding(&self, node: &mut Node) -> Result<RestartOutcome, RunError> {
         let client = self.client_of(node).await?;
-        let deadline = Instant::now() + BACK;
+        let deadline = Instant::now() + RESTART_TIMEOUT;
         while Instant::now() < deadline {
             if client.tokens().lookup_self(v1::LookupSelfRequest {}).await.is_ok() {
-                return Ok(Back::Answers);
+                return Ok(RestartOutcome::Responding);
             }
             if !node.is_running() {
-                let words = node.log_tail(3);
-                return Err(RunError::invalid(format!("node {}", node.spec.id), format!("it did not come back: {words}")));
+                let log_tail = node.log_tail(3);
+                return Err(RunError::invalid(
+                    format!("node {}", node.spec.id),
+                    format!("it exited after its restart: {log_tail}"),
+                ));
             }
-            tokio::time::sleep(LOOK_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
-        Ok(Back::Silent)
+        Ok(RestartOutcome::Unresponsive)
     }
 
     async fn client_of(&self, node: &Node) -> Result<Client, RunError> {
         let address = format!("https://{}", node.spec.client);
         let known = self.client.each_node().into_iter().find(|(known, _)| *known == address);
         match known {
-            Some((_, client)) => Ok(client.with_timeout(ASKED_ONE)),
-            // A node that joined later; its lock is ours, so its address is taken from here.
+            Some((_, client)) => Ok(client.with_timeout(PROBE_TIMEOUT)),
+            // The node joined after the run began. The caller holds its lock, so `LocalCluster::client` would deadlock.
             None => {
-                let config = self.stage()?.settings_for([node.spec.client.clone()])?;
+                let config = self.cluster()?.client_config_for([node.spec.client.clone()])?;
                 let client = Client::connect(config).await.map_err(RunError::cluster("connect to a node"))?;
-                Ok(client.with_timeout(ASKED_ONE))
+                Ok(client.with_timeout(PROBE_TIMEOUT))
             }
         }
     }

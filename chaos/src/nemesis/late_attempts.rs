@@ -1,4 +1,4 @@
-//! Holds an attempt of a change back, lets its retry be answered, and delivers it after another client has written.
+//! Delays the first attempt of a change until its retry was answered and another client has written.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ impl Request {
         Request { id, called_ns: context.recorder.now_ns(), key: format!("{}late/{id}", context.secrets.prefix), call }
     }
 
-    /// Sends one attempt. An answer that says nothing about the secret leaves the other attempt open.
+    /// Sends one attempt. A failure is recorded as unknown, because the other attempt may still be applied.
     async fn send(&self, context: &FaultContext, client: &Client) -> Operation {
         let client = client.with_request_id(self.id);
         let (record, outcome, message) = match change::send(&client, &context.secrets.environment, &self.key, &self.call, 0).await
@@ -51,12 +51,12 @@ impl Request {
 
     async fn send_and_record(&self, context: &FaultContext, client: &Client) -> Result<(), RunError> {
         let operation = self.send(context, client).await;
-        let answered = answered(&operation);
+        let result = require_response(&operation);
         context.recorder.record(operation);
-        answered
+        result
     }
 
-    /// The retry, and then another client's write.
+    /// Sends the retry, and then another client's write that creates the secret.
     async fn overtake(&self, context: &FaultContext, client: &Client) -> Result<(), RunError> {
         self.send_and_record(context, client).await?;
         let call = Call::Put { value: format!("overtaking-{}", self.id), expect: Expect::Anything };
@@ -65,37 +65,46 @@ impl Request {
     }
 }
 
-fn answered(operation: &Operation) -> Result<(), RunError> {
+fn require_response(operation: &Operation) -> Result<(), RunError> {
     if operation.is_answered() { Ok(()) } else { Err(RunError::invalid("the cluster", operation.message.clone())) }
 }
 
-pub(super) async fn of_client(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+pub(super) async fn late_request(
+    context: &FaultContext,
+    duration: Duration,
+    rng: &mut ChaCha8Rng,
+) -> Result<Injection, RunError> {
     let request = Request::new(context, rng);
-    request.overtake(context, &context.asking()).await?;
-    tokio::time::sleep(lasts).await;
-    let nodes = context.asking().each_node();
+    request.overtake(context, &context.admin_client()).await?;
+    tokio::time::sleep(duration).await;
+    let nodes = context.admin_client().each_node();
     let (address, node) = nodes.choose(rng).ok_or_else(|| RunError::invalid("a target", "there is no node"))?;
     let late = request.send(context, node).await;
-    answered(&late).map(|()| Injection::of(address.clone(), format!("the late attempt got {:?}", late.outcome)))
+    require_response(&late).map(|()| Injection::of(address.clone(), format!("the late attempt got {:?}", late.outcome)))
 }
 
-pub(super) async fn of_follower(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
-    let _alone = context.network.lock().await;
-    let wire = network::wire(context)?;
+pub(super) async fn late_forward(
+    context: &FaultContext,
+    duration: Duration,
+    rng: &mut ChaCha8Rng,
+) -> Result<Injection, RunError> {
+    let _exclusive = context.network_lock.lock().await;
+    let network = network::virtual_network(context)?;
     let ports = network::ports(context, rng).await?;
     let leader = context.leader().await.and_then(|id| Port::try_from(id).ok());
     let leader = leader.ok_or_else(|| RunError::invalid("a target", "there is no leader"))?;
     let follower = if ports[0] == leader { ports[1] } else { ports[0] };
-    let slow = context.stage()?.client(Some(follower.into())).await?;
-    let fast = context.stage()?.client(Some(leader.into())).await?;
+    let slow = context.cluster()?.client(Some(follower.into())).await?;
+    let fast = context.cluster()?.client(Some(leader.into())).await?;
     let request = Request::new(context, rng);
     let began = Instant::now();
-    wire.set(follower, leader, Link { delay: lasts, ..Link::default() });
-    let meanwhile = async { request.overtake(context, &fast).await.map(|()| began.elapsed()) };
-    let (late, overtaken_after) = tokio::join!(request.send(context, &slow), meanwhile);
-    wire.heal();
-    if overtaken_after? >= lasts {
+    network.set(follower, leader, Link { delay: duration, ..Link::default() });
+    let overtaking = async { request.overtake(context, &fast).await.map(|()| began.elapsed()) };
+    let (late, overtaken_after) = tokio::join!(request.send(context, &slow), overtaking);
+    network.heal();
+    if overtaken_after? >= duration {
         return Err(RunError::invalid("the leader", "it answered too slowly to overtake the delayed attempt"));
     }
-    answered(&late).map(|()| Injection::of(format!("node {follower}"), format!("the late attempt got {:?}", late.outcome)))
+    require_response(&late)
+        .map(|()| Injection::of(format!("node {follower}"), format!("the late attempt got {:?}", late.outcome)))
 }

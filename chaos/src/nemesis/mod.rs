@@ -1,9 +1,9 @@
-//! The adversary: how each kind of fault strikes, and the record of those that did.
+//! The nemesis: injects each kind of fault, heals it, and records what happened.
 //!
 //! # Fault injection
 //!
 //! | fault | mechanism |
-//! |---|---|
+//! | kill, pause, restart | signals to the run's own processes |
 //! | kill, pause, restart | signals to the run's own processes |
 //! | power cut | `EXT4_IOC_SHUTDOWN` on the node's loop-mounted ext4, which discards unsynced data |
 //! | slow, hung, full or failing disk | cgroup I/O throttling, `fsfreeze`, a filler file, and `strace` fault injection on syncs |
@@ -44,23 +44,23 @@ pub(crate) use self::{
 };
 use crate::fault_kind::FaultKind;
 
-/// A fault that struck, or tried to.
+/// One attempt to inject a fault. The field names in `report.json` are released and cannot change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct FaultEvent {
-    /// What.
     pub(crate) kind: FaultKind,
-    /// Whom.
+    /// The affected nodes or links.
     pub(crate) target: String,
-    /// When it began and when everything was as before, in milliseconds of the run.
+    /// When the fault was injected and when it was healed, in milliseconds since the run began.
     pub(crate) began_ms: u64,
     pub(crate) ended_ms: u64,
-    /// Whether it really struck.
-    pub(crate) fired: bool,
-    /// How that shows; or why it did not.
+    /// Whether the fault had an observable effect. If not, it "missed".
+    #[serde(rename = "fired")]
+    pub(crate) injected: bool,
+    /// The observed effect, or the reason for the miss.
     pub(crate) evidence: String,
 }
 
-/// What a fault says of itself when it has struck.
+/// Describes a fault that was injected successfully.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Injection {
     pub(crate) target: String,

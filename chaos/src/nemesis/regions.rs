@@ -1,4 +1,5 @@
-//! A planned switch and the loss of a region, with the commands of the runbook. Each is interrupted at a random moment, and run again.
+//! Planned switchover and loss of a region, with the runbook's commands. Each command is interrupted at a random moment and run
+//! again.
 
 use std::{
     fs::File,
@@ -16,89 +17,90 @@ use tokio::{
 
 use super::{FaultContext, Injection};
 use crate::{
-    cluster::{LocalCluster, READY, capabilities::cli_path, node::Node},
+    cluster::{LocalCluster, READY_TIMEOUT, capabilities::cli_path, node::Node},
     error::RunError,
     fork::Fork,
     shell,
 };
 
-const SWITCH: &str = "an interrupted switch can be run again, and leaves the votes with the standbys";
-const PROMOTION: &str = "an interrupted promotion can be run again, and the old voters stop when they return";
-const RUN_AGAIN: Duration = Duration::from_millis(300);
+const SWITCH_INVARIANT: &str = "an interrupted switchover can be run again, and makes the standbys the voters";
+const PROMOTION_INVARIANT: &str = "an interrupted promotion can be run again, and the old voters stop when they return";
+const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
 type Region = Vec<OwnedMutexGuard<Node>>;
 
 /// Starts a new standby, and waits until it answers. It can take over the `client` address of a lost node.
-pub(crate) async fn add_standby(stage: &LocalCluster, id: u64, client: Option<String>) -> Result<(), RunError> {
-    let operator = Operator { stage, addresses: stage.settings(None).await?.endpoints.join(",") };
-    let (_, place) = stage.add_node(id, client).await?;
-    let add = format!("add {id} --zone {} --peer-address {} --client-address {}", place.zone, place.peer, place.client);
-    operator.until_done(&add).await?;
-    stage.wait_until_ready().await
+pub(crate) async fn add_standby(cluster: &LocalCluster, id: u64, client: Option<String>) -> Result<(), RunError> {
+    let operator = Operator { cluster, addresses: cluster.client_config(None).await?.endpoints.join(",") };
+    let (_, spec) = cluster.add_node(id, client).await?;
+    let add = format!("add {id} --zone {} --peer-address {} --client-address {}", spec.zone, spec.peer, spec.client);
+    operator.run_with_retries(&add).await?;
+    cluster.wait_until_ready().await
 }
 
-/// Interrupts the switch `within` this time.
+/// Makes the standbys the voters. The command is interrupted at a random moment `within` this time.
 pub(super) async fn switch(context: &FaultContext, within: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
-    let (mut nodes, standbys) = regions(context).await?;
+    let (mut nodes, standbys) = lock_regions(context).await?;
     let to = ids(&standbys);
     nodes.extend(standbys);
     let switched = async {
-        let operator = Operator::of(context.stage()?, &nodes);
+        let operator = Operator::of(context.cluster()?, &nodes);
         let evidence = operator.interrupt(&format!("switch --to {to}"), &mut nodes, within, rng).await?;
         expect_voters(context, &to).await.map(|()| evidence)
     };
     let switched = switched.await;
-    context.record_assertion(SWITCH, switched.as_ref().err().map(RunError::to_string));
+    context.record_assertion(SWITCH_INVARIANT, switched.as_ref().err().map(RunError::to_string));
     Ok(Injection::of(format!("to nodes {to}"), switched?))
 }
 
-/// Promotes after the outage `lasts`, interrupts that within the same time, and replaces the old voters with new standbys.
-pub(super) async fn lose(context: &FaultContext, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
-    let stage = context.stage()?;
+/// Kills the voters, promotes the standbys after `duration`, and replaces the old voters with new standbys. The promotion is
+/// interrupted at a random moment within another `duration`.
+pub(super) async fn lose(context: &FaultContext, duration: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+    let cluster = context.cluster()?;
     let mut members = context.members.lock().await;
-    let (mut voters, standbys) = regions(context).await?;
-    let promoted = fail_over(context, &mut voters, standbys, lasts, rng).await;
-    context.record_assertion(PROMOTION, promoted.as_ref().err().map(RunError::to_string));
-    let blow = Injection::of(format!("nodes {}", ids(&voters)), promoted?);
+    let (mut voters, standbys) = lock_regions(context).await?;
+    let promoted = fail_over(context, &mut voters, standbys, duration, rng).await;
+    context.record_assertion(PROMOTION_INVARIANT, promoted.as_ref().err().map(RunError::to_string));
+    let injection = Injection::of(format!("nodes {}", ids(&voters)), promoted?);
     let lost: Vec<_> = voters.into_iter().map(|node| node.spec.clone()).collect();
-    for place in &lost {
-        stage.remove_node(place.id).await?;
+    for spec in &lost {
+        cluster.remove_node(spec.id).await?;
     }
-    for place in lost {
+    for spec in lost {
         members.next_id += 1;
-        add_standby(stage, members.next_id - 1, Some(place.client)).await?;
+        add_standby(cluster, members.next_id - 1, Some(spec.client)).await?;
     }
-    Ok(blow)
+    Ok(injection)
 }
 
 async fn fail_over(
     context: &FaultContext,
     voters: &mut Region,
     mut standbys: Region,
-    lasts: Duration,
+    duration: Duration,
     rng: &mut ChaCha8Rng,
 ) -> Result<String, RunError> {
     let lost_ns = context.recorder.now_ns();
-    voters.iter_mut().for_each(|node| node.begin_to_kill());
+    voters.iter_mut().for_each(|node| node.send_kill());
     for node in voters.iter_mut() {
         node.kill().await?;
     }
-    sleep(lasts).await;
-    let operator = Operator::of(context.stage()?, &standbys);
+    sleep(duration).await;
+    let operator = Operator::of(context.cluster()?, &standbys);
     let promoted_ns = context.recorder.now_ns();
-    let evidence = operator.interrupt("promote --i-accept-loss", &mut standbys, lasts, rng).await?;
+    let evidence = operator.interrupt("promote --i-accept-loss", &mut standbys, duration, rng).await?;
 
-    let stream = context.client.with_timeout(READY).audit().tail(v1::TailRequest::default()).await;
-    let timeline = stream.map_err(RunError::call("ask for the new timeline"))?.timeline();
-    let record = timeline.ok_or_else(|| RunError::invalid("the promoted cluster", "it names no timeline"))?.fork_record;
+    let stream = context.client.with_timeout(READY_TIMEOUT).audit().tail(v1::TailRequest::default()).await;
+    let timeline = stream.map_err(RunError::call("get the new timeline"))?.timeline();
+    let record = timeline.ok_or_else(|| RunError::invalid("the promoted cluster", "it reports no timeline"))?.fork_record;
     context.forks.lock().await.push(Fork { record, lost_ns, promoted_ns });
     expect_voters(context, &ids(&standbys)).await?;
 
     voters.iter_mut().try_for_each(|node| node.start())?;
     for node in voters.iter_mut() {
         let began = std::time::Instant::now();
-        while !node.log_of_this_life().contains("this node is fenced") {
-            if began.elapsed() > READY {
+        while !node.log_since_start().contains("this node is fenced") {
+            if began.elapsed() > READY_TIMEOUT {
                 return Err(RunError::invalid(format!("node {} was not fenced", node.spec.id), node.log_tail(3)));
             }
             sleep(Duration::from_millis(100)).await;
@@ -108,18 +110,18 @@ async fn fail_over(
     Ok(format!("promoted at record {record}; {evidence}"))
 }
 
-/// The voters and the standbys, for one fault alone.
-async fn regions(context: &FaultContext) -> Result<(Region, Region), RunError> {
-    context.stage()?.wait_until_ready().await?;
+/// Locks all nodes, and returns the voters and the standbys.
+async fn lock_regions(context: &FaultContext) -> Result<(Region, Region), RunError> {
+    context.cluster()?.wait_until_ready().await?;
     let voters = voters(context).await?;
     let (voters, standbys): (Region, Region) =
-        context.all_nodes().await?.into_iter().partition(|node| voters.contains(&node.spec.id));
+        context.lock_all_nodes().await?.into_iter().partition(|node| voters.contains(&node.spec.id));
     if standbys.is_empty() { Err(RunError::invalid("this fault", "there is no standby")) } else { Ok((voters, standbys)) }
 }
 
 async fn voters(context: &FaultContext) -> Result<Vec<u64>, RunError> {
-    let status = context.client.with_timeout(READY).cluster().status(v1::StatusRequest {}).await;
-    let members = status.map_err(RunError::call("ask for the voters"))?.members;
+    let status = context.client.with_timeout(READY_TIMEOUT).cluster().status(v1::StatusRequest {}).await;
+    let members = status.map_err(RunError::call("list the voters"))?.members;
     Ok(members.iter().filter(|member| member.voter).map(|member| member.node_id).collect())
 }
 
@@ -134,46 +136,46 @@ fn ids(nodes: &[OwnedMutexGuard<Node>]) -> String {
 
 /// Runs `holdfast cluster standby …` against some nodes, with the seal key on standard input.
 struct Operator<'a> {
-    stage: &'a LocalCluster,
+    cluster: &'a LocalCluster,
     addresses: String,
 }
 
 impl<'a> Operator<'a> {
-    fn of(stage: &'a LocalCluster, nodes: &[OwnedMutexGuard<Node>]) -> Operator<'a> {
-        Operator { stage, addresses: nodes.iter().map(|node| node.spec.client.as_str()).collect::<Vec<_>>().join(",") }
+    fn of(cluster: &'a LocalCluster, nodes: &[OwnedMutexGuard<Node>]) -> Operator<'a> {
+        Operator { cluster, addresses: nodes.iter().map(|node| node.spec.client.as_str()).collect::<Vec<_>>().join(",") }
     }
 
-    async fn run(&self, words: &str) -> Result<(), RunError> {
-        let mut command = Command::new(cli_path(&self.stage.binary));
-        let key = self.stage.seal().join("seal.key");
-        command.args(["--yes", "--addr", self.addresses.as_str(), "cluster", "standby"]).args(words.split(' '));
-        command.env("HOLDFAST_CONFIG", self.stage.client_toml()).env("XDG_STATE_HOME", self.stage.aside("state"));
+    async fn run(&self, arguments: &str) -> Result<(), RunError> {
+        let mut command = Command::new(cli_path(&self.cluster.binary));
+        let key = self.cluster.seal().join("seal.key");
+        command.args(["--yes", "--addr", self.addresses.as_str(), "cluster", "standby"]).args(arguments.split(' '));
+        command.env("HOLDFAST_CONFIG", self.cluster.client_toml()).env("XDG_STATE_HOME", self.cluster.scratch_path("state"));
         command.stdin(File::open(&key).map_err(RunError::io("read", &key))?);
         shell::output(command).await.map(drop)
     }
 
     /// Commands are refused while a node starts or catches up.
-    async fn until_done(&self, words: &str) -> Result<(), RunError> {
-        let deadline = Instant::now() + READY;
+    async fn run_with_retries(&self, arguments: &str) -> Result<(), RunError> {
+        let deadline = Instant::now() + READY_TIMEOUT;
         loop {
-            match self.run(words).await {
-                Err(_) if Instant::now() < deadline => sleep(RUN_AGAIN).await,
+            match self.run(arguments).await {
+                Err(_) if Instant::now() < deadline => sleep(RETRY_INTERVAL).await,
                 done => return done,
             }
         }
     }
 
-    /// Kills the command and one of `nodes`, and starts both again.
+    /// Runs the command, kills it and one of `nodes` at a random moment, restarts the node, and runs the command again.
     async fn interrupt(
         &self,
-        words: &str,
+        arguments: &str,
         nodes: &mut Region,
         within: Duration,
         rng: &mut ChaCha8Rng,
     ) -> Result<String, RunError> {
         let after = within.mul_f64(rng.random_range(0.0..1.0));
         let victim = rng.random_range(0..nodes.len());
-        let moment = match timeout(after, self.run(words)).await {
+        let moment = match timeout(after, self.run(arguments)).await {
             Ok(Ok(())) => "after the command had finished".to_owned(),
             Ok(Err(refusal)) => format!("after the command had failed ({refusal})"),
             Err(_) => format!("with the command after {} ms", after.as_millis()),
@@ -181,7 +183,7 @@ impl<'a> Operator<'a> {
         let victim = &mut nodes[victim];
         victim.kill().await?;
         victim.start()?;
-        self.until_done(words).await?;
+        self.run_with_retries(arguments).await?;
         Ok(format!("node {} was killed {moment}", victim.spec.id))
     }
 }

@@ -1,4 +1,4 @@
-//! Which fault strikes when: every one of the plan in turn, in an order that the seed decides.
+//! Schedules the plan's faults in rounds, each shuffled by the seed.
 
 use std::{
     collections::HashMap,
@@ -16,167 +16,172 @@ use super::{
 };
 use crate::{error::RunError, plan::FaultPlan};
 
-/// What a run has seen so far, for whoever watches.
-type Told = Arc<dyn Fn(&FaultEvent) + Send + Sync>;
+/// Called after each fault, to show progress.
+type Observer = Arc<dyn Fn(&FaultEvent) + Send + Sync>;
 
-/// What is still missing when the time is up has as much time again, but no less than it takes every fault of a short run to have its
-/// turn on a busy machine, …
+/// If a fault is below its `times_min` at the planned end, the run is extended by its own duration, within these limits. The
+/// minimum lets every fault of a short run have its turn on a busy machine.
 const EXTRA_TIME_MIN: Duration = Duration::from_secs(60);
-/// … and no more than this.
 const EXTRA_TIME_MAX: Duration = Duration::from_secs(5 * 60);
 
-/// Strikes until the time is up, and on for a while where a fault has struck too rarely; every strike, in order.
+/// Injects faults for `duration`, and longer if one is below its `times_min`. Returns all attempts, ordered by start time.
 pub(crate) async fn run_schedule(
     context: &Arc<FaultContext>,
     faults: &[FaultPlan],
-    hands: usize,
+    concurrency: usize,
     rest: Duration,
-    lasts: Duration,
+    duration: Duration,
     seed: u64,
-    told: Told,
+    observer: Observer,
 ) -> Vec<FaultEvent> {
-    let up = Instant::now() + lasts;
-    let extra = lasts.clamp(EXTRA_TIME_MIN, EXTRA_TIME_MAX);
-    let time = Time { up, over: up + extra };
-    let bag = Arc::new(Mutex::new(Bag::of(faults.to_vec(), seed)));
+    let planned_end = Instant::now() + duration;
+    let extra = duration.clamp(EXTRA_TIME_MIN, EXTRA_TIME_MAX);
+    let deadlines = Deadlines { planned_end, hard_end: planned_end + extra };
+    let queue = Arc::new(Mutex::new(FaultQueue::of(faults.to_vec(), seed)));
     let mut running = JoinSet::new();
-    for hand in 0..hands {
+    for worker in 0..concurrency {
         let context = context.clone();
-        let bag = bag.clone();
-        let told = told.clone();
-        let rng = ChaCha8Rng::seed_from_u64(seed ^ (hand as u64 + 1).rotate_left(32));
-        running.spawn(async move { one_hand(&context, &bag, rest, time, rng, &*told).await });
+        let queue = queue.clone();
+        let observer = observer.clone();
+        let rng = ChaCha8Rng::seed_from_u64(seed ^ (worker as u64 + 1).rotate_left(32));
+        running.spawn(async move { run_worker(&context, &queue, rest, deadlines, rng, &*observer).await });
     }
-    let mut strikes = Vec::new();
-    while let Some(hand) = running.join_next().await {
-        strikes.extend(hand.unwrap_or_default());
+    let mut fault_events = Vec::new();
+    while let Some(worker) = running.join_next().await {
+        fault_events.extend(worker.unwrap_or_default());
     }
-    strikes.sort_by_key(|strike: &FaultEvent| strike.began_ms);
-    strikes
+    fault_events.sort_by_key(|event: &FaultEvent| event.began_ms);
+    fault_events
 }
 
-/// A fault that missed has another turn before the others come again, but not for ever.
+/// A fault that misses is retried within the same round, up to this many attempts.
 const MISSES_MAX: u32 = 3;
 
-/// Every fault comes once before any comes twice.
-struct Bag {
+/// Yields every fault once, in random order, before it repeats any.
+struct FaultQueue {
     faults: Vec<FaultPlan>,
-    left: Vec<FaultPlan>,
+    remaining: Vec<FaultPlan>,
     misses: HashMap<FaultKind, u32>,
-    struck: HashMap<FaultKind, u32>,
+    injected: HashMap<FaultKind, u32>,
     rng: ChaCha8Rng,
 }
 
-/// When faults end.
 #[derive(Clone, Copy)]
-struct Time {
-    /// From here on only those strike that have struck too rarely, …
-    up: Instant,
-    /// … and from here on none.
-    over: Instant,
+struct Deadlines {
+    /// After this, only faults below their `times_min` are injected.
+    planned_end: Instant,
+    /// After this, no fault is injected.
+    hard_end: Instant,
 }
 
-impl Bag {
-    fn of(faults: Vec<FaultPlan>, seed: u64) -> Bag {
+impl FaultQueue {
+    fn of(faults: Vec<FaultPlan>, seed: u64) -> FaultQueue {
         let rng = ChaCha8Rng::seed_from_u64(seed);
-        Bag { faults, left: Vec::new(), misses: HashMap::new(), struck: HashMap::new(), rng }
+        FaultQueue { faults, remaining: Vec::new(), misses: HashMap::new(), injected: HashMap::new(), rng }
     }
 
-    fn take(&mut self, is_up: bool) -> Option<FaultPlan> {
-        if is_up {
-            let left = std::mem::take(&mut self.left);
-            self.left = left.into_iter().filter(|fault| self.lacks(fault)).collect();
+    fn take(&mut self, in_extra_time: bool) -> Option<FaultPlan> {
+        if in_extra_time {
+            let remaining = std::mem::take(&mut self.remaining);
+            self.remaining = remaining.into_iter().filter(|fault| self.is_below_minimum(fault)).collect();
         }
-        if self.left.is_empty() {
+        if self.remaining.is_empty() {
             self.misses.clear();
-            self.left = self.faults.iter().filter(|fault| !is_up || self.lacks(fault)).cloned().collect();
-            self.left.shuffle(&mut self.rng);
+            self.remaining = self.faults.iter().filter(|fault| !in_extra_time || self.is_below_minimum(fault)).cloned().collect();
+            self.remaining.shuffle(&mut self.rng);
         }
-        self.left.pop()
+        self.remaining.pop()
     }
 
-    fn lacks(&self, fault: &FaultPlan) -> bool {
-        self.struck.get(&fault.kind).copied().unwrap_or(0) < fault.times_min
+    fn is_below_minimum(&self, fault: &FaultPlan) -> bool {
+        self.injected.get(&fault.kind).copied().unwrap_or(0) < fault.times_min
     }
 
-    /// One that missed comes again soon: others had its target, or too little went on for it to show.
-    fn note(&mut self, fault: FaultPlan, fired: bool) {
-        if fired {
-            *self.struck.entry(fault.kind).or_default() += 1;
+    /// A fault that missed is queued again. Usually another fault held its target, or there was too little load for an effect.
+    fn record_result(&mut self, fault: FaultPlan, injected: bool) {
+        if injected {
+            *self.injected.entry(fault.kind).or_default() += 1;
             return;
         }
         let misses = self.misses.entry(fault.kind).or_default();
         *misses += 1;
         if *misses < MISSES_MAX {
-            let at = self.rng.random_range(0..=self.left.len());
-            self.left.insert(at, fault);
+            let index = self.rng.random_range(0..=self.remaining.len());
+            self.remaining.insert(index, fault);
         }
     }
 }
 
-async fn one_hand(
+async fn run_worker(
     context: &FaultContext,
-    bag: &Mutex<Bag>,
+    queue: &Mutex<FaultQueue>,
     rest: Duration,
-    time: Time,
+    deadlines: Deadlines,
     mut rng: ChaCha8Rng,
-    told: &(dyn Fn(&FaultEvent) + Send + Sync),
+    observer: &(dyn Fn(&FaultEvent) + Send + Sync),
 ) -> Vec<FaultEvent> {
-    let mut strikes = Vec::new();
-    while Instant::now() < time.over {
-        let is_up = Instant::now() > time.up;
-        let Some(fault) = bag.lock().unwrap_or_else(PoisonError::into_inner).take(is_up) else { break };
-        let strike = strike(context, &fault, &mut rng).await;
-        told(&strike);
-        bag.lock().unwrap_or_else(PoisonError::into_inner).note(fault, strike.fired);
-        strikes.push(strike);
+    let mut fault_events = Vec::new();
+    while Instant::now() < deadlines.hard_end {
+        let in_extra_time = Instant::now() > deadlines.planned_end;
+        let Some(fault) = queue.lock().unwrap_or_else(PoisonError::into_inner).take(in_extra_time) else { break };
+        let event = inject_and_record(context, &fault, &mut rng).await;
+        observer(&event);
+        queue.lock().unwrap_or_else(PoisonError::into_inner).record_result(fault, event.injected);
+        fault_events.push(event);
         tokio::time::sleep(rest.mul_f64(rng.random_range(0.5..1.5))).await;
     }
-    strikes
+    fault_events
 }
 
-async fn strike(context: &FaultContext, fault: &FaultPlan, rng: &mut ChaCha8Rng) -> FaultEvent {
+async fn inject_and_record(context: &FaultContext, fault: &FaultPlan, rng: &mut ChaCha8Rng) -> FaultEvent {
     let began_ms = context.recorder.now_ms();
-    let outcome = blow(context, fault.kind, fault.lasts.0, rng).await;
+    let outcome = inject(context, fault.kind, fault.duration.0, rng).await;
     let ended_ms = context.recorder.now_ms();
     let kind = fault.kind;
     match outcome {
-        Ok(Injection { target, evidence }) => FaultEvent { kind, target, began_ms, ended_ms, fired: true, evidence },
-        Err(error) => FaultEvent { kind, target: String::new(), began_ms, ended_ms, fired: false, evidence: error.to_string() },
+        Ok(Injection { target, evidence }) => FaultEvent { kind, target, began_ms, ended_ms, injected: true, evidence },
+        Err(error) => {
+            FaultEvent { kind, target: String::new(), began_ms, ended_ms, injected: false, evidence: error.to_string() }
+        }
     }
 }
 
-async fn blow(context: &FaultContext, kind: FaultKind, lasts: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
+async fn inject(
+    context: &FaultContext,
+    kind: FaultKind,
+    duration: Duration,
+    rng: &mut ChaCha8Rng,
+) -> Result<Injection, RunError> {
     match kind {
-        FaultKind::Kill => process::kill(context, lasts, rng).await,
-        FaultKind::KillAll => process::kill_all(context, lasts, rng).await,
-        FaultKind::Pause => process::pause(context, lasts, rng).await,
-        FaultKind::Restart => process::restart(context, lasts, rng).await,
-        FaultKind::RollingRestart => process::rolling_restart(context, lasts).await,
-        FaultKind::PowerCut => disk::power_cut(context, lasts, rng).await,
-        FaultKind::PowerCutAll => disk::power_cut_all(context, lasts, rng).await,
-        FaultKind::Isolate => network::isolate(context, lasts, rng).await,
-        FaultKind::IsolateOneWay => network::isolate_one_way(context, lasts, rng).await,
-        FaultKind::Ring => network::ring(context, lasts, rng).await,
-        FaultKind::Flap => network::flap(context, lasts, rng).await,
-        FaultKind::Delay => network::delay(context, lasts, rng).await,
-        FaultKind::Loss => network::loss(context, lasts, rng).await,
-        FaultKind::LateRequest => late_attempts::of_client(context, lasts, rng).await,
-        FaultKind::LateForward => late_attempts::of_follower(context, lasts, rng).await,
-        FaultKind::SlowDisk => disk::slow(context, lasts, rng).await,
-        FaultKind::HungDisk => disk::hung(context, lasts, rng).await,
-        FaultKind::FullDisk => disk::full(context, lasts, rng).await,
-        FaultKind::FailingDisk => disk::failing(context, lasts, rng).await,
-        FaultKind::HandOver => administration::hand_over(context).await,
+        FaultKind::Kill => process::kill(context, duration, rng).await,
+        FaultKind::KillAll => process::kill_all(context, duration, rng).await,
+        FaultKind::Pause => process::pause(context, duration, rng).await,
+        FaultKind::Restart => process::restart(context, duration, rng).await,
+        FaultKind::RollingRestart => process::rolling_restart(context, duration).await,
+        FaultKind::PowerCut => disk::power_cut(context, duration, rng).await,
+        FaultKind::PowerCutAll => disk::power_cut_all(context, duration, rng).await,
+        FaultKind::Isolate => network::isolate(context, duration, rng).await,
+        FaultKind::IsolateOneWay => network::isolate_one_way(context, duration, rng).await,
+        FaultKind::Ring => network::ring(context, duration, rng).await,
+        FaultKind::Flap => network::flap(context, duration, rng).await,
+        FaultKind::Delay => network::delay(context, duration, rng).await,
+        FaultKind::Loss => network::loss(context, duration, rng).await,
+        FaultKind::LateRequest => late_attempts::late_request(context, duration, rng).await,
+        FaultKind::LateForward => late_attempts::late_forward(context, duration, rng).await,
+        FaultKind::SlowDisk => disk::slow(context, duration, rng).await,
+        FaultKind::HungDisk => disk::hung(context, duration, rng).await,
+        FaultKind::FullDisk => disk::full(context, duration, rng).await,
+        FaultKind::FailingDisk => disk::failing(context, duration, rng).await,
+        FaultKind::HandOver => administration::transfer_leadership(context).await,
         FaultKind::Snapshot => administration::snapshot(context, rng).await,
-        FaultKind::Member => administration::member(context, lasts, rng).await,
+        FaultKind::Member => administration::add_and_remove_member(context, duration, rng).await,
         FaultKind::RotateKey => administration::rotate_key(context).await,
-        FaultKind::SealEnvironment => administration::seal_environment(context, lasts).await,
-        FaultKind::Certificates => certificates::certificates(context, lasts, rng).await,
+        FaultKind::SealEnvironment => administration::seal_environment(context, duration).await,
+        FaultKind::Certificates => certificates::certificates(context, duration, rng).await,
         FaultKind::SaveAndRestore => backup::save_and_restore(context).await,
-        FaultKind::RegionSwitch => regions::switch(context, lasts, rng).await,
-        FaultKind::RegionLoss => regions::lose(context, lasts, rng).await,
-        FaultKind::Clock => clock::clock(context, lasts, rng).await,
+        FaultKind::RegionSwitch => regions::switch(context, duration, rng).await,
+        FaultKind::RegionLoss => regions::lose(context, duration, rng).await,
+        FaultKind::Clock => clock::clock(context, duration, rng).await,
     }
 }
 
@@ -185,40 +190,40 @@ mod tests {
     use super::*;
     use crate::plan::Plan;
 
-    fn bag() -> Bag {
+    fn queue() -> FaultQueue {
         let faults = Plan::find("smoke").unwrap().fault;
-        Bag::of(faults, 1)
+        FaultQueue::of(faults, 1)
     }
 
     #[test]
-    fn every_fault_comes_once_before_any_comes_twice() {
-        let mut bag = bag();
-        let count = bag.faults.len();
-        let mut seen: Vec<FaultKind> = (0..count).map(|_| bag.take(false).unwrap().kind).collect();
+    fn every_fault_is_scheduled_once_before_any_is_repeated() {
+        let mut queue = queue();
+        let count = queue.faults.len();
+        let mut seen: Vec<FaultKind> = (0..count).map(|_| queue.take(false).unwrap().kind).collect();
         seen.sort_unstable();
         seen.dedup();
         assert_eq!(seen.len(), count);
-        assert!(bag.take(false).is_some(), "and then again");
+        assert!(queue.take(false).is_some(), "the next round begins");
     }
 
     #[test]
-    fn a_fault_that_missed_comes_again_and_when_the_time_is_up_only_those_that_are_missing_do() {
-        let mut bag = bag();
-        let missed = bag.take(false).unwrap();
-        bag.note(missed.clone(), false);
-        while let Some(fault) = bag.take(false) {
+    fn a_missed_fault_is_retried_and_extra_time_is_only_for_faults_below_their_minimum() {
+        let mut queue = queue();
+        let missed = queue.take(false).unwrap();
+        queue.record_result(missed.clone(), false);
+        while let Some(fault) = queue.take(false) {
             if fault.kind == missed.kind {
                 break;
             }
-            bag.note(fault, true);
+            queue.record_result(fault, true);
         }
-        for fault in bag.faults.clone() {
+        for fault in queue.faults.clone() {
             if fault.kind != missed.kind {
-                bag.note(fault, true);
+                queue.record_result(fault, true);
             }
         }
-        assert_eq!(bag.take(true).map(|fault| fault.kind), Some(missed.kind));
-        bag.note(missed, true);
-        assert_eq!(bag.take(true), None);
+        assert_eq!(queue.take(true).map(|fault| fault.kind), Some(missed.kind));
+        queue.record_result(missed, true);
+        assert_eq!(queue.take(true), None);
     }
 }

@@ -1,32 +1,31 @@
-//! What a run came to in a sentence, which says what it did not do as plainly as what it did.
+//! The report's headline: the outcome, and which faults were and were not injected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{FaultCount, Report, Skipped};
 use crate::fault_kind::FaultKind;
 
-/// Whether everything was kept, and of how many kinds of faults that holds.
 pub(super) fn of(report: &Report) -> String {
-    let word = if report.passed { "Passed: every invariant was kept." } else { "Failed: see what is not marked as kept." };
-    format!("{word} {}.", faults(&report.faults, &report.skipped))
+    let outcome = if report.passed { "Passed: every invariant held." } else { "Failed: see the invariants below." };
+    format!("{outcome} {}.", faults(&report.faults, &report.skipped))
 }
 
-/// Kinds that struck, of all that the plan has; those that never did, and those that were skipped, by name.
+/// Counts the kinds of faults that were injected, and lists those that always missed or were skipped.
 pub(super) fn faults(faults: &[FaultCount], skipped: &[Skipped]) -> String {
-    let struck: BTreeSet<FaultKind> = faults.iter().filter(|fault| fault.struck > 0).map(|fault| fault.kind).collect();
-    let missed: BTreeSet<FaultKind> = faults.iter().map(|fault| fault.kind).filter(|kind| !struck.contains(kind)).collect();
-    let mut by_why: BTreeMap<&str, BTreeSet<FaultKind>> = BTreeMap::new();
-    for Skipped { kind, why } in skipped {
-        by_why.entry(why).or_default().insert(*kind);
+    let injected: BTreeSet<FaultKind> = faults.iter().filter(|fault| fault.injected > 0).map(|fault| fault.kind).collect();
+    let missed: BTreeSet<FaultKind> = faults.iter().map(|fault| fault.kind).filter(|kind| !injected.contains(kind)).collect();
+    let mut by_reason: BTreeMap<&str, BTreeSet<FaultKind>> = BTreeMap::new();
+    for Skipped { kind, reason } in skipped {
+        by_reason.entry(reason).or_default().insert(*kind);
     }
-    let skipped = by_why.values().map(BTreeSet::len).sum::<usize>();
-    let mut parts = vec![format!("{} of {} kinds of faults struck", struck.len(), struck.len() + missed.len() + skipped)];
+    let skipped = by_reason.values().map(BTreeSet::len).sum::<usize>();
+    let mut parts = vec![format!("{} of {} kinds of faults injected", injected.len(), injected.len() + missed.len() + skipped)];
     if !missed.is_empty() {
-        parts.push(format!("{} never did: {}", missed.len(), names(&missed)));
+        parts.push(format!("{} never injected: {}", missed.len(), names(&missed)));
     }
     if skipped > 0 {
-        let whys: Vec<String> = by_why.iter().map(|(why, kinds)| format!("{}: {why}", names(kinds))).collect();
-        parts.push(format!("{skipped} skipped: {}", whys.join("; ")));
+        let reasons: Vec<String> = by_reason.iter().map(|(reason, kinds)| format!("{}: {reason}", names(kinds))).collect();
+        parts.push(format!("{skipped} skipped: {}", reasons.join("; ")));
     }
     parts.join("; ")
 }
@@ -39,33 +38,33 @@ fn names(kinds: &BTreeSet<FaultKind>) -> String {
 mod tests {
     use super::*;
 
-    fn counted(kind: FaultKind, struck: usize) -> FaultCount {
-        FaultCount { kind, struck, missed: 0, wanted: 1 }
+    fn counted(kind: FaultKind, injected: usize) -> FaultCount {
+        FaultCount { kind, injected, missed: 0, required: 1 }
     }
 
-    fn skipped(kind: FaultKind, why: &str) -> Skipped {
-        Skipped { kind, why: why.to_owned() }
+    fn skipped(kind: FaultKind, reason: &str) -> Skipped {
+        Skipped { kind, reason: reason.to_owned() }
     }
 
     #[test]
-    fn a_fault_that_was_skipped_is_named_with_why() {
-        let told =
+    fn a_skipped_fault_is_listed_with_the_reason() {
+        let summary =
             faults(&[counted(FaultKind::Kill, 2), counted(FaultKind::Loss, 1)], &[skipped(FaultKind::Clock, "no debug build")]);
-        assert_eq!(told, "2 of 3 kinds of faults struck; 1 skipped: clock: no debug build");
+        assert_eq!(summary, "2 of 3 kinds of faults injected; 1 skipped: clock: no debug build");
     }
 
     #[test]
-    fn all_that_did_not_strike_is_named_by_what_kept_it() {
-        let why = "this needs root";
-        let skipped = [skipped(FaultKind::Loss, why), skipped(FaultKind::Clock, "no debug build"), skipped(FaultKind::Ring, why)];
-        let told = faults(&[counted(FaultKind::Kill, 1), counted(FaultKind::Pause, 0)], &skipped);
-        let wanted =
-            "1 of 5 kinds of faults struck; 1 never did: pause; 3 skipped: clock: no debug build; ring, loss: this needs root";
-        assert_eq!(told, wanted);
+    fn missed_and_skipped_faults_are_listed_by_reason() {
+        let reason = "this needs root";
+        let skipped =
+            [skipped(FaultKind::Loss, reason), skipped(FaultKind::Clock, "no debug build"), skipped(FaultKind::Ring, reason)];
+        let summary = faults(&[counted(FaultKind::Kill, 1), counted(FaultKind::Pause, 0)], &skipped);
+        let wanted = "1 of 5 kinds of faults injected; 1 never injected: pause; 3 skipped: clock: no debug build; ring, loss: this needs root";
+        assert_eq!(summary, wanted);
     }
 
     #[test]
-    fn a_plan_of_which_nothing_is_missing_says_no_more() {
-        assert_eq!(faults(&[counted(FaultKind::Kill, 1), counted(FaultKind::Kill, 3)], &[]), "1 of 1 kinds of faults struck");
+    fn only_the_count_is_shown_if_every_fault_was_injected() {
+        assert_eq!(faults(&[counted(FaultKind::Kill, 1), counted(FaultKind::Kill, 3)], &[]), "1 of 1 kinds of faults injected");
     }
 }

@@ -1,25 +1,25 @@
-//! How to do a run again: the line for a shell.
+//! Builds the shell command that repeats a run.
 
 use crate::{
     nemesis::{START, STOP},
-    options::{ENVIRONMENT, RunOptions},
-    plan::Span,
+    options::{DEFAULT_ENVIRONMENT, RunOptions},
+    plan::PlanDuration,
 };
 
-/// Where a shell finds the commands that stop and start a node. What they hold is not shown: there may be a token in it.
+/// The shell variables that replace the stop and start commands, which may contain a token.
 const HOOKS: [(&str, &str); 2] = [(STOP, "EXEC_STOP"), (START, "EXEC_START")];
 
-/// The command that does it again, with everything that was given and that decides what happens.
+/// Includes every option that affects the run.
 pub(super) fn of(options: &RunOptions) -> String {
     let mut words = vec!["holdfast-chaos".to_owned(), "run".to_owned(), options.name.clone()];
     let mut option =
         |name: &str, value: Option<String>| words.extend(value.into_iter().flat_map(|value| [name.to_owned(), value]));
     option("--seed", Some(options.seed.to_string()));
-    option("--for", Some(Span(options.lasts).to_string()));
-    option("--holdfastd", options.named_binary.as_ref().map(|path| path.display().to_string()));
+    option("--for", Some(PlanDuration(options.duration).to_string()));
+    option("--holdfastd", options.binary_argument.as_ref().map(|path| path.display().to_string()));
     option("--attach", options.attach.as_ref().map(|path| path.display().to_string()));
-    let is_said = options.attach.is_some() || options.environment != ENVIRONMENT;
-    option("--environment", is_said.then(|| options.environment.clone()));
+    let needs_environment = options.attach.is_some() || options.environment != DEFAULT_ENVIRONMENT;
+    option("--environment", needs_environment.then(|| options.environment.clone()));
     let flags = [("--strict", options.strict), ("--i-know-this-is-not-production", options.attach.is_some())];
     words.extend(flags.into_iter().filter(|(_, given)| *given).map(|(flag, _)| flag.to_owned()));
     let mut line = words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ");
@@ -31,14 +31,14 @@ pub(super) fn of(options: &RunOptions) -> String {
     }
     let set: Vec<String> = given.iter().map(|(flag, variable)| format!("{variable} to the command of {flag}")).collect();
     if !set.is_empty() {
-        line.push_str(&format!(" # set {} first: they are not shown, for they may hold a token", set.join(" and ")));
+        line.push_str(&format!(" # set {} first: they are not shown, because they may contain a token", set.join(" and ")));
     }
     line
 }
 
-/// A word as a shell takes it.
+/// Quotes a word for the shell, if necessary.
 fn quoted(word: &str) -> String {
-    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_./:=@%+,".contains(letter);
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "-_./:=@%+,".contains(character);
     if !word.is_empty() && word.chars().all(is_plain) {
         return word.to_owned();
     }
@@ -50,31 +50,31 @@ mod tests {
     use super::*;
     use crate::{nemesis::Hooks, plan::Plan};
 
-    fn order() -> RunOptions {
+    fn smoke_options() -> RunOptions {
         RunOptions::of_plan("smoke", Plan::find("smoke").unwrap())
     }
 
     #[test]
-    fn a_run_on_new_nodes_is_done_again_by_its_plan_and_seed() {
-        assert_eq!(of(&order()), "holdfast-chaos run smoke --seed 7 --for 40s");
+    fn a_local_run_is_repeated_by_its_plan_and_seed() {
+        assert_eq!(of(&smoke_options()), "holdfast-chaos run smoke --seed 7 --for 40s");
     }
 
     #[test]
-    fn everything_that_was_given_is_given_again() {
+    fn every_option_is_repeated_and_hook_commands_are_redacted() {
         let options = RunOptions {
             attach: Some("my cluster/client.toml".into()),
             environment: "staging".into(),
             hooks: Hooks { stop: Some("curl -H 'Token: hfs.secret'".into()), start: Some("ssh {host} start".into()) },
             strict: true,
-            ..order()
+            ..smoke_options()
         };
-        let wanted = r#"holdfast-chaos run smoke --seed 7 --for 40s --attach 'my cluster/client.toml' --environment staging --strict --i-know-this-is-not-production --exec-stop "$EXEC_STOP" --exec-start "$EXEC_START" # set EXEC_STOP to the command of --exec-stop and EXEC_START to the command of --exec-start first: they are not shown, for they may hold a token"#;
-        assert_eq!(of(&options), wanted);
+        let expected = r#"holdfast-chaos run smoke --seed 7 --for 40s --attach 'my cluster/client.toml' --environment staging --strict --i-know-this-is-not-production --exec-stop "$EXEC_STOP" --exec-start "$EXEC_START" # set EXEC_STOP to the command of --exec-stop and EXEC_START to the command of --exec-start first: they are not shown, because they may contain a token"#;
+        assert_eq!(of(&options), expected);
     }
 
     #[test]
-    fn another_server_and_another_environment_are_part_of_it() {
-        let options = RunOptions { named_binary: Some("old/holdfastd".into()), environment: "test".into(), ..order() };
+    fn a_custom_server_and_environment_are_included() {
+        let options = RunOptions { binary_argument: Some("old/holdfastd".into()), environment: "test".into(), ..smoke_options() };
         assert!(of(&options).ends_with("--holdfastd old/holdfastd --environment test"));
     }
 }

@@ -1,19 +1,18 @@
-//! What happened in each slice of a run.
+//! Throughput and latency in each time slice of a run.
 
 use std::collections::BTreeSet;
 
 use chaos_history::{Operation, Outcome};
 
-/// Slices that a chart can show apart.
+/// The most slices that the chart can resolve.
 const SLICES_MAX: u64 = 600;
 
-/// One slice.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Slice {
-    /// Calls that were answered in it, and calls that ended without an answer.
+    /// Calls that completed in this slice with a response, and without one.
     pub(crate) answered: u64,
     pub(crate) failed: u64,
-    /// Of the answered: half took at most so many milliseconds, and 99 of 100.
+    /// The median and 99th percentile latency of the answered calls.
     pub(crate) p50_ms: f64,
     pub(crate) p99_ms: f64,
 }
@@ -25,12 +24,13 @@ pub(crate) struct Series {
     pub(crate) slices: Vec<Slice>,
 }
 
-/// Cuts a run into slices of a second, or longer ones where there would be too many. The items of one call count as one.
+/// Divides a run into slices of one second, or longer ones if there would be too many. A call that covers several secrets is
+/// counted once.
 pub(crate) fn of(operations: &[Operation]) -> Series {
     let end_ms = operations.iter().map(|operation| operation.returned_ns / 1_000_000).max().unwrap_or(0);
     let slice_ms = (end_ms / SLICES_MAX).div_ceil(1_000).max(1) * 1_000;
     let count = usize::try_from(end_ms / slice_ms + 1).unwrap_or(1);
-    let mut took: Vec<Vec<u64>> = vec![Vec::new(); count];
+    let mut latencies: Vec<Vec<u64>> = vec![Vec::new(); count];
     let mut slices = vec![Slice::default(); count];
     let mut calls = BTreeSet::new();
     for operation in operations {
@@ -38,25 +38,25 @@ pub(crate) fn of(operations: &[Operation]) -> Series {
         if !calls.insert((operation.request, own_key, operation.returned_ns / 1_000_000, operation.is_answered())) {
             continue;
         }
-        let at = usize::try_from(operation.returned_ns / 1_000_000 / slice_ms).unwrap_or(0).min(count - 1);
+        let index = usize::try_from(operation.returned_ns / 1_000_000 / slice_ms).unwrap_or(0).min(count - 1);
         match operation.outcome {
-            Outcome::Unknown | Outcome::NotDone => slices[at].failed += 1,
+            Outcome::Unknown | Outcome::NotDone => slices[index].failed += 1,
             _ => {
-                slices[at].answered += 1;
-                took[at].push(operation.returned_ns - operation.called_ns);
+                slices[index].answered += 1;
+                latencies[index].push(operation.returned_ns - operation.called_ns);
             }
         }
     }
-    for (slice, took) in slices.iter_mut().zip(&mut took) {
-        took.sort_unstable();
-        slice.p50_ms = quantile_ms(took, 0.50);
-        slice.p99_ms = quantile_ms(took, 0.99);
+    for (slice, latencies) in slices.iter_mut().zip(&mut latencies) {
+        latencies.sort_unstable();
+        slice.p50_ms = quantile_ms(latencies, 0.50);
+        slice.p99_ms = quantile_ms(latencies, 0.99);
     }
     Series { slice_ms, slices }
 }
 
-fn quantile_ms(sorted_ns: &[u64], share: f64) -> f64 {
-    let rank = ((sorted_ns.len() as f64 * share).ceil() as usize).clamp(1, sorted_ns.len().max(1));
+fn quantile_ms(sorted_ns: &[u64], quantile: f64) -> f64 {
+    let rank = ((sorted_ns.len() as f64 * quantile).ceil() as usize).clamp(1, sorted_ns.len().max(1));
     sorted_ns.get(rank - 1).map_or(0.0, |ns| *ns as f64 / 1e6)
 }
 
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_call_counts_once_in_the_second_in_which_it_ended() {
+    fn each_call_is_counted_once_in_the_second_in_which_it_completed() {
         let operation = |request: u128, ended_ms: u64, outcome: Outcome| Operation {
             client: 0,
             request: Uuid::from_u128(request),

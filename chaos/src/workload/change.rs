@@ -1,4 +1,4 @@
-//! Sends one put or delete, and says what its answer capabilities in the history.
+//! Sends one put or delete, and converts the response to an outcome for the history.
 
 use chaos_history::{Call, Expect, Outcome};
 use proto_client::{Client, ClientError, v1};
@@ -16,8 +16,8 @@ pub(crate) async fn send(
     let environment = environment.to_owned();
     let path = key.to_owned();
     let Call::Put { value, expect } = call else {
-        let answer = client.secrets().delete(v1::VersionsRequest { environment, path, ..Default::default() }).await?;
-        return Ok((answer.index, Outcome::Deleted { version: answer.versions.last().copied().unwrap_or(0) }));
+        let response = client.secrets().delete(v1::VersionsRequest { environment, path, ..Default::default() }).await?;
+        return Ok((response.index, Outcome::Deleted { version: response.versions.last().copied().unwrap_or(0) }));
     };
     let kind = match expect {
         Expect::Anything => None,
@@ -26,6 +26,6 @@ pub(crate) async fn send(
     };
     let value = Some(v1::Value { kind: Some(v1::value::Kind::Bytes(outcome::value(value, value_bytes).into())) });
     let expect = kind.map(|kind| v1::Expectation { kind: Some(kind) });
-    let answer = client.secrets().put(v1::PutRequest { environment, path, value, expect, metadata: None }).await?;
-    Ok((answer.index, Outcome::Written { version: answer.version }))
+    let response = client.secrets().put(v1::PutRequest { environment, path, value, expect, metadata: None }).await?;
+    Ok((response.index, Outcome::Written { version: response.version }))
 }

@@ -1,4 +1,4 @@
-//! Clients that read and write secrets, and say what they were told.
+//! The workload: clients that read and write secrets, and record every response.
 
 pub(crate) mod change;
 pub(crate) mod outcome;
@@ -21,29 +21,28 @@ use crate::{
     workload::{rate_limit::RateLimiter, worker::Worker},
 };
 
-/// Which secrets a run uses: no other run uses them.
+/// The secrets of one run. No other run uses them.
 #[derive(Clone, Debug)]
-pub(crate) struct Keys {
-    /// The environment.
+pub(crate) struct KeySpace {
     pub(crate) environment: String,
-    /// Begins every path, and ends with a slash.
+    /// The prefix of every path, including the trailing slash.
     pub(crate) prefix: String,
     count: u32,
-    change_ms: u64,
+    lifetime_ms: u64,
 }
 
-impl Keys {
-    pub(crate) fn new(environment: &str, run: &str, plan: &WorkloadPlan) -> Keys {
-        let change_ms = u64::try_from(plan.keys_for.0.as_millis()).unwrap_or(u64::MAX).max(1);
-        Keys { environment: environment.to_owned(), prefix: format!("chaos/{run}/"), count: plan.keys, change_ms }
+impl KeySpace {
+    pub(crate) fn new(environment: &str, run: &str, plan: &WorkloadPlan) -> KeySpace {
+        let lifetime_ms = u64::try_from(plan.keys_for.0.as_millis()).unwrap_or(u64::MAX).max(1);
+        KeySpace { environment: environment.to_owned(), prefix: format!("chaos/{run}/"), count: plan.keys, lifetime_ms }
     }
 
-    /// Begins the paths that are in use at a time; ends with a slash.
+    /// The folder of the secrets in use at `now_ms`, including the trailing slash.
     pub(crate) fn folder(&self, now_ms: u64) -> String {
-        format!("{}{:04}/", self.prefix, now_ms / self.change_ms)
+        format!("{}{:04}/", self.prefix, now_ms / self.lifetime_ms)
     }
 
-    /// The paths in use at a time.
+    /// The paths in use at `now_ms`.
     pub(crate) fn in_use(&self, now_ms: u64) -> Vec<String> {
         let folder = self.folder(now_ms);
         (0..self.count).map(|key| format!("{folder}k{key}")).collect()
@@ -57,16 +56,17 @@ pub(crate) struct Workload {
 }
 
 impl Workload {
-    /// Starts the plan's clients. Some know all nodes, the others one each: those stay with a node that is cut off.
-    pub(crate) fn start(client: &Client, plan: &WorkloadPlan, keys: &Keys, recorder: &Recorder, seed: u64) -> Workload {
+    /// Starts the plan's clients. Half of them can fail over between nodes. The others use one node each, even while it is
+    /// partitioned.
+    pub(crate) fn start(client: &Client, plan: &WorkloadPlan, keys: &KeySpace, recorder: &Recorder, seed: u64) -> Workload {
         let stop = Arc::new(AtomicBool::new(false));
-        let pace = Arc::new(RateLimiter::new(plan.rate));
-        let alone = client.each_node();
+        let rate_limiter = Arc::new(RateLimiter::new(plan.rate));
+        let single_node_clients = client.each_node();
         let mut tasks = JoinSet::new();
         for number in 0..plan.clients {
             let client = match number % 2 {
                 0 => client.clone(),
-                _ => alone[number as usize / 2 % alone.len()].1.clone(),
+                _ => single_node_clients[number as usize / 2 % single_node_clients.len()].1.clone(),
             };
             let worker = Worker {
                 number,
@@ -75,10 +75,10 @@ impl Workload {
                 recorder: recorder.clone(),
                 rng: ChaCha8Rng::seed_from_u64(seed ^ u64::from(number + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15)),
                 value_bytes_max: plan.value_bytes_max,
-                pace: pace.clone(),
+                rate_limiter: rate_limiter.clone(),
                 stop: stop.clone(),
-                values: 0,
-                known: Default::default(),
+                values_written: 0,
+                known_versions: Default::default(),
                 stream: None,
             };
             tasks.spawn(worker.run());
@@ -86,7 +86,7 @@ impl Workload {
         Workload { stop, tasks }
     }
 
-    /// Lets every client end what it is doing.
+    /// Stops the clients, and waits for their requests in flight.
     pub(crate) async fn stop(mut self) {
         self.stop.store(true, Ordering::Relaxed);
         while self.tasks.join_next().await.is_some() {}

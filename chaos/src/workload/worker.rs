@@ -1,4 +1,4 @@
-//! One client: asks one thing after the other, and knows what it was told last.
+//! One client of the workload. It sends one random request at a time, and remembers the versions that it has seen.
 
 use std::{
     collections::HashMap,
@@ -16,54 +16,54 @@ use rand_chacha::ChaCha8Rng;
 use tonic::Code;
 use uuid::Uuid;
 
-use super::{Keys, change, outcome, rate_limit::RateLimiter};
+use super::{KeySpace, change, outcome, rate_limit::RateLimiter};
 use crate::recorder::Recorder;
 
-/// Secrets read by one call for many.
-const MANY: usize = 4;
-/// Reads under way on one stream.
+/// The number of secrets in one `get_many` request.
+const GET_MANY_KEYS: usize = 4;
+/// The number of concurrent reads on one stream.
 const STREAM_WINDOW: usize = 6;
-/// A stream is used so often before another is opened.
+/// A stream is replaced after this many uses.
 const STREAM_USES_MAX: u32 = 40;
 
 pub(super) struct Worker {
     pub(super) number: u32,
     pub(super) client: Client,
-    pub(super) keys: Keys,
+    pub(super) keys: KeySpace,
     pub(super) recorder: Recorder,
     pub(super) rng: ChaCha8Rng,
     pub(super) value_bytes_max: usize,
-    pub(super) pace: Arc<RateLimiter>,
+    pub(super) rate_limiter: Arc<RateLimiter>,
     pub(super) stop: Arc<AtomicBool>,
-    /// Values made so far: each has a number of its own.
-    pub(super) values: u64,
-    /// The newest versions that this client was told of.
-    pub(super) known: HashMap<String, u64>,
+    /// Gives each written value a unique name.
+    pub(super) values_written: u64,
+    /// The newest version of each secret that this client has seen.
+    pub(super) known_versions: HashMap<String, u64>,
     pub(super) stream: Option<(ReadStream, u32)>,
 }
 
-/// An operation that has left.
-struct Asked {
-    /// Nil on a stream.
+/// The start of an operation.
+struct Invocation {
+    /// The request id, which is nil for reads on a stream.
     request: Uuid,
     called_ns: u64,
 }
 
-/// What came of it.
-struct Told {
+/// The result of an operation.
+struct Completion {
     outcome: Outcome,
-    /// The record that the answer names.
+    /// The number of the audit record that the response names.
     record: Option<u64>,
     message: String,
 }
 
-impl Told {
-    fn at(record: u64, outcome: Outcome) -> Told {
-        Told { outcome, record: Some(record), message: String::new() }
+impl Completion {
+    fn at(record: u64, outcome: Outcome) -> Completion {
+        Completion { outcome, record: Some(record), message: String::new() }
     }
 
-    fn found(answer: &v1::GetResponse) -> Told {
-        Told::at(answer.index, outcome::found(answer))
+    fn found(response: &v1::GetResponse) -> Completion {
+        Completion::at(response.index, outcome::found(response))
     }
 }
 
@@ -71,11 +71,11 @@ impl Worker {
     pub(super) async fn run(mut self) {
         let mut folder = String::new();
         while !self.stop.load(Ordering::Relaxed) {
-            self.pace.turn().await;
+            self.rate_limiter.acquire().await;
             let now_ms = self.recorder.now_ms();
             if folder != self.keys.folder(now_ms) {
                 folder = self.keys.folder(now_ms);
-                self.known.clear();
+                self.known_versions.clear();
             }
             let keys = self.keys.in_use(now_ms);
             match self.rng.random_range(0..100) {
@@ -91,25 +91,25 @@ impl Worker {
         }
     }
 
-    fn ask(&self) -> Asked {
-        Asked { request: Uuid::new_v4(), called_ns: self.recorder.now_ns() }
+    fn invoke(&self) -> Invocation {
+        Invocation { request: Uuid::new_v4(), called_ns: self.recorder.now_ns() }
     }
 
     fn pick(&mut self, keys: &[String]) -> String {
         keys.choose(&mut self.rng).cloned().unwrap_or_default()
     }
 
-    fn tell(&mut self, asked: &Asked, key: &str, call: Call, told: Told) {
-        let Told { outcome, record, message } = told;
+    fn record(&mut self, invocation: &Invocation, key: &str, call: Call, completion: Completion) {
+        let Completion { outcome, record, message } = completion;
         if let Outcome::Written { version } | Outcome::Found { version, .. } | Outcome::Refused { found: Some(version) } = outcome
         {
-            self.known.insert(key.to_owned(), version);
+            self.known_versions.insert(key.to_owned(), version);
         }
         self.recorder.record(Operation {
             client: self.number,
-            request: asked.request,
+            request: invocation.request,
             record,
-            called_ns: asked.called_ns,
+            called_ns: invocation.called_ns,
             returned_ns: self.recorder.now_ns(),
             key: key.to_owned(),
             call,
@@ -118,14 +118,19 @@ impl Worker {
         });
     }
 
-    fn tell_failure(&mut self, asked: &Asked, key: &str, call: Call, error: &ClientError) {
-        self.tell(asked, key, call, Told { outcome: outcome::failed(error, key), record: None, message: error.to_string() });
+    fn record_failure(&mut self, invocation: &Invocation, key: &str, call: Call, error: &ClientError) {
+        self.record(
+            invocation,
+            key,
+            call,
+            Completion { outcome: outcome::failed(error, key), record: None, message: error.to_string() },
+        );
     }
 
-    /// Mostly over what this client knows to be the newest, so that many win and many lose.
+    /// A conditional put on the newest version that this client has seen, so that many succeed and many conflict.
     async fn put_if(&mut self, keys: &[String]) {
         let key = self.pick(keys);
-        let expect = Expect::Version(self.known.get(&key).copied().unwrap_or(0));
+        let expect = Expect::Version(self.known_versions.get(&key).copied().unwrap_or(0));
         self.put_to(key, expect).await;
     }
 
@@ -135,8 +140,8 @@ impl Worker {
     }
 
     async fn put_to(&mut self, key: String, expect: Expect) {
-        self.values += 1;
-        let name = format!("c{}-{}", self.number, self.values);
+        self.values_written += 1;
+        let name = format!("c{}-{}", self.number, self.values_written);
         let bytes = self.rng.random_range(0..=self.value_bytes_max);
         self.change(&key, Call::Put { value: name, expect }, bytes).await;
     }
@@ -147,49 +152,53 @@ impl Worker {
     }
 
     async fn change(&mut self, key: &str, call: Call, value_bytes: usize) {
-        let asked = self.ask();
-        let client = self.client.with_request_id(asked.request);
+        let invocation = self.invoke();
+        let client = self.client.with_request_id(invocation.request);
         match change::send(&client, &self.keys.environment, key, &call, value_bytes).await {
-            Ok((record, outcome)) => self.tell(&asked, key, call, Told::at(record, outcome)),
-            Err(error) => self.tell_failure(&asked, key, call, &error),
+            Ok((record, outcome)) => self.record(&invocation, key, call, Completion::at(record, outcome)),
+            Err(error) => self.record_failure(&invocation, key, call, &error),
         }
     }
 
-    fn question(&self, key: &str) -> v1::GetRequest {
+    fn get_request(&self, key: &str) -> v1::GetRequest {
         v1::GetRequest { environment: self.keys.environment.clone(), path: key.to_owned(), version: 0 }
     }
 
     async fn get(&mut self, keys: &[String]) {
         let key = self.pick(keys);
-        let asked = self.ask();
-        match self.client.with_request_id(asked.request).secrets().get(self.question(&key)).await {
-            Ok(answer) => self.tell(&asked, &key, Call::Get, Told::found(&answer)),
-            Err(error) => self.tell_failure(&asked, &key, Call::Get, &error),
+        let invocation = self.invoke();
+        match self.client.with_request_id(invocation.request).secrets().get(self.get_request(&key)).await {
+            Ok(response) => self.record(&invocation, &key, Call::Get, Completion::found(&response)),
+            Err(error) => self.record_failure(&invocation, &key, Call::Get, &error),
         }
     }
 
     async fn get_many(&mut self, keys: &[String]) {
-        let chosen: Vec<String> = keys.sample(&mut self.rng, MANY.min(keys.len())).cloned().collect();
+        let chosen: Vec<String> = keys.sample(&mut self.rng, GET_MANY_KEYS.min(keys.len())).cloned().collect();
         let items = chosen.iter().map(|key| v1::GetManyItem { path: key.clone(), version: 0 }).collect();
         let request = v1::GetManyRequest { environment: self.keys.environment.clone(), items };
-        let asked = self.ask();
-        match self.client.with_request_id(asked.request).secrets().get_many(request).await {
-            Ok(answer) => {
-                for (key, result) in chosen.iter().zip(answer.results) {
-                    let told = match result.result {
-                        Some(v1::get_many_result::Result::Found(found)) => Told::found(&found),
+        let invocation = self.invoke();
+        match self.client.with_request_id(invocation.request).secrets().get_many(request).await {
+            Ok(response) => {
+                for (key, result) in chosen.iter().zip(response.results) {
+                    let completion = match result.result {
+                        Some(v1::get_many_result::Result::Found(found)) => Completion::found(&found),
                         Some(v1::get_many_result::Result::Refused(refusal)) => {
                             let outcome = outcome::refused(Code::from(refusal.code), &refusal.message, key);
-                            Told { outcome, record: None, message: refusal.message }
+                            Completion { outcome, record: None, message: refusal.message }
                         }
-                        None => Told { outcome: Outcome::NotDone, record: None, message: "answered with nothing".to_owned() },
+                        None => Completion {
+                            outcome: Outcome::NotDone,
+                            record: None,
+                            message: "the response had no result".to_owned(),
+                        },
                     };
-                    self.tell(&asked, key, Call::Get, told);
+                    self.record(&invocation, key, Call::Get, completion);
                 }
             }
             Err(error) => {
                 for key in &chosen {
-                    self.tell_failure(&asked, key, Call::Get, &error);
+                    self.record_failure(&invocation, key, Call::Get, &error);
                 }
             }
         }
@@ -203,22 +212,22 @@ impl Worker {
             include_deleted: true,
             ..Default::default()
         };
-        let asked = self.ask();
-        match self.client.with_request_id(asked.request).secrets().list(request).await {
-            // A page that is not the last says nothing of what is not on it.
-            Ok(answer) if !answer.next_cursor.is_empty() => {}
-            Ok(answer) => {
+        let invocation = self.invoke();
+        match self.client.with_request_id(invocation.request).secrets().list(request).await {
+            // A partial listing cannot show that a secret is absent, so it is not recorded.
+            Ok(response) if !response.next_cursor.is_empty() => {}
+            Ok(response) => {
                 let listed: HashMap<String, v1::SecretSummary> =
-                    answer.entries.into_iter().filter_map(|entry| Some((entry.path, entry.secret?))).collect();
+                    response.entries.into_iter().filter_map(|entry| Some((entry.path, entry.secret?))).collect();
                 for key in keys {
                     let outcome = listed.get(key).map_or(Outcome::Listed { version: 0, live: false }, |secret| Outcome::Listed {
                         version: secret.newest_version,
                         live: !secret.deleted,
                     });
-                    self.tell(&asked, key, Call::List, Told::at(answer.index, outcome));
+                    self.record(&invocation, key, Call::List, Completion::at(response.index, outcome));
                 }
             }
-            Err(error) => self.tell_failure(&asked, folder, Call::List, &error),
+            Err(error) => self.record_failure(&invocation, folder, Call::List, &error),
         }
     }
 
@@ -231,15 +240,15 @@ impl Worker {
             },
         };
         let chosen: Vec<String> = keys.sample(&mut self.rng, STREAM_WINDOW.min(keys.len())).cloned().collect();
-        let asked = Asked { request: Uuid::nil(), called_ns: self.recorder.now_ns() };
-        let answers = join_all(chosen.iter().map(|key| stream.read(self.question(key)))).await;
+        let invocation = Invocation { request: Uuid::nil(), called_ns: self.recorder.now_ns() };
+        let responses = join_all(chosen.iter().map(|key| stream.read(self.get_request(key)))).await;
         let mut broken = false;
-        for (key, answer) in chosen.iter().zip(answers) {
-            match answer {
-                Ok(answer) => self.tell(&asked, key, Call::Get, Told::found(&answer)),
+        for (key, response) in chosen.iter().zip(responses) {
+            match response {
+                Ok(response) => self.record(&invocation, key, Call::Get, Completion::found(&response)),
                 Err(error) => {
                     broken |= matches!(error.code, Code::Unavailable | Code::DeadlineExceeded);
-                    self.tell_failure(&asked, key, Call::Get, &error);
+                    self.record_failure(&invocation, key, Call::Get, &error);
                 }
             }
         }

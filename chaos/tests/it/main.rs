@@ -1,4 +1,4 @@
-//! The program as people run it; whole runs are in `cluster-tests/drills/chaos-smoke.sh`.
+//! Tests of the command line. `cluster-tests/drills/chaos-smoke.sh` tests a complete run.
 
 #![allow(clippy::unwrap_used)]
 
@@ -14,7 +14,7 @@ fn chaos<const N: usize>(arguments: [&str; N]) -> Output {
     Command::new(env!("CARGO_BIN_EXE_holdfast-chaos")).args(arguments).output().unwrap()
 }
 
-fn said(output: &Output) -> String {
+fn output_text(output: &Output) -> String {
     format!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr))
 }
 
@@ -36,48 +36,47 @@ fn check(directory: &Path, text: &str) -> (Option<i32>, String) {
     let path = directory.join("history.jsonl");
     std::fs::write(&path, text).unwrap();
     let output = chaos(["check", path.to_str().unwrap()]);
-    (output.status.code(), said(&output))
+    (output.status.code(), output_text(&output))
 }
 
 #[test]
-fn a_history_is_judged_again_without_a_cluster() {
+fn a_history_is_checked_without_a_cluster() {
     let directory = tempfile::tempdir().unwrap();
     let line = |operation: &Operation| to_json_line(operation) + "\n";
     let good = line(&put(10, 1)) + &line(&put(20, 2));
-    let (code, told) = check(directory.path(), &good);
-    assert_eq!(code, Some(0), "{told}");
-    let (code, told) = check(directory.path(), &(good.clone() + &line(&put(30, 2))));
-    assert_eq!(code, Some(1), "{told}");
-    assert!(told.contains("VIOLATED") && told.contains("two requests were both acknowledged as v2"), "{told}");
+    let (code, text) = check(directory.path(), &good);
+    assert_eq!(code, Some(0), "{text}");
+    let (code, text) = check(directory.path(), &(good.clone() + &line(&put(30, 2))));
+    assert_eq!(code, Some(1), "{text}");
+    assert!(text.contains("VIOLATED") && text.contains("two requests were both acknowledged as v2"), "{text}");
     for empty in ["", "\n\n"] {
-        let (code, told) = check(directory.path(), empty);
-        assert_eq!(code, Some(2), "{told}");
-        assert!(told.contains("no operation in it") && told.contains("name the history.jsonl"), "{told}");
+        let (code, text) = check(directory.path(), empty);
+        assert_eq!(code, Some(2), "{text}");
+        assert!(text.contains("contains no operations") && text.contains("pass the history.jsonl"), "{text}");
     }
-    let (code, told) = check(directory.path(), &good[..good.len() - 9]);
-    assert_eq!(code, Some(2), "{told}");
-    assert!(told.contains("line 2"), "{told}");
+    let (code, text) = check(directory.path(), &good[..good.len() - 9]);
+    assert_eq!(code, Some(2), "{text}");
+    assert!(text.contains("line 2"), "{text}");
 }
 
 #[test]
-fn a_running_cluster_is_not_touched_until_somebody_says_that_nobody_relies_on_it() {
+fn attaching_requires_confirming_that_the_cluster_is_not_production() {
     let refused = chaos(["run", "staging", "--attach", "client.toml"]);
     assert_eq!(refused.status.code(), Some(2));
-    assert!(said(&refused).contains("--i-know-this-is-not-production"), "{}", said(&refused));
+    assert!(output_text(&refused).contains("--i-know-this-is-not-production"), "{}", output_text(&refused));
 }
 
 #[test]
-fn a_plan_that_does_not_exist_is_answered_with_those_that_do() {
+fn an_unknown_plan_is_rejected_with_the_list_of_plans() {
     let refused = chaos(["run", "no-such-plan"]);
     assert_eq!(refused.status.code(), Some(2));
-    assert!(said(&refused).contains("smoke, everything"), "{}", said(&refused));
+    assert!(output_text(&refused).contains("smoke, everything"), "{}", output_text(&refused));
 }
 
 #[test]
 fn the_list_of_plans_names_every_fault_and_what_it_needs() {
-    let told = said(&chaos(["plans"]));
-    for word in ["everything:", "power-cut-all", "isolate-one-way", "needs root, ip and /dev/net/tun", "nothing but the cluster"]
-    {
-        assert!(told.contains(word), "{word}: {told}");
+    let text = output_text(&chaos(["plans"]));
+    for word in ["everything:", "power-cut-all", "isolate-one-way", "needs root, ip and /dev/net/tun", "only a cluster"] {
+        assert!(text.contains(word), "{word}: {text}");
     }
 }
