@@ -19,8 +19,6 @@
 //! because a sync in flight can report success on a dying file system; the report counts these. A linearizability search that
 //! gives up is a failure.
 
-use std::collections::BTreeSet;
-
 use chaos_history::{
     BUDGET_DEFAULT, CheckResult, Finding, Operation, Status, every_read_is_audited, exactly_once, journal_matches_history,
     linearizable, no_lost_writes, no_stale_reads, replicas_agree,
@@ -30,7 +28,7 @@ use crate::{
     fault_kind::Skipped,
     final_state::{Journal, RECOVERY_TIME_MAX},
     minimum_work::CompletedWork,
-    nemesis::{Assertion, FaultEvent},
+    nemesis::{Assertions, FaultEvent},
     observations::FinalState,
     options::RunOptions,
     plan::FaultPlan,
@@ -43,7 +41,7 @@ pub(crate) struct CheckInput<'a> {
     /// Nodes that exited without a fault, and panics in their logs.
     pub(crate) unexpected_exits: &'a [String],
     /// The checks that faults and feature areas made during the run.
-    pub(crate) assertions: &'a [Assertion],
+    pub(crate) assertions: &'a Assertions,
 }
 
 /// Checks the invariants of the cluster.
@@ -75,14 +73,13 @@ pub(crate) fn check_cluster(input: &CheckInput<'_>) -> Vec<CheckResult> {
 }
 
 /// Returns one result for each invariant that was asserted during the run.
-fn check_assertions(assertions: &[Assertion]) -> Vec<CheckResult> {
-    let invariants: BTreeSet<&str> = assertions.iter().map(|assertion| assertion.invariant).collect();
-    let result = |invariant: &str| {
-        let checked: Vec<&Assertion> = assertions.iter().filter(|assertion| assertion.invariant == invariant).collect();
-        let violations: Vec<String> = checked.iter().filter_map(|assertion| assertion.violation.clone()).collect();
-        CheckResult { examined: checked.len(), ..result_from_violations(invariant, &violations) }
-    };
-    invariants.into_iter().map(result).collect()
+fn check_assertions(assertions: &Assertions) -> Vec<CheckResult> {
+    let results = assertions.tallies().map(|(invariant, tally)| CheckResult {
+        examined: tally.examined,
+        findings_total: tally.violations_total,
+        ..result_from_violations(invariant, &tally.violations)
+    });
+    results.collect()
 }
 
 /// The checks that need only the history.
@@ -173,7 +170,7 @@ fn result_from_violations(invariant: &str, findings: &[String]) -> CheckResult {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{fault_kind::FaultKind, plan::Plan};
+    use crate::{fault_kind::FaultKind, nemesis::Assertion, plan::Plan};
 
     fn smoke_options() -> RunOptions {
         RunOptions::of_plan("smoke", Plan::find("smoke").unwrap())
@@ -208,12 +205,13 @@ mod tests {
     #[test]
     fn a_violated_assertion_fails_the_run() {
         let assertion = |invariant, violation: Option<&str>| Assertion { invariant, violation: violation.map(str::to_owned) };
-        let results =
-            check_assertions(&[assertion("b", None), assertion("a", None), assertion("b", Some("the restored state differs"))]);
+        let mut assertions = Assertions::default();
+        assertions.extend([assertion("b", None), assertion("a", None), assertion("b", Some("the restored state differs"))]);
+        let results = check_assertions(&assertions);
         assert_eq!(results.iter().map(|result| result.examined).collect::<Vec<_>>(), [1, 2]);
         assert!(results[0].holds() && !results[1].holds());
         assert_eq!(results[1].findings[0].description, "the restored state differs");
-        assert!(check_assertions(&[]).is_empty());
+        assert!(check_assertions(&Assertions::default()).is_empty());
     }
 
     #[test]

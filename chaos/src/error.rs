@@ -26,6 +26,13 @@ pub(crate) enum RunError {
     /// A request to the cluster failed.
     #[error("{action}: {reason}")]
     Cluster { action: &'static str, reason: String },
+    /// The harness itself failed, for example to mount a disk. The run is inconclusive: it shows nothing about Holdfast.
+    #[error("the test harness failed: {reason}. {remedy}")]
+    Harness {
+        reason: String,
+        /// What the user should do, as a complete sentence.
+        remedy: &'static str,
+    },
     /// A node could not be started or queried.
     #[error(transparent)]
     Rig(#[from] chaos_rig::RigError),
@@ -50,6 +57,15 @@ impl RunError {
             let ClientError { code, message, endpoint, .. } = error.borrow();
             RunError::Cluster { action, reason: format!("{code:?} at {endpoint}: {message}") }
         }
+    }
+
+    /// Wraps an error as a failure of the harness.
+    pub(crate) fn harness<E: std::fmt::Display>(remedy: &'static str) -> impl FnOnce(E) -> RunError {
+        move |error| RunError::Harness { reason: error.to_string().trim_end_matches('.').to_owned(), remedy }
+    }
+
+    pub(crate) fn is_harness_failure(&self) -> bool {
+        matches!(self, RunError::Harness { .. })
     }
 
     pub(crate) fn invalid(what: impl Into<String>, reason: impl ToString) -> RunError {

@@ -47,6 +47,7 @@ mod recorder;
 mod report;
 mod run;
 mod shell;
+mod stop;
 mod supervisor;
 mod workload;
 

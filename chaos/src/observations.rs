@@ -5,7 +5,7 @@ use chaos_history::Operation;
 use crate::{
     cluster::cpu::CpuUsage,
     final_state::Journal,
-    nemesis::{Assertion, FaultEvent},
+    nemesis::{Assertions, FaultEvent},
 };
 
 pub(crate) struct Observations {
@@ -14,7 +14,7 @@ pub(crate) struct Observations {
     pub(crate) operations: Vec<Operation>,
     pub(crate) fault_events: Vec<FaultEvent>,
     pub(crate) unexpected_exits: Vec<String>,
-    pub(crate) assertions: Vec<Assertion>,
+    pub(crate) assertions: Assertions,
     /// Responses that were recorded as unknown, because all nodes were losing power.
     pub(crate) uncertain_responses: u64,
     /// `None` for an attached cluster.

@@ -22,7 +22,7 @@ use crate::{
     fault_kind::Skipped,
     final_state::{self, Journal},
     fork, logs,
-    nemesis::{self, Assertion, Cleanup, FaultContext, FaultEvent, Members},
+    nemesis::{self, Assertion, Assertions, Cleanup, FaultContext, FaultEvent, Members},
     observations::{FinalState, Observations},
     options::RunOptions,
     plan::{FaultPlan, Plan, PlanDuration},
@@ -30,6 +30,7 @@ use crate::{
     recorder::{self, Recorder},
     report::{self, Report},
     shell,
+    stop::StopSignal,
     supervisor::Supervisor,
     workload::{KeySpace, Workload},
 };
@@ -188,9 +189,9 @@ async fn execute(
         None => None,
     };
     let workload = Workload::start(&client, &options.plan.workload, &keys, &recorder, options.seed);
-    let supervisor = cluster.clone().map(|cluster| Supervisor::start(cluster, recorder.clone()));
-    tokio::time::sleep(WARM_UP).await;
     let context = Arc::new(context(options, &client, &keys, &recorder, cluster.as_ref(), &cleanup));
+    let supervisor = cluster.clone().map(|cluster| Supervisor::start(cluster, recorder.clone(), context.stop.clone()));
+    tokio::time::sleep(WARM_UP).await;
     progress(&format!("injecting faults for {}", PlanDuration(options.duration)));
     let fault_events = inject_faults(options, faults, &context).await;
     progress("healing");
@@ -244,7 +245,7 @@ fn mark_lost_responses(
     options: &RunOptions,
     forks: &[fork::Fork],
     mut operations: Vec<Operation>,
-    assertions: &mut Vec<Assertion>,
+    assertions: &mut Assertions,
 ) -> Result<Vec<Operation>, RunError> {
     if !forks.is_empty() {
         assertions.extend(
@@ -295,6 +296,7 @@ fn context(
         environment_lock: Default::default(),
         assertions: Default::default(),
         forks: Default::default(),
+        stop: StopSignal::default(),
     }
 }
 

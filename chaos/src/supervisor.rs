@@ -2,83 +2,92 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use tokio::{sync::oneshot, task::JoinHandle};
 
 use crate::{
-    cluster::{self, LocalCluster},
+    cluster::{self, LocalCluster, node::Node},
+    error::RunError,
     progress,
     recorder::Recorder,
+    stop::StopSignal,
 };
 
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The minimum time between two restarts of one node, which also limits how often a crash loop is reported.
 const RESTART_BACKOFF: Duration = Duration::from_secs(5);
 
-/// One message per exit, shared with the background task.
-type UnexpectedExits = Arc<Mutex<Vec<String>>>;
-
 pub(crate) struct Supervisor {
-    unexpected_exits: UnexpectedExits,
-    stop: oneshot::Sender<()>,
-    task: JoinHandle<()>,
+    shutdown: oneshot::Sender<()>,
+    /// Returns one message per unexpected exit.
+    task: JoinHandle<Vec<String>>,
 }
 
 impl Supervisor {
-    pub(crate) fn start(cluster: Arc<LocalCluster>, recorder: Recorder) -> Supervisor {
-        let unexpected_exits = UnexpectedExits::default();
-        let (stop, mut stopped) = oneshot::channel();
-        let shared_exits = unexpected_exits.clone();
+    /// Sets `stop` at the first unexpected exit or harness failure. After a harness failure, it restarts no more nodes.
+    pub(crate) fn start(cluster: Arc<LocalCluster>, recorder: Recorder, stop: StopSignal) -> Supervisor {
+        let (shutdown, mut shutdown_requested) = oneshot::channel();
+        let mut watcher = NodeWatcher { cluster, recorder, stop, restarted_at: HashMap::new(), unexpected_exits: Vec::new() };
         let task = tokio::spawn(async move {
-            let mut started = HashMap::new();
-            loop {
+            while watcher.stop.first_harness_failure().is_none() {
                 tokio::select! {
-                    _ = &mut stopped => return,
-                    () = tokio::time::sleep(POLL_INTERVAL) => restart_exited_nodes(&cluster, &recorder, &shared_exits, &mut started).await,
+                    _ = &mut shutdown_requested => break,
+                    () = tokio::time::sleep(POLL_INTERVAL) => {}
+                }
+                if let Err(error) = watcher.restart_exited_nodes().await {
+                    watcher.stop.harness_failure(&error);
                 }
             }
+            watcher.unexpected_exits
         });
-        Supervisor { unexpected_exits, stop, task }
+        Supervisor { shutdown, task }
     }
 
     /// Stops the supervisor, and returns a message for each unexpected exit.
     pub(crate) async fn stop(self) -> Vec<String> {
-        // The task may already have stopped with the runtime.
-        let _ = self.stop.send(());
-        let _ = self.task.await;
-        std::mem::take(&mut *self.unexpected_exits.lock().unwrap_or_else(PoisonError::into_inner))
+        // The task has already returned if the harness failed.
+        let _ = self.shutdown.send(());
+        self.task.await.expect("the supervisor's task neither panics nor is aborted")
     }
 }
 
-/// Skips locked nodes, because the fault that holds a node is responsible for it.
-async fn restart_exited_nodes(
-    cluster: &LocalCluster,
-    recorder: &Recorder,
-    unexpected_exits: &UnexpectedExits,
-    started: &mut HashMap<u64, Instant>,
-) {
-    for (id, node) in cluster.nodes() {
-        let Ok(mut node) = node.try_lock() else { continue };
-        let backoff_elapsed = started.get(&id).is_none_or(|started| started.elapsed() > RESTART_BACKOFF);
-        if !node.should_run || node.is_running() || !backoff_elapsed {
-            continue;
+/// The state of the supervisor's task.
+struct NodeWatcher {
+    cluster: Arc<LocalCluster>,
+    recorder: Recorder,
+    stop: StopSignal,
+    restarted_at: HashMap<u64, Instant>,
+    unexpected_exits: Vec<String>,
+}
+
+impl NodeWatcher {
+    /// Skips locked nodes, because the fault that holds a node is responsible for it.
+    async fn restart_exited_nodes(&mut self) -> Result<(), RunError> {
+        for (id, node) in self.cluster.nodes() {
+            let Ok(mut node) = node.try_lock() else { continue };
+            let backoff_elapsed = self.restarted_at.get(&id).is_none_or(|at| at.elapsed() > RESTART_BACKOFF);
+            if node.should_run && !node.is_running() && backoff_elapsed {
+                self.restart(&mut node).await?;
+            }
         }
-        let seconds = recorder.now_ms() as f64 / 1e3;
+        Ok(())
+    }
+
+    async fn restart(&mut self, node: &mut Node) -> Result<(), RunError> {
+        let id = node.spec.id;
+        let seconds = self.recorder.now_ms() as f64 / 1e3;
         let message = format!("node {id} exited unexpectedly at {seconds:.1} s: {}", node.log_tail(2).replace('\n', " / "));
         progress(&message);
-        unexpected_exits.lock().unwrap_or_else(PoisonError::into_inner).push(message);
+        self.unexpected_exits.push(message);
+        self.stop.violation();
         // A fault that failed halfway may not have healed the disk.
-        if let Some(disk) = node.disk.clone()
-            && let Err(error) = cluster::heal_disk(&mut node, &disk).await
-        {
-            progress(&format!("the disk of node {id}: {error}"));
+        if let Some(disk) = node.disk.clone() {
+            cluster::heal_disk(node, &disk).await?;
         }
-        started.insert(id, Instant::now());
-        if let Err(error) = node.start() {
-            progress(&format!("node {id} could not be restarted: {error}"));
-        }
+        self.restarted_at.insert(id, Instant::now());
+        node.start()
     }
 }

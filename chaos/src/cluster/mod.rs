@@ -394,5 +394,8 @@ pub(crate) async fn heal_disk(node: &mut Node, disk: &LoopDisk) -> Result<(), Ru
 }
 
 fn free_address() -> Result<String, RunError> {
-    Ok(format!("127.0.0.1:{}", ports::free()?))
+    Ok(format!(
+        "127.0.0.1:{}",
+        ports::free().map_err(RunError::harness("Stop other programs that listen on many loopback ports."))?
+    ))
 }

@@ -10,12 +10,13 @@ use rand::{RngExt, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use super::cleanup::Cleanup;
+use super::{Assertion, Assertions, cleanup::Cleanup};
 use crate::{
     cluster::{LocalCluster, node::Node},
     error::RunError,
     fork::Fork,
     recorder::Recorder,
+    stop::StopSignal,
     workload::KeySpace,
 };
 
@@ -61,17 +62,11 @@ pub(crate) struct FaultContext {
     /// Held by the fault that is rotating the environment's key or sealing it.
     pub(crate) environment_lock: Mutex<()>,
     /// The results of the invariants that faults check themselves.
-    pub(crate) assertions: StdMutex<Vec<Assertion>>,
+    pub(crate) assertions: StdMutex<Assertions>,
     /// The promotions so far, oldest first.
     pub(crate) forks: Mutex<Vec<Fork>>,
-}
-
-/// One check of an invariant, made during a fault. Unlike a missed fault, a violation fails the run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Assertion {
-    pub(crate) invariant: &'static str,
-    /// `None` if the invariant held.
-    pub(crate) violation: Option<String>,
+    /// Ends the run early. No fault is started once it is set.
+    pub(crate) stop: StopSignal,
 }
 
 /// Tracks the members that faults add.
@@ -89,12 +84,16 @@ impl FaultContext {
         self.cluster.as_ref().ok_or_else(|| RunError::invalid("this fault", "it needs a cluster that this run started"))
     }
 
-    /// Records one check of an invariant. `violation` is `None` if the invariant held.
+    /// Records one check of an invariant. `violation` is `None` if the invariant held; otherwise the run stops.
     pub(crate) fn record_assertion(&self, invariant: &'static str, violation: Option<String>) {
-        self.assertions.lock().unwrap_or_else(PoisonError::into_inner).push(Assertion { invariant, violation });
+        let is_violated = violation.is_some();
+        self.assertions.lock().unwrap_or_else(PoisonError::into_inner).record(Assertion { invariant, violation });
+        if is_violated {
+            self.stop.violation();
+        }
     }
 
-    pub(crate) fn assertions(&self) -> Vec<Assertion> {
+    pub(crate) fn assertions(&self) -> Assertions {
         self.assertions.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 

@@ -19,6 +19,7 @@
 //! it is reported as missed.
 
 mod administration;
+mod assertions;
 mod attached;
 mod backup;
 mod certificates;
@@ -36,8 +37,9 @@ mod scheduler;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::{
+    assertions::{Assertion, Assertions},
     cleanup::Cleanup,
-    context::{Assertion, FaultContext, Members},
+    context::{FaultContext, Members},
     hooks::{Hooks, START, STOP},
     regions::add_standby,
     scheduler::run_schedule,

@@ -25,6 +25,8 @@ const EXTRA_TIME_MIN: Duration = Duration::from_secs(60);
 const EXTRA_TIME_MAX: Duration = Duration::from_secs(5 * 60);
 
 /// Injects faults for `duration`, and longer if one is below its `times_min`. Returns all attempts, ordered by start time.
+///
+/// Once `context.stop` is set, it only waits for the faults that are active.
 pub(crate) async fn run_schedule(
     context: &Arc<FaultContext>,
     faults: &[FaultPlan],
@@ -121,14 +123,14 @@ async fn run_worker(
     observer: &(dyn Fn(&FaultEvent) + Send + Sync),
 ) -> Vec<FaultEvent> {
     let mut fault_events = Vec::new();
-    while Instant::now() < deadlines.hard_end {
+    while Instant::now() < deadlines.hard_end && !context.stop.is_set() {
         let in_extra_time = Instant::now() > deadlines.planned_end;
         let Some(fault) = queue.lock().unwrap_or_else(PoisonError::into_inner).take(in_extra_time) else { break };
         let event = inject_and_record(context, &fault, &mut rng).await;
         observer(&event);
         queue.lock().unwrap_or_else(PoisonError::into_inner).record_result(fault, event.injected);
         fault_events.push(event);
-        tokio::time::sleep(rest.mul_f64(rng.random_range(0.5..1.5))).await;
+        let _ = tokio::time::timeout(rest.mul_f64(rng.random_range(0.5..1.5)), context.stop.wait()).await;
     }
     fault_events
 }
@@ -141,6 +143,9 @@ async fn inject_and_record(context: &FaultContext, fault: &FaultPlan, rng: &mut 
     match outcome {
         Ok(Injection { target, evidence }) => FaultEvent { kind, target, began_ms, ended_ms, injected: true, evidence },
         Err(error) => {
+            if error.is_harness_failure() {
+                context.stop.harness_failure(&error);
+            }
             FaultEvent { kind, target: String::new(), began_ms, ended_ms, injected: false, evidence: error.to_string() }
         }
     }
