@@ -1,8 +1,8 @@
 //! Callers, and what they are told.
 
+use super::cluster::Doors;
 use super::network::Life;
-use super::world::Doors;
-use super::{chance, watch::Watch};
+use super::{invariants::Watch, rng};
 use chaos_history::{Call, Expect, Operation, Outcome, version_named};
 use parking_lot::Mutex;
 use proto::v1;
@@ -102,7 +102,7 @@ impl Callers {
         if changes.is_empty() {
             return;
         }
-        let which = usize::try_from(chance::of(0..=changes.len() as u64 - 1)).unwrap_or(0);
+        let which = usize::try_from(rng::of(0..=changes.len() as u64 - 1)).unwrap_or(0);
         let first = &changes[which];
         self.again(node, first).await;
     }
@@ -161,8 +161,8 @@ impl Callers {
             if !matches!(told.outcome, Outcome::Unknown | Outcome::NotDone) || attempt == attempts {
                 break;
             }
-            tokio::time::sleep(Duration::from_millis(chance::of(AGAIN_MS))).await;
-            node = chance::one(&self.nodes()).unwrap_or(node);
+            tokio::time::sleep(Duration::from_millis(rng::of(AGAIN_MS))).await;
+            node = rng::one(&self.nodes()).unwrap_or(node);
         }
         if doubt && told.outcome == Outcome::NotDone {
             told.outcome = Outcome::Unknown;

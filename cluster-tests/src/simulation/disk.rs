@@ -1,6 +1,6 @@
 //! Disks of simulated nodes: in memory, slow by chance, and one life of a node's process at a time.
 
-use super::chance;
+use super::rng;
 use std::cell::RefCell;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -32,8 +32,8 @@ impl Pace {
     }
 
     fn wait(&self) -> Duration {
-        let usual = if chance::happens(1) { SLOW_MS } else { chance::of(LATENCY_MS) };
-        Duration::from_millis(usual + chance::of(0..=self.0.load(Ordering::Relaxed)))
+        let usual = if rng::happens(1) { SLOW_MS } else { rng::of(LATENCY_MS) };
+        Duration::from_millis(usual + rng::of(0..=self.0.load(Ordering::Relaxed)))
     }
 }
 
@@ -150,13 +150,13 @@ impl Rotten {
             places.extend(frames.into_iter().map(|frame| (files.len(), frame.start, frame.end)));
             files.push((path, bytes, end));
         }
-        let Some((file, starts, ends)) = chance::one(&places) else { return Ok(None) };
+        let Some((file, starts, ends)) = rng::one(&places) else { return Ok(None) };
         let (path, bytes, end) = &files[file];
-        let at = usize::try_from(chance::of(starts as u64..=ends as u64 - 1)).unwrap_or(0);
+        let at = usize::try_from(rng::of(starts as u64..=ends as u64 - 1)).unwrap_or(0);
         let (at, mask) = match decay {
-            Decay::Bit => (at, vec![1 << chance::of(0..=7)]),
+            Decay::Bit => (at, vec![1 << rng::of(0..=7)]),
             Decay::Misdirected => {
-                let Some((other, from, _)) = chance::one(&places) else { return Ok(None) };
+                let Some((other, from, _)) = rng::one(&places) else { return Ok(None) };
                 let sector = at / SECTOR * SECTOR;
                 let from = from / SECTOR * SECTOR;
                 let here = &bytes[sector..(sector + SECTOR).min(*end)];

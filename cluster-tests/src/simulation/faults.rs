@@ -1,9 +1,9 @@
 //! What breaks: processes, power, network, clocks and disks.
 
-use super::chance::{self, WorldEntropy};
 use super::disk::Decay;
+use super::rng::{self, WorldEntropy};
+use super::simulator::Walk;
 use super::steps::Step;
-use super::walk::Walk;
 use std::sync::Arc;
 use storage::disk::memory::Faults;
 
@@ -30,11 +30,11 @@ impl Walk {
         if is_news {
             *self.counts.entry("changes of who leads").or_default() += 1;
         }
-        if !is_news || !chance::happens(BLOWS_AT_ELECTIONS) {
+        if !is_news || !rng::happens(BLOWS_AT_ELECTIONS) {
             return;
         }
         let how = [Step::Kill, Step::CutPower, Step::CutPower, Step::CutPowerWithin, Step::CutPowerWithin, Step::CutPowerOfAll];
-        if chance::one(&how).is_some_and(|how| self.end(how)) {
+        if rng::one(&how).is_some_and(|how| self.end(how)) {
             *self.counts.entry(Step::Unrest.word()).or_default() += 1;
         }
     }
@@ -48,17 +48,17 @@ impl Walk {
             self.tell("the power of all is cut");
             let all = self.world.ids();
             all.iter().for_each(|id| self.world.cut_power(*id));
-            if chance::happens(BACK_AT_ONCE) {
+            if rng::happens(BACK_AT_ONCE) {
                 self.at_once.extend(all);
             }
             return true;
         }
         let up: Vec<u64> = self.world.up().iter().map(|(id, _)| *id).collect();
-        let Some(id) = chance::one(&up) else { return false };
+        let Some(id) = rng::one(&up) else { return false };
         self.tell(format!("{} of node {id}", how.word()));
         match how {
             Step::CutPowerWithin => {
-                let within = chance::of(0..=OPERATIONS);
+                let within = rng::of(0..=OPERATIONS);
                 if let Some(disk) = self.world.disk(id) {
                     disk.cut_power_within(within, Arc::new(WorldEntropy));
                 }
@@ -67,7 +67,7 @@ impl Walk {
             Step::Kill => self.world.kill(id),
             _ => self.world.cut_power(id),
         }
-        if chance::happens(BACK_AT_ONCE) {
+        if rng::happens(BACK_AT_ONCE) {
             self.at_once.push(id);
         }
         true
@@ -75,7 +75,7 @@ impl Walk {
 
     pub(super) async fn stop_one(&mut self) -> bool {
         let up: Vec<u64> = self.world.up().iter().map(|(id, _)| *id).collect();
-        let Some(id) = chance::one(&up) else { return false };
+        let Some(id) = rng::one(&up) else { return false };
         self.tell(format!("stop of node {id}"));
         self.stop(id).await;
         true
@@ -89,10 +89,10 @@ impl Walk {
 
     pub(super) fn network(&mut self, step: Step) -> bool {
         let ids = self.world.ids();
-        let Some(one) = chance::one(&ids) else { return false };
+        let Some(one) = rng::one(&ids) else { return false };
         let others: Vec<u64> = ids.iter().copied().filter(|id| *id != one).collect();
         // One alone has no network.
-        let Some(other) = chance::one(&others) else { return false };
+        let Some(other) = rng::one(&others) else { return false };
         self.tell(format!("{} ({one}, {other})", step.word()));
         match step {
             Step::Isolate => {
@@ -102,7 +102,7 @@ impl Walk {
                 }
             }
             Step::CutOneWay => self.world.net.cut(one, other),
-            Step::Slow => self.world.net.slow(chance::of(5..=120)),
+            Step::Slow => self.world.net.slow(rng::of(5..=120)),
             _ => {
                 self.world.net.heal();
                 ids.into_iter().for_each(|id| self.world.mend(id));
@@ -112,10 +112,10 @@ impl Walk {
     }
 
     pub(super) fn clock(&mut self) -> bool {
-        let Some(id) = chance::one(&self.world.ids()) else { return false };
-        let off = i64::try_from(chance::of(0..=2 * CLOCK_OFF_MS)).unwrap_or(0) - i64::try_from(CLOCK_OFF_MS).unwrap_or(0);
+        let Some(id) = rng::one(&self.world.ids()) else { return false };
+        let off = i64::try_from(rng::of(0..=2 * CLOCK_OFF_MS)).unwrap_or(0) - i64::try_from(CLOCK_OFF_MS).unwrap_or(0);
         // Half of the time it is right again.
-        let off = if chance::happens(50) { off } else { 0 };
+        let off = if rng::happens(50) { off } else { 0 };
         self.tell(format!("the clock of node {id} is {off} ms off"));
         self.world.set_clock(id, off);
         off != 0
@@ -124,24 +124,24 @@ impl Walk {
     /// A disk becomes slow, or fails soon, or is nearly full. It is mended when everything is, or before the node starts again.
     pub(super) fn spoil(&mut self, step: Step) -> bool {
         let up: Vec<u64> = self.world.up().iter().map(|(id, _)| *id).collect();
-        let Some(id) = chance::one(&up) else { return false };
+        let Some(id) = rng::one(&up) else { return false };
         self.tell(format!("{} at node {id}", step.word()));
         if step == Step::SlowDisk {
-            self.world.slow_disk(id, chance::of(10..=SLOW_DISK_MS));
+            self.world.slow_disk(id, rng::of(10..=SLOW_DISK_MS));
             return true;
         }
         let Some(disk) = self.world.spoil(id) else { return false };
-        let soon = chance::of(1..=OPERATIONS);
+        let soon = rng::of(1..=OPERATIONS);
         disk.set_faults(match step {
             Step::FailSyncs => Faults { fail_sync_from: Some(disk.syncs() + soon), ..Faults::default() },
-            _ => Faults { capacity: Some(disk.bytes() + chance::of(0..=ROOM_BYTES)), ..Faults::default() },
+            _ => Faults { capacity: Some(disk.bytes() + rng::of(0..=ROOM_BYTES)), ..Faults::default() },
         });
         true
     }
 
     /// The log of a node that is down is damaged. It must refuse to start from it; then somebody puts the file back.
     pub(super) fn rot(&mut self, step: Step) -> Result<bool, String> {
-        let Some(id) = chance::one(&self.world.down()) else { return Ok(false) };
+        let Some(id) = rng::one(&self.world.down()) else { return Ok(false) };
         let decay = if step == Step::Misdirect { Decay::Misdirected } else { Decay::Bit };
         let is_rotten = self.world.rot(id, decay)?;
         if is_rotten {

@@ -1,9 +1,9 @@
 //! Holds an attempt of a change back, lets its retry be answered, and delivers it after another client has written.
 
-use super::chance;
 use super::clients::{ATTEMPTS, Begun, Callers};
 use super::network::Net;
-use super::walk::Walk;
+use super::rng;
+use super::simulator::Walk;
 use chaos_history::{Call, Expect};
 use node_domain::operation::FINAL_ANSWERS_LEVEL;
 use std::time::Duration;
@@ -28,8 +28,8 @@ impl Walk {
     pub(super) fn maybe_hold_back(&mut self) {
         let is_supported = self.world.up().iter().any(|(_, node)| node.level() >= FINAL_ANSWERS_LEVEL);
         let leader = self.leaders.values().copied().flatten().next();
-        let Some(leader) = leader.filter(|_| is_supported && chance::happens(FREQUENCY)) else { return };
-        let held = match chance::of(1..=5) {
+        let Some(leader) = leader.filter(|_| is_supported && rng::happens(FREQUENCY)) else { return };
+        let held = match rng::of(1..=5) {
             1..=2 => Call::Delete,
             3..=4 => self.put(Expect::Version(1)),
             _ => self.put(Expect::Anything),
@@ -38,7 +38,7 @@ impl Walk {
         let overtaking = self.put(Expect::Anything);
         let key = format!("sim/late/k{}", clients[0]);
         let late = LateAttempt { callers: self.callers.clone(), clients, key, held, overtaking, leader };
-        match chance::one(&self.world.ids()).filter(|node| *node != leader && chance::happens(75)) {
+        match rng::one(&self.world.ids()).filter(|node| *node != leader && rng::happens(75)) {
             Some(follower) => self.calls.spawn(late.between_follower_and_leader(self.world.net.clone(), follower)),
             None => self.calls.spawn(late.between_client_and_node()),
         };
@@ -49,8 +49,8 @@ impl LateAttempt {
     async fn between_client_and_node(self) -> Option<&'static str> {
         let request = self.callers.begin_in_doubt();
         let is_overtaken = self.overtake(request).await;
-        sleep(Duration::from_millis(chance::of(HELD_MS))).await;
-        let is_decided = self.callers.deliver(chance::one(&self.callers.nodes())?, request, &self.key, &self.held).await;
+        sleep(Duration::from_millis(rng::of(HELD_MS))).await;
+        let is_decided = self.callers.deliver(rng::one(&self.callers.nodes())?, request, &self.key, &self.held).await;
         (is_overtaken && is_decided).then_some("late attempts of clients")
     }
 

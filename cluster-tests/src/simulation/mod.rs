@@ -1,4 +1,4 @@
-//! Runs whole clusters on one thread in virtual time. A seed reproduces a run exactly ([`chance`]).
+//! Runs whole clusters on one thread in virtual time. A seed reproduces a run exactly ([`rng`]).
 //!
 //! # What is simulated
 //!
@@ -46,25 +46,25 @@
 //!
 //! A run of 300 steps or more fails if it has no acknowledged change or no read.
 
-mod builds;
-pub mod chance;
 mod clients;
+mod cluster;
 mod disk;
-mod ending;
 mod faults;
-mod guests;
+mod final_checks;
+mod invariants;
 mod late_attempts;
 pub mod monotonic_clock;
 mod network;
 mod operators;
-mod outsiders;
-mod reload;
+mod replacement;
+pub mod rng;
+mod rotation_workload;
 mod scenario;
+mod simulator;
+mod snapshot_check;
 mod steps;
 mod trace;
-mod walk;
-mod watch;
-mod world;
+mod upgrades;
 
 use chaos_history::CheckResult;
 
@@ -109,7 +109,7 @@ pub struct Outcome {
 /// # Errors
 /// When what a run needs could not be laid out.
 pub fn run(order: Order, verbose: bool) -> Result<Outcome, String> {
-    in_a_world(order.seed, walk::run(order, Trace::new(verbose)))
+    in_a_world(order.seed, simulator::run(order, Trace::new(verbose)))
 }
 
 /// Plays a scenario, as [`run`]; what chance decides is decided by the seed.
@@ -118,14 +118,15 @@ pub fn run(order: Order, verbose: bool) -> Result<Outcome, String> {
 /// As [`run`].
 pub fn play(scenario: &Scenario, seed: u64, verbose: bool) -> Result<Outcome, String> {
     in_a_world(seed, async {
-        let mut walk = walk::Walk::begin(scenario.nodes, world::FIRST_LEVEL, Without::default(), Trace::new(verbose)).await?;
+        let mut walk =
+            simulator::Walk::begin(scenario.nodes, cluster::FIRST_LEVEL, Without::default(), Trace::new(verbose)).await?;
         let played = scenario::play(&mut walk, scenario).await?;
         walk.end_well(played).await
     })
 }
 
 fn in_a_world(seed: u64, run: impl Future<Output = Result<Outcome, String>>) -> Result<Outcome, String> {
-    chance::seed(seed);
+    rng::seed(seed);
     monotonic_clock::detach();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
     let runtime = runtime.map_err(|error| format!("start the runtime: {error}"))?;

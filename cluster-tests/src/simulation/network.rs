@@ -3,7 +3,7 @@
 //! It is a network as TCP shows it: bytes arrive in order or not at all. A link that is cut holds what is on its way until it is healed, or
 //! until one end gives up.
 
-use super::chance;
+use super::rng;
 use futures::future::BoxFuture;
 use node::network::PeerNetwork;
 use parking_lot::Mutex;
@@ -121,7 +121,7 @@ impl Net {
     /// Waits as long as a piece takes, and while its way is cut.
     async fn cross(&self, from: u64, to: u64) {
         let most = self.links.borrow().delay_ms_max;
-        sleep(Duration::from_millis(chance::of(0..=most))).await;
+        sleep(Duration::from_millis(rng::of(0..=most))).await;
         // The network outlives whoever waits for it.
         let mut links = self.links.subscribe();
         let _ = links.wait_for(|links| !links.cut.contains(&(from, to))).await;

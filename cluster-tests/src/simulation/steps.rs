@@ -1,6 +1,6 @@
 //! What can happen in a step of the walk, and how often.
 
-use super::chance;
+use super::rng;
 
 /// What the next step is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,7 +74,7 @@ impl Step {
 
     pub(super) fn draw() -> Step {
         let total = KINDS.iter().map(|(_, _, weight)| weight).sum();
-        let mut at = chance::of(1..=total);
+        let mut at = rng::of(1..=total);
         for (step, _, weight) in KINDS {
             if at <= weight {
                 return step;

@@ -1,7 +1,7 @@
 //! Classic bugs, put back one by one: each must be found.
 
-use crate::process::Bug;
-use crate::{Wanted, at_once, probes, process, say, show};
+use crate::subprocess::Bug;
+use crate::{Wanted, at_once, probes, say, show, subprocess};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use storage::injected_bugs::BUGS;
@@ -44,9 +44,9 @@ fn hunt(bug: &str, wanted: &Wanted) -> Option<(u64, String)> {
     wanted.late_attempts |= bug == "refusal-forgotten";
     (0..wanted.seeds).find_map(|count| {
         let seed = wanted.from + count;
-        let finding = process::of(seed, &wanted, Bug::Back(bug)).findings.into_iter().next()?;
+        let finding = subprocess::of(seed, &wanted, Bug::Back(bug)).findings.into_iter().next()?;
         // What is found without the bug, too, is not found because of it: a full disk, a machine that is too slow, another bug.
-        if let Some(other) = process::of(seed, &wanted, Bug::Away).findings.first() {
+        if let Some(other) = subprocess::of(seed, &wanted, Bug::Away).findings.first() {
             say(&format!("error: seed {seed} finds something where {bug} was not put back: {other}"));
             return None;
         }

@@ -12,13 +12,13 @@
 //! in the list, because openraft waits for each vote.
 
 mod bugs;
-mod kept;
 mod probes;
-mod process;
+mod regression_seeds;
 mod scenarios;
 mod shrink;
+mod subprocess;
 
-use crate::process::{Bug, Report};
+use crate::subprocess::{Bug, Report};
 use cluster_tests::simulation::{self, Order, Outcome, Without};
 use std::collections::BTreeMap;
 use std::io::Write;
@@ -103,7 +103,7 @@ fn main() -> ExitCode {
     }
     let found = match wanted.only {
         _ if wanted.bugs => bugs::missed(&wanted),
-        _ if wanted.kept.is_some() => kept::found(&wanted),
+        _ if wanted.kept.is_some() => regression_seeds::found(&wanted),
         Some(seed) if wanted.one => one(seed, &wanted),
         _ if wanted.scenarios.is_some() => scenarios::found(&wanted),
         Some(seed) if wanted.shrink => shrink::found(seed, &wanted),
@@ -276,7 +276,7 @@ fn several(seeds: &[u64], wanted: &Wanted) -> bool {
     let began = Instant::now();
     let reports = Mutex::new(BTreeMap::new());
     at_once(wanted.jobs, seeds, |at, seed| {
-        let report = process::of(*seed, wanted, Bug::None);
+        let report = subprocess::of(*seed, wanted, Bug::None);
         tell(*seed, wanted, &report);
         if let Ok(mut reports) = reports.lock() {
             reports.insert(at, report);
@@ -312,7 +312,7 @@ fn at_once<T: Sync>(jobs: u64, items: &[T], work: impl Fn(usize, &T) + Sync) {
 fn tell(seed: u64, wanted: &Wanted, report: &Report) {
     if !report.findings.is_empty() {
         let found = report.findings.join("\n  ");
-        let again = process::again(seed, wanted);
+        let again = subprocess::again(seed, wanted);
         show(&format!("seed {seed}:\n  {found}\n  again: {again} --trace\n  a smaller one: {again} --shrink"));
     } else if wanted.only.is_some() {
         show(&format!("seed {seed}: nothing found; trace {}", report.trace));

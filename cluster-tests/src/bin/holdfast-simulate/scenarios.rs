@@ -1,7 +1,7 @@
 //! Scenarios from files, each under a few seeds.
 
-use crate::process::Bug;
-use crate::{Wanted, at_once, process, show};
+use crate::subprocess::Bug;
+use crate::{Wanted, at_once, show, subprocess};
 use cluster_tests::simulation::Scenario;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,13 +25,13 @@ pub(crate) fn found(wanted: &Wanted) -> bool {
         let wanted = Wanted { scenarios: Some(file.clone()), ..wanted.clone() };
         let mut failing = 0;
         for seed in wanted.from..wanted.from + wanted.seeds {
-            let report = process::of(seed, &wanted, Bug::None);
+            let report = subprocess::of(seed, &wanted, Bug::None);
             if !report.findings.is_empty() {
                 failing += 1;
                 show(&format!(
                     "seed {seed}:\n  {}\n  again: {} --trace",
                     report.findings.join("\n  "),
-                    process::again(seed, &wanted)
+                    subprocess::again(seed, &wanted)
                 ));
             }
         }

@@ -1,6 +1,6 @@
 //! A failing seed, made smaller: fewer steps, and fewer kinds of them.
 
-use crate::process::{self, Bug, Report};
+use crate::subprocess::{self, Bug, Report};
 use crate::{Wanted, show};
 use cluster_tests::simulation::Without;
 
@@ -9,7 +9,7 @@ const STEPS_MIN: u64 = 5;
 
 /// Whether the seed fails; says with how little it still does.
 pub(crate) fn found(seed: u64, wanted: &Wanted) -> bool {
-    let first = process::of(seed, wanted, Bug::None);
+    let first = subprocess::of(seed, wanted, Bug::None);
     if first.findings.is_empty() {
         show(&format!("seed {seed}: nothing found, so there is nothing to shrink"));
         return false;
@@ -20,7 +20,7 @@ pub(crate) fn found(seed: u64, wanted: &Wanted) -> bool {
     smallest.shorten();
     let Smallest { wanted, report, runs, .. } = &smallest;
     let finding = report.findings.join("\n  ");
-    show(&format!("seed {seed}, after {runs} runs:\n  {finding}\n  again: {} --trace", process::again(seed, wanted)));
+    show(&format!("seed {seed}, after {runs} runs:\n  {finding}\n  again: {} --trace", subprocess::again(seed, wanted)));
     true
 }
 
@@ -42,7 +42,7 @@ impl Smallest {
     /// Takes a walk for the smallest where it fails, too. In whatever way: one mistake shows in several.
     fn try_on(&mut self, wanted: Wanted) -> bool {
         self.runs += 1;
-        let report = process::of(self.seed, &wanted, Bug::None);
+        let report = subprocess::of(self.seed, &wanted, Bug::None);
         let fails = !report.findings.is_empty();
         if fails {
             self.wanted = as_far_as(&wanted, &report);

@@ -17,8 +17,8 @@
 //! Everything that chance decides is decided by a seed, and what a scenario says must come true under any. At the end everything is healed
 //! and judged as after a walk.
 
-mod line;
-mod play;
+mod parser;
+mod runner;
 
-pub use line::{Line, Scenario, Told};
-pub(super) use play::play;
+pub use parser::{Line, Scenario, Told};
+pub(super) use runner::play;

@@ -1,11 +1,11 @@
 //! Plays a scenario, line by line.
 
-use super::line::{Line, Scenario};
-use crate::simulation::builds::TOO_OLD_REFUSED;
+use super::parser::{Line, Scenario};
 use crate::simulation::disk::Decay;
-use crate::simulation::ending::JUDGE;
+use crate::simulation::final_checks::JUDGE;
 use crate::simulation::operators::Operating;
-use crate::simulation::walk::{DAMAGE_REFUSED, Walk};
+use crate::simulation::simulator::{DAMAGE_REFUSED, Walk};
+use crate::simulation::upgrades::TOO_OLD_REFUSED;
 use chaos_history::{Call, Operation};
 use std::time::Duration;
 use tokio::time::Instant;

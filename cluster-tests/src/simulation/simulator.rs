@@ -1,12 +1,12 @@
 //! The walk: step by step, by chance, something is asked or something breaks; after each step what must hold is looked at.
 
 use super::clients::{ATTEMPTS, Callers};
-use super::guests::Coming;
+use super::cluster::{Ended, FIRST_LEVEL, World};
 use super::operators::Operating;
-use super::outsiders::{self, Outsiders};
+use super::replacement::Coming;
+use super::rotation_workload::{self, Outsiders};
 use super::steps::Step;
-use super::world::{Ended, FIRST_LEVEL, World};
-use super::{Order, Outcome, Trace, Without, chance, ending};
+use super::{Order, Outcome, Trace, Without, final_checks, rng};
 use chaos_history::{Call, Expect};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -55,7 +55,7 @@ pub(super) struct Walk {
 
 /// Lays a world out, walks, heals, and judges.
 pub(super) async fn run(order: Order, trace: Trace) -> Result<Outcome, String> {
-    let level = if order.outside { outsiders::LEVEL } else { FIRST_LEVEL };
+    let level = if order.outside { rotation_workload::LEVEL } else { FIRST_LEVEL };
     let level = if order.late_attempts { node_domain::operation::FINAL_ANSWERS_LEVEL } else { level };
     let mut walk = Walk::begin(order.nodes, level, order.without, trace).await?;
     let outsiders = if order.outside { Some(Outsiders::settle(&mut walk).await?) } else { None };
@@ -96,7 +96,7 @@ impl Walk {
             calls: JoinSet::new(),
             traced: 0,
             values: 0,
-            asked: ending::JUDGE,
+            asked: final_checks::JUDGE,
             counts: BTreeMap::new(),
             findings: Vec::new(),
             without,
@@ -111,7 +111,7 @@ impl Walk {
     /// Looks a last time, heals and judges, where nothing was found before.
     pub(super) async fn end_well(mut self, walked: u64) -> Result<Outcome, String> {
         self.look().await;
-        let verdicts = if self.findings.is_empty() { ending::judge(&mut self).await? } else { Vec::new() };
+        let verdicts = if self.findings.is_empty() { final_checks::judge(&mut self).await? } else { Vec::new() };
         // What ended while it was judged.
         self.look().await;
         let mut findings = self.findings;
@@ -170,8 +170,8 @@ impl Walk {
             self.take(step, number).await?;
         }
         // Little at a time, so that steps come upon each other.
-        if chance::happens(60) {
-            tokio::time::sleep(Duration::from_millis(chance::of(1..=6))).await;
+        if rng::happens(60) {
+            tokio::time::sleep(Duration::from_millis(rng::of(1..=6))).await;
         } else {
             tokio::task::yield_now().await;
         }
@@ -199,7 +199,7 @@ impl Walk {
             Step::Ask => self.ask(number / KEYS_FOR_STEPS),
             Step::AskAgain => self.ask_again(),
             Step::Wait => {
-                tokio::time::sleep(Duration::from_millis(chance::of(1..=300))).await;
+                tokio::time::sleep(Duration::from_millis(rng::of(1..=300))).await;
                 true
             }
             Step::Start => self.start_one()?,
@@ -290,10 +290,10 @@ impl Walk {
             return false;
         }
         let nodes = self.world.ids();
-        let (Some(node), key) = (chance::one(&nodes), format!("sim/{folder:04}/k{}", chance::of(0..=KEYS - 1))) else {
+        let (Some(node), key) = (rng::one(&nodes), format!("sim/{folder:04}/k{}", rng::of(0..=KEYS - 1))) else {
             return false;
         };
-        let call = match chance::of(1..=100) {
+        let call = match rng::of(1..=100) {
             1..=25 => self.put(Expect::Anything),
             26..=45 => {
                 let newest = self.callers.newest(&key);
@@ -306,7 +306,7 @@ impl Walk {
         };
         let callers = self.callers.clone();
         let client = self.next_client();
-        let attempts = chance::of(ATTEMPTS);
+        let attempts = rng::of(ATTEMPTS);
         self.calls.spawn(async move {
             callers.ask(client, key, call, node, attempts).await;
             None
@@ -315,7 +315,7 @@ impl Walk {
     }
 
     fn ask_again(&mut self) -> bool {
-        let Some(node) = chance::one(&self.world.ids()) else { return false };
+        let Some(node) = rng::one(&self.world.ids()) else { return false };
         let callers = self.callers.clone();
         self.calls.spawn(async move {
             callers.ask_again(node).await;
@@ -335,7 +335,7 @@ impl Walk {
     }
 
     fn start_one(&mut self) -> Result<bool, String> {
-        let Some(id) = chance::one(&self.world.down()) else { return Ok(false) };
+        let Some(id) = rng::one(&self.world.down()) else { return Ok(false) };
         self.start(id).map(|()| true)
     }
 
@@ -349,7 +349,7 @@ impl Walk {
     fn operate(&mut self, step: Step, what: Operating) -> bool {
         // Whoever leads can hand it over, as far as anybody knows.
         let leads = self.leaders.values().copied().flatten().next().filter(|_| what == Operating::HandOver(0));
-        let Some(id) = leads.or_else(|| chance::one(&self.world.ids())) else { return false };
+        let Some(id) = leads.or_else(|| rng::one(&self.world.ids())) else { return false };
         self.tell(format!("{} at node {id}", step.word()));
         let callers = self.callers.clone();
         self.calls.spawn(async move { callers.operate(id, what).await.then_some(step.word()) });
@@ -359,14 +359,14 @@ impl Walk {
     /// Nobody is answered meanwhile. Whether it came about or not: it is opened again.
     fn seal_for_a_while(&mut self) -> bool {
         let nodes = self.world.ids();
-        let Some(id) = chance::one(&nodes) else { return false };
+        let Some(id) = rng::one(&nodes) else { return false };
         self.tell(format!("the environment is sealed at node {id}"));
         let callers = self.callers.clone();
         self.calls.spawn(async move {
             let sealed = callers.operate(id, Operating::Seal).await.then_some(Step::SealEnvironment.word());
             for _ in 0..OPENINGS {
-                tokio::time::sleep(Duration::from_millis(chance::of(50..=500))).await;
-                let Some(id) = chance::one(&callers.nodes()) else { continue };
+                tokio::time::sleep(Duration::from_millis(rng::of(50..=500))).await;
+                let Some(id) = rng::one(&callers.nodes()) else { continue };
                 if callers.operate(id, Operating::Unseal).await {
                     break;
                 }

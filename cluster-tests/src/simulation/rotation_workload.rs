@@ -4,8 +4,8 @@
 //! anything in the database, so the walk sometimes pauses long enough for that.
 
 use super::clients::{ENVIRONMENT, PATIENCE};
-use super::walk::Walk;
-use super::{chance, ending};
+use super::simulator::Walk;
+use super::{final_checks, rng};
 use node_adapters::fake::{FakeTarget, InjectedFault};
 use proto::v1;
 use proto::v1::connections_client::ConnectionsClient;
@@ -94,7 +94,7 @@ impl Outsiders {
 
     /// Takes at most one random action after a step of the walk: a request, a fault of the database, or a pause.
     pub(super) async fn step(&self, walk: &mut Walk) {
-        let word = match chance::of(1..=100) {
+        let word = match rng::of(1..=100) {
             1..=6 => self.rotate(walk).await,
             7 => self.cancel(walk).await,
             8..=10 => {
@@ -117,7 +117,7 @@ impl Outsiders {
                 None
             }
             17..=19 => {
-                self.0.inject_faults([match chance::of(1..=3) {
+                self.0.inject_faults([match rng::of(1..=3) {
                     1 => InjectedFault::RequestLost,
                     2 => InjectedFault::ResponseLost,
                     _ => InjectedFault::Refused("not now".to_owned()),
@@ -125,7 +125,7 @@ impl Outsiders {
                 Some("troubles of the database")
             }
             20..=21 => {
-                tokio::time::sleep(Duration::from_millis(chance::of(LEAP_MS))).await;
+                tokio::time::sleep(Duration::from_millis(rng::of(LEAP_MS))).await;
                 Some("leaps of time")
             }
             _ => None,
@@ -136,8 +136,8 @@ impl Outsiders {
     }
 
     async fn rotate(&self, walk: &Walk) -> Option<&'static str> {
-        let (user, _) = chance::one(&USERS)?;
-        let emergency = chance::happens(20);
+        let (user, _) = rng::one(&USERS)?;
+        let emergency = rng::happens(20);
         let reason = "somebody may know it".to_owned();
         let now = v1::RotateNowRequest {
             environment: ENVIRONMENT.into(),
@@ -151,7 +151,7 @@ impl Outsiders {
     }
 
     async fn cancel(&self, walk: &Walk) -> Option<&'static str> {
-        let (user, _) = chance::one(&USERS)?;
+        let (user, _) = rng::one(&USERS)?;
         let rotation = v1::RotationRequest { environment: ENVIRONMENT.into(), path: path(user) };
         let cancelled = ask(walk, async |routes, asked| RotationsClient::new(routes).cancel(asked).await, rotation).await;
         cancelled.is_ok().then_some("rotations cancelled")
@@ -160,8 +160,8 @@ impl Outsiders {
     /// Heals, waits until nothing is under way, and holds the values against the database.
     pub(super) async fn judge(&self, walk: &mut Walk) -> Result<(), String> {
         self.0.clear_faults();
-        ending::heal(walk)?;
-        if let Err(late) = ending::alive(walk).await {
+        final_checks::heal(walk)?;
+        if let Err(late) = final_checks::alive(walk).await {
             walk.findings.push(late);
         }
         let began = Instant::now();
@@ -294,7 +294,7 @@ async fn ask<T, R>(
     call: impl AsyncFnOnce(Routes, Request<T>) -> Result<Response<R>, Status>,
     message: T,
 ) -> Result<R, String> {
-    let door = chance::one(&walk.callers.nodes()).and_then(|node| walk.callers.door(node));
+    let door = rng::one(&walk.callers.nodes()).and_then(|node| walk.callers.door(node));
     let (routes, life) = door.ok_or("all are down")?;
     let asking = call(routes, walk.callers.request(message, Uuid::new_v4()));
     tokio::select! {

@@ -1,8 +1,8 @@
 //! Nodes that come in place of others: a new number, a learner, a vote, and the old one leaves for good.
 
-use super::chance;
 use super::clients::{Callers, PATIENCE};
-use super::walk::Walk;
+use super::rng;
+use super::simulator::Walk;
 use proto::v1;
 use proto::v1::cluster_client::ClusterClient;
 use std::time::Duration;
@@ -68,7 +68,7 @@ impl Walk {
         if self.coming.is_some() {
             return Ok(self.go_on_replacing());
         }
-        let Some(instead_of) = chance::one(&self.world.ids()) else { return Ok(false) };
+        let Some(instead_of) = rng::one(&self.world.ids()) else { return Ok(false) };
         self.replace(instead_of)
     }
 
@@ -79,7 +79,7 @@ impl Walk {
         self.tell(format!("node {} comes in place of node {instead_of}", member.node_id));
         self.world.leaves(instead_of);
         self.start(member.node_id)?;
-        let in_one_change = chance::happens(IN_ONE_CHANGE);
+        let in_one_change = rng::happens(IN_ONE_CHANGE);
         self.coming =
             Some(Coming { guest: Guest { member, instead_of, in_one_change }, asking: None, said: "nobody was asked".into() });
         Ok(self.go_on_replacing())
@@ -147,7 +147,7 @@ impl Callers {
                 Said::NotMember(_) => next = Change::Add,
                 Said::NotNow(why) => {
                     refused = why;
-                    tokio::time::sleep(Duration::from_millis(chance::of(AGAIN_MS))).await;
+                    tokio::time::sleep(Duration::from_millis(rng::of(AGAIN_MS))).await;
                 }
             }
         }
@@ -156,7 +156,7 @@ impl Callers {
 
     /// Asks somebody for a change.
     async fn change<T>(&self, call: impl AsyncFnOnce(ClusterClient<Routes>, Request<T>) -> Answered, message: T) -> Said {
-        let door = chance::one(&self.nodes()).and_then(|node| self.door(node));
+        let door = rng::one(&self.nodes()).and_then(|node| self.door(node));
         let Some((routes, life)) = door else { return Said::NotNow("all are down".into()) };
         let asking = call(ClusterClient::new(routes), self.request(message, Uuid::new_v4()));
         tokio::select! {

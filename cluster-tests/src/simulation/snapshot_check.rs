@@ -1,6 +1,6 @@
 //! The last check of every run: each node saves its state, and the saved state must load as the same one.
 
-use super::walk::Walk;
+use super::simulator::Walk;
 use node::boot::Node;
 use node_domain::State;
 use proto_record::codec::{self, Kind};

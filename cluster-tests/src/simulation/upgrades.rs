@@ -1,8 +1,8 @@
 //! Builds: nodes get newer ones one after the other, and now and then an older one again.
 
-use super::chance;
-use super::walk::Walk;
-use super::world::FIRST_LEVEL;
+use super::cluster::FIRST_LEVEL;
+use super::rng;
+use super::simulator::Walk;
 
 /// So many of a hundred changes go back to an older build.
 const BACK: u64 = 25;
@@ -22,8 +22,8 @@ impl Walk {
         let ids = self.world.ids();
         let released = self.world.released();
         let behind: Vec<u64> = ids.iter().copied().filter(|id| self.world.level(*id) < released).collect();
-        if chance::happens(BACK) {
-            let Some(id) = chance::one(&ids) else { return false };
+        if rng::happens(BACK) {
+            let Some(id) = rng::one(&ids) else { return false };
             let level = self.world.level(id);
             if level == FIRST_LEVEL {
                 return false;
@@ -32,7 +32,7 @@ impl Walk {
             return true;
         }
         let level = if behind.is_empty() { released + 1 } else { released };
-        let Some(id) = chance::one(if behind.is_empty() { &ids } else { &behind }) else { return false };
+        let Some(id) = rng::one(if behind.is_empty() { &ids } else { &behind }) else { return false };
         self.change_build(id, level).await;
         true
     }
@@ -41,7 +41,7 @@ impl Walk {
     pub(super) async fn change_build(&mut self, id: u64, level: u32) {
         self.tell(format!("node {id} gets a build of level {level}"));
         let is_up = self.world.up().iter().any(|(up, _)| *up == id);
-        if is_up && chance::happens(ASKED) {
+        if is_up && rng::happens(ASKED) {
             self.stop(id).await;
         } else {
             self.world.kill(id);
@@ -53,7 +53,7 @@ impl Walk {
     /// The level of the build that a new node comes with.
     pub(super) fn level_of_newcomer(&self) -> u32 {
         let released = self.world.released();
-        if chance::happens(NEWEST) { released } else { (released - 1).max(FIRST_LEVEL) }
+        if rng::happens(NEWEST) { released } else { (released - 1).max(FIRST_LEVEL) }
     }
 
     /// Whether a node ended, or did not start, because its build is too old. Then it gets the newest.

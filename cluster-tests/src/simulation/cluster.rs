@@ -1,8 +1,8 @@
 //! The world: nodes with their disks, clocks and lives.
 
-use super::chance::WorldEntropy;
 use super::disk::{Decay, LifeDisk, Pace, Rotten, lay_down};
 use super::network::{Life, Net};
+use super::rng::WorldEntropy;
 use futures::FutureExt;
 use node::boot::{BootError, Node, Platform};
 use node::clock::Clock;

@@ -3,7 +3,7 @@
 use super::broken;
 use super::clients::{Callers, ENVIRONMENT, text_of};
 use super::operators::Operating;
-use super::walk::Walk;
+use super::simulator::Walk;
 use chaos_history::{
     BUDGET_DEFAULT, Call, Expect, FinalSecret, FinalVersion, Operation, Record, ReplicaState, VersionContent,
     every_read_is_audited, exactly_once, journal_matches_history, linearizable, no_lost_writes, no_stale_reads, replicas_agree,
@@ -87,7 +87,7 @@ pub(super) async fn judge(walk: &mut Walk) -> Result<Vec<String>, String> {
         journal_matches_history(&told, &records),
         equal_replicas,
     ]);
-    findings.extend(super::reload::check(walk).await);
+    findings.extend(super::snapshot_check::check(walk).await);
     Ok(findings)
 }
 

@@ -25,7 +25,7 @@ macro_rules! chance_by_seed {
         #[unsafe(no_mangle)]
         pub unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> isize {
             // SAFETY: the caller's promise is the same.
-            unsafe { $crate::simulation::chance::getrandom(buffer, length, flags) }
+            unsafe { $crate::simulation::rng::getrandom(buffer, length, flags) }
         }
     };
 }
