@@ -1,4 +1,4 @@
-//! What must hold after anything: `chaos-rig` asks the nodes what they have, and `chaos-history` judges it.
+//! Invariants that must hold after any test. `chaos-rig` collects the nodes' state, and `chaos-history` checks it.
 
 use crate::processes::ProcessCluster;
 use crate::workload::{ENVIRONMENT, History};
@@ -11,44 +11,45 @@ use chaos_rig::evidence;
 use proto::v1;
 use proto_client::Client;
 
-/// Exports a node's journal and checks it link by link: dense, ordered, chained from the genesis to the node's head.
+/// Exports a node's journal (audit log) and verifies it: the records are gapless, ordered and hash-chained from the first one to
+/// the node's head.
 ///
 /// # Panics
 /// When it does not verify.
 pub async fn the_journal_verifies(client: &Client) -> Vec<Record> {
     let journal = evidence::journal(client, 1).await.expect("a node exports its journal");
-    assert_eq!(journal.first_seq, 1, "the journal is whole");
+    assert_eq!(journal.first_seq, 1, "the journal starts at the first record");
     assert_eq!(journal.violation, None);
     // With no operations, this checks only that numbers have no gap and that stamps increase.
-    holds(&journal_matches_history(&[], &journal.records));
+    assert_holds(&journal_matches_history(&[], &journal.records));
     journal.records
 }
 
-/// The secrets of the writers as they stand, each with the versions that are kept.
+/// The final state of each writer's secret, with its retained versions.
 async fn final_secrets(client: &Client, history: &History) -> Vec<FinalSecret> {
     let mut secrets = Vec::new();
     for writes in history.writes.iter().filter(|writes| writes.iter().any(Operation::is_answered)) {
         let secret = evidence::secret(client, ENVIRONMENT, &writes[0].key, evidence::text).await;
-        secrets.push(secret.expect("an acknowledged secret is there"));
+        secrets.push(secret.expect("an acknowledged secret exists"));
     }
     secrets
 }
 
-/// All nodes come to stand at the same record, with the same chain and the same digest.
+/// Waits until all nodes are at the same record, and checks that their chain hashes and state digests match.
 ///
 /// # Panics
-/// When they do not within a minute.
+/// When the nodes do not agree within a minute.
 pub async fn all_nodes_agree(clients: &[Client]) {
-    // The judge wants two nodes to compare, and a cluster may have one.
+    // The checker needs at least two nodes, but a cluster may have only one.
     if clients.len() > 1 {
-        holds(&replicas_agree(&evidence::replica_states(clients).await.expect("each node tells where it stands")));
+        assert_holds(&replicas_agree(&evidence::replica_states(clients).await.expect("each node reports its replica state")));
     }
 }
 
-/// Everything that must hold of a cluster at rest, whatever was done to it: asked of every node.
+/// Checks all invariants on every node of an idle cluster, against the workload's history.
 ///
 /// # Panics
-/// When something of it does not.
+/// When an invariant is violated.
 pub async fn everything_holds(cluster: &ProcessCluster, history: &History) {
     let mut clients = Vec::new();
     for node in 0..cluster.len() {
@@ -57,19 +58,19 @@ pub async fn everything_holds(cluster: &ProcessCluster, history: &History) {
     all_nodes_agree(&clients).await;
     let operations: Vec<Operation> = history.writes.iter().flatten().chain(&history.reads).cloned().collect();
     let secrets = final_secrets(&clients[0], history).await;
-    holds(&no_lost_writes(&operations, &secrets));
-    holds(&no_phantom_values(&operations, &secrets));
-    holds(&no_stale_reads(&operations));
+    assert_holds(&no_lost_writes(&operations, &secrets));
+    assert_holds(&no_phantom_values(&operations, &secrets));
+    assert_holds(&no_stale_reads(&operations));
     for client in &clients {
         let records = the_journal_verifies(client).await;
-        holds(&exactly_once(&operations, &records));
-        holds(&every_read_is_audited(&operations, &records));
-        holds(&journal_matches_history(&operations, &records));
+        assert_holds(&exactly_once(&operations, &records));
+        assert_holds(&every_read_is_audited(&operations, &records));
+        assert_holds(&journal_matches_history(&operations, &records));
     }
 }
 
-fn holds(verdict: &CheckResult) {
-    assert!(verdict.holds(), "{verdict}");
+fn assert_holds(result: &CheckResult) {
+    assert!(result.holds(), "{result}");
 }
 
 /// Checks that each path has its value. It reads in batches, which cost the cluster a fraction of single reads.

@@ -1,4 +1,4 @@
-//! A disk whose power can be cut: ext4 on a loop device, shut down by one ioctl without writing anything back.
+//! A disk for simulating power cuts: ext4 on a loop device, which an ioctl shuts down without flushing anything.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 /// `EXT4_IOC_SHUTDOWN`, which is `_IOR('X', 125, __u32)`.
 const EXT4_IOC_SHUTDOWN: libc::c_ulong = 0x8004_587d;
-/// Neither data nor journal is flushed: what was not synced is gone.
+/// `EXT4_GOING_FLAGS_NOLOGFLUSH`: flushes neither data nor the file system's journal, so unsynced writes are lost.
 const NO_LOG_FLUSH: u32 = 2;
 
 /// One loop-mounted ext4. Unmounted when dropped.
@@ -16,10 +16,10 @@ pub struct LoopDisk {
 }
 
 impl LoopDisk {
-    /// Makes and mounts a disk of `mebibytes` under `directory`.
+    /// Creates and mounts a disk of `mebibytes` under `directory`.
     ///
     /// # Errors
-    /// When this machine does not let us: no root, no loop devices, no mkfs.
+    /// When root privileges, loop devices or `mkfs.ext4` are unavailable.
     pub fn create(directory: &Path, name: &str, mebibytes: u64) -> Result<LoopDisk, String> {
         let image = directory.join(format!("{name}.img"));
         let mount = directory.join(name);
@@ -38,13 +38,13 @@ impl LoopDisk {
         &self.mount
     }
 
-    /// The image behind it: everything that was ever written, freed blocks included.
+    /// The backing image file. It contains everything that was written, including freed blocks.
     #[must_use]
     pub fn image(&self) -> &Path {
         &self.image
     }
 
-    /// Mounts it again after a cut.
+    /// Mounts the disk again after a power cut.
     ///
     /// # Errors
     /// When mounting fails.
@@ -52,32 +52,32 @@ impl LoopDisk {
         run("mount", &["-o".as_ref(), "loop".as_ref(), self.image.as_os_str(), self.mount.as_os_str()])
     }
 
-    /// Unmounts it. Processes that used it must have ended.
+    /// Unmounts the disk. Processes that used it must have exited.
     ///
     /// # Errors
-    /// When it stays busy.
+    /// When the mount stays busy.
     pub fn unmount(&self) -> Result<(), String> {
-        let mut last = String::new();
+        let mut last_error = String::new();
         for _ in 0..100 {
             match run("umount", &[self.mount.as_os_str()]) {
                 Ok(()) => return Ok(()),
-                Err(error) => last = error,
+                Err(error) => last_error = error,
             }
             std::thread::sleep(Duration::from_millis(20));
         }
-        Err(last)
+        Err(last_error)
     }
 
-    /// Lets every write to it hang, until the returned value is dropped.
+    /// Blocks all writes to the disk until the returned guard is dropped.
     ///
     /// # Errors
-    /// When the system refuses.
+    /// When `fsfreeze` fails.
     pub fn freeze(&self) -> Result<Frozen, String> {
         run("fsfreeze", &["-f".as_ref(), self.mount.as_os_str()])?;
         Ok(Frozen { mount: self.mount.clone() })
     }
 
-    /// Cuts the power: from now on every operation fails, and what was not synced is gone when it is mounted again.
+    /// Simulates a power cut: every further operation fails, and unsynced writes are gone after the next mount.
     ///
     /// # Errors
     /// When the ioctl is refused.
@@ -87,19 +87,19 @@ impl LoopDisk {
         let root = std::fs::File::open(&self.mount).map_err(|error| error.to_string())?;
         let flags = NO_LOG_FLUSH;
         // SAFETY: the descriptor is open for the length of the call, and the kernel reads one u32 from the pointer.
-        let done = unsafe { libc::ioctl(root.as_raw_fd(), EXT4_IOC_SHUTDOWN, &raw const flags) };
-        if done == 0 { Ok(()) } else { Err(std::io::Error::last_os_error().to_string()) }
+        let result = unsafe { libc::ioctl(root.as_raw_fd(), EXT4_IOC_SHUTDOWN, &raw const flags) };
+        if result == 0 { Ok(()) } else { Err(std::io::Error::last_os_error().to_string()) }
     }
 }
 
-/// A disk on which nothing moves. It thaws when this is dropped.
+/// Keeps a disk frozen until it is dropped.
 pub struct Frozen {
     mount: PathBuf,
 }
 
 impl Drop for Frozen {
     fn drop(&mut self) {
-        // A failure leaves the disk hanging, and the test with it: that shows.
+        // If this fails, the disk stays frozen and the test hangs, so the failure is still noticed.
         drop(run("fsfreeze", &["-u".as_ref(), self.mount.as_os_str()]));
     }
 }

@@ -1,9 +1,10 @@
-//! Whole clusters under test: real processes on real disks, a workload that remembers what it was told, and the checks after.
+//! Support for testing whole clusters: real processes on real disks, a workload that records its history, checks of that history,
+//! and a deterministic simulator.
 //!
-//! The tests themselves are in `tests/it`; what they share is here. What needs no server linked is in `chaos-rig`.
+//! The tests are in `tests/it`. Helpers that do not need to link the server are in `chaos-rig`.
 //!
 //! # This crate never
-//! ends a process that it did not start, or listens anywhere but on loopback.
+//! kills a process that it did not start, or listens anywhere but on loopback.
 
 pub mod checks;
 pub mod disks;

@@ -2,7 +2,7 @@
 
 use node::kit::NodePlan;
 
-/// `count` nodes on free loopback ports, each in a zone of its own. No port is given out twice by one process.
+/// Plans `count` nodes on free loopback ports, each in its own zone. A process never gets the same port twice.
 #[must_use]
 pub fn plans(count: u64) -> Vec<NodePlan> {
     let address = || format!("127.0.0.1:{}", free());

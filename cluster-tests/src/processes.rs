@@ -1,4 +1,6 @@
-//! Three `holdfastd server` processes from a fresh kit, and ways to end them.
+//! A cluster of real `holdfastd server` processes, created from a new kit (the generated keys, certificates and configuration).
+//!
+//! Methods identify a node by its index, which starts at 0, rather than by its id.
 
 mod copy;
 mod resource_usage;
@@ -16,20 +18,20 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
-/// How long a cluster may take to be ready, on a busy machine.
+/// How long a cluster may take to become ready on a busy machine.
 pub const READY: Duration = Duration::from_secs(60);
 
 /// The settings that all test kits give their nodes, so that a busy machine fails no test.
-const BUSY_MACHINE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/testkit/busy-machine.conf");
+const BUSY_MACHINE_SETTINGS_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/testkit/busy-machine.conf");
 
-/// For tests that stall nodes for seconds on purpose, and need the leader to outlast that.
+/// Long election timeouts, for tests that stall nodes for seconds and need the leader to stay in place.
 pub const PATIENT: [&str; 2] = ["replication.election_min_ms=4000", "replication.election_max_ms=6000"];
 
-/// A node fills segments with zeros before it needs them, and reads the newest whenever it starts. The usual ones have 16 MiB.
+/// A node preallocates segments with zeros, and reads the newest at every start. The default size of 16 MiB would slow tests
+/// down.
 const SHORT_SEGMENTS: &str = "storage.segment_bytes=1048576";
 
-/// What runs a node where nothing else is said.
-const SERVER: [&str; 2] = ["holdfastd", "server"];
+const DEFAULT_PROGRAM: [&str; 2] = ["holdfastd", "server"];
 
 /// A cluster of processes. They are killed when it is dropped.
 pub struct ProcessCluster {
@@ -42,11 +44,11 @@ pub struct ProcessCluster {
     settings: Vec<Vec<String>>,
     programs: Vec<Vec<String>>,
     variables: Vec<(String, String)>,
-    /// How many files a node may have open: what it begins with, and what it may raise that to.
+    /// The soft and hard limits on open files.
     open_files: Option<(u32, u32)>,
 }
 
-/// The server binary of the profile that the tests run in.
+/// The path of a workspace binary, in the build profile of the running test.
 ///
 /// # Panics
 /// When it has not been built: `cargo build --workspace` does.
@@ -63,36 +65,36 @@ pub fn binary(name: &str) -> PathBuf {
 }
 
 impl ProcessCluster {
-    /// Lays out a kit for `count` nodes in `directory`; starts nothing yet.
+    /// Creates a kit for `count` nodes in `directory`, without starting them.
     ///
     /// # Panics
-    /// When the kit cannot be made.
+    /// When the kit cannot be created.
     #[must_use]
     pub fn prepare(directory: &Path, count: u64) -> ProcessCluster {
         let plans = crate::ports::plans(count);
         let kit = directory.join("kit");
-        kit::create(&kit, &plans).expect("a fresh directory takes a kit");
-        ProcessCluster::of(kit, plans)
+        kit::create(&kit, &plans).expect("the kit can be created");
+        ProcessCluster::new(kit, plans)
     }
 
-    /// As [`prepare`](ProcessCluster::prepare), without keys: somebody has to make them.
+    /// Like [`prepare`](ProcessCluster::prepare), but without keys: the test has to initialize the cluster.
     ///
     /// # Panics
-    /// When the kit cannot be made.
+    /// When the kit cannot be created.
     #[must_use]
     pub fn prepare_without_keys(directory: &Path, count: u64) -> ProcessCluster {
         let plans = crate::ports::plans(count);
         let kit = directory.join("kit");
-        kit::create_without_keys(&kit, &plans).expect("a fresh directory takes a kit");
-        ProcessCluster::of(kit, plans)
+        kit::create_without_keys(&kit, &plans).expect("the kit can be created");
+        ProcessCluster::new(kit, plans)
     }
 
-    fn of(kit: PathBuf, plans: Vec<NodePlan>) -> ProcessCluster {
+    fn new(kit: PathBuf, plans: Vec<NodePlan>) -> ProcessCluster {
         let settings = plans.iter().map(|_| Vec::new()).collect();
         let children = plans.iter().map(|_| None).collect();
-        let programs = plans.iter().map(|_| SERVER.map(str::to_owned).to_vec()).collect();
+        let programs = plans.iter().map(|_| DEFAULT_PROGRAM.map(str::to_owned).to_vec()).collect();
         let homes = plans.iter().map(|plan| kit::node_directory(&kit, plan.id)).collect();
-        let base = std::fs::read_to_string(BUSY_MACHINE).expect("the test kit has its settings");
+        let base = std::fs::read_to_string(BUSY_MACHINE_SETTINGS_FILE).expect("the test kit has its settings");
         let base_settings = base.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned).collect();
         ProcessCluster { kit, plans, homes, children, base_settings, settings, programs, variables: Vec::new(), open_files: None }
     }
@@ -104,18 +106,18 @@ impl ProcessCluster {
         self
     }
 
-    /// A variable in the environment of every node that is started from now on, or none.
+    /// Sets or removes an environment variable for nodes that start from now on.
     pub fn set_variable(&mut self, name: &str, value: Option<&str>) {
         self.variables.retain(|(known, _)| known != name);
         self.variables.extend(value.map(|value| (name.to_owned(), value.to_owned())));
     }
 
-    /// Every node that is started from now on may have so many files open, and raise that to `most`.
-    pub fn set_open_files(&mut self, first: u32, most: u32) {
-        self.open_files = Some((first, most));
+    /// Sets the limits on open files for nodes that start from now on.
+    pub fn set_open_files(&mut self, soft_limit: u32, hard_limit: u32) {
+        self.open_files = Some((soft_limit, hard_limit));
     }
 
-    /// The id of its process.
+    /// The process id of a node.
     ///
     /// # Panics
     /// When the node is not running.
@@ -124,15 +126,15 @@ impl ProcessCluster {
         self.children[node].as_ref().expect("only a running node has a process").id()
     }
 
-    /// Keeps the first token where a kit with keys has it.
+    /// Saves the root token where a kit with keys would have it.
     ///
     /// # Panics
     /// When the kit cannot be written to.
     pub fn keep_root_token(&self, text: &str) {
-        std::fs::write(self.kit.join("root-token"), text).expect("the kit takes a token");
+        std::fs::write(self.kit.join("root-token"), text).expect("the token file can be written");
     }
 
-    /// What nodes of a kit without keys ask for.
+    /// The setup code that initializing a cluster without keys requires.
     ///
     /// # Panics
     /// When the kit has keys.
@@ -141,7 +143,7 @@ impl ProcessCluster {
         std::fs::read_to_string(self.kit.join("setup-code")).expect("a kit without keys has a setup code")
     }
 
-    /// Which of the nodes have ended by themselves; they can be started again.
+    /// Returns the nodes that have exited on their own since the last call. They can be started again.
     pub fn ended(&mut self) -> Vec<usize> {
         let mut ended = Vec::new();
         for (node, slot) in self.children.iter_mut().enumerate() {
@@ -158,7 +160,7 @@ impl ProcessCluster {
         self.settings.iter_mut().for_each(|settings| settings.push(setting.to_owned()));
     }
 
-    /// Runs one node by another program of ours, with these arguments before `--config`.
+    /// Runs a node with another binary of the workspace. `program` is its name and the arguments that come before `--config`.
     pub fn run_by(&mut self, node: usize, program: &[&str]) {
         self.programs[node] = program.iter().map(|&part| part.to_owned()).collect();
     }
@@ -173,7 +175,7 @@ impl ProcessCluster {
         self.settings[node].push(format!("node.data={}", to.display()));
     }
 
-    /// Has a node that does not run listen elsewhere from now on.
+    /// Gives a stopped node new client and peer addresses.
     pub fn move_to_new_addresses(&mut self, node: usize) {
         let NodePlan { client, peer, .. } = crate::ports::plans(1).remove(0);
         self.settings[node].extend([format!("listen.client={client}"), format!("listen.peer={peer}")]);
@@ -181,44 +183,45 @@ impl ProcessCluster {
         self.plans[node].peer = peer;
     }
 
-    /// Lays out one more node and starts it; the cluster still has to be told.
+    /// Creates and starts another node. The caller still has to add it to the membership.
     ///
     /// # Panics
-    /// When the kit cannot be added to.
+    /// When the kit cannot be extended.
     pub fn add_node(&mut self) -> NodePlan {
         let plan = self.lay_out_node();
         self.start(self.plans.len() - 1);
         plan
     }
 
-    /// Lays out one more node, and starts nothing.
+    /// Creates another node without starting it.
     ///
     /// # Panics
-    /// When the kit cannot be added to.
+    /// When the kit cannot be extended.
     pub fn lay_out_node(&mut self) -> NodePlan {
         let id = self.plans.iter().map(|plan| plan.id).max().unwrap_or(0) + 1;
         let plan = NodePlan { id, ..crate::ports::plans(1).remove(0) };
-        kit::add_node(&self.kit, &plan).expect("a kit takes one more node");
+        kit::add_node(&self.kit, &plan).expect("the node can be added to the kit");
         self.homes.push(kit::node_directory(&self.kit, id));
         self.plans.push(plan.clone());
         self.children.push(None);
         self.settings.push(Vec::new());
-        self.programs.push(SERVER.map(str::to_owned).to_vec());
+        self.programs.push(DEFAULT_PROGRAM.map(str::to_owned).to_vec());
         plan
     }
 
-    /// Lays out a read node with its own ports and data, and returns its position. All share the kit's `read-nodes` directory.
+    /// Creates a read node with its own ports and data, and returns its index. All read nodes share the kit's `read-nodes`
+    /// directory.
     ///
     /// # Panics
-    /// When the kit cannot be added to.
+    /// When the kit cannot be extended.
     pub fn lay_out_read_node(&mut self, token: &str) -> usize {
         let home = self.kit.join("read-nodes");
         if !home.exists() {
-            kit::add_read_nodes(&self.kit, &[]).expect("a kit takes read nodes");
+            kit::add_read_nodes(&self.kit, &[]).expect("read nodes can be added to the kit");
         }
-        // The id names only its files: a read node chooses its own.
+        // This id is only used in file names: a read node chooses its real id itself.
         let plan = NodePlan { id: 1000 + self.plans.len() as u64, ..crate::ports::plans(1).remove(0) };
-        std::fs::write(home.join(format!("token{}", plan.id)), token).expect("the kit takes a token");
+        std::fs::write(home.join(format!("token{}", plan.id)), token).expect("the token file can be written");
         self.settings.push(vec![
             format!("node.data=data{}", plan.id),
             format!("scaling.token_file=token{}", plan.id),
@@ -229,17 +232,17 @@ impl ProcessCluster {
         self.homes.push(home);
         self.plans.push(plan);
         self.children.push(None);
-        self.programs.push(SERVER.map(str::to_owned).to_vec());
+        self.programs.push(DEFAULT_PROGRAM.map(str::to_owned).to_vec());
         self.plans.len() - 1
     }
 
-    /// Directory of a node, by position: its kit's, where it was not moved.
+    /// A node's directory. It is inside the kit unless it was moved.
     #[must_use]
     pub fn home(&self, node: usize) -> PathBuf {
         self.homes[node].clone()
     }
 
-    /// A node's files are elsewhere from now on.
+    /// Uses `to` as a node's directory from now on. Does not move any files.
     pub fn move_home(&mut self, node: usize, to: PathBuf) {
         self.homes[node] = to;
     }
@@ -256,13 +259,13 @@ impl ProcessCluster {
         self.plans[node].peer.clone()
     }
 
-    /// The kit.
+    /// The kit's directory.
     #[must_use]
     pub fn kit(&self) -> &Path {
         &self.kit
     }
 
-    /// What a node writes on standard error, over all its lives.
+    /// The file that collects a node's standard error across restarts.
     #[must_use]
     pub fn log(&self, node: usize) -> PathBuf {
         self.kit.join(format!("node{}.log", self.plans[node].id))
@@ -274,7 +277,7 @@ impl ProcessCluster {
         self.plans.len()
     }
 
-    /// Whether there is none.
+    /// Whether there are no nodes.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.plans.is_empty()
@@ -288,13 +291,15 @@ impl ProcessCluster {
         let (program, arguments) = self.programs[node].split_first().expect("a node has a program");
         let mut command = match self.open_files {
             None => Command::new(binary(program)),
-            Some((first, most)) => {
+            Some((soft_limit, hard_limit)) => {
                 let mut shell = Command::new("sh");
-                shell.args(["-c", &format!("ulimit -Sn {first}; ulimit -Hn {most}; exec \"$0\" \"$@\"")]).arg(binary(program));
+                shell
+                    .args(["-c", &format!("ulimit -Sn {soft_limit}; ulimit -Hn {hard_limit}; exec \"$0\" \"$@\"")])
+                    .arg(binary(program));
                 shell
             }
         };
-        // What a test sets comes later, and counts.
+        // The test's own settings come last, so that they take precedence.
         let settings =
             [SHORT_SEGMENTS].into_iter().chain(self.base_settings.iter().chain(&self.settings[node]).map(String::as_str));
         command.current_dir(self.home(node)).args(arguments).args(node_arguments(&self.home(node), settings));
@@ -314,16 +319,16 @@ impl ProcessCluster {
         }
     }
 
-    /// `kill -9`, and waits until it is gone.
+    /// Kills a node with `SIGKILL` and waits for it to exit.
     ///
     /// # Panics
     /// When the node is not running.
     pub fn kill(&mut self, node: usize) {
         let mut child = self.children[node].take().expect("only a running node is killed");
-        child.blocking_kill().expect("a killed child ends");
+        child.blocking_kill().expect("a killed process exits");
     }
 
-    /// `kill -9` of every running node, all signals before the first wait.
+    /// Kills all running nodes with `SIGKILL`. Sends every signal before waiting for any node.
     ///
     /// # Panics
     /// When a child cannot be waited for.
@@ -332,7 +337,7 @@ impl ProcessCluster {
             child.signal(Signal::KILL);
         }
         for mut child in self.children.iter_mut().filter_map(Option::take) {
-            child.blocking_kill().expect("a killed child ends");
+            child.blocking_kill().expect("a killed process exits");
         }
     }
 
@@ -345,23 +350,23 @@ impl ProcessCluster {
         child.signal(Signal::from_named_raw(signal).expect("the signal has a name"));
     }
 
-    /// Waits until a node ended by itself; its exit code.
+    /// Waits for a node to exit, and returns its exit code.
     ///
     /// # Panics
-    /// When it is not running or runs on.
-    pub fn wait_ended(&mut self, node: usize, patience: Duration) -> Option<i32> {
-        let ended = self.children[node].as_mut().expect("only a running node ends").blocking_wait_for_exit(patience);
-        let status = ended.unwrap_or_else(|error| panic!("{error}{}", self.log_tails()));
+    /// When the node is not running, or does not exit within `timeout`.
+    pub fn wait_ended(&mut self, node: usize, timeout: Duration) -> Option<i32> {
+        let exit = self.children[node].as_mut().expect("the node is running").blocking_wait_for_exit(timeout);
+        let status = exit.unwrap_or_else(|error| panic!("{error}{}", self.log_tails()));
         self.children[node] = None;
         status.code()
     }
 
-    /// A client of all nodes, or of one, with the first token.
+    /// A client with the root token, connected to all nodes or only to one.
     ///
     /// # Panics
-    /// When the kit is not whole.
+    /// When the kit is incomplete.
     pub async fn client(&self, only: Option<usize>) -> Client {
-        self.client_of(self.plans_of(only)).await
+        self.connect(self.plans_of(only)).await
     }
 
     /// Like [`client`](Self::client), but it outlasts a stalled node even with the shipped defaults. For streams and raw calls
@@ -374,20 +379,20 @@ impl ProcessCluster {
         connect_with_long_ping_timeout(config).await.expect("a kit's settings can be used")
     }
 
-    /// A client of all nodes that begins with one of them.
+    /// A client for all nodes that tries node `first` first.
     ///
     /// # Panics
-    /// When the kit is not whole.
+    /// When the kit is incomplete.
     pub async fn client_from(&self, first: usize) -> Client {
         let (before, from) = self.plans.split_at(first);
-        self.client_of(from.iter().chain(before).collect()).await
+        self.connect(from.iter().chain(before).collect()).await
     }
 
     fn plans_of(&self, only: Option<usize>) -> Vec<&NodePlan> {
         only.map_or_else(|| self.plans.iter().collect(), |node| vec![&self.plans[node]])
     }
 
-    async fn client_of(&self, plans: Vec<&NodePlan>) -> Client {
+    async fn connect(&self, plans: Vec<&NodePlan>) -> Client {
         let config = self.client_config(plans);
         let has_shipped_defaults = self.base_settings.is_empty();
         let client =
@@ -397,24 +402,24 @@ impl ProcessCluster {
 
     fn client_config(&self, plans: Vec<&NodePlan>) -> ClientConfig {
         let addresses = plans.into_iter().map(|plan| plan.client.clone());
-        let mut config = chaos_rig::kit::client_config(&self.kit, addresses).expect("the kit is whole");
+        let mut config = chaos_rig::kit::client_config(&self.kit, addresses).expect("the kit is complete");
         config.timeout = Duration::from_secs(20);
         config
     }
 
-    /// The first token.
+    /// The root token.
     ///
     /// # Panics
-    /// When the kit is not whole.
+    /// When the kit is incomplete.
     #[must_use]
     pub fn root_token(&self) -> Token {
-        chaos_rig::kit::root_token(&self.kit).expect("a kit has a first token")
+        chaos_rig::kit::root_token(&self.kit).expect("the kit has a root token")
     }
 
-    /// Waits until every running node answers and knows the same leader; that leader's position.
+    /// Waits until all running nodes respond and agree on the leader, and returns the leader's index.
     ///
     /// # Panics
-    /// When that takes longer than [`READY`]; the end of the logs is shown.
+    /// When that takes longer than [`READY`]. The message includes the end of each node's log.
     pub async fn ready(&self) -> usize {
         let deadline = Instant::now() + READY;
         let running = (0..self.plans.len()).filter(|node| self.children[*node].is_some());
@@ -423,18 +428,18 @@ impl ProcessCluster {
             if let Some(leader) = self.agreed_leader(&nodes).await {
                 return leader;
             }
-            assert!(Instant::now() < deadline, "no cluster within {READY:?}: {}", self.log_tails());
+            assert!(Instant::now() < deadline, "the cluster was not ready within {READY:?}: {}", self.log_tails());
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
 
-    /// Asks all of them at once, and each once: a client that asks again by itself waits up to half a second before it does.
+    /// Queries all nodes concurrently and without retries, because the client's own retry would wait up to half a second.
     async fn agreed_leader(&self, nodes: &[Client]) -> Option<usize> {
-        let asked = nodes.iter().map(|node| async move {
+        let leader_ids = nodes.iter().map(|node| async move {
             let status = timeout(Duration::from_secs(2), node.cluster().raw().status(v1::StatusRequest {})).await;
             Some(status.ok()?.ok()?.into_inner().leader_id)
         });
-        let leaders: Vec<u64> = join_all(asked).await.into_iter().collect::<Option<_>>()?;
+        let leaders: Vec<u64> = join_all(leader_ids).await.into_iter().collect::<Option<_>>()?;
         let position = self.plans.iter().position(|plan| leaders.first() == Some(&plan.id))?;
         leaders.iter().all(|leader| *leader == self.plans[position].id).then_some(position)
     }
@@ -449,14 +454,14 @@ impl ProcessCluster {
 
 impl Drop for ProcessCluster {
     fn drop(&mut self) {
-        // All end at once. Each is waited for when it is dropped, and none panics while a failed test unwinds.
+        // Kill all nodes at once. Dropping each child then waits for it, and does not panic while a failed test unwinds.
         for child in self.children.iter().flatten() {
             child.signal(Signal::KILL);
         }
     }
 }
 
-/// What a cluster is asked, so that it takes in a laid out node as a learner.
+/// The request that adds a prepared node to the cluster as a learner.
 #[must_use]
 pub fn learner(plan: &NodePlan) -> v1::AddLearnerRequest {
     v1::AddLearnerRequest {

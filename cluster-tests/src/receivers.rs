@@ -1,4 +1,4 @@
-//! Where alerts arrive in tests: an HTTP server and a mail server on a free port, as plain as can be.
+//! Minimal HTTP and SMTP servers on a free port, which receive alerts in tests.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -8,12 +8,12 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Mutex, mpsc, watch};
 
 /// How long a test waits for something to arrive.
-const PATIENCE: Duration = Duration::from_secs(30);
+const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// One request as it arrived.
+/// A received HTTP request or mail.
 #[derive(Clone, Debug)]
 pub struct Post {
-    /// Names in lower case, with their values.
+    /// Header names in lower case, with their values.
     pub headers: Vec<(String, String)>,
     /// The body.
     pub body: String,
@@ -27,7 +27,7 @@ impl Post {
     }
 }
 
-/// A server that takes what it is sent, and answers when it is told to.
+/// A server that records what it receives. The test controls its HTTP responses.
 pub struct Receiver {
     /// Where it listens.
     pub address: SocketAddr,
@@ -44,7 +44,7 @@ impl Receiver {
         Receiver::start(serve_http).await
     }
 
-    /// Answers each request with the status and body that `rules` returns for it. Only requests that it accepts arrive.
+    /// Answers each request with the status and body that `rules` returns for it. Records only the requests that it accepts.
     ///
     /// # Panics
     /// When there is no free port.
@@ -52,7 +52,7 @@ impl Receiver {
         Receiver::start(move |stream, arrived, _| serve_enforcing(stream, arrived, rules)).await
     }
 
-    /// Takes every mail that is well-formed.
+    /// Accepts every well-formed mail.
     ///
     /// # Panics
     /// When there is no free port.
@@ -69,16 +69,16 @@ impl Receiver {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("there is a free port");
         let address = listener.local_addr().expect("a bound socket has an address");
         let (sender, arrived) = mpsc::unbounded_channel();
-        let (status, answers) = watch::channel(Some(200));
+        let (status, statuses) = watch::channel(Some(200));
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(serve(stream, sender.clone(), answers.clone()));
+                tokio::spawn(serve(stream, sender.clone(), statuses.clone()));
             }
         });
         Receiver { address, arrived: Mutex::new(arrived), status: Arc::new(status) }
     }
 
-    /// From now on every request is answered so; `None` leaves it without an answer until this is called again.
+    /// Sets the status of all further responses. With `None`, requests hang until this is called again.
     pub fn answer(&self, status: Option<u16>) {
         self.status.send_replace(status);
     }
@@ -89,11 +89,11 @@ impl Receiver {
     /// When none arrives in time.
     pub async fn next(&self) -> Post {
         let mut arrived = self.arrived.lock().await;
-        let next = tokio::time::timeout(PATIENCE, arrived.recv()).await;
-        next.expect("something arrives in time").expect("the server runs on")
+        let next = tokio::time::timeout(RECEIVE_TIMEOUT, arrived.recv()).await;
+        next.expect("a request arrives in time").expect("the server is still running")
     }
 
-    /// The next request whose body holds `text`.
+    /// The next request whose body contains `text`.
     ///
     /// # Panics
     /// When none arrives in time.
@@ -110,12 +110,12 @@ impl Receiver {
 async fn serve_http(
     stream: TcpStream,
     arrived: mpsc::UnboundedSender<Post>,
-    mut answers: watch::Receiver<Option<u16>>,
+    mut statuses: watch::Receiver<Option<u16>>,
 ) -> std::io::Result<()> {
     let mut stream = BufReader::new(stream);
     while let Some(post) = read_request(&mut stream).await? {
         let _ = arrived.send(post);
-        let status = answers.wait_for(Option::is_some).await.map_or(200, |status| status.unwrap_or(200));
+        let status = statuses.wait_for(Option::is_some).await.map_or(200, |status| status.unwrap_or(200));
         stream.write_all(format!("HTTP/1.1 {status} x\r\nlocation: /elsewhere\r\ncontent-length: 0\r\n\r\n").as_bytes()).await?;
     }
     Ok(())
@@ -171,7 +171,7 @@ pub fn is_well_formed_mail(mail: &str) -> bool {
 async fn serve_smtp(
     stream: TcpStream,
     arrived: mpsc::UnboundedSender<Post>,
-    _answers: watch::Receiver<Option<u16>>,
+    _statuses: watch::Receiver<Option<u16>>,
 ) -> std::io::Result<()> {
     let mut stream = BufReader::new(stream);
     stream.write_all(b"220 test ready\r\n").await?;
@@ -182,10 +182,10 @@ async fn serve_smtp(
             return Ok(());
         }
         let line = line.trim_end();
-        // As Google's relay and many others are set up.
-        let is_nameless = line.to_ascii_uppercase().starts_with("EHLO [");
+        // Reject an address literal in EHLO, as Google's relay and many others do.
+        let is_address_literal = line.to_ascii_uppercase().starts_with("EHLO [");
         let answer = match line.get(..4).unwrap_or(line).to_ascii_uppercase().as_str() {
-            "EHLO" if is_nameless => "421 4.7.0 try again later\r\n",
+            "EHLO" if is_address_literal => "421 4.7.0 try again later\r\n",
             "RCPT" if line.contains("gone@") => "550 there is no such mailbox\r\n",
             "MAIL" | "RCPT" => {
                 headers.push(line.split_once(':').map(|(name, value)| (name.to_owned(), value.to_owned())).unwrap_or_default());
@@ -203,7 +203,7 @@ async fn serve_smtp(
                     stream.write_all(b"554 5.6.0 malformed message\r\n").await?;
                     continue;
                 }
-                // Long lines were broken on the way: put them together again.
+                // Undo the soft line breaks of the quoted-printable encoding.
                 let _ = arrived.send(Post { headers: std::mem::take(&mut headers), body: body.replace("=\r\n", "") });
                 "250 taken\r\n"
             }

@@ -1,30 +1,29 @@
-//! Waiting for what comes true by itself.
+//! Polls for conditions that become true asynchronously.
 
 use crate::processes::READY;
 use std::time::{Duration, Instant};
 
-/// How often it is looked.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Waits until there is something.
+/// Polls until `poll` returns a value. `what` describes it for the timeout message.
 ///
 /// # Panics
-/// When there is nothing within [`READY`].
-pub async fn found<T>(what: &str, mut look: impl AsyncFnMut() -> Option<T>) -> T {
+/// When there is no value within [`READY`].
+pub async fn found<T>(what: &str, mut poll: impl AsyncFnMut() -> Option<T>) -> T {
     let deadline = Instant::now() + READY;
     loop {
-        if let Some(found) = look().await {
+        if let Some(found) = poll().await {
             return found;
         }
-        assert!(Instant::now() < deadline, "not within {READY:?}: {what}");
-        tokio::time::sleep(LOOK).await;
+        assert!(Instant::now() < deadline, "timed out after {READY:?} waiting for: {what}");
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Waits until `what` is so.
+/// Polls until `condition` is true. `what` describes it for the timeout message.
 ///
 /// # Panics
-/// When it is not within [`READY`].
-pub async fn until(what: &str, mut is_so: impl AsyncFnMut() -> bool) {
-    found(what, async || is_so().await.then_some(())).await;
+/// When it is still false after [`READY`].
+pub async fn until(what: &str, mut condition: impl AsyncFnMut() -> bool) {
+    found(what, async || condition().await.then_some(())).await;
 }

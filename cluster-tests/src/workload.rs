@@ -1,4 +1,4 @@
-//! Writers and readers that remember what they were told, to hold the cluster to it afterwards.
+//! Concurrent writers and readers that record a history, which the checkers later compare with the cluster's state.
 
 use chaos_history::{Call, Expect, Operation, Outcome};
 use chaos_rig::evidence::text;
@@ -12,19 +12,19 @@ use uuid::Uuid;
 
 /// The environment that the workload uses.
 pub const ENVIRONMENT: &str = "development";
-/// How long a caller waits after a call that failed.
-const AGAIN: Duration = Duration::from_millis(20);
-/// What the times of operations count from.
-static ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
+/// How long a client waits after a failed call.
+const RETRY_DELAY: Duration = Duration::from_millis(20);
+/// The instant from which the times of operations are measured.
+static TIME_ORIGIN: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-/// What one run of the workload was told.
+/// The operations of one run of the workload.
 #[derive(Clone, Debug, Default)]
 pub struct History {
-    /// By writer, in the order tried. The outcome of a write that was not acknowledged is unknown.
+    /// Each writer's writes, in the order attempted. The outcome of an unacknowledged write is unknown.
     pub writes: Vec<Vec<Operation>>,
     /// All answered reads.
     pub reads: Vec<Operation>,
-    /// Why reads were not answered, after all retries.
+    /// The errors of reads that failed after all retries.
     pub unanswered_reads: Vec<String>,
 }
 
@@ -41,16 +41,16 @@ impl History {
         self.writes.iter().flatten().filter(|write| !write.is_answered()).count()
     }
 
-    /// Adds the writes that were tried since, without what they were told: they may have happened.
+    /// Appends the writes that `later` has in addition, each with an unknown outcome: they may or may not have taken effect.
     pub fn add_tries(&mut self, later: &History) {
         for (writes, later) in self.writes.iter_mut().zip(&later.writes) {
-            let tries = later[writes.len()..].iter().map(|write| Operation { outcome: Outcome::Unknown, ..write.clone() });
-            writes.extend(tries);
+            let attempts = later[writes.len()..].iter().map(|write| Operation { outcome: Outcome::Unknown, ..write.clone() });
+            writes.extend(attempts);
         }
     }
 }
 
-/// A running workload: each writer puts to a secret of its own, readers read any of them.
+/// A running workload. Each writer writes its own secret, and readers read all of them in turn.
 pub struct Workload {
     stop: Arc<AtomicBool>,
     history: Arc<Mutex<History>>,
@@ -64,7 +64,7 @@ pub fn path_of(writer: usize) -> String {
 }
 
 impl Workload {
-    /// Starts writers and readers, spread over `clients`. Writer numbers and values go on from `history`.
+    /// Starts writers and readers, spread over `clients`. They continue `history`, so that no value is written twice.
     #[must_use]
     pub fn start(clients: &[Client], writers: usize, readers: usize, mut history: History) -> Workload {
         history.writes.resize_with(writers, Vec::new);
@@ -82,7 +82,8 @@ impl Workload {
         Workload { stop, history, tasks }
     }
 
-    /// What has been told so far. Taken right before a power cut: what is acknowledged later may rest on a dying disk's word.
+    /// A copy of the history so far. Take it right before a power cut: a later acknowledgement may rely on a sync that the
+    /// failing disk did not perform.
     ///
     /// # Panics
     /// When a task panicked.
@@ -117,34 +118,34 @@ impl Workload {
                 return;
             }
             assert!(Instant::now() < deadline, "the workload made no progress");
-            tokio::time::sleep(AGAIN).await;
+            tokio::time::sleep(RETRY_DELAY).await;
         }
     }
 
-    /// Stops and returns everything that was told.
+    /// Stops the workload and returns its history.
     ///
     /// # Panics
     /// When a task panicked.
     pub async fn finish(mut self) -> History {
         self.stop.store(true, Ordering::Relaxed);
-        while let Some(ended) = self.tasks.join_next().await {
-            ended.expect("no task panicked");
+        while let Some(result) = self.tasks.join_next().await {
+            result.expect("no task panicked");
         }
         std::mem::take(&mut *self.history.lock().expect("no task panicked"))
     }
 
-    /// Drops what is under way: the cluster is gone.
+    /// Aborts the requests in flight. Use it when the cluster is gone.
     pub fn abandon(mut self) {
         self.tasks.abort_all();
     }
 }
 
 fn now_ns() -> u64 {
-    u64::try_from(ORIGIN.elapsed().as_nanos()).unwrap_or(u64::MAX)
+    u64::try_from(TIME_ORIGIN.elapsed().as_nanos()).unwrap_or(u64::MAX)
 }
 
 /// An operation on a writer's secret that begins now.
-fn begun(client: usize, writer: usize, call: Call) -> Operation {
+fn begin_operation(client: usize, writer: usize, call: Call) -> Operation {
     Operation {
         client: client as u32,
         request: Uuid::new_v4(),
@@ -161,10 +162,10 @@ fn begun(client: usize, writer: usize, call: Call) -> Operation {
 async fn write(client: Client, writer: usize, stop: Arc<AtomicBool>, history: Arc<Mutex<History>>) {
     let history = || history.lock().expect("no task panicked");
     while !stop.load(Ordering::Relaxed) {
-        let at = history().writes[writer].len();
-        let value = format!("w{writer}-{at}");
-        let tried = begun(writer, writer, Call::Put { value: value.clone(), expect: Expect::Anything });
-        history().writes[writer].push(tried.clone());
+        let index = history().writes[writer].len();
+        let value = format!("w{writer}-{index}");
+        let operation = begin_operation(writer, writer, Call::Put { value: value.clone(), expect: Expect::Anything });
+        history().writes[writer].push(operation.clone());
         let put = v1::PutRequest {
             environment: ENVIRONMENT.into(),
             path: path_of(writer),
@@ -172,12 +173,12 @@ async fn write(client: Client, writer: usize, stop: Arc<AtomicBool>, history: Ar
             expect: None,
             metadata: None,
         };
-        match client.with_request_id(tried.request).secrets().put(put).await {
-            Ok(done) => {
-                let outcome = Outcome::Written { version: done.version };
-                history().writes[writer][at] = Operation { returned_ns: now_ns(), outcome, ..tried };
+        match client.with_request_id(operation.request).secrets().put(put).await {
+            Ok(response) => {
+                let outcome = Outcome::Written { version: response.version };
+                history().writes[writer][index] = Operation { returned_ns: now_ns(), outcome, ..operation };
             }
-            Err(_) => tokio::time::sleep(AGAIN).await,
+            Err(_) => tokio::time::sleep(RETRY_DELAY).await,
         }
     }
 }
@@ -190,19 +191,19 @@ async fn read(client: Client, reader: usize, stop: Arc<AtomicBool>, history: Arc
         turn += 1;
         let writer = turn % writers;
         let is_written = history().writes[writer].iter().any(Operation::is_answered);
-        let tried = begun(writers + reader, writer, Call::Get);
+        let operation = begin_operation(writers + reader, writer, Call::Get);
         let get = v1::GetRequest { environment: ENVIRONMENT.into(), path: path_of(writer), version: 0 };
-        match client.with_request_id(tried.request).secrets().get(get).await {
-            Ok(answer) => {
-                let version = answer.version.as_ref().map_or(0, |version| version.version);
-                let outcome = Outcome::Found { version, value: text(answer.value.as_ref()) };
-                history().reads.push(Operation { returned_ns: now_ns(), outcome, ..tried });
+        match client.with_request_id(operation.request).secrets().get(get).await {
+            Ok(response) => {
+                let version = response.version.as_ref().map_or(0, |version| version.version);
+                let outcome = Outcome::Found { version, value: text(response.value.as_ref()) };
+                history().reads.push(Operation { returned_ns: now_ns(), outcome, ..operation });
             }
-            // A secret that nobody has written yet is answered: it is not there.
-            Err(error) if error.code == tonic::Code::NotFound && !is_written => tokio::time::sleep(AGAIN).await,
+            // "Not found" is a valid response for a secret that has not been written yet.
+            Err(error) if error.code == tonic::Code::NotFound && !is_written => tokio::time::sleep(RETRY_DELAY).await,
             Err(error) => {
                 history().unanswered_reads.push(error.to_string());
-                tokio::time::sleep(AGAIN).await;
+                tokio::time::sleep(RETRY_DELAY).await;
             }
         }
     }

@@ -3,12 +3,12 @@
 use std::fs::File;
 use std::path::Path;
 
-/// Copies files and makes the copies durable: an operator who moves a data directory would not cut the power meanwhile.
+/// Copies a directory recursively and syncs the copies, so that a later power cut in the test cannot lose them.
 ///
 /// # Panics
 /// When something cannot be read or written.
 pub fn copy_directory(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).expect("the target can be made");
+    std::fs::create_dir_all(to).expect("the target can be created");
     for entry in std::fs::read_dir(from).expect("the source can be read") {
         let entry = entry.expect("the source can be read");
         let copy = to.join(entry.file_name());
@@ -24,5 +24,5 @@ pub fn copy_directory(from: &Path, to: &Path) {
 }
 
 fn sync(path: &Path) {
-    File::open(path).and_then(|file| file.sync_all()).expect("a copy can be made durable");
+    File::open(path).and_then(|file| file.sync_all()).expect("a copy can be synced");
 }

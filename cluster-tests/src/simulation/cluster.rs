@@ -1,8 +1,10 @@
-//! The world: nodes with their disks, clocks and lives.
+//! The simulated cluster: its nodes, with their disks, clocks and processes.
+//!
+//! An [`Incarnation`] is one run of a node's process, from a start to the next exit.
 
-use super::disk::{Decay, LifeDisk, Pace, Rotten, lay_down};
-use super::network::{Life, Net};
-use super::rng::WorldEntropy;
+use super::disk::{CorruptionKind, DiskLatency, LogCorruption, NodeDisk, write_durably};
+use super::network::{Incarnation, Network};
+use super::rng::SimulatorEntropy;
 use futures::FutureExt;
 use node::boot::{BootError, Node, Platform};
 use node::clock::Clock;
@@ -27,9 +29,9 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use tonic::service::Routes;
 
-/// When simulated time begins, in microseconds since 1970. Certificates are checked by the machine's clock.
-const BEGINNING_US: u64 = 1_790_000_000_000_000;
-/// Short segments and few entries between snapshots: everything that happens rarely in production happens often here.
+/// The start of simulated time, in microseconds since the Unix epoch. Certificates are validated against the real clock.
+const START_TIME_US: u64 = 1_790_000_000_000_000;
+/// Small segments and frequent snapshots, so that events that are rare in production are common here.
 const SETTINGS: [&str; 5] = [
     "listen.client=127.0.0.1:0",
     "storage.segment_bytes=262144",
@@ -37,49 +39,49 @@ const SETTINGS: [&str; 5] = [
     "replication.entries_kept=10",
     "storage.value_cache_bytes=1048576",
 ];
-/// What the first node founds the cluster from.
-const BOOTSTRAP: &str = "bootstrap.sealed";
-/// Addresses of nodes are made of it; only the network of a simulation has them.
-const PORT: u16 = 7000;
-/// What the builds at the beginning understand.
+/// The file from which the first node bootstraps the cluster.
+const BOOTSTRAP_FILE: &str = "bootstrap.sealed";
+/// Node addresses are derived from this port. They exist only in the simulated network.
+const BASE_PORT: u16 = 7000;
+/// The feature level that the initial builds support.
 pub(super) const FIRST_LEVEL: u32 = 1;
-/// What is left of a node without power may take so long to notice.
-const UNDEAD: Duration = Duration::from_secs(120);
+/// How long a node may take to shut down. This also bounds the remaining tasks of a crashed node.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// How callers reach the nodes that are up: their services, and their lives.
-pub(super) type Doors = Arc<Mutex<BTreeMap<u64, (Routes, Life)>>>;
+/// The gRPC services and the current incarnation of each running node, by node id.
+pub(super) type Endpoints = Arc<Mutex<BTreeMap<u64, (Routes, Incarnation)>>>;
 
-/// All nodes.
-pub(super) struct World {
-    home: tempfile::TempDir,
-    pub(super) net: Net,
-    pub(super) doors: Doors,
+/// All simulated nodes and the network between them.
+pub(super) struct Cluster {
+    temp_dir: tempfile::TempDir,
+    pub(super) network: Network,
+    pub(super) endpoints: Endpoints,
     pub(super) token: String,
-    /// The database that all connections lead to.
-    pub(super) outside: FakeTarget,
-    seats: BTreeMap<u64, Seat>,
-    /// The highest number that a node has had.
-    newest: u64,
-    /// The feature level that the newest build understands.
-    released: u32,
+    /// The fake database behind every rotation connection.
+    pub(super) database: FakeTarget,
+    hosts: BTreeMap<u64, Host>,
+    /// The highest node id so far. Ids are never reused.
+    highest_id: u64,
+    /// The feature level that the newest build supports.
+    latest_level: u32,
 }
 
-/// Where a node stands, whether it is up or not.
-struct Seat {
+/// The simulated machine of one node. It outlives the node's process.
+struct Host {
     disk: MemoryDisk,
-    /// The disk as the present life sees it.
+    /// The current incarnation's handle to the disk.
     booted: MemoryDisk,
-    pace: Pace,
-    /// Whether something was done to the disk for which the node may end, or not start.
-    spoiled: bool,
-    /// Whether it is about to leave the cluster: when it has, it may end by itself.
-    leaves: bool,
-    rotten: Option<Rotten>,
-    clock: Arc<AtomicI64>,
-    /// The feature level that the build of its next life understands.
+    latency: DiskLatency,
+    /// Whether a disk fault was injected that allows the node to exit or fail to start.
+    has_disk_fault: bool,
+    /// Whether the node is being removed from the cluster. A removed node may exit.
+    is_leaving: bool,
+    corruption: Option<LogCorruption>,
+    clock_offset_ms: Arc<AtomicI64>,
+    /// The feature level that the node's build supports from its next start on.
     level: u32,
-    lives: u64,
-    life: Life,
+    start_count: u64,
+    incarnation: Incarnation,
     state: State,
 }
 
@@ -89,338 +91,366 @@ enum State {
     Up(Box<Node>),
 }
 
-fn laying_out(error: std::io::Error) -> String {
-    format!("lay out the nodes: {error}")
+fn setup_error(error: std::io::Error) -> String {
+    format!("create the nodes' files: {error}")
 }
 
-/// Why a node's replication has stopped, where it has.
-fn stopped(node: &Node) -> Option<String> {
+fn replication_stop_reason(node: &Node) -> Option<String> {
     match &*node.replica().watch_role().borrow() {
         Role::Stopped { reason } => Some(reason.clone()),
         _ => None,
     }
 }
 
-/// A node that ended by itself.
-pub(super) struct Ended {
+/// A node that exited without being killed or stopped.
+pub(super) struct NodeExit {
     pub(super) node: u64,
-    pub(super) why: String,
-    /// Whether its disk was to blame.
-    pub(super) excused: bool,
-    pub(super) out_of_power: bool,
+    pub(super) reason: String,
+    /// Whether a disk fault, a power cut or the node's removal explains the exit.
+    pub(super) is_expected: bool,
+    pub(super) lost_power: bool,
 }
 
-struct Database(FakeTarget);
+struct FakeConnector(FakeTarget);
 
-impl TargetConnector for Database {
+impl TargetConnector for FakeConnector {
     fn connect(&self, _: Endpoint, administrator: Login, _: HttpContext) -> Box<dyn RotationTarget> {
         self.0.connect(administrator)
     }
 }
 
-/// A node's clock: simulated time, and how far it is off.
+/// A node's wall clock: simulated time plus an offset.
 struct NodeClock {
-    began: Instant,
+    started_at: Instant,
     offset_ms: Arc<AtomicI64>,
 }
 
 impl Clock for NodeClock {
     fn now(&self) -> ClockTime {
-        let since = u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX);
-        ClockTime((BEGINNING_US + since).saturating_add_signed(self.offset_ms.load(Ordering::Relaxed) * 1000))
+        let elapsed_us = u64::try_from(self.started_at.elapsed().as_micros()).unwrap_or(u64::MAX);
+        ClockTime((START_TIME_US + elapsed_us).saturating_add_signed(self.offset_ms.load(Ordering::Relaxed) * 1000))
     }
 }
 
-impl Seat {
-    fn of(disk: MemoryDisk, level: u32) -> Seat {
+impl Host {
+    fn new(disk: MemoryDisk, level: u32) -> Host {
         let booted = disk.boot();
-        let pace = Pace::default();
-        let clock = Arc::default();
-        let life = Life::default();
-        Seat { disk, booted, pace, spoiled: false, leaves: false, rotten: None, clock, level, lives: 0, life, state: State::Down }
+        let latency = DiskLatency::default();
+        let clock_offset_ms = Arc::default();
+        let incarnation = Incarnation::default();
+        Host {
+            disk,
+            booted,
+            latency,
+            has_disk_fault: false,
+            is_leaving: false,
+            corruption: None,
+            clock_offset_ms,
+            level,
+            start_count: 0,
+            incarnation,
+            state: State::Down,
+        }
     }
 }
 
-impl World {
-    /// Lays out so many nodes, with builds that understand this level, and starts none.
-    pub(super) fn lay_out(nodes: u64, level: u32) -> Result<World, String> {
+impl Cluster {
+    /// Creates `nodes` nodes whose builds support feature level `level`. Does not start them.
+    pub(super) fn new(nodes: u64, level: u32) -> Result<Cluster, String> {
         let memory = Path::new("/dev/shm");
-        let home = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() }.map_err(laying_out)?;
-        let kit = home.path().join("kit");
-        kit::create(&kit, &NodePlan::local(nodes, PORT)).map_err(|error| error.to_string())?;
-        let token = std::fs::read_to_string(kit.join("root-token")).map_err(laying_out)?.trim().to_owned();
-        let net = Net::new();
-        let doors = Doors::default();
-        let seats = BTreeMap::new();
-        let mut world = World { home, net, doors, token, outside: FakeTarget::default(), seats, newest: nodes, released: level };
-        (1..=nodes).try_for_each(|id| world.seat(id, level))?;
-        Ok(world)
+        let temp_dir = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() }.map_err(setup_error)?;
+        let kit = temp_dir.path().join("kit");
+        kit::create(&kit, &NodePlan::local(nodes, BASE_PORT)).map_err(|error| error.to_string())?;
+        let token = std::fs::read_to_string(kit.join("root-token")).map_err(setup_error)?.trim().to_owned();
+        let network = Network::new();
+        let endpoints = Endpoints::default();
+        let hosts = BTreeMap::new();
+        let mut cluster = Cluster {
+            temp_dir,
+            network,
+            endpoints,
+            token,
+            database: FakeTarget::default(),
+            hosts,
+            highest_id: nodes,
+            latest_level: level,
+        };
+        (1..=nodes).try_for_each(|id| cluster.add_host(id, level))?;
+        Ok(cluster)
     }
 
-    /// Puts what the kit has for a node on a disk.
-    fn seat(&mut self, id: u64, level: u32) -> Result<(), String> {
+    /// Creates a node's host, and copies the node's files from the kit (the generated keys and configuration) to its disk.
+    fn add_host(&mut self, id: u64, level: u32) -> Result<(), String> {
         let disk = MemoryDisk::new();
         let data = kit::node_directory(&self.kit(), id).join("data");
-        for entry in std::fs::read_dir(&data).map_err(laying_out)? {
-            let path = entry.map_err(laying_out)?.path();
-            let contents = std::fs::read(&path).map_err(laying_out)?;
-            lay_down(&disk, Path::new(path.file_name().unwrap_or_default()), &contents).map_err(laying_out)?;
+        for entry in std::fs::read_dir(&data).map_err(setup_error)? {
+            let path = entry.map_err(setup_error)?.path();
+            let contents = std::fs::read(&path).map_err(setup_error)?;
+            write_durably(&disk, Path::new(path.file_name().unwrap_or_default()), &contents).map_err(setup_error)?;
         }
-        self.seats.insert(id, Seat::of(disk, level));
+        self.hosts.insert(id, Host::new(disk, level));
         Ok(())
     }
 
-    /// Lays out one more node under a number that none has had, with a build that understands this level, and does not start it; what the
-    /// cluster has to be told of it.
-    pub(super) fn add(&mut self, level: u32) -> Result<v1::AddLearnerRequest, String> {
-        self.newest += 1;
-        let plan = NodePlan::local(self.newest, PORT).pop().ok_or("a plan of one node is empty")?;
+    /// Creates a node with a new id and a build that supports `level`, without starting it. Returns the request that adds it to
+    /// the cluster.
+    pub(super) fn add_node(&mut self, level: u32) -> Result<v1::AddLearnerRequest, String> {
+        self.highest_id += 1;
+        let plan = NodePlan::local(self.highest_id, BASE_PORT).pop().ok_or("the list of node plans is empty")?;
         kit::add_node(&self.kit(), &plan).map_err(|error| error.to_string())?;
-        self.seat(plan.id, level)?;
+        self.add_host(plan.id, level)?;
         let NodePlan { id, zone, client, peer } = plan;
         Ok(v1::AddLearnerRequest { node_id: id, zone, client_address: client, peer_address: peer, auto_promote: false })
     }
 
-    /// A node is about to leave the cluster.
-    pub(super) fn leaves(&mut self, id: u64) {
-        if let Some(seat) = self.seats.get_mut(&id) {
-            seat.leaves = true;
+    /// Records that a node is being removed from the cluster, so that it may exit.
+    pub(super) fn mark_leaving(&mut self, id: u64) {
+        if let Some(host) = self.hosts.get_mut(&id) {
+            host.is_leaving = true;
         }
     }
 
-    /// Takes a node away that has left.
-    pub(super) fn retire(&mut self, id: u64) {
+    /// Kills and discards a node that is no longer a member.
+    pub(super) fn remove_node(&mut self, id: u64) {
         self.kill(id);
-        self.seats.remove(&id);
+        self.hosts.remove(&id);
     }
 
     pub(super) fn ids(&self) -> Vec<u64> {
-        self.seats.keys().copied().collect()
+        self.hosts.keys().copied().collect()
     }
 
     /// Nodes that are up.
     pub(super) fn up(&self) -> Vec<(u64, &Node)> {
-        let up = self.seats.iter().filter_map(|(id, seat)| match &seat.state {
+        let up = self.hosts.iter().filter_map(|(id, host)| match &host.state {
             State::Up(node) => Some((*id, &**node)),
             _ => None,
         });
         up.collect()
     }
 
-    /// Nodes that are down, and not on their way up.
+    /// Nodes that are neither running nor starting.
     pub(super) fn down(&self) -> Vec<u64> {
-        self.seats.iter().filter(|(_, seat)| matches!(seat.state, State::Down)).map(|(id, _)| *id).collect()
+        self.hosts.iter().filter(|(_, host)| matches!(host.state, State::Down)).map(|(id, _)| *id).collect()
     }
 
     fn kit(&self) -> PathBuf {
-        self.home.path().join("kit")
+        self.temp_dir.path().join("kit")
     }
 
-    /// Begins to start a node that is down.
-    pub(super) fn start(&mut self, id: u64, began: Instant) -> Result<(), String> {
-        let place = kit::node_directory(&self.kit(), id);
-        let net = self.net.clone();
-        let Some(seat) = self.seats.get_mut(&id).filter(|seat| matches!(seat.state, State::Down)) else { return Ok(()) };
-        seat.lives += 1;
-        seat.life = Life::default();
-        seat.disk.set_faults(Faults::default());
-        seat.spoiled = false;
-        seat.booted = seat.disk.boot();
-        let data = place.join(format!("life{}", seat.lives));
-        let failed = |error: std::io::Error| format!("make a directory for a life of node {id}: {error}");
+    /// Starts a node in the background, if it is down. [`poll_starts`](Self::poll_starts) reports the result.
+    pub(super) fn start(&mut self, id: u64, started_at: Instant) -> Result<(), String> {
+        let node_dir = kit::node_directory(&self.kit(), id);
+        let network = self.network.clone();
+        let Some(host) = self.hosts.get_mut(&id).filter(|host| matches!(host.state, State::Down)) else { return Ok(()) };
+        host.start_count += 1;
+        host.incarnation = Incarnation::default();
+        host.disk.set_faults(Faults::default());
+        host.has_disk_fault = false;
+        host.booted = host.disk.boot();
+        let data = node_dir.join(format!("life{}", host.start_count));
+        let failed = |error: std::io::Error| format!("create the data directory of node {id}: {error}");
         std::fs::create_dir_all(&data).map_err(failed)?;
-        // What founds the cluster is read from the real directory, and used up on the disk.
-        if seat.disk.exists(Path::new(BOOTSTRAP)).map_err(failed)? {
-            std::fs::copy(place.join("data").join(BOOTSTRAP), data.join(BOOTSTRAP)).map_err(failed)?;
+        // The node reads the bootstrap file from the real directory, but deletes it from the simulated disk.
+        if host.disk.exists(Path::new(BOOTSTRAP_FILE)).map_err(failed)? {
+            std::fs::copy(node_dir.join("data").join(BOOTSTRAP_FILE), data.join(BOOTSTRAP_FILE)).map_err(failed)?;
         }
         let mut settings: Vec<String> = SETTINGS.iter().map(|setting| (*setting).to_owned()).collect();
         settings.push(format!("node.data={}", data.display()));
         let config =
-            Config::load(&place.join("holdfast.toml"), std::iter::empty(), &settings).map_err(|error| error.to_string())?;
-        let ambient = Platform {
-            disk: Arc::new(LifeDisk::new(seat.booted.clone(), &data, seat.pace.clone())),
-            clock: Arc::new(NodeClock { began, offset_ms: seat.clock.clone() }),
-            build: Build { level: seat.level, version: format!("simulated {}", seat.level) },
-            peers: net.of(id, &seat.life),
-            targets: Arc::new(Database(self.outside.clone())),
+            Config::load(&node_dir.join("holdfast.toml"), std::iter::empty(), &settings).map_err(|error| error.to_string())?;
+        let platform = Platform {
+            disk: Arc::new(NodeDisk::new(host.booted.clone(), &data, host.latency.clone())),
+            clock: Arc::new(NodeClock { started_at, offset_ms: host.clock_offset_ms.clone() }),
+            build: Build { level: host.level, version: format!("simulated {}", host.level) },
+            peers: network.for_node(id, &host.incarnation),
+            targets: Arc::new(FakeConnector(self.database.clone())),
             ..Platform::real()
         };
-        seat.state = State::Starting(tokio::spawn(Node::boot(config, ambient)));
+        host.state = State::Starting(tokio::spawn(Node::boot(config, platform)));
         Ok(())
     }
 
-    /// Takes note of nodes whose start has ended, well or not; those that are up.
-    pub(super) async fn settle(&mut self) -> Vec<(u64, Result<(), String>)> {
-        let mut news = Vec::new();
-        for (id, seat) in &mut self.seats {
-            let State::Starting(starting) = &mut seat.state else { continue };
+    /// Returns the result of each start that has finished since the last call, and marks the successful nodes as up.
+    pub(super) async fn poll_starts(&mut self) -> Vec<(u64, Result<(), String>)> {
+        let mut results = Vec::new();
+        for (id, host) in &mut self.hosts {
+            let State::Starting(starting) = &mut host.state else { continue };
             if !starting.is_finished() {
                 continue;
             }
             let outcome = match starting.await {
                 Ok(Ok(node)) => {
-                    self.doors.lock().insert(*id, (node.routes(), seat.life.clone()));
-                    seat.state = State::Up(Box::new(node));
+                    self.endpoints.lock().insert(*id, (node.routes(), host.incarnation.clone()));
+                    host.state = State::Up(Box::new(node));
                     Ok(())
                 }
                 failed => {
-                    seat.state = State::Down;
-                    seat.life.kill();
+                    host.state = State::Down;
+                    host.incarnation.kill();
                     Err(failed.map_or_else(
                         |error| error.to_string(),
-                        |booted| booted.err().map_or(String::new(), |why| why.to_string()),
+                        |booted| booted.err().map_or(String::new(), |reason| reason.to_string()),
                     ))
                 }
             };
-            news.push((*id, outcome));
+            results.push((*id, outcome));
         }
-        news
+        results
     }
 
-    /// `kill -9`: its process is gone, what it wrote is there.
+    /// Simulates `kill -9`: the process is gone, but all its writes survive.
     pub(super) fn kill(&mut self, id: u64) {
-        self.end(id, |seat| {
-            seat.life.kill();
-            seat.disk.kill();
+        self.terminate(id, |host| {
+            host.incarnation.kill();
+            host.disk.kill();
         });
     }
 
-    /// Its power goes: what was not synced is lost, or not, sector by sector.
+    /// Simulates a power cut: each unsynced sector is randomly kept or lost.
     pub(super) fn cut_power(&mut self, id: u64) {
-        self.end(id, |seat| {
-            seat.life.go_dark();
-            seat.disk.cut_power(&WorldEntropy);
+        self.terminate(id, |host| {
+            host.incarnation.power_off();
+            host.disk.cut_power(&SimulatorEntropy);
         });
     }
 
-    fn end(&mut self, id: u64, how: impl FnOnce(&Seat)) {
-        let Some(seat) = self.seats.get_mut(&id) else { return };
-        self.doors.lock().remove(&id);
-        how(seat);
-        match std::mem::replace(&mut seat.state, State::Down) {
-            // Without a disk and a network it can do nothing more; it is let go of as any node, by itself.
-            State::Up(node) => drop(tokio::spawn(async move { drop(tokio::time::timeout(UNDEAD, node.shutdown()).await) })),
+    fn terminate(&mut self, id: u64, crash: impl FnOnce(&Host)) {
+        let Some(host) = self.hosts.get_mut(&id) else { return };
+        self.endpoints.lock().remove(&id);
+        crash(host);
+        match std::mem::replace(&mut host.state, State::Down) {
+            // The node has lost its disk and network, so it can have no further effect. Shut it down in the background.
+            State::Up(node) => {
+                drop(tokio::spawn(async move { drop(tokio::time::timeout(SHUTDOWN_TIMEOUT, node.shutdown()).await) }));
+            }
             State::Starting(starting) => starting.abort(),
             State::Down => {}
         }
     }
 
-    /// Asks a node to stop, and waits until it has. One whose disk is spoiled need not.
+    /// Shuts a node down gracefully. Returns false if it was not running, or if it timed out although it has no disk fault and is
+    /// not being removed.
     pub(super) async fn stop(&mut self, id: u64) -> bool {
-        let Some(seat) = self.seats.get_mut(&id) else { return false };
-        let State::Up(node) = std::mem::replace(&mut seat.state, State::Down) else { return false };
-        let excused = seat.spoiled || seat.leaves;
-        self.doors.lock().remove(&id);
-        let stopped = tokio::time::timeout(UNDEAD, node.shutdown()).await.is_ok();
-        seat.life.kill();
-        seat.disk.kill();
-        stopped || excused
+        let Some(host) = self.hosts.get_mut(&id) else { return false };
+        let State::Up(node) = std::mem::replace(&mut host.state, State::Down) else { return false };
+        let may_hang = host.has_disk_fault || host.is_leaving;
+        self.endpoints.lock().remove(&id);
+        let stopped = tokio::time::timeout(SHUTDOWN_TIMEOUT, node.shutdown()).await.is_ok();
+        host.incarnation.kill();
+        host.disk.kill();
+        stopped || may_hang
     }
 
-    /// Nodes that ended by themselves since the last look, and why. They are let go of.
-    pub(super) fn ended(&mut self) -> Vec<Ended> {
-        let mut ended = Vec::new();
-        for (id, seat) in &mut self.seats {
-            let out_of_power = !matches!(seat.state, State::Down) && !seat.booted.has_power();
-            let why = match &mut seat.state {
-                _ if out_of_power => Some("its power was cut within a write".to_owned()),
-                State::Up(node) => match stopped(node) {
-                    Some(why) => Some(why),
+    /// Returns the nodes that have exited since the last call, and marks them as down.
+    pub(super) fn reap_exited(&mut self) -> Vec<NodeExit> {
+        let mut exits = Vec::new();
+        for (id, host) in &mut self.hosts {
+            let lost_power = !matches!(host.state, State::Down) && !host.booted.has_power();
+            let reason = match &mut host.state {
+                _ if lost_power => Some("its power was cut during a write".to_owned()),
+                State::Up(node) => match replication_stop_reason(node) {
+                    Some(reason) => Some(reason),
                     None => node.wait_for_failure().now_or_never(),
                 },
                 _ => None,
             };
-            if let Some(why) = why {
-                ended.push(Ended { node: *id, why, excused: out_of_power || seat.spoiled || seat.leaves, out_of_power });
+            if let Some(reason) = reason {
+                exits.push(NodeExit {
+                    node: *id,
+                    reason,
+                    is_expected: lost_power || host.has_disk_fault || host.is_leaving,
+                    lost_power,
+                });
             }
         }
-        for Ended { node, out_of_power, .. } in &ended {
-            if *out_of_power {
-                self.end(*node, |seat| seat.life.go_dark());
+        for NodeExit { node, lost_power, .. } in &exits {
+            if *lost_power {
+                self.terminate(*node, |host| host.incarnation.power_off());
             } else {
                 self.kill(*node);
             }
         }
-        ended
+        exits
     }
 
-    /// The disk of a node, to be spoiled: whatever ends the node from now on until its disk is mended is no wonder.
-    pub(super) fn spoil(&mut self, id: u64) -> Option<MemoryDisk> {
-        let seat = self.seats.get_mut(&id)?;
-        seat.spoiled = true;
-        Some(seat.disk.clone())
+    /// Returns a node's disk for fault injection. Until the node's next start, its failures are expected.
+    pub(super) fn mark_disk_faulty(&mut self, id: u64) -> Option<MemoryDisk> {
+        let host = self.hosts.get_mut(&id)?;
+        host.has_disk_fault = true;
+        Some(host.disk.clone())
     }
 
-    /// The disk of a node, whose power is about to go.
+    /// Returns a node's disk, for scheduling a power cut.
     pub(super) fn disk(&self, id: u64) -> Option<&MemoryDisk> {
-        self.seats.get(&id).map(|seat| &seat.disk)
+        self.hosts.get(&id).map(|host| &host.disk)
     }
 
     /// Makes a node's disk slow.
-    pub(super) fn slow_disk(&self, id: u64, ms_max: u64) {
-        if let Some(seat) = self.seats.get(&id) {
-            seat.pace.slow(ms_max);
+    pub(super) fn slow_disk(&self, id: u64, extra_ms_max: u64) {
+        if let Some(host) = self.hosts.get(&id) {
+            host.latency.set_extra_ms(extra_ms_max);
         }
     }
 
-    /// Makes the disk of a node one that works. A bit that turned stays, and what the node has noticed so far may still end it.
-    pub(super) fn mend(&mut self, id: u64) {
-        let Some(seat) = self.seats.get(&id) else { return };
-        seat.pace.slow(0);
-        seat.disk.set_faults(Faults::default());
+    /// Clears a disk's faults and extra latency. Corrupted bytes stay, and an error that the node has already seen may still make
+    /// it exit.
+    pub(super) fn heal_disk(&mut self, id: u64) {
+        let Some(host) = self.hosts.get(&id) else { return };
+        host.latency.set_extra_ms(0);
+        host.disk.set_faults(Faults::default());
     }
 
-    /// Damages the log of a node that is down, where it can.
-    pub(super) fn rot(&mut self, id: u64, decay: Decay) -> Result<bool, String> {
-        let fit = |seat: &&mut Seat| seat.rotten.is_none() && matches!(seat.state, State::Down);
-        let Some(seat) = self.seats.get_mut(&id).filter(fit) else { return Ok(false) };
-        seat.rotten = Rotten::decay(&seat.disk, Path::new("wal"), decay).map_err(|error| format!("damage a log: {error}"))?;
-        Ok(seat.rotten.is_some())
+    /// Corrupts the Raft log of a node that is down. Returns whether that was possible.
+    pub(super) fn corrupt_log(&mut self, id: u64, kind: CorruptionKind) -> Result<bool, String> {
+        let is_eligible = |host: &&mut Host| host.corruption.is_none() && matches!(host.state, State::Down);
+        let Some(host) = self.hosts.get_mut(&id).filter(is_eligible) else { return Ok(false) };
+        host.corruption =
+            LogCorruption::inject(&host.disk, Path::new("wal"), kind).map_err(|error| format!("corrupt a log: {error}"))?;
+        Ok(host.corruption.is_some())
     }
 
-    /// Puts back what a damaged log was, on a node that is down; says whether it was damaged.
-    pub(super) fn put_back(&mut self, id: u64) -> bool {
-        let Some(seat) = self.seats.get_mut(&id).filter(|seat| matches!(seat.state, State::Down)) else { return false };
-        seat.rotten.take().map(|rotten| rotten.turn(&seat.disk)).is_some()
+    /// Undoes the log corruption of a node that is down. Returns whether there was any.
+    pub(super) fn restore_log(&mut self, id: u64) -> bool {
+        let Some(host) = self.hosts.get_mut(&id).filter(|host| matches!(host.state, State::Down)) else { return false };
+        host.corruption.take().map(|corruption| corruption.toggle(&host.disk)).is_some()
     }
 
-    /// A text about files without the place where this run's lie: that one differs from run to run.
-    pub(super) fn without_place(&self, text: &str) -> String {
-        text.replace(&*self.home.path().to_string_lossy(), "")
+    /// Removes the temporary directory from a message, because its name differs between runs and would change the trace.
+    pub(super) fn strip_temp_dir(&self, text: &str) -> String {
+        text.replace(&*self.temp_dir.path().to_string_lossy(), "")
     }
 
-    /// Whether a node's log is damaged.
-    pub(super) fn is_rotten(&self, id: u64) -> bool {
-        self.seats.get(&id).is_some_and(|seat| seat.rotten.is_some())
+    pub(super) fn has_corrupt_log(&self, id: u64) -> bool {
+        self.hosts.get(&id).is_some_and(|host| host.corruption.is_some())
     }
 
-    /// Whether something was done to a node's disk for which it may end, or not start.
-    pub(super) fn is_excused(&self, id: u64) -> bool {
-        self.seats.get(&id).is_some_and(|seat| seat.spoiled || seat.leaves || !seat.booted.has_power())
+    /// Whether a disk fault, a power cut or its removal allows a node to exit or fail to start.
+    pub(super) fn may_fail(&self, id: u64) -> bool {
+        self.hosts.get(&id).is_some_and(|host| host.has_disk_fault || host.is_leaving || !host.booted.has_power())
     }
 
-    /// The feature level that a node's build understands.
+    /// The feature level that a node's build supports.
     pub(super) fn level(&self, id: u64) -> u32 {
-        self.seats.get(&id).map_or(0, |seat| seat.level)
+        self.hosts.get(&id).map_or(0, |host| host.level)
     }
 
-    /// Puts another build in place of a node's, for its next life.
+    /// Installs a build that supports `level`. It takes effect at the node's next start.
     pub(super) fn set_level(&mut self, id: u64, level: u32) {
-        self.released = self.released.max(level);
-        if let Some(seat) = self.seats.get_mut(&id) {
-            seat.level = level;
+        self.latest_level = self.latest_level.max(level);
+        if let Some(host) = self.hosts.get_mut(&id) {
+            host.level = level;
         }
     }
 
-    /// The feature level that the newest build understands.
-    pub(super) fn released(&self) -> u32 {
-        self.released
+    /// The feature level that the newest build supports.
+    pub(super) fn latest_level(&self) -> u32 {
+        self.latest_level
     }
 
-    /// Sets a node's clock off.
-    pub(super) fn set_clock(&self, id: u64, offset_ms: i64) {
-        if let Some(seat) = self.seats.get(&id) {
-            seat.clock.store(offset_ms, Ordering::Relaxed);
+    pub(super) fn set_clock_offset(&self, id: u64, offset_ms: i64) {
+        if let Some(host) = self.hosts.get(&id) {
+            host.clock_offset_ms.store(offset_ms, Ordering::Relaxed);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Disks of simulated nodes: in memory, slow by chance, and one life of a node's process at a time.
+//! The in-memory disks of simulated nodes: random latency, per-incarnation paths, and log corruption.
 
 use super::rng;
 use std::cell::RefCell;
@@ -12,170 +12,170 @@ use storage::workers::{Scheduler, Step, Wake};
 use storage::{Disk, DiskFile, MemoryDisk};
 use tokio::sync::mpsc;
 
-/// How long what was queued for a disk waits until it is written and synced.
+/// How long a queued write normally waits until it is written and synced.
 const LATENCY_MS: std::ops::RangeInclusive<u64> = 1..=4;
-/// And now and then.
-const SLOW_MS: u64 = 60;
+/// The latency of one write in a hundred.
+const LATENCY_SPIKE_MS: u64 = 60;
 
 thread_local! {
-    /// The pace of the disk that was used last. A log is opened in one go: whoever takes its steps over learns here whose it is.
-    static LAST_USED: RefCell<Pace> = RefCell::default();
+    /// The latency of the most recently used disk. Opening a log never yields, so the scheduler finds here which disk a new
+    /// worker belongs to.
+    static LAST_USED_LATENCY: RefCell<DiskLatency> = RefCell::default();
 }
 
-/// How slow a disk is: what is queued for it waits up to so many milliseconds longer. Clones are the same.
+/// The maximum extra latency of a disk, in milliseconds. Clones share the value.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Pace(Arc<AtomicU64>);
+pub(super) struct DiskLatency(Arc<AtomicU64>);
 
-impl Pace {
-    pub(super) fn slow(&self, ms_max: u64) {
-        self.0.store(ms_max, Ordering::Relaxed);
+impl DiskLatency {
+    pub(super) fn set_extra_ms(&self, extra_ms_max: u64) {
+        self.0.store(extra_ms_max, Ordering::Relaxed);
     }
 
-    fn wait(&self) -> Duration {
-        let usual = if rng::happens(1) { SLOW_MS } else { rng::of(LATENCY_MS) };
-        Duration::from_millis(usual + rng::of(0..=self.0.load(Ordering::Relaxed)))
+    fn sample(&self) -> Duration {
+        let base_ms = if rng::percent_chance(1) { LATENCY_SPIKE_MS } else { rng::in_range(LATENCY_MS) };
+        Duration::from_millis(base_ms + rng::in_range(0..=self.0.load(Ordering::Relaxed)))
     }
 }
 
-/// Takes the steps of logs and journals, each some time after it was woken.
-pub(super) fn drive() -> Scheduler {
+/// Runs the background workers of logs and journals. Each step runs one disk latency after the worker is woken.
+pub(super) fn scheduler() -> Scheduler {
     Rc::new(|mut step: Step| -> Wake {
-        let pace = LAST_USED.with_borrow(Clone::clone);
+        let latency = LAST_USED_LATENCY.with_borrow(Clone::clone);
         let (sender, mut wakes) = mpsc::unbounded_channel::<()>();
         tokio::spawn(async move {
             while wakes.recv().await.is_some() {
-                tokio::time::sleep(pace.wait()).await;
+                tokio::time::sleep(latency.sample()).await;
                 while wakes.try_recv().is_ok() {}
                 step();
             }
         });
         Box::new(move || {
-            // A task that is gone has nothing to write any more.
+            // If the task has exited, there is nothing left to write.
             let _ = sender.send(());
         })
     })
 }
 
-/// A node's disk as one life of it has it: its data lies in another directory each time, because its lock is a real file there.
-pub(super) struct LifeDisk {
+/// A node's disk as one incarnation sees it. Each incarnation has its own data directory, because the lock file in it is a real
+/// file. This type strips that directory from paths, so that all incarnations see the same simulated files.
+pub(super) struct NodeDisk {
     disk: MemoryDisk,
-    data: PathBuf,
-    pace: Pace,
+    data_dir: PathBuf,
+    latency: DiskLatency,
 }
 
-impl LifeDisk {
-    /// `booted` is the disk as this life sees it.
-    pub(super) fn new(booted: MemoryDisk, data: &Path, pace: Pace) -> LifeDisk {
-        LifeDisk { disk: booted, data: data.to_owned(), pace }
+impl NodeDisk {
+    /// `booted` is this incarnation's handle to the disk.
+    pub(super) fn new(booted: MemoryDisk, data_dir: &Path, latency: DiskLatency) -> NodeDisk {
+        NodeDisk { disk: booted, data_dir: data_dir.to_owned(), latency }
     }
 
-    fn place<'a>(&self, path: &'a Path) -> &'a Path {
-        LAST_USED.with_borrow_mut(|last| last.clone_from(&self.pace));
-        path.strip_prefix(&self.data).unwrap_or(path)
+    fn relative_path<'a>(&self, path: &'a Path) -> &'a Path {
+        LAST_USED_LATENCY.with_borrow_mut(|last| last.clone_from(&self.latency));
+        path.strip_prefix(&self.data_dir).unwrap_or(path)
     }
 }
 
-impl Disk for LifeDisk {
+impl Disk for NodeDisk {
     fn create_dir_all(&self, dir: &Path) -> io::Result<()> {
-        self.disk.create_dir_all(self.place(dir))
+        self.disk.create_dir_all(self.relative_path(dir))
     }
 
     fn list(&self, dir: &Path) -> io::Result<Vec<String>> {
-        self.disk.list(self.place(dir))
+        self.disk.list(self.relative_path(dir))
     }
 
     fn open(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        self.disk.open(self.place(path))
+        self.disk.open(self.relative_path(path))
     }
 
     fn create_new(&self, path: &Path) -> io::Result<Arc<dyn DiskFile>> {
-        self.disk.create_new(self.place(path))
+        self.disk.create_new(self.relative_path(path))
     }
 
     fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
-        self.disk.rename(self.place(from), self.place(to))
+        self.disk.rename(self.relative_path(from), self.relative_path(to))
     }
 
     fn remove(&self, path: &Path) -> io::Result<()> {
-        self.disk.remove(self.place(path))
+        self.disk.remove(self.relative_path(path))
     }
 
     fn sync_dir(&self, dir: &Path) -> io::Result<()> {
-        self.disk.sync_dir(self.place(dir))
+        self.disk.sync_dir(self.relative_path(dir))
     }
 
     fn exists(&self, path: &Path) -> io::Result<bool> {
-        self.disk.exists(self.place(path))
+        self.disk.exists(self.relative_path(path))
     }
 }
 
-/// Puts a real file on a disk, durable.
-pub(super) fn lay_down(disk: &MemoryDisk, name: &Path, contents: &[u8]) -> io::Result<()> {
+/// Creates a file on a simulated disk and syncs it.
+pub(super) fn write_durably(disk: &MemoryDisk, name: &Path, contents: &[u8]) -> io::Result<()> {
     let file = disk.create_new(name)?;
     file.write_all_at(contents, 0)?;
     file.sync_data()?;
     disk.sync_dir(name.parent().unwrap_or(Path::new("")))
 }
 
-/// Bytes of a log that are not what they were.
-pub(super) struct Rotten {
+/// An injected corruption of a log file, which can be undone.
+pub(super) struct LogCorruption {
     path: PathBuf,
-    at: usize,
-    /// The bits that turned.
+    offset: usize,
+    /// The flipped bits, as an XOR mask that starts at `offset`.
     mask: Vec<u8>,
 }
 
-/// How a log goes bad.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Decay {
-    /// One bit turns.
-    Bit,
-    /// What was meant for another place of the log lies in this sector.
-    Misdirected,
+pub(super) enum CorruptionKind {
+    BitFlip,
+    /// A sector is overwritten with data from another part of the log.
+    MisdirectedWrite,
 }
 
-/// What a disk writes at once.
-const SECTOR: usize = 512;
+/// The unit that a disk writes atomically.
+const SECTOR_BYTES: usize = 512;
 
-impl Rotten {
-    /// Damages a log at a place where it cannot pass for a write that was cut off; none where there is no such place.
-    pub(super) fn decay(disk: &MemoryDisk, log: &Path, decay: Decay) -> io::Result<Option<Rotten>> {
+impl LogCorruption {
+    /// Corrupts a log where the damage cannot be mistaken for a torn write. Returns `None` if it finds no such place.
+    pub(super) fn inject(disk: &MemoryDisk, log: &Path, kind: CorruptionKind) -> io::Result<Option<LogCorruption>> {
         let mut files = Vec::new();
-        let mut places = Vec::new();
+        let mut ranges = Vec::new();
         for path in disk.list(log)?.into_iter().map(|name| log.join(name)) {
             let bytes = storage::disk::read_all(&*disk.open(&path)?, 1 << 30)?;
             let frames = storage::segment::durable_ranges(&path, &bytes);
-            // Behind the last of them stands what vouches for it.
+            // The bytes after the last durable frame prove that it was durable, so they must stay intact.
             let end = frames.last().map_or(0, |frame| frame.end);
-            places.extend(frames.into_iter().map(|frame| (files.len(), frame.start, frame.end)));
+            ranges.extend(frames.into_iter().map(|frame| (files.len(), frame.start, frame.end)));
             files.push((path, bytes, end));
         }
-        let Some((file, starts, ends)) = rng::one(&places) else { return Ok(None) };
+        let Some((file, frame_start, frame_end)) = rng::choose(&ranges) else { return Ok(None) };
         let (path, bytes, end) = &files[file];
-        let at = usize::try_from(rng::of(starts as u64..=ends as u64 - 1)).unwrap_or(0);
-        let (at, mask) = match decay {
-            Decay::Bit => (at, vec![1 << rng::of(0..=7)]),
-            Decay::Misdirected => {
-                let Some((other, from, _)) = rng::one(&places) else { return Ok(None) };
-                let sector = at / SECTOR * SECTOR;
-                let from = from / SECTOR * SECTOR;
-                let here = &bytes[sector..(sector + SECTOR).min(*end)];
-                let there = &files[other].1[from..];
-                (sector, here.iter().zip(there).map(|(here, there)| here ^ there).collect())
+        let offset = usize::try_from(rng::in_range(frame_start as u64..=frame_end as u64 - 1)).unwrap_or(0);
+        let (offset, mask) = match kind {
+            CorruptionKind::BitFlip => (offset, vec![1 << rng::in_range(0..=7)]),
+            CorruptionKind::MisdirectedWrite => {
+                let Some((other, from, _)) = rng::choose(&ranges) else { return Ok(None) };
+                let sector = offset / SECTOR_BYTES * SECTOR_BYTES;
+                let from = from / SECTOR_BYTES * SECTOR_BYTES;
+                let original = &bytes[sector..(sector + SECTOR_BYTES).min(*end)];
+                let misdirected = &files[other].1[from..];
+                (sector, original.iter().zip(misdirected).map(|(original, misdirected)| original ^ misdirected).collect())
             }
         };
-        let hits = |turned: usize| mask[turned] != 0 && (starts..ends).contains(&(at + turned));
-        if !(0..mask.len()).any(hits) {
+        let changes_frame = |index: usize| mask[index] != 0 && (frame_start..frame_end).contains(&(offset + index));
+        if !(0..mask.len()).any(changes_frame) {
             return Ok(None);
         }
-        let rotten = Rotten { path: path.clone(), at, mask };
-        rotten.turn(disk);
-        Ok(Some(rotten))
+        let corruption = LogCorruption { path: path.clone(), offset, mask };
+        corruption.toggle(disk);
+        Ok(Some(corruption))
     }
 
-    /// Puts back what was there: as an operator does who has the file.
-    pub(super) fn turn(&self, disk: &MemoryDisk) {
-        let turn = |bytes: &mut Vec<u8>| bytes[self.at..].iter_mut().zip(&self.mask).for_each(|(byte, mask)| *byte ^= mask);
-        disk.tamper(&self.path, turn);
+    /// Flips the masked bits. The first call corrupts the file. The second restores it, as an operator with a good copy would.
+    pub(super) fn toggle(&self, disk: &MemoryDisk) {
+        let toggle = |bytes: &mut Vec<u8>| bytes[self.offset..].iter_mut().zip(&self.mask).for_each(|(byte, mask)| *byte ^= mask);
+        disk.tamper(&self.path, toggle);
     }
 }

@@ -1,112 +1,116 @@
-//! What must hold after every step, by name.
+//! The invariants that are checked after every step.
+//!
+//! An incarnation is one run of a node's process, from a start to the next exit.
 
 use node::boot::Node;
 use raft::Role;
 use std::collections::BTreeMap;
 
-/// Remembers what was seen, and says where what is seen now cannot be.
+/// Remembers earlier observations of the nodes, and reports new ones that contradict them.
 #[derive(Default)]
-pub(super) struct Watch {
-    /// Chain and digest at each revision that any node stood at.
-    seen: BTreeMap<u64, ([u8; 32], [u8; 32])>,
-    /// Where each node stood when it was looked at last, in its life.
-    stood: BTreeMap<u64, u64>,
-    /// The newest term that each node was in, in all of its lives: it is published when the vote for it is durable.
+pub(super) struct InvariantChecker {
+    /// The journal's chain hash and the state digest at each revision at which any node was observed.
+    states: BTreeMap<u64, ([u8; 32], [u8; 32])>,
+    /// The last observed revision of each node, in its current incarnation.
+    revisions: BTreeMap<u64, u64>,
+    /// The highest term of each node across restarts. A node publishes a term only once its vote in that term is durable.
     terms: BTreeMap<u64, u64>,
-    /// How often each node has begun.
-    lives: BTreeMap<u64, u64>,
-    /// In which of its lives a node led in a term.
-    led: BTreeMap<(u64, u64), u64>,
-    /// The newest record that an answer named, and by whom it was answered since the last look.
-    answered: Vec<(u64, u64)>,
-    findings: Vec<String>,
+    /// How often each node has restarted.
+    incarnations: BTreeMap<u64, u64>,
+    /// The incarnation in which a node was leader, by `(term, node)`.
+    leaderships: BTreeMap<(u64, u64), u64>,
+    /// `(node, record)` for each response since the last check: the node that sent it, and the journal record that it refers to.
+    responses: Vec<(u64, u64)>,
+    violations: Vec<String>,
 }
 
-impl Watch {
-    /// A node answered with a record.
-    pub(super) fn answered(&mut self, node: u64, record: u64) {
-        self.answered.push((node, record));
+impl InvariantChecker {
+    pub(super) fn record_response(&mut self, node: u64, record: u64) {
+        self.responses.push((node, record));
     }
 
-    /// A node begins another life: it may stand where its disk says.
-    pub(super) fn begins(&mut self, node: u64) {
-        *self.lives.entry(node).or_default() += 1;
-        self.stood.remove(&node);
-        self.answered.retain(|(by, _)| *by != node);
+    /// Records a restart, after which the node may be at an earlier revision, recovered from its disk.
+    pub(super) fn record_start(&mut self, node: u64) {
+        *self.incarnations.entry(node).or_default() += 1;
+        self.revisions.remove(&node);
+        self.responses.retain(|(responder, _)| *responder != node);
     }
 
-    /// Looks at everything that is up; `understands` says which feature level a node's build does.
-    pub(super) fn look(&mut self, up: &[(u64, &Node)], understands: impl Fn(u64) -> u32) {
+    /// Checks all running nodes. `supported_level` returns the feature level of a node's build.
+    pub(super) fn check(&mut self, up: &[(u64, &Node)], supported_level: impl Fn(u64) -> u32) {
         for (id, node) in up {
             let (revision, chain, digest) = node.applied_state();
-            self.state_is_one(*id, revision, chain, digest);
-            self.nobody_goes_back(*id, revision);
-            self.no_vote_is_forgotten(*id, node.replica().status().term);
-            self.nobody_leads_twice_in_a_term(*id, &node.replica().watch_role().borrow());
-            self.nothing_is_answered_before_its_record(*id, revision);
-            self.nobody_goes_beyond_its_build(*id, node.level(), understands(*id));
+            self.check_states_agree(*id, revision, chain, digest);
+            self.check_revision_is_monotonic(*id, revision);
+            self.check_term_is_monotonic(*id, node.replica().status().term);
+            self.check_leads_once_per_term(*id, &node.replica().watch_role().borrow());
+            self.check_responses_are_applied(*id, revision);
+            self.check_level_is_supported(*id, node.level(), supported_level(*id));
         }
     }
 
-    /// Takes note of what somebody else found.
-    pub(super) fn found(&mut self, what: String) {
-        self.findings.push(what);
+    /// Records a violation that another part of the simulator detected.
+    pub(super) fn report(&mut self, violation: String) {
+        self.violations.push(violation);
     }
 
-    /// What was found so far.
-    pub(super) fn findings(&self) -> &[String] {
-        &self.findings
+    pub(super) fn violations(&self) -> &[String] {
+        &self.violations
     }
 
-    fn state_is_one(&mut self, node: u64, revision: u64, chain: [u8; 32], digest: [u8; 32]) {
-        let first = *self.seen.entry(revision).or_insert((chain, digest));
+    fn check_states_agree(&mut self, node: u64, revision: u64, chain: [u8; 32], digest: [u8; 32]) {
+        let first = *self.states.entry(revision).or_insert((chain, digest));
         if first != (chain, digest) {
-            self.findings
-                .push(format!("node {node} at revision {revision} has another state or chain than a node had there before"));
+            self.violations.push(format!(
+                "node {node} at revision {revision} has a state or chain that differs from an earlier observation"
+            ));
         }
-        // Far behind nobody stands any more, but who comes back: enough is kept for that.
-        while self.seen.len() > 100_000 {
-            self.seen.pop_first();
+        // Bound the memory. Only a restarted node can be far behind, and this many revisions cover that.
+        while self.states.len() > 100_000 {
+            self.states.pop_first();
         }
     }
 
-    fn no_vote_is_forgotten(&mut self, node: u64, term: u64) {
+    fn check_term_is_monotonic(&mut self, node: u64, term: u64) {
         let newest = self.terms.entry(node).or_default();
         if term < *newest {
-            self.findings.push(format!("node {node} was in term {newest} and is in term {term}: it has forgotten its vote"));
+            self.violations
+                .push(format!("node {node} was in term {newest} and is now in term {term}: it has forgotten its vote"));
         }
         *newest = term.max(*newest);
     }
 
-    fn nobody_leads_twice_in_a_term(&mut self, node: u64, role: &Role) {
+    fn check_leads_once_per_term(&mut self, node: u64, role: &Role) {
         let Role::Leader { term } = role else { return };
-        let life = self.lives.get(&node).copied().unwrap_or(0);
-        let first = *self.led.entry((*term, node)).or_insert(life);
-        if first != life {
-            self.findings.push(format!("node {node} leads in term {term} in two of its lives"));
+        let incarnation = self.incarnations.get(&node).copied().unwrap_or(0);
+        let first = *self.leaderships.entry((*term, node)).or_insert(incarnation);
+        if first != incarnation {
+            self.violations.push(format!("node {node} was leader in term {term} both before and after a restart"));
         }
     }
 
-    fn nobody_goes_back(&mut self, node: u64, revision: u64) {
-        let before = self.stood.insert(node, revision).unwrap_or(0);
+    fn check_revision_is_monotonic(&mut self, node: u64, revision: u64) {
+        let before = self.revisions.insert(node, revision).unwrap_or(0);
         if revision < before {
-            self.findings.push(format!("node {node} went back from revision {before} to {revision}"));
+            self.violations.push(format!("node {node} went back from revision {before} to {revision}"));
         }
     }
 
-    fn nobody_goes_beyond_its_build(&mut self, node: u64, uses: u32, level: u32) {
-        if uses > level {
-            self.findings.push(format!("node {node} goes on in a cluster of level {uses} with a build of level {level}"));
+    fn check_level_is_supported(&mut self, node: u64, cluster_level: u32, build_level: u32) {
+        if cluster_level > build_level {
+            self.violations.push(format!(
+                "node {node} keeps running in a cluster of level {cluster_level} with a build of level {build_level}"
+            ));
         }
     }
 
-    fn nothing_is_answered_before_its_record(&mut self, node: u64, revision: u64) {
-        let findings = &mut self.findings;
-        self.answered.retain(|(by, record)| {
-            if *by == node && *record > revision {
-                findings.push(format!("node {node} answered with record {record} and stands at {revision}"));
+    fn check_responses_are_applied(&mut self, node: u64, revision: u64) {
+        let violations = &mut self.violations;
+        self.responses.retain(|(responder, record)| {
+            if *responder == node && *record > revision {
+                violations.push(format!("node {node} responded with record {record} but has only applied revision {revision}"));
             }
-            *by != node
+            *responder != node
         });
     }
 }

@@ -68,78 +68,80 @@ mod upgrades;
 
 use chaos_history::CheckResult;
 
-pub use scenario::{Line, Scenario, Told};
-pub use steps::Without;
+pub use scenario::{ExpectedOutcome, Line, Scenario};
+pub use steps::ExcludedSteps;
 pub use trace::Trace;
 
-/// One run.
+/// The options of one random run.
 #[derive(Clone, Copy, Debug)]
-pub struct Order {
-    /// What decides everything.
+pub struct RunOptions {
+    /// Determines every random choice of the run.
     pub seed: u64,
-    /// Steps of the walk.
+    /// The number of random steps.
     pub steps: u64,
-    /// Nodes at the start.
+    /// The initial number of nodes.
     pub nodes: u64,
-    /// Kinds of steps that are left out.
-    pub without: Without,
-    /// Whether the walk also rotates database passwords and makes temporary users.
-    pub outside: bool,
-    /// Whether attempts are also held back until their retries are answered.
+    /// Kinds of steps to skip.
+    pub excluded: ExcludedSteps,
+    /// Also rotates database passwords and creates dynamic credentials (`--outside`).
+    pub rotations: bool,
+    /// Also delays some attempts until their retries have been answered (`--late-attempts`).
     pub late_attempts: bool,
 }
 
-/// What a run came to.
+/// The result of a run.
 #[derive(Debug)]
-pub struct Outcome {
-    /// What happened, as a number: the same for the same run.
+pub struct RunResult {
+    /// The hash of all events. Identical runs have the same hash.
     pub trace: Trace,
-    /// Broken promises; none of a good run.
-    pub findings: Vec<String>,
-    /// How often each thing was done.
+    /// Invariant violations. Empty if the run passed.
+    pub violations: Vec<String>,
+    /// The number of events of each kind.
     pub counts: std::collections::BTreeMap<&'static str, u64>,
-    /// How long it took for the nodes.
+    /// The simulated time that the run took.
     pub virtual_ms: u64,
-    /// Steps that were walked: fewer than wanted where something was found on the way.
-    pub walked: u64,
+    /// The number of steps taken. A run stops early at its first violation.
+    pub steps_run: u64,
 }
 
-/// Runs one seed on this thread, which must be a new one, and in whose process [`chance_by_seed`](crate::chance_by_seed) stands.
+/// Runs one seed on the current thread. The thread must be new, and the program must invoke
+/// [`seeded_getrandom`](crate::seeded_getrandom).
 ///
 /// # Errors
-/// When what a run needs could not be laid out.
-pub fn run(order: Order, verbose: bool) -> Result<Outcome, String> {
-    in_a_world(order.seed, simulator::run(order, Trace::new(verbose)))
+/// When the simulation cannot be set up.
+pub fn run(options: RunOptions, verbose: bool) -> Result<RunResult, String> {
+    simulate(options.seed, simulator::run(options, Trace::new(verbose)))
 }
 
-/// Plays a scenario, as [`run`]; what chance decides is decided by the seed.
+/// Like [`run`], but follows a scenario. The seed determines whatever the scenario leaves open, such as latencies.
 ///
 /// # Errors
 /// As [`run`].
-pub fn play(scenario: &Scenario, seed: u64, verbose: bool) -> Result<Outcome, String> {
-    in_a_world(seed, async {
-        let mut walk =
-            simulator::Walk::begin(scenario.nodes, cluster::FIRST_LEVEL, Without::default(), Trace::new(verbose)).await?;
-        let played = scenario::play(&mut walk, scenario).await?;
-        walk.end_well(played).await
+pub fn run_scenario(scenario: &Scenario, seed: u64, verbose: bool) -> Result<RunResult, String> {
+    simulate(seed, async {
+        let mut sim =
+            simulator::Simulator::new(scenario.nodes, cluster::FIRST_LEVEL, ExcludedSteps::default(), Trace::new(verbose))
+                .await?;
+        let lines_run = scenario::run(&mut sim, scenario).await?;
+        sim.finish(lines_run).await
     })
 }
 
-fn in_a_world(seed: u64, run: impl Future<Output = Result<Outcome, String>>) -> Result<Outcome, String> {
+fn simulate(seed: u64, run: impl Future<Output = Result<RunResult, String>>) -> Result<RunResult, String> {
     rng::seed(seed);
     monotonic_clock::detach();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
     let runtime = runtime.map_err(|error| format!("start the runtime: {error}"))?;
-    let outcome = runtime.block_on(async {
-        storage::workers::simulate(disk::drive());
+    let result = runtime.block_on(async {
+        storage::workers::simulate(disk::scheduler());
         run.await
     });
-    // Whatever is left of nodes that lost their power waits for nothing any more.
+    // Do not wait for the remaining tasks of nodes that lost power.
     runtime.shutdown_background();
-    outcome
+    result
 }
 
-/// Verdicts that are no praise, as text.
-fn broken(verdicts: &[CheckResult]) -> Vec<String> {
-    verdicts.iter().filter(|verdict| !verdict.holds()).map(ToString::to_string).collect()
+/// Formats the results of the checks that did not pass.
+fn violations_of(results: &[CheckResult]) -> Vec<String> {
+    results.iter().filter(|result| !result.holds()).map(ToString::to_string).collect()
 }

@@ -1,23 +1,23 @@
-//! Keeps the speed of the machine out of a simulation.
+//! Makes the system's monotonic clock deterministic, so that the machine's speed cannot affect a simulation.
 //!
-//! Libraries read the system's monotonic clock instead of tokio's: `h2` forgets reset streams by it. On the thread of a simulation, that clock
-//! advances only by being read.
+//! Some libraries read that clock instead of tokio's: `h2` uses it to expire reset streams. On the simulation thread, it advances
+//! only when it is read.
 
 use std::cell::Cell;
 
-/// It must advance, because `quanta` waits for it in a loop.
+/// How far each read advances the clock. It must advance, because `quanta` busy-waits on it.
 const TICK_NS: i64 = 1_000;
 const SECOND_NS: i64 = 1_000_000_000;
 
 thread_local! {
-    /// Nanoseconds since the thread started to simulate, and the system's time then.
+    /// The simulated nanoseconds since [`detach`], and the system's time at the first read. `None` on other threads.
     static CLOCK: Cell<Option<(i64, Option<i64>)>> = const { Cell::new(None) };
 }
 
-/// What stands behind `clock_gettime`.
+/// Implements the `clock_gettime` override.
 ///
 /// # Safety
-/// As libc's: `time` is valid.
+/// `time` must be valid for writes.
 #[allow(unsafe_code)]
 pub unsafe fn clock_gettime(clock: i32, time: *mut libc::timespec) -> i32 {
     // SAFETY: a plain system call on the caller's memory.
@@ -25,7 +25,7 @@ pub unsafe fn clock_gettime(clock: i32, time: *mut libc::timespec) -> i32 {
         return -1;
     }
     if let (libc::CLOCK_MONOTONIC, Some((elapsed_ns, start_ns))) = (clock, CLOCK.get()) {
-        // SAFETY: the caller promises that it is valid, and the system has just written it.
+        // SAFETY: the caller guarantees that `time` is valid, and the system call has just initialized it.
         let time = unsafe { &mut *time };
         let start_ns = start_ns.unwrap_or(time.tv_sec * SECOND_NS + time.tv_nsec);
         CLOCK.set(Some((elapsed_ns + TICK_NS, Some(start_ns))));
@@ -35,7 +35,7 @@ pub unsafe fn clock_gettime(clock: i32, time: *mut libc::timespec) -> i32 {
     0
 }
 
-/// Takes this thread off the system's clock.
+/// Switches the current thread to the simulated clock.
 pub(super) fn detach() {
     CLOCK.set(Some((0, None)));
 }

@@ -1,7 +1,7 @@
-//! The network between simulated nodes: connections of bytes whose directions can be slow, stand still, or end.
+//! The simulated network between nodes. Each direction of a link can be delayed or cut.
 //!
-//! It is a network as TCP shows it: bytes arrive in order or not at all. A link that is cut holds what is on its way until it is healed, or
-//! until one end gives up.
+//! Connections behave like TCP: bytes arrive in order or not at all. A cut link buffers the bytes in flight until it is healed or
+//! one side closes the connection.
 
 use super::rng;
 use futures::future::BoxFuture;
@@ -17,204 +17,203 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
 use tokio_util::sync::CancellationToken;
 
-/// Bytes on their way in one direction.
+/// The buffer size of each direction of a connection.
 const PIPE_BYTES: usize = 256 << 10;
-/// Bytes that travel together.
-const PIECE_BYTES: usize = 64 << 10;
-/// How long a caller waits for a node that does not answer at all.
-const CONNECT: Duration = Duration::from_millis(1000);
-/// What a machine without power leaves behind: connections that say nothing, for so long.
-const SILENCE: Duration = Duration::from_secs(60);
+/// The most bytes that are delivered together, after one delay.
+const CHUNK_BYTES: usize = 64 << 10;
+const CONNECT_TIMEOUT: Duration = Duration::from_millis(1000);
+/// How long the connections of a powered-off machine stay open but silent before they are reset.
+const HALF_OPEN_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// The network of one world. Clones are the same.
+/// The network of one cluster. Clones share their state.
 #[derive(Clone)]
-pub(super) struct Net {
-    listeners: Arc<Mutex<BTreeMap<String, Listening>>>,
+pub(super) struct Network {
+    listeners: Arc<Mutex<BTreeMap<String, Listener>>>,
     links: watch::Sender<Links>,
 }
 
-struct Listening {
+struct Listener {
     node: u64,
-    life: Life,
-    door: mpsc::UnboundedSender<Box<dyn ByteStream>>,
+    incarnation: Incarnation,
+    accept_queue: mpsc::UnboundedSender<Box<dyn ByteStream>>,
 }
 
-/// Directions that are cut, and how slow the rest is.
+/// The cut links, as `(from, to)`, and the maximum latency of all others.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Links {
     cut: BTreeSet<(u64, u64)>,
     delay_ms_max: u64,
 }
 
-/// One life of a node: when it ends its connections break, or fall silent.
+/// One run of a node's process, from start to exit. When it terminates, its connections are reset or go silent.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Life {
+pub(super) struct Incarnation {
     killed: CancellationToken,
-    dark: CancellationToken,
+    powered_off: CancellationToken,
 }
 
-impl Life {
-    /// Its process ends: the others notice.
+impl Incarnation {
+    /// The process dies, and its peers see their connections close.
     pub(super) fn kill(&self) {
         self.killed.cancel();
     }
 
-    /// Its machine loses its power: nobody is told.
-    pub(super) fn go_dark(&self) {
-        self.dark.cancel();
+    /// The machine loses power, and its peers get no notification.
+    pub(super) fn power_off(&self) {
+        self.powered_off.cancel();
     }
 
-    /// Returns when it has ended, one way or the other.
-    pub(super) async fn ended(&self) {
+    /// Completes when the process is killed or loses power.
+    pub(super) async fn terminated(&self) {
         tokio::select! {
             () = self.killed.cancelled() => {}
-            () = self.dark.cancelled() => {}
+            () = self.powered_off.cancelled() => {}
         }
     }
 
-    async fn broken(&self) {
+    async fn connections_reset(&self) {
         tokio::select! {
             () = self.killed.cancelled() => {}
-            () = async { self.dark.cancelled().await; sleep(SILENCE).await } => {}
+            () = async { self.powered_off.cancelled().await; sleep(HALF_OPEN_TIMEOUT).await } => {}
         }
     }
 
-    fn is_over(&self) -> bool {
-        self.killed.is_cancelled() || self.dark.is_cancelled()
+    fn is_terminated(&self) -> bool {
+        self.killed.is_cancelled() || self.powered_off.is_cancelled()
     }
 }
 
-impl Net {
-    pub(super) fn new() -> Net {
-        Net { listeners: Arc::default(), links: watch::Sender::new(Links { delay_ms_max: 2, ..Links::default() }) }
+impl Network {
+    pub(super) fn new() -> Network {
+        Network { listeners: Arc::default(), links: watch::Sender::new(Links { delay_ms_max: 2, ..Links::default() }) }
     }
 
-    /// The network as one life of a node has it.
-    pub(super) fn of(&self, node: u64, life: &Life) -> Arc<dyn PeerNetwork> {
-        Arc::new(Plug { net: self.clone(), node, life: life.clone() })
+    /// The network interface for one incarnation of a node.
+    pub(super) fn for_node(&self, node: u64, incarnation: &Incarnation) -> Arc<dyn PeerNetwork> {
+        Arc::new(NodeNetwork { network: self.clone(), node, incarnation: incarnation.clone() })
     }
 
-    /// Nothing goes from `from` to `to`.
+    /// Blocks traffic from `from` to `to`.
     pub(super) fn cut(&self, from: u64, to: u64) {
         self.links.send_modify(|links| {
             links.cut.insert((from, to));
         });
     }
 
-    /// Ends one cut. What it held is delivered.
+    /// Restores one direction of a link, and delivers the buffered bytes.
     pub(super) fn reconnect(&self, from: u64, to: u64) {
         self.links.send_modify(|links| {
             links.cut.remove(&(from, to));
         });
     }
 
-    /// Every piece takes up to so long.
-    pub(super) fn slow(&self, delay_ms_max: u64) {
+    /// Delays each chunk by a random time of up to `delay_ms_max`.
+    pub(super) fn set_max_delay(&self, delay_ms_max: u64) {
         self.links.send_modify(|links| links.delay_ms_max = delay_ms_max);
     }
 
-    /// Everything goes through again, quickly.
+    /// Restores all links and the normal latency.
     pub(super) fn heal(&self) {
         self.links.send_modify(|links| *links = Links { delay_ms_max: 2, ..Links::default() });
     }
 
-    /// Waits as long as a piece takes, and while its way is cut.
-    async fn cross(&self, from: u64, to: u64) {
-        let most = self.links.borrow().delay_ms_max;
-        sleep(Duration::from_millis(rng::of(0..=most))).await;
-        // The network outlives whoever waits for it.
+    /// Waits for a random latency, and then for as long as the link is cut.
+    async fn transit(&self, from: u64, to: u64) {
+        let delay_ms_max = self.links.borrow().delay_ms_max;
+        sleep(Duration::from_millis(rng::in_range(0..=delay_ms_max))).await;
+        // `wait_for` cannot fail, because `self` owns the sender.
         let mut links = self.links.subscribe();
         let _ = links.wait_for(|links| !links.cut.contains(&(from, to))).await;
     }
 }
 
-struct Plug {
-    net: Net,
+struct NodeNetwork {
+    network: Network,
     node: u64,
-    life: Life,
+    incarnation: Incarnation,
 }
 
-impl PeerNetwork for Plug {
+impl PeerNetwork for NodeNetwork {
     fn listen(&self, address: &str) -> BoxFuture<'static, io::Result<PeerListener>> {
-        let (door, incoming) = mpsc::unbounded_channel();
-        let listening = Listening { node: self.node, life: self.life.clone(), door };
-        self.net.listeners.lock().insert(address.to_owned(), listening);
+        let (accept_queue, incoming) = mpsc::unbounded_channel();
+        let listener = Listener { node: self.node, incarnation: self.incarnation.clone(), accept_queue };
+        self.network.listeners.lock().insert(address.to_owned(), listener);
         Box::pin(async move { Ok(PeerListener::Simulated(incoming)) })
     }
 
     fn dial(&self) -> Arc<dyn Dial> {
-        Arc::new(Dialer { net: self.net.clone(), node: self.node, life: self.life.clone() })
+        Arc::new(Dialer { network: self.network.clone(), node: self.node, incarnation: self.incarnation.clone() })
     }
 }
 
 struct Dialer {
-    net: Net,
+    network: Network,
     node: u64,
-    life: Life,
+    incarnation: Incarnation,
 }
 
 impl Dial for Dialer {
     fn dial(&self, target: u64, address: &str) -> BoxFuture<'static, io::Result<PeerStream>> {
-        let net = self.net.clone();
+        let network = self.network.clone();
         let from = self.node;
-        let life = self.life.clone();
+        let incarnation = self.incarnation.clone();
         let address = address.to_owned();
         Box::pin(async move {
-            let there = async {
-                net.cross(from, target).await;
-                net.cross(target, from).await;
+            let handshake = async {
+                network.transit(from, target).await;
+                network.transit(target, from).await;
             };
-            let gone = || io::Error::from(io::ErrorKind::ConnectionRefused);
-            tokio::time::timeout(CONNECT, there).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?;
-            let (other, door) = {
-                let listeners = net.listeners.lock();
-                let listening = listeners.get(&address).filter(|listening| listening.node == target).ok_or_else(gone)?;
-                (listening.life.clone(), listening.door.clone())
+            let refused = || io::Error::from(io::ErrorKind::ConnectionRefused);
+            tokio::time::timeout(CONNECT_TIMEOUT, handshake).await.map_err(|_| io::Error::from(io::ErrorKind::TimedOut))?;
+            let (acceptor, accept_queue) = {
+                let listeners = network.listeners.lock();
+                let listener = listeners.get(&address).filter(|listener| listener.node == target).ok_or_else(refused)?;
+                (listener.incarnation.clone(), listener.accept_queue.clone())
             };
-            if life.is_over() || other.is_over() {
-                return Err(gone());
+            if incarnation.is_terminated() || acceptor.is_terminated() {
+                return Err(refused());
             }
-            let (here, here_wire) = tokio::io::duplex(PIPE_BYTES);
-            let (there, there_wire) = tokio::io::duplex(PIPE_BYTES);
-            door.send(Box::new(there)).map_err(|_| gone())?;
-            let (from_here, to_here) = tokio::io::split(here_wire);
-            let (from_there, to_there) = tokio::io::split(there_wire);
-            tokio::spawn(carry(net.clone(), from, target, life.clone(), other.clone(), from_here, to_there));
-            tokio::spawn(carry(net, target, from, life, other, from_there, to_here));
-            Ok(PeerStream::Simulated(Box::new(here)))
+            let (client, client_wire) = tokio::io::duplex(PIPE_BYTES);
+            let (server, server_wire) = tokio::io::duplex(PIPE_BYTES);
+            accept_queue.send(Box::new(server)).map_err(|_| refused())?;
+            let (from_client, to_client) = tokio::io::split(client_wire);
+            let (from_server, to_server) = tokio::io::split(server_wire);
+            tokio::spawn(forward(network.clone(), from, target, incarnation.clone(), acceptor.clone(), from_client, to_server));
+            tokio::spawn(forward(network, target, from, incarnation, acceptor, from_server, to_client));
+            Ok(PeerStream::Simulated(Box::new(client)))
         })
     }
 }
 
-/// Carries bytes one way, until an end closes or a life ends.
-async fn carry(
-    net: Net,
+/// Copies one direction of a connection until a side closes it or a node terminates.
+async fn forward(
+    network: Network,
     from: u64,
     to: u64,
-    one: Life,
-    other: Life,
+    dialer: Incarnation,
+    acceptor: Incarnation,
     mut source: ReadHalf<DuplexStream>,
     mut sink: WriteHalf<DuplexStream>,
 ) {
-    let carrying = async {
-        let mut piece = vec![0; PIECE_BYTES];
-        while let Ok(count @ 1..) = source.read(&mut piece).await {
-            net.cross(from, to).await;
-            // What is on its way to, or from, a machine without power is lost.
-            if one.is_over() || other.is_over() {
+    let copy = async {
+        let mut chunk = vec![0; CHUNK_BYTES];
+        while let Ok(count @ 1..) = source.read(&mut chunk).await {
+            network.transit(from, to).await;
+            // Bytes in flight to or from a powered-off machine are lost.
+            if dialer.is_terminated() || acceptor.is_terminated() {
                 return std::future::pending().await;
             }
-            if sink.write_all(&piece[..count]).await.is_err() {
+            if sink.write_all(&chunk[..count]).await.is_err() {
                 return;
             }
         }
-        // The end of a stream travels, too.
-        net.cross(from, to).await;
+        // The end of the stream is delayed like data.
+        network.transit(from, to).await;
         let _ = sink.shutdown().await;
     };
     tokio::select! {
-        () = carrying => {}
-        () = one.broken() => {}
-        () = other.broken() => {}
+        () = copy => {}
+        () = dialer.connections_reset() => {}
+        () = acceptor.connections_reset() => {}
     }
 }

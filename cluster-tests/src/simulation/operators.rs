@@ -1,49 +1,50 @@
-//! What operators do. That it is refused is no news: what they did shows in what callers are told.
+//! Administrative requests. A refusal is not a violation: their effects are checked through the clients' history.
 
-use super::clients::{Callers, ENVIRONMENT, PATIENCE};
+use super::clients::{Clients, ENVIRONMENT, REQUEST_TIMEOUT};
 use proto::v1;
 use proto::v1::cluster_client::ClusterClient;
 use proto::v1::keys_client::KeysClient;
 use uuid::Uuid;
 
-/// One thing that operators do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Operating {
-    /// To this node, or to whom the leader chooses: 0.
-    HandOver(u64),
+pub(super) enum OperatorAction {
+    /// Transfers leadership to the node with this id. With 0, the leader chooses.
+    TransferLeadership(u64),
     Snapshot,
     RotateKey,
     Seal,
     Unseal,
 }
 
-impl Callers {
-    /// Has a node do it; says whether it said that it has.
-    pub(super) async fn operate(&self, node: u64, what: Operating) -> bool {
-        let Some((routes, life)) = self.door(node) else { return false };
+impl Clients {
+    /// Sends the action to a node. Returns whether the node reported success.
+    pub(super) async fn perform(&self, node: u64, action: OperatorAction) -> bool {
+        let Some((routes, incarnation)) = self.endpoint(node) else { return false };
         let mut cluster = ClusterClient::new(routes.clone());
         let mut keys = KeysClient::new(routes);
         let id = Uuid::new_v4();
-        let operating = async {
-            let sealing = v1::SealEnvironmentRequest { environment: ENVIRONMENT.to_owned() };
-            match what {
-                Operating::HandOver(node_id) => {
-                    let to = v1::MemberRequest { node_id, even_so: false };
-                    cluster.transfer_leader(self.request(to, id)).await.is_ok()
+        let call = async {
+            let seal = v1::SealEnvironmentRequest { environment: ENVIRONMENT.to_owned() };
+            match action {
+                OperatorAction::TransferLeadership(node_id) => {
+                    let target = v1::MemberRequest { node_id, even_so: false };
+                    cluster.transfer_leader(self.request(target, id)).await.is_ok()
                 }
-                Operating::Snapshot => cluster.trigger_snapshot(self.request(v1::TriggerSnapshotRequest {}, id)).await.is_ok(),
-                Operating::RotateKey => {
-                    let rotating = v1::RotateKeyRequest { environment: ENVIRONMENT.to_owned(), system: false };
-                    keys.rotate(self.request(rotating, id)).await.is_ok()
+                OperatorAction::Snapshot => {
+                    cluster.trigger_snapshot(self.request(v1::TriggerSnapshotRequest {}, id)).await.is_ok()
                 }
-                Operating::Seal => keys.seal_environment(self.request(sealing, id)).await.is_ok(),
-                Operating::Unseal => keys.unseal_environment(self.request(sealing, id)).await.is_ok(),
+                OperatorAction::RotateKey => {
+                    let rotate = v1::RotateKeyRequest { environment: ENVIRONMENT.to_owned(), system: false };
+                    keys.rotate(self.request(rotate, id)).await.is_ok()
+                }
+                OperatorAction::Seal => keys.seal_environment(self.request(seal, id)).await.is_ok(),
+                OperatorAction::Unseal => keys.unseal_environment(self.request(seal, id)).await.is_ok(),
             }
         };
         tokio::select! {
             biased;
-            () = life.ended() => false,
-            done = tokio::time::timeout(PATIENCE, operating) => done.unwrap_or(false),
+            () = incarnation.terminated() => false,
+            result = tokio::time::timeout(REQUEST_TIMEOUT, call) => result.unwrap_or(false),
         }
     }
 }

@@ -1,8 +1,8 @@
-//! Nodes that come in place of others: a new number, a learner, a vote, and the old one leaves for good.
+//! Replaces a node: one with a new id joins as a learner and becomes a voter, and the old one is removed permanently.
 
-use super::clients::{Callers, PATIENCE};
+use super::clients::{Clients, REQUEST_TIMEOUT};
 use super::rng;
-use super::simulator::Walk;
+use super::simulator::Simulator;
 use proto::v1;
 use proto::v1::cluster_client::ClusterClient;
 use std::time::Duration;
@@ -11,39 +11,39 @@ use tonic::service::Routes;
 use tonic::{Code, Request, Response, Status};
 use uuid::Uuid;
 
-/// How often whoever replaces a node asks before he lets it rest for a while.
-const REQUESTS: u32 = 24;
-/// The wait before another.
-const AGAIN_MS: std::ops::RangeInclusive<u64> = 50..=600;
-/// So many of a hundred come in one change with the leaving of the other; the rest in two.
-const IN_ONE_CHANGE: u64 = 60;
+/// How many requests the operator sends before pausing the replacement until a later step.
+const REQUESTS_PER_TRY: u32 = 24;
+const RETRY_DELAY_MS: std::ops::RangeInclusive<u64> = 50..=600;
+/// The share of replacements that swap the nodes in one membership change. The others promote the new node and then remove the
+/// old one.
+const SINGLE_CHANGE_PERCENT: u64 = 60;
 
-/// Who comes, and instead of whom.
+/// Which node joins, and which one it replaces.
 #[derive(Clone, Debug)]
-pub(super) struct Guest {
+pub(super) struct ReplacementPlan {
     member: v1::AddLearnerRequest,
-    instead_of: u64,
-    in_one_change: bool,
+    old_id: u64,
+    is_single_change: bool,
 }
 
-/// A replacement on its way. It is the only one.
-pub(super) struct Coming {
-    guest: Guest,
-    /// Somebody who sees to it; nobody while it rests. He says why the old one has not left.
-    asking: Option<JoinHandle<Result<(), String>>>,
-    /// What was said last.
-    said: String,
+/// A replacement in progress. There is at most one at a time.
+pub(super) struct Replacement {
+    plan: ReplacementPlan,
+    /// The task that sends the requests, or `None` while the replacement is paused. Its error says why the old node is still a
+    /// member.
+    task: Option<JoinHandle<Result<(), String>>>,
+    last_error: String,
 }
 
-impl Coming {
-    /// Why it has not come about yet.
-    pub(super) fn why(&self) -> String {
-        let Coming { guest: Guest { member, instead_of, .. }, said, .. } = self;
-        format!("node {} has not come in place of node {instead_of}: {said}", member.node_id)
+impl Replacement {
+    /// Explains why the replacement has not finished.
+    pub(super) fn describe(&self) -> String {
+        let Replacement { plan: ReplacementPlan { member, old_id, .. }, last_error, .. } = self;
+        format!("node {} has not replaced node {old_id}: {last_error}", member.node_id)
     }
 }
 
-/// The changes that a replacement takes.
+/// The membership changes that a replacement consists of.
 #[derive(Clone, Copy)]
 enum Change {
     Add,
@@ -52,134 +52,148 @@ enum Change {
     Remove,
 }
 
-type Answered = Result<Response<v1::MembershipResponse>, Status>;
+type MembershipResult = Result<Response<v1::MembershipResponse>, Status>;
 
-/// What was said to a change.
-enum Said {
+/// The result of requesting a membership change.
+enum ChangeResult {
     Done,
-    /// A leader does not know this node.
+    /// The leader reports that this node is not a member.
     NotMember(u64),
-    NotNow(String),
+    Retry(String),
 }
 
-impl Walk {
-    /// Lays out a new node in place of one of the others, or goes on with one that rests.
-    pub(super) fn replace_one(&mut self) -> Result<bool, String> {
-        if self.coming.is_some() {
-            return Ok(self.go_on_replacing());
+impl Simulator {
+    /// Starts replacing a random node, or resumes the replacement in progress.
+    pub(super) fn replace_random_node(&mut self) -> Result<bool, String> {
+        if self.replacement.is_some() {
+            return Ok(self.resume_replacement());
         }
-        let Some(instead_of) = rng::one(&self.world.ids()) else { return Ok(false) };
-        self.replace(instead_of)
+        let Some(old_id) = rng::choose(&self.cluster.ids()) else { return Ok(false) };
+        self.replace(old_id)
     }
 
-    /// Lays out a new node in place of this one.
-    pub(super) fn replace(&mut self, instead_of: u64) -> Result<bool, String> {
-        let level = self.level_of_newcomer();
-        let member = self.world.add(level)?;
-        self.tell(format!("node {} comes in place of node {instead_of}", member.node_id));
-        self.world.leaves(instead_of);
+    /// Creates a new node and starts replacing `old_id` with it.
+    pub(super) fn replace(&mut self, old_id: u64) -> Result<bool, String> {
+        let level = self.new_node_level();
+        let member = self.cluster.add_node(level)?;
+        self.log(format!("node {} starts to replace node {old_id}", member.node_id));
+        self.cluster.mark_leaving(old_id);
         self.start(member.node_id)?;
-        let in_one_change = rng::happens(IN_ONE_CHANGE);
-        self.coming =
-            Some(Coming { guest: Guest { member, instead_of, in_one_change }, asking: None, said: "nobody was asked".into() });
-        Ok(self.go_on_replacing())
+        let is_single_change = rng::percent_chance(SINGLE_CHANGE_PERCENT);
+        self.replacement = Some(Replacement {
+            plan: ReplacementPlan { member, old_id, is_single_change },
+            task: None,
+            last_error: "no request was sent".into(),
+        });
+        Ok(self.resume_replacement())
     }
 
-    /// Has somebody see to the replacement, where nobody does.
-    pub(super) fn go_on_replacing(&mut self) -> bool {
-        let callers = self.callers.clone();
-        let Some(coming) = self.coming.as_mut().filter(|coming| coming.asking.is_none()) else { return false };
-        let guest = coming.guest.clone();
-        coming.asking = Some(tokio::spawn(async move { callers.replace(guest).await }));
+    /// Spawns the task of a paused replacement. Returns false if none is paused.
+    pub(super) fn resume_replacement(&mut self) -> bool {
+        let clients = self.clients.clone();
+        let Some(replacement) = self.replacement.as_mut().filter(|replacement| replacement.task.is_none()) else { return false };
+        let plan = replacement.plan.clone();
+        replacement.task = Some(tokio::spawn(async move { clients.replace(plan).await }));
         true
     }
 
-    /// Takes the old node away once it has left.
-    pub(super) async fn see_off(&mut self) {
-        let Some(coming) = self.coming.as_mut() else { return };
-        let Some(asking) = coming.asking.take_if(|asking| asking.is_finished()) else { return };
-        let Guest { member, instead_of, .. } = coming.guest.clone();
-        if let Err(why) = asking.await.unwrap_or_else(|error| Err(error.to_string())) {
-            coming.said.clone_from(&why);
-            self.tell(format!("node {instead_of} has not left: {why}"));
+    /// If the replacement's task has finished, discards the old node on success, and pauses the replacement on failure.
+    pub(super) async fn finish_replacement(&mut self) {
+        let Some(replacement) = self.replacement.as_mut() else { return };
+        let Some(task) = replacement.task.take_if(|task| task.is_finished()) else { return };
+        let ReplacementPlan { member, old_id, .. } = replacement.plan.clone();
+        if let Err(reason) = task.await.unwrap_or_else(|error| Err(error.to_string())) {
+            replacement.last_error.clone_from(&reason);
+            self.log(format!("node {old_id} is still a member: {reason}"));
         } else {
-            self.tell(format!("node {instead_of} has left, node {} is in its place", member.node_id));
-            self.world.retire(instead_of);
-            self.at_once.retain(|id| *id != instead_of);
-            self.coming = None;
+            self.log(format!("node {old_id} was replaced by node {}", member.node_id));
+            self.cluster.remove_node(old_id);
+            self.restart_queue.retain(|id| *id != old_id);
+            self.replacement = None;
             *self.counts.entry("replaced").or_default() += 1;
         }
     }
 }
 
-impl Callers {
-    /// Asks whoever is there, again and again, until the old one has left.
-    async fn replace(&self, guest: Guest) -> Result<(), String> {
-        let new = guest.member.node_id;
-        let old = guest.instead_of;
+impl Clients {
+    /// Requests membership changes from random nodes until the old node is removed or the requests are used up.
+    async fn replace(&self, plan: ReplacementPlan) -> Result<(), String> {
+        let new = plan.member.node_id;
+        let old = plan.old_id;
         let mut next = Change::Add;
-        let mut missed = 0;
-        let mut refused = String::new();
-        for _ in 0..REQUESTS {
-            let said = match next {
-                Change::Add => self.change(async |mut at, asked| at.add_learner(asked).await, guest.member.clone()).await,
-                Change::Promote => self.change(async |mut at, asked| at.promote(asked).await, about(new)).await,
+        let mut not_member_count = 0;
+        let mut last_error = String::new();
+        for _ in 0..REQUESTS_PER_TRY {
+            let result = match next {
+                Change::Add => {
+                    self.change(async |mut client, request| client.add_learner(request).await, plan.member.clone()).await
+                }
+                Change::Promote => {
+                    self.change(async |mut client, request| client.promote(request).await, member_request(new)).await
+                }
                 Change::Replace => {
                     let replace = v1::ReplaceRequest { node_id: old, by_node_id: new };
-                    self.change(async |mut at, asked| at.replace(asked).await, replace).await
+                    self.change(async |mut client, request| client.replace(request).await, replace).await
                 }
-                Change::Remove => self.change(async |mut at, asked| at.remove(asked).await, about(old)).await,
+                Change::Remove => {
+                    self.change(async |mut client, request| client.remove(request).await, member_request(old)).await
+                }
             };
-            match said {
-                Said::Done => match next {
-                    Change::Add if guest.in_one_change => next = Change::Replace,
+            match result {
+                ChangeResult::Done => match next {
+                    Change::Add if plan.is_single_change => next = Change::Replace,
                     Change::Add => next = Change::Promote,
                     Change::Promote => next = Change::Remove,
                     Change::Replace | Change::Remove => return Ok(()),
                 },
-                // What an earlier request did whose answer was lost. It counts when a leader that has committed since says so, too.
-                Said::NotMember(id) if id == old => {
-                    missed += 1;
-                    if missed > 1 {
+                // An earlier request whose response was lost may have removed it. Trust that only when a leader that has
+                // committed since confirms it.
+                ChangeResult::NotMember(id) if id == old => {
+                    not_member_count += 1;
+                    if not_member_count > 1 {
                         return Ok(());
                     }
                 }
-                Said::NotMember(_) => next = Change::Add,
-                Said::NotNow(why) => {
-                    refused = why;
-                    tokio::time::sleep(Duration::from_millis(rng::of(AGAIN_MS))).await;
+                ChangeResult::NotMember(_) => next = Change::Add,
+                ChangeResult::Retry(reason) => {
+                    last_error = reason;
+                    tokio::time::sleep(Duration::from_millis(rng::in_range(RETRY_DELAY_MS))).await;
                 }
             }
         }
-        Err(refused)
+        Err(last_error)
     }
 
-    /// Asks somebody for a change.
-    async fn change<T>(&self, call: impl AsyncFnOnce(ClusterClient<Routes>, Request<T>) -> Answered, message: T) -> Said {
-        let door = rng::one(&self.nodes()).and_then(|node| self.door(node));
-        let Some((routes, life)) = door else { return Said::NotNow("all are down".into()) };
-        let asking = call(ClusterClient::new(routes), self.request(message, Uuid::new_v4()));
+    /// Sends a membership change to a random running node.
+    async fn change<T>(
+        &self,
+        call: impl AsyncFnOnce(ClusterClient<Routes>, Request<T>) -> MembershipResult,
+        message: T,
+    ) -> ChangeResult {
+        let endpoint = rng::choose(&self.nodes()).and_then(|node| self.endpoint(node));
+        let Some((routes, incarnation)) = endpoint else { return ChangeResult::Retry("all nodes are down".into()) };
+        let response = call(ClusterClient::new(routes), self.request(message, Uuid::new_v4()));
         tokio::select! {
             biased;
-            () = life.ended() => Said::NotNow("the node ended".into()),
-            said = tokio::time::timeout(PATIENCE, asking) => match said {
-                Ok(Ok(_)) => Said::Done,
-                Ok(Err(status)) if status.code() == Code::AlreadyExists => Said::Done,
-                Ok(Err(status)) => match named(status.message()).filter(|_| status.code() == Code::NotFound) {
-                    Some(node) => Said::NotMember(node),
-                    None => Said::NotNow(format!("{:?}: {}", status.code(), status.message())),
+            () = incarnation.terminated() => ChangeResult::Retry("the node terminated".into()),
+            result = tokio::time::timeout(REQUEST_TIMEOUT, response) => match result {
+                Ok(Ok(_)) => ChangeResult::Done,
+                Ok(Err(status)) if status.code() == Code::AlreadyExists => ChangeResult::Done,
+                Ok(Err(status)) => match node_id_in(status.message()).filter(|_| status.code() == Code::NotFound) {
+                    Some(node) => ChangeResult::NotMember(node),
+                    None => ChangeResult::Retry(format!("{:?}: {}", status.code(), status.message())),
                 },
-                Err(_) => Said::NotNow("no answer in time".into()),
+                Err(_) => ChangeResult::Retry("the request timed out".into()),
             },
         }
     }
 }
 
-fn about(node_id: u64) -> v1::MemberRequest {
+fn member_request(node_id: u64) -> v1::MemberRequest {
     v1::MemberRequest { node_id, even_so: false }
 }
 
-/// The node that a refusal names.
-fn named(words: &str) -> Option<u64> {
-    words.strip_prefix("node ")?.split_whitespace().next()?.parse().ok()
+/// Parses the node id at the start of an error message.
+fn node_id_in(message: &str) -> Option<u64> {
+    message.strip_prefix("node ")?.split_whitespace().next()?.parse().ok()
 }

@@ -1,6 +1,7 @@
-//! Chance as a function of the seed, for the thread of a simulation.
+//! Seeded random number generators for the simulation thread.
 //!
-//! What the nodes draw and what the world around them draws are two streams, so that a change of the one leaves the other alone.
+//! The nodes and the simulator use separate streams, so that a change in how one consumes random numbers does not affect the
+//! other.
 
 use rand::{Rng, RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
@@ -9,39 +10,40 @@ use std::ops::RangeInclusive;
 use storage_crypto::entropy::Entropy;
 
 thread_local! {
-    static OF_NODES: RefCell<Option<ChaCha8Rng>> = const { RefCell::new(None) };
-    static OF_THE_WORLD: RefCell<Option<ChaCha8Rng>> = const { RefCell::new(None) };
+    static NODE_RNG: RefCell<Option<ChaCha8Rng>> = const { RefCell::new(None) };
+    static SIMULATOR_RNG: RefCell<Option<ChaCha8Rng>> = const { RefCell::new(None) };
 }
 
-/// Makes `getrandom` of this process answer from the seed, on threads that have one. Stands once in a program that simulates.
+/// Overrides `getrandom` for the whole process, so that seeded threads get deterministic bytes. Invoke it once in the program
+/// that runs simulations.
 #[macro_export]
-macro_rules! chance_by_seed {
+macro_rules! seeded_getrandom {
     () => {
-        /// libc's, for everything in this process that wants random bytes: hash maps, openraft's elections, keys and nonces.
+        /// Replaces libc's `getrandom` for all its users: hash maps, openraft's election timeouts, keys and nonces.
         ///
         /// # Safety
-        /// As libc's: `buffer` is valid for `length` bytes.
+        /// `buffer` must be valid for writes of `length` bytes.
         #[allow(unsafe_code)]
         #[unsafe(no_mangle)]
         pub unsafe extern "C" fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> isize {
-            // SAFETY: the caller's promise is the same.
+            // SAFETY: both functions have the same contract.
             unsafe { $crate::simulation::rng::getrandom(buffer, length, flags) }
         }
     };
 }
 
-/// What stands behind `getrandom`: the stream of this thread, or the system's.
+/// Implements `getrandom`: uses the nodes' stream on a seeded thread, and the system call on any other.
 ///
 /// # Safety
-/// As libc's: `buffer` is valid for `length` bytes.
+/// `buffer` must be valid for writes of `length` bytes.
 #[allow(unsafe_code)]
 pub unsafe fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> isize {
     if length == 0 {
         return 0;
     }
-    // SAFETY: the caller promises that the buffer is valid for so many bytes, and nobody else has it meanwhile.
+    // SAFETY: the caller guarantees exclusive access to `length` valid bytes.
     let bytes = unsafe { std::slice::from_raw_parts_mut(buffer, length) };
-    let filled = OF_NODES.try_with(|stream| match &mut *stream.borrow_mut() {
+    let filled = NODE_RNG.try_with(|stream| match &mut *stream.borrow_mut() {
         Some(stream) => {
             stream.fill_bytes(bytes);
             true
@@ -52,44 +54,44 @@ pub unsafe fn getrandom(buffer: *mut u8, length: usize, flags: u32) -> isize {
         return isize::try_from(length).unwrap_or(isize::MAX);
     }
     // SAFETY: a plain system call on the caller's buffer.
-    let got = unsafe { libc::syscall(libc::SYS_getrandom, buffer, length, flags) };
-    isize::try_from(got).unwrap_or(-1)
+    let result = unsafe { libc::syscall(libc::SYS_getrandom, buffer, length, flags) };
+    isize::try_from(result).unwrap_or(-1)
 }
 
-/// Gives this thread its streams.
+/// Seeds both streams of the current thread.
 pub(super) fn seed(seed: u64) {
-    OF_NODES.with_borrow_mut(|stream| *stream = Some(ChaCha8Rng::seed_from_u64(seed)));
-    OF_THE_WORLD.with_borrow_mut(|stream| *stream = Some(ChaCha8Rng::seed_from_u64(seed ^ 0x5eed_0f7e_3071_d000)));
+    NODE_RNG.with_borrow_mut(|stream| *stream = Some(ChaCha8Rng::seed_from_u64(seed)));
+    SIMULATOR_RNG.with_borrow_mut(|stream| *stream = Some(ChaCha8Rng::seed_from_u64(seed ^ 0x5eed_0f7e_3071_d000)));
 }
 
-/// Draws from the world's stream.
+/// Calls `sample` with the simulator's stream.
 ///
 /// # Panics
-/// On a thread that has none: a bug of the simulation.
-pub(super) fn draw<T>(draw: impl FnOnce(&mut ChaCha8Rng) -> T) -> T {
-    OF_THE_WORLD.with_borrow_mut(|stream| draw(stream.as_mut().expect("this is the thread of a simulation")))
+/// When the current thread is not seeded, which is a bug in the simulator.
+pub(super) fn with_simulator_rng<T>(sample: impl FnOnce(&mut ChaCha8Rng) -> T) -> T {
+    SIMULATOR_RNG.with_borrow_mut(|stream| sample(stream.as_mut().expect("the simulation thread is seeded")))
 }
 
-/// A number of a range.
-pub(super) fn of(range: RangeInclusive<u64>) -> u64 {
-    draw(|stream| stream.random_range(range))
+/// Returns a uniformly distributed number in `range`.
+pub(super) fn in_range(range: RangeInclusive<u64>) -> u64 {
+    with_simulator_rng(|stream| stream.random_range(range))
 }
 
-/// Whether something happens that does so many times of a hundred.
-pub(super) fn happens(percent: u64) -> bool {
-    of(1..=100) <= percent
+/// Returns true with a probability of `percent` percent.
+pub(super) fn percent_chance(percent: u64) -> bool {
+    in_range(1..=100) <= percent
 }
 
-/// One of these.
-pub(super) fn one<T: Copy>(of_these: &[T]) -> Option<T> {
-    if of_these.is_empty() { None } else { Some(of_these[usize::try_from(of(0..=of_these.len() as u64 - 1)).unwrap_or(0)]) }
+/// Returns a random item, or `None` if there are no items.
+pub(super) fn choose<T: Copy>(items: &[T]) -> Option<T> {
+    if items.is_empty() { None } else { Some(items[usize::try_from(in_range(0..=items.len() as u64 - 1)).unwrap_or(0)]) }
 }
 
-/// The world's stream, for a disk that loses its power.
-pub(super) struct WorldEntropy;
+/// Exposes the simulator's stream as [`Entropy`]. A disk uses it to decide which sectors a power cut loses.
+pub(super) struct SimulatorEntropy;
 
-impl Entropy for WorldEntropy {
+impl Entropy for SimulatorEntropy {
     fn fill(&self, bytes: &mut [u8]) {
-        draw(|stream| stream.fill_bytes(bytes));
+        with_simulator_rng(|stream| stream.fill_bytes(bytes));
     }
 }

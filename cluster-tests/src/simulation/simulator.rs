@@ -1,373 +1,373 @@
-//! The walk: step by step, by chance, something is asked or something breaks; after each step what must hold is looked at.
+//! The simulator's main loop. Each step sends a random request or injects a random fault, and then checks the invariants.
 
-use super::clients::{ATTEMPTS, Callers};
-use super::cluster::{Ended, FIRST_LEVEL, World};
-use super::operators::Operating;
-use super::replacement::Coming;
-use super::rotation_workload::{self, Outsiders};
+use super::clients::{ATTEMPTS_PER_REQUEST, Clients};
+use super::cluster::{Cluster, FIRST_LEVEL, NodeExit};
+use super::operators::OperatorAction;
+use super::replacement::Replacement;
+use super::rotation_workload::{self, RotationWorkload};
 use super::steps::Step;
-use super::{Order, Outcome, Trace, Without, final_checks, rng};
+use super::{ExcludedSteps, RunOptions, RunResult, Trace, final_checks, rng};
 use chaos_history::{Call, Expect};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
 
-/// Calls under way at once.
-const CALLS_MAX: usize = 10;
-/// Secrets in use at a time, and for how many steps: each has a history that can be judged. A node that starts seals all that there are.
-const KEYS: u64 = 12;
-const KEYS_FOR_STEPS: u64 = 2_000;
-/// How often somebody tries to open a sealed environment again before the end of the walk does.
-const OPENINGS: u32 = 40;
-/// How long the first founding may take.
-const FOUNDED: Duration = Duration::from_secs(30);
-/// What is counted when a node did not start from a damaged log.
-pub(super) const DAMAGE_REFUSED: &str = "damaged log refused";
-/// What a node says of a damaged log.
-const DAMAGED: &str = "is damaged at offset";
-/// A walk of so many steps in which nothing was acknowledged, or nothing read, says nothing.
-const STEPS_THAT_TELL: u64 = 300;
+const CONCURRENT_CALLS_MAX: usize = 10;
+/// Clients use this many secrets at a time, and move to a new set after `STEPS_PER_KEY_SET` steps. That keeps each history short
+/// enough to check. The total stays small, because a starting node encrypts every secret.
+const ACTIVE_KEYS: u64 = 12;
+const STEPS_PER_KEY_SET: u64 = 2_000;
+/// How often an operator tries to unseal the environment before leaving that to the final checks.
+const UNSEAL_ATTEMPTS: u32 = 40;
+const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(30);
+/// The name of the count of nodes that refused to start from a corrupt log.
+pub(super) const CORRUPT_LOG_REFUSED: &str = "damaged log refused";
+/// Part of the error with which a node rejects a corrupt log.
+const CORRUPT_LOG_MESSAGE: &str = "is damaged at offset";
+/// A run of at least this many steps fails if it acknowledged no change or read no value, because it checked nothing.
+const PROGRESS_REQUIRED_FROM_STEPS: u64 = 300;
 
-/// A world on its way.
-pub(super) struct Walk {
-    pub(super) world: World,
-    pub(super) callers: Callers,
+/// The state of a run in progress.
+pub(super) struct Simulator {
+    pub(super) cluster: Cluster,
+    pub(super) clients: Clients,
     pub(super) trace: Trace,
-    pub(super) began: Instant,
-    /// What is asked meanwhile; each says what it has brought about, where that is counted.
+    pub(super) started_at: Instant,
+    /// Calls in flight. Each may return the name of a count to increment.
     pub(super) calls: JoinSet<Option<&'static str>>,
-    /// How much of what callers were told is in the trace.
-    traced: usize,
-    values: u64,
-    /// Each call is a caller's of its own.
-    asked: u32,
+    /// The number of operations of the history that are already in the trace.
+    operations_traced: usize,
+    values_written: u64,
+    /// Each call gets a new client id.
+    last_client_id: u32,
     pub(super) counts: BTreeMap<&'static str, u64>,
-    pub(super) findings: Vec<String>,
-    without: Without,
-    /// Who led, as each node that is up knew it at the last look.
+    pub(super) violations: Vec<String>,
+    excluded: ExcludedSteps,
+    /// The leader according to each running node, at the last check.
     pub(super) leaders: BTreeMap<u64, Option<u64>>,
-    /// Nodes that start again with the next step: machines that boot when their power is back, processes that somebody looks after.
-    pub(super) at_once: Vec<u64>,
-    /// The node that comes in place of another.
-    pub(super) coming: Option<Coming>,
+    /// Nodes that restart at the next step, like a machine whose power returns or a process under a supervisor.
+    pub(super) restart_queue: Vec<u64>,
+    /// The node replacement in progress, if any.
+    pub(super) replacement: Option<Replacement>,
 }
 
-/// Lays a world out, walks, heals, and judges.
-pub(super) async fn run(order: Order, trace: Trace) -> Result<Outcome, String> {
-    let level = if order.outside { rotation_workload::LEVEL } else { FIRST_LEVEL };
-    let level = if order.late_attempts { node_domain::operation::FINAL_ANSWERS_LEVEL } else { level };
-    let mut walk = Walk::begin(order.nodes, level, order.without, trace).await?;
-    let outsiders = if order.outside { Some(Outsiders::settle(&mut walk).await?) } else { None };
-    let mut walked = 0;
-    for step in 0..order.steps {
-        walk.step(step).await?;
-        if let Some(outsiders) = &outsiders {
-            outsiders.step(&mut walk).await;
+/// Creates a cluster, takes the random steps, heals all faults and runs the final checks.
+pub(super) async fn run(options: RunOptions, trace: Trace) -> Result<RunResult, String> {
+    let level = if options.rotations { rotation_workload::FEATURE_LEVEL } else { FIRST_LEVEL };
+    let level = if options.late_attempts { node_domain::operation::FINAL_ANSWERS_LEVEL } else { level };
+    let mut sim = Simulator::new(options.nodes, level, options.excluded, trace).await?;
+    let rotations = if options.rotations { Some(RotationWorkload::set_up(&mut sim).await?) } else { None };
+    let mut steps_run = 0;
+    for step in 0..options.steps {
+        sim.step(step).await?;
+        if let Some(rotations) = &rotations {
+            rotations.step(&mut sim).await;
         }
-        if order.late_attempts {
-            walk.maybe_hold_back();
+        if options.late_attempts {
+            sim.maybe_delay_attempt();
         }
-        walked = step + 1;
-        if !walk.findings.is_empty() {
+        steps_run = step + 1;
+        if !sim.violations.is_empty() {
             break;
         }
     }
-    while let Some(ended) = walk.calls.join_next().await {
-        walk.called(ended);
+    while let Some(result) = sim.calls.join_next().await {
+        sim.record_call_result(result);
     }
-    if let Some(outsiders) = outsiders.filter(|_| walk.findings.is_empty()) {
-        outsiders.judge(&mut walk).await?;
+    if let Some(rotations) = rotations.filter(|_| sim.violations.is_empty()) {
+        rotations.check(&mut sim).await?;
     }
-    walk.end_well(walked).await
+    sim.finish(steps_run).await
 }
 
-impl Walk {
-    /// In a world with so many nodes, whose builds understand this level, once there is a cluster.
-    pub(super) async fn begin(nodes: u64, level: u32, without: Without, trace: Trace) -> Result<Walk, String> {
-        let began = Instant::now();
-        let world = World::lay_out(nodes, level)?;
-        let callers = Callers::new(world.doors.clone(), world.token.clone(), began);
-        let mut walk = Walk {
-            world,
-            callers,
+impl Simulator {
+    /// Starts `nodes` nodes whose builds support `level`, and waits until they form a cluster.
+    pub(super) async fn new(nodes: u64, level: u32, excluded: ExcludedSteps, trace: Trace) -> Result<Simulator, String> {
+        let started_at = Instant::now();
+        let cluster = Cluster::new(nodes, level)?;
+        let clients = Clients::new(cluster.endpoints.clone(), cluster.token.clone(), started_at);
+        let mut sim = Simulator {
+            cluster,
+            clients,
             trace,
-            began,
+            started_at,
             calls: JoinSet::new(),
-            traced: 0,
-            values: 0,
-            asked: final_checks::JUDGE,
+            operations_traced: 0,
+            values_written: 0,
+            last_client_id: final_checks::CHECKER_CLIENT_ID,
             counts: BTreeMap::new(),
-            findings: Vec::new(),
-            without,
+            violations: Vec::new(),
+            excluded,
             leaders: BTreeMap::new(),
-            at_once: Vec::new(),
-            coming: None,
+            restart_queue: Vec::new(),
+            replacement: None,
         };
-        walk.found().await?;
-        Ok(walk)
+        sim.bootstrap().await?;
+        Ok(sim)
     }
 
-    /// Looks a last time, heals and judges, where nothing was found before.
-    pub(super) async fn end_well(mut self, walked: u64) -> Result<Outcome, String> {
-        self.look().await;
-        let verdicts = if self.findings.is_empty() { final_checks::judge(&mut self).await? } else { Vec::new() };
-        // What ended while it was judged.
-        self.look().await;
-        let mut findings = self.findings;
-        findings.extend(verdicts);
-        let told = self.callers.told();
-        let changes = told.iter().filter(|operation| operation.changed_version().is_some()).count() as u64;
+    /// Ends the run. Unless there is a violation already, heals all faults and runs the final checks.
+    pub(super) async fn finish(mut self, steps_run: u64) -> Result<RunResult, String> {
+        self.observe().await;
+        let final_violations = if self.violations.is_empty() { final_checks::run(&mut self).await? } else { Vec::new() };
+        // A node may have exited during the final checks.
+        self.observe().await;
+        let mut violations = self.violations;
+        violations.extend(final_violations);
+        let history = self.clients.history();
+        let changes = history.iter().filter(|operation| operation.changed_version().is_some()).count() as u64;
         let values =
-            told.iter().filter(|operation| matches!(operation.outcome, chaos_history::Outcome::Found { .. })).count() as u64;
+            history.iter().filter(|operation| matches!(operation.outcome, chaos_history::Outcome::Found { .. })).count() as u64;
         self.counts.extend([("acknowledged changes", changes), ("values read", values)]);
-        if walked >= STEPS_THAT_TELL && changes.min(values) == 0 {
-            findings.push(format!("{walked} steps with {changes} acknowledged changes and {values} values read say nothing"));
+        if steps_run >= PROGRESS_REQUIRED_FROM_STEPS && changes.min(values) == 0 {
+            violations.push(format!(
+                "{steps_run} steps with {changes} acknowledged changes and {values} values read are too few to check anything"
+            ));
         }
-        self.counts.insert("operations", told.len() as u64);
-        self.counts.insert("answered", told.iter().filter(|operation| operation.is_answered()).count() as u64);
-        let virtual_ms = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        Ok(Outcome { trace: self.trace, findings, counts: self.counts, virtual_ms, walked })
+        self.counts.insert("operations", history.len() as u64);
+        self.counts.insert("answered", history.iter().filter(|operation| operation.is_answered()).count() as u64);
+        let virtual_ms = u64::try_from(self.started_at.elapsed().as_millis()).unwrap_or(u64::MAX);
+        Ok(RunResult { trace: self.trace, violations, counts: self.counts, virtual_ms, steps_run })
     }
 
     pub(super) fn now_ms(&self) -> u64 {
-        u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX)
+        u64::try_from(self.started_at.elapsed().as_millis()).unwrap_or(u64::MAX)
     }
 
-    /// What is known to be broken.
-    pub(super) fn findings(&self) -> &[String] {
-        &self.findings
+    pub(super) fn violations(&self) -> &[String] {
+        &self.violations
     }
 
-    pub(super) fn tell(&mut self, what: impl std::fmt::Display) {
+    pub(super) fn log(&mut self, event: impl std::fmt::Display) {
         let now = self.now_ms();
-        self.trace.line(now, what);
+        self.trace.line(now, event);
     }
 
     /// Starts all nodes, and waits until there is a cluster.
-    async fn found(&mut self) -> Result<(), String> {
-        for id in self.world.ids() {
-            self.world.start(id, self.began)?;
+    async fn bootstrap(&mut self) -> Result<(), String> {
+        for id in self.cluster.ids() {
+            self.cluster.start(id, self.started_at)?;
         }
-        let deadline = Instant::now() + FOUNDED;
-        while self.world.up().iter().filter(|(_, node)| node.is_ready()).count() < self.world.ids().len() {
+        let deadline = Instant::now() + BOOTSTRAP_TIMEOUT;
+        while self.cluster.up().iter().filter(|(_, node)| node.is_ready()).count() < self.cluster.ids().len() {
             if Instant::now() > deadline {
-                return Err("the nodes found no cluster".to_owned());
+                return Err("the nodes did not form a cluster in time".to_owned());
             }
             tokio::time::sleep(Duration::from_millis(20)).await;
-            self.settle().await;
+            self.poll_nodes().await;
         }
-        self.tell("the cluster is founded");
+        self.log("the cluster has formed");
         Ok(())
     }
 
     async fn step(&mut self, number: u64) -> Result<(), String> {
-        for id in std::mem::take(&mut self.at_once) {
+        for id in std::mem::take(&mut self.restart_queue) {
             self.start(id)?;
         }
-        let step = Step::draw();
-        if !self.without.has(step) {
-            self.take(step, number).await?;
+        let step = Step::random();
+        if !self.excluded.contains(step) {
+            self.apply(step, number).await?;
         }
-        // Little at a time, so that steps come upon each other.
-        if rng::happens(60) {
-            tokio::time::sleep(Duration::from_millis(rng::of(1..=6))).await;
+        // Advance time only a little, so that the effects of steps overlap.
+        if rng::percent_chance(60) {
+            tokio::time::sleep(Duration::from_millis(rng::in_range(1..=6))).await;
         } else {
             tokio::task::yield_now().await;
         }
-        while let Some(ended) = self.calls.try_join_next() {
-            self.called(ended);
+        while let Some(result) = self.calls.try_join_next() {
+            self.record_call_result(result);
         }
-        self.look().await;
-        if !self.without.has(Step::Unrest) {
-            self.strike_at_elections();
+        self.observe().await;
+        if !self.excluded.contains(Step::ElectionFault) {
+            self.inject_fault_on_leader_change();
         }
         Ok(())
     }
 
-    /// Takes note of what a call brought about.
-    fn called(&mut self, ended: Result<Option<&'static str>, JoinError>) {
-        match ended {
+    fn record_call_result(&mut self, result: Result<Option<&'static str>, JoinError>) {
+        match result {
             Ok(None) => {}
-            Ok(Some(word)) => *self.counts.entry(word).or_default() += 1,
-            Err(error) => self.findings.push(format!("a call ended in the middle: {error}")),
+            Ok(Some(count_name)) => *self.counts.entry(count_name).or_default() += 1,
+            Err(error) => self.violations.push(format!("a client task panicked or was cancelled: {error}")),
         }
     }
 
-    async fn take(&mut self, step: Step, number: u64) -> Result<(), String> {
-        let taken = match step {
-            Step::Ask => self.ask(number / KEYS_FOR_STEPS),
-            Step::AskAgain => self.ask_again(),
+    async fn apply(&mut self, step: Step, number: u64) -> Result<(), String> {
+        let is_applied = match step {
+            Step::Request => self.spawn_request(number / STEPS_PER_KEY_SET),
+            Step::RepeatRequest => self.spawn_repeated_request(),
             Step::Wait => {
-                tokio::time::sleep(Duration::from_millis(rng::of(1..=300))).await;
+                tokio::time::sleep(Duration::from_millis(rng::in_range(1..=300))).await;
                 true
             }
-            Step::Start => self.start_one()?,
-            Step::Stop => self.stop_one().await,
-            Step::Kill | Step::CutPower | Step::CutPowerOfAll | Step::Unrest => self.end(step),
-            Step::Isolate | Step::CutOneWay | Step::Slow | Step::Heal => self.network(step),
-            Step::SlowDisk | Step::FailSyncs | Step::FullDisk => self.spoil(step),
-            Step::Rot | Step::Misdirect => self.rot(step)?,
-            Step::Clock => self.clock(),
-            // Counted when they come about.
-            Step::CutPowerWithin => {
-                self.end(step);
+            Step::Start => self.start_random_node()?,
+            Step::Stop => self.stop_random_node().await,
+            Step::Kill | Step::CutPower | Step::CutPowerToAll | Step::ElectionFault => self.crash(step),
+            Step::Isolate | Step::CutOneWay | Step::SlowNetwork | Step::Heal => self.change_network(step),
+            Step::SlowDisk | Step::FailSyncs | Step::FullDisk => self.inject_disk_fault(step),
+            Step::BitRot | Step::MisdirectedWrite => self.corrupt_random_log(step)?,
+            Step::ClockSkew => self.skew_clock(),
+            // Counted later, when the power cut actually happens.
+            Step::CutPowerDuringWrite => {
+                self.crash(step);
                 false
             }
-            Step::HandOver => self.operate(step, Operating::HandOver(0)),
-            Step::Snapshot => self.operate(step, Operating::Snapshot),
-            Step::RotateKey => self.operate(step, Operating::RotateKey),
-            Step::SealEnvironment => self.seal_for_a_while(),
-            Step::Replace => self.replace_one()?,
-            Step::OtherBuild => self.upgrade_one().await,
+            Step::TransferLeadership => self.spawn_operator_action(step, OperatorAction::TransferLeadership(0)),
+            Step::Snapshot => self.spawn_operator_action(step, OperatorAction::Snapshot),
+            Step::RotateKey => self.spawn_operator_action(step, OperatorAction::RotateKey),
+            Step::SealEnvironment => self.seal_temporarily(),
+            Step::Replace => self.replace_random_node()?,
+            Step::ChangeBuild => self.change_random_build().await,
         };
-        if taken {
-            *self.counts.entry(step.word()).or_default() += 1;
+        if is_applied {
+            *self.counts.entry(step.name()).or_default() += 1;
         }
         Ok(())
     }
 
-    /// Takes note of what has happened, and looks whether it may.
-    pub(super) async fn look(&mut self) {
-        self.settle().await;
-        self.see_off().await;
-        let up = self.world.up();
-        self.callers.watch(|watch| {
-            watch.look(&up, |id| self.world.level(id));
-            self.findings.extend_from_slice(watch.findings());
+    /// Processes node starts and exits, checks the invariants, and adds completed operations to the trace.
+    pub(super) async fn observe(&mut self) {
+        self.poll_nodes().await;
+        self.finish_replacement().await;
+        let up = self.cluster.up();
+        self.clients.with_invariants(|invariants| {
+            invariants.check(&up, |id| self.cluster.level(id));
+            self.violations.extend_from_slice(invariants.violations());
         });
-        for (node, what) in self.callers.failures() {
-            // What a disk that was spoiled did not give is no wonder.
-            if !self.world.is_excused(node) {
-                self.findings.push(format!("node {node} failed within: {what}"));
+        for (node, error) in self.clients.take_internal_errors() {
+            // Internal errors are expected after a disk fault.
+            if !self.cluster.may_fail(node) {
+                self.violations.push(format!("node {node} returned an internal error: {error}"));
             }
         }
-        let news = self.callers.told_from(self.traced);
-        self.traced += news.len();
-        for operation in news {
-            self.tell(operation);
+        let new_operations = self.clients.history_from(self.operations_traced);
+        self.operations_traced += new_operations.len();
+        for operation in new_operations {
+            self.log(operation);
         }
     }
 
-    pub(super) async fn settle(&mut self) {
-        for (id, outcome) in self.world.settle().await {
+    pub(super) async fn poll_nodes(&mut self) {
+        for (id, outcome) in self.cluster.poll_starts().await {
             match outcome {
-                Ok(()) if self.world.is_rotten(id) => {
-                    self.findings.push(format!("node {id} started though its log is damaged where it had been durable"));
+                Ok(()) if self.cluster.has_corrupt_log(id) => {
+                    self.violations.push(format!("node {id} started although a durable part of its log is corrupt"));
                 }
-                Ok(()) => self.tell(format!("node {id} is up")),
-                Err(why) => {
-                    let why = self.world.without_place(&why);
-                    self.tell(format!("node {id} did not start: {why}"));
-                    if self.world.is_rotten(id) && why.contains(DAMAGED) {
-                        self.world.put_back(id);
-                        *self.counts.entry(DAMAGE_REFUSED).or_default() += 1;
-                    } else if !self.is_outdated(id, &why) && !self.world.is_excused(id) {
-                        self.findings.push(format!("node {id} did not start: {why}"));
+                Ok(()) => self.log(format!("node {id} is up")),
+                Err(reason) => {
+                    let reason = self.cluster.strip_temp_dir(&reason);
+                    self.log(format!("node {id} did not start: {reason}"));
+                    if self.cluster.has_corrupt_log(id) && reason.contains(CORRUPT_LOG_MESSAGE) {
+                        self.cluster.restore_log(id);
+                        *self.counts.entry(CORRUPT_LOG_REFUSED).or_default() += 1;
+                    } else if !self.upgrade_if_too_old(id, &reason) && !self.cluster.may_fail(id) {
+                        self.violations.push(format!("node {id} did not start: {reason}"));
                     }
                 }
             }
         }
-        self.bury();
+        self.check_exits();
     }
 
-    /// A node that ends by itself, though nothing was done to its disk, is a finding.
-    fn bury(&mut self) {
-        for Ended { node, why, excused, out_of_power } in self.world.ended() {
-            if out_of_power {
-                *self.counts.entry(Step::CutPowerWithin.word()).or_default() += 1;
+    /// Reports a violation for each node that exited unexpectedly.
+    fn check_exits(&mut self) {
+        for NodeExit { node, reason, is_expected, lost_power } in self.cluster.reap_exited() {
+            if lost_power {
+                *self.counts.entry(Step::CutPowerDuringWrite.name()).or_default() += 1;
             }
-            let why = self.world.without_place(&why);
-            self.tell(format!("node {node} ended: {why}"));
-            if !self.is_outdated(node, &why) && !excused {
-                self.findings.push(format!("node {node} stopped by itself: {why}"));
+            let reason = self.cluster.strip_temp_dir(&reason);
+            self.log(format!("node {node} exited: {reason}"));
+            if !self.upgrade_if_too_old(node, &reason) && !is_expected {
+                self.violations.push(format!("node {node} exited unexpectedly: {reason}"));
             }
         }
     }
 
-    fn ask(&mut self, folder: u64) -> bool {
-        if self.calls.len() >= CALLS_MAX {
+    fn spawn_request(&mut self, folder: u64) -> bool {
+        if self.calls.len() >= CONCURRENT_CALLS_MAX {
             return false;
         }
-        let nodes = self.world.ids();
-        let (Some(node), key) = (rng::one(&nodes), format!("sim/{folder:04}/k{}", rng::of(0..=KEYS - 1))) else {
+        let nodes = self.cluster.ids();
+        let (Some(node), key) = (rng::choose(&nodes), format!("sim/{folder:04}/k{}", rng::in_range(0..=ACTIVE_KEYS - 1))) else {
             return false;
         };
-        let call = match rng::of(1..=100) {
-            1..=25 => self.put(Expect::Anything),
+        let call = match rng::in_range(1..=100) {
+            1..=25 => self.new_put(Expect::Anything),
             26..=45 => {
-                let newest = self.callers.newest(&key);
-                self.put(Expect::Version(newest))
+                let newest = self.clients.newest_version(&key);
+                self.new_put(Expect::Version(newest))
             }
-            46..=50 => self.put(Expect::Absent),
+            46..=50 => self.new_put(Expect::Absent),
             51..=56 => Call::Delete,
             57..=62 => Call::List,
             _ => Call::Get,
         };
-        let callers = self.callers.clone();
-        let client = self.next_client();
-        let attempts = rng::of(ATTEMPTS);
+        let clients = self.clients.clone();
+        let client = self.next_client_id();
+        let attempts = rng::in_range(ATTEMPTS_PER_REQUEST);
         self.calls.spawn(async move {
-            callers.ask(client, key, call, node, attempts).await;
+            clients.execute(client, key, call, node, attempts).await;
             None
         });
         true
     }
 
-    fn ask_again(&mut self) -> bool {
-        let Some(node) = rng::one(&self.world.ids()) else { return false };
-        let callers = self.callers.clone();
+    fn spawn_repeated_request(&mut self) -> bool {
+        let Some(node) = rng::choose(&self.cluster.ids()) else { return false };
+        let clients = self.clients.clone();
         self.calls.spawn(async move {
-            callers.ask_again(node).await;
+            clients.repeat_random_change(node).await;
             None
         });
         true
     }
 
-    pub(super) fn next_client(&mut self) -> u32 {
-        self.asked += 1;
-        self.asked
+    pub(super) fn next_client_id(&mut self) -> u32 {
+        self.last_client_id += 1;
+        self.last_client_id
     }
 
-    pub(super) fn put(&mut self, expect: Expect) -> Call {
-        self.values += 1;
-        Call::Put { value: format!("w{}", self.values), expect }
+    pub(super) fn new_put(&mut self, expect: Expect) -> Call {
+        self.values_written += 1;
+        Call::Put { value: format!("w{}", self.values_written), expect }
     }
 
-    fn start_one(&mut self) -> Result<bool, String> {
-        let Some(id) = rng::one(&self.world.down()) else { return Ok(false) };
+    fn start_random_node(&mut self) -> Result<bool, String> {
+        let Some(id) = rng::choose(&self.cluster.down()) else { return Ok(false) };
         self.start(id).map(|()| true)
     }
 
     pub(super) fn start(&mut self, id: u64) -> Result<(), String> {
-        self.tell(format!("node {id} starts"));
-        self.callers.watch(|watch| watch.begins(id));
-        self.world.start(id, self.began)
+        self.log(format!("node {id} starts"));
+        self.clients.with_invariants(|invariants| invariants.record_start(id));
+        self.cluster.start(id, self.started_at)
     }
 
-    /// Says that nothing was done yet: it is counted when it was.
-    fn operate(&mut self, step: Step, what: Operating) -> bool {
-        // Whoever leads can hand it over, as far as anybody knows.
-        let leads = self.leaders.values().copied().flatten().next().filter(|_| what == Operating::HandOver(0));
-        let Some(id) = leads.or_else(|| rng::one(&self.world.ids())) else { return false };
-        self.tell(format!("{} at node {id}", step.word()));
-        let callers = self.callers.clone();
-        self.calls.spawn(async move { callers.operate(id, what).await.then_some(step.word()) });
+    /// Always returns false, because the step is counted only when the call succeeds.
+    fn spawn_operator_action(&mut self, step: Step, action: OperatorAction) -> bool {
+        // Only the leader can transfer leadership, so use a node that is reported to be the leader.
+        let leader = self.leaders.values().copied().flatten().next().filter(|_| action == OperatorAction::TransferLeadership(0));
+        let Some(id) = leader.or_else(|| rng::choose(&self.cluster.ids())) else { return false };
+        self.log(format!("{} at node {id}", step.name()));
+        let clients = self.clients.clone();
+        self.calls.spawn(async move { clients.perform(id, action).await.then_some(step.name()) });
         false
     }
 
-    /// Nobody is answered meanwhile. Whether it came about or not: it is opened again.
-    fn seal_for_a_while(&mut self) -> bool {
-        let nodes = self.world.ids();
-        let Some(id) = rng::one(&nodes) else { return false };
-        self.tell(format!("the environment is sealed at node {id}"));
-        let callers = self.callers.clone();
+    /// Seals the environment, so that client requests fail, and later unseals it. The unseal is attempted even if the seal seemed
+    /// to fail.
+    fn seal_temporarily(&mut self) -> bool {
+        let nodes = self.cluster.ids();
+        let Some(id) = rng::choose(&nodes) else { return false };
+        self.log(format!("the environment is sealed at node {id}"));
+        let clients = self.clients.clone();
         self.calls.spawn(async move {
-            let sealed = callers.operate(id, Operating::Seal).await.then_some(Step::SealEnvironment.word());
-            for _ in 0..OPENINGS {
-                tokio::time::sleep(Duration::from_millis(rng::of(50..=500))).await;
-                let Some(id) = rng::one(&callers.nodes()) else { continue };
-                if callers.operate(id, Operating::Unseal).await {
+            let sealed = clients.perform(id, OperatorAction::Seal).await.then_some(Step::SealEnvironment.name());
+            for _ in 0..UNSEAL_ATTEMPTS {
+                tokio::time::sleep(Duration::from_millis(rng::in_range(50..=500))).await;
+                let Some(id) = rng::choose(&clients.nodes()) else { continue };
+                if clients.perform(id, OperatorAction::Unseal).await {
                     break;
                 }
             }

@@ -1,6 +1,6 @@
 //! The last check of every run: each node saves its state, and the saved state must load as the same one.
 
-use super::simulator::Walk;
+use super::simulator::Simulator;
 use node::boot::Node;
 use node_domain::State;
 use proto_record::codec::{self, Kind};
@@ -8,15 +8,15 @@ use proto_record::codec::{self, Kind};
 /// A background task may add a record between reading the state and saving it.
 const TRIES_MAX: usize = 20;
 
-/// Returns a finding for each node whose state does not survive a snapshot.
-pub(super) async fn check(walk: &Walk) -> Vec<String> {
-    let mut findings = Vec::new();
-    for (id, node) in walk.world.up() {
-        if let Err(why) = save_and_compare(node).await {
-            findings.push(format!("the state of node {id} does not survive a snapshot: {why}"));
+/// Returns a violation for each node whose state does not survive a snapshot.
+pub(super) async fn check(sim: &Simulator) -> Vec<String> {
+    let mut violations = Vec::new();
+    for (id, node) in sim.cluster.up() {
+        if let Err(reason) = save_and_compare(node).await {
+            violations.push(format!("the state of node {id} does not survive a snapshot: {reason}"));
         }
     }
-    findings
+    violations
 }
 
 async fn save_and_compare(node: &Node) -> Result<(), String> {

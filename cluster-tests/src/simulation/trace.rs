@@ -1,12 +1,12 @@
-//! What happened, as one number.
+//! The event trace of a run, reduced to a hash.
 
 use std::fmt::Display;
 
-/// The number of FNV-1a, 64 bits, and what it grows by.
-const BASIS: u64 = 0xcbf2_9ce4_8422_2325;
-const PRIME: u64 = 0x0000_0100_0000_01b3;
+/// The parameters of 64-bit FNV-1a.
+const FNV_OFFSET_BASIS: u64 = 0xcbf2_9ce4_8422_2325;
+const FNV_PRIME: u64 = 0x0000_0100_0000_01b3;
 
-/// Takes in everything that the world did and saw, in order. Runs that differ anywhere differ here.
+/// Hashes every event of a run in order, so that two runs can be compared.
 #[derive(Clone, Debug)]
 pub struct Trace {
     hash: u64,
@@ -15,32 +15,32 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// Nothing yet. `verbose` shows every line on standard error.
+    /// Creates an empty trace. With `verbose`, each event is also printed to standard error.
     #[must_use]
     pub fn new(verbose: bool) -> Trace {
-        Trace { hash: BASIS, lines: 0, verbose }
+        Trace { hash: FNV_OFFSET_BASIS, lines: 0, verbose }
     }
 
-    pub(super) fn line(&mut self, at_ms: u64, what: impl Display) {
-        let line = format!("{at_ms:>9} ms  {what}\n");
+    pub(super) fn line(&mut self, at_ms: u64, event: impl Display) {
+        let line = format!("{at_ms:>9} ms  {event}\n");
         for byte in line.bytes() {
-            self.hash = (self.hash ^ u64::from(byte)).wrapping_mul(PRIME);
+            self.hash = (self.hash ^ u64::from(byte)).wrapping_mul(FNV_PRIME);
         }
         self.lines += 1;
         if self.verbose {
             use std::io::Write;
-            // Whoever reads it may have gone.
+            // The reader may have closed the pipe.
             let _ = std::io::stderr().write_all(line.as_bytes());
         }
     }
 
-    /// The number.
+    /// The hash of all events so far.
     #[must_use]
     pub fn hash(&self) -> u64 {
         self.hash
     }
 
-    /// How many lines it stands for.
+    /// The number of events so far.
     #[must_use]
     pub fn lines(&self) -> u64 {
         self.lines

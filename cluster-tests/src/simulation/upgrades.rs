@@ -1,80 +1,81 @@
-//! Builds: nodes get newer ones one after the other, and now and then an older one again.
+//! Rolling upgrades and occasional downgrades. A simulated build differs only in the feature level that it supports.
 
 use super::cluster::FIRST_LEVEL;
 use super::rng;
-use super::simulator::Walk;
+use super::simulator::Simulator;
 
-/// So many of a hundred changes go back to an older build.
-const BACK: u64 = 25;
-/// So many of a hundred nodes are asked to stop first; the others are killed.
-const ASKED: u64 = 50;
-/// So many of a hundred new nodes come with the newest build; the others with the one before.
-const NEWEST: u64 = 75;
-/// What a build says of a cluster that has gone beyond it.
-const TOO_OLD: &str = "the cluster uses features of level";
+/// The share of build changes that are downgrades.
+const DOWNGRADE_PERCENT: u64 = 25;
+/// The share of nodes that are stopped gracefully for a build change. The others are killed.
+const GRACEFUL_STOP_PERCENT: u64 = 50;
+/// The share of new nodes that get the latest build. The others get the previous one.
+const LATEST_BUILD_PERCENT: u64 = 75;
+/// Part of the error with which a build rejects a cluster of a higher feature level.
+const TOO_OLD_MESSAGE: &str = "the cluster uses features of level";
 
-/// What is counted when a build was refused because it is too old.
+/// The name of the count of nodes that refused to run because their build was too old.
 pub(super) const TOO_OLD_REFUSED: &str = "build too old, refused";
 
-impl Walk {
-    /// Another build for some node, as somebody does who upgrades a cluster: first those that are behind, and a new release where none is.
-    pub(super) async fn upgrade_one(&mut self) -> bool {
-        let ids = self.world.ids();
-        let released = self.world.released();
-        let behind: Vec<u64> = ids.iter().copied().filter(|id| self.world.level(*id) < released).collect();
-        if rng::happens(BACK) {
-            let Some(id) = rng::one(&ids) else { return false };
-            let level = self.world.level(id);
+impl Simulator {
+    /// Upgrades an outdated node, or any node to a new release if none is outdated. Sometimes downgrades a node instead.
+    pub(super) async fn change_random_build(&mut self) -> bool {
+        let ids = self.cluster.ids();
+        let latest_level = self.cluster.latest_level();
+        let outdated: Vec<u64> = ids.iter().copied().filter(|id| self.cluster.level(*id) < latest_level).collect();
+        if rng::percent_chance(DOWNGRADE_PERCENT) {
+            let Some(id) = rng::choose(&ids) else { return false };
+            let level = self.cluster.level(id);
             if level == FIRST_LEVEL {
                 return false;
             }
             self.change_build(id, level - 1).await;
             return true;
         }
-        let level = if behind.is_empty() { released + 1 } else { released };
-        let Some(id) = rng::one(if behind.is_empty() { &ids } else { &behind }) else { return false };
+        let level = if outdated.is_empty() { latest_level + 1 } else { latest_level };
+        let Some(id) = rng::choose(if outdated.is_empty() { &ids } else { &outdated }) else { return false };
         self.change_build(id, level).await;
         true
     }
 
-    /// Ends a node, and starts it again with a build that understands this level.
+    /// Stops or kills a node, and queues its restart with a build that supports `level`.
     pub(super) async fn change_build(&mut self, id: u64, level: u32) {
-        self.tell(format!("node {id} gets a build of level {level}"));
-        let is_up = self.world.up().iter().any(|(up, _)| *up == id);
-        if is_up && rng::happens(ASKED) {
+        self.log(format!("node {id} gets a build of level {level}"));
+        let is_up = self.cluster.up().iter().any(|(up, _)| *up == id);
+        if is_up && rng::percent_chance(GRACEFUL_STOP_PERCENT) {
             self.stop(id).await;
         } else {
-            self.world.kill(id);
+            self.cluster.kill(id);
         }
-        self.world.set_level(id, level);
-        self.at_once.push(id);
+        self.cluster.set_level(id, level);
+        self.restart_queue.push(id);
     }
 
-    /// The level of the build that a new node comes with.
-    pub(super) fn level_of_newcomer(&self) -> u32 {
-        let released = self.world.released();
-        if rng::happens(NEWEST) { released } else { (released - 1).max(FIRST_LEVEL) }
+    /// Chooses the feature level of a new node's build.
+    pub(super) fn new_node_level(&self) -> u32 {
+        let latest_level = self.cluster.latest_level();
+        if rng::percent_chance(LATEST_BUILD_PERCENT) { latest_level } else { (latest_level - 1).max(FIRST_LEVEL) }
     }
 
-    /// Whether a node ended, or did not start, because its build is too old. Then it gets the newest.
-    pub(super) fn is_outdated(&mut self, id: u64, why: &str) -> bool {
-        let released = self.world.released();
-        if !why.contains(TOO_OLD) || self.world.level(id) >= released {
+    /// Returns whether a node exited or failed to start because its build is too old. If so, queues its restart with the latest
+    /// build.
+    pub(super) fn upgrade_if_too_old(&mut self, id: u64, reason: &str) -> bool {
+        let latest_level = self.cluster.latest_level();
+        if !reason.contains(TOO_OLD_MESSAGE) || self.cluster.level(id) >= latest_level {
             return false;
         }
         *self.counts.entry(TOO_OLD_REFUSED).or_default() += 1;
-        self.world.set_level(id, released);
-        self.at_once.push(id);
+        self.cluster.set_level(id, latest_level);
+        self.restart_queue.push(id);
         true
     }
 
-    /// All get the newest build: those that have an older one end.
-    pub(super) fn release_everywhere(&mut self) {
-        let released = self.world.released();
-        for id in self.world.ids() {
-            if self.world.level(id) < released {
-                self.world.kill(id);
-                self.world.set_level(id, released);
+    /// Kills each node that has an outdated build, and installs the latest one.
+    pub(super) fn upgrade_all(&mut self) {
+        let latest_level = self.cluster.latest_level();
+        for id in self.cluster.ids() {
+            if self.cluster.level(id) < latest_level {
+                self.cluster.kill(id);
+                self.cluster.set_level(id, latest_level);
             }
         }
     }

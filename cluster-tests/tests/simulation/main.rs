@@ -1,4 +1,4 @@
-//! Whole clusters in simulation: a few seeds on every submission. `holdfast-simulate` runs more, and says how to run one again.
+//! Runs a few simulation seeds as part of the test suite. `holdfast-simulate` runs more, and prints how to reproduce a failure.
 
 #![allow(clippy::unwrap_used)]
 
@@ -10,31 +10,31 @@ fn simulate(arguments: &[&str]) -> (bool, String) {
 }
 
 #[test]
-fn passwords_that_rotate_and_leases_that_end_survive_a_walk() {
-    let (kept, said) = simulate(&["--outside", "--seeds", "1", "--steps", "150"]);
-    assert!(kept && said.contains("rotations-asked-for"), "{said}");
+fn password_rotation_and_leases_survive_faults() {
+    let (passed, stdout) = simulate(&["--outside", "--seeds", "1", "--steps", "150"]);
+    assert!(passed && stdout.contains("rotations-asked-for"), "{stdout}");
 }
 
 #[test]
-fn walks_that_found_something_once_find_nothing_now() {
-    let (kept, said) = simulate(&["--kept", concat!(env!("CARGO_MANIFEST_DIR"), "/seeds.txt")]);
-    assert!(kept, "{said}");
+fn the_regression_seeds_pass() {
+    let (passed, stdout) = simulate(&["--kept", concat!(env!("CARGO_MANIFEST_DIR"), "/seeds.txt")]);
+    assert!(passed, "{stdout}");
 }
 
 #[test]
-fn a_scenario_that_comes_out_otherwise_is_a_finding_with_its_line() {
+fn a_failing_scenario_reports_the_line_number() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("wrong.txt");
     std::fs::write(&file, "cluster 1\nput ana app/key expecting none → v1\nget ana app/key → v2\n").unwrap();
-    let (kept, said) = simulate(&["--scenarios", file.to_str().unwrap(), "--seeds", "1"]);
-    assert!(!kept && said.contains("line 3: "), "{said}");
+    let (passed, stdout) = simulate(&["--scenarios", file.to_str().unwrap(), "--seeds", "1"]);
+    assert!(!passed && stdout.contains("line 3: "), "{stdout}");
     std::fs::write(&file, "cluster 1\njump\n").unwrap();
-    let (kept, said) = simulate(&["--scenarios", file.to_str().unwrap(), "--seeds", "1"]);
-    assert!(!kept && said.contains("line 2: "), "{said}");
+    let (passed, stdout) = simulate(&["--scenarios", file.to_str().unwrap(), "--seeds", "1"]);
+    assert!(!passed && stdout.contains("line 2: "), "{stdout}");
 }
 
 #[test]
-fn what_would_walk_nothing_is_refused() {
+fn invalid_options_and_unknown_nodes_are_rejected() {
     let empty = tempfile::NamedTempFile::new().unwrap();
     let empty = empty.path().to_str().unwrap();
     for arguments in
@@ -46,66 +46,69 @@ fn what_would_walk_nothing_is_refused() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("nobody.txt");
     std::fs::write(&file, "cluster 1\nkill 4\n").unwrap();
-    let (kept, said) = simulate(&["--scenarios", file.to_str().unwrap(), "--seeds", "1"]);
-    assert!(!kept && said.contains("line 2: there is no node 4"), "{said}");
+    let (passed, stdout) = simulate(&["--scenarios", file.to_str().unwrap(), "--seeds", "1"]);
+    assert!(!passed && stdout.contains("line 2: there is no node 4"), "{stdout}");
 }
 
 #[test]
-fn the_same_seed_is_the_same_run() {
-    let (same, said) = simulate(&["--seed", "7", "--steps", "300", "--twice"]);
-    assert!(same && said.contains("the two runs are the same"), "{said}");
+fn the_same_seed_gives_the_same_trace() {
+    let (passed, stdout) = simulate(&["--seed", "7", "--steps", "300", "--twice"]);
+    assert!(passed && stdout.contains("the two runs are the same"), "{stdout}");
 }
 
 #[test]
-fn another_seed_is_another_run() {
+fn different_seeds_give_different_traces() {
     let trace = |seed| simulate(&["--seed", seed, "--steps", "50"]).1;
     assert_ne!(trace("8").split("trace ").nth(1), trace("9").split("trace ").nth(1));
 }
 
 #[test]
-fn a_bug_that_is_put_back_is_found() {
-    let (found, said) = simulate(&["--bugs", "--only", "own-clock", "--seeds", "3", "--steps", "200"]);
-    assert!(found && said.contains("1 of 1 bugs were found"), "{said}");
+fn a_planted_bug_is_found() {
+    let (passed, stdout) = simulate(&["--bugs", "--only", "own-clock", "--seeds", "3", "--steps", "200"]);
+    assert!(passed && stdout.contains("1 of 1 bugs were found"), "{stdout}");
 }
 
 /// The search also runs the seed without the bug, where it must pass.
 #[test]
 fn a_late_attempt_is_applied_only_if_its_refusal_is_forgotten() {
-    let (found, said) = simulate(&["--bugs", "--only", "refusal-forgotten", "--seeds", "3", "--steps", "200"]);
-    assert!(found && said.contains("1 of 1 bugs were found"), "{said}");
+    let (passed, stdout) = simulate(&["--bugs", "--only", "refusal-forgotten", "--seeds", "3", "--steps", "200"]);
+    assert!(passed && stdout.contains("1 of 1 bugs were found"), "{stdout}");
 }
 
 #[test]
-fn a_bug_behind_another_guard_is_found_where_it_is() {
+fn probes_find_the_bugs_that_another_defense_masks() {
     for bug in ["environment-not-bound", "half-snapshot-visible"] {
-        let (found, said) = simulate(&["--bugs", "--only", bug, "--seeds", "1"]);
-        assert!(found && said.contains("1 of 1 bugs were found"), "{said}");
+        let (passed, stdout) = simulate(&["--bugs", "--only", bug, "--seeds", "1"]);
+        assert!(passed && stdout.contains("1 of 1 bugs were found"), "{stdout}");
     }
 }
 
 #[test]
-fn a_failing_seed_is_made_smaller() {
+fn shrinking_reduces_the_steps_of_a_failing_seed() {
     let mut simulate = Command::new(env!("CARGO_BIN_EXE_holdfast-simulate"));
-    let asked = simulate.args(["--seed", "1", "--steps", "200", "--shrink"]).env("HOLDFAST_FAULT", "bug:own-clock");
-    let output = asked.output().unwrap();
-    let said = String::from_utf8_lossy(&output.stdout);
-    let again = said.split("again: holdfast-simulate --seed 1 --steps ").nth(1).expect("it says how to walk the smaller one");
-    let steps: u64 = again.split_whitespace().next().unwrap().parse().unwrap();
-    assert!(!output.status.success() && steps < 200, "{said}");
+    let command = simulate.args(["--seed", "1", "--steps", "200", "--shrink"]).env("HOLDFAST_FAULT", "bug:own-clock");
+    let output = command.output().unwrap();
+    let stdout = String::from_utf8_lossy(&output.stdout);
+    let arguments = stdout
+        .split("reproduce: holdfast-simulate --seed 1 --steps ")
+        .nth(1)
+        .expect("the output has the command for the shrunk run");
+    let steps: u64 = arguments.split_whitespace().next().unwrap().parse().unwrap();
+    assert!(!output.status.success() && steps < 200, "{stdout}");
 }
 
 mod slow {
     use super::*;
 
     #[test]
-    fn a_few_walks_keep_every_promise() {
-        let (kept, said) = simulate(&["--seeds", "6", "--steps", "400"]);
-        assert!(kept, "{said}");
+    fn a_few_random_runs_violate_no_invariant() {
+        let (passed, stdout) = simulate(&["--seeds", "6", "--steps", "400"]);
+        assert!(passed, "{stdout}");
     }
 
     #[test]
-    fn every_scenario_comes_out_as_told() {
-        let (kept, said) = simulate(&["--scenarios", concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios")]);
-        assert!(kept && said.contains("as told"), "{said}");
+    fn every_scenario_passes() {
+        let (passed, stdout) = simulate(&["--scenarios", concat!(env!("CARGO_MANIFEST_DIR"), "/scenarios")]);
+        assert!(passed && stdout.contains("seeds: passed"), "{stdout}");
     }
 }

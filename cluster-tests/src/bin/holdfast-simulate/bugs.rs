@@ -1,55 +1,55 @@
-//! Classic bugs, put back one by one: each must be found.
+//! `--bugs`: enables each planted bug in turn, and checks that the simulation finds it.
 
 use crate::subprocess::Bug;
-use crate::{Wanted, at_once, probes, say, show, subprocess};
+use crate::{Options, for_each_parallel, print_error, print_line, probes, subprocess};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use storage::injected_bugs::BUGS;
 
-/// Whether one of the bugs was not found within the wanted number of seeds.
-pub(crate) fn missed(wanted: &Wanted) -> bool {
+/// Returns whether any bug was missed within the allowed number of seeds.
+pub(crate) fn run(options: &Options) -> bool {
     if !cfg!(debug_assertions) {
-        say("error: bugs can be put back in debug builds only");
+        print_error("error: planted bugs exist only in debug builds");
         return true;
     }
-    let wanted_ones = |(name, _): &&(&str, &str)| wanted.only_bug.as_ref().is_none_or(|only| only == name);
-    let bugs: Vec<(&str, &str)> = BUGS.iter().filter(wanted_ones).copied().collect();
+    let is_selected = |(name, _): &&(&str, &str)| options.only_bug.as_ref().is_none_or(|only| only == name);
+    let bugs: Vec<(&str, &str)> = BUGS.iter().filter(is_selected).copied().collect();
     if bugs.is_empty() {
-        say("error: --only names no bug that can be put back");
+        print_error("error: --only does not name a planted bug");
         return true;
     }
     let found = Mutex::new(BTreeMap::new());
-    at_once(wanted.jobs, &bugs, |_, (bug, about)| {
-        let took = hunt(bug, wanted);
-        show(&match &took {
-            Some((seeds, finding)) => format!("found {bug} ({about}) after {seeds} seeds: {finding}"),
-            None => format!("MISSED {bug} ({about}) in {} seeds", wanted.seeds),
+    for_each_parallel(options.jobs, &bugs, |_, (bug, description)| {
+        let detection = find_failing_seed(bug, options);
+        print_line(&match &detection {
+            Some((seeds, violation)) => format!("found {bug} ({description}) after {seeds} seeds: {violation}"),
+            None => format!("MISSED {bug} ({description}) in {} seeds", options.seeds),
         });
         if let Ok(mut found) = found.lock() {
-            found.insert(*bug, took.map(|(seeds, _)| seeds));
+            found.insert(*bug, detection.map(|(seeds, _)| seeds));
         }
     });
     let found = found.into_inner().unwrap_or_default();
     let mut seeds: Vec<u64> = found.values().copied().flatten().collect();
     seeds.sort_unstable();
     let median = seeds.get(seeds.len() / 2).map_or("none".to_owned(), u64::to_string);
-    show(&format!("{} of {} bugs were found; seeds needed, median: {median}", seeds.len(), bugs.len()));
+    print_line(&format!("{} of {} bugs were found; seeds needed, median: {median}", seeds.len(), bugs.len()));
     seeds.len() < bugs.len()
 }
 
-/// How many seeds it took, and what was found.
-fn hunt(bug: &str, wanted: &Wanted) -> Option<(u64, String)> {
-    let mut wanted = wanted.clone();
-    wanted.probe = probes::of(bug).map(|_| bug.to_owned());
-    wanted.late_attempts |= bug == "refusal-forgotten";
-    (0..wanted.seeds).find_map(|count| {
-        let seed = wanted.from + count;
-        let finding = subprocess::of(seed, &wanted, Bug::Back(bug)).findings.into_iter().next()?;
-        // What is found without the bug, too, is not found because of it: a full disk, a machine that is too slow, another bug.
-        if let Some(other) = subprocess::of(seed, &wanted, Bug::Away).findings.first() {
-            say(&format!("error: seed {seed} finds something where {bug} was not put back: {other}"));
+/// Returns the number of seeds that it took to find the bug, and the first violation.
+fn find_failing_seed(bug: &str, options: &Options) -> Option<(u64, String)> {
+    let mut options = options.clone();
+    options.probe = probes::for_bug(bug).map(|_| bug.to_owned());
+    options.late_attempts |= bug == "refusal-forgotten";
+    (0..options.seeds).find_map(|count| {
+        let seed = options.from + count;
+        let violation = subprocess::run_seed(seed, &options, Bug::Planted(bug)).violations.into_iter().next()?;
+        // A seed that also fails without the bug has another cause, such as a full disk, a slow machine or a real bug.
+        if let Some(other) = subprocess::run_seed(seed, &options, Bug::Control).violations.first() {
+            print_error(&format!("error: seed {seed} also fails without the bug {bug}: {other}"));
             return None;
         }
-        Some((count + 1, finding.chars().take(160).collect()))
+        Some((count + 1, violation.chars().take(160).collect()))
     })
 }

@@ -1,6 +1,7 @@
-//! Runs whole clusters in simulation, seed by seed, and says what it found.
+//! Runs whole clusters in a deterministic simulation, and reports invariant violations.
 //!
-//! Each seed has a process of its own: a few counters of libraries belong to the process, and the same seed must be the same run.
+//! Each seed runs in its own process, because some libraries keep process-wide counters, which would make a run depend on the
+//! runs before it.
 //!
 //! # Planted bugs
 //!
@@ -19,7 +20,7 @@ mod shrink;
 mod subprocess;
 
 use crate::subprocess::{Bug, Report};
-use cluster_tests::simulation::{self, Order, Outcome, Without};
+use cluster_tests::simulation::{self, ExcludedSteps, RunOptions, RunResult};
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::process::ExitCode;
@@ -27,20 +28,20 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-cluster_tests::chance_by_seed!();
+cluster_tests::seeded_getrandom!();
 
-/// Replaces libc's for everything in this process.
+/// Replaces libc's `clock_gettime` for the whole process.
 ///
 /// # Safety
-/// As libc's: `time` is valid.
+/// `time` must be valid for writes.
 #[allow(unsafe_code)]
 #[unsafe(no_mangle)]
 pub unsafe extern "C" fn clock_gettime(clock: i32, time: *mut libc::timespec) -> i32 {
-    // SAFETY: the caller's promise is the same.
+    // SAFETY: both functions have the same contract.
     unsafe { cluster_tests::simulation::monotonic_clock::clock_gettime(clock, time) }
 }
 
-/// As the server's, but what is freed need not be zeroed: no secret of a simulation is anybody's.
+/// The server's allocator, but without zeroing freed memory: a simulation has no real secrets.
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
@@ -50,91 +51,96 @@ const HELP: &str = "usage: holdfast-simulate [--seeds N] [--from SEED] [--steps 
        holdfast-simulate --scenarios FILE|DIRECTORY [--seeds N] [--from SEED] [--trace]
        holdfast-simulate --bugs [--only BUG] [--seeds N] [--steps N]
 
-Walks N seeds from SEED on (default: 20 from 1) by N steps each (default 2000), and judges each. --seed runs one, --trace shows all that
-happens, --twice runs it two times and compares, --shrink looks for fewer steps and fewer kinds of them that still fail. --without leaves
-kinds of steps out, by the words of the counts. --kept runs what stands in a file, line by line. --scenarios plays a scenario, or all of a
-directory, under N seeds each (default: 3). --bugs puts one classic bug after the other back (debug builds) and says how many seeds it
-took to find it. Exit codes: 0 nothing was found (with --bugs: all were), 1 otherwise,
-2 usage.";
+Runs N seeds starting at SEED (default: 20 from 1), each for N steps (default: 2000), and checks the invariants.
 
-/// A scenario must come true whatever chance decides besides.
-const SEEDS_OF_A_SCENARIO: u64 = 3;
+  --seed       runs one seed
+  --trace      prints every event
+  --twice      runs the seed twice and compares the traces
+  --shrink     searches for fewer steps and fewer kinds of steps that still fail
+  --without    skips kinds of steps, named as in the printed counts
+  --kept       runs the regression seeds in FILE, one per line
+  --scenarios  runs a scenario, or all in a directory, with N seeds each (default: 3)
+  --bugs       enables each planted bug in turn (debug builds only), and prints how many seeds it took to find it
 
-/// Nodes of a simulated cluster at most.
+Exit codes: 0 no violation (with --bugs: all bugs were found), 1 otherwise, 2 usage error.";
+
+/// A scenario must pass whatever the random timing is, so it runs with several seeds.
+const SEEDS_PER_SCENARIO: u64 = 3;
+
 const NODES_MAX: u64 = 9;
 
 #[derive(Clone)]
-struct Wanted {
+struct Options {
     seeds: u64,
     from: u64,
     steps: u64,
     nodes: u64,
     jobs: u64,
-    only: Option<u64>,
+    seed: Option<u64>,
     trace: bool,
     twice: bool,
     bugs: bool,
-    outside: bool,
+    rotations: bool,
     late_attempts: bool,
-    without: Without,
+    excluded: ExcludedSteps,
     shrink: bool,
-    kept: Option<String>,
-    /// Scenarios to play, or, for the process of one seed, the scenario.
+    regression_file: Option<String>,
+    /// A scenario file, or a directory of them. A subprocess always gets one file.
     scenarios: Option<String>,
     only_bug: Option<String>,
     help: bool,
-    /// For the process of one seed: the bug that is looked for where it is, without a walk.
+    /// Internal: makes the subprocess run this bug's probe instead of a simulation.
     probe: Option<String>,
-    /// Set for the process of one seed.
-    one: bool,
+    /// Internal (`--one`): this is the subprocess that runs one seed.
+    is_subprocess: bool,
 }
 
 fn main() -> ExitCode {
-    let wanted = match read(std::env::args().skip(1)) {
-        Ok(wanted) => wanted,
-        Err(why) => {
-            say(&format!("error: {why}\n{HELP}"));
+    let options = match parse_arguments(std::env::args().skip(1)) {
+        Ok(options) => options,
+        Err(reason) => {
+            print_error(&format!("error: {reason}\n{HELP}"));
             return ExitCode::from(2);
         }
     };
-    if wanted.help {
-        show(HELP);
+    if options.help {
+        print_line(HELP);
         return ExitCode::SUCCESS;
     }
-    let found = match wanted.only {
-        _ if wanted.bugs => bugs::missed(&wanted),
-        _ if wanted.kept.is_some() => regression_seeds::found(&wanted),
-        Some(seed) if wanted.one => one(seed, &wanted),
-        _ if wanted.scenarios.is_some() => scenarios::found(&wanted),
-        Some(seed) if wanted.shrink => shrink::found(seed, &wanted),
-        Some(seed) => several(&[seed, seed][..if wanted.twice { 2 } else { 1 }], &wanted),
-        None => several(&(wanted.from..wanted.from + wanted.seeds).collect::<Vec<_>>(), &wanted),
+    let has_failed = match options.seed {
+        _ if options.bugs => bugs::run(&options),
+        _ if options.regression_file.is_some() => regression_seeds::run(&options),
+        Some(seed) if options.is_subprocess => run_in_this_process(seed, &options),
+        _ if options.scenarios.is_some() => scenarios::run(&options),
+        Some(seed) if options.shrink => shrink::run(seed, &options),
+        Some(seed) => run_seeds(&[seed, seed][..if options.twice { 2 } else { 1 }], &options),
+        None => run_seeds(&(options.from..options.from + options.seeds).collect::<Vec<_>>(), &options),
     };
-    if found { ExitCode::FAILURE } else { ExitCode::SUCCESS }
+    if has_failed { ExitCode::FAILURE } else { ExitCode::SUCCESS }
 }
 
-fn read(mut arguments: impl Iterator<Item = String>) -> Result<Wanted, String> {
+fn parse_arguments(mut arguments: impl Iterator<Item = String>) -> Result<Options, String> {
     let jobs = std::thread::available_parallelism().map_or(1, usize::from) as u64;
-    let mut wanted = Wanted {
+    let mut options = Options {
         seeds: 20,
         from: 1,
         steps: 2000,
         nodes: 3,
         jobs,
-        only: None,
+        seed: None,
         trace: false,
         twice: false,
         bugs: false,
-        outside: false,
+        rotations: false,
         late_attempts: false,
-        without: Without::default(),
+        excluded: ExcludedSteps::default(),
         shrink: false,
-        kept: None,
+        regression_file: None,
         scenarios: None,
         only_bug: None,
         help: false,
         probe: None,
-        one: false,
+        is_subprocess: false,
     };
     let mut seeds = None;
     while let Some(argument) = arguments.next() {
@@ -145,201 +151,210 @@ fn read(mut arguments: impl Iterator<Item = String>) -> Result<Wanted, String> {
         };
         match argument.as_str() {
             "--seeds" => seeds = Some(number()?),
-            "--from" => wanted.from = number()?,
-            "--steps" => wanted.steps = number()?,
-            "--nodes" => wanted.nodes = number()?,
-            "--jobs" => wanted.jobs = number()?,
-            "--seed" => wanted.only = Some(number()?),
-            "--trace" => wanted.trace = true,
-            "--twice" => wanted.twice = true,
-            "--bugs" => wanted.bugs = true,
-            "--outside" => wanted.outside = true,
-            "--late-attempts" => wanted.late_attempts = true,
-            "--shrink" => wanted.shrink = true,
-            "--without" => wanted.without = without(&text()?)?,
-            "--scenarios" => wanted.scenarios = Some(text()?),
-            "--kept" => wanted.kept = Some(text()?),
-            "--only" => wanted.only_bug = Some(text()?),
-            "--probe" => wanted.probe = Some(text()?),
-            "--one" => wanted.one = true,
-            "--help" | "-h" => wanted.help = true,
-            _ => return Err(format!("{argument} is unknown")),
+            "--from" => options.from = number()?,
+            "--steps" => options.steps = number()?,
+            "--nodes" => options.nodes = number()?,
+            "--jobs" => options.jobs = number()?,
+            "--seed" => options.seed = Some(number()?),
+            "--trace" => options.trace = true,
+            "--twice" => options.twice = true,
+            "--bugs" => options.bugs = true,
+            "--outside" => options.rotations = true,
+            "--late-attempts" => options.late_attempts = true,
+            "--shrink" => options.shrink = true,
+            "--without" => options.excluded = parse_excluded(&text()?)?,
+            "--scenarios" => options.scenarios = Some(text()?),
+            "--kept" => options.regression_file = Some(text()?),
+            "--only" => options.only_bug = Some(text()?),
+            "--probe" => options.probe = Some(text()?),
+            "--one" => options.is_subprocess = true,
+            "--help" | "-h" => options.help = true,
+            _ => return Err(format!("unknown argument {argument}")),
         }
     }
-    let usual = if wanted.scenarios.is_some() { SEEDS_OF_A_SCENARIO } else { wanted.seeds };
-    wanted.seeds = seeds.unwrap_or(usual);
-    check(&wanted).map(|()| wanted)
+    let default_seeds = if options.scenarios.is_some() { SEEDS_PER_SCENARIO } else { options.seeds };
+    options.seeds = seeds.unwrap_or(default_seeds);
+    validate(&options).map(|()| options)
 }
 
-/// What would walk nothing, or is said to something that does not listen.
-fn check(wanted: &Wanted) -> Result<(), String> {
-    let Wanted { only, bugs, kept, scenarios, .. } = wanted;
-    for (flag, number) in [("--seeds", wanted.seeds), ("--steps", wanted.steps), ("--jobs", wanted.jobs)] {
+/// Rejects options that would run nothing, or that the selected mode would ignore.
+fn validate(options: &Options) -> Result<(), String> {
+    let Options { seed, bugs, regression_file, scenarios, .. } = options;
+    for (flag, number) in [("--seeds", options.seeds), ("--steps", options.steps), ("--jobs", options.jobs)] {
         if number == 0 {
             return Err(format!("{flag} 0 does nothing: use 1 or more"));
         }
     }
-    if !(1..=NODES_MAX).contains(&wanted.nodes) {
-        return Err(format!("--nodes {}: a simulated cluster has 1 to {NODES_MAX}", wanted.nodes));
+    if !(1..=NODES_MAX).contains(&options.nodes) {
+        return Err(format!("--nodes {}: a simulated cluster has 1 to {NODES_MAX} nodes", options.nodes));
     }
-    let modes = [("--bugs", *bugs), ("--kept", kept.is_some()), ("--scenarios", scenarios.is_some()), ("--seed", only.is_some())];
-    let modes: Vec<&str> = modes.iter().filter(|(_, is_wanted)| *is_wanted && !wanted.one).map(|(flag, _)| *flag).collect();
-    if let [one, other, ..] = modes[..] {
-        return Err(format!("{one} and {other} do not go together"));
+    let modes = [
+        ("--bugs", *bugs),
+        ("--kept", regression_file.is_some()),
+        ("--scenarios", scenarios.is_some()),
+        ("--seed", seed.is_some()),
+    ];
+    let modes: Vec<&str> = modes.iter().filter(|(_, is_set)| *is_set && !options.is_subprocess).map(|(flag, _)| *flag).collect();
+    if let [first, second, ..] = modes[..] {
+        return Err(format!("{first} and {second} cannot be combined"));
     }
-    for (flag, is_wanted, fits, with) in [
-        ("--only", wanted.only_bug.is_some(), *bugs, "--bugs"),
-        ("--shrink", wanted.shrink, only.is_some(), "--seed"),
-        ("--twice", wanted.twice, only.is_some(), "--seed"),
+    for (flag, is_set, has_required, required) in [
+        ("--only", options.only_bug.is_some(), *bugs, "--bugs"),
+        ("--shrink", options.shrink, seed.is_some(), "--seed"),
+        ("--twice", options.twice, seed.is_some(), "--seed"),
     ] {
-        if is_wanted && !fits {
-            return Err(format!("{flag} goes with {with}"));
+        if is_set && !has_required {
+            return Err(format!("{flag} requires {required}"));
         }
     }
     Ok(())
 }
 
-fn without(words: &str) -> Result<Without, String> {
-    words.split(',').filter(|word| !word.is_empty()).try_fold(Without::default(), |without, word| {
-        let known = || Without::words().collect::<Vec<_>>().join(", ");
-        without.and(word).ok_or_else(|| format!("--without: {word:?} is no kind that can be left out; there are {}", known()))
+fn parse_excluded(names: &str) -> Result<ExcludedSteps, String> {
+    names.split(',').filter(|name| !name.is_empty()).try_fold(ExcludedSteps::default(), |excluded, name| {
+        let known = || ExcludedSteps::names().collect::<Vec<_>>().join(", ");
+        excluded
+            .with(name)
+            .ok_or_else(|| format!("--without: {name:?} is not a kind of step that can be excluded; choose from {}", known()))
     })
 }
 
-/// In the process of one seed: runs it, and writes what it came to as lines.
-fn one(seed: u64, wanted: &Wanted) -> bool {
-    let scenario = match wanted.scenarios.as_deref().map(scenarios::read).transpose() {
+/// Runs one seed, and prints the result in the line format that the parent process parses. Returns whether the run failed.
+fn run_in_this_process(seed: u64, options: &Options) -> bool {
+    let scenario = match options.scenarios.as_deref().map(scenarios::read).transpose() {
         Ok(scenario) => scenario,
-        Err(why) => return failed(&why),
+        Err(reason) => return report_failure(&reason),
     };
-    if let Some(probe) = wanted.probe.as_deref().and_then(probes::of) {
+    if let Some(probe) = options.probe.as_deref().and_then(probes::for_bug) {
         return match probe(seed) {
             Ok(()) => {
-                show("count probes 1");
+                print_line("count probes 1");
                 false
             }
-            Err(why) => failed(&why),
+            Err(reason) => report_failure(&reason),
         };
     }
-    let order = Order {
+    let run_options = RunOptions {
         seed,
-        steps: wanted.steps,
-        nodes: wanted.nodes,
-        without: wanted.without,
-        outside: wanted.outside,
-        late_attempts: wanted.late_attempts,
+        steps: options.steps,
+        nodes: options.nodes,
+        excluded: options.excluded,
+        rotations: options.rotations,
+        late_attempts: options.late_attempts,
     };
-    let trace = wanted.trace;
-    watch_panics();
-    // A thread of its own has no stream of chance but the seed's.
-    let ran = std::thread::Builder::new().stack_size(16 << 20).spawn(move || match scenario {
-        Some(scenario) => simulation::play(&scenario, seed, trace),
-        None => simulation::run(order, trace),
+    let trace = options.trace;
+    record_panics();
+    // A new thread has cached no randomness yet, so everything that it uses comes from the seed.
+    let result = std::thread::Builder::new().stack_size(16 << 20).spawn(move || match scenario {
+        Some(scenario) => simulation::run_scenario(&scenario, seed, trace),
+        None => simulation::run(run_options, trace),
     });
-    let ran = ran.map(std::thread::JoinHandle::join);
+    let result = result.map(std::thread::JoinHandle::join);
     let panics = std::mem::take(&mut *PANICS.lock().unwrap_or_else(PoisonError::into_inner));
     for panic in &panics {
-        failed(panic);
+        report_failure(panic);
     }
-    let outcome = match ran {
+    let outcome = match result {
         Ok(Ok(Ok(outcome))) => outcome,
-        Ok(Ok(Err(why))) => return failed(&why),
-        Ok(Err(_)) => return failed("a part of the simulation panicked"),
-        Err(error) => return failed(&error.to_string()),
+        Ok(Ok(Err(reason))) => return report_failure(&reason),
+        Ok(Err(_)) => return report_failure("the simulation thread panicked"),
+        Err(error) => return report_failure(&error.to_string()),
     };
-    let Outcome { trace, findings, counts, virtual_ms, walked } = outcome;
-    show(&format!("trace {:016x} {}", trace.hash(), trace.lines()));
-    show(&format!("count virtual_ms {virtual_ms}"));
-    show(&format!("count steps {walked}"));
-    counts.iter().for_each(|(what, count)| show(&format!("count {} {count}", what.replace(' ', "-"))));
-    findings.iter().for_each(|finding| show(&format!("finding {}", finding.replace('\n', "\nfinding "))));
-    !(findings.is_empty() && panics.is_empty())
+    let RunResult { trace, violations, counts, virtual_ms, steps_run } = outcome;
+    print_line(&format!("trace {:016x} {}", trace.hash(), trace.lines()));
+    print_line(&format!("count virtual_ms {virtual_ms}"));
+    print_line(&format!("count steps {steps_run}"));
+    counts.iter().for_each(|(name, count)| print_line(&format!("count {} {count}", name.replace(' ', "-"))));
+    violations.iter().for_each(|violation| print_line(&format!("finding {}", violation.replace('\n', "\nfinding "))));
+    !(violations.is_empty() && panics.is_empty())
 }
 
-/// Panics of this process. Most end a task that nobody waits for, and would show as an answer that never came.
+/// The panics of this process. Most happen in a detached task, and would otherwise show only as a missing response.
 static PANICS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
-fn watch_panics() {
-    let usual = std::panic::take_hook();
+fn record_panics() {
+    let default_hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        PANICS.lock().unwrap_or_else(PoisonError::into_inner).push(format!("something panicked: {panic}"));
-        usual(panic);
+        PANICS.lock().unwrap_or_else(PoisonError::into_inner).push(format!("a task or thread panicked: {panic}"));
+        default_hook(panic);
     }));
 }
 
-fn failed(why: &str) -> bool {
-    show(&format!("finding {}", why.replace('\n', "\nfinding ")));
+/// Prints a violation for the parent process. Always returns true, which means that the run failed.
+fn report_failure(reason: &str) -> bool {
+    print_line(&format!("finding {}", reason.replace('\n', "\nfinding ")));
     true
 }
 
-fn several(seeds: &[u64], wanted: &Wanted) -> bool {
-    let began = Instant::now();
+/// Runs each seed in a subprocess and prints a summary. Returns whether any failed or, with `--twice`, the traces differ.
+fn run_seeds(seeds: &[u64], options: &Options) -> bool {
+    let started_at = Instant::now();
     let reports = Mutex::new(BTreeMap::new());
-    at_once(wanted.jobs, seeds, |at, seed| {
-        let report = subprocess::of(*seed, wanted, Bug::None);
-        tell(*seed, wanted, &report);
+    for_each_parallel(options.jobs, seeds, |index, seed| {
+        let report = subprocess::run_seed(*seed, options, Bug::None);
+        print_report(*seed, options, &report);
         if let Ok(mut reports) = reports.lock() {
-            reports.insert(at, report);
+            reports.insert(index, report);
         }
     });
     let reports = reports.into_inner().unwrap_or_default();
-    let differ = wanted.twice && reports.values().any(|report| report.trace != reports[&0].trace);
-    if wanted.twice {
-        show(if differ { "the two runs differ" } else { "the two runs are the same" });
+    let differ = options.twice && reports.values().any(|report| report.trace != reports[&0].trace);
+    if options.twice {
+        print_line(if differ { "the two runs differ" } else { "the two runs are the same" });
     }
-    summary(&reports, wanted, began.elapsed());
-    differ || reports.values().any(|report| !report.findings.is_empty())
+    print_summary(&reports, options, started_at.elapsed());
+    differ || reports.values().any(|report| !report.violations.is_empty())
 }
 
-/// Does the work for each item, with its place among them, for as many at once as there are jobs.
-fn at_once<T: Sync>(jobs: u64, items: &[T], work: impl Fn(usize, &T) + Sync) {
+/// Calls `work` with each item and its index, on up to `jobs` threads.
+fn for_each_parallel<T: Sync>(jobs: u64, items: &[T], work: impl Fn(usize, &T) + Sync) {
     let next = AtomicUsize::new(0);
     let take = || {
-        let at = next.fetch_add(1, Ordering::Relaxed);
-        items.get(at).map(|item| (at, item))
+        let index = next.fetch_add(1, Ordering::Relaxed);
+        items.get(index).map(|item| (index, item))
     };
     std::thread::scope(|scope| {
         for _ in 0..jobs.min(items.len() as u64) {
             scope.spawn(|| {
-                while let Some((at, item)) = take() {
-                    work(at, item);
+                while let Some((index, item)) = take() {
+                    work(index, item);
                 }
             });
         }
     });
 }
 
-fn tell(seed: u64, wanted: &Wanted, report: &Report) {
-    if !report.findings.is_empty() {
-        let found = report.findings.join("\n  ");
-        let again = subprocess::again(seed, wanted);
-        show(&format!("seed {seed}:\n  {found}\n  again: {again} --trace\n  a smaller one: {again} --shrink"));
-    } else if wanted.only.is_some() {
-        show(&format!("seed {seed}: nothing found; trace {}", report.trace));
+fn print_report(seed: u64, options: &Options, report: &Report) {
+    if !report.violations.is_empty() {
+        let violations = report.violations.join("\n  ");
+        let command = subprocess::reproduce_command(seed, options);
+        print_line(&format!("seed {seed}:\n  {violations}\n  reproduce: {command} --trace\n  shrink: {command} --shrink"));
+    } else if options.seed.is_some() {
+        print_line(&format!("seed {seed}: passed; trace {}", report.trace));
     }
 }
 
-fn summary(reports: &BTreeMap<usize, Report>, wanted: &Wanted, took: Duration) {
+fn print_summary(reports: &BTreeMap<usize, Report>, options: &Options, elapsed: Duration) {
     let mut counts: BTreeMap<&str, u64> = BTreeMap::new();
-    for (what, count) in reports.values().flat_map(|report| &report.counts) {
-        *counts.entry(what).or_default() += count;
+    for (name, count) in reports.values().flat_map(|report| &report.counts) {
+        *counts.entry(name).or_default() += count;
     }
-    let found = reports.values().filter(|report| !report.findings.is_empty()).count();
+    let failures = reports.values().filter(|report| !report.violations.is_empty()).count();
     let virtual_h = counts.remove("virtual_ms").unwrap_or(0) as f64 / 3.6e6;
-    show(&format!(
-        "{} seeds of {} steps in {:.1} s, {virtual_h:.2} hours of the nodes: {found} with findings",
+    print_line(&format!(
+        "{} seeds of {} steps in {:.1} s, {virtual_h:.2} simulated hours: {failures} failed",
         reports.len(),
-        wanted.steps,
-        took.as_secs_f64()
+        options.steps,
+        elapsed.as_secs_f64()
     ));
-    let counts: Vec<String> = counts.iter().map(|(what, count)| format!("{what} {count}")).collect();
-    show(&counts.join(", "));
+    let counts: Vec<String> = counts.iter().map(|(name, count)| format!("{name} {count}")).collect();
+    print_line(&counts.join(", "));
 }
 
-fn say(text: &str) {
+fn print_error(text: &str) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
-fn show(text: &str) {
+fn print_line(text: &str) {
     let _ = writeln!(std::io::stdout(), "{text}");
 }

@@ -1,48 +1,48 @@
-//! Walks that found something once, kept in a file and taken again.
+//! `--kept`: reruns the regression seeds in a file. Each of them once exposed a bug.
 
-use crate::{Wanted, at_once, several, show, without};
+use crate::{Options, for_each_parallel, parse_excluded, print_line, run_seeds};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Whether one of them finds something now, or cannot be read.
-pub(crate) fn found(wanted: &Wanted) -> bool {
-    let path = wanted.kept.as_deref().unwrap_or_default();
+/// Returns whether any seed fails, or the file is invalid.
+pub(crate) fn run(options: &Options) -> bool {
+    let path = options.regression_file.as_deref().unwrap_or_default();
     let text = match std::fs::read_to_string(path) {
         Ok(text) => text,
         Err(error) => {
-            show(&format!("error: read {path}: {error}"));
+            print_line(&format!("error: read {path}: {error}"));
             return true;
         }
     };
     let lines = text.lines().map(|line| line.split('#').next().unwrap_or_default().trim());
-    let walks: Vec<_> = (1..).zip(lines).filter(|(_, line)| !line.is_empty()).collect();
-    if walks.is_empty() {
-        show(&format!("error: there is no walk in {path}: a line is SEED STEPS NODES"));
+    let entries: Vec<_> = (1..).zip(lines).filter(|(_, line)| !line.is_empty()).collect();
+    if entries.is_empty() {
+        print_line(&format!("error: {path} contains no seeds: each line must be SEED STEPS NODES"));
         return true;
     }
-    let any = AtomicBool::new(false);
-    at_once(wanted.jobs, &walks, |_, (number, line)| {
-        let has_found = match read(line, wanted) {
-            Ok((seed, wanted)) => several(&[seed], &wanted),
-            Err(why) => {
-                show(&format!("error: {path}, line {number}: {why}"));
+    let any_failed = AtomicBool::new(false);
+    for_each_parallel(options.jobs, &entries, |_, (number, line)| {
+        let has_failed = match parse_line(line, options) {
+            Ok((seed, options)) => run_seeds(&[seed], &options),
+            Err(reason) => {
+                print_line(&format!("error: {path}, line {number}: {reason}"));
                 true
             }
         };
-        any.fetch_or(has_found, Ordering::Relaxed);
+        any_failed.fetch_or(has_failed, Ordering::Relaxed);
     });
-    any.into_inner()
+    any_failed.into_inner()
 }
 
-/// `SEED STEPS NODES [KIND,…]`
-fn read(line: &str, wanted: &Wanted) -> Result<(u64, Wanted), String> {
+/// Parses `SEED STEPS NODES [KIND,…]`.
+fn parse_line(line: &str, options: &Options) -> Result<(u64, Options), String> {
     let mut words = line.split_whitespace();
     let mut number = |what: &str| {
-        let word = words.next().ok_or_else(|| format!("the number of the {what} is missing"))?;
+        let word = words.next().ok_or_else(|| format!("the {what} column is missing"))?;
         word.parse::<u64>().map_err(|_| format!("{what}: {word:?} is not a whole number"))
     };
     let seed = number("seed")?;
     let steps = number("steps")?;
     let nodes = number("nodes")?;
-    let without = without(words.next().unwrap_or_default())?;
-    Ok((seed, Wanted { steps, nodes, without, ..wanted.clone() }))
+    let excluded = parse_excluded(words.next().unwrap_or_default())?;
+    Ok((seed, Options { steps, nodes, excluded, ..options.clone() }))
 }

@@ -1,49 +1,49 @@
-//! Scenarios from files, each under a few seeds.
+//! `--scenarios`: runs scenario files, each with several seeds.
 
 use crate::subprocess::Bug;
-use crate::{Wanted, at_once, show, subprocess};
+use crate::{Options, for_each_parallel, print_line, subprocess};
 use cluster_tests::simulation::Scenario;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Whether one does not come true, or cannot be read.
-pub(crate) fn found(wanted: &Wanted) -> bool {
-    let path = wanted.scenarios.as_deref().unwrap_or_default();
-    let files = match files(Path::new(path)) {
+/// Returns whether any scenario fails or cannot be read.
+pub(crate) fn run(options: &Options) -> bool {
+    let path = options.scenarios.as_deref().unwrap_or_default();
+    let files = match scenario_files(Path::new(path)) {
         Ok(files) if !files.is_empty() => files,
         Ok(_) => {
-            show(&format!("error: there is no scenario in {path}"));
+            print_line(&format!("error: there is no scenario in {path}"));
             return true;
         }
         Err(error) => {
-            show(&format!("error: read {path}: {error}"));
+            print_line(&format!("error: read {path}: {error}"));
             return true;
         }
     };
-    let any = AtomicBool::new(false);
-    at_once(wanted.jobs, &files, |_, file| {
-        let wanted = Wanted { scenarios: Some(file.clone()), ..wanted.clone() };
+    let any_failed = AtomicBool::new(false);
+    for_each_parallel(options.jobs, &files, |_, file| {
+        let options = Options { scenarios: Some(file.clone()), ..options.clone() };
         let mut failing = 0;
-        for seed in wanted.from..wanted.from + wanted.seeds {
-            let report = subprocess::of(seed, &wanted, Bug::None);
-            if !report.findings.is_empty() {
+        for seed in options.from..options.from + options.seeds {
+            let report = subprocess::run_seed(seed, &options, Bug::None);
+            if !report.violations.is_empty() {
                 failing += 1;
-                show(&format!(
-                    "seed {seed}:\n  {}\n  again: {} --trace",
-                    report.findings.join("\n  "),
-                    subprocess::again(seed, &wanted)
+                print_line(&format!(
+                    "seed {seed}:\n  {}\n  reproduce: {} --trace",
+                    report.violations.join("\n  "),
+                    subprocess::reproduce_command(seed, &options)
                 ));
             }
         }
-        let how = if failing == 0 { "as told".to_owned() } else { format!("not as told under {failing} of them") };
-        show(&format!("{file}, {} seeds: {how}", wanted.seeds));
-        any.fetch_or(failing > 0, Ordering::Relaxed);
+        let verdict = if failing == 0 { "passed".to_owned() } else { format!("{failing} failed") };
+        print_line(&format!("{file}, {} seeds: {verdict}", options.seeds));
+        any_failed.fetch_or(failing > 0, Ordering::Relaxed);
     });
-    any.into_inner()
+    any_failed.into_inner()
 }
 
-/// A file, or the scenarios of a directory.
-fn files(path: &Path) -> std::io::Result<Vec<String>> {
+/// Returns `path` if it is a file, and otherwise the `.txt` files in it.
+fn scenario_files(path: &Path) -> std::io::Result<Vec<String>> {
     if path.is_file() {
         return Ok(vec![path.display().to_string()]);
     }
@@ -58,8 +58,8 @@ fn files(path: &Path) -> std::io::Result<Vec<String>> {
     Ok(files)
 }
 
-/// The scenario in a file.
+/// Reads and parses a scenario file.
 pub(crate) fn read(file: &str) -> Result<Scenario, String> {
     let text = std::fs::read_to_string(file).map_err(|error| format!("read {file}: {error}"))?;
-    Scenario::parse(&text).map_err(|why| format!("{file}, {why}"))
+    Scenario::parse(&text).map_err(|reason| format!("{file}, {reason}"))
 }

@@ -1,73 +1,76 @@
-//! A failing seed, made smaller: fewer steps, and fewer kinds of them.
+//! `--shrink`: minimizes a failing seed to fewer steps and fewer kinds of steps.
 
 use crate::subprocess::{self, Bug, Report};
-use crate::{Wanted, show};
-use cluster_tests::simulation::Without;
+use crate::{Options, print_line};
+use cluster_tests::simulation::ExcludedSteps;
 
-/// Below so many steps nothing is worth another run.
+/// The search stops when it can save no more than this many steps.
 const STEPS_MIN: u64 = 5;
 
-/// Whether the seed fails; says with how little it still does.
-pub(crate) fn found(seed: u64, wanted: &Wanted) -> bool {
-    let first = subprocess::of(seed, wanted, Bug::None);
-    if first.findings.is_empty() {
-        show(&format!("seed {seed}: nothing found, so there is nothing to shrink"));
+/// Prints the smallest failing run that it finds. Returns whether the seed fails.
+pub(crate) fn run(seed: u64, options: &Options) -> bool {
+    let first = subprocess::run_seed(seed, options, Bug::None);
+    if first.violations.is_empty() {
+        print_line(&format!("seed {seed}: passed, so there is nothing to shrink"));
         return false;
     }
-    let mut smallest = Smallest { seed, wanted: as_far_as(wanted, &first), report: first, runs: 1 };
-    smallest.shorten();
-    smallest.leave_out();
-    smallest.shorten();
-    let Smallest { wanted, report, runs, .. } = &smallest;
-    let finding = report.findings.join("\n  ");
-    show(&format!("seed {seed}, after {runs} runs:\n  {finding}\n  again: {} --trace", subprocess::again(seed, wanted)));
+    let mut shrinker = Shrinker { seed, options: truncated(options, &first), report: first, runs: 1 };
+    shrinker.reduce_steps();
+    shrinker.exclude_step_kinds();
+    shrinker.reduce_steps();
+    let Shrinker { options, report, runs, .. } = &shrinker;
+    let violations = report.violations.join("\n  ");
+    print_line(&format!(
+        "seed {seed}, after {runs} runs:\n  {violations}\n  reproduce: {} --trace",
+        subprocess::reproduce_command(seed, options)
+    ));
     true
 }
 
-/// No further than the walk came.
-fn as_far_as(wanted: &Wanted, report: &Report) -> Wanted {
-    let walked = report.counts.get("steps").copied().unwrap_or(wanted.steps);
-    Wanted { steps: walked.min(wanted.steps), ..wanted.clone() }
+/// Limits the steps to those that the run took before it failed.
+fn truncated(options: &Options, report: &Report) -> Options {
+    let steps_run = report.counts.get("steps").copied().unwrap_or(options.steps);
+    Options { steps: steps_run.min(options.steps), ..options.clone() }
 }
 
-/// The smallest walk so far that fails.
-struct Smallest {
+/// The smallest failing run so far.
+struct Shrinker {
     seed: u64,
-    wanted: Wanted,
+    options: Options,
     report: Report,
     runs: u64,
 }
 
-impl Smallest {
-    /// Takes a walk for the smallest where it fails, too. In whatever way: one mistake shows in several.
-    fn try_on(&mut self, wanted: Wanted) -> bool {
+impl Shrinker {
+    /// Runs a candidate, and keeps it if it fails. Any violation will do, because one bug can have several symptoms.
+    fn try_candidate(&mut self, options: Options) -> bool {
         self.runs += 1;
-        let report = subprocess::of(self.seed, &wanted, Bug::None);
-        let fails = !report.findings.is_empty();
+        let report = subprocess::run_seed(self.seed, &options, Bug::None);
+        let fails = !report.violations.is_empty();
         if fails {
-            self.wanted = as_far_as(&wanted, &report);
+            self.options = truncated(&options, &report);
             self.report = report;
         }
         fails
     }
 
-    /// Half as many steps, or, where that is too few, halfway between.
-    fn shorten(&mut self) {
-        let mut enough_not = 0;
-        while self.wanted.steps > enough_not + STEPS_MIN {
-            let steps = enough_not + (self.wanted.steps - enough_not) / 2;
-            if !self.try_on(Wanted { steps, ..self.wanted.clone() }) {
-                enough_not = steps;
+    /// Binary search for the fewest steps that still fail.
+    fn reduce_steps(&mut self) {
+        let mut passing_steps = 0;
+        while self.options.steps > passing_steps + STEPS_MIN {
+            let steps = passing_steps + (self.options.steps - passing_steps) / 2;
+            if !self.try_candidate(Options { steps, ..self.options.clone() }) {
+                passing_steps = steps;
             }
         }
     }
 
-    fn leave_out(&mut self) {
-        for word in Without::words() {
-            if self.report.counts.contains_key(&word)
-                && let Some(without) = self.wanted.without.and(&word)
+    fn exclude_step_kinds(&mut self) {
+        for name in ExcludedSteps::names() {
+            if self.report.counts.contains_key(&name)
+                && let Some(excluded) = self.options.excluded.with(&name)
             {
-                self.try_on(Wanted { without, ..self.wanted.clone() });
+                self.try_candidate(Options { excluded, ..self.options.clone() });
             }
         }
     }

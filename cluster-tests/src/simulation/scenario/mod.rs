@@ -1,7 +1,7 @@
-//! Scenarios: what happens, and what must come of it, line by line.
+//! Scenarios: scripts of requests and faults, with the expected outcomes.
 //!
 //! ```text
-//! # A deposed leader's last batch must not count.
+//! # A deposed leader's last batch must not take effect.
 //! cluster 3
 //! leader 1
 //! put ana db/password expecting none      → v1
@@ -14,11 +14,11 @@
 //! same-state 1 2 3
 //! ```
 //!
-//! Everything that chance decides is decided by a seed, and what a scenario says must come true under any. At the end everything is healed
-//! and judged as after a walk.
+//! A seed determines whatever the script leaves open, and a scenario must pass with every seed. It ends with the same final
+//! checks as a random run.
 
 mod parser;
 mod runner;
 
-pub use parser::{Line, Scenario, Told};
-pub(super) use runner::play;
+pub use parser::{ExpectedOutcome, Line, Scenario};
+pub(super) use runner::run;

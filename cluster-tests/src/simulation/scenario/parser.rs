@@ -1,4 +1,4 @@
-//! The text of a scenario.
+//! Parses the scenario language.
 //!
 //! `cluster-tests/scenarios/*.txt` script a sequence of events with the expected results. `ops/test.sh stress` runs each under
 //! three seeds.
@@ -19,91 +19,92 @@
 
 use chaos_history::{Call, Expect, Outcome};
 
-/// A scenario that was read.
+/// A parsed scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scenario {
-    /// Nodes at the start.
+    /// The initial number of nodes.
     pub nodes: u64,
-    /// What happens, with the number of its line.
+    /// The commands, each with its line number.
     pub lines: Vec<(usize, Line)>,
 }
 
-/// What happens in a line.
+/// One command of a scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Line {
-    /// Somebody asks, once, at a node or anywhere.
-    Ask {
-        /// Who.
-        who: String,
-        /// What; a put has no value yet.
+    /// A client sends a request, without retries.
+    Request {
+        /// The client's name.
+        client: String,
+        /// The request. The value of a put is generated when the scenario runs.
         call: Call,
         /// The path of the secret.
         key: String,
-        /// Where; where left out, at a node that leads or knows who does.
-        at: Option<u64>,
-        /// What must come of it.
-        told: Told,
+        /// The node that receives the request. The default is the leader.
+        node: Option<u64>,
+        /// The outcome that the request must have.
+        expected: ExpectedOutcome,
     },
-    /// The last call is asked again, with its request id.
-    Again(u64, Told),
-    /// Nothing goes between any of the first and any of the second.
+    /// Repeats the last request at this node, with the same request id.
+    Repeat(u64, ExpectedOutcome),
+    /// Partitions the two groups of nodes from each other.
     Cut(Vec<u64>, Vec<u64>),
-    /// Nothing goes from any of the first to any of the second.
+    /// Blocks traffic from the first group to the second.
     CutOneWay(Vec<u64>, Vec<u64>),
-    /// Every piece of the network takes up to so many milliseconds.
+    /// Sets the maximum network latency, in milliseconds.
     SlowNetwork(u64),
-    /// What is queued for a node's disk waits up to so many milliseconds longer.
+    /// Sets the maximum extra latency of a node's disk, in milliseconds.
     SlowDisk(u64, u64),
-    /// Network and disks are well again.
+    /// Heals all network and disk faults.
     Heal,
-    /// These are killed.
+    /// Kills these nodes.
     Kill(Vec<u64>),
-    /// These lose their power, at once.
+    /// Cuts the power to these nodes at the same instant.
     PowerCut(Vec<u64>),
-    /// These stop when they are asked to.
+    /// Shuts these nodes down gracefully.
     Stop(Vec<u64>),
-    /// These start, those that are up excepted, and the next line comes when they are up.
+    /// Starts those of these nodes that are down, and waits until all of them are up.
     Start(Vec<u64>),
-    /// A node must not start: its log was damaged. It is put back then.
-    RotAndStart(u64),
-    /// A node ends and starts again with a build that understands this feature level, and the next line comes when it is up.
+    /// Corrupts a node's log, checks that the node refuses to start, and restores the log.
+    CorruptAndStart(u64),
+    /// Restarts a node with a build that supports this feature level, and waits until it is up.
     Build(u64, u32),
-    /// A node must not start with a build of this level, or not stay: the cluster has gone beyond it. It gets the newest then.
+    /// Checks that a node refuses to run with a build of this level, which is below the cluster's. The node then gets the latest
+    /// build.
     TooOld(u64, u32),
-    /// All that are up come to use this feature level.
+    /// Waits until all running nodes use this feature level.
     Level(u32),
-    /// A node's clock is off by so many milliseconds.
+    /// Sets the offset of a node's clock, in milliseconds.
     Clock(u64, i64),
-    /// A node leads: it is waited for, or asked for.
+    /// Waits until this node is the leader, and transfers leadership to it if necessary.
     Leader(u64),
-    /// Another node comes in place of this one.
+    /// Replaces this node with a new one.
     Replace(u64),
-    /// A node makes a snapshot.
+    /// Triggers a snapshot on this node.
     Snapshot(u64),
-    /// The environment is sealed.
+    /// Seals the environment.
     Seal,
-    /// The environment is opened.
+    /// Unseals the environment.
     Unseal,
-    /// So many milliseconds pass.
+    /// Waits for this many milliseconds.
     Wait(u64),
-    /// All nodes that are up come to stand at the same record.
+    /// Waits until all running nodes are at the same revision.
     Settle,
-    /// These stand at the same record with the same chain and state.
+    /// Checks that these nodes have the same revision, chain hash and state digest.
     SameState(Vec<u64>),
 }
 
 impl Line {
-    /// The nodes that it names.
+    /// The nodes that the command refers to.
     pub(super) fn nodes(&self) -> Vec<u64> {
         match self {
-            Line::Ask { at, .. } => at.iter().copied().collect(),
-            Line::Cut(one, other) | Line::CutOneWay(one, other) => [&one[..], other].concat(),
+            Line::Request { node, .. } => node.iter().copied().collect(),
+            Line::Cut(left, right) | Line::CutOneWay(left, right) => [&left[..], right].concat(),
             Line::Kill(nodes) | Line::PowerCut(nodes) | Line::Stop(nodes) | Line::Start(nodes) | Line::SameState(nodes) => {
                 nodes.clone()
             }
-            Line::Again(node, _)
+            Line::Repeat(node, _)
             | Line::SlowDisk(node, _)
-            | Line::RotAndStart(node)
+            | Line::CorruptAndStart(node)
             | Line::Build(node, _)
             | Line::TooOld(node, _)
             | Line::Clock(node, _)
@@ -117,71 +118,72 @@ impl Line {
     }
 }
 
-/// What must come of a call.
+/// The outcome that a scenario expects of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Told {
-    /// Made, read or hidden: this version.
+pub enum ExpectedOutcome {
+    /// This version was written, read or soft-deleted.
     Version(u64),
-    /// Refused because of how the secret is.
+    /// The request was refused because of the secret's state, such as a version mismatch.
     Refused,
-    /// Not done, for another reason.
+    /// The request failed for another reason, and definitely had no effect.
     NotDone,
-    /// Nobody knows.
+    /// The outcome is indeterminate.
     Unknown,
-    /// No answer that counts: not done, or nobody knows.
+    /// Either `NotDone` or `Unknown`.
     Unanswered,
 }
 
-impl Told {
-    /// Whether this is what came of it.
+impl ExpectedOutcome {
+    /// Whether `outcome` meets this expectation.
     #[must_use]
-    pub fn is(self, outcome: &Outcome) -> bool {
+    pub fn matches(self, outcome: &Outcome) -> bool {
         match (self, outcome) {
             (
-                Told::Version(wanted),
+                ExpectedOutcome::Version(expected),
                 Outcome::Written { version } | Outcome::Found { version, .. } | Outcome::Deleted { version },
-            ) => wanted == *version,
-            (Told::Refused, Outcome::Refused { .. })
-            | (Told::NotDone | Told::Unanswered, Outcome::NotDone)
-            | (Told::Unknown | Told::Unanswered, Outcome::Unknown) => true,
+            ) => expected == *version,
+            (ExpectedOutcome::Refused, Outcome::Refused { .. })
+            | (ExpectedOutcome::NotDone | ExpectedOutcome::Unanswered, Outcome::NotDone)
+            | (ExpectedOutcome::Unknown | ExpectedOutcome::Unanswered, Outcome::Unknown) => true,
             _ => false,
         }
     }
 }
 
 impl Scenario {
-    /// Reads a scenario.
+    /// Parses the text of a scenario.
     ///
     /// # Errors
-    /// With the number of the line that cannot be read, and why.
+    /// When a line is invalid. The message gives its number and the reason.
     pub fn parse(text: &str) -> Result<Scenario, String> {
-        let lines = text.lines().enumerate().map(|(at, line)| (at + 1, line.split('#').next().unwrap_or_default().trim()));
+        let lines = text.lines().enumerate().map(|(index, line)| (index + 1, line.split('#').next().unwrap_or_default().trim()));
         let mut lines = lines.filter(|(_, line)| !line.is_empty());
-        let (at, first) = lines.next().ok_or("it is empty: begin with `cluster 3`")?;
+        let (number, first) = lines.next().ok_or("the scenario is empty: begin with `cluster 3`")?;
         let nodes =
             first.strip_prefix("cluster ").and_then(|count| count.trim().parse().ok()).filter(|count| (1..=9).contains(count));
-        let nodes = nodes.ok_or_else(|| format!("line {at}: {first:?} should be `cluster N`, with 1 to 9 nodes"))?;
-        let lines = lines.map(|(at, line)| parse(line).map(|line| (at, line)).map_err(|why| format!("line {at}: {why}")));
+        let nodes = nodes.ok_or_else(|| format!("line {number}: {first:?} should be `cluster N`, with 1 to 9 nodes"))?;
+        let lines = lines
+            .map(|(number, line)| parse(line).map(|line| (number, line)).map_err(|reason| format!("line {number}: {reason}")));
         Ok(Scenario { nodes, lines: lines.collect::<Result<_, _>>()? })
     }
 }
 
 fn parse(line: &str) -> Result<Line, String> {
-    let (what, told) = line.split_once('→').map_or((line, None), |(what, told)| (what, Some(told.trim())));
-    let words: Vec<&str> = what.split_whitespace().collect();
-    let (verb, rest) = words.split_first().ok_or("nothing happens")?;
-    if let Some((verb, at)) = call(verb) {
-        return ask(verb, at, rest, told);
+    let (command, expected) = line.split_once('→').map_or((line, None), |(command, expected)| (command, Some(expected.trim())));
+    let words: Vec<&str> = command.split_whitespace().collect();
+    let (verb, rest) = words.split_first().ok_or("the command is missing")?;
+    if let Some((verb, has_node)) = request_verb(verb) {
+        return parse_request(verb, has_node, rest, expected);
     }
-    if let ("again", [at]) = (*verb, rest) {
-        return Ok(Line::Again(number(at)?, expected(told)?));
+    if let ("again", [node]) = (*verb, rest) {
+        return Ok(Line::Repeat(number(node)?, parse_expected(expected)?));
     }
-    if told.is_some() {
-        return Err(format!("nothing is told of {verb:?}"));
+    if expected.is_some() {
+        return Err(format!("{verb:?} does not take an expected outcome"));
     }
     match (*verb, rest) {
-        ("cut", groups) => parted(groups, "|").map(|(one, other)| Line::Cut(one, other)),
-        ("cut-one-way", groups) => parted(groups, ">").map(|(from, to)| Line::CutOneWay(from, to)),
+        ("cut", groups) => node_groups(groups, "|").map(|(left, right)| Line::Cut(left, right)),
+        ("cut-one-way", groups) => node_groups(groups, ">").map(|(from, to)| Line::CutOneWay(from, to)),
         ("slow-network", [ms]) => Ok(Line::SlowNetwork(number(ms)?)),
         ("slow-disk", [node, ms]) => Ok(Line::SlowDisk(number(node)?, number(ms)?)),
         ("heal", []) => Ok(Line::Heal),
@@ -189,11 +191,11 @@ fn parse(line: &str) -> Result<Line, String> {
         ("power-cut", nodes) => Ok(Line::PowerCut(numbers(nodes)?)),
         ("stop", nodes) => Ok(Line::Stop(numbers(nodes)?)),
         ("start", nodes) => Ok(Line::Start(numbers(nodes)?)),
-        ("rot-and-start", [node]) => Ok(Line::RotAndStart(number(node)?)),
+        ("rot-and-start", [node]) => Ok(Line::CorruptAndStart(number(node)?)),
         ("build", [node, level]) => Ok(Line::Build(number(node)?, feature_level(level)?)),
         ("too-old", [node, level]) => Ok(Line::TooOld(number(node)?, feature_level(level)?)),
         ("level", [level]) => Ok(Line::Level(feature_level(level)?)),
-        ("clock", [node, ms]) => Ok(Line::Clock(number(node)?, ms.parse().map_err(|_| format!("{ms:?} is no whole number"))?)),
+        ("clock", [node, ms]) => Ok(Line::Clock(number(node)?, ms.parse().map_err(|_| format!("{ms:?} is not a whole number"))?)),
         ("leader", [node]) => Ok(Line::Leader(number(node)?)),
         ("replace", [node]) => Ok(Line::Replace(number(node)?)),
         ("snapshot", [node]) => Ok(Line::Snapshot(number(node)?)),
@@ -202,65 +204,66 @@ fn parse(line: &str) -> Result<Line, String> {
         ("wait", [ms]) => Ok(Line::Wait(number(ms)?)),
         ("settle", []) => Ok(Line::Settle),
         ("same-state", nodes) => Ok(Line::SameState(numbers(nodes)?)),
-        _ => Err(format!("{what:?} is not known, or lacks something")),
+        _ => Err(format!("{command:?} is an unknown command, or has the wrong arguments")),
     }
 }
 
-/// A verb of callers, and where it is asked.
-fn call(verb: &str) -> Option<(&str, bool)> {
-    let (verb, at) = verb.strip_suffix("-at").map_or((verb, false), |verb| (verb, true));
-    ["put", "get", "delete"].contains(&verb).then_some((verb, at))
+/// Recognizes `put`, `get` and `delete`. Also returns whether the verb has the suffix `-at`, which takes a node.
+fn request_verb(verb: &str) -> Option<(&str, bool)> {
+    let (verb, has_node) = verb.strip_suffix("-at").map_or((verb, false), |verb| (verb, true));
+    ["put", "get", "delete"].contains(&verb).then_some((verb, has_node))
 }
 
-fn ask(verb: &str, at: bool, words: &[&str], told: Option<&str>) -> Result<Line, String> {
-    let (at, words) = match words.split_first() {
-        Some((node, words)) if at => (Some(number(node)?), words),
-        _ if at => return Err(format!("{verb}-at needs a node")),
+fn parse_request(verb: &str, has_node: bool, words: &[&str], expected: Option<&str>) -> Result<Line, String> {
+    let (node, words) = match words.split_first() {
+        Some((node, words)) if has_node => (Some(number(node)?), words),
+        _ if has_node => return Err(format!("{verb}-at needs a node")),
         _ => (None, words),
     };
-    let (who, key, expect) = match words {
-        [who, key] => (who, key, Expect::Anything),
-        [who, key, "expecting", "none"] => (who, key, Expect::Absent),
-        [who, key, "expecting", found] => (who, key, Expect::Version(version(found)?)),
-        _ => return Err(format!("it should be: {verb} WHO PATH")),
+    let (client, key, expect) = match words {
+        [client, key] => (client, key, Expect::Anything),
+        [client, key, "expecting", "none"] => (client, key, Expect::Absent),
+        [client, key, "expecting", found] => (client, key, Expect::Version(version(found)?)),
+        _ => return Err(format!("expected {verb} WHO PATH")),
     };
     let call = match verb {
         "put" => Call::Put { value: String::new(), expect },
-        _ if expect != Expect::Anything => return Err(format!("{verb} expects nothing")),
+        _ if expect != Expect::Anything => return Err(format!("{verb} does not take `expecting`")),
         "get" => Call::Get,
         _ => Call::Delete,
     };
-    Ok(Line::Ask { who: (*who).to_owned(), call, key: (*key).to_owned(), at, told: expected(told)? })
+    Ok(Line::Request { client: (*client).to_owned(), call, key: (*key).to_owned(), node, expected: parse_expected(expected)? })
 }
 
-fn expected(told: Option<&str>) -> Result<Told, String> {
-    match told.ok_or("say what must come of it, behind an arrow: → v1, refused, not-done, unknown or unanswered")? {
-        "refused" => Ok(Told::Refused),
-        "not-done" => Ok(Told::NotDone),
-        "unknown" => Ok(Told::Unknown),
-        "unanswered" => Ok(Told::Unanswered),
-        found => version(found).map(Told::Version),
+fn parse_expected(expected: Option<&str>) -> Result<ExpectedOutcome, String> {
+    match expected.ok_or("add the expected outcome after an arrow: → v1, refused, not-done, unknown or unanswered")? {
+        "refused" => Ok(ExpectedOutcome::Refused),
+        "not-done" => Ok(ExpectedOutcome::NotDone),
+        "unknown" => Ok(ExpectedOutcome::Unknown),
+        "unanswered" => Ok(ExpectedOutcome::Unanswered),
+        found => version(found).map(ExpectedOutcome::Version),
     }
 }
 
 fn version(word: &str) -> Result<u64, String> {
-    word.strip_prefix('v').and_then(|version| version.parse().ok()).ok_or_else(|| format!("{word:?} is no version such as v1"))
+    word.strip_prefix('v').and_then(|version| version.parse().ok()).ok_or_else(|| format!("{word:?} is not a version such as v1"))
 }
 
 fn number(word: &str) -> Result<u64, String> {
-    word.parse().map_err(|_| format!("{word:?} is no whole number"))
+    word.parse().map_err(|_| format!("{word:?} is not a whole number"))
 }
 
 fn feature_level(word: &str) -> Result<u32, String> {
-    word.parse().ok().filter(|level| *level > 0).ok_or_else(|| format!("{word:?} is no feature level: they begin with 1"))
+    word.parse().ok().filter(|level| *level > 0).ok_or_else(|| format!("{word:?} is not a feature level: levels start at 1"))
 }
 
 fn numbers(words: &[&str]) -> Result<Vec<u64>, String> {
     if words.is_empty() { Err("name at least one node".to_owned()) } else { words.iter().map(|word| number(word)).collect() }
 }
 
-/// Two groups of nodes.
-fn parted(words: &[&str], by: &str) -> Result<(Vec<u64>, Vec<u64>), String> {
-    let at = words.iter().position(|word| *word == by).ok_or_else(|| format!("put {by} between two groups of nodes"))?;
-    Ok((numbers(&words[..at])?, numbers(&words[at + 1..])?))
+/// Parses two groups of node ids with `separator` between them.
+fn node_groups(words: &[&str], separator: &str) -> Result<(Vec<u64>, Vec<u64>), String> {
+    let index =
+        words.iter().position(|word| *word == separator).ok_or_else(|| format!("put {separator} between two groups of nodes"))?;
+    Ok((numbers(&words[..index])?, numbers(&words[index + 1..])?))
 }

@@ -1,142 +1,148 @@
-//! Plays a scenario, line by line.
+//! Runs a scenario, line by line.
 
 use super::parser::{Line, Scenario};
-use crate::simulation::disk::Decay;
-use crate::simulation::final_checks::JUDGE;
-use crate::simulation::operators::Operating;
-use crate::simulation::simulator::{DAMAGE_REFUSED, Walk};
+use crate::simulation::disk::CorruptionKind;
+use crate::simulation::final_checks::CHECKER_CLIENT_ID;
+use crate::simulation::operators::OperatorAction;
+use crate::simulation::simulator::{CORRUPT_LOG_REFUSED, Simulator};
 use crate::simulation::upgrades::TOO_OLD_REFUSED;
 use chaos_history::{Call, Operation};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// What a line waits for must come about within so long.
-const PATIENCE: Duration = Duration::from_secs(60);
-const LOOK: Duration = Duration::from_millis(10);
+/// How long a command may wait for its condition.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Plays it in a world that was founded. What does not come out as it says is a finding, and ends it.
-pub(in crate::simulation) async fn play(walk: &mut Walk, scenario: &Scenario) -> Result<u64, String> {
-    let mut player = Player { walk, callers: Vec::new(), last: None, values: 0 };
-    let mut played = 0;
+/// Runs a scenario on a cluster that has formed, and returns the number of lines run. The first unmet expectation is a violation
+/// and stops the scenario.
+pub(in crate::simulation) async fn run(sim: &mut Simulator, scenario: &Scenario) -> Result<u64, String> {
+    let mut runner = Runner { sim, client_names: Vec::new(), last_operation: None, values: 0 };
+    let mut lines_run = 0;
     for (number, line) in &scenario.lines {
-        player.walk.tell(format!("line {number}: {line:?}"));
-        let known = player.walk.world.ids();
+        runner.sim.log(format!("line {number}: {line:?}"));
+        let known = runner.sim.cluster.ids();
         let outcome = match line.nodes().into_iter().find(|id| !known.contains(id)) {
             Some(id) => Err(format!("there is no node {id}")),
-            None => player.line(line).await?,
+            None => runner.run_line(line).await?,
         };
-        player.walk.look().await;
-        played += 1;
-        if let Err(why) = outcome {
-            player.walk.findings.push(format!("line {number}: {why}"));
+        runner.sim.observe().await;
+        lines_run += 1;
+        if let Err(reason) = outcome {
+            runner.sim.violations.push(format!("line {number}: {reason}"));
         }
-        if !player.walk.findings().is_empty() {
+        if !runner.sim.violations().is_empty() {
             break;
         }
     }
-    Ok(played)
+    Ok(lines_run)
 }
 
-struct Player<'a> {
-    walk: &'a mut Walk,
-    callers: Vec<String>,
-    last: Option<Operation>,
+struct Runner<'a> {
+    sim: &'a mut Simulator,
+    client_names: Vec<String>,
+    last_operation: Option<Operation>,
     values: u64,
 }
 
-impl Player<'_> {
-    /// What happens in a line; inside, why it did not come out as it says.
-    async fn line(&mut self, line: &Line) -> Result<Result<(), String>, String> {
-        let walk = &mut *self.walk;
+impl Runner<'_> {
+    /// Runs one command. The outer error is a failure of the simulator, and the inner one is an unmet expectation.
+    async fn run_line(&mut self, line: &Line) -> Result<Result<(), String>, String> {
+        let sim = &mut *self.sim;
         match line {
-            Line::Ask { who, call, key, at, told } => {
-                let node = at.or_else(|| leader(walk)).unwrap_or(1);
-                let operation = self.ask(who, call.clone(), key, node).await;
-                let said = operation.to_string();
-                let as_told = told.is(&operation.outcome);
-                self.last = Some(operation);
-                return Ok(if as_told { Ok(()) } else { Err(format!("{told:?} was to come of it: {said}")) });
+            Line::Request { client, call, key, node, expected } => {
+                let node = node.or_else(|| leader(sim)).unwrap_or(1);
+                let operation = self.send_request(client, call.clone(), key, node).await;
+                let actual = operation.to_string();
+                let is_expected = expected.matches(&operation.outcome);
+                self.last_operation = Some(operation);
+                return Ok(if is_expected { Ok(()) } else { Err(format!("expected {expected:?}, got {actual}")) });
             }
-            Line::Again(node, told) => {
-                let first = self.last.clone().ok_or("`again` stands behind a call")?;
-                let outcome = walk.callers.again(*node, &first).await;
-                return Ok(if told.is(&outcome) { Ok(()) } else { Err(format!("{told:?} was to come of it: {outcome:?}")) });
+            Line::Repeat(node, expected) => {
+                let first = self.last_operation.clone().ok_or("`again` must follow a request")?;
+                let outcome = sim.clients.repeat(*node, &first).await;
+                return Ok(if expected.matches(&outcome) {
+                    Ok(())
+                } else {
+                    Err(format!("expected {expected:?}, got {outcome:?}"))
+                });
             }
-            Line::Cut(one, other) => {
-                for (from, to) in pairs(one, other).chain(pairs(other, one)) {
-                    walk.world.net.cut(from, to);
+            Line::Cut(left, right) => {
+                for (from, to) in pairs(left, right).chain(pairs(right, left)) {
+                    sim.cluster.network.cut(from, to);
                 }
             }
-            Line::CutOneWay(from, to) => pairs(from, to).for_each(|(from, to)| walk.world.net.cut(from, to)),
-            Line::SlowNetwork(ms) => walk.world.net.slow(*ms),
-            Line::SlowDisk(node, ms) => walk.world.slow_disk(*node, *ms),
+            Line::CutOneWay(from, to) => pairs(from, to).for_each(|(from, to)| sim.cluster.network.cut(from, to)),
+            Line::SlowNetwork(ms) => sim.cluster.network.set_max_delay(*ms),
+            Line::SlowDisk(node, ms) => sim.cluster.slow_disk(*node, *ms),
             Line::Heal => {
-                walk.world.net.heal();
-                walk.world.ids().into_iter().for_each(|id| walk.world.mend(id));
+                sim.cluster.network.heal();
+                sim.cluster.ids().into_iter().for_each(|id| sim.cluster.heal_disk(id));
             }
-            Line::Kill(nodes) => nodes.iter().for_each(|id| walk.world.kill(*id)),
-            Line::PowerCut(nodes) => nodes.iter().for_each(|id| walk.world.cut_power(*id)),
+            Line::Kill(nodes) => nodes.iter().for_each(|id| sim.cluster.kill(*id)),
+            Line::PowerCut(nodes) => nodes.iter().for_each(|id| sim.cluster.cut_power(*id)),
             Line::Stop(nodes) => {
                 for id in nodes {
-                    if !walk.world.stop(*id).await {
+                    if !sim.cluster.stop(*id).await {
                         return Ok(Err(format!("node {id} did not stop")));
                     }
                 }
             }
             Line::Start(nodes) => {
-                nodes.iter().try_for_each(|id| walk.start(*id))?;
-                return Ok(self.until("they are up", |walk| are_up(walk, nodes)).await);
+                nodes.iter().try_for_each(|id| sim.start(*id))?;
+                return Ok(self.wait_until("the nodes are up", |sim| are_up(sim, nodes)).await);
             }
-            Line::RotAndStart(node) => {
-                if !walk.world.rot(*node, Decay::Bit)? {
-                    return Ok(Err(format!("node {node} is up, or its log has nothing to damage")));
+            Line::CorruptAndStart(node) => {
+                if !sim.cluster.corrupt_log(*node, CorruptionKind::BitFlip)? {
+                    return Ok(Err(format!("node {node} is up, or its log has nothing to corrupt")));
                 }
-                return self.refused(*node, DAMAGE_REFUSED).await;
+                return self.expect_start_refused(*node, CORRUPT_LOG_REFUSED).await;
             }
             Line::Build(node, level) => {
-                walk.change_build(*node, *level).await;
-                walk.start(*node)?;
-                return Ok(self.until("it is up", |walk| are_up(walk, &[*node])).await);
+                sim.change_build(*node, *level).await;
+                sim.start(*node)?;
+                return Ok(self.wait_until("the node is up", |sim| are_up(sim, &[*node])).await);
             }
             Line::TooOld(node, level) => {
-                walk.change_build(*node, *level).await;
-                return self.refused(*node, TOO_OLD_REFUSED).await;
+                sim.change_build(*node, *level).await;
+                return self.expect_start_refused(*node, TOO_OLD_REFUSED).await;
             }
             Line::Level(level) => {
-                let all = |walk: &Walk| walk.world.up().iter().all(|(_, node)| node.level() == *level);
-                return Ok(self.until("all use that level", all).await);
+                let all = |sim: &Simulator| sim.cluster.up().iter().all(|(_, node)| node.level() == *level);
+                return Ok(self.wait_until("all nodes use that level", all).await);
             }
-            Line::Clock(node, ms) => walk.world.set_clock(*node, *ms),
-            Line::Leader(node) => return Ok(self.leads(*node).await),
+            Line::Clock(node, ms) => sim.cluster.set_clock_offset(*node, *ms),
+            Line::Leader(node) => return Ok(self.make_leader(*node).await),
             Line::Replace(node) => {
-                walk.replace(*node)?;
-                return Ok(self.replaced().await);
+                sim.replace(*node)?;
+                return Ok(self.wait_for_replacement().await);
             }
-            Line::Snapshot(node) => return Ok(operate(walk, *node, Operating::Snapshot).await),
-            Line::Seal => return Ok(operate(walk, leader(walk).unwrap_or(1), Operating::Seal).await),
-            Line::Unseal => return Ok(operate(walk, leader(walk).unwrap_or(1), Operating::Unseal).await),
+            Line::Snapshot(node) => return Ok(perform(sim, *node, OperatorAction::Snapshot).await),
+            Line::Seal => return Ok(perform(sim, leader(sim).unwrap_or(1), OperatorAction::Seal).await),
+            Line::Unseal => return Ok(perform(sim, leader(sim).unwrap_or(1), OperatorAction::Unseal).await),
             Line::Wait(ms) => tokio::time::sleep(Duration::from_millis(*ms)).await,
             Line::Settle => {
-                let equal =
-                    |walk: &Walk| one_revision(&walk.world.up().iter().map(|(_, node)| node.applied_state()).collect::<Vec<_>>());
-                return Ok(self.until("all stand at the same record", equal).await);
+                let equal = |sim: &Simulator| {
+                    have_same_revision(&sim.cluster.up().iter().map(|(_, node)| node.applied_state()).collect::<Vec<_>>())
+                };
+                return Ok(self.wait_until("all nodes are at the same revision", equal).await);
             }
             Line::SameState(nodes) => {
-                let up = walk.world.up();
+                let up = sim.cluster.up();
                 let replica_states: Vec<_> =
                     up.iter().filter(|(id, _)| nodes.contains(id)).map(|(_, node)| node.applied_state()).collect();
                 let same = replica_states.len() == nodes.len() && replica_states.windows(2).all(|pair| pair[0] == pair[1]);
-                return Ok(if same { Ok(()) } else { Err(format!("they stand at {replica_states:?}")) });
+                return Ok(if same { Ok(()) } else { Err(format!("the states differ or a node is down: {replica_states:?}")) });
             }
         }
         Ok(Ok(()))
     }
 
-    async fn ask(&mut self, who: &str, call: Call, key: &str, node: u64) -> Operation {
-        let known = self.callers.iter().position(|known| known == who);
-        let caller = known.unwrap_or_else(|| {
-            self.callers.push(who.to_owned());
-            self.callers.len() - 1
+    async fn send_request(&mut self, client_name: &str, call: Call, key: &str, node: u64) -> Operation {
+        let known = self.client_names.iter().position(|known| known == client_name);
+        let index = known.unwrap_or_else(|| {
+            self.client_names.push(client_name.to_owned());
+            self.client_names.len() - 1
         });
         let call = match call {
             Call::Put { expect, .. } => {
@@ -145,84 +151,84 @@ impl Player<'_> {
             }
             call => call,
         };
-        let client = JUDGE + 1 + u32::try_from(caller).unwrap_or(0);
-        self.walk.callers.ask(client, key.to_owned(), call, node, 1).await
+        let client = CHECKER_CLIENT_ID + 1 + u32::try_from(index).unwrap_or(0);
+        self.sim.clients.execute(client, key.to_owned(), call, node, 1).await
     }
 
-    /// Waits for a leader, and has it hand over where another is meant.
-    async fn leads(&mut self, node: u64) -> Result<(), String> {
-        let deadline = Instant::now() + PATIENCE;
-        while leader(self.walk) != Some(node) {
-            if let Some(other) = leader(self.walk) {
-                self.walk.callers.operate(other, Operating::HandOver(node)).await;
+    /// Waits for a leader, and transfers leadership until `node` has it.
+    async fn make_leader(&mut self, node: u64) -> Result<(), String> {
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        while leader(self.sim) != Some(node) {
+            if let Some(current) = leader(self.sim) {
+                self.sim.clients.perform(current, OperatorAction::TransferLeadership(node)).await;
             }
-            self.pass(deadline, "it leads").await?;
+            self.tick(deadline, "the node is the leader").await?;
         }
         Ok(())
     }
 
-    async fn replaced(&mut self) -> Result<(), String> {
-        let deadline = Instant::now() + PATIENCE;
-        while self.walk.coming.is_some() {
-            self.walk.go_on_replacing();
-            self.pass(deadline, "the new node is in its place").await?;
+    async fn wait_for_replacement(&mut self) -> Result<(), String> {
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        while self.sim.replacement.is_some() {
+            self.sim.resume_replacement();
+            self.tick(deadline, "the node is replaced").await?;
         }
         Ok(())
     }
 
-    /// Starts a node that must be refused, as is counted under this word.
-    async fn refused(&mut self, node: u64, word: &'static str) -> Result<Result<(), String>, String> {
-        let count = move |walk: &Walk| walk.counts.get(word).copied().unwrap_or(0);
-        let before = count(self.walk);
-        self.walk.start(node)?;
-        Ok(self.until(&format!("this is counted: {word}"), |walk| count(walk) > before).await)
+    /// Starts a node that must refuse to run, and waits for the count `count_name` to record the refusal.
+    async fn expect_start_refused(&mut self, node: u64, count_name: &'static str) -> Result<Result<(), String>, String> {
+        let count = move |sim: &Simulator| sim.counts.get(count_name).copied().unwrap_or(0);
+        let before = count(self.sim);
+        self.sim.start(node)?;
+        Ok(self.wait_until(&format!("the count \"{count_name}\" increases"), |sim| count(sim) > before).await)
     }
 
-    async fn until(&mut self, what: &str, is_so: impl Fn(&Walk) -> bool) -> Result<(), String> {
-        let deadline = Instant::now() + PATIENCE;
-        while !is_so(self.walk) {
-            self.pass(deadline, what).await?;
+    async fn wait_until(&mut self, what: &str, condition: impl Fn(&Simulator) -> bool) -> Result<(), String> {
+        let deadline = Instant::now() + WAIT_TIMEOUT;
+        while !condition(self.sim) {
+            self.tick(deadline, what).await?;
         }
         Ok(())
     }
 
-    /// A moment passes.
-    async fn pass(&mut self, deadline: Instant, what: &str) -> Result<(), String> {
+    /// Advances time by one poll interval and checks the invariants. Fails after the deadline or a violation.
+    async fn tick(&mut self, deadline: Instant, what: &str) -> Result<(), String> {
         if Instant::now() > deadline {
-            return Err(format!("it did not come about within {PATIENCE:?} that {what}"));
+            return Err(format!("timed out after {WAIT_TIMEOUT:?} waiting until {what}"));
         }
-        if !self.walk.findings().is_empty() {
-            return Err(format!("something else was found before {what}"));
+        if !self.sim.violations().is_empty() {
+            return Err(format!("another violation occurred while waiting until {what}"));
         }
-        tokio::time::sleep(LOOK).await;
-        self.walk.look().await;
+        tokio::time::sleep(POLL_INTERVAL).await;
+        self.sim.observe().await;
         Ok(())
     }
 }
 
-fn are_up(walk: &Walk, nodes: &[u64]) -> bool {
-    let up = walk.world.up();
+fn are_up(sim: &Simulator, nodes: &[u64]) -> bool {
+    let up = sim.cluster.up();
     nodes.iter().all(|id| up.iter().any(|(up, _)| up == id))
 }
 
-async fn operate(walk: &Walk, node: u64, what: Operating) -> Result<(), String> {
-    if walk.callers.operate(node, what).await { Ok(()) } else { Err(format!("node {node} did not do it")) }
+async fn perform(sim: &Simulator, node: u64, action: OperatorAction) -> Result<(), String> {
+    if sim.clients.perform(node, action).await { Ok(()) } else { Err(format!("node {node} did not perform {action:?}")) }
 }
 
-/// Who leads in the newest term, as he knows himself.
-fn leader(walk: &Walk) -> Option<u64> {
-    let up = walk.world.up();
-    let leads = |node: &node::boot::Node| match *node.replica().watch_role().borrow() {
+/// Among the nodes that consider themselves leader, the one with the highest term.
+fn leader(sim: &Simulator) -> Option<u64> {
+    let up = sim.cluster.up();
+    let leader_term = |node: &node::boot::Node| match *node.replica().watch_role().borrow() {
         raft::Role::Leader { term } => Some(term),
         _ => None,
     };
-    up.iter().filter_map(|(id, node)| leads(node).map(|term| (term, *id))).max().map(|(_, id)| id)
+    up.iter().filter_map(|(id, node)| leader_term(node).map(|term| (term, *id))).max().map(|(_, id)| id)
 }
 
-fn pairs<'a>(one: &'a [u64], other: &'a [u64]) -> impl Iterator<Item = (u64, u64)> + 'a {
-    one.iter().flat_map(|from| other.iter().map(|to| (*from, *to)))
+fn pairs<'a>(left: &'a [u64], right: &'a [u64]) -> impl Iterator<Item = (u64, u64)> + 'a {
+    left.iter().flat_map(|from| right.iter().map(|to| (*from, *to)))
 }
 
-fn one_revision(replica_states: &[(u64, [u8; 32], [u8; 32])]) -> bool {
+fn have_same_revision(replica_states: &[(u64, [u8; 32], [u8; 32])]) -> bool {
     replica_states.windows(2).all(|pair| pair[0].0 == pair[1].0)
 }
