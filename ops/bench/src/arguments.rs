@@ -4,7 +4,7 @@ use clap::{Parser, Subcommand};
 
 use crate::{
     costs::CostsPlan, failover::FailoverPlan, peers::PeersPlan, plan::Plan, protocols::ProtocolsPlan, read_nodes::ReadNodesPlan,
-    restore::RestorePlan, scale::ScalePlan, strangers::StrangersPlan,
+    restore::RestorePlan, scale::ScalePlan, unauthenticated::StrangersPlan,
 };
 
 #[derive(Parser)]

@@ -9,18 +9,18 @@
 
 mod arguments;
 mod costs;
+mod error;
 mod failover;
-mod fault;
 mod measure;
-mod outcome;
 mod peers;
 mod plan;
 mod protocols;
 mod read_nodes;
 mod restore;
+mod results;
 mod scale;
-mod stage;
-mod strangers;
+mod testbed;
+mod unauthenticated;
 
 use std::{io::Write, path::Path, process::ExitCode};
 
@@ -29,10 +29,10 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
     arguments::{Arguments, Other},
-    fault::Fault,
-    outcome::{report, showing::show, summary::Summary},
+    error::Fault,
     plan::Plan,
-    stage::{Processes, Stage, echo},
+    results::{output::show, report, summary::Summary},
+    testbed::{Processes, Stage, echo},
 };
 
 fn main() -> ExitCode {
@@ -54,13 +54,13 @@ fn main() -> ExitCode {
 async fn act(arguments: Arguments) -> Result<ExitCode, Fault> {
     match arguments.other {
         Some(Other::Echo { port }) => echo::serve(port).await.map(|()| ExitCode::SUCCESS),
-        Some(Other::Crowd) => strangers::noise::crowd().await.map(|()| ExitCode::SUCCESS),
+        Some(Other::Crowd) => unauthenticated::flood::crowd().await.map(|()| ExitCode::SUCCESS),
         Some(Other::Restore(plan)) => clearing_up(async |processes| restore::run(&plan, processes).await).await,
         Some(Other::Costs(plan)) => clearing_up(async |processes| costs::run(&plan, processes).await).await,
         Some(Other::Scale(plan)) => clearing_up(async |processes| scale::run(&plan, processes).await).await,
         Some(Other::ReadNodes(plan)) => clearing_up(async |processes| read_nodes::run(&plan, processes).await).await,
         Some(Other::Failover(plan)) => clearing_up(async |processes| failover::run(&plan, processes).await).await,
-        Some(Other::Strangers(plan)) => clearing_up(async |processes| strangers::run(&plan, processes).await).await,
+        Some(Other::Strangers(plan)) => clearing_up(async |processes| unauthenticated::run(&plan, processes).await).await,
         Some(Other::Protocols(plan)) => clearing_up(async |processes| protocols::run(&plan, processes).await).await,
         Some(Other::Peers(plan)) => clearing_up(async |processes| peers::run(&plan, processes).await).await,
         None => clearing_up(async |processes| run(&arguments.plan, processes).await).await,

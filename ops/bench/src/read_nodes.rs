@@ -16,16 +16,16 @@ use proto_client::{Client, ClientConfig, v1};
 use serde::Serialize;
 
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{self, Servers, Window, paced::ENVIRONMENT},
-    outcome::{
+    plan::Work,
+    results::{
+        output::show,
         report::write_table,
-        showing::show,
         summary::{Figures, median, per_second},
     },
-    plan::Work,
     say,
-    stage::{CONNECTIONS, Nodes, Ports, Processes, cluster, seed},
+    testbed::{CONNECTIONS, Nodes, Ports, Processes, cluster, seed},
 };
 
 /// A run.

@@ -10,11 +10,11 @@ use tokio::process::Command;
 
 use super::{CostsPlan, Figure};
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{self, Servers, Window, paced::ENVIRONMENT},
     plan::Work,
     say,
-    stage::{CONNECTIONS, Dice, Nodes, Ports, Processes, cluster, seed},
+    testbed::{CONNECTIONS, Dice, Nodes, Ports, Processes, cluster, seed},
 };
 
 const VALUES: u64 = 100_000;

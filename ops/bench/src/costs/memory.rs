@@ -6,11 +6,11 @@ use proto_client::{Client, v1};
 
 use super::{CostsPlan, Figure, Node};
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::memory::Watched,
     peers::Etcd,
     say,
-    stage::{Nodes, Ports, Processes, VALUE_BYTES, cluster, seed},
+    testbed::{Nodes, Ports, Processes, VALUE_BYTES, cluster, seed},
 };
 
 const SECRETS: u64 = 100_000;

@@ -18,9 +18,9 @@ use self::{
     report::{Figure, Report},
 };
 use crate::{
-    fault::Fault,
-    outcome::showing::show,
-    stage::{Processes, cluster},
+    error::Fault,
+    results::output::show,
+    testbed::{Processes, cluster},
 };
 
 /// A run.

@@ -10,8 +10,8 @@ use proto_client::{Client, ClientConfig};
 
 use super::CostsPlan;
 use crate::{
-    fault::Fault,
-    stage::{Ports, Processes, cluster, settings},
+    error::Fault,
+    testbed::{Ports, Processes, cluster, settings},
 };
 
 pub(super) struct Node {

@@ -4,7 +4,7 @@ use std::io::{self, Write};
 
 use serde::Serialize;
 
-use crate::outcome::report::write_table;
+use crate::results::report::write_table;
 
 #[derive(Serialize)]
 pub(super) struct Report {

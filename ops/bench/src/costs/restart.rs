@@ -6,9 +6,9 @@ use proto_client::v1;
 
 use super::{CostsPlan, Figure, Node};
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{paced::ENVIRONMENT, seconds_of},
-    stage::{Processes, numbered_value, sow_many},
+    testbed::{Processes, numbered_value, sow_many},
 };
 
 const SECRETS: u64 = 1_000_000;

@@ -6,11 +6,11 @@ use serde_json::json;
 
 use super::{CostsPlan, Figure, Node};
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{self, Servers, Window},
-    outcome::summary::median,
     peers::{Api, VaultClient},
-    stage::{Processes, http::Http, seed},
+    results::summary::median,
+    testbed::{Processes, http::Http, seed},
 };
 
 const MOUNTS: u64 = 1_000;

@@ -10,11 +10,11 @@ use proto_client::v1;
 use serde::Serialize;
 
 use super::{
+    cluster::Stage,
     history::Told,
-    stage::Stage,
     traffic::{ENVIRONMENT, path_of},
 };
-use crate::{fault::Fault, say};
+use crate::{error::Fault, say};
 
 const PAGE: u32 = 10_000;
 /// Complaints that are shown; all are counted.

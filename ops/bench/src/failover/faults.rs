@@ -6,8 +6,8 @@ use chaos_rig::Signal;
 use proto_client::v1;
 use tokio::time::Instant;
 
-use super::{Kind, gaps, stage::Stage, traffic::Load};
-use crate::{fault::Fault, say, stage::Dice};
+use super::{Kind, cluster::Stage, gaps, traffic::Load};
+use crate::{error::Fault, say, testbed::Dice};
 
 /// How long the cluster may take until every writer has been answered again.
 const OVER: Duration = Duration::from_secs(60);

@@ -10,12 +10,12 @@
 //! gets wrong hardware addresses for its peers (outgoing only).
 
 mod checks;
+mod cluster;
 mod faults;
 mod gaps;
 mod history;
 mod network;
 mod report;
-mod stage;
 mod traffic;
 
 use std::{path::PathBuf, process::ExitCode};
@@ -23,7 +23,7 @@ use std::{path::PathBuf, process::ExitCode};
 use clap::{Args, ValueEnum};
 use serde::Serialize;
 
-use crate::{fault::Fault, say, stage::Processes};
+use crate::{error::Fault, say, testbed::Processes};
 
 /// Writers and readers asked for at most.
 const CALLERS_MAX: u64 = 256;
@@ -126,7 +126,7 @@ pub(crate) async fn run(plan: &FailoverPlan, processes: &mut Processes) -> Resul
     for kind in &skipped {
         say(&format!("SKIPPED: {}: it needs network namespaces (ops/bench/failover.sh as root)", kind.title()));
     }
-    let mut stage = stage::Stage::set_up(plan, processes).await?;
+    let mut stage = cluster::Stage::set_up(plan, processes).await?;
     say(&format!("{} secrets, {}", plan.secrets, stage.description()));
     let load = traffic::Load::start(&stage, plan.writers, plan.readers).await?;
     let mut figures = Vec::new();

@@ -8,7 +8,7 @@ use std::{path::Path, process::Stdio};
 
 use tokio::process::Command;
 
-use crate::{fault::Fault, stage::Ports};
+use crate::{error::Fault, testbed::Ports};
 
 const BRIDGE: &str = "hfdrill";
 /// An address that no interface has.

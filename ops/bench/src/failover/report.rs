@@ -7,13 +7,13 @@ use serde::Serialize;
 use super::{
     FailoverPlan, Kind, Net,
     checks::Findings,
+    cluster::Stage,
     faults::{Figures, Round},
     history::Told,
-    stage::Stage,
 };
 use crate::{
-    fault::Fault,
-    outcome::{showing::show, summary::quantile},
+    error::Fault,
+    results::{output::show, summary::quantile},
 };
 
 /// Bars are at most this long.

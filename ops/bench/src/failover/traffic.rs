@@ -14,10 +14,10 @@ use proto_client::{Client, v1};
 use tokio::task::JoinSet;
 
 use super::{
+    cluster::Stage,
     history::{History, Told},
-    stage::Stage,
 };
-use crate::fault::Fault;
+use crate::error::Fault;
 
 /// The environment that is written to.
 pub(super) const ENVIRONMENT: &str = "development";

@@ -8,7 +8,7 @@ use tonic::Status;
 use super::worker::{Caller, Outcome};
 use crate::{
     plan::{MANY, Work},
-    stage::{Connection, Dice, VALUE_BYTES, read_path, value, write_path},
+    testbed::{Connection, Dice, VALUE_BYTES, read_path, value, write_path},
 };
 
 /// What one worker of a slot does.

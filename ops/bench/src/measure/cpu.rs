@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::Window;
-use crate::fault::Fault;
+use crate::error::Fault;
 
 /// Processor seconds spent in one slot.
 #[derive(Clone, Copy, Debug)]

@@ -12,7 +12,7 @@ use std::{
 use tokio::task::JoinSet;
 
 use super::{Window, tally::Tally};
-use crate::{fault::Fault, stage::VALUE_BYTES};
+use crate::{error::Fault, testbed::VALUE_BYTES};
 
 /// As long as a segment of the write-ahead log.
 const FILE_BYTES: usize = 16 << 20;

@@ -4,7 +4,7 @@ use std::{path::PathBuf, time::Duration};
 
 use tokio::process::Child;
 
-use crate::fault::Fault;
+use crate::error::Fault;
 
 /// How often a program is looked at that ends by itself.
 const LOOK: Duration = Duration::from_millis(10);

@@ -17,10 +17,10 @@ use tokio::task::JoinSet;
 pub(crate) use self::cpu::{Servers, Spent, seconds_of};
 use self::{calls::Job, disk::RawFile, tally::Tally};
 use crate::{
-    fault::Fault,
+    error::Fault,
     plan::{Measure, Plan, STREAM_WINDOW, Work},
     say,
-    stage::{Dice, Nodes, Stage},
+    testbed::{Dice, Nodes, Stage},
 };
 
 /// Work that is done before a slot counts: connections are made, caches filled.

@@ -6,9 +6,9 @@ use proto_client::v1;
 use tokio::task::JoinSet;
 
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{calls::described, histogram::Histogram},
-    stage::{Connection, Dice, Nodes, read_path, value, write_path},
+    testbed::{Connection, Dice, Nodes, read_path, value, write_path},
 };
 
 /// The environment of the secrets.

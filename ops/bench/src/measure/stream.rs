@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     plan::STREAM_WINDOW,
-    stage::{Connection, Dice, read_path},
+    testbed::{Connection, Dice, read_path},
 };
 
 /// Reads over the first connection of `route` until the slot is over.

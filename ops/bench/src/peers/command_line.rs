@@ -8,13 +8,13 @@ use super::{
     PeersPlan,
     report::{Amount, Findings},
     rows::Who,
-    stage::Stage,
+    testbed::Stage,
 };
 use crate::{
-    fault::Fault,
-    outcome::summary::{Goal, Ratio, median},
+    error::Fault,
+    results::summary::{Goal, Ratio, median},
     say,
-    stage::{Processes, VALUE_BYTES, read_path},
+    testbed::{Processes, VALUE_BYTES, read_path},
 };
 
 const TIME_TO_OPENBAO: f64 = 0.12;

@@ -30,15 +30,15 @@ use super::{
     report::{Amount, Findings, Report},
     rounds::REST,
     rows::{Route, Who},
-    stage::Stage,
     tasks::{APPLICATION_SECRETS, RemoteClient, Secret, Task},
+    testbed::Stage,
 };
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::shuffled,
-    outcome::summary::{Goal, Ratio, median},
+    results::summary::{Goal, Ratio, median},
     say,
-    stage::{Ports, Processes, cluster::NODES, delays::Delays},
+    testbed::{Ports, Processes, cluster::NODES, delays::Delays},
 };
 
 /// Round trips: from the client to the servers, from those to the Kubernetes API, and between nodes.

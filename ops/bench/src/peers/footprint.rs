@@ -6,14 +6,14 @@ use super::{
     PeersPlan,
     report::{Amount, Findings},
     rows::Who,
-    stage::Stage,
+    testbed::Stage,
 };
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{memory::Watched, seconds_of},
-    outcome::summary::{Goal, Ratio},
+    results::summary::{Goal, Ratio},
     say,
-    stage::{Ports, Processes, cluster},
+    testbed::{Ports, Processes, cluster},
 };
 
 /// Without the pages of the program file, which the kernel can drop.

@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use crate::{fault::Fault, stage::seed};
+use crate::{error::Fault, testbed::seed};
 
 /// The role of the pods. In Holdfast's own API, it is an issuer.
 pub(super) const ROLE: &str = "web";

@@ -5,13 +5,13 @@ use super::{
     report::{Amount, Findings, Report},
     rounds::{Round, Rounds},
     rows::{DELAYED_ROWS, Route, Row, Who, Work},
-    stage::Stage,
+    testbed::Stage,
 };
 use crate::{
-    fault::Fault,
-    outcome::summary::{Figures, Goal, Ratio, p50_us},
+    error::Fault,
+    results::summary::{Figures, Goal, Ratio, p50_us},
     say,
-    stage::{Processes, delays::Delays},
+    testbed::{Processes, delays::Delays},
 };
 
 /// The goals apply to the first.

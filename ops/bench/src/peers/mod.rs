@@ -15,18 +15,18 @@ mod program;
 mod report;
 mod rounds;
 mod rows;
-mod stage;
 mod tasks;
+mod testbed;
 
 use std::{path::PathBuf, process::ExitCode};
 
 use clap::Args;
 
 use crate::{
-    fault::Fault,
-    outcome::showing::show,
+    error::Fault,
+    results::output::show,
     say,
-    stage::{Ports, Processes, delays::Delays},
+    testbed::{Ports, Processes, delays::Delays},
 };
 pub(crate) use etcd::Etcd;
 pub(crate) use openbao::{Api, VaultClient};
@@ -127,7 +127,7 @@ async fn measure_delayed(plan: &PeersPlan, processes: &mut Processes, report: &m
     let directory = processes.directory_in(plan.directory.as_deref())?;
     let delays = Delays::new(program, &directory)?;
     let mut ports = Ports::from(plan.port);
-    let stage = stage::Stage::start(plan, &directory, Some(&delays), &mut ports, processes).await?;
+    let stage = testbed::Stage::start(plan, &directory, Some(&delays), &mut ports, processes).await?;
     if plan.measures(Part::Delays) {
         latency::measure(plan, &stage, &delays, processes, report).await?;
     }

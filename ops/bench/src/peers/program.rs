@@ -2,7 +2,7 @@
 
 use std::{path::Path, process::Command};
 
-use crate::fault::Fault;
+use crate::error::Fault;
 
 /// Runs `program` in `directory` with the settings that it is shipped with: nothing in the environment of the bench changes them.
 pub(super) fn command(program: &Path, directory: &Path) -> Result<Command, Fault> {

@@ -9,7 +9,7 @@ use super::{
     rounds::{Round, Rounds},
     rows::{ROWS, Route, Row, Who, Work},
 };
-use crate::outcome::{
+use crate::results::{
     report::{figures, write_errors, write_ratios, write_table},
     summary::{Figures, Goal, Ratio, median, p50_us, per_second, server_cpu_us},
 };

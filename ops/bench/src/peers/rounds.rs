@@ -6,13 +6,13 @@ use std::time::Duration;
 use super::{
     PeersPlan,
     rows::{ROWS, Route, Row, Who, Work},
-    stage::Stage,
+    testbed::Stage,
 };
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{Slot, shuffled},
     say,
-    stage::Processes,
+    testbed::Processes,
 };
 
 /// Between two slots: what one system still writes is not to slow the next one down.

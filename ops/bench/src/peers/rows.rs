@@ -3,7 +3,7 @@
 use clap::ValueEnum;
 use serde::Serialize;
 
-use crate::{plan::MANY, stage::SECRETS};
+use crate::{plan::MANY, testbed::SECRETS};
 
 /// Where many secrets take a call each: so many of these calls are under way for one caller. With 16 callers they are as many as in the row
 /// of single reads.

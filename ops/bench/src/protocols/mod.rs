@@ -2,9 +2,9 @@
 //!
 //! One cluster of three, asked in one protocol at a time, in short slots and in another order each round. Connections are kept.
 
+mod clients;
 mod report;
 mod scrape;
-mod ways;
 
 use std::{path::PathBuf, process::ExitCode, time::Duration};
 
@@ -12,14 +12,14 @@ use clap::Args;
 use tokio::time::sleep;
 
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{self, Servers, Slot, Window, shuffled},
-    outcome::showing::show,
+    results::output::show,
     say,
-    stage::{Processes, cluster, file_system, seed},
+    testbed::{Processes, cluster, file_system, seed},
 };
+use clients::{WAYS, Way, Ways};
 use report::Report;
-use ways::{WAYS, Way, Ways};
 
 const ENVIRONMENT: &str = "development";
 /// Between two slots: what one still writes is not to slow the next one down.

@@ -6,10 +6,10 @@ use serde::Serialize;
 
 use super::{
     ProtocolsPlan, Round,
+    clients::{WAYS, Way},
     scrape::Scrapes,
-    ways::{WAYS, Way},
 };
-use crate::outcome::{
+use crate::results::{
     report::{figures, write_errors, write_ratios, write_table},
     summary::{Figures, Goal, Ratio, find, per_second, server_cpu_us},
 };

@@ -8,8 +8,8 @@ use std::{
 use proto_client::{Client, ClientConfig};
 use serde::Serialize;
 
-use super::{ENVIRONMENT, ways::Ways};
-use crate::{fault::Fault, outcome::summary::quantile, say, stage::sow_many};
+use super::{ENVIRONMENT, clients::Ways};
+use crate::{error::Fault, results::summary::quantile, say, testbed::sow_many};
 
 /// Secrets that the nodes hold while `/metrics` is read, and the bytes of each.
 const SECRETS: u64 = 100_000;

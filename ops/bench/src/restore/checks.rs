@@ -8,11 +8,11 @@ use tokio::time::Instant;
 
 use super::{
     RestorePlan,
-    parts::{ENVIRONMENT, Restored, path},
+    testbed::{ENVIRONMENT, Restored, path},
 };
 use crate::{
-    fault::Fault,
-    stage::{Dice, Processes, numbered_value},
+    error::Fault,
+    testbed::{Dice, Processes, numbered_value},
 };
 
 /// Values that are read and compared, over all nodes.

@@ -4,17 +4,17 @@
 //! Then the new cluster must hold what the old one held: as many secrets, the values that were put, one state on all nodes.
 
 mod checks;
-mod parts;
 mod report;
+mod testbed;
 
 use std::{path::PathBuf, process::ExitCode, time::Instant};
 
 use clap::Args;
 use proto_client::Client;
 
-use crate::{fault::Fault, measure::memory::Watched, say, stage::Processes};
-use parts::Parts;
+use crate::{error::Fault, measure::memory::Watched, say, testbed::Processes};
 use report::{Phase, Report};
+use testbed::Parts;
 
 /// A run.
 #[derive(Args, Clone, Debug)]

@@ -8,8 +8,8 @@ use std::{
 
 use serde::Serialize;
 
-use super::{RestorePlan, checks::Findings, parts::Parts};
-use crate::{fault::Fault, measure::memory::Watched, outcome::showing::show};
+use super::{RestorePlan, checks::Findings, testbed::Parts};
+use crate::{error::Fault, measure::memory::Watched, results::output::show};
 
 /// What a million secrets may take to come back.
 const TARGET: Duration = Duration::from_secs(60);

@@ -2,7 +2,7 @@
 //!
 //! Each cluster gets secrets, policies, tokens and open connections. Then callers ask at a steady pace, and all nodes are killed and started.
 
-mod filling;
+mod populate;
 mod report;
 
 use std::{
@@ -15,13 +15,13 @@ use clap::Args;
 use proto_client::Client;
 
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{
         memory::Watched,
         paced::{self, ENVIRONMENT},
     },
     say,
-    stage::{CONNECTIONS, Nodes, Processes, cluster, seed},
+    testbed::{CONNECTIONS, Nodes, Processes, cluster, seed},
 };
 use report::{Figures, Report};
 
@@ -89,9 +89,9 @@ async fn measured(size: Size, asking: Duration, directory: PathBuf, processes: &
     seed::sow(&config, ENVIRONMENT).await?;
 
     say(&format!("putting {} secrets, {} policies and {} tokens", size.secrets, size.policies, size.tokens));
-    filling::store(&Client::connect(root.clone()).await.map_err(Fault::cluster("connect to the cluster"))?, size).await?;
+    populate::store(&Client::connect(root.clone()).await.map_err(Fault::cluster("connect to the cluster"))?, size).await?;
     say(&format!("opening {} connections", size.connections));
-    let open = filling::connections(&config, size.connections).await?;
+    let open = populate::connections(&config, size.connections).await?;
     say("callers ask");
     let answers = paced::ask(&Nodes::of_cluster(&config, CONNECTIONS).await?, asking).await?;
     let running_mib = watched.largest()?.now;

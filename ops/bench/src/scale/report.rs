@@ -5,7 +5,7 @@ use std::{io::Write, path::Path};
 use serde::Serialize;
 
 use super::{GROWTH, Size};
-use crate::{fault::Fault, outcome::showing::show};
+use crate::{error::Fault, results::output::show};
 
 /// By how much a figure may exceed linear growth: each is measured once.
 const NOISE: f64 = 1.25;

@@ -17,7 +17,7 @@ use crate::{
     },
     peers::rows::{Work, all_names},
     plan::MANY,
-    stage::{
+    testbed::{
         Dice, VALUE_BYTES, read_path,
         seed::{self, READ_FOLDER},
         value, write_path,

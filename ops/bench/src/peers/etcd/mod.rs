@@ -18,9 +18,9 @@ use self::{
 };
 use super::{program, rows::Work};
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{Window, tally::Tally, worker},
-    stage::{
+    testbed::{
         CONNECTIONS, Certified, Ports, Processes, cluster,
         delays::{self, Delays},
         http::{CONNECTION_WINDOW_BYTES, STREAM_WINDOW_BYTES},

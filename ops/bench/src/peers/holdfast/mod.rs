@@ -18,7 +18,7 @@ use super::{
     rows::{TOKEN_HOURS, Work, all_names},
 };
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{
         self, Window,
         calls::described,
@@ -26,7 +26,7 @@ use crate::{
         worker::{self, Caller, Outcome},
     },
     plan,
-    stage::{
+    testbed::{
         CONNECTIONS, Connection, Dice, Nodes, Ports, Processes, VALUE_BYTES, cluster,
         delays::Delays,
         http::Http,

@@ -9,7 +9,7 @@ use crate::{
         kubernetes::ROLE,
         tasks::{RemoteClient, Secret},
     },
-    stage::http::ANSWER_MAX,
+    testbed::http::ANSWER_MAX,
 };
 
 pub(in crate::peers) struct RemoteHoldfast<'a> {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use reqwest::{Client, Method, StatusCode, header::HeaderValue};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{fault::Fault, stage::http::Http};
+use crate::{error::Fault, testbed::http::Http};
 
 /// Characters of an error that are told.
 const ERROR_CHARS_MAX: usize = 200;

@@ -11,7 +11,7 @@ use crate::{
     measure::worker::{Caller, Outcome},
     peers::rows::{MANY_AT_ONCE, Work, all_names},
     plan::MANY,
-    stage::{
+    testbed::{
         Dice, VALUE_BYTES, read_path,
         seed::{READ_FOLDER, at_once, text},
         write_path,

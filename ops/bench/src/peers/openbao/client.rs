@@ -13,10 +13,10 @@ use super::{
     servers::{header, populate},
 };
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{Window, tally::Tally, worker},
     peers::rows::Work,
-    stage::{CONNECTIONS, Processes, http::Http, spread},
+    testbed::{CONNECTIONS, Processes, http::Http, spread},
 };
 
 #[derive(Clone)]

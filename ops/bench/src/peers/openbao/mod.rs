@@ -19,9 +19,9 @@ pub(super) use self::remote::RemoteOpenBao;
 pub(crate) use self::{api::Api, client::VaultClient};
 use super::{PeersPlan, program, rows::Work};
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{self, Servers, Window},
-    stage::{Certified, Dice, Ports, Processes, cluster, delays::Delays, http::Http, seed},
+    testbed::{Certified, Dice, Ports, Processes, cluster, delays::Delays, http::Http, seed},
 };
 
 /// How long each protocol is tried in a turn, and with how many reads under way.

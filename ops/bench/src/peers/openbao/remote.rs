@@ -14,7 +14,7 @@ use crate::{
         kubernetes::ROLE,
         tasks::{RemoteClient, Secret},
     },
-    stage::{http::Http, seed::at_once},
+    testbed::{http::Http, seed::at_once},
 };
 
 pub(in crate::peers) struct RemoteOpenBao<'a> {

@@ -12,9 +12,9 @@ use super::{
     calls::{Answer, Credentials, LoggedIn, Machine, store},
 };
 use crate::{
-    fault::Fault,
+    error::Fault,
     peers::{PeersPlan, program, rows::TOKEN_HOURS},
-    stage::{
+    testbed::{
         Certified, Dice, Processes,
         delays::{self, Delays},
         seed::{NAME, SOWN_AT_ONCE, at_once, paths, text},

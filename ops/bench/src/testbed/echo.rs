@@ -25,8 +25,8 @@ use tonic::{
 use tonic_prost::ProstCodec;
 
 use crate::{
-    fault::Fault,
-    stage::{CONNECTIONS, Certified, Nodes, Ports, Processes, value},
+    error::Fault,
+    testbed::{CONNECTIONS, Certified, Nodes, Ports, Processes, value},
 };
 
 /// As a node has it (`node/src/serve.rs`).

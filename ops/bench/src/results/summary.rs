@@ -5,7 +5,7 @@ use serde::Serialize;
 use crate::{
     measure::{Round, Slot},
     plan::{Measure, Plan, Work},
-    stage::Stage,
+    testbed::Stage,
 };
 
 /// A whole run, as `--json` writes it. Times are in microseconds.
@@ -97,7 +97,7 @@ impl Summary {
             file_system: stage.file_system.clone(),
             seconds: plan.seconds,
             rounds: plan.rounds,
-            nodes: stage.cluster.as_ref().map(crate::stage::Nodes::names).unwrap_or_default(),
+            nodes: stage.cluster.as_ref().map(crate::testbed::Nodes::names).unwrap_or_default(),
             leaders,
             foreign_cpu_share_max: foreign.max_by(f64::total_cmp),
         };

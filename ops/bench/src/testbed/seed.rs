@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use proto_client::{Client, ClientConfig, ClientError, Token, v1};
 
-use crate::{fault::Fault, plan::RULES};
+use crate::{error::Fault, plan::RULES};
 
 /// Secrets that are read, and as many that are written.
 pub(crate) const SECRETS: u64 = 1000;

@@ -10,7 +10,7 @@ use std::{
 use tokio::net::TcpStream;
 
 use super::{Ports, Processes};
-use crate::fault::Fault;
+use crate::error::Fault;
 
 /// The delay of all servers that were started through [`wrap`].
 pub(crate) struct Delays {

@@ -10,9 +10,9 @@ use proto_client::{Client, ClientConfig, v1};
 use tokio::process::Command;
 
 use crate::{
-    fault::Fault,
+    error::Fault,
     say,
-    stage::{
+    testbed::{
         Ports, Processes,
         delays::{self, Delays},
         settings,

@@ -1,6 +1,6 @@
 //! What a run plays on: a cluster, a bare echo and a file on the same disk, and whatever has to be cleared away afterwards.
 
-mod certified;
+mod certificate;
 pub(crate) mod cluster;
 pub(crate) mod delays;
 pub(crate) mod echo;
@@ -14,14 +14,14 @@ pub(crate) mod settings;
 use std::path::{Path, PathBuf};
 
 pub(crate) use self::{
-    certified::Certified,
+    certificate::Certified,
     nodes::{Connection, Nodes, spread},
     ports::Ports,
     processes::Processes,
     seed::{Dice, SECRETS, VALUE_BYTES, numbered_value, read_path, sow_many, value, write_path},
 };
 use crate::{
-    fault::Fault,
+    error::Fault,
     plan::{Plan, RULES, Work},
 };
 

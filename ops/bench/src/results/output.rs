@@ -7,7 +7,7 @@ use std::{
 
 use serde::Serialize;
 
-use crate::fault::Fault;
+use crate::error::Fault;
 
 /// Writes a report to the terminal by `write`, and to the file `json`.
 pub(crate) fn show<R: Serialize>(

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::fault::Fault;
+use crate::error::Fault;
 
 /// A certificate that signs itself, and its key, both as PEM.
 pub(crate) struct Certified {

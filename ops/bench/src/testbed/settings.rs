@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use proto_client::{ClientConfig, Token};
 use serde::Deserialize;
 
-use crate::fault::Fault;
+use crate::error::Fault;
 
 /// What the file may say; more in it belongs to the command line.
 #[derive(Deserialize)]

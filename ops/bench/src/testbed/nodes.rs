@@ -3,7 +3,7 @@
 use futures::future::try_join_all;
 use proto_client::{Client, ClientConfig, ClientError, Service, v1};
 
-use crate::fault::Fault;
+use crate::error::Fault;
 
 /// One connection for reading and writing secrets, which neither retries nor limits time.
 pub(crate) type Connection = v1::secrets_client::SecretsClient<Service>;

@@ -14,7 +14,7 @@ use tokio::{
     time::Instant,
 };
 
-use crate::fault::Fault;
+use crate::error::Fault;
 
 /// How long servers may take until they answer, with a million secrets too, and the wait between two questions.
 const READY: Duration = Duration::from_secs(300);

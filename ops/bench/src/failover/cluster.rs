@@ -12,9 +12,9 @@ use tokio::time::Instant;
 
 use super::{FailoverPlan, Net, network::Network, traffic::ENVIRONMENT};
 use crate::{
-    fault::Fault,
+    error::Fault,
     say,
-    stage::{Processes, settings},
+    testbed::{Processes, settings},
 };
 
 const NODES: usize = 3;

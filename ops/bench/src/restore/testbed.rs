@@ -13,9 +13,9 @@ use tokio::{process::Command, time::Instant};
 
 use super::RestorePlan;
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::memory::watch_to_end,
-    stage::{Ports, Processes, cluster, settings, sow_many},
+    testbed::{Ports, Processes, cluster, settings, sow_many},
 };
 
 const NODES: u64 = cluster::NODES as u64;

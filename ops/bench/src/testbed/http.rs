@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use reqwest::{Certificate, Client, redirect::Policy};
 
-use crate::{fault::Fault, stage::CONNECTIONS};
+use crate::{error::Fault, testbed::CONNECTIONS};
 
 /// How much a server may send before it is read: as the clients of Holdfast have it.
 pub(crate) const CONNECTION_WINDOW_BYTES: u32 = 8 << 20;

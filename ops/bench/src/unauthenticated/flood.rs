@@ -29,7 +29,7 @@ use tonic::{
     transport::{Certificate, Channel, ClientTlsConfig, Endpoint},
 };
 
-use crate::{fault::Fault, measure::seconds_of};
+use crate::{error::Fault, measure::seconds_of};
 
 /// Tasks of each kind for each node.
 const TASKS: u32 = 4;

@@ -4,8 +4,8 @@ use std::{io::Write, path::Path};
 
 use serde::Serialize;
 
-use super::{Answers, Measured, StrangersPlan, noise::Done};
-use crate::{fault::Fault, outcome::showing::show};
+use super::{Answers, Measured, StrangersPlan, flood::Done};
+use crate::{error::Fault, results::output::show};
 
 /// By how much the answers to callers with a token may become slower.
 const SLOWER_MAX: f64 = 0.2;

@@ -10,10 +10,10 @@ use super::{
     rows::{Route, Row, Who, Work},
 };
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{self, Servers, Slot, Window, disk::RawFile},
     plan, say,
-    stage::{Nodes, Ports, Processes, cluster, delays::Delays, echo, file_system},
+    testbed::{Nodes, Ports, Processes, cluster, delays::Delays, echo, file_system},
 };
 
 pub(super) struct Stage {

@@ -5,7 +5,7 @@
 //! snapshots at the same age. The strangers' process runs at idle priority, because real ones would use another machine. It connects only
 //! to the servers that this run has started.
 
-pub(crate) mod noise;
+pub(crate) mod flood;
 mod report;
 
 use std::{
@@ -18,16 +18,16 @@ use clap::Args;
 use proto_client::{Client, ClientConfig, v1};
 
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{
         memory::Watched,
         paced::{self, Answers, ENVIRONMENT},
         seconds_of,
     },
     say,
-    stage::{CONNECTIONS, Nodes, Processes, cluster, seed},
+    testbed::{CONNECTIONS, Nodes, Processes, cluster, seed},
 };
-use noise::Noise;
+use flood::Noise;
 use report::Report;
 
 /// For how long callers ask before they are measured.

@@ -6,9 +6,9 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 use super::Size;
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::paced::ENVIRONMENT,
-    stage::{
+    testbed::{
         cluster::NODES,
         seed::{self, SOWN_AT_ONCE},
         sow_many,

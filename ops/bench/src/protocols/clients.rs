@@ -8,14 +8,14 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
 use crate::{
-    fault::Fault,
+    error::Fault,
     measure::{
         self, Window,
         tally::Tally,
         worker::{self, Caller, Outcome},
     },
     plan::Work,
-    stage::{CONNECTIONS, Dice, Nodes, VALUE_BYTES, http::Http, read_path, spread},
+    testbed::{CONNECTIONS, Dice, Nodes, VALUE_BYTES, http::Http, read_path, spread},
 };
 
 /// How a secret is read.

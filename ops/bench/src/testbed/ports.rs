@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use crate::fault::Fault;
+use crate::error::Fault;
 
 /// Gives each port once.
 pub(crate) struct Ports {
