@@ -1,65 +1,65 @@
-//! Why a run came to nothing. Errors of single calls are no faults: they are counted.
+//! Errors that abort a run. A failed request during a measurement is not one of them: it is counted and reported.
 
 use std::{
     io,
     path::{Path, PathBuf},
 };
 
-/// Why there is no report.
+/// An error that prevents the report.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Fault {
-    /// A file or the system refused.
-    #[error("{doing} {}: {cause}", path.display())]
+pub(crate) enum BenchError {
+    /// A file operation or system call failed.
+    #[error("{action} {}: {cause}", path.display())]
     Io {
-        /// What was being tried.
-        doing: &'static str,
-        /// On what.
+        /// The action that failed.
+        action: &'static str,
+        /// The path that it failed on.
         path: PathBuf,
-        /// What the system says.
+        /// The operating system's error.
         cause: io::Error,
     },
-    /// A process that the run needs did not start, or ended.
-    #[error("{what}: {why}")]
+    /// A required process failed to start, or exited.
+    #[error("{name}: {reason}")]
     Process {
-        /// Which one.
-        what: String,
-        /// What became of it.
-        why: String,
+        /// The name of the process.
+        name: String,
+        /// How it failed.
+        reason: String,
     },
-    /// The settings of the cluster cannot be used.
-    #[error("settings {}: {why}", path.display())]
+    /// The cluster's client configuration is invalid.
+    #[error("settings {}: {reason}", path.display())]
     Settings {
-        /// The file.
+        /// The configuration file.
         path: PathBuf,
         /// What is wrong with it.
-        why: String,
+        reason: String,
     },
     /// The cluster could not be prepared.
-    #[error("{doing}: {why}")]
+    #[error("{action}: {reason}")]
     Cluster {
-        /// What was being tried.
-        doing: &'static str,
-        /// What came of it.
-        why: String,
+        /// The action that failed.
+        action: &'static str,
+        /// Why it failed.
+        reason: String,
     },
-    /// A server could not be run or asked.
+    /// A server could not be started, stopped or queried.
     #[error(transparent)]
     Rig(#[from] chaos_rig::RigError),
-    /// Somebody asked the run to stop.
-    #[error("interrupted; what was started has been stopped")]
+    /// The run was interrupted by a signal.
+    #[error("interrupted; all child processes have been stopped")]
     Interrupted,
-    /// What cannot happen.
+    /// Any other failure.
     #[error("{0}")]
     Unexpected(String),
 }
 
-impl Fault {
-    pub(crate) fn io(doing: &'static str, path: &Path) -> impl FnOnce(io::Error) -> Fault + use<> {
+impl BenchError {
+    pub(crate) fn io(action: &'static str, path: &Path) -> impl FnOnce(io::Error) -> BenchError + use<> {
         let path = path.to_owned();
-        move |cause| Fault::Io { doing, path, cause }
+        move |cause| BenchError::Io { action, path, cause }
     }
 
-    pub(crate) fn cluster<E: std::fmt::Display>(doing: &'static str) -> impl FnOnce(E) -> Fault {
-        move |error| Fault::Cluster { doing, why: error.to_string() }
+    pub(crate) fn cluster<E: std::fmt::Display>(action: &'static str) -> impl FnOnce(E) -> BenchError {
+        move |error| BenchError::Cluster { action, reason: error.to_string() }
     }
 }

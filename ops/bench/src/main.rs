@@ -1,11 +1,12 @@
-//! `ops-bench`: measures a cluster beside the raw disk and a bare echo, in one run.
+//! `ops-bench`: benchmarks a cluster against two baselines, the raw disk and a bare gRPC echo server, in one run.
 //!
-//! It starts three servers with a new kit in a directory of its own (or attaches to a running cluster), and measures every kind of work
-//! in short slots, one after the other, round after round: what disturbs the machine for a moment disturbs all of them. Ratios are
-//! made within a round, and of the rounds the median is told. Absolute figures do not travel from machine to machine; ratios do.
+//! It starts three servers from a new kit in a temporary directory, or attaches to a running cluster. Each workload is measured
+//! in a short time slot, and the slots are repeated in rounds, so that a temporary disturbance of the machine affects all
+//! workloads alike. Ratios are computed within a round, and the median of the rounds is reported. Ratios are comparable between
+//! machines; absolute numbers are not.
 //!
-//! # This crate never
-//! retries: an error is counted, shown, and makes the run fail. Only whole tasks use the shipped clients with their retries. It ends only processes that it started.
+//! Measured requests are never retried: an error is counted and reported, and fails the run. Only end-to-end tasks use the
+//! shipped clients with their retries. The program never kills a process that it did not start.
 
 mod arguments;
 mod costs;
@@ -28,77 +29,79 @@ use clap::Parser;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
-    arguments::{Arguments, Other},
-    error::Fault,
+    arguments::{Arguments, Benchmark},
+    error::BenchError,
     plan::Plan,
     results::{output::show, report, summary::Summary},
-    testbed::{Processes, Stage, echo},
+    testbed::{Processes, Testbed, echo},
 };
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let done = tokio::runtime::Builder::new_multi_thread()
+    let result = tokio::runtime::Builder::new_multi_thread()
         .enable_all()
         .build()
-        .map_err(Fault::io("start the runtime", Path::new("/")))
-        .and_then(|runtime| runtime.block_on(act(arguments)));
-    match done {
+        .map_err(BenchError::io("start the runtime", Path::new("/")))
+        .and_then(|runtime| runtime.block_on(dispatch(arguments)));
+    match result {
         Ok(code) => code,
-        Err(fault) => {
-            let _ = writeln!(std::io::stderr(), "error: {fault}");
+        Err(error) => {
+            let _ = writeln!(std::io::stderr(), "error: {error}");
             ExitCode::FAILURE
         }
     }
 }
 
-async fn act(arguments: Arguments) -> Result<ExitCode, Fault> {
-    match arguments.other {
-        Some(Other::Echo { port }) => echo::serve(port).await.map(|()| ExitCode::SUCCESS),
-        Some(Other::Crowd) => unauthenticated::flood::crowd().await.map(|()| ExitCode::SUCCESS),
-        Some(Other::Restore(plan)) => clearing_up(async |processes| restore::run(&plan, processes).await).await,
-        Some(Other::Costs(plan)) => clearing_up(async |processes| costs::run(&plan, processes).await).await,
-        Some(Other::Scale(plan)) => clearing_up(async |processes| scale::run(&plan, processes).await).await,
-        Some(Other::ReadNodes(plan)) => clearing_up(async |processes| read_nodes::run(&plan, processes).await).await,
-        Some(Other::Failover(plan)) => clearing_up(async |processes| failover::run(&plan, processes).await).await,
-        Some(Other::Strangers(plan)) => clearing_up(async |processes| unauthenticated::run(&plan, processes).await).await,
-        Some(Other::Protocols(plan)) => clearing_up(async |processes| protocols::run(&plan, processes).await).await,
-        Some(Other::Peers(plan)) => clearing_up(async |processes| peers::run(&plan, processes).await).await,
-        None => clearing_up(async |processes| run(&arguments.plan, processes).await).await,
+async fn dispatch(arguments: Arguments) -> Result<ExitCode, BenchError> {
+    match arguments.benchmark {
+        Some(Benchmark::Echo { port }) => echo::serve(port).await.map(|()| ExitCode::SUCCESS),
+        Some(Benchmark::Flood) => unauthenticated::flood::run_clients().await.map(|()| ExitCode::SUCCESS),
+        Some(Benchmark::Restore(plan)) => with_cleanup(async |processes| restore::run(&plan, processes).await).await,
+        Some(Benchmark::Costs(plan)) => with_cleanup(async |processes| costs::run(&plan, processes).await).await,
+        Some(Benchmark::Scale(plan)) => with_cleanup(async |processes| scale::run(&plan, processes).await).await,
+        Some(Benchmark::ReadNodes(plan)) => with_cleanup(async |processes| read_nodes::run(&plan, processes).await).await,
+        Some(Benchmark::Failover(plan)) => with_cleanup(async |processes| failover::run(&plan, processes).await).await,
+        Some(Benchmark::Unauthenticated(plan)) => {
+            with_cleanup(async |processes| unauthenticated::run(&plan, processes).await).await
+        }
+        Some(Benchmark::Protocols(plan)) => with_cleanup(async |processes| protocols::run(&plan, processes).await).await,
+        Some(Benchmark::Peers(plan)) => with_cleanup(async |processes| peers::run(&plan, processes).await).await,
+        None => with_cleanup(async |processes| run(&arguments.plan, processes).await).await,
     }
 }
 
-/// Whatever happens: nothing that was started stays behind.
-async fn clearing_up(run: impl AsyncFnOnce(&mut Processes) -> Result<ExitCode, Fault>) -> Result<ExitCode, Fault> {
+/// Runs a benchmark, and then cleans up its processes and files, even after an error or a signal.
+async fn with_cleanup(run: impl AsyncFnOnce(&mut Processes) -> Result<ExitCode, BenchError>) -> Result<ExitCode, BenchError> {
     let mut processes = Processes::default();
-    let outcome = tokio::select! {
-        outcome = run(&mut processes) => outcome,
-        () = interrupted() => Err(Fault::Interrupted),
+    let result = tokio::select! {
+        result = run(&mut processes) => result,
+        () = interrupted() => Err(BenchError::Interrupted),
     };
-    processes.clear().await;
-    outcome
+    processes.clean_up().await;
+    result
 }
 
-async fn run(plan: &Plan, processes: &mut Processes) -> Result<ExitCode, Fault> {
-    let stage = Stage::set_up(plan, processes).await?;
-    say(&format!("measuring {}", stage.description));
-    let mut leaders = Vec::from_iter(stage.leader().await);
-    let rounds = measure::all(plan, &stage).await?;
-    leaders.extend(stage.leader().await);
+async fn run(plan: &Plan, processes: &mut Processes) -> Result<ExitCode, BenchError> {
+    let testbed = Testbed::set_up(plan, processes).await?;
+    log_progress(&format!("measuring {}", testbed.description));
+    let mut leaders = Vec::from_iter(testbed.leader().await);
+    let rounds = measure::run_rounds(plan, &testbed).await?;
+    leaders.extend(testbed.leader().await);
     leaders.dedup();
-    let summary = Summary::of(plan, &stage, leaders, &rounds);
+    let summary = Summary::of(plan, &testbed, leaders, &rounds);
     show(&summary, |summary, out| report::write(out, summary), plan.json.as_deref())?;
     Ok(if summary.errors() == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// What a person who waits wants to know; it goes beside the report.
-fn say(text: &str) {
+/// Prints a progress message to standard error, separately from the report.
+fn log_progress(text: &str) {
     let _ = writeln!(std::io::stderr(), "{text}");
 }
 
 async fn interrupted() {
     let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
     let Ok(mut signals) = kinds.into_iter().map(signal).collect::<Result<Vec<_>, _>>() else {
-        // Without signals there is nothing to wait for.
+        // If the signal handlers cannot be installed, there is nothing to wait for.
         return std::future::pending().await;
     };
     futures::future::select_all(signals.iter_mut().map(|signal| Box::pin(signal.recv()))).await;

@@ -1,7 +1,7 @@
 //! `ops-bench read-nodes`: the leader's CPU time per read with and without read nodes, and the capacity that follows.
 //!
-//! On one machine, more nodes only compete for the same cores. But if each node had its own, the node that spends the most CPU time per
-//! read of the whole cluster would set the limit.
+//! On one machine, more nodes only compete for the same cores. With a machine per node, the limit would be set by the node that
+//! uses the most CPU time per read served by the cluster.
 
 use std::{
     io::{self, Write},
@@ -16,19 +16,19 @@ use proto_client::{Client, ClientConfig, v1};
 use serde::Serialize;
 
 use crate::{
-    error::Fault,
+    error::BenchError,
+    log_progress,
     measure::{self, Servers, Window, paced::ENVIRONMENT},
-    plan::Work,
+    plan::Workload,
     results::{
         output::show,
         report::write_table,
         summary::{Figures, median, per_second},
     },
-    say,
     testbed::{CONNECTIONS, Nodes, Ports, Processes, cluster, seed},
 };
 
-/// A run.
+/// The options of `ops-bench read-nodes`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ReadNodesPlan {
     /// Numbers of read nodes; each gets a new cluster
@@ -46,13 +46,13 @@ pub(crate) struct ReadNodesPlan {
     /// Cores per node that the projection assumes
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..))]
     cores: u16,
-    /// Write the figures to this file as well
+    /// Also write the results to this file as JSON
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
     /// Where the clusters store their data
     #[arg(long, value_name = "DIRECTORY")]
     directory: Option<PathBuf>,
-    /// Holdfast's server (default: the release build beside this program)
+    /// The Holdfast server binary (default: the release build next to this program)
     #[arg(long, value_name = "PROGRAM")]
     server: Option<PathBuf>,
     /// The first port that the servers listen on (default: free ports)
@@ -60,7 +60,7 @@ pub(crate) struct ReadNodesPlan {
     port: Option<u16>,
 }
 
-/// CPU times are in microseconds per read of the whole cluster.
+/// One cluster size and routing. CPU times are in microseconds per read served by any node.
 #[derive(Serialize)]
 struct Row {
     read_nodes: u8,
@@ -79,16 +79,16 @@ struct Report {
     rows: Vec<Row>,
 }
 
-/// Runs it. Fails when a read fails.
-pub(crate) async fn run(plan: &ReadNodesPlan, processes: &mut Processes) -> Result<ExitCode, Fault> {
-    let server = cluster::named_or_own(plan.server.as_deref()).await?;
+/// Runs the benchmark. Fails if a read fails.
+pub(crate) async fn run(plan: &ReadNodesPlan, processes: &mut Processes) -> Result<ExitCode, BenchError> {
+    let server = cluster::named_or_default(plan.server.as_deref()).await?;
     let mut ports = Ports::from(plan.port);
     let mut rows = Vec::new();
     for &count in &plan.read_nodes {
-        say(&format!("starting three voters and {count} read nodes"));
+        log_progress(&format!("starting three voters and {count} read nodes"));
         let directory = processes.directory_in(plan.directory.as_deref())?;
-        let mut config = seed::caller(cluster::start_at(&mut ports, &server, &directory, processes).await?, 0).await?;
-        seed::sow(&config, ENVIRONMENT).await?;
+        let mut config = seed::create_caller(cluster::start_at(&mut ports, &server, &directory, processes).await?, 0).await?;
+        seed::put_secrets(&config, ENVIRONMENT).await?;
         let addresses = ports.addresses(count.into())?;
         start_read_nodes(&server, &directory.join("kit"), &addresses, processes)?;
         config.endpoints.extend(addresses.iter().map(|(client, _)| format!("https://{client}")));
@@ -97,37 +97,46 @@ pub(crate) async fn run(plan: &ReadNodesPlan, processes: &mut Processes) -> Resu
         for leader_serves in [true, false] {
             rows.push(measure_row(plan, &nodes, &processes.servers(), count, leader_serves).await?);
         }
-        processes.all_run()?;
-        std::mem::take(processes).clear().await;
+        processes.check_running()?;
+        std::mem::take(processes).clean_up().await;
     }
     let report = Report { cores_per_node: plan.cores, rows };
     show(&report, Report::write, plan.json.as_deref())?;
     Ok(if report.rows.iter().all(|row| row.errors == 0) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-fn start_read_nodes(server: &Path, kit: &Path, addresses: &[(String, String)], processes: &mut Processes) -> Result<(), Fault> {
-    let made = Command::new(server).args(["kit", "--read-nodes", "--out"]).arg(kit).output().map_err(Fault::io("run", server))?;
-    if !made.status.success() {
-        return Err(Fault::Process { what: "holdfastd kit".into(), why: String::from_utf8_lossy(&made.stderr).into_owned() });
+fn start_read_nodes(
+    server: &Path,
+    kit: &Path,
+    addresses: &[(String, String)],
+    processes: &mut Processes,
+) -> Result<(), BenchError> {
+    let output =
+        Command::new(server).args(["kit", "--read-nodes", "--out"]).arg(kit).output().map_err(BenchError::io("run", server))?;
+    if !output.status.success() {
+        return Err(BenchError::Process {
+            name: "holdfastd kit".into(),
+            reason: String::from_utf8_lossy(&output.stderr).into_owned(),
+        });
     }
     for (number, (client, peer)) in addresses.iter().enumerate() {
-        let own = [format!("node.data=data{number}"), format!("listen.client={client}"), format!("listen.peer={peer}")];
+        let per_node = [format!("node.data=data{number}"), format!("listen.client={client}"), format!("listen.peer={peer}")];
         let shared = ["listen.health=", "log.level=warn", "scaling.token_file=../root-token"];
         let mut command = Command::new(server);
-        command.arg("server").args(node_arguments(&kit.join("read-nodes"), own.iter().map(String::as_str).chain(shared)));
+        command.arg("server").args(node_arguments(&kit.join("read-nodes"), per_node.iter().map(String::as_str).chain(shared)));
         processes.start_server(format!("read node {number}"), command, &kit.with_file_name(format!("read-node{number}.log")))?;
     }
     Ok(())
 }
 
-async fn wait_until_ready(config: &ClientConfig, processes: &mut Processes) -> Result<(), Fault> {
-    let client = Client::connect(config.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
+async fn wait_until_ready(config: &ClientConfig, processes: &mut Processes) -> Result<(), BenchError> {
+    let client = Client::connect(config.clone()).await.map_err(BenchError::cluster("connect to the cluster"))?;
     for (address, node) in client.each_node() {
         let is_ready = async || {
             let health = node.cluster().raw().health(v1::HealthRequest {}).await;
             if health.is_ok_and(|health| health.get_ref().ready) { Ok(()) } else { Err(format!("{address} is not ready")) }
         };
-        processes.answered("wait for the read nodes", is_ready).await?;
+        processes.retry_until_ok("wait for the read nodes", is_ready).await?;
     }
     Ok(())
 }
@@ -139,7 +148,7 @@ async fn measure_row(
     process_ids: &[u32],
     read_nodes: u8,
     leader_serves: bool,
-) -> Result<Row, Fault> {
+) -> Result<Row, BenchError> {
     let machine_cores = std::thread::available_parallelism().map_or(1, usize::from) as f64;
     let mut rates = Vec::new();
     let mut at_leader = Vec::new();
@@ -149,21 +158,24 @@ async fn measure_row(
         let leader = nodes.leader_position().await?;
         let serving = nodes.only(|node| leader_serves || node != leader);
         let mut others = process_ids.to_vec();
-        let servers = Servers { measured: Some(vec![others.remove(leader)]), waiting: Some(others) };
-        let window = Window::after_warming(Duration::from_secs(plan.seconds) / plan.rounds);
+        let servers = Servers { measured: Some(vec![others.remove(leader)]), other_servers: Some(others) };
+        let window = Window::after_warmup(Duration::from_secs(plan.seconds) / plan.rounds);
         let workers =
-            measure::begin_calls(Work::Reads, usize::from(plan.in_flight) * serving.len(), &serving, ENVIRONMENT, window);
+            measure::start_workers(Workload::Reads, usize::from(plan.in_flight) * serving.len(), &serving, ENVIRONMENT, window);
         let slot = measure::finish((), workers, serving.len(), window, &servers).await?;
         if slot.tally.operations() == 0 || nodes.leader_position().await? != leader {
-            return Err(Fault::Unexpected(
-                "no read was answered in a round, or the leader changed: the machine is too busy".into(),
+            return Err(BenchError::Unexpected(
+                "no read completed in a round, or the leader changed: the machine is too busy".into(),
             ));
         }
         let per_read_us = |seconds: f64| seconds * 1e6 / slot.tally.operations() as f64;
         rates.push(per_second(&slot));
-        at_leader.extend(slot.spent.servers.map(per_read_us));
-        at_others
-            .extend(slot.spent.waiting.map(|share| per_read_us(share * machine_cores * slot.seconds) / (nodes.len() - 1) as f64));
+        at_leader.extend(slot.cpu_usage.servers.map(per_read_us));
+        at_others.extend(
+            slot.cpu_usage
+                .other_servers
+                .map(|share| per_read_us(share * machine_cores * slot.seconds) / (nodes.len() - 1) as f64),
+        );
         errors += Figures::of(&[&slot]).errors;
     }
     let leader_cpu_us = median(at_leader);

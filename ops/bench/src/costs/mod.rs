@@ -18,46 +18,46 @@ use self::{
     report::{Figure, Report},
 };
 use crate::{
-    error::Fault,
+    error::BenchError,
     results::output::show,
     testbed::{Processes, cluster},
 };
 
-/// A run.
+/// The options of `ops-bench costs`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct CostsPlan {
     /// Measure only these rows
     #[arg(long, value_enum, value_delimiter = ',', value_name = "ROW")]
     only: Vec<Row>,
-    /// Scale the workloads down to this percentage. Goals are judged only at 100
+    /// Scale the workloads down to this percentage. Goals are checked only at 100
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=100))]
     percent: u64,
     /// Seconds that a server is idle before its memory is measured
     #[arg(long, default_value_t = 25, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(0..=3600))]
     rest: u64,
-    /// Holdfast's server (default: the one beside this program)
+    /// The Holdfast server binary (default: the one next to this program)
     #[arg(long, value_name = "PROGRAM")]
     server: Option<PathBuf>,
-    /// An earlier server that the row `start` is compared with
+    /// An older server binary to compare the `start` row with
     #[arg(long, value_name = "PROGRAM")]
     baseline: Option<PathBuf>,
-    /// etcd's program
+    /// The etcd binary
     #[arg(long, value_name = "PROGRAM", default_value = "etcd")]
     etcd: PathBuf,
     /// The first of 12 ports that the servers listen on (default: free ones)
     #[arg(long, value_name = "PORT")]
     port: Option<u16>,
-    /// Write the figures to this file as well
+    /// Also write the results to this file as JSON
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Where the servers' data is put
+    /// The directory for the servers' data
     #[arg(long, value_name = "DIRECTORY")]
     directory: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Row {
-    /// The leader's memory with 100,000 secrets, beside etcd's
+    /// The leader's memory with 100,000 secrets, compared with etcd's
     Etcd,
     /// Memory with the same secrets in 100 environments and in one
     Environments,
@@ -69,11 +69,11 @@ enum Row {
     Mounts,
     /// CPU time of a Vault API read with 2,000 rules
     Rules,
-    /// CPU time until the first answer with a million secrets
+    /// CPU time from startup to the first response, with a million secrets
     Start,
     /// Size of the Raft log after rewriting large secrets
     Log,
-    /// Values imported per second, beside concurrent single writes. Runs the `holdfast` beside the server
+    /// Values imported per second, compared with concurrent single writes. Runs the `holdfast` next to the server binary
     Import,
 }
 
@@ -82,17 +82,17 @@ impl CostsPlan {
         (count * self.percent).div_ceil(100)
     }
 
-    async fn server(&self) -> Result<PathBuf, Fault> {
-        cluster::named_or_own(self.server.as_deref()).await
+    async fn server(&self) -> Result<PathBuf, BenchError> {
+        cluster::named_or_default(self.server.as_deref()).await
     }
 }
 
-/// Runs it. Fails when a row cannot be measured or misses its goal.
-pub(crate) async fn run(plan: &CostsPlan, processes: &mut Processes) -> Result<ExitCode, Fault> {
+/// Runs the benchmark. Fails if a row cannot be measured or misses its goal.
+pub(crate) async fn run(plan: &CostsPlan, processes: &mut Processes) -> Result<ExitCode, BenchError> {
     let mut report = Report { percent: plan.percent, figures: Vec::new() };
     for row in Row::value_variants().iter().filter(|row| plan.only.is_empty() || plan.only.contains(row)) {
         report.figures.extend(match row {
-            Row::Etcd => memory::beside_etcd(plan, processes).await?,
+            Row::Etcd => memory::compare_with_etcd(plan, processes).await?,
             Row::Environments => memory::environments(plan, processes).await?,
             Row::Million => memory::million(plan, processes).await?,
             Row::Stop => memory::stop(plan, processes).await?,
@@ -100,10 +100,10 @@ pub(crate) async fn run(plan: &CostsPlan, processes: &mut Processes) -> Result<E
             Row::Rules => vault::rules(plan, processes).await?,
             Row::Start => restart::start(plan, processes).await?,
             Row::Log => restart::log(plan, processes).await?,
-            Row::Import => import::beside_writes(plan, processes).await?,
+            Row::Import => import::compare_with_writes(plan, processes).await?,
         });
-        std::mem::take(processes).clear().await;
+        std::mem::take(processes).clean_up().await;
     }
     show(&report, Report::write, plan.json.as_deref())?;
-    Ok(if report.is_good() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if report.has_passed() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

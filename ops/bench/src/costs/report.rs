@@ -37,7 +37,7 @@ impl Figure {
 }
 
 impl Report {
-    pub(super) fn is_good(&self) -> bool {
+    pub(super) fn has_passed(&self) -> bool {
         self.figures.iter().all(|figure| self.goal(figure).is_none_or(|(_, is_reached)| is_reached))
     }
 
@@ -45,8 +45,8 @@ impl Report {
         let cells = |figure: &Figure| {
             let Figure { name, value, unit, .. } = figure;
             let shown = if unit.is_empty() { format!("{value:.2}") } else { format!("{value:.1} {unit}") };
-            let judged = |(goal, is_reached): (String, bool)| (goal, if is_reached { "reached" } else { "not reached" });
-            let (goal, verdict) = self.goal(figure).map(judged).unwrap_or_default();
+            let with_verdict = |(goal, is_reached): (String, bool)| (goal, if is_reached { "reached" } else { "not reached" });
+            let (goal, verdict) = self.goal(figure).map(with_verdict).unwrap_or_default();
             vec![name.clone(), shown, goal, verdict.to_owned()]
         };
         write_table(out, &["FIGURE", "VALUE", "GOAL", ""], self.figures.iter().map(cells))
@@ -66,10 +66,11 @@ mod tests {
 
     #[test]
     fn a_full_run_fails_if_a_figure_misses_its_goal_or_is_not_a_number() {
-        let is_good = |percent, value| Report { percent, figures: vec![Figure::new("a", value, "").at_most(1.2)] }.is_good();
-        assert!(is_good(100, 1.2) && is_good(10, 1.3));
-        assert!(!is_good(100, 1.3) && !is_good(100, f64::NAN));
-        let is_enough = |value| Report { percent: 100, figures: vec![Figure::new("a", value, "").at_least(1.5)] }.is_good();
+        let has_passed =
+            |percent, value| Report { percent, figures: vec![Figure::new("a", value, "").at_most(1.2)] }.has_passed();
+        assert!(has_passed(100, 1.2) && has_passed(10, 1.3));
+        assert!(!has_passed(100, 1.3) && !has_passed(100, f64::NAN));
+        let is_enough = |value| Report { percent: 100, figures: vec![Figure::new("a", value, "").at_least(1.5)] }.has_passed();
         assert!(is_enough(1.5) && !is_enough(1.4) && !is_enough(f64::NAN));
     }
 }

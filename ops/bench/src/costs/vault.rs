@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{CostsPlan, Figure, Node};
 use crate::{
-    error::Fault,
+    error::BenchError,
     measure::{self, Servers, Window},
     peers::{Api, VaultClient},
     results::summary::median,
@@ -19,30 +19,30 @@ const RULES_PER_POLICY: usize = 100;
 const IN_FLIGHT: usize = 64;
 /// The two sides of a ratio take turns, because the speed of a shared machine drifts.
 const ROUNDS: u64 = 7;
-const SLOT: Duration = Duration::from_secs(1);
+const SLOT_LENGTH: Duration = Duration::from_secs(1);
 
-/// A client and the process of its node.
+/// One side of a comparison: a client, and the process ID of its node.
 type Side = (VaultClient, u32);
 
-pub(super) async fn mounts(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, Fault> {
+pub(super) async fn mounts(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, BenchError> {
     let (many, root) = start(plan, processes).await?;
     let count = plan.scaled(MOUNTS);
     let root = &root;
     let settings = &json!({ "type": "kv", "options": { "version": "2" } });
     let enabled = (0..count).map(|number| async move { root.set(&format!("sys/mounts/team-{number}"), settings).await });
-    seed::at_once(8, enabled).await.map_err(Fault::cluster("enable mounts"))?;
+    seed::run_concurrently(8, enabled).await.map_err(BenchError::cluster("enable mounts"))?;
 
     let second_plan = CostsPlan { port: plan.port.map(|port| port + 2), ..plan.clone() };
     let mut second = Processes::default();
     let figures = match start(&second_plan, &mut second).await {
         Ok((few, _)) => compare([few, many], ["without more mounts", &format!("with {count} mounts")], 1.2).await,
-        Err(fault) => Err(fault),
+        Err(error) => Err(error),
     };
-    second.clear().await;
+    second.clean_up().await;
     figures
 }
 
-pub(super) async fn rules(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, Fault> {
+pub(super) async fn rules(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, BenchError> {
     let ((client, pid), root) = start(plan, processes).await?;
     let count = plan.scaled(RULES);
     let mut policies = vec![seed::NAME.to_owned()];
@@ -51,14 +51,14 @@ pub(super) async fn rules(plan: &CostsPlan, processes: &mut Processes) -> Result
     for (number, rules) in unused.chunks(RULES_PER_POLICY).enumerate() {
         let name = format!("team-{number}");
         let written = root.set(&format!("sys/policies/acl/{name}"), &json!({ "policy": rules.concat() })).await;
-        written.map_err(Fault::cluster("write a policy"))?;
+        written.map_err(BenchError::cluster("write a policy"))?;
         policies.push(name);
     }
     let many = client.with_policies(&root, &policies).await?;
     compare([(one, pid), (many, pid)], ["with one rule", &format!("with {count} rules")], 1.3).await
 }
 
-/// Patterns of every kind, in the mount that is read.
+/// A rule that matches no read. The rules use every kind of pattern, in the mount that is read.
 fn unused_rule(number: u64) -> String {
     let pattern = match number % 4 {
         0 => format!("secret/data/bench/team-{number}"),
@@ -69,38 +69,38 @@ fn unused_rule(number: u64) -> String {
     format!("path {pattern:?} {{ capabilities = [\"read\"] }}\n")
 }
 
-async fn start(plan: &CostsPlan, processes: &mut Processes) -> Result<(Side, Api), Fault> {
+async fn start(plan: &CostsPlan, processes: &mut Processes) -> Result<(Side, Api), BenchError> {
     let node = Node::start(plan, &plan.server().await?, &[], processes).await?;
     let (client, root) = VaultClient::for_holdfast(&node.config, Http::One, processes).await?;
     Ok(((client, node.pid), root))
 }
 
-/// The medians of both sides, and of the second divided by the first in each round.
-async fn compare(sides: [Side; 2], [few, many]: [&str; 2], goal: f64) -> Result<Vec<Figure>, Fault> {
+/// Returns each side's median, and the median of the per-round ratios of the second side to the first.
+async fn compare(sides: [Side; 2], [few, many]: [&str; 2], goal: f64) -> Result<Vec<Figure>, BenchError> {
     let mut rounds = Vec::new();
     for number in 0..ROUNDS {
         let mut round = [0.0; 2];
-        for at in if number % 2 == 0 { [0, 1] } else { [1, 0] } {
-            let (client, pid) = &sides[at];
-            round[at] = cpu_per_read_us(client, *pid).await?;
+        for index in if number % 2 == 0 { [0, 1] } else { [1, 0] } {
+            let (client, pid) = &sides[index];
+            round[index] = cpu_per_read_us(client, *pid).await?;
         }
         rounds.push(round);
     }
-    let of = |figure: fn(&[f64; 2]) -> f64| median(rounds.iter().map(figure));
+    let median_of = |figure: fn(&[f64; 2]) -> f64| median(rounds.iter().map(figure));
     Ok(vec![
-        Figure::new(format!("CPU of a Vault API read {few}"), of(|round| round[0]), "µs"),
-        Figure::new(format!("CPU of a Vault API read {many}"), of(|round| round[1]), "µs"),
-        Figure::new(format!("{many} ÷ {few}"), of(|round| round[1] / round[0]), "").at_most(goal),
+        Figure::new(format!("CPU of a Vault API read {few}"), median_of(|round| round[0]), "µs"),
+        Figure::new(format!("CPU of a Vault API read {many}"), median_of(|round| round[1]), "µs"),
+        Figure::new(format!("{many} ÷ {few}"), median_of(|round| round[1] / round[0]), "").at_most(goal),
     ])
 }
 
-async fn cpu_per_read_us(client: &VaultClient, pid: u32) -> Result<f64, Fault> {
-    let window = Window::after_warming(SLOT);
-    let servers = Servers { measured: Some(vec![pid]), waiting: None };
-    let slot = measure::finish((), client.begin_reads(IN_FLIGHT, window), 1, window, &servers).await?;
-    match (slot.tally.operations(), slot.spent.servers, slot.tally.first_error) {
-        (_, _, Some(why)) => Err(Fault::Cluster { doing: "read through the Vault API", why }),
+async fn cpu_per_read_us(client: &VaultClient, pid: u32) -> Result<f64, BenchError> {
+    let window = Window::after_warmup(SLOT_LENGTH);
+    let servers = Servers { measured: Some(vec![pid]), other_servers: None };
+    let slot = measure::finish((), client.start_reads(IN_FLIGHT, window), 1, window, &servers).await?;
+    match (slot.tally.operations(), slot.cpu_usage.servers, slot.tally.first_error) {
+        (_, _, Some(reason)) => Err(BenchError::Cluster { action: "read through the Vault API", reason }),
         (reads @ 1.., Some(seconds), None) => Ok(seconds * 1e6 / reads as f64),
-        _ => Err(Fault::Unexpected(format!("no read was answered within {SLOT:?}"))),
+        _ => Err(BenchError::Unexpected(format!("no read completed within {SLOT_LENGTH:?}"))),
     }
 }

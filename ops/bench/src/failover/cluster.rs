@@ -1,4 +1,4 @@
-//! The cluster that is drilled: three servers, started from a new kit, each of which can be killed, paused and started again.
+//! The cluster under test: three servers from a new kit, each of which can be killed, paused and restarted.
 
 use std::{
     path::{Path, PathBuf},
@@ -10,71 +10,71 @@ use futures::{TryStreamExt, stream};
 use proto_client::{Client, ClientConfig, ClientError, v1};
 use tokio::time::Instant;
 
-use super::{FailoverPlan, Net, network::Network, traffic::ENVIRONMENT};
+use super::{FailoverPlan, NetworkMode, network::Network, traffic::ENVIRONMENT};
 use crate::{
-    error::Fault,
-    say,
+    error::BenchError,
+    log_progress,
     testbed::{Processes, settings},
 };
 
 const NODES: usize = 3;
 const SERVER: &str = "holdfastd";
-/// How long the cluster may take until every node answers.
-const READY: Duration = Duration::from_secs(120);
-const ASKED: Duration = Duration::from_secs(2);
-const ASKED_AGAIN: Duration = Duration::from_millis(20);
-/// Secrets put at once while seeding.
-const SOWN_AT_ONCE: usize = 128;
+/// How long the cluster may take to elect a leader and respond on every node.
+const READY_TIMEOUT: Duration = Duration::from_secs(120);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The number of concurrent writes while seeding.
+const SEED_CONCURRENCY: usize = 128;
 const VALUE_BYTES: usize = 128;
 
-/// Who leads, and in which term.
+/// The current leader and its term.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Led {
-    /// By position.
+pub(super) struct Leader {
+    /// The node's index, from 0.
     pub(super) node: usize,
     pub(super) term: u64,
 }
 
 /// A running cluster. Its servers are killed when it is dropped.
-pub(super) struct Stage {
+pub(super) struct Cluster {
     pub(super) network: Network,
     server: PathBuf,
     directory: PathBuf,
     config: ClientConfig,
-    /// By position; none while it is dead.
+    /// Indexed by node. `None` while the node is down.
     servers: Vec<Option<Server>>,
-    /// One for each node.
+    /// One client for each node.
     clients: Vec<Client>,
-    /// One of all.
+    /// A client that may use any node.
     client: Client,
 }
 
-impl Stage {
+impl Cluster {
     /// Starts a new cluster and seeds it.
-    pub(super) async fn set_up(plan: &FailoverPlan, processes: &mut Processes) -> Result<Stage, Fault> {
+    pub(super) async fn set_up(plan: &FailoverPlan, processes: &mut Processes) -> Result<Cluster, BenchError> {
         let directory = processes.directory_in(plan.directory.as_deref())?;
-        let server = server(plan.server.as_deref())?;
+        let server = server_binary(plan.server.as_deref())?;
         let network = match plan.network {
-            Net::Namespaces => Network::of_namespaces(NODES).await?,
-            Net::Loopback => Network::of_loopback(NODES)?,
+            NetworkMode::Namespaces => Network::with_namespaces(NODES).await?,
+            NetworkMode::Loopback => Network::on_loopback(NODES)?,
         };
         let addresses: Vec<_> = (0..NODES).map(|node| network.addresses(node)).collect();
         kit::create(&server, &directory.join("kit"), &[], (1..).zip(addresses)).await?;
         let config = settings::read(&directory.join("kit/client.toml"))?;
         let client = connect(config.clone()).await?;
         let mut clients = Vec::new();
-        for (_, alone) in client.each_node() {
-            clients.push(alone);
+        for (_, node_client) in client.each_node() {
+            clients.push(node_client);
         }
         let servers = (0..NODES).map(|_| None).collect();
-        let mut stage = Stage { network, server, directory, config, servers, clients, client };
+        let mut cluster = Cluster { network, server, directory, config, servers, clients, client };
         for node in 0..NODES {
-            stage.start(node)?;
+            cluster.start(node)?;
         }
-        stage.settle().await?;
-        say(&format!("putting {} secrets", plan.secrets));
-        stage.sow(plan.secrets).await?;
-        Ok(stage)
+        cluster.wait_until_settled().await?;
+        log_progress(&format!("putting {} secrets", plan.secrets));
+        cluster.put_secrets(plan.secrets).await?;
+        Ok(cluster)
     }
 
     pub(super) fn nodes(&self) -> usize {
@@ -90,72 +90,76 @@ impl Stage {
         format!("{NODES} servers, {network}, {cores} cores, data in {}", self.directory.display())
     }
 
-    /// A client of all nodes that begins with `first`, counted round.
-    pub(super) async fn client_from(&self, first: usize) -> Result<Client, Fault> {
+    /// A new client for all nodes that tries node `first` (modulo the cluster size) first.
+    pub(super) async fn client_starting_at(&self, first: usize) -> Result<Client, BenchError> {
         let mut config = self.config.clone();
         let count = config.endpoints.len();
         config.endpoints.rotate_left(first % count);
         connect(config).await
     }
 
-    /// A client of one node, with connections of its own.
-    pub(super) async fn client_of(&self, node: usize) -> Result<Client, Fault> {
+    /// A new client for one node, with its own connections.
+    pub(super) async fn client_for_node(&self, node: usize) -> Result<Client, BenchError> {
         connect(ClientConfig { endpoints: vec![self.config.endpoints[node].clone()], ..self.config.clone() }).await
     }
 
-    /// A client of all nodes, for what is not measured.
+    /// A client for all nodes, for requests that are not measured.
     pub(super) fn client(&self) -> &Client {
         &self.client
     }
 
-    /// One for each node, for what is not measured.
-    pub(super) fn each(&self) -> &[Client] {
+    /// One client for each node, for requests that are not measured.
+    pub(super) fn node_clients(&self) -> &[Client] {
         &self.clients
     }
 
-    /// Who leads, as soon as somebody does.
-    pub(super) async fn led(&self) -> Result<Led, Fault> {
-        let deadline = Instant::now() + READY;
+    /// Waits until there is a leader, and returns it.
+    pub(super) async fn wait_for_leader(&self) -> Result<Leader, BenchError> {
+        let deadline = Instant::now() + READY_TIMEOUT;
         loop {
-            let why = match self.client.with_timeout(ASKED).cluster().status(v1::StatusRequest {}).await {
+            let reason = match self.client.with_timeout(REQUEST_TIMEOUT).cluster().status(v1::StatusRequest {}).await {
                 Ok(status) if (1..=NODES as u64).contains(&status.leader_id) => {
-                    return Ok(Led { node: status.leader_id as usize - 1, term: status.term });
+                    return Ok(Leader { node: status.leader_id as usize - 1, term: status.term });
                 }
-                Ok(status) => format!("node {} knows no leader", status.node_id),
+                Ok(status) => format!("node {} does not know a leader", status.node_id),
                 Err(error) => error.to_string(),
             };
             if Instant::now() > deadline {
-                return Err(Fault::Cluster { doing: "find the leader", why });
+                return Err(BenchError::Cluster { action: "find the leader", reason });
             }
-            tokio::time::sleep(ASKED_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Waits until every node answers what only a node that has caught up can, and all name one leader.
-    pub(super) async fn settle(&mut self) -> Result<Led, Fault> {
-        let deadline = Instant::now() + READY;
+    /// Waits until every node serves a status request, which requires it to have caught up, and all report the same leader and
+    /// term.
+    pub(super) async fn wait_until_settled(&mut self) -> Result<Leader, BenchError> {
+        let deadline = Instant::now() + READY_TIMEOUT;
         loop {
             self.servers.iter_mut().flatten().try_for_each(Server::check_running)?;
-            let mut named = Vec::new();
-            let mut why = String::new();
+            let mut leaders = Vec::new();
+            let mut reason = String::new();
             for client in &self.clients {
-                match client.with_timeout(ASKED).cluster().status(v1::StatusRequest {}).await {
-                    Ok(status) => named.push((status.leader_id, status.term)),
-                    Err(error) => why = format!("{}: {error}", error.endpoint),
+                match client.with_timeout(REQUEST_TIMEOUT).cluster().status(v1::StatusRequest {}).await {
+                    Ok(status) => leaders.push((status.leader_id, status.term)),
+                    Err(error) => reason = format!("{}: {error}", error.endpoint),
                 }
             }
-            if named.len() == NODES && named.windows(2).all(|pair| pair[0] == pair[1]) && named[0].0 > 0 {
-                return Ok(Led { node: named[0].0 as usize - 1, term: named[0].1 });
+            if leaders.len() == NODES && leaders.windows(2).all(|pair| pair[0] == pair[1]) && leaders[0].0 > 0 {
+                return Ok(Leader { node: leaders[0].0 as usize - 1, term: leaders[0].1 });
             }
             if Instant::now() > deadline {
-                return Err(Fault::Cluster { doing: "wait until all nodes answer", why: format!("{why} ({named:?})") });
+                return Err(BenchError::Cluster {
+                    action: "wait until all nodes respond",
+                    reason: format!("{reason} ({leaders:?})"),
+                });
             }
-            tokio::time::sleep(ASKED_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Starts a node that does not run.
-    pub(super) fn start(&mut self, node: usize) -> Result<(), Fault> {
+    /// Starts a node that is not running.
+    pub(super) fn start(&mut self, node: usize) -> Result<(), BenchError> {
         let id = node as u64 + 1;
         let mut command = self.network.command(node, &self.server);
         command.arg("server").args(node_arguments(&kit::home(&self.directory.join("kit"), id), ["log.level=info"]));
@@ -163,17 +167,17 @@ impl Stage {
         Ok(())
     }
 
-    /// `kill -9`, and waits until it is gone.
-    pub(super) async fn kill(&mut self, node: usize) -> Result<(), Fault> {
-        Ok(self.servers[node].take().ok_or_else(|| does_not_run(node))?.kill().await?)
+    /// Sends `SIGKILL`, and waits for the process to exit.
+    pub(super) async fn kill(&mut self, node: usize) -> Result<(), BenchError> {
+        Ok(self.servers[node].take().ok_or_else(|| not_running_error(node))?.kill().await?)
     }
 
     /// Sends a signal to a node.
-    pub(super) fn signal(&self, node: usize, signal: Signal) -> Result<(), Fault> {
-        self.servers[node].as_ref().filter(|server| server.signal(signal)).map(drop).ok_or_else(|| does_not_run(node))
+    pub(super) fn signal(&self, node: usize, signal: Signal) -> Result<(), BenchError> {
+        self.servers[node].as_ref().filter(|server| server.signal(signal)).map(drop).ok_or_else(|| not_running_error(node))
     }
 
-    async fn sow(&self, secrets: u64) -> Result<(), Fault> {
+    async fn put_secrets(&self, secrets: u64) -> Result<(), BenchError> {
         let puts = (0..secrets).map(|number| {
             let value = Some(v1::Value { kind: Some(v1::value::Kind::Bytes(vec![b'x'; VALUE_BYTES].into())) });
             let path = format!("seed/{:03}/{number:07}", number % 1000);
@@ -181,22 +185,23 @@ impl Stage {
             let client = self.client.clone();
             Ok::<_, ClientError>(async move { client.secrets().put(put).await.map(drop) })
         });
-        let sown = stream::iter(puts).try_buffer_unordered(SOWN_AT_ONCE).try_for_each(|()| futures::future::ready(Ok(()))).await;
-        sown.map_err(Fault::cluster("put the secrets"))
+        let result =
+            stream::iter(puts).try_buffer_unordered(SEED_CONCURRENCY).try_for_each(|()| futures::future::ready(Ok(()))).await;
+        result.map_err(BenchError::cluster("put the secrets"))
     }
 }
 
-fn does_not_run(node: usize) -> Fault {
-    Fault::Unexpected(format!("node {} does not run", node + 1))
+fn not_running_error(node: usize) -> BenchError {
+    BenchError::Unexpected(format!("node {} is not running", node + 1))
 }
 
-async fn connect(config: ClientConfig) -> Result<Client, Fault> {
-    Client::connect(config).await.map_err(Fault::cluster("connect to the cluster"))
+async fn connect(config: ClientConfig) -> Result<Client, BenchError> {
+    Client::connect(config).await.map_err(BenchError::cluster("connect to the cluster"))
 }
 
-/// The server of the same build, beside this program.
-fn server(named: Option<&Path>) -> Result<PathBuf, Fault> {
-    let own = std::env::current_exe().map_err(Fault::io("find", Path::new("this executable")))?;
-    let wanted = named.map_or_else(|| own.with_file_name(SERVER), Path::to_owned);
-    wanted.canonicalize().map_err(Fault::io("find (cargo build -p node makes it)", &wanted))
+/// The given server binary, or else the one next to this program.
+fn server_binary(path: Option<&Path>) -> Result<PathBuf, BenchError> {
+    let executable = std::env::current_exe().map_err(BenchError::io("find", Path::new("this executable")))?;
+    let binary = path.map_or_else(|| executable.with_file_name(SERVER), Path::to_owned);
+    binary.canonicalize().map_err(BenchError::io("find (cargo build -p node builds it)", &binary))
 }

@@ -1,4 +1,4 @@
-//! The faults: made to the leader of the moment, measured, and undone.
+//! The nemesis: injects a fault into the current leader, measures the outage, and heals the fault.
 
 use std::time::Duration;
 
@@ -6,96 +6,97 @@ use chaos_rig::Signal;
 use proto_client::v1;
 use tokio::time::Instant;
 
-use super::{Kind, cluster::Stage, gaps, traffic::Load};
-use crate::{error::Fault, say, testbed::Dice};
+use super::{FaultKind, cluster::Cluster, gaps, traffic::Load};
+use crate::{error::BenchError, log_progress, testbed::Rng};
 
-/// How long the cluster may take until every writer has been answered again.
-const OVER: Duration = Duration::from_secs(60);
-const LOOK: Duration = Duration::from_millis(5);
-/// Quiet time before a fault: at least this, and up to as much again by chance, so that faults meet every moment of a heartbeat.
-const QUIET_MS: u64 = 300;
+/// How long the cluster may take until every writer's writes are acknowledged again.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+/// The minimum pause before a fault. A random delay of up to the same length is added, so that faults hit every phase of the
+/// heartbeat interval.
+const PAUSE_MIN_MS: u64 = 300;
 
-/// What the rounds of one fault cost.
+/// The results of all rounds of one kind of fault.
 #[derive(Clone, Debug)]
-pub(super) struct Figures {
-    pub(super) kind: Kind,
+pub(super) struct FaultResults {
+    pub(super) kind: FaultKind,
     pub(super) rounds: Vec<Round>,
 }
 
-/// What one fault cost.
+/// The outage that one injected fault caused.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Round {
-    /// The longest time in which nobody was acknowledged a write.
+    /// The longest time without any acknowledged write.
     pub(super) gap: Duration,
-    /// The longest time in which some writer was not.
+    /// The longest time that a single writer went without an acknowledged write.
     pub(super) writer: Duration,
-    /// The longest time in which nobody was, while the former leader came back.
-    pub(super) comeback: Duration,
-    /// Terms that passed, coming back included.
+    /// The longest time without any acknowledged write while the former leader rejoined.
+    pub(super) rejoin: Duration,
+    /// The number of Raft terms that passed, including during the rejoin.
     pub(super) terms: u64,
 }
 
-/// Makes a fault `count` times.
-pub(super) async fn rounds(kind: Kind, count: u64, stage: &mut Stage, load: &Load) -> Result<Figures, Fault> {
-    let mut dice = Dice::new(kind as u64);
+/// Injects and heals a fault `count` times.
+pub(super) async fn rounds(kind: FaultKind, count: u64, cluster: &mut Cluster, load: &Load) -> Result<FaultResults, BenchError> {
+    let mut rng = Rng::new(kind as u64);
     let mut rounds = Vec::new();
     for number in 1..=count {
-        let round = round(kind, stage, load, &mut dice).await?;
-        say(&format!("{} {number}/{count}: {} ms", kind.title(), round.gap.as_millis()));
+        let round = round(kind, cluster, load, &mut rng).await?;
+        log_progress(&format!("{} {number}/{count}: {} ms", kind.title(), round.gap.as_millis()));
         rounds.push(round);
     }
-    Ok(Figures { kind, rounds })
+    Ok(FaultResults { kind, rounds })
 }
 
-async fn round(kind: Kind, stage: &mut Stage, load: &Load, dice: &mut Dice) -> Result<Round, Fault> {
+async fn round(kind: FaultKind, cluster: &mut Cluster, load: &Load, rng: &mut Rng) -> Result<Round, BenchError> {
     let history = load.history();
-    tokio::time::sleep(Duration::from_millis(QUIET_MS + dice.roll() % QUIET_MS)).await;
-    let before = stage.led().await?;
-    let fault = history.now();
-    inject(kind, before.node, stage).await?;
-    // Cutting a network takes a moment. Writes that began meanwhile can succeed, and must not end the round.
-    let over = over(kind, history.now(), load).await?;
-    let gap = gaps::of(&history.writes_since(fault), history.writers(), fault, over);
-    undo(kind, before.node, stage).await?;
-    let after = stage.settle().await?;
-    let comeback = gaps::of(&history.writes_since(over), history.writers(), over, history.now());
+    tokio::time::sleep(Duration::from_millis(PAUSE_MIN_MS + rng.next_u64() % PAUSE_MIN_MS)).await;
+    let before = cluster.wait_for_leader().await?;
+    let injected_at = history.now();
+    inject(kind, before.node, cluster).await?;
+    // A partition takes a moment to set up. Writes that started meanwhile can succeed, and must not end the round.
+    let recovered_at = wait_for_recovery(kind, history.now(), load).await?;
+    let gap = gaps::longest(&history.writes_since(injected_at), history.writers(), injected_at, recovered_at);
+    heal(kind, before.node, cluster).await?;
+    let after = cluster.wait_until_settled().await?;
+    let rejoin = gaps::longest(&history.writes_since(recovered_at), history.writers(), recovered_at, history.now());
     let terms = after.term.saturating_sub(before.term);
-    Ok(Round { gap: gap.cluster, writer: gap.writer, comeback: comeback.cluster, terms })
+    Ok(Round { gap: gap.cluster, writer: gap.writer, rejoin: rejoin.cluster, terms })
 }
 
-/// Waits until every writer has been acknowledged a write that it began after the fault.
-async fn over(kind: Kind, fault: Duration, load: &Load) -> Result<Duration, Fault> {
+/// Waits until every writer has an acknowledged write that started after the fault, and returns that time.
+async fn wait_for_recovery(kind: FaultKind, injected_at: Duration, load: &Load) -> Result<Duration, BenchError> {
     let history = load.history();
-    let deadline = Instant::now() + OVER;
-    while !gaps::is_over(&history.writes_since(fault), history.writers(), fault) {
+    let deadline = Instant::now() + RECOVERY_TIMEOUT;
+    while !gaps::has_recovered(&history.writes_since(injected_at), history.writers(), injected_at) {
         if Instant::now() > deadline {
-            let why = format!("{}: not every writer was answered within {OVER:?}", kind.title());
-            return Err(Fault::Cluster { doing: "wait for the next leader", why });
+            let reason = format!("{}: not every writer had a write acknowledged within {RECOVERY_TIMEOUT:?}", kind.title());
+            return Err(BenchError::Cluster { action: "wait for the next leader", reason });
         }
-        tokio::time::sleep(LOOK).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
     Ok(history.now())
 }
 
-async fn inject(kind: Kind, leader: usize, stage: &mut Stage) -> Result<(), Fault> {
+async fn inject(kind: FaultKind, leader: usize, cluster: &mut Cluster) -> Result<(), BenchError> {
     match kind {
-        Kind::Kill => stage.kill(leader).await,
-        Kind::Pause => stage.signal(leader, Signal::STOP),
-        Kind::Cut => stage.network.cut(leader).await,
-        Kind::OneWay => stage.network.cut_outgoing(leader).await,
-        Kind::HandOver => {
-            let asked = stage.client().cluster().transfer_leader(v1::MemberRequest::default()).await;
-            asked.map(drop).map_err(Fault::cluster("hand leadership over"))
+        FaultKind::Kill => cluster.kill(leader).await,
+        FaultKind::Pause => cluster.signal(leader, Signal::STOP),
+        FaultKind::Cut => cluster.network.partition(leader).await,
+        FaultKind::OneWay => cluster.network.partition_outgoing(leader).await,
+        FaultKind::HandOver => {
+            let response = cluster.client().cluster().transfer_leader(v1::MemberRequest::default()).await;
+            response.map(drop).map_err(BenchError::cluster("transfer leadership"))
         }
     }
 }
 
-async fn undo(kind: Kind, leader: usize, stage: &mut Stage) -> Result<(), Fault> {
+async fn heal(kind: FaultKind, leader: usize, cluster: &mut Cluster) -> Result<(), BenchError> {
     match kind {
-        Kind::Kill => stage.start(leader),
-        Kind::Pause => stage.signal(leader, Signal::CONT),
-        Kind::Cut => stage.network.mend(leader).await,
-        Kind::OneWay => stage.network.mend_outgoing(leader).await,
-        Kind::HandOver => Ok(()),
+        FaultKind::Kill => cluster.start(leader),
+        FaultKind::Pause => cluster.signal(leader, Signal::CONT),
+        FaultKind::Cut => cluster.network.heal(leader).await,
+        FaultKind::OneWay => cluster.network.heal_outgoing(leader).await,
+        FaultKind::HandOver => Ok(()),
     }
 }

@@ -1,39 +1,40 @@
-//! How long nobody was answered.
+//! Computes gaps: periods in which no write was acknowledged.
 
 use std::time::Duration;
 
 use super::history::Write;
 
-/// What one fault cost.
+/// The longest gaps after one fault.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Gap {
-    /// The longest time in which no writer at all was acknowledged.
+    /// The longest time without any acknowledged write.
     pub(super) cluster: Duration,
-    /// The longest time in which some writer was not.
+    /// The longest time that a single writer went without an acknowledged write.
     pub(super) writer: Duration,
 }
 
-/// The gaps from `fault` to `end`, with the acknowledgements of that time in the order of their answers.
-pub(super) fn of(writes: &[Write], writers: usize, fault: Duration, end: Duration) -> Gap {
-    let within = || writes.iter().filter(move |write| write.ended >= fault && write.ended <= end);
-    let cluster = longest_silence(within().map(|write| write.ended), fault, end);
-    let of_writer =
-        |writer| longest_silence(within().filter(|write| write.writer == writer).map(|write| write.ended), fault, end);
-    Gap { cluster, writer: (0..writers).map(of_writer).max().unwrap_or_default() }
+/// The longest gaps between `injected_at` and `end`. `writes` must be ordered by the time of their acknowledgement.
+pub(super) fn longest(writes: &[Write], writers: usize, injected_at: Duration, end: Duration) -> Gap {
+    let within = || writes.iter().filter(move |write| write.finished >= injected_at && write.finished <= end);
+    let cluster = longest_gap(within().map(|write| write.finished), injected_at, end);
+    let writer_gap =
+        |writer| longest_gap(within().filter(|write| write.writer == writer).map(|write| write.finished), injected_at, end);
+    Gap { cluster, writer: (0..writers).map(writer_gap).max().unwrap_or_default() }
 }
 
-/// Whether every writer has been acknowledged a write that it began after `fault`.
-pub(super) fn is_over(writes: &[Write], writers: usize, fault: Duration) -> bool {
-    (0..writers).all(|writer| writes.iter().any(|write| write.writer == writer && write.began > fault))
+/// Whether every writer has an acknowledged write that started after `injected_at`.
+pub(super) fn has_recovered(writes: &[Write], writers: usize, injected_at: Duration) -> bool {
+    (0..writers).all(|writer| writes.iter().any(|write| write.writer == writer && write.started > injected_at))
 }
 
-/// An answer that was on its way when the leader went must not hide the silence after it: the longest one counts, not the first.
-fn longest_silence(answers: impl Iterator<Item = Duration>, from: Duration, to: Duration) -> Duration {
+/// Returns the longest gap, not the first: a response that was in flight when the leader failed must not hide the outage after
+/// it.
+fn longest_gap(acknowledged_at: impl Iterator<Item = Duration>, from: Duration, to: Duration) -> Duration {
     let mut last = from;
     let mut longest = Duration::ZERO;
-    for answer in answers.chain([to]) {
-        longest = longest.max(answer.saturating_sub(last));
-        last = last.max(answer);
+    for time in acknowledged_at.chain([to]) {
+        longest = longest.max(time.saturating_sub(last));
+        last = last.max(time);
     }
     longest
 }
@@ -42,31 +43,31 @@ fn longest_silence(answers: impl Iterator<Item = Duration>, from: Duration, to: 
 mod tests {
     use super::*;
 
-    fn write(writer: usize, began_ms: u64, ended_ms: u64) -> Write {
-        let began = Duration::from_millis(began_ms);
-        let ended = Duration::from_millis(ended_ms);
-        Write { writer, began, ended }
+    fn write(writer: usize, started_ms: u64, finished_ms: u64) -> Write {
+        let started = Duration::from_millis(started_ms);
+        let finished = Duration::from_millis(finished_ms);
+        Write { writer, started, finished }
     }
 
     #[test]
-    fn the_longest_silence_counts_and_not_the_answer_that_was_on_its_way() {
+    fn a_response_in_flight_does_not_hide_the_gap_after_it() {
         let writes = [write(0, 90, 101), write(1, 95, 102), write(0, 102, 700), write(1, 110, 900), write(0, 701, 905)];
-        let gap = of(&writes, 2, Duration::from_millis(100), Duration::from_millis(905));
+        let gap = longest(&writes, 2, Duration::from_millis(100), Duration::from_millis(905));
         assert_eq!(gap.cluster, Duration::from_millis(598));
         assert_eq!(gap.writer, Duration::from_millis(798));
     }
 
     #[test]
-    fn a_fault_is_over_when_every_writer_has_begun_and_ended_a_write_after_it() {
-        let fault = Duration::from_millis(100);
+    fn recovery_needs_a_write_from_every_writer_that_started_after_the_fault() {
+        let injected_at = Duration::from_millis(100);
         let writes = [write(0, 110, 120), write(1, 99, 130)];
-        assert!(!is_over(&writes, 2, fault));
-        assert!(is_over(&[&writes[..], &[write(1, 131, 140)]].concat(), 2, fault));
+        assert!(!has_recovered(&writes, 2, injected_at));
+        assert!(has_recovered(&[&writes[..], &[write(1, 131, 140)]].concat(), 2, injected_at));
     }
 
     #[test]
-    fn silence_to_the_end_counts() {
-        let gap = of(&[], 1, Duration::from_millis(100), Duration::from_millis(400));
+    fn a_gap_that_lasts_until_the_end_is_measured() {
+        let gap = longest(&[], 1, Duration::from_millis(100), Duration::from_millis(400));
         assert_eq!(gap.cluster, Duration::from_millis(300));
     }
 }

@@ -1,4 +1,4 @@
-//! What callers were told, and when.
+//! Records the history: each client operation, with its outcome and timing.
 
 use std::{
     sync::{Mutex, MutexGuard, PoisonError},
@@ -8,43 +8,43 @@ use std::{
 use chaos_history::{Call, Operation, Outcome};
 use uuid::Uuid;
 
-/// A write that was acknowledged. Times count from the beginning of the drill.
+/// An acknowledged write. Times are relative to the start of the run.
 #[derive(Clone, Debug)]
 pub(super) struct Write {
     pub(super) writer: usize,
-    pub(super) began: Duration,
-    pub(super) ended: Duration,
+    pub(super) started: Duration,
+    pub(super) finished: Duration,
 }
 
-/// Everything that was told.
+/// The recorded operations and their counts.
 #[derive(Debug, Default)]
-pub(super) struct Told {
-    /// All writes and the reads that were answered, in the order in which they ended.
+pub(super) struct Recording {
+    /// All writes and all successful reads, in order of completion.
     pub(super) operations: Vec<Operation>,
-    /// Writes that were acknowledged, for each writer.
-    pub(super) written: Vec<u64>,
-    /// Reads that were answered, for each node.
-    pub(super) read: Vec<u64>,
-    /// Calls of writers that ended without an acknowledgement, after all retries.
+    /// The number of acknowledged writes of each writer.
+    pub(super) writes_by_writer: Vec<u64>,
+    /// The number of successful reads at each node.
+    pub(super) reads_by_node: Vec<u64>,
+    /// Writes that were not acknowledged after all retries.
     pub(super) writes_failed: u64,
-    /// Calls of readers that their one node did not answer in time.
+    /// Reads that failed or timed out at the reader's node.
     pub(super) reads_failed: u64,
 }
 
-/// A history in the making. Writers are its first clients, readers the others.
+/// A history that clients record into concurrently. Writers have the lowest client numbers, followed by the readers.
 pub(super) struct History {
     origin: Instant,
     writers: usize,
-    told: Mutex<Told>,
+    recording: Mutex<Recording>,
 }
 
 impl History {
     pub(super) fn new(writers: usize, nodes: usize) -> History {
-        let told = Told { written: vec![0; writers], read: vec![0; nodes], ..Told::default() };
-        History { origin: Instant::now(), writers, told: Mutex::new(told) }
+        let recording = Recording { writes_by_writer: vec![0; writers], reads_by_node: vec![0; nodes], ..Recording::default() };
+        History { origin: Instant::now(), writers, recording: Mutex::new(recording) }
     }
 
-    /// Since the drill began.
+    /// The time since the run started.
     pub(super) fn now(&self) -> Duration {
         self.origin.elapsed()
     }
@@ -57,12 +57,12 @@ impl History {
         self.writers
     }
 
-    /// Whether a writer's secret is there.
+    /// Whether the writer has an acknowledged write, so that its secret exists.
     pub(super) fn has_written(&self, writer: usize) -> bool {
-        self.told().written[writer] > 0
+        self.recording().writes_by_writer[writer] > 0
     }
 
-    /// An operation that begins now.
+    /// Creates an operation that is invoked now.
     pub(super) fn begin(&self, client: usize, key: String, call: Call) -> Operation {
         Operation {
             client: client as u32,
@@ -77,45 +77,45 @@ impl History {
         }
     }
 
-    /// A write has ended: with the version that it made, or without an acknowledgement.
-    pub(super) fn write_ended(&self, write: Operation, version: Option<u64>) {
-        let mut told = self.told();
+    /// Records a completed write. `version` is the version that it created, or `None` if it was not acknowledged.
+    pub(super) fn record_write(&self, write: Operation, version: Option<u64>) {
+        let mut recording = self.recording();
         match version {
-            Some(_) => told.written[write.client as usize] += 1,
-            None => told.writes_failed += 1,
+            Some(_) => recording.writes_by_writer[write.client as usize] += 1,
+            None => recording.writes_failed += 1,
         }
         let outcome = version.map_or(Outcome::Unknown, |version| Outcome::Written { version });
-        told.operations.push(Operation { returned_ns: self.now_ns(), outcome, ..write });
+        recording.operations.push(Operation { returned_ns: self.now_ns(), outcome, ..write });
     }
 
-    /// A node has answered a read.
-    pub(super) fn answered(&self, read: Operation, node: usize, outcome: Outcome) {
-        let mut told = self.told();
-        told.read[node] += 1;
-        told.operations.push(Operation { returned_ns: self.now_ns(), outcome, ..read });
+    /// Records a successful read at `node`.
+    pub(super) fn record_read(&self, read: Operation, node: usize, outcome: Outcome) {
+        let mut recording = self.recording();
+        recording.reads_by_node[node] += 1;
+        recording.operations.push(Operation { returned_ns: self.now_ns(), outcome, ..read });
     }
 
-    pub(super) fn read_failed(&self) {
-        self.told().reads_failed += 1;
+    pub(super) fn record_failed_read(&self) {
+        self.recording().reads_failed += 1;
     }
 
-    /// The writes that were acknowledged from `since` on.
+    /// The writes that were acknowledged at or after `since`.
     pub(super) fn writes_since(&self, since: Duration) -> Vec<Write> {
-        let operations = &self.told().operations;
+        let operations = &self.recording().operations;
         let from = operations.partition_point(|operation| Duration::from_nanos(operation.returned_ns) < since);
         let write = |write: &Operation| Write {
             writer: write.client as usize,
-            began: Duration::from_nanos(write.called_ns),
-            ended: Duration::from_nanos(write.returned_ns),
+            started: Duration::from_nanos(write.called_ns),
+            finished: Duration::from_nanos(write.returned_ns),
         };
         operations[from..].iter().filter(|operation| operation.changed_version().is_some()).map(write).collect()
     }
 
-    pub(super) fn take(&self) -> Told {
-        std::mem::take(&mut *self.told())
+    pub(super) fn take(&self) -> Recording {
+        std::mem::take(&mut *self.recording())
     }
 
-    fn told(&self) -> MutexGuard<'_, Told> {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner)
+    fn recording(&self) -> MutexGuard<'_, Recording> {
+        self.recording.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -1,44 +1,44 @@
-//! What is told in the end: a histogram for each fault, and what must hold.
+//! The failover report: a histogram of the gaps for each fault, and the results of the checkers.
 
 use std::{io::Write, path::Path, time::Duration};
 
 use serde::Serialize;
 
 use super::{
-    FailoverPlan, Kind, Net,
-    checks::Findings,
-    cluster::Stage,
-    faults::{Figures, Round},
-    history::Told,
+    FailoverPlan, FaultKind, NetworkMode,
+    checks::CheckSummary,
+    cluster::Cluster,
+    faults::{FaultResults, Round},
+    history::Recording,
 };
 use crate::{
-    error::Fault,
+    error::BenchError,
     results::{output::show, summary::quantile},
 };
 
-/// Bars are at most this long.
-const BAR: usize = 40;
+/// The maximum length of a histogram bar, in characters.
+const BAR_LENGTH_MAX: usize = 40;
 
-/// The outcome of a drill.
+/// The results of a run, as `--json` writes them.
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
-    network: Net,
+    network: NetworkMode,
     setting: String,
     secrets: u64,
     faults: Vec<Row>,
-    skipped: Vec<Kind>,
+    skipped: Vec<FaultKind>,
     writes_acknowledged: u64,
     writes_failed: u64,
     reads_answered_by_node: Vec<u64>,
     reads_failed: u64,
-    findings: Findings,
+    findings: CheckSummary,
     secrets_lost: u64,
 }
 
-/// One fault. Times in milliseconds.
+/// The statistics of one kind of fault. Times are in milliseconds.
 #[derive(Debug, Serialize)]
 struct Row {
-    fault: Kind,
+    fault: FaultKind,
     rounds: usize,
     target_ms: f64,
     met: bool,
@@ -48,25 +48,26 @@ struct Row {
     /// The slowest single writer of each round.
     writer_p50_ms: f64,
     writer_max_ms: f64,
-    comeback_max_ms: f64,
+    #[serde(rename = "comeback_max_ms")]
+    rejoin_max_ms: f64,
     terms_max: u64,
     gaps_ms: Vec<f64>,
 }
 
 impl Row {
-    fn of(figures: &Figures) -> Row {
+    fn of(results: &FaultResults) -> Row {
         let sorted = |gap: fn(&Round) -> Duration| {
-            let mut times: Vec<f64> = figures.rounds.iter().map(|round| gap(round).as_secs_f64() * 1000.0).collect();
+            let mut times: Vec<f64> = results.rounds.iter().map(|round| gap(round).as_secs_f64() * 1000.0).collect();
             times.sort_by(f64::total_cmp);
             times
         };
         let gaps = sorted(|round| round.gap);
         let writers = sorted(|round| round.writer);
-        let comeback = sorted(|round| round.comeback);
+        let rejoin = sorted(|round| round.rejoin);
         let p99_ms = quantile(&gaps, 0.99);
-        let target_ms = figures.kind.target_ms();
+        let target_ms = results.kind.target_ms();
         Row {
-            fault: figures.kind,
+            fault: results.kind,
             rounds: gaps.len(),
             target_ms,
             met: p99_ms <= target_ms,
@@ -75,8 +76,8 @@ impl Row {
             max_ms: quantile(&gaps, 1.0),
             writer_p50_ms: quantile(&writers, 0.5),
             writer_max_ms: quantile(&writers, 1.0),
-            comeback_max_ms: quantile(&comeback, 1.0),
-            terms_max: figures.rounds.iter().map(|round| round.terms).max().unwrap_or(0),
+            rejoin_max_ms: quantile(&rejoin, 1.0),
+            terms_max: results.rounds.iter().map(|round| round.terms).max().unwrap_or(0),
             gaps_ms: gaps,
         }
     }
@@ -91,14 +92,14 @@ impl Row {
         )?;
         writeln!(
             out,
-            "  slowest writer: p50 {:.0} ms, max {:.0} ms; while it came back: max {:.0} ms; terms: at most {} a round",
-            self.writer_p50_ms, self.writer_max_ms, self.comeback_max_ms, self.terms_max
+            "  slowest writer: p50 {:.0} ms, max {:.0} ms; while the old leader rejoined: max {:.0} ms; terms: at most {} per round",
+            self.writer_p50_ms, self.writer_max_ms, self.rejoin_max_ms, self.terms_max
         )?;
         let width = self.target_ms / 20.0;
         for (bucket, count) in buckets(&self.gaps_ms, width) {
             let from = bucket as f64 * width;
             let to = (bucket + 1) as f64 * width;
-            let bar = "#".repeat((count * BAR).div_ceil(self.rounds.max(1)));
+            let bar = "#".repeat((count * BAR_LENGTH_MAX).div_ceil(self.rounds.max(1)));
             writeln!(out, "  {from:>7.1} – {to:>7.1} ms {count:>4} {bar}")?;
         }
         Ok(())
@@ -108,34 +109,37 @@ impl Row {
 impl Report {
     pub(super) fn of(
         plan: &FailoverPlan,
-        stage: &Stage,
-        skipped: Vec<Kind>,
-        figures: Vec<Figures>,
-        told: &Told,
-        findings: Findings,
+        cluster: &Cluster,
+        skipped: Vec<FaultKind>,
+        results: Vec<FaultResults>,
+        recording: &Recording,
+        findings: CheckSummary,
     ) -> Report {
         Report {
             network: plan.network,
-            setting: stage.description(),
+            setting: cluster.description(),
             secrets: plan.secrets,
-            faults: figures.iter().map(Row::of).collect(),
+            faults: results.iter().map(Row::of).collect(),
             skipped,
-            writes_acknowledged: told.written.iter().sum(),
-            writes_failed: told.writes_failed,
-            reads_answered_by_node: told.read.clone(),
-            reads_failed: told.reads_failed,
+            writes_acknowledged: recording.writes_by_writer.iter().sum(),
+            writes_failed: recording.writes_failed,
+            reads_answered_by_node: recording.reads_by_node.clone(),
+            reads_failed: recording.reads_failed,
             secrets_lost: plan.secrets.saturating_sub(findings.secrets),
             findings,
         }
     }
 
-    /// Whether nothing was lost, no write failed after its retries, and every target was met.
-    pub(super) fn is_good(&self) -> bool {
-        self.findings.broken == 0 && self.secrets_lost == 0 && self.writes_failed == 0 && self.faults.iter().all(|row| row.met)
+    /// Whether no invariant was violated, no secret was lost, no write failed after its retries, and every target was met.
+    pub(super) fn has_passed(&self) -> bool {
+        self.findings.violations_total == 0
+            && self.secrets_lost == 0
+            && self.writes_failed == 0
+            && self.faults.iter().all(|row| row.met)
     }
 
-    /// Shows it to people, and to a machine where a file is named.
-    pub(super) fn show(&self, json: Option<&Path>) -> Result<(), Fault> {
+    /// Prints the report, and writes it as JSON if a file is given.
+    pub(super) fn show(&self, json: Option<&Path>) -> Result<(), BenchError> {
         show(self, Report::write, json)
     }
 
@@ -147,14 +151,18 @@ impl Report {
         let by_node: Vec<String> =
             self.reads_answered_by_node.iter().enumerate().map(|(node, count)| format!("node {}: {count}", node + 1)).collect();
         writeln!(out, "\n{} writes acknowledged, {} failed after retries", self.writes_acknowledged, self.writes_failed)?;
-        writeln!(out, "reads answered: {}; {} not answered by their one node", by_node.join(", "), self.reads_failed)?;
-        writeln!(out, "{} records on every node's journal, with equal chains unless said otherwise", self.findings.records)?;
-        writeln!(out, "{} secrets lost, {} promises broken", self.secrets_lost, self.findings.broken)?;
-        self.findings.complaints.iter().try_for_each(|complaint| writeln!(out, "  {complaint}"))
+        writeln!(out, "successful reads: {}; {} failed at their node", by_node.join(", "), self.reads_failed)?;
+        writeln!(
+            out,
+            "{} records in every node's journal; the hash chains match unless a violation is listed",
+            self.findings.records
+        )?;
+        writeln!(out, "{} secrets lost, {} invariant violations", self.secrets_lost, self.findings.violations_total)?;
+        self.findings.violations.iter().try_for_each(|violation| writeln!(out, "  {violation}"))
     }
 }
 
-/// How many of the sorted times fall into each bucket, empty ones left out.
+/// Counts the sorted times in each bucket. Empty buckets are omitted.
 fn buckets(sorted: &[f64], width: f64) -> Vec<(u64, usize)> {
     let mut counted: Vec<(u64, usize)> = Vec::new();
     for time in sorted {
@@ -172,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn buckets_count_what_falls_into_them() {
+    fn times_are_counted_per_bucket() {
         assert_eq!(buckets(&[1.0, 9.0, 10.0, 35.0], 10.0), [(0, 2), (1, 1), (3, 1)]);
     }
 }

@@ -1,4 +1,4 @@
-//! Callers that write and read all the time, and remember what they were told.
+//! The workload: clients that write and read continuously, and record the history.
 
 use std::{
     sync::{
@@ -14,24 +14,24 @@ use proto_client::{Client, v1};
 use tokio::task::JoinSet;
 
 use super::{
-    cluster::Stage,
-    history::{History, Told},
+    cluster::Cluster,
+    history::{History, Recording},
 };
-use crate::error::Fault;
+use crate::error::BenchError;
 
 /// The environment that is written to.
 pub(super) const ENVIRONMENT: &str = "development";
-/// Between two calls of one caller: the faults are measured, not how much the machine can take.
-const PAUSE: Duration = Duration::from_millis(5);
-/// A reader asks one node only, which may be gone: it gives up soon.
-const READ_TIME: Duration = Duration::from_secs(1);
+/// The pause between two requests of one client. The run measures the faults, not the machine's capacity.
+const REQUEST_INTERVAL: Duration = Duration::from_millis(5);
+/// A reader uses a single node, which may be down, so its timeout is short.
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The secret that a writer writes.
-pub(super) fn path_of(writer: usize) -> String {
+pub(super) fn writer_path(writer: usize) -> String {
     format!("drill/writer-{writer}")
 }
 
-/// Callers at work.
+/// The running writers and readers.
 pub(super) struct Load {
     stop: Arc<AtomicBool>,
     history: Arc<History>,
@@ -39,20 +39,20 @@ pub(super) struct Load {
 }
 
 impl Load {
-    /// Starts them. Writers use all nodes, each beginning with another; a reader uses one.
-    pub(super) async fn start(stage: &Stage, writers: u64, readers: u64) -> Result<Load, Fault> {
+    /// Starts the clients. Writers use all nodes, each starting at a different one. A reader uses a single node.
+    pub(super) async fn start(cluster: &Cluster, writers: u64, readers: u64) -> Result<Load, BenchError> {
         let writers = writers as usize;
         let readers = readers as usize;
         let stop = Arc::new(AtomicBool::new(false));
-        let history = Arc::new(History::new(writers, stage.nodes()));
+        let history = Arc::new(History::new(writers, cluster.nodes()));
         let mut tasks = JoinSet::new();
         for writer in 0..writers {
-            let client = stage.client_from(writer).await?;
+            let client = cluster.client_starting_at(writer).await?;
             tasks.spawn(write(client, writer, stop.clone(), history.clone()));
         }
         for reader in 0..readers {
-            let node = reader % stage.nodes();
-            let client = stage.client_of(node).await?.with_timeout(READ_TIME);
+            let node = reader % cluster.nodes();
+            let client = cluster.client_for_node(node).await?.with_timeout(READ_TIMEOUT);
             tasks.spawn(read(client, node, reader, stop.clone(), history.clone()));
         }
         Ok(Load { stop, history, tasks })
@@ -62,8 +62,8 @@ impl Load {
         &self.history
     }
 
-    /// Lets everybody end what is under way, and gives what they were told.
-    pub(super) async fn finish(mut self) -> Told {
+    /// Waits for the requests in flight, and returns the recorded history.
+    pub(super) async fn finish(mut self) -> Recording {
         self.stop.store(true, Ordering::Relaxed);
         while self.tasks.join_next().await.is_some() {}
         self.history.take()
@@ -71,39 +71,39 @@ impl Load {
 }
 
 async fn write(client: Client, writer: usize, stop: Arc<AtomicBool>, history: Arc<History>) {
-    let mut turn = 0_u64;
+    let mut iteration = 0_u64;
     while !stop.load(Ordering::Relaxed) {
-        turn += 1;
-        let text = format!("writer {writer}, write {turn}");
+        iteration += 1;
+        let text = format!("writer {writer}, write {iteration}");
         let put = v1::PutRequest {
             environment: ENVIRONMENT.to_owned(),
-            path: path_of(writer),
+            path: writer_path(writer),
             value: Some(v1::Value { kind: Some(v1::value::Kind::Bytes(text.clone().into_bytes().into())) }),
             ..v1::PutRequest::default()
         };
-        let write = history.begin(writer, path_of(writer), Call::Put { value: text, expect: Expect::Anything });
-        let done = client.with_request_id(write.request).secrets().put(put).await;
-        history.write_ended(write, done.ok().map(|done| done.version));
-        tokio::time::sleep(PAUSE).await;
+        let write = history.begin(writer, writer_path(writer), Call::Put { value: text, expect: Expect::Anything });
+        let response = client.with_request_id(write.request).secrets().put(put).await;
+        history.record_write(write, response.ok().map(|response| response.version));
+        tokio::time::sleep(REQUEST_INTERVAL).await;
     }
 }
 
 async fn read(client: Client, node: usize, reader: usize, stop: Arc<AtomicBool>, history: Arc<History>) {
-    let mut turn = reader;
+    let mut iteration = reader;
     while !stop.load(Ordering::Relaxed) {
-        turn += 1;
-        let writer = turn % history.writers();
+        iteration += 1;
+        let writer = iteration % history.writers();
         if history.has_written(writer) {
-            let get = v1::GetRequest { environment: ENVIRONMENT.to_owned(), path: path_of(writer), version: 0 };
-            let read = history.begin(history.writers() + reader, path_of(writer), Call::Get);
+            let get = v1::GetRequest { environment: ENVIRONMENT.to_owned(), path: writer_path(writer), version: 0 };
+            let read = history.begin(history.writers() + reader, writer_path(writer), Call::Get);
             match client.with_request_id(read.request).secrets().get(get).await {
-                Ok(answer) => {
-                    let version = answer.version.map_or(0, |version| version.version);
-                    history.answered(read, node, Outcome::Found { version, value: evidence::text(answer.value.as_ref()) });
+                Ok(response) => {
+                    let version = response.version.map_or(0, |version| version.version);
+                    history.record_read(read, node, Outcome::Found { version, value: evidence::text(response.value.as_ref()) });
                 }
-                Err(_) => history.read_failed(),
+                Err(_) => history.record_failed_read(),
             }
         }
-        tokio::time::sleep(PAUSE).await;
+        tokio::time::sleep(REQUEST_INTERVAL).await;
     }
 }

@@ -1,92 +1,93 @@
-//! Calls of the secrets' service with one answer.
+//! Unary requests to the `Secrets` gRPC service.
 
 use std::time::Instant;
 
 use proto_client::v1;
 use tonic::Status;
 
-use super::worker::{Caller, Outcome};
+use super::worker::{CallResult, Caller};
 use crate::{
-    plan::{MANY, Work},
-    testbed::{Connection, Dice, VALUE_BYTES, read_path, value, write_path},
+    plan::{BATCH_SIZE, Workload},
+    testbed::{Connection, Rng, VALUE_BYTES, read_path, value, write_path},
 };
 
-/// What one worker of a slot does.
+/// Generates and sends the requests of one worker.
 pub(crate) struct Job {
-    work: Work,
+    work: Workload,
     environment: String,
-    dice: Dice,
+    rng: Rng,
 }
 
 impl Job {
-    pub(crate) fn new(work: Work, environment: &str, worker: usize) -> Job {
-        Job { work, environment: environment.to_owned(), dice: Dice::of_worker(worker) }
+    pub(crate) fn new(work: Workload, environment: &str, worker: usize) -> Job {
+        Job { work, environment: environment.to_owned(), rng: Rng::for_worker(worker) }
     }
 
-    async fn get(&mut self, connection: &mut Connection) -> Outcome {
-        let request = v1::GetRequest { environment: self.environment.clone(), path: read_path(self.dice.secret()), version: 0 };
-        let asked = Instant::now();
-        let answer = connection.get(request).await;
-        (asked, answer.map_err(|status| described(&status)).and_then(|answer| check(answer.get_ref()).map(|()| 1)))
+    async fn get(&mut self, connection: &mut Connection) -> CallResult {
+        let request =
+            v1::GetRequest { environment: self.environment.clone(), path: read_path(self.rng.secret_number()), version: 0 };
+        let sent_at = Instant::now();
+        let response = connection.get(request).await;
+        (sent_at, response.map_err(|status| describe_status(&status)).and_then(|response| check(response.get_ref()).map(|()| 1)))
     }
 
-    async fn put(&mut self, connection: &mut Connection) -> Outcome {
+    async fn put(&mut self, connection: &mut Connection) -> CallResult {
         let request = v1::PutRequest {
             environment: self.environment.clone(),
-            path: write_path(self.dice.secret()),
+            path: write_path(self.rng.secret_number()),
             value: Some(value()),
             ..v1::PutRequest::default()
         };
-        let asked = Instant::now();
-        let answer = connection.put(request).await;
-        (asked, answer.map(|_| 1).map_err(|status| described(&status)))
+        let sent_at = Instant::now();
+        let response = connection.put(request).await;
+        (sent_at, response.map(|_| 1).map_err(|status| describe_status(&status)))
     }
 
-    async fn get_many(&mut self, connection: &mut Connection) -> Outcome {
-        let items = (0..MANY).map(|_| v1::GetManyItem { path: read_path(self.dice.secret()), version: 0 }).collect();
+    async fn get_many(&mut self, connection: &mut Connection) -> CallResult {
+        let items = (0..BATCH_SIZE).map(|_| v1::GetManyItem { path: read_path(self.rng.secret_number()), version: 0 }).collect();
         let request = v1::GetManyRequest { environment: self.environment.clone(), items };
-        let asked = Instant::now();
-        let answer = connection.get_many(request).await;
-        let all_found = |answer: tonic::Response<v1::GetManyResponse>| {
-            let results = answer.into_inner().results;
+        let sent_at = Instant::now();
+        let response = connection.get_many(request).await;
+        let all_found = |response: tonic::Response<v1::GetManyResponse>| {
+            let results = response.into_inner().results;
             results.iter().try_for_each(check_result).map(|()| results.len() as u64)
         };
-        (asked, answer.map_err(|status| described(&status)).and_then(all_found))
+        (sent_at, response.map_err(|status| describe_status(&status)).and_then(all_found))
     }
 }
 
 impl Caller for Job {
     type Connection = Connection;
 
-    async fn call(&mut self, connection: &mut Connection) -> Outcome {
+    async fn call(&mut self, connection: &mut Connection) -> CallResult {
         match self.work {
-            Work::Writes => self.put(connection).await,
-            Work::Many => self.get_many(connection).await,
-            // The echo answers the same call. The disk and streams have workers of their own.
-            Work::Echo | Work::Reads | Work::Disk | Work::Stream => self.get(connection).await,
+            Workload::Writes => self.put(connection).await,
+            Workload::Many => self.get_many(connection).await,
+            // The echo server implements the same `Get`. The disk and stream workloads have their own workers.
+            Workload::Echo | Workload::Reads | Workload::Disk | Workload::Stream => self.get(connection).await,
         }
     }
 }
 
-/// One result among many: the value is there.
+/// Checks that one result of a batch or stream contains a value.
 pub(crate) fn check_result(result: &v1::GetManyResult) -> Result<(), String> {
     match &result.result {
         Some(v1::get_many_result::Result::Found(found)) => check(found),
         Some(v1::get_many_result::Result::Refused(refusal)) => Err(refusal.message.clone()),
-        None => Err("a node answered a read with nothing".into()),
+        None => Err("a node returned an empty result for a read".into()),
     }
 }
 
-/// The value is there, and as long as it was written.
-fn check(answer: &v1::GetResponse) -> Result<(), String> {
-    match answer.value.as_ref().and_then(|value| value.kind.as_ref()) {
+/// Checks that the response contains a value of the length that was written.
+fn check(response: &v1::GetResponse) -> Result<(), String> {
+    match response.value.as_ref().and_then(|value| value.kind.as_ref()) {
         Some(v1::value::Kind::Bytes(bytes)) if bytes.len() == VALUE_BYTES => Ok(()),
-        _ => Err(format!("a node answered with something other than {VALUE_BYTES} bytes")),
+        _ => Err(format!("a node returned something other than {VALUE_BYTES} bytes")),
     }
 }
 
-/// A status with what lies below it: tonic's own text may say only "transport error".
-pub(crate) fn described(status: &Status) -> String {
+/// Formats a status with its chain of causes, because tonic's own message may be only "transport error".
+pub(crate) fn describe_status(status: &Status) -> String {
     let mut text = format!("{:?}: {}", status.code(), status.message());
     let mut source = std::error::Error::source(status);
     while let Some(cause) = source {

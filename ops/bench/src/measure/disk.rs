@@ -1,4 +1,5 @@
-//! The raw disk: what no write can be faster than. One thread writes 1 KiB to a file that is there already, and waits for `fdatasync`.
+//! The raw disk baseline, a lower bound for write latency. One thread writes 1 KiB to a preallocated file and waits for
+//! `fdatasync`.
 
 use std::{
     fs::File,
@@ -12,31 +13,31 @@ use std::{
 use tokio::task::JoinSet;
 
 use super::{Window, tally::Tally};
-use crate::{error::Fault, testbed::VALUE_BYTES};
+use crate::{error::BenchError, testbed::VALUE_BYTES};
 
-/// As long as a segment of the write-ahead log.
+/// The size of a write-ahead log segment.
 const FILE_BYTES: usize = 16 << 20;
-const NAME: &str = "raw-disk";
+const FILE_NAME: &str = "raw-disk";
 
-/// A file that was written in full, so that writing it again changes no metadata.
+/// A fully written file, so that overwriting it changes no metadata.
 pub(crate) struct RawFile {
     file: Arc<File>,
 }
 
 impl RawFile {
-    /// Writes the file.
-    pub(crate) fn make(directory: &Path) -> Result<RawFile, Fault> {
-        let path: PathBuf = directory.join(NAME);
-        let made = File::create(&path).and_then(|mut file| {
+    /// Creates the file and fills it with zeros.
+    pub(crate) fn create(directory: &Path) -> Result<RawFile, BenchError> {
+        let path: PathBuf = directory.join(FILE_NAME);
+        let created = File::create(&path).and_then(|mut file| {
             file.write_all(&vec![0; FILE_BYTES])?;
             file.sync_all()?;
             Ok(file)
         });
-        Ok(RawFile { file: Arc::new(made.map_err(Fault::io("write", &path))?) })
+        Ok(RawFile { file: Arc::new(created.map_err(BenchError::io("write", &path))?) })
     }
 
-    /// Starts the one writer of a slot.
-    pub(crate) fn begin(&self, window: Window) -> JoinSet<Tally> {
+    /// Starts the single writer for one time slot.
+    pub(crate) fn start_load(&self, window: Window) -> JoinSet<Tally> {
         let file = Arc::clone(&self.file);
         let mut workers = JoinSet::new();
         workers.spawn_blocking(move || write(&file, window));
@@ -45,27 +46,27 @@ impl RawFile {
 }
 
 fn write(file: &File, window: Window) -> Tally {
-    let mut tally = Tally::of(1);
-    for turn in 0_u64.. {
-        let asked = Instant::now();
-        if window.is_over(asked) || tally.is_hopeless() {
+    let mut tally = Tally::new(1);
+    for iteration in 0_u64.. {
+        let started = Instant::now();
+        if window.is_over(started) || tally.has_too_many_errors() {
             break;
         }
-        let written = write_once(file, turn);
-        let answered = Instant::now();
+        let written = write_once(file, iteration);
+        let finished = Instant::now();
         match written {
-            Ok(()) if window.holds(answered) => tally.answered(0, answered - asked, 1),
+            Ok(()) if window.contains(finished) => tally.record_success(0, finished - started, 1),
             Ok(()) => {}
-            Err(error) => tally.failed(&error.to_string()),
+            Err(error) => tally.record_error(&error.to_string()),
         }
     }
     tally
 }
 
-fn write_once(file: &File, turn: u64) -> io::Result<()> {
-    let places = (FILE_BYTES / VALUE_BYTES) as u64;
-    // Different bytes each time: a disk may notice that nothing changes.
-    let bytes = [turn as u8; VALUE_BYTES];
-    file.write_all_at(&bytes, turn % places * VALUE_BYTES as u64)?;
+fn write_once(file: &File, iteration: u64) -> io::Result<()> {
+    let blocks = (FILE_BYTES / VALUE_BYTES) as u64;
+    // Write different bytes each time, because a disk may skip a write that changes nothing.
+    let bytes = [iteration as u8; VALUE_BYTES];
+    file.write_all_at(&bytes, iteration % blocks * VALUE_BYTES as u64)?;
     file.sync_data()
 }

@@ -1,28 +1,28 @@
-//! Durations in buckets that are at most 1.6 % wide, whatever their size; the longest exactly.
+//! A latency histogram with logarithmic buckets that are at most 1.6 % wide. The maximum is stored exactly.
 
 use std::time::Duration;
 
-/// Buckets for each power of two, as a power of two.
-const DETAIL_BITS: u32 = 6;
-const DETAIL: usize = 1 << DETAIL_BITS;
+/// Each power of two is divided into `2^SUB_BUCKET_BITS` buckets.
+const SUB_BUCKET_BITS: u32 = 6;
+const SUB_BUCKETS: usize = 1 << SUB_BUCKET_BITS;
 
-/// How often which duration occurred.
+/// The distribution of recorded durations.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Histogram {
-    /// As long as its largest entry needs.
+    /// The count of each bucket, up to the highest one in use.
     counts: Vec<u64>,
     count: u64,
     longest_ns: u64,
 }
 
 impl Histogram {
-    pub(crate) fn record(&mut self, took: Duration) {
-        let ns = u64::try_from(took.as_nanos()).unwrap_or(u64::MAX);
-        let at = bucket(ns);
-        if at >= self.counts.len() {
-            self.counts.resize(at + 1, 0);
+    pub(crate) fn record(&mut self, elapsed: Duration) {
+        let ns = u64::try_from(elapsed.as_nanos()).unwrap_or(u64::MAX);
+        let index = bucket(ns);
+        if index >= self.counts.len() {
+            self.counts.resize(index + 1, 0);
         }
-        self.counts[at] += 1;
+        self.counts[index] += 1;
         self.count += 1;
         self.longest_ns = self.longest_ns.max(ns);
     }
@@ -40,15 +40,15 @@ impl Histogram {
         self.count
     }
 
-    /// The duration, in microseconds, that `share` of all durations do not exceed; 0 where there is none.
+    /// The duration, in microseconds, that `share` of all durations do not exceed; 0 if the histogram is empty.
     pub(crate) fn quantile_us(&self, share: f64) -> f64 {
         let rank = ((self.count as f64 * share).ceil() as u64).max(1);
         let mut seen = 0;
-        let at = self.counts.iter().position(|count| {
+        let index = self.counts.iter().position(|count| {
             seen += count;
             seen >= rank
         });
-        at.map_or(0.0, |at| middle_ns(at).min(self.longest_ns) as f64 / 1000.0)
+        index.map_or(0.0, |index| midpoint_ns(index).min(self.longest_ns) as f64 / 1000.0)
     }
 
     pub(crate) fn longest_us(&self) -> f64 {
@@ -57,14 +57,14 @@ impl Histogram {
 }
 
 fn bucket(ns: u64) -> usize {
-    let shift = (63 - (ns | 1).leading_zeros()).saturating_sub(DETAIL_BITS);
-    // Below 2^58 buckets of 64 each: it fits any usize.
-    shift as usize * DETAIL + (ns >> shift) as usize
+    let shift = (63 - (ns | 1).leading_zeros()).saturating_sub(SUB_BUCKET_BITS);
+    // There are at most 59 groups of 64 buckets, so the index fits into any `usize`.
+    shift as usize * SUB_BUCKETS + (ns >> shift) as usize
 }
 
-fn middle_ns(bucket: usize) -> u64 {
-    let shift = (bucket / DETAIL).saturating_sub(1);
-    let top = (bucket - shift * DETAIL) as u64;
+fn midpoint_ns(bucket: usize) -> u64 {
+    let shift = (bucket / SUB_BUCKETS).saturating_sub(1);
+    let top = (bucket - shift * SUB_BUCKETS) as u64;
     (top << shift) + ((1 << shift) >> 1)
 }
 
@@ -73,16 +73,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_bucket_is_narrow_and_holds_its_own_middle() {
+    fn a_bucket_is_narrow_and_contains_its_midpoint() {
         for ns in (0..64).flat_map(|power| [1_u64 << power, (1 << power) + (1 << power) / 3]) {
-            let middle = middle_ns(bucket(ns));
-            assert_eq!(bucket(middle), bucket(ns), "{ns}");
-            assert!(middle.abs_diff(ns) as f64 <= 0.016 * ns as f64, "{ns} {middle}");
+            let midpoint = midpoint_ns(bucket(ns));
+            assert_eq!(bucket(midpoint), bucket(ns), "{ns}");
+            assert!(midpoint.abs_diff(ns) as f64 <= 0.016 * ns as f64, "{ns} {midpoint}");
         }
     }
 
     #[test]
-    fn quantiles_are_those_of_what_was_recorded() {
+    fn quantiles_match_the_recorded_durations() {
         let mut low = Histogram::default();
         let mut high = Histogram::default();
         (1..=500).for_each(|us| low.record(Duration::from_micros(us)));
@@ -94,7 +94,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_recorded_is_zero() {
+    fn a_quantile_of_an_empty_histogram_is_zero() {
         assert!(Histogram::default().quantile_us(0.5).abs() < f64::EPSILON);
     }
 }

@@ -1,41 +1,41 @@
-//! How much memory processes take, as the kernel counts it.
+//! Reads the resident memory of processes from `/proc`.
 
 use std::{path::PathBuf, time::Duration};
 
 use tokio::process::Child;
 
-use crate::error::Fault;
+use crate::error::BenchError;
 
-/// How often a program is looked at that ends by itself.
-const LOOK: Duration = Duration::from_millis(10);
+/// How often the memory of a short-lived program is sampled.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Servers whose memory is looked at.
-pub(crate) struct Watched {
-    ids: Vec<u32>,
+/// Reads the memory usage of a set of servers.
+pub(crate) struct MemoryMonitor {
+    pids: Vec<u32>,
 }
 
-/// MiB of one process or of the largest of several.
+/// The resident memory in MiB of one process, or the maximum over several.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Memory {
     pub(crate) now: f64,
     pub(crate) peak: f64,
-    /// The part of `now` that no file backs.
+    /// The part of `now` that is not backed by a file.
     pub(crate) anonymous: f64,
 }
 
-impl Watched {
-    pub(crate) fn start(ids: &[u32]) -> Result<Watched, Fault> {
-        if ids.is_empty() {
-            return Err(Fault::Unexpected("no server runs".into()));
+impl MemoryMonitor {
+    pub(crate) fn new(pids: &[u32]) -> Result<MemoryMonitor, BenchError> {
+        if pids.is_empty() {
+            return Err(BenchError::Unexpected("no server is running".into()));
         }
-        Ok(Watched { ids: ids.to_vec() })
+        Ok(MemoryMonitor { pids: pids.to_vec() })
     }
 
-    /// Of the server that takes most.
-    pub(crate) fn largest(&self) -> Result<Memory, Fault> {
+    /// The maximum of each value over all servers.
+    pub(crate) fn largest(&self) -> Result<Memory, BenchError> {
         let mut largest = Memory::default();
-        for id in &self.ids {
-            let memory = of(*id).ok_or_else(|| Fault::Unexpected(format!("server {id} has ended")))?;
+        for id in &self.pids {
+            let memory = read_memory(*id).ok_or_else(|| BenchError::Unexpected(format!("server {id} has exited")))?;
             largest = Memory {
                 now: largest.now.max(memory.now),
                 peak: largest.peak.max(memory.peak),
@@ -45,35 +45,37 @@ impl Watched {
         Ok(largest)
     }
 
-    /// MiB that each server takes now.
-    pub(crate) fn each(&self) -> Result<Vec<f64>, Fault> {
-        let now = |id: &u32| of(*id).map(|memory| memory.now).ok_or_else(|| Fault::Unexpected(format!("server {id} has ended")));
-        self.ids.iter().map(now).collect()
+    /// The current memory of each server, in MiB.
+    pub(crate) fn each(&self) -> Result<Vec<f64>, BenchError> {
+        let now = |id: &u32| {
+            read_memory(*id).map(|memory| memory.now).ok_or_else(|| BenchError::Unexpected(format!("server {id} has exited")))
+        };
+        self.pids.iter().map(now).collect()
     }
 
-    /// Peaks count from now on.
-    pub(crate) fn forget_peaks(&self) -> Result<(), Fault> {
-        for id in &self.ids {
+    /// Resets the kernel's high-water mark of each server.
+    pub(crate) fn reset_peaks(&self) -> Result<(), BenchError> {
+        for id in &self.pids {
             let path = PathBuf::from(format!("/proc/{id}/clear_refs"));
-            std::fs::write(&path, "5").map_err(Fault::io("write to", &path))?;
+            std::fs::write(&path, "5").map_err(BenchError::io("write to", &path))?;
         }
         Ok(())
     }
 }
 
-/// Waits until a program has ended, and says how much it took at most.
-pub(crate) async fn watch_to_end(child: &mut Child) -> std::io::Result<f64> {
+/// Waits for a program to exit, and returns its peak memory.
+pub(crate) async fn peak_mib_until_exit(child: &mut Child) -> std::io::Result<f64> {
     let id = child.id().unwrap_or(0);
     let mut peak: f64 = 0.0;
     loop {
-        peak = peak.max(of(id).unwrap_or_default().peak);
-        if let Ok(ended) = tokio::time::timeout(LOOK, child.wait()).await {
-            return ended.map(|_| peak);
+        peak = peak.max(read_memory(id).unwrap_or_default().peak);
+        if let Ok(exit) = tokio::time::timeout(SAMPLE_INTERVAL, child.wait()).await {
+            return exit.map(|_| peak);
         }
     }
 }
 
-fn of(id: u32) -> Option<Memory> {
+fn read_memory(id: u32) -> Option<Memory> {
     parse(&std::fs::read_to_string(format!("/proc/{id}/status")).ok()?)
 }
 
@@ -91,10 +93,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn memory_is_read_as_the_kernel_writes_it() {
+    fn memory_is_parsed_from_the_proc_status_format() {
         let memory = parse("Name:\tx\nVmHWM:\t    2048 kB\nVmRSS:\t    1024 kB\nRssAnon:\t     512 kB\n").unwrap();
         assert_eq!((memory.now, memory.peak, memory.anonymous), (1.0, 2.0, 0.5));
         assert!(parse("Name:\tx\n").is_none());
-        assert!(of(std::process::id()).unwrap().peak > 1.0);
+        assert!(read_memory(std::process::id()).unwrap().peak > 1.0);
     }
 }

@@ -1,4 +1,5 @@
-//! Measuring: rounds of short slots, one slot for each row, in another order each round.
+//! The measurement loop. A slot is a short period in which one case (a workload at one concurrency) is measured. A round has one
+//! slot for each case, and each round uses a different order.
 
 pub(crate) mod calls;
 mod cpu;
@@ -14,32 +15,32 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
-pub(crate) use self::cpu::{Servers, Spent, seconds_of};
+pub(crate) use self::cpu::{CpuUsage, Servers, total_cpu_seconds};
 use self::{calls::Job, disk::RawFile, tally::Tally};
 use crate::{
-    error::Fault,
-    plan::{Measure, Plan, STREAM_WINDOW, Work},
-    say,
-    testbed::{Dice, Nodes, Stage},
+    error::BenchError,
+    log_progress,
+    plan::{Case, Plan, STREAM_WINDOW, Workload},
+    testbed::{Nodes, Rng, Testbed},
 };
 
-/// Work that is done before a slot counts: connections are made, caches filled.
-const WARM: Duration = Duration::from_millis(250);
-/// How long a call may be under way after its slot has ended.
-const LATE_MAX: Duration = Duration::from_secs(20);
+/// The load runs this long before a slot is measured, so that connections are open and caches are filled.
+const WARMUP: Duration = Duration::from_millis(250);
+/// How long a request may stay in flight after its slot has ended.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What one slot gave, and which row it is for.
-pub(crate) struct Slot<M = Measure> {
-    pub(crate) measure: M,
+/// The measurements of one slot, and the case that they belong to.
+pub(crate) struct Slot<M = Case> {
+    pub(crate) case: M,
     pub(crate) seconds: f64,
     pub(crate) tally: Tally,
-    pub(crate) spent: Spent,
+    pub(crate) cpu_usage: CpuUsage,
 }
 
-/// One slot for each row, in the order of the report.
+/// One slot for each case, in the order of the report.
 pub(crate) type Round = Vec<Slot>;
 
-/// When a slot counts: what is answered in it.
+/// The measured period of a slot. Only responses that arrive within it are counted.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Window {
     begin: Instant,
@@ -47,8 +48,8 @@ pub(crate) struct Window {
 }
 
 impl Window {
-    pub(crate) fn after_warming(length: Duration) -> Window {
-        let begin = Instant::now() + WARM;
+    pub(crate) fn after_warmup(length: Duration) -> Window {
+        let begin = Instant::now() + WARMUP;
         Window { begin, end: begin + length }
     }
 
@@ -60,25 +61,25 @@ impl Window {
         now >= self.end
     }
 
-    fn holds(&self, answered: Instant) -> bool {
-        self.begin <= answered && answered < self.end
+    fn contains(&self, received_at: Instant) -> bool {
+        self.begin <= received_at && received_at < self.end
     }
 }
 
 /// Runs all rounds of `plan`.
-pub(crate) async fn all(plan: &Plan, stage: &Stage) -> Result<Vec<Round>, Fault> {
-    let measures = plan.measures();
+pub(crate) async fn run_rounds(plan: &Plan, testbed: &Testbed) -> Result<Vec<Round>, BenchError> {
+    let cases = plan.cases();
     let length = Duration::from_secs(plan.seconds).div_f64(plan.rounds as f64);
     let raw =
-        if measures.iter().any(|measure| measure.work == Work::Disk) { Some(RawFile::make(&stage.directory)?) } else { None };
+        if cases.iter().any(|case| case.work == Workload::Disk) { Some(RawFile::create(&testbed.directory)?) } else { None };
     let mut rounds = Vec::new();
     for number in 1..=plan.rounds {
-        say(&format!("round {number} of {}", plan.rounds));
+        log_progress(&format!("round {number} of {}", plan.rounds));
         let mut round = Round::new();
-        for at in shuffled(measures.len(), number) {
-            round.push(slot(stage, raw.as_ref(), measures[at], length).await?);
+        for index in shuffled(cases.len(), number) {
+            round.push(run_slot(testbed, raw.as_ref(), cases[index], length).await?);
         }
-        round.sort_unstable_by_key(|slot| slot.measure);
+        round.sort_unstable_by_key(|slot| slot.case);
         rounds.push(round);
     }
     Ok(rounds)
@@ -86,80 +87,87 @@ pub(crate) async fn all(plan: &Plan, stage: &Stage) -> Result<Vec<Round>, Fault>
 
 /// The numbers below `count` in an order that depends on `seed`.
 pub(crate) fn shuffled(count: usize, seed: u64) -> Vec<usize> {
-    let mut dice = Dice::new(seed);
-    let mut keyed: Vec<(u64, usize)> = (0..count).map(|number| (dice.roll(), number)).collect();
+    let mut rng = Rng::new(seed);
+    let mut keyed: Vec<(u64, usize)> = (0..count).map(|number| (rng.next_u64(), number)).collect();
     keyed.sort_unstable();
     keyed.into_iter().map(|(_, number)| number).collect()
 }
 
-async fn slot(stage: &Stage, raw: Option<&RawFile>, measure: Measure, length: Duration) -> Result<Slot, Fault> {
-    let missing = || Fault::Unexpected(format!("{} is measured without its stage", measure.work.title()));
-    let window = Window::after_warming(length);
-    let (workers, names) = match measure.work {
-        Work::Disk => (raw.ok_or_else(missing)?.begin(window), vec!["disk".to_owned()]),
-        Work::Echo => {
-            let (echo, _) = stage.echo.as_ref().ok_or_else(missing)?;
-            (begin(stage, echo, measure, window), echo.names())
+async fn run_slot(testbed: &Testbed, raw: Option<&RawFile>, case: Case, length: Duration) -> Result<Slot, BenchError> {
+    let missing = || BenchError::Unexpected(format!("{} was not set up in the testbed", case.work.title()));
+    let window = Window::after_warmup(length);
+    let (workers, names) = match case.work {
+        Workload::Disk => (raw.ok_or_else(missing)?.start_load(window), vec!["disk".to_owned()]),
+        Workload::Echo => {
+            let (echo, _) = testbed.echo.as_ref().ok_or_else(missing)?;
+            (start_slot(testbed, echo, case, window), echo.names())
         }
         _ => {
-            let cluster = stage.cluster.as_ref().ok_or_else(missing)?;
-            (begin(stage, cluster, measure, window), cluster.names())
+            let cluster = testbed.cluster.as_ref().ok_or_else(missing)?;
+            (start_slot(testbed, cluster, case, window), cluster.names())
         }
     };
-    finish(measure, workers, names.len(), window, &servers(stage, measure.work)).await
+    finish(case, workers, names.len(), window, &servers(testbed, case.work)).await
 }
 
-/// Whose processor time a slot of this work takes.
-fn servers(stage: &Stage, work: Work) -> Servers {
-    let cluster = (stage.cluster.is_none() || !stage.servers.is_empty()).then(|| stage.servers.clone());
-    let echo = Vec::from_iter(stage.echo.as_ref().map(|(_, id)| *id));
+/// Splits the servers into those that this workload uses and those that are idle.
+fn servers(testbed: &Testbed, work: Workload) -> Servers {
+    let cluster = (testbed.cluster.is_none() || !testbed.servers.is_empty()).then(|| testbed.servers.clone());
+    let echo = Vec::from_iter(testbed.echo.as_ref().map(|(_, id)| *id));
     match work {
-        Work::Disk => Servers { measured: Some(Vec::new()), waiting: cluster.map(|cluster| [cluster, echo].concat()) },
-        Work::Echo => Servers { measured: Some(echo), waiting: cluster },
-        _ => Servers { measured: cluster, waiting: Some(echo) },
+        Workload::Disk => Servers { measured: Some(Vec::new()), other_servers: cluster.map(|cluster| [cluster, echo].concat()) },
+        Workload::Echo => Servers { measured: Some(echo), other_servers: cluster },
+        _ => Servers { measured: cluster, other_servers: Some(echo) },
     }
 }
 
 /// Starts the workers of one slot.
-fn begin(stage: &Stage, nodes: &Nodes, measure: Measure, window: Window) -> JoinSet<Tally> {
-    if measure.work != Work::Stream {
-        return begin_calls(measure.work, measure.in_flight, nodes, &stage.environment, window);
+fn start_slot(testbed: &Testbed, nodes: &Nodes, case: Case, window: Window) -> JoinSet<Tally> {
+    if case.work != Workload::Stream {
+        return start_workers(case.work, case.in_flight, nodes, &testbed.environment, window);
     }
     let mut workers = JoinSet::new();
-    for worker in 0..measure.in_flight / STREAM_WINDOW {
+    for worker in 0..case.in_flight / STREAM_WINDOW {
         let route = nodes.route(worker, nodes.len());
-        workers.spawn(stream::read(route, nodes.len(), stage.environment.clone(), window, worker));
+        workers.spawn(stream::read(route, nodes.len(), testbed.environment.clone(), window, worker));
     }
     workers
 }
 
-/// Starts workers that make calls of one kind.
-pub(crate) fn begin_calls(work: Work, in_flight: usize, nodes: &Nodes, environment: &str, window: Window) -> JoinSet<Tally> {
+/// Starts `in_flight` workers that send unary requests of one kind.
+pub(crate) fn start_workers(
+    work: Workload,
+    in_flight: usize,
+    nodes: &Nodes,
+    environment: &str,
+    window: Window,
+) -> JoinSet<Tally> {
     worker::start(in_flight, nodes.len(), window, |worker| (Job::new(work, environment, worker), nodes.route(worker, in_flight)))
 }
 
-/// Waits until a slot is over, and adds up what its workers counted at `nodes` nodes and the processor time of `servers`.
+/// Waits until a slot is over, then merges the workers' tallies for `nodes` nodes and adds the CPU usage of `servers`.
 pub(crate) async fn finish<M>(
-    measure: M,
+    case: M,
     workers: JoinSet<Tally>,
     nodes: usize,
     window: Window,
     servers: &Servers,
-) -> Result<Slot<M>, Fault> {
-    let (tally, spent) = tokio::join!(sum(workers, Tally::of(nodes), window), cpu::watch(servers, window));
-    Ok(Slot { measure, seconds: window.length().as_secs_f64(), tally, spent: spent? })
+) -> Result<Slot<M>, BenchError> {
+    let (tally, cpu_usage) = tokio::join!(merge_tallies(workers, Tally::new(nodes), window), cpu::watch(servers, window));
+    Ok(Slot { case, seconds: window.length().as_secs_f64(), tally, cpu_usage: cpu_usage? })
 }
 
-/// Waits for all workers; what is not answered long after the end is an error.
-async fn sum(mut workers: JoinSet<Tally>, mut sum: Tally, window: Window) -> Tally {
-    let latest = tokio::time::Instant::from_std(window.end + LATE_MAX);
+/// Merges the tallies of all workers. A worker that is still waiting after `DRAIN_TIMEOUT` counts as an error.
+async fn merge_tallies(mut workers: JoinSet<Tally>, mut sum: Tally, window: Window) -> Tally {
+    let deadline = tokio::time::Instant::from_std(window.end + DRAIN_TIMEOUT);
     loop {
-        match tokio::time::timeout_at(latest, workers.join_next()).await {
+        match tokio::time::timeout_at(deadline, workers.join_next()).await {
             Ok(Some(Ok(tally))) => sum.add(&tally),
-            Ok(Some(Err(failed))) => sum.failed(&format!("a worker of the bench failed: {failed}")),
+            Ok(Some(Err(error))) => sum.record_error(&format!("a benchmark worker failed: {error}")),
             Ok(None) => return sum,
             Err(_) => {
-                (0..workers.len()).for_each(|_| sum.failed(&format!("no answer {LATE_MAX:?} after the end of the slot")));
+                (0..workers.len())
+                    .for_each(|_| sum.record_error(&format!("no response {DRAIN_TIMEOUT:?} after the end of the slot")));
                 workers.shutdown().await;
                 return sum;
             }
@@ -172,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_round_has_all_rows_in_an_order_of_its_own() {
+    fn each_round_has_all_cases_in_a_different_order() {
         let first = shuffled(15, 1);
         let second = shuffled(15, 2);
         assert_ne!(first, second);
@@ -183,10 +191,10 @@ mod tests {
     }
 
     #[test]
-    fn a_slot_counts_what_is_answered_in_it() {
-        let window = Window::after_warming(Duration::from_secs(1));
-        assert!(!window.holds(window.begin - Duration::from_nanos(1)));
-        assert!(window.holds(window.begin) && !window.is_over(window.begin));
-        assert!(!window.holds(window.end) && window.is_over(window.end));
+    fn a_window_includes_its_start_and_excludes_its_end() {
+        let window = Window::after_warmup(Duration::from_secs(1));
+        assert!(!window.contains(window.begin - Duration::from_nanos(1)));
+        assert!(window.contains(window.begin) && !window.is_over(window.begin));
+        assert!(!window.contains(window.end) && window.is_over(window.end));
     }
 }

@@ -1,4 +1,4 @@
-//! Callers with a token: each makes a call every few milliseconds, whether the one before took long or not.
+//! A fixed-rate load: each authenticated client sends requests on a fixed schedule, regardless of how long earlier ones took.
 
 use std::time::{Duration, Instant};
 
@@ -6,33 +6,33 @@ use proto_client::v1;
 use tokio::task::JoinSet;
 
 use crate::{
-    error::Fault,
-    measure::{calls::described, histogram::Histogram},
-    testbed::{Connection, Dice, Nodes, read_path, value, write_path},
+    error::BenchError,
+    measure::{calls::describe_status, histogram::Histogram},
+    testbed::{Connection, Nodes, Rng, read_path, value, write_path},
 };
 
 /// The environment of the secrets.
 pub(crate) const ENVIRONMENT: &str = "development";
-/// Callers, spread over the nodes.
+/// The number of clients, which are spread over the nodes.
 const CALLERS: usize = 12;
-/// Between two calls of one caller: the machine is to have time left.
-const PACE: Duration = Duration::from_millis(40);
-/// One call in so many is a write.
-const WRITES: u64 = 5;
-/// How long a call may take after the last one was due.
-const LATE_MAX: Duration = Duration::from_secs(20);
+/// The interval between two requests of one client. It is long enough not to saturate the machine.
+const REQUEST_INTERVAL: Duration = Duration::from_millis(40);
+/// On average, one in this many requests is a write.
+const REQUESTS_PER_WRITE: u64 = 5;
+/// How long a request may take after the last one was due.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// How long answers took, from when the call was due.
+/// Latencies and failures. Latency is measured from the scheduled time of a request, to avoid coordinated omission.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Answers {
+pub(crate) struct CallStats {
     pub(crate) reads: Histogram,
     pub(crate) writes: Histogram,
     pub(crate) failed: u64,
     pub(crate) first_failure: Option<String>,
 }
 
-impl Answers {
-    pub(crate) fn add(&mut self, other: &Answers) {
+impl CallStats {
+    pub(crate) fn add(&mut self, other: &CallStats) {
         self.reads.add(&other.reads);
         self.writes.add(&other.writes);
         self.failed += other.failed;
@@ -45,60 +45,60 @@ impl Answers {
         all
     }
 
-    /// Calls that were made: each is one record.
-    pub(crate) fn made(&self) -> u64 {
+    /// The number of requests sent. Each one adds a journal record.
+    pub(crate) fn requests_sent(&self) -> u64 {
         self.reads.count() + self.writes.count() + self.failed
     }
 }
 
-/// Has all callers ask for so long.
-pub(crate) async fn ask(nodes: &Nodes, length: Duration) -> Result<Answers, Fault> {
+/// Runs the load for `length`.
+pub(crate) async fn run(nodes: &Nodes, length: Duration) -> Result<CallStats, BenchError> {
     let begin = Instant::now();
     let mut callers = JoinSet::new();
     for caller in 0..CALLERS {
         let (_, connection) = nodes.route(caller, CALLERS).remove(0);
-        callers.spawn(call(connection, caller, begin, length));
+        callers.spawn(run_client(connection, caller, begin, length));
     }
-    let mut sum = Answers::default();
-    let latest = tokio::time::Instant::from_std(begin + length + LATE_MAX);
-    while let Some(answers) =
-        tokio::time::timeout_at(latest, callers.join_next()).await.map_err(Fault::cluster("wait for callers"))?
+    let mut sum = CallStats::default();
+    let deadline = tokio::time::Instant::from_std(begin + length + DRAIN_TIMEOUT);
+    while let Some(stats) =
+        tokio::time::timeout_at(deadline, callers.join_next()).await.map_err(BenchError::cluster("wait for callers"))?
     {
-        sum.add(&answers.map_err(|error| Fault::Unexpected(format!("a caller failed: {error}")))?);
+        sum.add(&stats.map_err(|error| BenchError::Unexpected(format!("a caller failed: {error}")))?);
     }
     Ok(sum)
 }
 
-async fn call(mut connection: Connection, caller: usize, begin: Instant, length: Duration) -> Answers {
-    let mut answers = Answers::default();
-    let mut dice = Dice::new(caller as u64);
-    // Not all at once.
-    let mut due = begin + PACE.mul_f64(caller as f64 / CALLERS as f64);
+async fn run_client(mut connection: Connection, caller: usize, begin: Instant, length: Duration) -> CallStats {
+    let mut stats = CallStats::default();
+    let mut rng = Rng::new(caller as u64);
+    // Stagger the clients over one interval.
+    let mut due = begin + REQUEST_INTERVAL.mul_f64(caller as f64 / CALLERS as f64);
     while due < begin + length {
         tokio::time::sleep_until(due.into()).await;
-        let is_write = dice.roll().is_multiple_of(WRITES);
-        let outcome = if is_write { put(&mut connection, &mut dice).await } else { get(&mut connection, &mut dice).await };
+        let is_write = rng.next_u64().is_multiple_of(REQUESTS_PER_WRITE);
+        let outcome = if is_write { put(&mut connection, &mut rng).await } else { get(&mut connection, &mut rng).await };
         match outcome {
-            Ok(()) if is_write => answers.writes.record(due.elapsed()),
-            Ok(()) => answers.reads.record(due.elapsed()),
+            Ok(()) if is_write => stats.writes.record(due.elapsed()),
+            Ok(()) => stats.reads.record(due.elapsed()),
             Err(status) => {
-                answers.failed += 1;
-                answers.first_failure.get_or_insert_with(|| described(&status));
+                stats.failed += 1;
+                stats.first_failure.get_or_insert_with(|| describe_status(&status));
             }
         }
-        due += PACE;
+        due += REQUEST_INTERVAL;
     }
-    answers
+    stats
 }
 
-async fn get(connection: &mut Connection, dice: &mut Dice) -> Result<(), tonic::Status> {
-    let request = v1::GetRequest { environment: ENVIRONMENT.to_owned(), path: read_path(dice.secret()), version: 0 };
+async fn get(connection: &mut Connection, rng: &mut Rng) -> Result<(), tonic::Status> {
+    let request = v1::GetRequest { environment: ENVIRONMENT.to_owned(), path: read_path(rng.secret_number()), version: 0 };
     connection.get(request).await.map(drop)
 }
 
-async fn put(connection: &mut Connection, dice: &mut Dice) -> Result<(), tonic::Status> {
+async fn put(connection: &mut Connection, rng: &mut Rng) -> Result<(), tonic::Status> {
     let environment = ENVIRONMENT.to_owned();
-    let path = write_path(dice.secret());
+    let path = write_path(rng.secret_number());
     let request = v1::PutRequest { environment, path, value: Some(value()), ..v1::PutRequest::default() };
     connection.put(request).await.map(drop)
 }

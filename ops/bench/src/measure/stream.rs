@@ -1,4 +1,4 @@
-//! Reads over one stream: a window of them is always under way, and each answer makes room for the next.
+//! Pipelined reads over one gRPC stream. A fixed number is always in flight: each response triggers the next request.
 
 use std::time::Instant;
 
@@ -8,12 +8,12 @@ use tokio_stream::wrappers::ReceiverStream;
 
 use super::{
     Window,
-    calls::{check_result, described},
+    calls::{check_result, describe_status},
     tally::Tally,
 };
 use crate::{
     plan::STREAM_WINDOW,
-    testbed::{Connection, Dice, read_path},
+    testbed::{Connection, Rng, read_path},
 };
 
 /// Reads over the first connection of `route` until the slot is over.
@@ -24,34 +24,34 @@ pub(crate) async fn read(
     window: Window,
     worker: usize,
 ) -> Tally {
-    let mut tally = Tally::of(nodes);
+    let mut tally = Tally::new(nodes);
     let Some((node, connection)) = route.into_iter().next() else {
-        tally.failed("a stream has no node");
+        tally.record_error("a stream has no node");
         return tally;
     };
-    let reads = Reads { environment, dice: Dice::of_worker(worker), asked: [Instant::now(); STREAM_WINDOW] };
-    if let Err(why) = converse(connection, node, reads, window, &mut tally).await {
-        tally.failed(&why);
+    let reads = Reads { environment, rng: Rng::for_worker(worker), sent_at: [Instant::now(); STREAM_WINDOW] };
+    if let Err(reason) = run_stream(connection, node, reads, window, &mut tally).await {
+        tally.record_error(&reason);
     }
     tally
 }
 
-/// The reads under way: the id of each is its place.
+/// The reads in flight. The ID of each is its index in `sent_at`.
 struct Reads {
     environment: String,
-    dice: Dice,
-    asked: [Instant; STREAM_WINDOW],
+    rng: Rng,
+    sent_at: [Instant; STREAM_WINDOW],
 }
 
 impl Reads {
-    fn next(&mut self, place: usize) -> v1::GetStreamRequest {
-        let get = v1::GetRequest { environment: self.environment.clone(), path: read_path(self.dice.secret()), version: 0 };
-        self.asked[place] = Instant::now();
-        v1::GetStreamRequest { id: place as u64, get: Some(get) }
+    fn next(&mut self, index: usize) -> v1::GetStreamRequest {
+        let get = v1::GetRequest { environment: self.environment.clone(), path: read_path(self.rng.secret_number()), version: 0 };
+        self.sent_at[index] = Instant::now();
+        v1::GetStreamRequest { id: index as u64, get: Some(get) }
     }
 }
 
-async fn converse(
+async fn run_stream(
     mut connection: Connection,
     node: usize,
     mut reads: Reads,
@@ -59,27 +59,28 @@ async fn converse(
     tally: &mut Tally,
 ) -> Result<(), String> {
     let (requests, outbound) = mpsc::channel(STREAM_WINDOW);
-    for place in 0..STREAM_WINDOW {
-        requests.try_send(reads.next(place)).map_err(|error| error.to_string())?;
+    for index in 0..STREAM_WINDOW {
+        requests.try_send(reads.next(index)).map_err(|error| error.to_string())?;
     }
     let opened = connection.get_stream(ReceiverStream::new(outbound)).await;
-    let mut answers = opened.map_err(|status| described(&status))?.into_inner();
-    let mut under_way = STREAM_WINDOW;
-    while under_way > 0 {
-        let answer = answers.message().await.map_err(|status| described(&status))?;
-        let answer = answer.ok_or("the stream ended before all was answered")?;
-        let answered = Instant::now();
-        let place = usize::try_from(answer.id).ok().filter(|place| *place < STREAM_WINDOW).ok_or("an answer to nothing")?;
-        match answer.result.as_ref().ok_or_else(|| "an answer without a result".to_owned()).and_then(check_result) {
-            Ok(()) if window.holds(answered) => tally.answered(node, answered - reads.asked[place], 1),
+    let mut responses = opened.map_err(|status| describe_status(&status))?.into_inner();
+    let mut in_flight = STREAM_WINDOW;
+    while in_flight > 0 {
+        let response = responses.message().await.map_err(|status| describe_status(&status))?;
+        let response = response.ok_or("the stream ended before all responses had arrived")?;
+        let received_at = Instant::now();
+        let index =
+            usize::try_from(response.id).ok().filter(|index| *index < STREAM_WINDOW).ok_or("a response has an unknown ID")?;
+        match response.result.as_ref().ok_or_else(|| "a response has no result".to_owned()).and_then(check_result) {
+            Ok(()) if window.contains(received_at) => tally.record_success(node, received_at - reads.sent_at[index], 1),
             Ok(()) => {}
-            Err(why) => tally.failed(&why),
+            Err(reason) => tally.record_error(&reason),
         }
-        if window.is_over(answered) || tally.is_hopeless() {
-            under_way -= 1;
+        if window.is_over(received_at) || tally.has_too_many_errors() {
+            in_flight -= 1;
         } else {
-            // As many as were answered are asked: there is always room.
-            requests.try_send(reads.next(place)).map_err(|error| error.to_string())?;
+            // One request is sent for each response, so the channel always has capacity.
+            requests.try_send(reads.next(index)).map_err(|error| error.to_string())?;
         }
     }
     Ok(())

@@ -1,47 +1,47 @@
-//! What workers counted in one slot.
+//! The latencies, operation counts and errors that workers record during one time slot.
 
 use std::time::Duration;
 
 use super::histogram::Histogram;
 
-/// A worker that has seen so many errors asks no more.
+/// A worker stops after this many errors.
 const ERRORS_MAX: u64 = 100;
 
-/// Answers by node, and errors.
+/// Successful requests by node, and errors.
 #[derive(Clone, Debug)]
 pub(crate) struct Tally {
-    /// How long the answers of each node took.
+    /// The latencies of each node.
     pub(crate) by_node: Vec<Histogram>,
-    /// Operations that were answered, by node: of a call for many, each counts.
-    pub(crate) done: Vec<u64>,
+    /// Completed operations by node. Each item of a batch request counts as one.
+    pub(crate) operations_by_node: Vec<u64>,
     pub(crate) errors: u64,
     pub(crate) first_error: Option<String>,
 }
 
 impl Tally {
-    /// Of `nodes` nodes, nothing yet.
-    pub(crate) fn of(nodes: usize) -> Tally {
-        Tally { by_node: vec![Histogram::default(); nodes], done: vec![0; nodes], errors: 0, first_error: None }
+    /// An empty tally for `nodes` nodes.
+    pub(crate) fn new(nodes: usize) -> Tally {
+        Tally { by_node: vec![Histogram::default(); nodes], operations_by_node: vec![0; nodes], errors: 0, first_error: None }
     }
 
-    /// A call with `operations` in it was answered by `node`.
-    pub(crate) fn answered(&mut self, node: usize, took: Duration, operations: u64) {
-        self.by_node[node].record(took);
-        self.done[node] += operations;
+    /// Records a successful request to `node` that contained `operations` operations.
+    pub(crate) fn record_success(&mut self, node: usize, elapsed: Duration, operations: u64) {
+        self.by_node[node].record(elapsed);
+        self.operations_by_node[node] += operations;
     }
 
-    pub(crate) fn failed(&mut self, why: &str) {
+    pub(crate) fn record_error(&mut self, reason: &str) {
         self.errors += 1;
-        self.first_error.get_or_insert_with(|| why.to_owned());
+        self.first_error.get_or_insert_with(|| reason.to_owned());
     }
 
-    pub(crate) fn is_hopeless(&self) -> bool {
+    pub(crate) fn has_too_many_errors(&self) -> bool {
         self.errors >= ERRORS_MAX
     }
 
     pub(crate) fn add(&mut self, other: &Tally) {
         self.by_node.iter_mut().zip(&other.by_node).for_each(|(sum, part)| sum.add(part));
-        self.done.iter_mut().zip(&other.done).for_each(|(sum, part)| *sum += part);
+        self.operations_by_node.iter_mut().zip(&other.operations_by_node).for_each(|(sum, part)| *sum += part);
         self.errors += other.errors;
         if self.first_error.is_none() {
             self.first_error.clone_from(&other.first_error);
@@ -49,10 +49,10 @@ impl Tally {
     }
 
     pub(crate) fn operations(&self) -> u64 {
-        self.done.iter().sum()
+        self.operations_by_node.iter().sum()
     }
 
-    /// All nodes together.
+    /// The latencies of all nodes combined.
     pub(crate) fn latencies(&self) -> Histogram {
         let mut sum = Histogram::default();
         self.by_node.iter().for_each(|part| sum.add(part));
@@ -66,14 +66,14 @@ mod tests {
 
     #[test]
     fn tallies_add_up_node_by_node_and_keep_the_first_error() {
-        let mut sum = Tally::of(2);
-        let mut part = Tally::of(2);
-        sum.answered(0, Duration::from_micros(5), 1);
-        part.answered(1, Duration::from_micros(7), 32);
-        part.failed("refused");
+        let mut sum = Tally::new(2);
+        let mut part = Tally::new(2);
+        sum.record_success(0, Duration::from_micros(5), 1);
+        part.record_success(1, Duration::from_micros(7), 32);
+        part.record_error("refused");
         sum.add(&part);
-        sum.failed("another");
-        assert_eq!((sum.done.as_slice(), sum.operations(), sum.errors), ([1, 32].as_slice(), 33, 2));
+        sum.record_error("another");
+        assert_eq!((sum.operations_by_node.as_slice(), sum.operations(), sum.errors), ([1, 32].as_slice(), 33, 2));
         assert_eq!(sum.first_error.as_deref(), Some("refused"));
         assert_eq!(sum.latencies().count(), 2);
     }

@@ -1,4 +1,4 @@
-//! Workers of a slot: each has one call under way, and makes the next when that is answered.
+//! Closed-loop workers: each has one request in flight, and sends the next when the response arrives.
 
 use std::time::Instant;
 
@@ -6,22 +6,22 @@ use tokio::task::JoinSet;
 
 use super::{Window, tally::Tally};
 
-/// When a call was made, and how many operations it brought or why it failed.
-pub(crate) type Outcome = (Instant, Result<u64, String>);
+/// When a request was sent, and either the number of operations that it completed or its error.
+pub(crate) type CallResult = (Instant, Result<u64, String>);
 
-/// Nodes, by their positions, each with a connection: a worker uses them in turn.
+/// The nodes that a worker uses in round-robin order: each node's index, and a connection to it.
 pub(crate) type Route<C> = Vec<(usize, C)>;
 
-/// Makes the calls of one worker.
+/// Sends the requests of one worker.
 pub(crate) trait Caller: Send + 'static {
-    /// What leads to one node.
+    /// A connection to one node.
     type Connection: Send + 'static;
 
-    /// Makes one call.
-    fn call(&mut self, connection: &mut Self::Connection) -> impl Future<Output = Outcome> + Send;
+    /// Sends one request and waits for the response.
+    fn call(&mut self, connection: &mut Self::Connection) -> impl Future<Output = CallResult> + Send;
 }
 
-/// Starts as many workers as calls are to be under way at `nodes` nodes.
+/// Starts `in_flight` workers for a cluster of `nodes` nodes.
 pub(crate) fn start<C: Caller>(
     in_flight: usize,
     nodes: usize,
@@ -31,26 +31,26 @@ pub(crate) fn start<C: Caller>(
     let mut workers = JoinSet::new();
     for number in 0..in_flight {
         let (caller, route) = worker(number);
-        workers.spawn(call(caller, route, nodes, window));
+        workers.spawn(run_worker(caller, route, nodes, window));
     }
     workers
 }
 
-/// Calls until the slot is over.
-async fn call<C: Caller>(mut caller: C, mut route: Route<C::Connection>, nodes: usize, window: Window) -> Tally {
-    let mut tally = Tally::of(nodes);
+/// Sends requests until the window is over.
+async fn run_worker<C: Caller>(mut caller: C, mut route: Route<C::Connection>, nodes: usize, window: Window) -> Tally {
+    let mut tally = Tally::new(nodes);
     let count = route.len();
-    for turn in 0.. {
-        if window.is_over(Instant::now()) || tally.is_hopeless() {
+    for iteration in 0.. {
+        if window.is_over(Instant::now()) || tally.has_too_many_errors() {
             break;
         }
-        let (node, connection) = &mut route[turn % count];
-        let (asked, outcome) = caller.call(connection).await;
-        let answered = Instant::now();
+        let (node, connection) = &mut route[iteration % count];
+        let (sent_at, outcome) = caller.call(connection).await;
+        let received_at = Instant::now();
         match outcome {
-            Ok(operations) if window.holds(answered) => tally.answered(*node, answered - asked, operations),
+            Ok(operations) if window.contains(received_at) => tally.record_success(*node, received_at - sent_at, operations),
             Ok(_) => {}
-            Err(why) => tally.failed(&why),
+            Err(reason) => tally.record_error(&reason),
         }
     }
     tally

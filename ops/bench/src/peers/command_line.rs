@@ -1,4 +1,4 @@
-//! `holdfast get` beside `bao kv get`: the time from the start of the process to its end.
+//! Compares `holdfast get` with `bao kv get`: the time from process start to exit.
 
 use std::time::Instant;
 
@@ -6,57 +6,58 @@ use tokio::process::Command;
 
 use super::{
     PeersPlan,
-    report::{Amount, Findings},
-    rows::Who,
-    testbed::Stage,
+    report::{Metric, PartResults},
+    rows::System,
+    testbed::Testbed,
 };
 use crate::{
-    error::Fault,
+    error::BenchError,
+    log_progress,
     results::summary::{Goal, Ratio, median},
-    say,
     testbed::{Processes, VALUE_BYTES, read_path},
 };
 
-const TIME_TO_OPENBAO: f64 = 0.12;
+const TIME_RATIO_GOAL: f64 = 0.12;
 /// Runs of each command per round.
-const RUNS: u64 = 5;
+const RUNS_PER_ROUND: u64 = 5;
 
-pub(super) async fn measure(plan: &PeersPlan, processes: &mut Processes) -> Result<Findings, Fault> {
-    say("measuring the command line");
-    let stage = Stage::set_up(plan, processes).await?;
+pub(super) async fn measure(plan: &PeersPlan, processes: &mut Processes) -> Result<PartResults, BenchError> {
+    log_progress("measuring the command line");
+    let testbed = Testbed::set_up(plan, processes).await?;
     let path = read_path(0);
-    let mut own = Command::from(stage.holdfast.read_command(&path)?);
-    let mut other = Command::from(stage.openbao.read_command(&plan.bao, &path).await?);
+    let mut holdfast = Command::from(testbed.holdfast.read_command(&path)?);
+    let mut openbao = Command::from(testbed.openbao.read_command(&plan.bao, &path).await?);
     let mut pairs = Vec::new();
-    for _ in 0..=RUNS * plan.rounds {
-        pairs.push([run_ms("holdfast get", &mut own).await?, run_ms("bao kv get", &mut other).await?]);
+    for _ in 0..=RUNS_PER_ROUND * plan.rounds {
+        pairs.push([run_ms("holdfast get", &mut holdfast).await?, run_ms("bao kv get", &mut openbao).await?]);
     }
-    // The first runs read the programs from the disk.
+    // Discard the first pair, which loads the binaries from disk.
     pairs.remove(0);
-    plan.clear(processes).await;
+    plan.clean_up(processes).await;
 
     let name = "a read by the command line, whole process";
-    let ratio =
-        Ratio::of(format!("{name} ÷ OpenBao"), Some(Goal::AtMost(TIME_TO_OPENBAO)), &pairs, &|[own, other]| Some(own / other));
-    let amount = |(at, system): (usize, Who)| Amount {
+    let ratio = Ratio::of(format!("{name} ÷ OpenBao"), Some(Goal::AtMost(TIME_RATIO_GOAL)), &pairs, &|[holdfast, openbao]| {
+        Some(holdfast / openbao)
+    });
+    let metric = |(index, system): (usize, System)| Metric {
         name: name.to_owned(),
         system,
-        value: median(pairs.iter().map(|pair| pair[at])),
+        value: median(pairs.iter().map(|pair| pair[index])),
         unit: "ms",
         goal_max: None,
     };
-    let amounts = [Who::Holdfast, Who::OpenBao].into_iter().enumerate().map(amount).collect();
-    Ok(Findings { stage: stage.description(), ratios: Vec::from_iter(ratio), amounts })
+    let metrics = [System::Holdfast, System::OpenBao].into_iter().enumerate().map(metric).collect();
+    Ok(PartResults { testbed: testbed.description(), ratios: Vec::from_iter(ratio), metrics })
 }
 
 /// Fails unless the command prints the value.
-async fn run_ms(what: &str, command: &mut Command) -> Result<f64, Fault> {
-    let failed = |why: String| Fault::Process { what: what.to_owned(), why };
-    let began = Instant::now();
+async fn run_ms(name: &str, command: &mut Command) -> Result<f64, BenchError> {
+    let failed = |reason: String| BenchError::Process { name: name.to_owned(), reason };
+    let started = Instant::now();
     let output = command.kill_on_drop(true).output().await.map_err(|error| failed(error.to_string()))?;
-    let took = began.elapsed();
+    let elapsed = started.elapsed();
     if !output.status.success() || output.stdout.len() < VALUE_BYTES {
         return Err(failed(format!("it printed no value ({}): {}", output.status, String::from_utf8_lossy(&output.stderr))));
     }
-    Ok(took.as_secs_f64() * 1000.0)
+    Ok(elapsed.as_secs_f64() * 1000.0)
 }

@@ -1,4 +1,5 @@
-//! Whole tasks of a distant client, beside OpenBao. Each system's fastest variant that never failed is compared.
+//! Compares Holdfast with OpenBao on end-to-end tasks of a remote client. Each system's fastest variant that never failed is
+//! used.
 //!
 //! # Method
 //!
@@ -27,31 +28,31 @@ use super::{
     holdfast::RemoteHoldfast,
     kubernetes::KubernetesApi,
     openbao::RemoteOpenBao,
-    report::{Amount, Findings, Report},
-    rounds::REST,
-    rows::{Route, Who},
+    report::{Metric, PartResults, Report},
+    rounds::COOLDOWN,
+    rows::{Route, System},
     tasks::{APPLICATION_SECRETS, RemoteClient, Secret, Task},
-    testbed::Stage,
+    testbed::Testbed,
 };
 use crate::{
-    error::Fault,
+    error::BenchError,
+    log_progress,
     measure::shuffled,
     results::summary::{Goal, Ratio, median},
-    say,
     testbed::{Ports, Processes, cluster::NODES, delays::Delays},
 };
 
-/// Round trips: from the client to the servers, from those to the Kubernetes API, and between nodes.
-const CLIENT_MS: u64 = 40;
-const KUBERNETES_MS: u64 = 70;
-const NODES_MS: u64 = 1;
-const TIME_TO_OPENBAO: f64 = 0.5;
-/// Of an import into OpenBao. Go's HTTP/2 server allows 250 streams per connection.
+/// Round-trip times: from the client to the servers, from the servers to the Kubernetes API, and between nodes.
+const CLIENT_RTT_MS: u64 = 40;
+const KUBERNETES_RTT_MS: u64 = 70;
+const NODE_RTT_MS: u64 = 1;
+const TIME_RATIO_GOAL: f64 = 0.5;
+/// The concurrency levels tried for an import into OpenBao. Go's HTTP/2 server allows 250 streams per connection.
 const WRITES_IN_FLIGHT: [usize; 2] = [64, 250];
 
-/// The clusters as a distant client sees them.
-pub(super) struct Distance<'a> {
-    stage: &'a Stage,
+/// The clusters, reached through relays that add a remote client's latency.
+pub(super) struct RemoteTestbed<'a> {
+    testbed: &'a Testbed,
     kubernetes: KubernetesApi,
     holdfast_urls: Vec<String>,
     openbao_urls: Vec<String>,
@@ -59,53 +60,59 @@ pub(super) struct Distance<'a> {
     stored: Vec<Secret>,
 }
 
-/// One way in which a system does a task.
+/// One client configuration with which a system runs a task.
 struct Variant {
-    system: Who,
+    system: System,
     route: Route,
     writes_in_flight: Option<usize>,
-    /// By round.
+    /// The task's duration in each round.
     times_ms: Vec<f64>,
     error: Option<String>,
 }
 
-impl<'a> Distance<'a> {
+impl<'a> RemoteTestbed<'a> {
     /// Starts the relays, enables Kubernetes logins, and stores the application's secrets.
     pub(super) async fn set_up(
-        stage: &'a Stage,
+        testbed: &'a Testbed,
         delays: &Delays,
         kubernetes: KubernetesApi,
         ports: &mut Ports,
         processes: &mut Processes,
-    ) -> Result<Distance<'a>, Fault> {
-        delays.set_ms(NODES_MS)?;
-        let api_urls = delays.relay(&[kubernetes.url()], KUBERNETES_MS, ports, processes).await?;
-        for root in [stage.holdfast.root_api()?, stage.openbao.root.clone()] {
+    ) -> Result<RemoteTestbed<'a>, BenchError> {
+        delays.set_ms(NODE_RTT_MS)?;
+        let api_urls = delays.relay(&[kubernetes.url()], KUBERNETES_RTT_MS, ports, processes).await?;
+        for root in [testbed.holdfast.root_api()?, testbed.openbao.root.clone()] {
             for (path, body) in kubernetes.configuration(&api_urls[0]) {
-                root.set(&path, &body).await.map_err(Fault::cluster("enable Kubernetes logins"))?;
+                root.set(&path, &body).await.map_err(BenchError::cluster("enable Kubernetes logins"))?;
             }
         }
-        let holdfast_urls = delays.relay(stage.holdfast.urls(), CLIENT_MS, ports, processes).await?;
-        let openbao_urls = delays.relay(stage.openbao.urls(), CLIENT_MS, ports, processes).await?;
-        let distance = Distance { stage, kubernetes, holdfast_urls, openbao_urls, stored: Secret::generate(APPLICATION_SECRETS) };
-        distance.holdfast().import(0, &distance.stored).await.map_err(Fault::cluster("import into Holdfast"))?;
-        distance.openbao(None).import(0, &distance.stored).await.map_err(Fault::cluster("import into OpenBao"))?;
+        let holdfast_urls = delays.relay(testbed.holdfast.urls(), CLIENT_RTT_MS, ports, processes).await?;
+        let openbao_urls = delays.relay(testbed.openbao.urls(), CLIENT_RTT_MS, ports, processes).await?;
+        let distance =
+            RemoteTestbed { testbed, kubernetes, holdfast_urls, openbao_urls, stored: Secret::generate(APPLICATION_SECRETS) };
+        distance.holdfast().import(0, &distance.stored).await.map_err(BenchError::cluster("import into Holdfast"))?;
+        distance.openbao(None).import(0, &distance.stored).await.map_err(BenchError::cluster("import into OpenBao"))?;
         Ok(distance)
     }
 
-    pub(super) async fn measure(&self, plan: &PeersPlan, processes: &mut Processes, report: &mut Report) -> Result<(), Fault> {
+    pub(super) async fn measure(
+        &self,
+        plan: &PeersPlan,
+        processes: &mut Processes,
+        report: &mut Report,
+    ) -> Result<(), BenchError> {
         report.notes.push(format!(
-            "Tasks: the client is {CLIENT_MS} ms away and the Kubernetes API {KUBERNETES_MS} ms, with {NODES_MS} ms links and syncs. \
+            "Tasks: the client is {CLIENT_RTT_MS} ms away and the Kubernetes API {KUBERNETES_RTT_MS} ms, with {NODE_RTT_MS} ms links and syncs. \
              OpenBao gets concurrent calls over HTTP/2. Each value is its own secret: with all in one document, either system needs one call."
         ));
         for task in [Task::Application, Task::Import, Task::Pods] {
-            say(&format!("measuring the task: {}", task.title()));
+            log_progress(&format!("measuring the task: {}", task.title()));
             let mut variants = Variant::all(task);
             for round in 1..=plan.rounds {
-                for at in shuffled(variants.len(), round) {
-                    if variants[at].error.is_none() {
-                        Box::pin(self.run(task, &mut variants[at])).await?;
-                        processes.all_run()?;
+                for index in shuffled(variants.len(), round) {
+                    if variants[index].error.is_none() {
+                        Box::pin(self.run(task, &mut variants[index])).await?;
+                        processes.check_running()?;
                     }
                 }
             }
@@ -114,34 +121,34 @@ impl<'a> Distance<'a> {
         Ok(())
     }
 
-    async fn run(&self, task: Task, variant: &mut Variant) -> Result<(), Fault> {
-        tokio::time::sleep(REST).await;
-        let nodes: Vec<usize> = match self.stage.only_node(variant.system, variant.route).await? {
+    async fn run(&self, task: Task, variant: &mut Variant) -> Result<(), BenchError> {
+        tokio::time::sleep(COOLDOWN).await;
+        let nodes: Vec<usize> = match self.testbed.target_node(variant.system, variant.route).await? {
             Some(leader) => vec![leader],
             None => (0..NODES).collect(),
         };
         let outcome = match variant.system {
-            Who::Holdfast => task.time(&self.holdfast(), &nodes, &self.stored, &self.kubernetes).await,
+            System::Holdfast => task.time(&self.holdfast(), &nodes, &self.stored, &self.kubernetes).await,
             _ => task.time(&self.openbao(variant.writes_in_flight), &nodes, &self.stored, &self.kubernetes).await,
         };
         match outcome {
-            Ok(took) => variant.times_ms.push(took.as_secs_f64() * 1000.0),
+            Ok(elapsed) => variant.times_ms.push(elapsed.as_secs_f64() * 1000.0),
             Err(error) => variant.error = Some(error),
         }
-        if variant.system == Who::Holdfast {
-            self.stage.holdfast.take_snapshots().await?;
+        if variant.system == System::Holdfast {
+            self.testbed.holdfast.take_snapshots().await?;
         }
         Ok(())
     }
 
     fn add_task(&self, report: &mut Report, task: Task, variants: &[Variant]) {
-        let mut amounts = Vec::new();
+        let mut metrics = Vec::new();
         for variant in variants {
             let name = variant.title(task);
             let system = variant.system;
             match &variant.error {
-                None => amounts.push(Amount { name, system, value: variant.median_ms(), unit: "ms", goal_max: None }),
-                Some(error) if system == Who::Holdfast => report.failures.push(format!("{name}: Holdfast: {error}")),
+                None => metrics.push(Metric { name, system, value: variant.median_ms(), unit: "ms", goal_max: None }),
+                Some(error) if system == System::Holdfast => report.failures.push(format!("{name}: Holdfast: {error}")),
                 Some(error) => report.notes.push(format!("{name}: OpenBao: {error}")),
             }
         }
@@ -149,32 +156,32 @@ impl<'a> Distance<'a> {
         if ratio.is_none() {
             report.failures.push(format!("{}: there is no ratio, because a system failed in every variant", task.title()));
         }
-        report.add(Findings { stage: self.stage.description(), ratios: Vec::from_iter(ratio), amounts });
+        report.add(PartResults { testbed: self.testbed.description(), ratios: Vec::from_iter(ratio), metrics });
     }
 
     fn holdfast(&self) -> RemoteHoldfast<'_> {
-        RemoteHoldfast { cluster: &self.stage.holdfast, urls: &self.holdfast_urls }
+        RemoteHoldfast { cluster: &self.testbed.holdfast, urls: &self.holdfast_urls }
     }
 
     fn openbao(&self, writes_in_flight: Option<usize>) -> RemoteOpenBao<'_> {
         let writes_in_flight = writes_in_flight.unwrap_or(WRITES_IN_FLIGHT[0]);
-        RemoteOpenBao { cluster: &self.stage.openbao, urls: &self.openbao_urls, writes_in_flight }
+        RemoteOpenBao { cluster: &self.testbed.openbao, urls: &self.openbao_urls, writes_in_flight }
     }
 }
 
 impl Variant {
-    fn at_leader(system: Who) -> Variant {
+    fn at_leader(system: System) -> Variant {
         Variant { system, route: Route::Leader, writes_in_flight: None, times_ms: Vec::new(), error: None }
     }
 
     fn all(task: Task) -> Vec<Variant> {
-        let [own, other] = [Who::Holdfast, Who::OpenBao].map(Variant::at_leader);
-        let spread = |system: Who| Variant { route: Route::AllNodes, ..Variant::at_leader(system) };
-        let concurrent = |writes: usize| Variant { writes_in_flight: Some(writes), ..Variant::at_leader(Who::OpenBao) };
+        let [holdfast, openbao] = [System::Holdfast, System::OpenBao].map(Variant::at_leader);
+        let spread = |system: System| Variant { route: Route::AllNodes, ..Variant::at_leader(system) };
+        let concurrent = |writes: usize| Variant { writes_in_flight: Some(writes), ..Variant::at_leader(System::OpenBao) };
         match task {
-            Task::Application => vec![own, other],
-            Task::Import => std::iter::once(own).chain(WRITES_IN_FLIGHT.map(concurrent)).collect(),
-            Task::Pods => vec![own, spread(Who::Holdfast), other, spread(Who::OpenBao)],
+            Task::Application => vec![holdfast, openbao],
+            Task::Import => std::iter::once(holdfast).chain(WRITES_IN_FLIGHT.map(concurrent)).collect(),
+            Task::Pods => vec![holdfast, spread(System::Holdfast), openbao, spread(System::OpenBao)],
         }
     }
 
@@ -190,14 +197,14 @@ impl Variant {
 }
 
 fn ratio(task: Task, variants: &[Variant]) -> Option<Ratio> {
-    let fastest = |system: Who| {
+    let fastest = |system: System| {
         let succeeded = variants.iter().filter(|variant| variant.system == system && variant.error.is_none());
-        succeeded.min_by(|one, other| one.median_ms().total_cmp(&other.median_ms()))
+        succeeded.min_by(|left, right| left.median_ms().total_cmp(&right.median_ms()))
     };
-    let pairs = fastest(Who::Holdfast)?.times_ms.iter().zip(&fastest(Who::OpenBao)?.times_ms);
-    let ratios: Vec<f64> = pairs.map(|(own, other)| own / other).collect();
-    let name = format!("{} from {CLIENT_MS} ms away: time ÷ OpenBao", task.title());
-    Ratio::of(name, Some(Goal::AtMost(TIME_TO_OPENBAO)), &ratios, &|ratio: &f64| Some(*ratio))
+    let pairs = fastest(System::Holdfast)?.times_ms.iter().zip(&fastest(System::OpenBao)?.times_ms);
+    let ratios: Vec<f64> = pairs.map(|(holdfast, openbao)| holdfast / openbao).collect();
+    let name = format!("{} from {CLIENT_RTT_MS} ms away: time ÷ OpenBao", task.title());
+    Ratio::of(name, Some(Goal::AtMost(TIME_RATIO_GOAL)), &ratios, &|ratio: &f64| Some(*ratio))
 }
 
 #[cfg(test)]

@@ -4,70 +4,72 @@ use std::time::{Duration, Instant};
 
 use super::{
     PeersPlan,
-    report::{Amount, Findings},
-    rows::Who,
-    testbed::Stage,
+    report::{Metric, PartResults},
+    rows::System,
+    testbed::Testbed,
 };
 use crate::{
-    error::Fault,
-    measure::{memory::Watched, seconds_of},
+    error::BenchError,
+    log_progress,
+    measure::{memory::MemoryMonitor, total_cpu_seconds},
     results::summary::{Goal, Ratio},
-    say,
     testbed::{Ports, Processes, cluster},
 };
 
-/// Without the pages of the program file, which the kernel can drop.
+/// The goal for an empty node. It excludes the binary's pages, which the kernel can evict.
 const EMPTY_NODE_MIB: f64 = 30.0;
-const MEMORY_TO_ETCD: f64 = 0.65;
-const SYSTEMS: [Who; 3] = [Who::Holdfast, Who::OpenBao, Who::Etcd];
+const MEMORY_RATIO_GOAL: f64 = 0.65;
+const SYSTEMS: [System; 3] = [System::Holdfast, System::OpenBao, System::Etcd];
 
-/// After their snapshots, nodes rest for twice the plan's seconds, so that memory is returned. Then CPU time is counted for the plan's seconds.
-pub(super) async fn measure(plan: &PeersPlan, processes: &mut Processes) -> Result<Findings, Fault> {
+/// After their snapshots, the nodes idle for twice `--seconds`, so that freed memory is returned to the system. Then CPU time is
+/// measured for `--seconds`.
+pub(super) async fn measure(plan: &PeersPlan, processes: &mut Processes) -> Result<PartResults, BenchError> {
     let length = Duration::from_secs(plan.seconds);
-    let mut amounts = vec![empty_node(plan, 2 * length, processes).await?];
+    let mut metrics = vec![empty_node(plan, 2 * length, processes).await?];
 
-    let stage = Stage::set_up(plan, processes).await?;
-    say(&format!("putting {} secrets into each system", plan.secrets));
-    // The slowest first, so that Holdfast and etcd have rested about equally long.
-    stage.openbao.fill(plan.secrets).await?;
-    stage.etcd.fill(plan.secrets).await?;
-    stage.holdfast.fill(plan.secrets).await?;
-    stage.holdfast.take_snapshots().await?;
+    let testbed = Testbed::set_up(plan, processes).await?;
+    log_progress(&format!("putting {} secrets into each system", plan.secrets));
+    // Fill the slowest system first, so that Holdfast and etcd have been idle for about equally long.
+    testbed.openbao.fill(plan.secrets).await?;
+    testbed.etcd.fill(plan.secrets).await?;
+    testbed.holdfast.fill(plan.secrets).await?;
+    testbed.holdfast.take_snapshots().await?;
     tokio::time::sleep(2 * length).await;
 
-    let ids = SYSTEMS.map(|who| stage.servers_of(who).measured.unwrap_or_default());
-    let cpu_seconds = || ids.iter().map(|ids| seconds_of(ids)).collect::<Result<Vec<f64>, Fault>>();
-    let began = Instant::now();
+    let pids = SYSTEMS.map(|system| testbed.servers_of(system).measured.unwrap_or_default());
+    let cpu_seconds = || pids.iter().map(|pids| total_cpu_seconds(pids)).collect::<Result<Vec<f64>, BenchError>>();
+    let started = Instant::now();
     let before = cpu_seconds()?;
     tokio::time::sleep(length).await;
-    let percent = |(after, before): (f64, f64)| (after - before) * 100.0 / began.elapsed().as_secs_f64();
+    let percent = |(after, before): (f64, f64)| (after - before) * 100.0 / started.elapsed().as_secs_f64();
     let cpu: Vec<f64> = cpu_seconds()?.into_iter().zip(before).map(percent).collect();
-    let memory = ids.iter().map(|ids| Ok(Watched::start(ids)?.largest()?.now)).collect::<Result<Vec<f64>, Fault>>()?;
-    plan.clear(processes).await;
+    let memory =
+        pids.iter().map(|pids| Ok(MemoryMonitor::new(pids)?.largest()?.now)).collect::<Result<Vec<f64>, BenchError>>()?;
+    plan.clean_up(processes).await;
 
     let mut ratios = Vec::new();
     for (name, values, unit, goal) in [
-        (format!("memory of an idle node with {} secrets", plan.secrets), memory, "MiB", Some(Goal::AtMost(MEMORY_TO_ETCD))),
+        (format!("memory of an idle node with {} secrets", plan.secrets), memory, "MiB", Some(Goal::AtMost(MEMORY_RATIO_GOAL))),
         ("CPU of three idle nodes".to_owned(), cpu, "% of a core", None),
     ] {
         ratios.extend(Ratio::of(format!("{name} ÷ etcd"), goal, &[values[0] / values[2]], &|ratio| Some(*ratio)));
-        let amount = |(system, value)| Amount { name: name.clone(), system, value, unit, goal_max: None };
-        amounts.extend(SYSTEMS.into_iter().zip(values).map(amount));
+        let metric = |(system, value)| Metric { name: name.clone(), system, value, unit, goal_max: None };
+        metrics.extend(SYSTEMS.into_iter().zip(values).map(metric));
     }
-    Ok(Findings { stage: stage.description(), ratios, amounts })
+    Ok(PartResults { testbed: testbed.description(), ratios, metrics })
 }
 
-async fn empty_node(plan: &PeersPlan, rest: Duration, processes: &mut Processes) -> Result<Amount, Fault> {
-    say("measuring an empty cluster");
-    let server = cluster::named_or_own(plan.server.as_deref()).await?;
+async fn empty_node(plan: &PeersPlan, idle_time: Duration, processes: &mut Processes) -> Result<Metric, BenchError> {
+    log_progress("measuring an empty cluster");
+    let server = cluster::named_or_default(plan.server.as_deref()).await?;
     let directory = processes.directory_in(plan.directory.as_deref())?;
     cluster::start_at(&mut Ports::from(plan.port), &server, &directory, processes).await?;
-    tokio::time::sleep(rest).await;
-    let value = Watched::start(&processes.servers())?.largest()?.anonymous;
-    plan.clear(processes).await;
-    Ok(Amount {
+    tokio::time::sleep(idle_time).await;
+    let value = MemoryMonitor::new(&processes.servers())?.largest()?.anonymous;
+    plan.clean_up(processes).await;
+    Ok(Metric {
         name: "anonymous memory of an empty node".into(),
-        system: Who::Holdfast,
+        system: System::Holdfast,
         value,
         unit: "MiB",
         goal_max: Some(EMPTY_NODE_MIB),

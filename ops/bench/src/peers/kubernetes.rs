@@ -1,4 +1,4 @@
-//! The test kit's mock Kubernetes API, and the auth method that has tokens reviewed there.
+//! The test kit's mock Kubernetes API, and the configuration of the auth method that sends token reviews to it.
 
 use std::path::Path;
 
@@ -6,7 +6,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use uuid::Uuid;
 
-use crate::{error::Fault, testbed::seed};
+use crate::{error::BenchError, testbed::seed};
 
 /// The role of the pods. In Holdfast's own API, it is an issuer.
 pub(super) const ROLE: &str = "web";
@@ -20,16 +20,16 @@ pub(super) struct KubernetesApi {
 }
 
 impl KubernetesApi {
-    pub(super) fn read(file: &Path) -> Result<KubernetesApi, Fault> {
-        let bytes = std::fs::read(file).map_err(Fault::io("read", file))?;
-        serde_json::from_slice(&bytes).map_err(|error| Fault::Settings { path: file.to_owned(), why: error.to_string() })
+    pub(super) fn read(file: &Path) -> Result<KubernetesApi, BenchError> {
+        let bytes = std::fs::read(file).map_err(BenchError::io("read", file))?;
+        serde_json::from_slice(&bytes).map_err(|error| BenchError::Settings { path: file.to_owned(), reason: error.to_string() })
     }
 
     pub(super) fn url(&self) -> String {
         format!("https://127.0.0.1:{}", self.port)
     }
 
-    /// A token with a new, invalid signature: only its own review can admit it.
+    /// A token with a unique, invalid signature, so that only a token review of its own can accept it.
     pub(super) fn pod_token(&self) -> String {
         let (signed, signature) = self.jwt.rsplit_once('.').unwrap_or_default();
         format!("{signed}.{}{signature}", Uuid::new_v4().simple())

@@ -1,42 +1,42 @@
-//! One caller's reads and writes beside etcd's, with delayed links and syncs.
+//! Compares a single client's read and write latency with etcd's, with delays added to network links and disk syncs.
 
 use super::{
     PeersPlan,
-    report::{Amount, Findings, Report},
+    report::{Metric, PartResults, Report},
     rounds::{Round, Rounds},
-    rows::{DELAYED_ROWS, Route, Row, Who, Work},
-    testbed::Stage,
+    rows::{DELAYED_ROWS, Route, Row, System, Workload},
+    testbed::Testbed,
 };
 use crate::{
-    error::Fault,
+    error::BenchError,
+    log_progress,
     results::summary::{Figures, Goal, Ratio, p50_us},
-    say,
     testbed::{Processes, delays::Delays},
 };
 
-/// The goals apply to the first.
+/// The delays to measure with. The goals apply only to the first.
 const DELAYS_MS: [u64; 2] = [1, 2];
-const P50_TO_ETCD: f64 = 1.0;
-const READ_P99_MS: f64 = 10.0;
-/// A follower would cost either system one more round trip.
-const ROUTES: [(Who, Route); 2] = [(Who::Holdfast, Route::Leader), (Who::Etcd, Route::Leader)];
+const P50_RATIO_GOAL: f64 = 1.0;
+const READ_P99_GOAL_MS: f64 = 10.0;
+/// Requests go to the leader, because a follower would add a round trip in either system.
+const ROUTES: [(System, Route); 2] = [(System::Holdfast, Route::Leader), (System::Etcd, Route::Leader)];
 
 pub(super) async fn measure(
     plan: &PeersPlan,
-    stage: &Stage,
+    testbed: &Testbed,
     delays: &Delays,
     processes: &mut Processes,
     report: &mut Report,
-) -> Result<(), Fault> {
+) -> Result<(), BenchError> {
     for delay_ms in DELAYS_MS {
         delays.set_ms(delay_ms)?;
         let mut rounds = Rounds::for_plan(plan);
         for row in &DELAYED_ROWS {
-            say(&format!("measuring {}", title(row, delay_ms)));
-            rounds.measure(plan, stage, row, ROUTES.as_slice(), processes).await?;
-            add_row(report, stage, row, delay_ms, &rounds.of(row));
+            log_progress(&format!("measuring {}", title(row, delay_ms)));
+            rounds.measure(plan, testbed, row, ROUTES.as_slice(), processes).await?;
+            add_row(report, testbed, row, delay_ms, &rounds.for_row(row));
         }
-        report.rounds_thrown_away += rounds.thrown_away.len();
+        report.rounds_discarded += rounds.discarded.len();
     }
     Ok(())
 }
@@ -45,16 +45,16 @@ fn title(row: &Row, delay_ms: u64) -> String {
     format!("{}, {delay_ms} ms links and syncs", row.work.title())
 }
 
-fn add_row(report: &mut Report, stage: &Stage, row: &Row, delay_ms: u64, rounds: &[&Round]) {
+fn add_row(report: &mut Report, testbed: &Testbed, row: &Row, delay_ms: u64, rounds: &[&Round]) {
     let title = title(row, delay_ms);
     let has_goals = delay_ms == DELAYS_MS[0];
     if rounds.is_empty() {
         report.missing.push(title);
         return;
     }
-    let mut amounts = Vec::new();
-    for system in row.everybody() {
-        let slots: Vec<_> = rounds.iter().filter_map(|round| round.of(system)).collect();
+    let mut metrics = Vec::new();
+    for system in row.systems() {
+        let slots: Vec<_> = rounds.iter().filter_map(|round| round.slot_of(system)).collect();
         let figures = Figures::of(&slots);
         let p50_ms = figures.p50_us / 1000.0;
         let p99_ms = figures.p99_us / 1000.0;
@@ -63,11 +63,11 @@ fn add_row(report: &mut Report, stage: &Stage, row: &Row, delay_ms: u64, rounds:
         } else if p50_ms < 2.0 * delay_ms as f64 {
             report.failures.push(format!("{title}: {} did not wait for one sync and one round trip", system.name()));
         }
-        let goal_max = (has_goals && system == Who::Holdfast && row.work == Work::Reads).then_some(READ_P99_MS);
-        amounts.push(Amount { name: format!("{title}, p50"), system, value: p50_ms, unit: "ms", goal_max: None });
-        amounts.push(Amount { name: format!("{title}, p99"), system, value: p99_ms, unit: "ms", goal_max });
+        let goal_max = (has_goals && system == System::Holdfast && row.work == Workload::Reads).then_some(READ_P99_GOAL_MS);
+        metrics.push(Metric { name: format!("{title}, p50"), system, value: p50_ms, unit: "ms", goal_max: None });
+        metrics.push(Metric { name: format!("{title}, p99"), system, value: p99_ms, unit: "ms", goal_max });
     }
-    let time = |round: &&Round| Some(p50_us(round.of(Who::Holdfast)?) / p50_us(round.of(Who::Etcd)?));
-    let ratio = Ratio::of(format!("{title}: p50 ÷ etcd"), has_goals.then_some(Goal::AtMost(P50_TO_ETCD)), rounds, &time);
-    report.add(Findings { stage: stage.description(), ratios: Vec::from_iter(ratio), amounts });
+    let time = |round: &&Round| Some(p50_us(round.slot_of(System::Holdfast)?) / p50_us(round.slot_of(System::Etcd)?));
+    let ratio = Ratio::of(format!("{title}: p50 ÷ etcd"), has_goals.then_some(Goal::AtMost(P50_RATIO_GOAL)), rounds, &time);
+    report.add(PartResults { testbed: testbed.description(), ratios: Vec::from_iter(ratio), metrics });
 }

@@ -1,20 +1,20 @@
-//! What is compared: the work, who does it, and the aims.
+//! The rows of the comparison: workloads, systems and goals.
 
 use clap::ValueEnum;
 use serde::Serialize;
 
-use crate::{plan::MANY, testbed::SECRETS};
+use crate::{plan::BATCH_SIZE, testbed::SECRETS};
 
-/// Where many secrets take a call each: so many of these calls are under way for one caller. With 16 callers they are as many as in the row
-/// of single reads.
-pub(super) const MANY_AT_ONCE: usize = 4;
-/// Tokens outlive the run, so that none ends while something is measured.
-pub(super) const TOKEN_HOURS: u64 = 12;
+/// Without a batch API, each client keeps this many single reads in flight. With 16 clients, the total equals that of the
+/// single-read row.
+pub(super) const READS_PER_BATCH_IN_FLIGHT: usize = 4;
+/// Tokens outlive the run, so that none expires during a measurement.
+pub(super) const TOKEN_TTL_HOURS: u64 = 12;
 
-/// A kind of work.
+/// A kind of operation to measure.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Work {
+pub(super) enum Workload {
     Reads,
     #[serde(rename = "vault-reads")]
     VaultReads,
@@ -27,21 +27,21 @@ pub(super) enum Work {
 /// A part of the comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Part {
-    /// A secret of 1 KiB, with a record of who read it
+    /// An audited read of a 1 KiB secret
     Reads,
     /// The same through the Vault API of Holdfast and of OpenBao, by the same client
     VaultReads,
-    /// A new version of 1 KiB
+    /// A write of a new 1 KiB version
     Writes,
-    /// 32 secrets for one caller
+    /// A read of 32 secrets by one client
     Many,
-    /// The names of 1,000 secrets
+    /// A listing of 1,000 secret names
     Lists,
-    /// A machine shows its credentials and gets a token
+    /// A machine login that returns a token
     Logins,
     /// Memory and CPU time of idle nodes
     Footprint,
-    /// One read by the command line, as a whole process
+    /// One read with the CLI, from process start to exit
     Command,
     /// One caller's reads and writes with 1 and 2 ms added to links and syncs
     Delays,
@@ -49,7 +49,7 @@ pub(super) enum Part {
     Tasks,
 }
 
-/// Which nodes of a system get the calls.
+/// Which nodes of a system receive the requests.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub(super) enum Route {
@@ -57,117 +57,142 @@ pub(super) enum Route {
     Leader,
 }
 
-/// Who does the work of one slot.
+/// A system or baseline that is measured.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Who {
+pub(super) enum System {
     Holdfast,
     OpenBao,
     Etcd,
-    /// The bare gRPC server, which answers with a constant.
+    /// The bare gRPC server, which returns a constant.
     Echo,
     /// `fdatasync` of 1 KiB.
     Disk,
 }
 
-/// Somebody who does the same as Holdfast.
+/// A system that Holdfast is compared with.
 #[derive(Clone, Copy)]
-pub(super) struct Rival {
-    pub(super) who: Who,
-    /// How many times as many calls Holdfast is to answer.
-    pub(super) aim: Option<f64>,
+pub(super) struct Competitor {
+    pub(super) system: System,
+    /// The goal for Holdfast's throughput divided by this system's.
+    pub(super) goal: Option<f64>,
 }
 
-/// Work with so much of it under way.
+/// A workload at one concurrency, and the systems that run it.
 pub(super) struct Row {
-    pub(super) work: Work,
+    pub(super) work: Workload,
     pub(super) in_flight: usize,
-    pub(super) rivals: &'static [Rival],
-    /// What no server can be faster than.
-    pub(super) floor: &'static [Who],
+    pub(super) competitors: &'static [Competitor],
+    /// Baselines that no server can be faster than.
+    pub(super) baselines: &'static [System],
 }
 
-const fn rival(who: Who, aim: f64) -> Rival {
-    Rival { who, aim: Some(aim) }
+const fn with_goal(system: System, goal: f64) -> Competitor {
+    Competitor { system, goal: Some(goal) }
 }
 
-const fn beside(who: Who) -> Rival {
-    Rival { who, aim: None }
+const fn without_goal(system: System) -> Competitor {
+    Competitor { system, goal: None }
 }
 
 /// All rows, in the order of the report.
 pub(super) static ROWS: [Row; 8] = [
-    Row { work: Work::Reads, in_flight: 64, rivals: &[rival(Who::OpenBao, 4.0), rival(Who::Etcd, 6.0)], floor: &[Who::Echo] },
-    Row { work: Work::Reads, in_flight: 1, rivals: &[beside(Who::OpenBao), rival(Who::Etcd, 2.5)], floor: &[] },
-    Row { work: Work::VaultReads, in_flight: 64, rivals: &[beside(Who::OpenBao)], floor: &[] },
-    Row { work: Work::Writes, in_flight: 64, rivals: &[beside(Who::OpenBao), rival(Who::Etcd, 2.0)], floor: &[] },
     Row {
-        work: Work::Writes,
-        in_flight: 1,
-        rivals: &[beside(Who::OpenBao), rival(Who::Etcd, 1.3)],
-        floor: &[Who::Echo, Who::Disk],
+        work: Workload::Reads,
+        in_flight: 64,
+        competitors: &[with_goal(System::OpenBao, 4.0), with_goal(System::Etcd, 6.0)],
+        baselines: &[System::Echo],
     },
-    Row { work: Work::Many, in_flight: 16, rivals: &[rival(Who::OpenBao, 60.0), beside(Who::Etcd)], floor: &[] },
-    Row { work: Work::Lists, in_flight: 16, rivals: &[rival(Who::OpenBao, 6.0), rival(Who::Etcd, 5.0)], floor: &[] },
-    Row { work: Work::Logins, in_flight: 16, rivals: &[rival(Who::OpenBao, 15.0)], floor: &[] },
+    Row {
+        work: Workload::Reads,
+        in_flight: 1,
+        competitors: &[without_goal(System::OpenBao), with_goal(System::Etcd, 2.5)],
+        baselines: &[],
+    },
+    Row { work: Workload::VaultReads, in_flight: 64, competitors: &[without_goal(System::OpenBao)], baselines: &[] },
+    Row {
+        work: Workload::Writes,
+        in_flight: 64,
+        competitors: &[without_goal(System::OpenBao), with_goal(System::Etcd, 2.0)],
+        baselines: &[],
+    },
+    Row {
+        work: Workload::Writes,
+        in_flight: 1,
+        competitors: &[without_goal(System::OpenBao), with_goal(System::Etcd, 1.3)],
+        baselines: &[System::Echo, System::Disk],
+    },
+    Row {
+        work: Workload::Many,
+        in_flight: 16,
+        competitors: &[with_goal(System::OpenBao, 60.0), without_goal(System::Etcd)],
+        baselines: &[],
+    },
+    Row {
+        work: Workload::Lists,
+        in_flight: 16,
+        competitors: &[with_goal(System::OpenBao, 6.0), with_goal(System::Etcd, 5.0)],
+        baselines: &[],
+    },
+    Row { work: Workload::Logins, in_flight: 16, competitors: &[with_goal(System::OpenBao, 15.0)], baselines: &[] },
 ];
 
 /// The rows that are also measured with delayed links and syncs.
 pub(super) static DELAYED_ROWS: [Row; 2] = [
-    Row { work: Work::Reads, in_flight: 1, rivals: &[beside(Who::Etcd)], floor: &[] },
-    Row { work: Work::Writes, in_flight: 1, rivals: &[beside(Who::Etcd)], floor: &[] },
+    Row { work: Workload::Reads, in_flight: 1, competitors: &[without_goal(System::Etcd)], baselines: &[] },
+    Row { work: Workload::Writes, in_flight: 1, competitors: &[without_goal(System::Etcd)], baselines: &[] },
 ];
 
 impl Row {
-    /// Everybody who is measured, in the order of the report.
-    pub(super) fn everybody(&self) -> Vec<Who> {
-        let rivals = self.rivals.iter().map(|rival| rival.who);
-        [Who::Holdfast].into_iter().chain(rivals).chain(self.floor.iter().copied()).collect()
+    /// All systems and baselines of this row, in the order of the report.
+    pub(super) fn systems(&self) -> Vec<System> {
+        let competitors = self.competitors.iter().map(|competitor| competitor.system);
+        [System::Holdfast].into_iter().chain(competitors).chain(self.baselines.iter().copied()).collect()
     }
 
-    /// As it stands in the report.
+    /// The row's title in the report.
     pub(super) fn title(&self) -> String {
         format!("{}, {} in flight", self.work.title(), self.in_flight)
     }
 }
 
-impl Work {
+impl Workload {
     pub(super) fn part(self) -> Part {
         match self {
-            Work::Reads => Part::Reads,
-            Work::VaultReads => Part::VaultReads,
-            Work::Writes => Part::Writes,
-            Work::Many => Part::Many,
-            Work::Lists => Part::Lists,
-            Work::Logins => Part::Logins,
+            Workload::Reads => Part::Reads,
+            Workload::VaultReads => Part::VaultReads,
+            Workload::Writes => Part::Writes,
+            Workload::Many => Part::Many,
+            Workload::Lists => Part::Lists,
+            Workload::Logins => Part::Logins,
         }
     }
 
     pub(super) fn title(self) -> String {
         match self {
-            Work::Reads => "audited read".to_owned(),
-            Work::VaultReads => "Vault API read".to_owned(),
-            Work::Writes => "write of 1 KiB".to_owned(),
-            Work::Many => format!("{MANY} secrets at once"),
-            Work::Lists => "listing of 1,000 names".to_owned(),
-            Work::Logins => "login of a machine".to_owned(),
+            Workload::Reads => "audited read".to_owned(),
+            Workload::VaultReads => "Vault API read".to_owned(),
+            Workload::Writes => "write of 1 KiB".to_owned(),
+            Workload::Many => format!("{BATCH_SIZE} secrets at once"),
+            Workload::Lists => "listing of 1,000 names".to_owned(),
+            Workload::Logins => "login of a machine".to_owned(),
         }
     }
 }
 
-impl Who {
+impl System {
     pub(super) fn name(self) -> &'static str {
         match self {
-            Who::Holdfast => "Holdfast",
-            Who::OpenBao => "OpenBao",
-            Who::Etcd => "etcd",
-            Who::Echo => "bare echo",
-            Who::Disk => "fdatasync",
+            System::Holdfast => "Holdfast",
+            System::OpenBao => "OpenBao",
+            System::Etcd => "etcd",
+            System::Echo => "bare echo",
+            System::Disk => "fdatasync",
         }
     }
 }
 
-/// One listing, if it has all names in it.
-pub(super) fn all_names(found: usize) -> Result<u64, String> {
+/// Checks that a listing is complete, and counts it as one operation.
+pub(super) fn check_listing(found: usize) -> Result<u64, String> {
     if found as u64 == SECRETS { Ok(1) } else { Err(format!("a listing has {found} names, not {SECRETS}")) }
 }

@@ -1,4 +1,4 @@
-//! Whole tasks, timed from the first connection to the last response. A task fails unless every value is correct.
+//! End-to-end tasks, timed from the first connection to the last response. A task fails unless every value is correct.
 
 use std::time::{Duration, Instant};
 
@@ -11,7 +11,7 @@ pub(super) const APPLICATION_SECRETS: usize = 30;
 const IMPORTED_SECRETS: usize = 1000;
 const PODS: usize = 500;
 /// Fits into one `GetMany`.
-const VERIFIED_AT_ONCE: usize = 250;
+const VERIFY_BATCH_SIZE: usize = 250;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Task {
@@ -20,7 +20,7 @@ pub(super) enum Task {
     Pods,
 }
 
-/// A distant client of one system. Each call opens new connections, to the node at this position.
+/// A remote client of one system. Each call opens new connections to the node with the index `node`.
 pub(super) trait RemoteClient {
     /// Logs in with a pod's token, or else as a machine. Returns the values in order.
     async fn log_in_and_read(&self, node: usize, jwt: Option<&str>, secrets: &[Secret]) -> Result<Vec<Vec<u8>>, String>;
@@ -51,11 +51,11 @@ impl Task {
         stored: &[Secret],
         kubernetes: &KubernetesApi,
     ) -> Result<Duration, String> {
-        let began = Instant::now();
+        let started = Instant::now();
         match self {
-            Task::Application => verify(client, nodes[0], None, stored).await.map(|()| began.elapsed()),
+            Task::Application => verify(client, nodes[0], None, stored).await.map(|()| started.elapsed()),
             Task::Import => time_import(client, nodes[0]).await,
-            Task::Pods => start_pods(client, nodes, &stored[..1], kubernetes).await.map(|()| began.elapsed()),
+            Task::Pods => start_pods(client, nodes, &stored[..1], kubernetes).await.map(|()| started.elapsed()),
         }
     }
 }
@@ -80,13 +80,13 @@ impl Secret {
 
 async fn time_import(client: &impl RemoteClient, node: usize) -> Result<Duration, String> {
     let secrets = Secret::generate(IMPORTED_SECRETS);
-    let began = Instant::now();
+    let started = Instant::now();
     client.import(node, &secrets).await?;
-    let took = began.elapsed();
-    for chunk in secrets.chunks(VERIFIED_AT_ONCE) {
+    let elapsed = started.elapsed();
+    for chunk in secrets.chunks(VERIFY_BATCH_SIZE) {
         verify(client, node, None, chunk).await?;
     }
-    Ok(took)
+    Ok(elapsed)
 }
 
 async fn start_pods(

@@ -1,4 +1,4 @@
-//! Everything that runs: three nodes of each system, the bare echo, and a file on the same disk.
+//! The testbed of the comparison: three nodes of each system, the bare echo server, and a file on the same disk.
 
 use std::{path::Path, time::Duration};
 
@@ -7,64 +7,65 @@ use super::{
     etcd::Etcd,
     holdfast::Holdfast,
     openbao::OpenBao,
-    rows::{Route, Row, Who, Work},
+    rows::{Route, Row, System, Workload},
 };
 use crate::{
-    error::Fault,
+    error::BenchError,
+    log_progress,
     measure::{self, Servers, Slot, Window, disk::RawFile},
-    plan, say,
+    plan,
     testbed::{Nodes, Ports, Processes, cluster, delays::Delays, echo, file_system},
 };
 
-pub(super) struct Stage {
+pub(super) struct Testbed {
     pub(super) holdfast: Holdfast,
     pub(super) openbao: OpenBao,
     pub(super) etcd: Etcd,
     echo: Nodes,
     raw: RawFile,
-    /// The processes of each.
-    servers: Vec<(Who, Vec<u32>)>,
-    /// Their CPU time is neither a system's nor foreign.
+    /// The process IDs of each system.
+    servers: Vec<(System, Vec<u32>)>,
+    /// The processes that inject delays. Their CPU time is attributed neither to a system nor to unrelated processes.
     delay_processes: Vec<u32>,
     file_system: String,
 }
 
-impl Stage {
-    /// Starts one system after the other. What was started is in `processes`, also after an error.
-    pub(super) async fn set_up(plan: &PeersPlan, processes: &mut Processes) -> Result<Stage, Fault> {
+impl Testbed {
+    /// Starts the systems one after another. Every started process is in `processes`, even after an error.
+    pub(super) async fn set_up(plan: &PeersPlan, processes: &mut Processes) -> Result<Testbed, BenchError> {
         let directory = processes.directory_in(plan.directory.as_deref())?;
-        Stage::start(plan, &directory, None, &mut Ports::from(plan.port), processes).await
+        Testbed::start(plan, &directory, None, &mut Ports::from(plan.port), processes).await
     }
 
-    /// As [`set_up`](Stage::set_up), with these delays.
+    /// Like [`set_up`](Testbed::set_up), with a given directory, delays and ports.
     pub(super) async fn start(
         plan: &PeersPlan,
         directory: &Path,
         delays: Option<&Delays>,
         ports: &mut Ports,
         processes: &mut Processes,
-    ) -> Result<Stage, Fault> {
+    ) -> Result<Testbed, BenchError> {
         let mut servers = Vec::new();
-        let place = |name: &str| {
-            say(&format!("starting three nodes of {name}"));
-            let place = directory.join(name);
-            std::fs::create_dir(&place).map_err(Fault::io("make", &place)).map(|()| place)
+        let create_directory = |name: &str| {
+            log_progress(&format!("starting three nodes of {name}"));
+            let path = directory.join(name);
+            std::fs::create_dir(&path).map_err(BenchError::io("create", &path)).map(|()| path)
         };
-        let holdfast = Holdfast::start(plan, &place("holdfast")?, delays, ports, processes).await?;
-        servers.push((Who::Holdfast, newest(processes, &servers)));
-        let openbao = OpenBao::start(plan, &place("openbao")?, delays, ports, processes).await?;
-        servers.push((Who::OpenBao, newest(processes, &servers)));
-        let etcd = Etcd::start(&plan.etcd, &place("etcd")?, delays, ports, processes).await?;
-        servers.push((Who::Etcd, newest(processes, &servers)));
+        let holdfast = Holdfast::start(plan, &create_directory("holdfast")?, delays, ports, processes).await?;
+        servers.push((System::Holdfast, unassigned_pids(processes, &servers)));
+        let openbao = OpenBao::start(plan, &create_directory("openbao")?, delays, ports, processes).await?;
+        servers.push((System::OpenBao, unassigned_pids(processes, &servers)));
+        let etcd = Etcd::start(&plan.etcd, &create_directory("etcd")?, delays, ports, processes).await?;
+        servers.push((System::Etcd, unassigned_pids(processes, &servers)));
         let (echo, id) = echo::start(ports, processes).await?;
-        servers.push((Who::Echo, vec![id]));
-        let raw = RawFile::make(directory)?;
+        servers.push((System::Echo, vec![id]));
+        let raw = RawFile::create(directory)?;
         let file_system = file_system(directory);
         let delay_processes = delays.map(Delays::process_ids).transpose()?.unwrap_or_default();
-        Ok(Stage { holdfast, openbao, etcd, echo, raw, servers, delay_processes, file_system })
+        Ok(Testbed { holdfast, openbao, etcd, echo, raw, servers, delay_processes, file_system })
     }
 
-    /// In a line, for people.
+    /// A one-line description for the report.
     pub(super) fn description(&self) -> String {
         let cores = std::thread::available_parallelism().map_or(0, usize::from);
         let openbao = &self.openbao.version;
@@ -76,49 +77,55 @@ impl Stage {
         )
     }
 
-    /// The position of the node that gets all calls on this route, if one does.
-    pub(super) async fn only_node(&self, who: Who, route: Route) -> Result<Option<usize>, Fault> {
-        Ok(match (route, who) {
-            (Route::AllNodes, _) | (_, Who::Echo | Who::Disk) => None,
-            (Route::Leader, Who::Holdfast) => Some(self.holdfast.leader().await?),
-            (Route::Leader, Who::OpenBao) => Some(self.openbao.active().await),
-            (Route::Leader, Who::Etcd) => Some(self.etcd.leader().await?),
+    /// The index of the node that receives all requests on this route, or `None` if they go to all nodes.
+    pub(super) async fn target_node(&self, system: System, route: Route) -> Result<Option<usize>, BenchError> {
+        Ok(match (route, system) {
+            (Route::AllNodes, _) | (_, System::Echo | System::Disk) => None,
+            (Route::Leader, System::Holdfast) => Some(self.holdfast.leader().await?),
+            (Route::Leader, System::OpenBao) => Some(self.openbao.active().await),
+            (Route::Leader, System::Etcd) => Some(self.etcd.leader().await?),
         })
     }
 
-    /// Has one of them do the work of a row for so long.
-    pub(super) async fn measure(&self, row: &Row, who: Who, route: Route, length: Duration) -> Result<Slot<Who>, Fault> {
-        let only = self.only_node(who, route).await?;
-        let window = Window::after_warming(length);
-        let workers = match who {
-            Who::Holdfast => self.holdfast.begin(row.work, row.in_flight, window, only),
-            Who::OpenBao => self.openbao.client.begin(row.work, row.in_flight, window, only),
-            Who::Etcd => self.etcd.begin(row.work, row.in_flight, window, only),
-            Who::Echo => measure::begin_calls(plan::Work::Echo, row.in_flight, &self.echo, "", window),
-            Who::Disk => self.raw.begin(window),
+    /// Runs a row's workload against one system for `length`.
+    pub(super) async fn measure(
+        &self,
+        row: &Row,
+        system: System,
+        route: Route,
+        length: Duration,
+    ) -> Result<Slot<System>, BenchError> {
+        let only = self.target_node(system, route).await?;
+        let window = Window::after_warmup(length);
+        let workers = match system {
+            System::Holdfast => self.holdfast.start_load(row.work, row.in_flight, window, only),
+            System::OpenBao => self.openbao.client.start_load(row.work, row.in_flight, window, only),
+            System::Etcd => self.etcd.start_load(row.work, row.in_flight, window, only),
+            System::Echo => measure::start_workers(plan::Workload::Echo, row.in_flight, &self.echo, "", window),
+            System::Disk => self.raw.start_load(window),
         };
-        let nodes = match who {
-            Who::Echo | Who::Disk => 1,
+        let nodes = match system {
+            System::Echo | System::Disk => 1,
             _ => cluster::NODES,
         };
-        let slot = measure::finish(who, workers, nodes, window, &self.servers_of(who)).await?;
-        if who == Who::Holdfast && matches!(row.work, Work::Writes | Work::Logins) {
+        let slot = measure::finish(system, workers, nodes, window, &self.servers_of(system)).await?;
+        if system == System::Holdfast && matches!(row.work, Workload::Writes | Workload::Logins) {
             self.holdfast.take_snapshots().await?;
         }
         Ok(slot)
     }
 
-    pub(super) fn servers_of(&self, whose: Who) -> Servers {
-        let ids = |is_measured: bool| {
-            let servers = self.servers.iter().filter(|(who, _)| (*who == whose) == is_measured);
-            servers.flat_map(|(_, ids)| ids).copied().collect::<Vec<u32>>()
+    pub(super) fn servers_of(&self, measured: System) -> Servers {
+        let pids = |is_measured: bool| {
+            let servers = self.servers.iter().filter(|(system, _)| (*system == measured) == is_measured);
+            servers.flat_map(|(_, pids)| pids).copied().collect::<Vec<u32>>()
         };
-        Servers { measured: Some(ids(true)), waiting: Some([ids(false), self.delay_processes.clone()].concat()) }
+        Servers { measured: Some(pids(true)), other_servers: Some([pids(false), self.delay_processes.clone()].concat()) }
     }
 }
 
-/// Servers that nobody has been named for yet.
-fn newest(processes: &Processes, known: &[(Who, Vec<u32>)]) -> Vec<u32> {
-    let is_new = |id: &u32| !known.iter().any(|(_, ids)| ids.contains(id));
+/// The process IDs of the servers that are not yet assigned to a system.
+fn unassigned_pids(processes: &Processes, known: &[(System, Vec<u32>)]) -> Vec<u32> {
+    let is_new = |id: &u32| !known.iter().any(|(_, pids)| pids.contains(id));
     processes.servers().into_iter().filter(is_new).collect()
 }

@@ -1,4 +1,4 @@
-//! The report: each way beside gRPC, and the figures that the ratios are made of.
+//! The protocols report: each protocol's ratios to gRPC, and the underlying measurements.
 
 use std::io::{self, Write};
 
@@ -6,18 +6,18 @@ use serde::Serialize;
 
 use super::{
     ProtocolsPlan, Round,
-    clients::{WAYS, Way},
-    scrape::Scrapes,
+    clients::{PROTOCOLS, Protocol},
+    scrape::ScrapeStats,
 };
 use crate::results::{
     report::{figures, write_errors, write_ratios, write_table},
     summary::{Figures, Goal, Ratio, find, per_second, server_cpu_us},
 };
 
-/// What a read over the REST API may cost beside one over gRPC.
-const REST_TO_GRPC: f64 = 1.3;
+/// The goal for the server CPU time of a REST read, divided by that of a gRPC read.
+const REST_CPU_RATIO_GOAL: f64 = 1.3;
 
-/// A whole run, as `--json` writes it. Times are in microseconds.
+/// The results of a run, as `--json` writes them. Times are in microseconds.
 #[derive(Serialize)]
 pub(super) struct Report {
     file_system: String,
@@ -25,39 +25,45 @@ pub(super) struct Report {
     rounds: u64,
     in_flight: u64,
     ratios: Vec<Ratio>,
-    ways: Vec<Measured>,
-    scrapes: Scrapes,
+    #[serde(rename = "ways")]
+    protocols: Vec<ProtocolRow>,
+    scrapes: ScrapeStats,
 }
 
-/// What one way gave.
+/// The results of one protocol.
 #[derive(Serialize)]
-struct Measured {
-    way: Way,
+struct ProtocolRow {
+    #[serde(rename = "way")]
+    protocol: Protocol,
     #[serde(flatten)]
     figures: Figures,
 }
 
 impl Report {
-    pub(super) fn new(plan: &ProtocolsPlan, file_system: String, rounds: &[Round], scrapes: Scrapes) -> Report {
-        let measured = |way: Way| {
-            let slots: Vec<_> = rounds.iter().filter_map(|round| find(round, way)).collect();
-            Measured { way, figures: Figures::of(&slots) }
+    pub(super) fn new(plan: &ProtocolsPlan, file_system: String, rounds: &[Round], scrapes: ScrapeStats) -> Report {
+        let row = |protocol: Protocol| {
+            let slots: Vec<_> = rounds.iter().filter_map(|round| find(round, protocol)).collect();
+            ProtocolRow { protocol, figures: Figures::of(&slots) }
         };
         Report {
             file_system,
             seconds: plan.seconds,
             rounds: plan.rounds,
             in_flight: plan.in_flight,
-            ratios: WAYS.into_iter().filter(|way| *way != Way::Grpc).flat_map(|way| ratios(way, rounds)).collect(),
-            ways: WAYS.map(measured).into(),
+            ratios: PROTOCOLS
+                .into_iter()
+                .filter(|protocol| *protocol != Protocol::Grpc)
+                .flat_map(|protocol| ratios(protocol, rounds))
+                .collect(),
+            protocols: PROTOCOLS.map(row).into(),
             scrapes,
         }
     }
 
-    /// Whether every read was answered, and neither reads nor metrics cost more than they may.
-    pub(super) fn is_good(&self) -> bool {
-        let has_failed = self.ways.iter().any(|measured| measured.figures.errors > 0);
-        !has_failed && self.scrapes.is_good() && self.ratios.iter().all(|ratio| ratio.is_reached() != Some(false))
+    /// Whether every read succeeded, and both reads and `/metrics` met their goals.
+    pub(super) fn has_passed(&self) -> bool {
+        let has_failed = self.protocols.iter().any(|row| row.figures.errors > 0);
+        !has_failed && self.scrapes.has_passed() && self.ratios.iter().all(|ratio| ratio.is_reached() != Some(false))
     }
 
     pub(super) fn write(&self, out: &mut dyn Write) -> io::Result<()> {
@@ -65,28 +71,28 @@ impl Report {
         writeln!(out, "{} s for each protocol, median of {} rounds", self.seconds, self.rounds)?;
         write_ratios(out, &self.ratios)?;
         let titles = ["PROTOCOL", "PER SECOND", "P50", "P99", "MAX", "SERVER CPU", "CLIENT CPU", "ERRORS"];
-        write_table(out, &titles, self.ways.iter().map(Measured::cells))?;
+        write_table(out, &titles, self.protocols.iter().map(ProtocolRow::cells))?;
         self.scrapes.write(out)?;
         writeln!(out)?;
-        self.ways.iter().try_for_each(|measured| write_errors(out, measured.way.name(), &measured.figures))
+        self.protocols.iter().try_for_each(|row| write_errors(out, row.protocol.name(), &row.figures))
     }
 }
 
-impl Measured {
+impl ProtocolRow {
     fn cells(&self) -> Vec<String> {
-        let mut cells = vec![self.way.name().to_owned()];
+        let mut cells = vec![self.protocol.name().to_owned()];
         cells.extend(figures(&self.figures));
         cells.push(self.figures.errors.to_string());
         cells
     }
 }
 
-/// What a read costs the servers, and how many are answered, beside gRPC in the same round.
-fn ratios(way: Way, rounds: &[Round]) -> Vec<Ratio> {
-    let cost = |round: &Round| Some(server_cpu_us(find(round, way)?)? / server_cpu_us(find(round, Way::Grpc)?)?);
-    let rate = |round: &Round| Some(per_second(find(round, way)?) / per_second(find(round, Way::Grpc)?));
-    let goal = (way != Way::Vault).then_some(Goal::AtMost(REST_TO_GRPC));
-    let name = |what: &str| format!("{}: {what} ÷ gRPC", way.name());
+/// A protocol's server CPU time per read and its throughput, each divided by gRPC's in the same round.
+fn ratios(protocol: Protocol, rounds: &[Round]) -> Vec<Ratio> {
+    let cost = |round: &Round| Some(server_cpu_us(find(round, protocol)?)? / server_cpu_us(find(round, Protocol::Grpc)?)?);
+    let rate = |round: &Round| Some(per_second(find(round, protocol)?) / per_second(find(round, Protocol::Grpc)?));
+    let goal = (protocol != Protocol::Vault).then_some(Goal::AtMost(REST_CPU_RATIO_GOAL));
+    let name = |what: &str| format!("{}: {what} ÷ gRPC", protocol.name());
     let ratios =
         [Ratio::of(name("CPU of all servers"), goal, rounds, &cost), Ratio::of(name("answers a second"), None, rounds, &rate)];
     ratios.into_iter().flatten().collect()
@@ -100,25 +106,32 @@ mod tests {
 
     use super::*;
     use crate::{
-        arguments::{Arguments, Other},
-        measure::{Slot, Spent, tally::Tally},
+        arguments::{Arguments, Benchmark},
+        measure::{CpuUsage, Slot, tally::Tally},
     };
 
-    fn slot(way: Way, cpu: f64) -> Slot<Way> {
-        let mut tally = Tally::of(1);
-        tally.answered(0, Duration::from_micros(100), 1000);
-        let spent = Spent { servers: Some(cpu), own: 0.1, waiting: Some(0.0), foreign: Some(0.0) };
-        Slot { measure: way, seconds: 1.0, tally, spent }
+    fn slot(protocol: Protocol, cpu: f64) -> Slot<Protocol> {
+        let mut tally = Tally::new(1);
+        tally.record_success(0, Duration::from_micros(100), 1000);
+        let cpu_usage = CpuUsage { servers: Some(cpu), client: 0.1, other_servers: Some(0.0), foreign: Some(0.0) };
+        Slot { case: protocol, seconds: 1.0, tally, cpu_usage }
     }
 
     #[test]
-    fn a_read_over_http_may_cost_a_third_more_at_most() {
+    fn a_rest_read_may_use_at_most_30_percent_more_cpu_than_grpc() {
         let arguments = Arguments::try_parse_from(["ops-bench", "protocols"]).unwrap();
-        let Some(Other::Protocols(plan)) = arguments.other else { panic!("another command") };
-        let of = |rest: f64| {
-            let round = [(Way::Grpc, 1.0), (Way::RestOne, rest), (Way::RestTwo, 1.2), (Way::Vault, 9.0)];
-            Report::new(&plan, String::new(), &[round.map(|(way, cpu)| slot(way, cpu)).into()], Scrapes::of(Vec::new(), 0))
+        let Some(Benchmark::Protocols(plan)) = arguments.benchmark else {
+            panic!("the arguments were parsed as a different subcommand")
         };
-        assert!(of(1.25).is_good() && !of(1.4).is_good());
+        let report = |rest: f64| {
+            let round = [(Protocol::Grpc, 1.0), (Protocol::RestHttp1, rest), (Protocol::RestHttp2, 1.2), (Protocol::Vault, 9.0)];
+            Report::new(
+                &plan,
+                String::new(),
+                &[round.map(|(protocol, cpu)| slot(protocol, cpu)).into()],
+                ScrapeStats::of(Vec::new(), 0),
+            )
+        };
+        assert!(report(1.25).has_passed() && !report(1.4).has_passed());
     }
 }

@@ -1,7 +1,9 @@
-//! `ops-bench restore`: loses a whole cluster of three, brings it back from a snapshot on three new nodes, and measures time and memory.
+//! `ops-bench restore`: destroys a three-node cluster, restores it from a snapshot on three new nodes, and measures time and
+//! memory.
 //!
-//! Secrets are put, a snapshot is saved, everything but the snapshot and the seal is deleted, one new node is restored, all three are started.
-//! Then the new cluster must hold what the old one held: as many secrets, the values that were put, one state on all nodes.
+//! It writes the secrets, saves a snapshot, and deletes everything except the snapshot and the seal. Then it restores one new
+//! node and starts all three. The new cluster must have the same number of secrets, the values that were written, and the same
+//! state on all nodes.
 
 mod checks;
 mod report;
@@ -12,26 +14,26 @@ use std::{path::PathBuf, process::ExitCode, time::Instant};
 use clap::Args;
 use proto_client::Client;
 
-use crate::{error::Fault, measure::memory::Watched, say, testbed::Processes};
+use crate::{error::BenchError, log_progress, measure::memory::MemoryMonitor, testbed::Processes};
 use report::{Phase, Report};
-use testbed::Parts;
+use testbed::Testbed;
 
-/// A run.
+/// The options of `ops-bench restore`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct RestorePlan {
-    /// Secrets that are lost and brought back
+    /// The number of secrets to back up and restore
     #[arg(long, default_value_t = 1_000_000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     secrets: u64,
-    /// Bytes of each value; they do not compress
+    /// The size of each value in bytes; values are incompressible
     #[arg(long, default_value_t = 64, value_parser = clap::value_parser!(u64).range(8..=65_536))]
     value_bytes: u64,
-    /// Write the figures to this file as well
+    /// Also write the results to this file as JSON
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Where the cluster is put; a real disk, or the figures mean nothing
+    /// The directory for the cluster's data. It must be on a real disk, or the results are meaningless
     #[arg(long, value_name = "DIRECTORY")]
     directory: Option<PathBuf>,
-    /// The directory with holdfastd and holdfast; the one of this program where nothing is said
+    /// The directory with holdfastd and holdfast (default: this program's directory)
     #[arg(long, value_name = "DIRECTORY")]
     programs: Option<PathBuf>,
     /// Keep the directory with the nodes, the snapshot and the logs
@@ -39,52 +41,52 @@ pub(crate) struct RestorePlan {
     keep: bool,
 }
 
-/// Runs it. Fails when anything was lost.
-pub(crate) async fn run(plan: &RestorePlan, processes: &mut Processes) -> Result<ExitCode, Fault> {
+/// Runs the benchmark. Fails if any data was lost.
+pub(crate) async fn run(plan: &RestorePlan, processes: &mut Processes) -> Result<ExitCode, BenchError> {
     let directory = processes.directory_in(plan.directory.as_deref())?;
-    let parts = Parts::new(directory, plan)?;
-    let mut report = Report::new(plan, &parts);
+    let testbed = Testbed::new(directory, plan)?;
+    let mut report = Report::new(plan, &testbed);
 
-    let old = parts.found(processes).await?;
-    let watched = Watched::start(&processes.servers())?;
-    let began = Instant::now();
-    say(&format!("putting {} secrets", plan.secrets));
-    parts.sow(&old).await?;
-    report.add(Phase::new("put", began).of_nodes(&watched)?);
+    let old = testbed.start_old_cluster(processes).await?;
+    let monitor = MemoryMonitor::new(&processes.servers())?;
+    let started = Instant::now();
+    log_progress(&format!("putting {} secrets", plan.secrets));
+    testbed.put_secrets(&old).await?;
+    report.add(Phase::new("put", started).with_node_memory(&monitor)?);
 
-    watched.forget_peaks()?;
-    let began = Instant::now();
-    let (bytes, peak) = parts.save().await?;
-    report.saved(bytes);
-    report.add(Phase::new("save a snapshot", began).of_nodes(&watched)?.of_program(peak));
-
-    let began = Instant::now();
-    let peak = parts.verify().await?;
-    report.add(Phase::new("verify it without keys", began).of_program(peak));
-
-    processes.end_servers().await;
-    parts.wipe()?;
-    let began = Instant::now();
-    parts.lay_out_anew().await?;
-    let (restored, peak) = parts.restore().await?;
-    report.add(Phase::new("restore one node", began).of_program(peak));
+    monitor.reset_peaks()?;
+    let started = Instant::now();
+    let (bytes, peak) = testbed.save().await?;
+    report.set_snapshot_bytes(bytes);
+    report.add(Phase::new("save a snapshot", started).with_node_memory(&monitor)?.with_program_memory(peak));
 
     let started = Instant::now();
-    parts.start_anew(processes)?;
-    let watched = Watched::start(&processes.servers())?;
-    let client = parts.client_anew().await?;
-    parts.first_secret(&client, processes).await?;
-    report.add(Phase::new("start three nodes, until a secret is answered", started).of_nodes(&watched)?);
-    report.answered(began.elapsed());
-    let nodes: Vec<Client> = client.each_node().into_iter().map(|(_, node)| node).collect();
-    checks::all_hold(&nodes, restored.revision, processes).await?;
-    report.add(Phase::new("start three nodes, until all hold everything", started).of_nodes(&watched)?);
-    report.recovered(began.elapsed());
+    let peak = testbed.verify().await?;
+    report.add(Phase::new("verify it without keys", started).with_program_memory(peak));
 
-    report.findings(checks::all(plan, &nodes, &restored).await?);
+    processes.kill_servers().await;
+    testbed.wipe()?;
+    let started = Instant::now();
+    testbed.create_new_kit().await?;
+    let (restored, peak) = testbed.restore().await?;
+    report.add(Phase::new("restore one node", started).with_program_memory(peak));
+
+    let nodes_started = Instant::now();
+    testbed.start_new_cluster(processes)?;
+    let monitor = MemoryMonitor::new(&processes.servers())?;
+    let client = testbed.connect_to_new_cluster().await?;
+    testbed.wait_for_first_read(&client, processes).await?;
+    report.add(Phase::new("start three nodes, until a secret is answered", nodes_started).with_node_memory(&monitor)?);
+    report.set_first_read_time(started.elapsed());
+    let nodes: Vec<Client> = client.each_node().into_iter().map(|(_, node)| node).collect();
+    checks::wait_until_caught_up(&nodes, restored.revision, processes).await?;
+    report.add(Phase::new("start three nodes, until all hold everything", nodes_started).with_node_memory(&monitor)?);
+    report.set_recovery_time(started.elapsed());
+
+    report.set_findings(checks::check_all(plan, &nodes, &restored).await?);
     report.show(plan.json.as_deref())?;
     if plan.keep {
-        say(&format!("kept {}", processes.keep_directory().display()));
+        log_progress(&format!("kept {}", processes.keep_directory().display()));
     }
-    Ok(if report.is_good() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if report.has_passed() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }

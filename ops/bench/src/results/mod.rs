@@ -1,4 +1,4 @@
-//! What came of it: medians, ratios, and how they are shown.
+//! Benchmark results: medians, ratios and their output.
 
 pub(crate) mod output;
 pub(crate) mod report;

@@ -1,4 +1,4 @@
-//! Reports go to people on the terminal, and to a machine as JSON where a file is named.
+//! Prints a report, and optionally saves it as JSON.
 
 use std::{
     io::{self, Write},
@@ -7,16 +7,16 @@ use std::{
 
 use serde::Serialize;
 
-use crate::error::Fault;
+use crate::error::BenchError;
 
-/// Writes a report to the terminal by `write`, and to the file `json`.
+/// Prints `report` to standard output with `write`. If `json` is given, also writes it to that file.
 pub(crate) fn show<R: Serialize>(
     report: &R,
     write: impl FnOnce(&R, &mut dyn Write) -> io::Result<()>,
     json: Option<&Path>,
-) -> Result<(), Fault> {
-    write(report, &mut io::stdout().lock()).map_err(Fault::io("write the report to", Path::new("the terminal")))?;
+) -> Result<(), BenchError> {
+    write(report, &mut io::stdout().lock()).map_err(BenchError::io("write the report to", Path::new("the terminal")))?;
     let Some(path) = json else { return Ok(()) };
-    let text = serde_json::to_vec_pretty(report).map_err(|error| Fault::Unexpected(format!("write JSON: {error}")))?;
-    std::fs::write(path, text).map_err(Fault::io("write", path))
+    let text = serde_json::to_vec_pretty(report).map_err(|error| BenchError::Unexpected(format!("write JSON: {error}")))?;
+    std::fs::write(path, text).map_err(BenchError::io("write", path))
 }

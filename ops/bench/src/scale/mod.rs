@@ -1,6 +1,8 @@
-//! `ops-bench scale`: memory, the time of a start, and p99 of a large cluster, beside those of one with a quarter of everything.
+//! `ops-bench scale`: compares the memory, startup time and p99 latency of a large cluster with those of one a quarter of its
+//! size.
 //!
-//! Each cluster gets secrets, policies, tokens and open connections. Then callers ask at a steady pace, and all nodes are killed and started.
+//! Each cluster is filled with secrets, policies, tokens and open connections. Then clients send requests at a fixed rate, and
+//! finally all nodes are killed and restarted.
 
 mod populate;
 mod report;
@@ -15,36 +17,36 @@ use clap::Args;
 use proto_client::Client;
 
 use crate::{
-    error::Fault,
+    error::BenchError,
+    log_progress,
     measure::{
-        memory::Watched,
+        memory::MemoryMonitor,
         paced::{self, ENVIRONMENT},
     },
-    say,
     testbed::{CONNECTIONS, Nodes, Processes, cluster, seed},
 };
 use report::{Figures, Report};
 
-/// How many times as much the large cluster has as the small one.
+/// The size of the large cluster divided by that of the small one.
 const GROWTH: u64 = 4;
 
-/// A run.
+/// The options of `ops-bench scale`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct ScalePlan {
     #[command(flatten)]
     size: Size,
-    /// Seconds that callers ask each cluster
+    /// Seconds of load on each cluster
     #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u64).range(1..=3600))]
     seconds: u64,
-    /// Write the figures to this file as well
+    /// Also write the results to this file as JSON
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Where the clusters are put; a real disk, or the figures mean nothing
+    /// The directory for the clusters' data. It must be on a real disk, or the results are meaningless
     #[arg(long, value_name = "DIRECTORY")]
     directory: Option<PathBuf>,
 }
 
-/// What a cluster has.
+/// The number of objects and connections in a cluster.
 #[derive(Args, Clone, Copy, Debug, serde::Serialize)]
 struct Size {
     /// Secrets of 64 bytes in the large cluster
@@ -61,8 +63,8 @@ struct Size {
     connections: u64,
 }
 
-/// Runs it. Fails when a call fails, or a figure grows faster than the cluster.
-pub(crate) async fn run(plan: &ScalePlan, processes: &mut Processes) -> Result<ExitCode, Fault> {
+/// Runs the benchmark. Fails if a request fails, or a measurement grows faster than linearly with the size.
+pub(crate) async fn run(plan: &ScalePlan, processes: &mut Processes) -> Result<ExitCode, BenchError> {
     let directory = processes.directory_in(plan.directory.as_deref())?;
     let Size { secrets, policies, tokens, connections } = plan.size;
     let quarter = Size {
@@ -71,40 +73,45 @@ pub(crate) async fn run(plan: &ScalePlan, processes: &mut Processes) -> Result<E
         tokens: tokens / GROWTH,
         connections: connections / GROWTH,
     };
-    let asking = Duration::from_secs(plan.seconds);
-    let small = measured(quarter, asking, directory.join("small"), processes).await?;
-    let large = measured(plan.size, asking, directory.join("large"), processes).await?;
+    let load_time = Duration::from_secs(plan.seconds);
+    let small = measure_cluster(quarter, load_time, directory.join("small"), processes).await?;
+    let large = measure_cluster(plan.size, load_time, directory.join("large"), processes).await?;
     let report = Report { small, large };
     report.show(plan.json.as_deref())?;
-    Ok(if report.is_good() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if report.has_passed() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// Makes a cluster of this size, measures it, and ends it.
-async fn measured(size: Size, asking: Duration, directory: PathBuf, processes: &mut Processes) -> Result<Figures, Fault> {
-    std::fs::create_dir(&directory).map_err(Fault::io("make", &directory))?;
+/// Starts a cluster of this size, measures it, and kills it.
+async fn measure_cluster(
+    size: Size,
+    load_time: Duration,
+    directory: PathBuf,
+    processes: &mut Processes,
+) -> Result<Figures, BenchError> {
+    std::fs::create_dir(&directory).map_err(BenchError::io("create", &directory))?;
     let server = cluster::binary().await?;
     let root = cluster::start_with(&server, &directory, processes).await?;
-    let watched = Watched::start(&processes.servers())?;
-    let config = seed::caller(root.clone(), 0).await?;
-    seed::sow(&config, ENVIRONMENT).await?;
+    let monitor = MemoryMonitor::new(&processes.servers())?;
+    let config = seed::create_caller(root.clone(), 0).await?;
+    seed::put_secrets(&config, ENVIRONMENT).await?;
 
-    say(&format!("putting {} secrets, {} policies and {} tokens", size.secrets, size.policies, size.tokens));
-    populate::store(&Client::connect(root.clone()).await.map_err(Fault::cluster("connect to the cluster"))?, size).await?;
-    say(&format!("opening {} connections", size.connections));
+    log_progress(&format!("putting {} secrets, {} policies and {} tokens", size.secrets, size.policies, size.tokens));
+    populate::store(&Client::connect(root.clone()).await.map_err(BenchError::cluster("connect to the cluster"))?, size).await?;
+    log_progress(&format!("opening {} connections", size.connections));
     let open = populate::connections(&config, size.connections).await?;
-    say("callers ask");
-    let answers = paced::ask(&Nodes::of_cluster(&config, CONNECTIONS).await?, asking).await?;
-    let running_mib = watched.largest()?.now;
+    log_progress("sending requests");
+    let stats = paced::run(&Nodes::of_cluster(&config, CONNECTIONS).await?, load_time).await?;
+    let running_mib = monitor.largest()?.now;
     drop(open);
 
-    say("all nodes are killed, and started");
-    processes.all_run()?;
-    processes.end_servers().await;
-    let began = Instant::now();
-    cluster::run(&server, &directory, processes).await?;
-    let start_s = began.elapsed().as_secs_f64();
-    let started_mib = Watched::start(&processes.servers())?.largest()?.now;
-    processes.end_servers().await;
-    let p99_ms = answers.all().quantile_us(0.99) / 1000.0;
-    Ok(Figures { size, running_mib, started_mib, start_s, p99_ms, failed: answers.failed })
+    log_progress("killing and restarting all nodes");
+    processes.check_running()?;
+    processes.kill_servers().await;
+    let started = Instant::now();
+    cluster::restart(&server, &directory, processes).await?;
+    let start_s = started.elapsed().as_secs_f64();
+    let started_mib = MemoryMonitor::new(&processes.servers())?.largest()?.now;
+    processes.kill_servers().await;
+    let p99_ms = stats.all().quantile_us(0.99) / 1000.0;
+    Ok(Figures { size, running_mib, started_mib, start_s, p99_ms, failed: stats.failed })
 }

@@ -1,32 +1,32 @@
-//! The figures of both clusters, and whether they grow faster than the clusters do.
+//! The scale report: the results of both clusters, and whether they grow faster than linearly.
 
 use std::{io::Write, path::Path};
 
 use serde::Serialize;
 
 use super::{GROWTH, Size};
-use crate::{error::Fault, results::output::show};
+use crate::{error::BenchError, results::output::show};
 
-/// By how much a figure may exceed linear growth: each is measured once.
-const NOISE: f64 = 1.25;
+/// The factor by which a result may exceed linear growth. It allows for noise, because each is measured only once.
+const TOLERANCE: f64 = 1.25;
 
-/// What was measured of one cluster.
+/// The measurements of one cluster.
 #[derive(Debug, Serialize)]
 pub(super) struct Figures {
     #[serde(flatten)]
     pub(super) size: Size,
     /// Memory of the largest node, with all connections open.
     pub(super) running_mib: f64,
-    /// The same after the start, without them.
+    /// Memory of the largest node after the restart, without the connections.
     pub(super) started_mib: f64,
-    /// From the start of three killed nodes until each has answered.
+    /// The time from restarting the three killed nodes until each has responded.
     pub(super) start_s: f64,
-    /// Of reads and writes together.
+    /// The p99 latency of reads and writes combined.
     pub(super) p99_ms: f64,
     pub(super) failed: u64,
 }
 
-/// The figures of a run.
+/// The results of a run, as `--json` writes them.
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
     pub(super) small: Figures,
@@ -34,23 +34,23 @@ pub(super) struct Report {
 }
 
 impl Report {
-    /// Each figure with its name, of the small cluster and of the large one.
+    /// Each measurement's name, and its value in the small and in the large cluster.
     fn rows(&self) -> [(&'static str, f64, f64); 4] {
         let Report { small, large } = self;
         [
             ("memory of a node, MiB", small.running_mib, large.running_mib),
-            ("the same after a start, MiB", small.started_mib, large.started_mib),
-            ("start of all nodes, s", small.start_s, large.start_s),
+            ("the same after a restart, MiB", small.started_mib, large.started_mib),
+            ("restart of all nodes, s", small.start_s, large.start_s),
             ("p99 of calls, ms", small.p99_ms, large.p99_ms),
         ]
     }
 
-    pub(super) fn is_good(&self) -> bool {
+    pub(super) fn has_passed(&self) -> bool {
         self.small.failed + self.large.failed == 0 && self.rows().iter().all(|(_, small, large)| is_linear(*small, *large))
     }
 
-    /// Shows it to people, and to a machine where a file is named.
-    pub(super) fn show(&self, json: Option<&Path>) -> Result<(), Fault> {
+    /// Prints the report, and writes it as JSON if a file is given.
+    pub(super) fn show(&self, json: Option<&Path>) -> Result<(), BenchError> {
         show(self, Report::write, json)
     }
 
@@ -67,5 +67,5 @@ impl Report {
 }
 
 fn is_linear(small: f64, large: f64) -> bool {
-    large <= small * GROWTH as f64 * NOISE
+    large <= small * GROWTH as f64 * TOLERANCE
 }

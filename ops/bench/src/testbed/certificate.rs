@@ -1,28 +1,28 @@
-//! A certificate for servers on this machine.
+//! A self-signed certificate for servers on localhost.
 
 use std::path::{Path, PathBuf};
 
-use crate::error::Fault;
+use crate::error::BenchError;
 
-/// A certificate that signs itself, and its key, both as PEM.
-pub(crate) struct Certified {
+/// A self-signed certificate and its private key, both in PEM format.
+pub(crate) struct SelfSignedCertificate {
     pub(crate) certificate: String,
     pub(crate) key: String,
 }
 
-impl Certified {
-    pub(crate) fn for_this_machine() -> Result<Certified, Fault> {
+impl SelfSignedCertificate {
+    pub(crate) fn for_localhost() -> Result<SelfSignedCertificate, BenchError> {
         let names = ["localhost", "127.0.0.1"].map(str::to_owned);
-        let made = rcgen::generate_simple_self_signed(names);
-        let made = made.map_err(|error| Fault::Unexpected(format!("make a certificate: {error}")))?;
-        Ok(Certified { certificate: made.cert.pem(), key: made.signing_key.serialize_pem() })
+        let generated = rcgen::generate_simple_self_signed(names);
+        let generated = generated.map_err(|error| BenchError::Unexpected(format!("generate a certificate: {error}")))?;
+        Ok(SelfSignedCertificate { certificate: generated.cert.pem(), key: generated.signing_key.serialize_pem() })
     }
 
-    /// Writes both to files in `directory`: the certificate's, and the key's.
-    pub(crate) fn write_to(&self, directory: &Path) -> Result<(PathBuf, PathBuf), Fault> {
+    /// Writes both to files in `directory`, and returns the paths of the certificate and the key.
+    pub(crate) fn write_to(&self, directory: &Path) -> Result<(PathBuf, PathBuf), BenchError> {
         let write = |name: &str, text: &str| {
             let path = directory.join(name);
-            std::fs::write(&path, text).map_err(Fault::io("write", &path)).map(|()| path)
+            std::fs::write(&path, text).map_err(BenchError::io("write", &path)).map(|()| path)
         };
         Ok((write("certificate.pem", &self.certificate)?, write("key.pem", &self.key)?))
     }

@@ -1,4 +1,4 @@
-//! Delayed links and syncs, by the program that is compiled from `ops/bench/delay.c`.
+//! Adds latency to network links and disk syncs, using the program compiled from `ops/bench/delay.c`.
 
 use std::{
     fs::File,
@@ -10,7 +10,7 @@ use std::{
 use tokio::net::TcpStream;
 
 use super::{Ports, Processes};
-use crate::error::Fault;
+use crate::error::BenchError;
 
 /// The delay of all servers that were started through [`wrap`].
 pub(crate) struct Delays {
@@ -20,26 +20,26 @@ pub(crate) struct Delays {
 
 impl Delays {
     /// Starts at zero, so that seeding is fast.
-    pub(crate) fn new(program: &Path, directory: &Path) -> Result<Delays, Fault> {
-        let program = program.canonicalize().map_err(Fault::io("find", program))?;
+    pub(crate) fn new(program: &Path, directory: &Path) -> Result<Delays, BenchError> {
+        let program = program.canonicalize().map_err(BenchError::io("find", program))?;
         let delays = Delays { program, directory: directory.to_owned() };
         delays.set_ms(0)?;
         Ok(delays)
     }
 
     /// Sets the time that is added to each sync, and to each round trip between nodes.
-    pub(crate) fn set_ms(&self, delay_ms: u64) -> Result<(), Fault> {
+    pub(crate) fn set_ms(&self, delay_ms: u64) -> Result<(), BenchError> {
         let path = self.directory.join("delay_us");
         // Truncating the file would crash the processes that have mapped it.
         let file = File::options().write(true).create(true).truncate(false).open(&path);
-        file.and_then(|file| file.write_all_at(&(delay_ms * 1000).to_ne_bytes(), 0)).map_err(Fault::io("write", &path))
+        file.and_then(|file| file.write_all_at(&(delay_ms * 1000).to_ne_bytes(), 0)).map_err(BenchError::io("write", &path))
     }
 
     /// The processes that delay the servers.
-    pub(crate) fn process_ids(&self) -> Result<Vec<u32>, Fault> {
+    pub(crate) fn process_ids(&self) -> Result<Vec<u32>, BenchError> {
         let path = self.directory.join("pids");
-        let text = std::fs::read_to_string(&path).map_err(Fault::io("read", &path))?;
-        text.lines().map(|line| line.parse::<u32>().map_err(Fault::cluster("read a process id"))).collect()
+        let text = std::fs::read_to_string(&path).map_err(BenchError::io("read", &path))?;
+        text.lines().map(|line| line.parse::<u32>().map_err(BenchError::cluster("read a process id"))).collect()
     }
 
     /// For each URL on loopback, returns one that leads to the same server with this round-trip time.
@@ -49,20 +49,20 @@ impl Delays {
         round_trip_ms: u64,
         ports: &mut Ports,
         processes: &mut Processes,
-    ) -> Result<Vec<String>, Fault> {
+    ) -> Result<Vec<String>, BenchError> {
         let mut relayed = Vec::new();
         for (url, port) in urls.iter().zip(ports.take(urls.len())?) {
             let mut command = Command::new(&self.program);
             command.arg("relay").arg((round_trip_ms * 1000).to_string()).arg(port.to_string()).arg(port_of(url));
             processes.start_server(format!("the relay to {url}"), command, &self.directory.join("relays.log"))?;
-            processes.answered("wait for a relay", async || TcpStream::connect(("127.0.0.1", port)).await).await?;
+            processes.retry_until_ok("wait for a relay", async || TcpStream::connect(("127.0.0.1", port)).await).await?;
             relayed.push(format!("https://127.0.0.1:{port}"));
         }
         Ok(relayed)
     }
 }
 
-/// Where a server listens that other nodes reach at `peer`. With delays, its relay listens at `peer` itself.
+/// The listen address of a server that other nodes reach at `peer`. With delays, its relay listens on `peer` instead.
 pub(crate) fn listen_address(delays: Option<&Delays>, peer: &str) -> String {
     if delays.is_some() { format!("127.0.0.2:{}", port_of(peer)) } else { peer.to_owned() }
 }

@@ -1,5 +1,5 @@
-//! A bare tonic server: it answers every `Get` with the same 1 KiB, over the same TLS and HTTP/2 settings as a node. What a read takes
-//! longer than this is Holdfast's own. It runs as a process of its own, as a node does.
+//! The bare echo baseline: a tonic server that returns the same 1 KiB for every `Get`, with the same TLS and HTTP/2 settings as a
+//! node. Any extra time that a real read takes is Holdfast's overhead. Like a node, it runs in its own process.
 
 use std::{
     convert::Infallible,
@@ -25,55 +25,55 @@ use tonic::{
 use tonic_prost::ProstCodec;
 
 use crate::{
-    error::Fault,
-    testbed::{CONNECTIONS, Certified, Nodes, Ports, Processes, value},
+    error::BenchError,
+    testbed::{CONNECTIONS, Nodes, Ports, Processes, SelfSignedCertificate, value},
 };
 
-/// As a node has it (`node/src/serve.rs`).
+/// The same flow-control window as a node's (`node/src/serve.rs`).
 const WINDOW_BYTES: u32 = 4 << 20;
-/// As a node has it.
+/// The same limit as a node's.
 const CALLS_PER_CONNECTION_MAX: usize = 1024;
 
-/// What the server says when it listens: one line of JSON.
+/// The line of JSON that the server prints once it is listening.
 #[derive(Serialize, Deserialize)]
-struct Greeting {
+struct ServerInfo {
     port: u16,
     certificate: String,
 }
 
-/// Starts the server as a process of its own; gives connections to it, and its id.
-pub(crate) async fn start(ports: &mut Ports, processes: &mut Processes) -> Result<(Nodes, u32), Fault> {
+/// Starts the server as a child process, and returns connections to it and its process ID.
+pub(crate) async fn start(ports: &mut Ports, processes: &mut Processes) -> Result<(Nodes, u32), BenchError> {
     let port = ports.take(1)?[0];
-    let own = std::env::current_exe().map_err(Fault::io("find", Path::new("this executable")))?;
-    let mut command = Command::new(own);
+    let executable = std::env::current_exe().map_err(BenchError::io("find", Path::new("this executable")))?;
+    let mut command = Command::new(executable);
     command.args(["echo", "--port", &port.to_string()]);
     let child = processes.start_helper("the echo server".into(), command)?;
-    let gone = |why: &str| Fault::Process { what: "the echo server".into(), why: why.to_owned() };
-    let id = child.id().ok_or_else(|| gone("it ended at once"))?;
-    let said = child.stdout.take().ok_or_else(|| gone("it has no output"))?;
+    let process_error = |reason: &str| BenchError::Process { name: "the echo server".into(), reason: reason.to_owned() };
+    let id = child.id().ok_or_else(|| process_error("it exited immediately"))?;
+    let stdout = child.stdout.take().ok_or_else(|| process_error("it has no output"))?;
     let mut line = String::new();
-    BufReader::new(said).read_line(&mut line).await.map_err(|error| gone(&error.to_string()))?;
-    let greeting: Greeting = serde_json::from_str(&line).map_err(|_| gone("it did not greet"))?;
+    BufReader::new(stdout).read_line(&mut line).await.map_err(|error| process_error(&error.to_string()))?;
+    let info: ServerInfo = serde_json::from_str(&line).map_err(|_| process_error("it did not print its port and certificate"))?;
     // A token of the usual length, so that the requests are as long as those to a node.
-    let token = Token::parse(format!("hf_{}", "0".repeat(64))).map_err(Fault::cluster("make up a token"))?;
+    let token = Token::parse(format!("hf_{}", "0".repeat(64))).map_err(BenchError::cluster("create a dummy token"))?;
     let config = ClientConfig {
-        ca_pem: Some(greeting.certificate.into_bytes()),
+        ca_pem: Some(info.certificate.into_bytes()),
         token: Some(token),
-        ..ClientConfig::new([format!("https://127.0.0.1:{}", greeting.port)])
+        ..ClientConfig::new([format!("https://127.0.0.1:{}", info.port)])
     };
     Ok((Nodes::connect(&config, CONNECTIONS).await?, id))
 }
 
-/// The server itself: until standard input ends, that is with the process that started it.
-pub(crate) async fn serve(port: u16) -> Result<(), Fault> {
-    let unexpected = |error: &dyn std::fmt::Display| Fault::Unexpected(format!("echo: {error}"));
-    let Certified { certificate, key } = Certified::for_this_machine()?;
+/// Runs the server until standard input is closed, which happens when the parent process exits.
+pub(crate) async fn serve(port: u16) -> Result<(), BenchError> {
+    let unexpected = |error: &dyn std::fmt::Display| BenchError::Unexpected(format!("echo: {error}"));
+    let SelfSignedCertificate { certificate, key } = SelfSignedCertificate::for_localhost()?;
     let identity = Identity::from_pem(&certificate, key);
-    let listener = TcpListener::bind(("127.0.0.1", port)).await.map_err(Fault::io("listen at", Path::new("127.0.0.1")))?;
+    let listener = TcpListener::bind(("127.0.0.1", port)).await.map_err(BenchError::io("listen on", Path::new("127.0.0.1")))?;
     let port = listener.local_addr().map_err(|error| unexpected(&error))?.port();
-    let greeting = serde_json::to_string(&Greeting { port, certificate }).map_err(|error| unexpected(&error))?;
+    let info = serde_json::to_string(&ServerInfo { port, certificate }).map_err(|error| unexpected(&error))?;
     let mut out = std::io::stdout();
-    writeln!(out, "{greeting}").and_then(|()| out.flush()).map_err(|error| unexpected(&error))?;
+    writeln!(out, "{info}").and_then(|()| out.flush()).map_err(|error| unexpected(&error))?;
     let incoming = TcpListenerStream::new(listener);
     let nodelay = futures::StreamExt::map(incoming, |stream| stream.inspect(|stream| drop(stream.set_nodelay(true))));
     let served = Server::builder()
@@ -82,23 +82,23 @@ pub(crate) async fn serve(port: u16) -> Result<(), Fault> {
         .initial_stream_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES)
         .concurrency_limit_per_connection(CALLS_PER_CONNECTION_MAX)
-        .add_service(Echo { answer: answer() })
+        .add_service(Echo { response: response() })
         .serve_with_incoming(nodelay);
     tokio::select! {
         served = served => served.map_err(|error| unexpected(&error)),
-        () = abandoned() => Ok(()),
+        () = stdin_closed() => Ok(()),
     }
 }
 
-/// Waits until nobody holds the other end of standard input.
-async fn abandoned() {
-    let ended = tokio::task::spawn_blocking(|| std::io::copy(&mut std::io::stdin(), &mut std::io::sink())).await;
-    // An input that cannot be read has ended as well.
-    drop(ended);
+/// Waits until standard input is closed.
+async fn stdin_closed() {
+    let result = tokio::task::spawn_blocking(|| std::io::copy(&mut std::io::stdin(), &mut std::io::sink())).await;
+    // A read error is treated like the end of the input.
+    drop(result);
 }
 
-/// An answer like a node's.
-fn answer() -> v1::GetResponse {
+/// A response like a node's.
+fn response() -> v1::GetResponse {
     let version = v1::Version {
         version: 1,
         state: v1::VersionState::Live.into(),
@@ -113,7 +113,7 @@ fn answer() -> v1::GetResponse {
 
 #[derive(Clone)]
 struct Echo {
-    answer: v1::GetResponse,
+    response: v1::GetResponse,
 }
 
 impl NamedService for Echo {
@@ -140,6 +140,6 @@ impl UnaryService<v1::GetRequest> for Echo {
     type Future = std::future::Ready<Result<tonic::Response<v1::GetResponse>, tonic::Status>>;
 
     fn call(&mut self, _: tonic::Request<v1::GetRequest>) -> Self::Future {
-        std::future::ready(Ok(tonic::Response::new(self.answer.clone())))
+        std::future::ready(Ok(tonic::Response::new(self.response.clone())))
     }
 }

@@ -1,4 +1,4 @@
-//! What a run plays on: a cluster, a bare echo and a file on the same disk, and whatever has to be cleared away afterwards.
+//! The testbed of a run: a cluster, a bare echo server and a file on the same disk, and the cleanup of their processes and files.
 
 mod certificate;
 pub(crate) mod cluster;
@@ -14,44 +14,45 @@ pub(crate) mod settings;
 use std::path::{Path, PathBuf};
 
 pub(crate) use self::{
-    certificate::Certified,
+    certificate::SelfSignedCertificate,
     nodes::{Connection, Nodes, spread},
     ports::Ports,
     processes::Processes,
-    seed::{Dice, SECRETS, VALUE_BYTES, numbered_value, read_path, sow_many, value, write_path},
+    seed::{Rng, SECRETS, VALUE_BYTES, numbered_value, put_many, read_path, value, write_path},
 };
 use crate::{
-    error::Fault,
-    plan::{Plan, RULES, Work},
+    error::BenchError,
+    plan::{Plan, RULES_PER_TEAM_POLICY, Workload},
 };
 
-/// Connections to the cluster, and as many to the echo: HTTP/2 takes a lock for each, so one would be measured instead of the server.
+/// The number of connections to the cluster, and to the echo server. Each HTTP/2 connection has a lock, so a single one would be
+/// the bottleneck instead of the server.
 pub(crate) const CONNECTIONS: usize = 12;
 
-/// Everything that is measured.
-pub(crate) struct Stage {
-    /// In a line, for people.
+/// The systems that the default benchmark measures.
+pub(crate) struct Testbed {
+    /// A one-line description for the report.
     pub(crate) description: String,
     /// Connections to the cluster, if it is measured.
     pub(crate) cluster: Option<Nodes>,
-    /// The servers' processes; none when the cluster was running already.
+    /// The servers' process IDs. Empty when attached to a running cluster.
     pub(crate) servers: Vec<u32>,
-    /// Connections to the echo, if it is measured, and its process.
+    /// Connections to the echo server and its process ID, if it is measured.
     pub(crate) echo: Option<(Nodes, u32)>,
     /// A directory on the disk that the servers write to.
     pub(crate) directory: PathBuf,
-    /// The file system that it is on, as the kernel names it.
+    /// The type and device of that directory's file system.
     pub(crate) file_system: String,
     /// The environment of the secrets.
     pub(crate) environment: String,
 }
 
-impl Stage {
-    /// Starts what `plan` needs. What was started is in `processes`, also after an error.
-    pub(crate) async fn set_up(plan: &Plan, processes: &mut Processes) -> Result<Stage, Fault> {
+impl Testbed {
+    /// Starts what `plan` needs. Every started process is in `processes`, even after an error.
+    pub(crate) async fn set_up(plan: &Plan, processes: &mut Processes) -> Result<Testbed, BenchError> {
         let directory = processes.directory_in(plan.directory.as_deref())?;
-        let measures = plan.measures();
-        let mut stage = Stage {
+        let cases = plan.cases();
+        let mut testbed = Testbed {
             description: String::new(),
             cluster: None,
             servers: Vec::new(),
@@ -60,24 +61,24 @@ impl Stage {
             directory,
             environment: plan.environment.clone(),
         };
-        if measures.iter().any(|measure| measure.work.needs_cluster()) {
+        if cases.iter().any(|case| case.work.needs_cluster()) {
             let config = match &plan.attach {
                 Some(file) => settings::read(file)?,
-                None => cluster::start(&stage.directory, processes).await?,
+                None => cluster::start(&testbed.directory, processes).await?,
             };
-            stage.servers = processes.servers();
-            let config = if plan.attach.is_none() { seed::caller(config, plan.policies).await? } else { config };
-            seed::sow(&config, &stage.environment).await?;
-            stage.cluster = Some(Nodes::of_cluster(&config, CONNECTIONS).await?);
+            testbed.servers = processes.servers();
+            let config = if plan.attach.is_none() { seed::create_caller(config, plan.policies).await? } else { config };
+            seed::put_secrets(&config, &testbed.environment).await?;
+            testbed.cluster = Some(Nodes::of_cluster(&config, CONNECTIONS).await?);
         }
-        if measures.iter().any(|measure| measure.work == Work::Echo) {
-            stage.echo = Some(echo::start(&mut Ports::free(), processes).await?);
+        if cases.iter().any(|case| case.work == Workload::Echo) {
+            testbed.echo = Some(echo::start(&mut Ports::free(), processes).await?);
         }
-        stage.description = stage.describe(plan);
-        Ok(stage)
+        testbed.description = testbed.describe(plan);
+        Ok(testbed)
     }
 
-    /// Who leads the cluster, if one is measured.
+    /// The name of the leader, if a cluster is measured.
     pub(crate) async fn leader(&self) -> Option<String> {
         match &self.cluster {
             Some(nodes) => Some(nodes.leader().await),
@@ -89,7 +90,9 @@ impl Stage {
         let cluster = match (&self.cluster, &plan.attach) {
             (None, _) => "no cluster".to_owned(),
             (Some(nodes), Some(_)) => format!("the running cluster of {}", nodes.len()),
-            (Some(nodes), None) => format!("a new cluster of {}, {} policies of {RULES} rules held", nodes.len(), plan.policies),
+            (Some(nodes), None) => {
+                format!("a new cluster of {}, {} policies of {RULES_PER_TEAM_POLICY} rules held", nodes.len(), plan.policies)
+            }
         };
         let cores = std::thread::available_parallelism().map_or(0, usize::from);
         format!("{cluster}, {cores} cores, data on {} ({})", self.directory.display(), self.file_system)
@@ -100,10 +103,12 @@ impl Stage {
 pub(crate) fn file_system(directory: &Path) -> String {
     let mounts = std::fs::read_to_string("/proc/self/mounts").unwrap_or_default();
     let mounts = mounts.lines().filter_map(|line| {
-        let mut words = line.split(' ');
-        Some((words.next()?, words.next()?, words.next()?))
+        let mut fields = line.split(' ');
+        Some((fields.next()?, fields.next()?, fields.next()?))
     });
-    // A later mount hides an earlier one at the same place.
-    let under = mounts.filter(|(_, place, _)| directory.starts_with(place)).max_by_key(|(_, place, _)| place.len());
-    under.map_or_else(|| "unknown file system".to_owned(), |(device, _, kind)| format!("{kind} on {device}"))
+    // A later mount hides an earlier one at the same mount point.
+    let mount = mounts
+        .filter(|(_, mount_point, _)| directory.starts_with(mount_point))
+        .max_by_key(|(_, mount_point, _)| mount_point.len());
+    mount.map_or_else(|| "unknown file system".to_owned(), |(device, _, kind)| format!("{kind} on {device}"))
 }

@@ -1,40 +1,40 @@
-//! Where the servers of a run listen on this machine: at one port after another, or at whichever are free.
+//! Allocates local ports for the servers: either consecutive ones, or any free ones.
 
 use std::ops::RangeInclusive;
 
-use crate::error::Fault;
+use crate::error::BenchError;
 
-/// Gives each port once.
+/// Allocates each port only once.
 pub(crate) struct Ports {
-    /// Those that are left. `None`: whichever are free.
-    left: Option<RangeInclusive<u16>>,
+    /// The unused part of the range. `None` means that any free port is used.
+    remaining: Option<RangeInclusive<u16>>,
 }
 
 impl Ports {
-    /// Whichever are free.
+    /// Allocates any free ports.
     pub(crate) fn free() -> Ports {
         Ports::from(None)
     }
 
-    /// From this one on; whichever are free where none is named.
+    /// Allocates consecutive ports from `first`, or free ports if it is `None`.
     pub(crate) fn from(first: Option<u16>) -> Ports {
-        Ports { left: first.map(|first| first..=u16::MAX) }
+        Ports { remaining: first.map(|first| first..=u16::MAX) }
     }
 
-    /// So many more.
-    pub(crate) fn take(&mut self, count: usize) -> Result<Vec<u16>, Fault> {
-        let Some(left) = &mut self.left else {
+    /// Allocates `count` more ports.
+    pub(crate) fn take(&mut self, count: usize) -> Result<Vec<u16>, BenchError> {
+        let Some(remaining) = &mut self.remaining else {
             return (0..count).map(|_| Ok(chaos_rig::ports::free()?)).collect();
         };
-        let ports: Vec<u16> = left.by_ref().take(count).collect();
+        let ports: Vec<u16> = remaining.by_ref().take(count).collect();
         if ports.len() < count {
-            return Err(Fault::Unexpected("no ports are left: begin at a lower one".into()));
+            return Err(BenchError::Unexpected("the port range is exhausted; pass a lower --port".into()));
         }
         Ok(ports)
     }
 
-    /// Where so many nodes can be reached by clients and by each other.
-    pub(crate) fn addresses(&mut self, nodes: usize) -> Result<Vec<(String, String)>, Fault> {
+    /// Allocates a client address and a peer address for each of `nodes` nodes.
+    pub(crate) fn addresses(&mut self, nodes: usize) -> Result<Vec<(String, String)>, BenchError> {
         let local = |port: u16| format!("127.0.0.1:{port}");
         Ok(self.take(2 * nodes)?.chunks(2).map(|pair| (local(pair[0]), local(pair[1]))).collect())
     }

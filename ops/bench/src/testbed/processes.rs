@@ -1,4 +1,4 @@
-//! What a run has started. It is ended by its own handle, never by a name.
+//! Tracks the child processes of a run. They are killed through their handles, never by name.
 
 use std::{
     fmt::Display,
@@ -14,70 +14,70 @@ use tokio::{
     time::Instant,
 };
 
-use crate::error::Fault;
+use crate::error::BenchError;
 
-/// How long servers may take until they answer, with a million secrets too, and the wait between two questions.
-const READY: Duration = Duration::from_secs(300);
-const ASKED_AGAIN: Duration = Duration::from_millis(50);
-/// How long a helper that was killed may take to be gone.
-const GONE: Duration = Duration::from_secs(5);
+/// How long servers may take to start or stop, even with a million secrets.
+const SERVER_TIMEOUT: Duration = Duration::from_secs(300);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How long a killed helper process may take to exit.
+const HELPER_EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Children and the directory that they write to.
+/// The child processes, and the temporary directory that they write to.
 #[derive(Default)]
 pub(crate) struct Processes {
     servers: Vec<Server>,
-    /// With what each is called.
+    /// Other child processes, with their names.
     helpers: Vec<(String, Child)>,
     directory: Option<TempDir>,
 }
 
 impl Processes {
-    /// A new directory below `parent`, or where this machine keeps temporary files; it goes when the processes are cleared.
-    pub(crate) fn directory_in(&mut self, parent: Option<&Path>) -> Result<PathBuf, Fault> {
+    /// Creates a temporary directory in `parent`, or in the system's default location. `clean_up` deletes it.
+    pub(crate) fn directory_in(&mut self, parent: Option<&Path>) -> Result<PathBuf, BenchError> {
         let parent = parent.map_or_else(std::env::temp_dir, Path::to_owned);
-        let made = tempfile::Builder::new().prefix("holdfast-bench-").tempdir_in(&parent);
-        let directory = made.map_err(Fault::io("make a directory in", &parent))?;
+        let created = tempfile::Builder::new().prefix("holdfast-bench-").tempdir_in(&parent);
+        let directory = created.map_err(BenchError::io("create a directory in", &parent))?;
         Ok(self.directory.insert(directory).path().to_owned())
     }
 
-    /// Starts a server that complains to `log`.
-    pub(crate) fn start_server(&mut self, what: String, command: std::process::Command, log: &Path) -> Result<(), Fault> {
-        self.servers.push(Server::start(what, command, log)?);
+    /// Starts a server that logs to the file `log`.
+    pub(crate) fn start_server(&mut self, name: String, command: std::process::Command, log: &Path) -> Result<(), BenchError> {
+        self.servers.push(Server::start(name, command, log)?);
         Ok(())
     }
 
-    /// Starts a process that ends with its standard input, and lends it for a conversation.
-    pub(crate) fn start_helper(&mut self, what: String, mut command: Command) -> Result<&mut Child, Fault> {
+    /// Starts a helper process that exits when its standard input is closed. Its standard input and output are piped.
+    pub(crate) fn start_helper(&mut self, name: String, mut command: Command) -> Result<&mut Child, BenchError> {
         let spawned = command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true).spawn();
-        let child = spawned.map_err(|error| Fault::Process { what: what.clone(), why: error.to_string() })?;
-        Ok(&mut self.helpers.push_mut((what, child)).1)
+        let child = spawned.map_err(|error| BenchError::Process { name: name.clone(), reason: error.to_string() })?;
+        Ok(&mut self.helpers.push_mut((name, child)).1)
     }
 
-    /// Leaves the directory where it is when the processes are cleared, and says where.
+    /// Excludes the directory from the cleanup, and returns its path.
     pub(crate) fn keep_directory(&mut self) -> PathBuf {
         self.directory.take().map(TempDir::keep).unwrap_or_default()
     }
 
-    /// The ids of the servers.
+    /// The process IDs of the servers.
     pub(crate) fn servers(&self) -> Vec<u32> {
         self.servers.iter().map(Server::id).collect()
     }
 
-    /// Kills the servers, and waits until they are gone.
-    pub(crate) async fn end_servers(&mut self) {
+    /// Kills the servers, and waits for them to exit.
+    pub(crate) async fn kill_servers(&mut self) {
         for server in &self.servers {
             server.signal(Signal::KILL);
         }
         for mut server in self.servers.drain(..) {
             if let Err(error) = server.kill().await {
-                crate::say(&error.to_string());
+                crate::log_progress(&error.to_string());
             }
         }
     }
 
     /// Stops the servers with SIGTERM, and calls `sample` every millisecond meanwhile. Fails unless they exit cleanly.
-    pub(crate) async fn stop_servers(&mut self, mut sample: impl FnMut()) -> Result<(), Fault> {
-        let deadline = Instant::now() + READY;
+    pub(crate) async fn stop_servers(&mut self, mut sample: impl FnMut()) -> Result<(), BenchError> {
+        let deadline = Instant::now() + SERVER_TIMEOUT;
         for mut server in self.servers.drain(..) {
             server.signal(Signal::TERM);
             while server.exit_status().is_none() && Instant::now() < deadline {
@@ -91,47 +91,47 @@ impl Processes {
         Ok(())
     }
 
-    /// Complains when one of them has ended by itself.
-    pub(crate) fn all_run(&mut self) -> Result<(), Fault> {
-        for (what, child) in &mut self.helpers {
+    /// Fails if any child process has exited.
+    pub(crate) fn check_running(&mut self) -> Result<(), BenchError> {
+        for (name, child) in &mut self.helpers {
             if let Ok(Some(status)) = child.try_wait() {
-                return Err(Fault::Process { what: what.clone(), why: format!("it ended ({status})") });
+                return Err(BenchError::Process { name: name.clone(), reason: format!("it exited ({status})") });
             }
         }
         Ok(self.servers.iter_mut().try_for_each(Server::check_running)?)
     }
 
-    /// Asks until there is an answer, as long as all of them run.
-    pub(crate) async fn answered<T, E: Display>(
+    /// Retries `attempt` until it succeeds. Fails on timeout, or if a child process exits.
+    pub(crate) async fn retry_until_ok<T, E: Display>(
         &mut self,
-        doing: &'static str,
-        ask: impl AsyncFn() -> Result<T, E>,
-    ) -> Result<T, Fault> {
-        let deadline = Instant::now() + READY;
+        action: &'static str,
+        attempt: impl AsyncFn() -> Result<T, E>,
+    ) -> Result<T, BenchError> {
+        let deadline = Instant::now() + SERVER_TIMEOUT;
         loop {
-            let why = match ask().await {
-                Ok(answer) => return Ok(answer),
-                Err(why) => why.to_string(),
+            let reason = match attempt().await {
+                Ok(response) => return Ok(response),
+                Err(reason) => reason.to_string(),
             };
-            self.all_run()?;
+            self.check_running()?;
             if Instant::now() > deadline {
-                return Err(Fault::Cluster { doing, why });
+                return Err(BenchError::Cluster { action, reason });
             }
-            tokio::time::sleep(ASKED_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
 
-    /// Ends them all, waits until they are gone, and removes the directory.
-    pub(crate) async fn clear(mut self) {
-        self.end_servers().await;
+    /// Kills all child processes, waits for them to exit, and deletes the directory.
+    pub(crate) async fn clean_up(mut self) {
+        self.kill_servers().await;
         for (_, helper) in &mut self.helpers {
-            // One that is gone already is what was wanted.
-            let _ = tokio::time::timeout(GONE, helper.kill()).await;
+            // An error means that the helper has already exited.
+            let _ = tokio::time::timeout(HELPER_EXIT_TIMEOUT, helper.kill()).await;
         }
         if let Some(directory) = self.directory.take() {
             let path = directory.path().to_owned();
             if let Err(error) = directory.close() {
-                crate::say(&format!("{} was left behind: {error}", path.display()));
+                crate::log_progress(&format!("{} could not be deleted: {error}", path.display()));
             }
         }
     }

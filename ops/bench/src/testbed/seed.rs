@@ -1,19 +1,19 @@
-//! Who asks, and for what: a caller with one policy (a root token would skip it), and secrets of 1 KiB.
+//! Test data: a client token with its own policy (a root token would skip authorization), and secrets of 1 KiB.
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use proto_client::{Client, ClientConfig, ClientError, Token, v1};
 
-use crate::{error::Fault, plan::RULES};
+use crate::{error::BenchError, plan::RULES_PER_TEAM_POLICY};
 
-/// Secrets that are read, and as many that are written.
+/// The number of secrets that are read. The same number of other secrets are written.
 pub(crate) const SECRETS: u64 = 1000;
-/// Bytes of a value; they are random, so that nothing compresses them.
+/// The size of a value. Values are random, so that they do not compress.
 pub(crate) const VALUE_BYTES: usize = 1024;
-/// The caller, and the policy that lets it do all that is measured.
+/// The name of the benchmark's principal, and of the policy that allows all measured operations.
 pub(crate) const NAME: &str = "bench";
-/// Secrets put at once while seeding.
-pub(crate) const SOWN_AT_ONCE: usize = 64;
+/// The number of concurrent writes while seeding.
+pub(crate) const SEED_CONCURRENCY: usize = 64;
 
 /// The folder of all secrets that are only read.
 pub(crate) const READ_FOLDER: &str = "bench/read";
@@ -33,7 +33,7 @@ pub(crate) fn filler_path(number: u64) -> String {
     format!("bench/filler/{:04}/{:03}", number / 1000, number % 1000)
 }
 
-/// All paths.
+/// The paths of all secrets that are read or written.
 pub(crate) fn paths() -> impl Iterator<Item = String> {
     (0..SECRETS).flat_map(|number| [read_path(number), write_path(number)])
 }
@@ -41,32 +41,32 @@ pub(crate) fn paths() -> impl Iterator<Item = String> {
 /// A value that differs from all others, including those of earlier runs against the same cluster. Writing a known value again
 /// is a different operation: the server also records where that value came from.
 pub(crate) fn value() -> v1::Value {
-    let mut dice = Dice::new(uuid::Uuid::new_v4().as_u64_pair().1);
-    let bytes: Vec<u8> = (0..VALUE_BYTES / 8).flat_map(|_| dice.roll().to_le_bytes()).collect();
+    let mut rng = Rng::new(uuid::Uuid::new_v4().as_u64_pair().1);
+    let bytes: Vec<u8> = (0..VALUE_BYTES / 8).flat_map(|_| rng.next_u64().to_le_bytes()).collect();
     v1::Value { kind: Some(v1::value::Kind::Bytes(Bytes::from(bytes))) }
 }
 
-/// As long as any other value, and text: JSON has no bytes.
-pub(crate) fn text(dice: &mut Dice) -> String {
-    const SIGNS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    let signs = (0..VALUE_BYTES / 8).flat_map(|_| dice.roll().to_le_bytes());
-    signs.map(|byte| char::from(SIGNS[usize::from(byte) % SIGNS.len()])).collect()
+/// A random value of the usual size, as text, because JSON cannot carry raw bytes.
+pub(crate) fn text(rng: &mut Rng) -> String {
+    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+    let random_bytes = (0..VALUE_BYTES / 8).flat_map(|_| rng.next_u64().to_le_bytes());
+    random_bytes.map(|byte| char::from(ALPHABET[usize::from(byte) % ALPHABET.len()])).collect()
 }
 
-/// Chance with a fixed seed (SplitMix64): every run asks for the same.
-pub(crate) struct Dice(u64);
+/// A seeded random number generator (SplitMix64), so that every run sends the same requests.
+pub(crate) struct Rng(u64);
 
-impl Dice {
-    pub(crate) fn new(seed: u64) -> Dice {
-        Dice(seed)
+impl Rng {
+    pub(crate) fn new(seed: u64) -> Rng {
+        Rng(seed)
     }
 
-    /// Of one worker among several: each asks for others.
-    pub(crate) fn of_worker(worker: usize) -> Dice {
-        Dice((worker as u64) << 32)
+    /// A generator with a different sequence for each worker.
+    pub(crate) fn for_worker(worker: usize) -> Rng {
+        Rng((worker as u64) << 32)
     }
 
-    pub(crate) fn roll(&mut self) -> u64 {
+    pub(crate) fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -74,30 +74,30 @@ impl Dice {
         mixed ^ (mixed >> 31)
     }
 
-    /// The number of a secret.
-    pub(crate) fn secret(&mut self) -> u64 {
-        self.roll() % SECRETS
+    /// Picks the number of a random secret.
+    pub(crate) fn secret_number(&mut self) -> u64 {
+        self.next_u64() % SECRETS
     }
 }
 
-/// Makes a token that may read, write and list below `bench/` and look at the cluster, and gives the settings that use it. The token holds
-/// `others` policies of teams besides.
-pub(crate) async fn caller(config: ClientConfig, others: u64) -> Result<ClientConfig, Fault> {
-    let client = Client::connect(config.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
+/// Creates a token that may read, write and list under `bench/` and view the cluster's status, and returns a configuration that
+/// uses it. The token also gets `team_policies` team policies.
+pub(crate) async fn create_caller(config: ClientConfig, team_policies: u64) -> Result<ClientConfig, BenchError> {
+    let client = Client::connect(config.clone()).await.map_err(BenchError::cluster("connect to the cluster"))?;
     let rules = vec![rule("bench/*", &["read", "create", "update", "list"]), rule("*", &["cluster"])];
-    let mut written = vec![v1::Policy { name: NAME.into(), rules, ..v1::Policy::default() }];
-    written.extend((0..others).map(team));
-    let policies = written.iter().map(|policy| policy.name.clone()).collect();
-    for policy in written {
+    let mut definitions = vec![v1::Policy { name: NAME.into(), rules, ..v1::Policy::default() }];
+    definitions.extend((0..team_policies).map(team_policy));
+    let policies = definitions.iter().map(|policy| policy.name.clone()).collect();
+    for policy in definitions {
         client
             .policies()
             .put(v1::PutPolicyRequest { policy: Some(policy), expect: None })
             .await
-            .map_err(Fault::cluster("write a policy"))?;
+            .map_err(BenchError::cluster("write a policy"))?;
     }
-    let wanted = v1::CreateTokenRequest { principal: NAME.into(), policies, ttl_ms: 0, ..Default::default() };
-    let made = client.tokens().create(wanted).await.map_err(Fault::cluster("make a token"))?;
-    let token = Token::parse(made.token).map_err(Fault::cluster("take the new token"))?;
+    let request = v1::CreateTokenRequest { principal: NAME.into(), policies, ttl_ms: 0, ..Default::default() };
+    let created = client.tokens().create(request).await.map_err(BenchError::cluster("create a token"))?;
+    let token = Token::parse(created.token).map_err(BenchError::cluster("parse the new token"))?;
     Ok(ClientConfig { token: Some(token), ..config })
 }
 
@@ -106,100 +106,99 @@ fn rule(path: &str, capabilities: &[&str]) -> v1::Rule {
     v1::Rule { environment: "*".into(), path: path.into(), capabilities, deny: false, conditions: None }
 }
 
-/// What a team of a real organization may: its services by name, with wildcards inside and at the end, and a few denials.
-pub(crate) fn team(number: u64) -> v1::Policy {
-    let rules = (0..RULES).map(|at| match at % 5 {
-        0 => rule(&format!("team-{number}/service-{at}/*"), &["read", "list"]),
-        1 => rule(&format!("team-{number}/+/database-{at}"), &["read", "update"]),
-        2 => rule(&format!("team-{number}/service-{at}/password"), &["read", "create", "update"]),
-        3 => rule(&format!("bench/team-{number}/{at}/*"), &["read"]),
-        _ => v1::Rule { deny: true, ..rule(&format!("team-{number}/+/root-{at}"), &["read"]) },
+/// A realistic team policy: exact paths, wildcards in the middle and at the end, and a few deny rules.
+pub(crate) fn team_policy(number: u64) -> v1::Policy {
+    let rules = (0..RULES_PER_TEAM_POLICY).map(|index| match index % 5 {
+        0 => rule(&format!("team-{number}/service-{index}/*"), &["read", "list"]),
+        1 => rule(&format!("team-{number}/+/database-{index}"), &["read", "update"]),
+        2 => rule(&format!("team-{number}/service-{index}/password"), &["read", "create", "update"]),
+        3 => rule(&format!("bench/team-{number}/{index}/*"), &["read"]),
+        _ => v1::Rule { deny: true, ..rule(&format!("team-{number}/+/root-{index}"), &["read"]) },
     });
-    v1::Policy { name: team_name(number), rules: rules.collect(), ..v1::Policy::default() }
+    v1::Policy { name: team_policy_name(number), rules: rules.collect(), ..v1::Policy::default() }
 }
 
-/// The name of the policy of a team.
-pub(crate) fn team_name(number: u64) -> String {
+pub(crate) fn team_policy_name(number: u64) -> String {
     format!("team-{number}")
 }
 
-/// Puts all secrets, through whichever node answers.
-pub(crate) async fn sow(config: &ClientConfig, environment: &str) -> Result<(), Fault> {
-    sow_each(config, environment, |_| value()).await
+/// Writes the secrets of [`paths`], through any node.
+pub(crate) async fn put_secrets(config: &ClientConfig, environment: &str) -> Result<(), BenchError> {
+    put_each(config, environment, |_| value()).await
 }
 
-/// As [`sow`], with values that every protocol brings as they are.
-pub(crate) async fn sow_texts(config: &ClientConfig, environment: &str) -> Result<(), Fault> {
-    let value = |dice: &mut Dice| v1::Value { kind: Some(v1::value::Kind::Bytes(text(dice).into())) };
-    sow_each(config, environment, value).await
+/// Like [`put_secrets`], with text values, which every protocol returns without encoding.
+pub(crate) async fn put_text_secrets(config: &ClientConfig, environment: &str) -> Result<(), BenchError> {
+    let value = |rng: &mut Rng| v1::Value { kind: Some(v1::value::Kind::Bytes(text(rng).into())) };
+    put_each(config, environment, value).await
 }
 
-async fn sow_each(config: &ClientConfig, environment: &str, value: impl Fn(&mut Dice) -> v1::Value) -> Result<(), Fault> {
-    let client = Client::connect(config.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
-    let mut dice = Dice::new(0);
+async fn put_each(config: &ClientConfig, environment: &str, value: impl Fn(&mut Rng) -> v1::Value) -> Result<(), BenchError> {
+    let client = Client::connect(config.clone()).await.map_err(BenchError::cluster("connect to the cluster"))?;
+    let mut rng = Rng::new(0);
     let puts = paths().map(|path| {
-        let value = Some(value(&mut dice));
+        let value = Some(value(&mut rng));
         let put = v1::PutRequest { environment: environment.to_owned(), path, value, ..v1::PutRequest::default() };
         let client = client.clone();
         async move { client.secrets().put(put).await.map(drop) }
     });
-    at_once(SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put the secrets"))
+    run_concurrently(SEED_CONCURRENCY, puts).await.map_err(BenchError::cluster("put the secrets"))
 }
 
-/// Does all of it, `count` at a time, until something fails.
-pub(crate) async fn at_once<F: Future<Output = Result<(), E>>, E>(
+/// Runs the futures, `count` at a time, and stops at the first error.
+pub(crate) async fn run_concurrently<F: Future<Output = Result<(), E>>, E>(
     count: usize,
-    all: impl IntoIterator<Item = F>,
+    tasks: impl IntoIterator<Item = F>,
 ) -> Result<(), E> {
-    stream::iter(all).map(Ok).try_buffer_unordered(count).try_for_each(|()| futures::future::ready(Ok(()))).await
+    stream::iter(tasks).map(Ok).try_buffer_unordered(count).try_for_each(|()| futures::future::ready(Ok(()))).await
 }
 
-/// Changes in one transaction, and transactions under way at once, when many secrets are put.
-const TRANSACTION: u64 = 100;
-const TRANSACTIONS_AT_ONCE: usize = 8;
+/// The number of writes in one transaction of a bulk load.
+const TRANSACTION_SIZE: u64 = 100;
+const TRANSACTIONS_IN_FLIGHT: usize = 8;
 
-/// The value of a secret by its number: always the same, and it does not compress.
+/// A deterministic, incompressible value for the secret with this number.
 pub(crate) fn numbered_value(number: u64, bytes: usize) -> v1::Value {
-    let mut dice = Dice::new(number);
-    let noise: Vec<u8> = (0..bytes.div_ceil(8)).flat_map(|_| dice.roll().to_le_bytes()).take(bytes).collect();
-    v1::Value { kind: Some(v1::value::Kind::Bytes(Bytes::from(noise))) }
+    let mut rng = Rng::new(number);
+    let random_bytes: Vec<u8> = (0..bytes.div_ceil(8)).flat_map(|_| rng.next_u64().to_le_bytes()).take(bytes).collect();
+    v1::Value { kind: Some(v1::value::Kind::Bytes(Bytes::from(random_bytes))) }
 }
 
-/// Puts the secrets 0 to `count`, many in a transaction, through whichever node answers.
-pub(crate) async fn sow_many(
+/// Writes the secrets numbered `0..count` in batched transactions, through any node.
+pub(crate) async fn put_many(
     client: &Client,
     environment: &str,
     count: u64,
     value_bytes: usize,
     path: impl Fn(u64) -> String,
-) -> Result<(), Fault> {
+) -> Result<(), BenchError> {
     put_range(client, environment, 0..count, value_bytes, path).await
 }
 
-/// As [`sow_many`], for the secrets with these numbers.
+/// Like [`put_many`], for the secrets with these numbers.
 pub(crate) async fn put_range(
     client: &Client,
     environment: &str,
     numbers: std::ops::Range<u64>,
     value_bytes: usize,
     path: impl Fn(u64) -> String,
-) -> Result<(), Fault> {
+) -> Result<(), BenchError> {
     let put = |number: u64| {
         let value = Some(numbered_value(number, value_bytes));
         let change = v1::transact_item::Change::Put(v1::TransactPut { value, metadata: None });
         v1::TransactItem { path: path(number), expect: None, change: Some(change) }
     };
-    let transactions = numbers.clone().step_by(TRANSACTION as usize).map(|first| {
-        let items = (first..numbers.end.min(first + TRANSACTION)).map(put).collect();
+    let transactions = numbers.clone().step_by(TRANSACTION_SIZE as usize).map(|first| {
+        let items = (first..numbers.end.min(first + TRANSACTION_SIZE)).map(put).collect();
         let request = v1::TransactRequest { environment: environment.to_owned(), items };
         let client = client.clone();
         Ok::<_, ClientError>(async move { client.secrets().transact(request).await.map(drop) })
     });
     stream::iter(transactions)
-        .try_buffer_unordered(TRANSACTIONS_AT_ONCE)
+        .try_buffer_unordered(TRANSACTIONS_IN_FLIGHT)
         .try_for_each(|()| futures::future::ready(Ok(())))
         .await
-        .map_err(Fault::cluster("put the secrets"))
+        .map_err(BenchError::cluster("put the secrets"))
 }
 
 #[cfg(test)]

@@ -1,4 +1,5 @@
-//! Strangers: connections, half messages and refused calls, as many as the machine has time for.
+//! The flood: unauthenticated clients that open idle connections and send partial messages and rejected requests, using all spare
+//! CPU.
 
 use std::{
     io::Write,
@@ -29,221 +30,228 @@ use tonic::{
     transport::{Certificate, Channel, ClientTlsConfig, Endpoint},
 };
 
-use crate::{error::Fault, measure::seconds_of};
+use crate::{error::BenchError, measure::total_cpu_seconds};
 
-/// Tasks of each kind for each node.
-const TASKS: u32 = 4;
-/// Connections that one task holds on which nothing is said.
-const HELD: usize = 200;
-/// Calls that one connection has under way.
-const AT_ONCE: usize = 64;
-/// What half of a message announces, and how long a stranger waits for the answer to it.
-const ANNOUNCED: u32 = 8 << 20;
-const PATIENCE: Duration = Duration::from_secs(12);
-/// After something that did not even begin.
-const PAUSE: Duration = Duration::from_millis(1);
+/// The number of tasks of each kind for each node.
+const TASKS_PER_KIND: u32 = 4;
+/// The number of idle connections of each kind that one task keeps open.
+const IDLE_CONNECTIONS: usize = 200;
+/// The number of concurrent requests on one connection.
+const REQUESTS_IN_FLIGHT: usize = 64;
+/// The length that the header of a large partial message announces.
+const ANNOUNCED_BYTES: u32 = 8 << 20;
+/// How long a client waits for a connection, or for the response to a partial message.
+const TIMEOUT: Duration = Duration::from_secs(12);
+/// The pause after a failed connection attempt.
+const RETRY_DELAY: Duration = Duration::from_millis(1);
 
-/// What the strangers have done.
+/// What the flood has sent.
 #[derive(Debug, Default, Deserialize, Serialize)]
-pub(super) struct Done {
+pub(super) struct FloodStats {
     pub(super) connections: u64,
-    pub(super) half_messages: u64,
+    #[serde(rename = "half_messages")]
+    pub(super) partial_messages: u64,
     pub(super) refused_calls: u64,
-    /// Seconds that processors have worked for the strangers themselves.
-    pub(super) processor_seconds: f64,
+    /// The CPU time of the flood process itself.
+    #[serde(rename = "processor_seconds")]
+    pub(super) cpu_seconds: f64,
 }
 
-/// The same, while they are at it.
+/// The live counters behind [`FloodStats`].
 #[derive(Default)]
 struct Counts {
     connections: AtomicU64,
-    halves: AtomicU64,
+    partial_messages: AtomicU64,
     refused: AtomicU64,
 }
 
-/// Where they go, and from where: one line of JSON.
+/// The target nodes and the number of source addresses. The parent process sends this as one line of JSON.
 #[derive(Deserialize, Serialize)]
-struct Orders {
+struct FloodConfig {
     nodes: Vec<String>,
     ca_pem: Vec<u8>,
     addresses: u32,
 }
 
-/// Strangers at work, in a process of their own.
-pub(super) struct Noise {
+/// The child process that runs the flood.
+pub(super) struct Flood {
     process: Child,
 }
 
-/// One of them.
+/// One unauthenticated client.
 #[derive(Clone)]
-struct Stranger {
+struct FloodClient {
     endpoint: Endpoint,
     node: SocketAddr,
-    from: IpAddr,
+    source: IpAddr,
     counts: Arc<Counts>,
 }
 
-impl Noise {
-    /// Starts them at the nodes of `config`, which were started by this run. They get the time that nobody else wants: elsewhere they would
-    /// have a machine of their own.
-    pub(super) async fn start(config: &ClientConfig, addresses: u32) -> Result<Noise, Fault> {
+impl Flood {
+    /// Starts flooding the nodes of `config`, which this run has started. The process runs at idle priority, because a real flood
+    /// would come from another machine.
+    pub(super) async fn start(config: &ClientConfig, addresses: u32) -> Result<Flood, BenchError> {
         let nodes = config.endpoints.clone();
         let ca_pem = config.ca_pem.clone().unwrap_or_default();
-        let own = std::env::current_exe().map_err(Fault::io("find", Path::new("this executable")))?;
+        let executable = std::env::current_exe().map_err(BenchError::io("find", Path::new("this executable")))?;
         let mut command = Command::new("chrt");
-        command.args(["--idle", "0"]).arg(own).arg("crowd").stdin(Stdio::piped()).stdout(Stdio::piped());
-        let mut process = command.kill_on_drop(true).spawn().map_err(|error| gone(&error.to_string()))?;
-        let mut line = serde_json::to_vec(&Orders { nodes, ca_pem, addresses }).map_err(|error| gone(&error.to_string()))?;
+        // `crowd` is the hidden subcommand that calls `run_clients`.
+        command.args(["--idle", "0"]).arg(executable).arg("crowd").stdin(Stdio::piped()).stdout(Stdio::piped());
+        let mut process = command.kill_on_drop(true).spawn().map_err(|error| process_error(&error.to_string()))?;
+        let mut line =
+            serde_json::to_vec(&FloodConfig { nodes, ca_pem, addresses }).map_err(|error| process_error(&error.to_string()))?;
         line.push(b'\n');
-        let told = process.stdin.as_mut().ok_or_else(|| gone("it takes no orders"))?;
-        told.write_all(&line).await.map_err(|error| gone(&error.to_string()))?;
-        Ok(Noise { process })
+        let stdin = process.stdin.as_mut().ok_or_else(|| process_error("its standard input is not piped"))?;
+        stdin.write_all(&line).await.map_err(|error| process_error(&error.to_string()))?;
+        Ok(Flood { process })
     }
 
-    /// Ends them; what they have done.
-    pub(super) async fn stop(self) -> Result<Done, Fault> {
+    /// Stops the flood, and returns its statistics.
+    pub(super) async fn stop(self) -> Result<FloodStats, BenchError> {
         // This closes its standard input.
-        let ended = self.process.wait_with_output().await.map_err(|error| gone(&error.to_string()))?;
-        serde_json::from_slice(&ended.stdout).map_err(|_| gone("it did not say what it has done"))
+        let output = self.process.wait_with_output().await.map_err(|error| process_error(&error.to_string()))?;
+        serde_json::from_slice(&output.stdout).map_err(|_| process_error("it did not print its statistics"))
     }
 }
 
-fn gone(why: &str) -> Fault {
-    Fault::Process { what: "the strangers".into(), why: why.to_owned() }
+fn process_error(reason: &str) -> BenchError {
+    BenchError::Process { name: "the flood process".into(), reason: reason.to_owned() }
 }
 
-/// The next line of standard input, or nothing at its end.
-async fn heard() -> Result<String, Fault> {
+/// The next line of standard input, or an empty string once it is closed.
+async fn read_stdin_line() -> Result<String, BenchError> {
     let line = tokio::task::spawn_blocking(|| {
         let mut line = String::new();
         std::io::stdin().read_line(&mut line).map(|_| line)
     });
-    line.await.map_err(|error| gone(&error.to_string()))?.map_err(|error| gone(&error.to_string()))
+    line.await.map_err(|error| process_error(&error.to_string()))?.map_err(|error| process_error(&error.to_string()))
 }
 
-/// The process of the strangers: until standard input ends.
-pub(crate) async fn crowd() -> Result<(), Fault> {
-    let orders: Orders = serde_json::from_str(&heard().await?).map_err(|error| gone(&error.to_string()))?;
+/// The main function of the flood process. It runs until standard input is closed.
+pub(crate) async fn run_clients() -> Result<(), BenchError> {
+    let config: FloodConfig =
+        serde_json::from_str(&read_stdin_line().await?).map_err(|error| process_error(&error.to_string()))?;
     let counts = Arc::new(Counts::default());
     let mut number = 0;
-    for node in &orders.nodes {
-        for _ in 0..TASKS {
-            let mut stranger = || {
+    for node in &config.nodes {
+        for _ in 0..TASKS_PER_KIND {
+            let mut new_client = || {
                 number += 1;
-                Stranger::new(&orders, node, number % orders.addresses, &counts)
+                FloodClient::new(&config, node, number % config.addresses, &counts)
             };
-            tokio::spawn(stranger()?.connect());
-            tokio::spawn(stranger()?.send_halves());
-            tokio::spawn(stranger()?.ask());
+            tokio::spawn(new_client()?.hold_connections());
+            tokio::spawn(new_client()?.send_partial_messages());
+            tokio::spawn(new_client()?.send_invalid_requests());
         }
     }
-    // Nothing more is said: this is the end.
-    heard().await?;
+    // The parent sends nothing more, so this returns when it closes the pipe.
+    read_stdin_line().await?;
     let count = |count: &AtomicU64| count.load(Ordering::Relaxed);
-    let done = Done {
+    let stats = FloodStats {
         connections: count(&counts.connections),
-        half_messages: count(&counts.halves),
+        partial_messages: count(&counts.partial_messages),
         refused_calls: count(&counts.refused),
-        processor_seconds: seconds_of(&[std::process::id()])?,
+        cpu_seconds: total_cpu_seconds(&[std::process::id()])?,
     };
-    let said = serde_json::to_string(&done).map_err(|error| gone(&error.to_string()))?;
-    writeln!(std::io::stdout(), "{said}").map_err(|error| gone(&error.to_string()))
+    let json = serde_json::to_string(&stats).map_err(|error| process_error(&error.to_string()))?;
+    writeln!(std::io::stdout(), "{json}").map_err(|error| process_error(&error.to_string()))
 }
 
-impl Stranger {
-    fn new(orders: &Orders, address: &str, number: u32, counts: &Arc<Counts>) -> Result<Stranger, Fault> {
-        let unusable = |why: String| Fault::Unexpected(format!("{address}: {why}"));
+impl FloodClient {
+    fn new(config: &FloodConfig, address: &str, number: u32, counts: &Arc<Counts>) -> Result<FloodClient, BenchError> {
+        let invalid = |reason: String| BenchError::Unexpected(format!("{address}: {reason}"));
         let node: SocketAddr =
-            address.trim_start_matches("https://").parse().map_err(|_| unusable("a node of this run has an address".into()))?;
+            address.trim_start_matches("https://").parse().map_err(|_| invalid("expected an IP address and a port".into()))?;
         if !node.ip().is_loopback() {
-            return Err(unusable("strangers come to nodes of this machine only".into()));
+            return Err(invalid("the flood may target only loopback addresses".into()));
         }
-        let from = IpAddr::V4(Ipv4Addr::from_bits(Ipv4Addr::LOCALHOST.to_bits() + number));
-        let tls = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(&orders.ca_pem));
+        let source = IpAddr::V4(Ipv4Addr::from_bits(Ipv4Addr::LOCALHOST.to_bits() + number));
+        let tls = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(&config.ca_pem));
         let endpoint = Endpoint::from_shared(address.to_owned()).and_then(|endpoint| endpoint.tls_config(tls));
-        let endpoint = endpoint.map_err(|error| unusable(error.to_string()))?.local_address(Some(from));
-        Ok(Stranger { endpoint, node, from, counts: counts.clone() })
+        let endpoint = endpoint.map_err(|error| invalid(error.to_string()))?.local_address(Some(source));
+        Ok(FloodClient { endpoint, node, source, counts: counts.clone() })
     }
 
-    /// Opens connections and says nothing on them: every other one after its handshake.
-    async fn connect(self) {
+    /// Opens connections and leaves them other_servers: half as plain TCP, and half after the TLS handshake.
+    async fn hold_connections(self) {
         let mut plain = std::collections::VecDeque::new();
-        let mut shaken = std::collections::VecDeque::new();
+        let mut with_tls = std::collections::VecDeque::new();
         loop {
             match self.socket().await {
                 Ok(stream) => plain.push_back(stream),
-                Err(_) => tokio::time::sleep(PAUSE).await,
+                Err(_) => tokio::time::sleep(RETRY_DELAY).await,
             }
-            shaken.extend(self.channel().await);
-            if plain.len() > HELD {
+            with_tls.extend(self.channel().await);
+            if plain.len() > IDLE_CONNECTIONS {
                 plain.pop_front();
             }
-            if shaken.len() > HELD {
-                shaken.pop_front();
+            if with_tls.len() > IDLE_CONNECTIONS {
+                with_tls.pop_front();
             }
         }
     }
 
     async fn socket(&self) -> std::io::Result<tokio::net::TcpStream> {
         let socket = TcpSocket::new_v4()?;
-        socket.bind((self.from, 0).into())?;
+        socket.bind((self.source, 0).into())?;
         let stream = socket.connect(self.node).await?;
         self.counts.connections.fetch_add(1, Ordering::Relaxed);
         Ok(stream)
     }
 
     async fn channel(&self) -> Option<Channel> {
-        let channel = tokio::time::timeout(PATIENCE, self.endpoint.connect()).await.ok()?.ok();
+        let channel = tokio::time::timeout(TIMEOUT, self.endpoint.connect()).await.ok()?.ok();
         match &channel {
             Some(_) => drop(self.counts.connections.fetch_add(1, Ordering::Relaxed)),
-            None => tokio::time::sleep(PAUSE).await,
+            None => tokio::time::sleep(RETRY_DELAY).await,
         }
         channel
     }
 
-    /// Announces large messages and never sends them.
-    async fn send_halves(self) {
+    /// Sends message headers, and never sends the announced bodies.
+    async fn send_partial_messages(self) {
         loop {
             let Some(channel) = self.channel().await else { continue };
-            let halves = (0..AT_ONCE).map(|at| self.send_half(channel.clone(), if at % 2 == 0 { ANNOUNCED } else { 1000 }));
-            join_all(halves).await;
+            let messages = (0..REQUESTS_IN_FLIGHT)
+                .map(|index| self.send_partial_message(channel.clone(), if index % 2 == 0 { ANNOUNCED_BYTES } else { 1000 }));
+            join_all(messages).await;
         }
     }
 
-    async fn send_half(&self, mut channel: Channel, announced: u32) {
-        let mut start = vec![0];
-        start.extend(announced.to_be_bytes());
-        let frames = futures::stream::once(async { Ok::<_, Status>(Frame::data(Bytes::from(start))) });
+    async fn send_partial_message(&self, mut channel: Channel, announced: u32) {
+        let mut header = vec![0];
+        header.extend(announced.to_be_bytes());
+        let frames = futures::stream::once(async { Ok::<_, Status>(Frame::data(Bytes::from(header))) });
         let body = Body::new(StreamBody::new(futures::StreamExt::chain(frames, futures::stream::pending())));
         let request = http::Request::post("/holdfast.v1.Login/Machine").header("content-type", "application/grpc").body(body);
         let ready = std::future::poll_fn(|context| channel.poll_ready(context)).await;
         if let (Ok(()), Ok(request)) = (ready, request) {
-            self.counts.halves.fetch_add(1, Ordering::Relaxed);
-            // Whatever comes back, it is a refusal.
-            drop(tokio::time::timeout(PATIENCE, channel.call(request)).await);
+            self.counts.partial_messages.fetch_add(1, Ordering::Relaxed);
+            // Any response is a rejection, so it is ignored.
+            drop(tokio::time::timeout(TIMEOUT, channel.call(request)).await);
         }
     }
 
-    /// Asks for what it may not have, with a token that it has made up.
-    async fn ask(self) {
+    /// Sends reads and logins with invalid credentials.
+    async fn send_invalid_requests(self) {
         loop {
             let Some(channel) = self.channel().await else { continue };
-            let asking = (0..AT_ONCE).map(|at| self.ask_again(channel.clone(), at));
-            join_all(asking).await;
+            let requests = (0..REQUESTS_IN_FLIGHT).map(|index| self.repeat_invalid_request(channel.clone(), index));
+            join_all(requests).await;
         }
     }
 
-    /// Until the connection is closed.
-    async fn ask_again(&self, channel: Channel, at: usize) {
+    /// Repeats a rejected request until the connection is closed.
+    async fn repeat_invalid_request(&self, channel: Channel, index: usize) {
         let mut secrets = v1::secrets_client::SecretsClient::new(channel.clone());
         let mut login = v1::login_client::LoginClient::new(channel);
         loop {
-            let refused = if at.is_multiple_of(4) {
+            let refused = if index.is_multiple_of(4) {
                 let request = v1::LoginMachineRequest { role_id: "0".repeat(32), secret_id: "made up".into() };
                 login.machine(request).await.err()
             } else {
                 let mut request = Request::new(v1::GetRequest { environment: "production".into(), path: "a".into(), version: 0 });
-                if let Ok(token) = format!("Bearer hf_{at:043}").parse() {
+                if let Ok(token) = format!("Bearer hf_{index:043}").parse() {
                     request.metadata_mut().insert("authorization", token);
                 }
                 secrets.get(request).await.err()

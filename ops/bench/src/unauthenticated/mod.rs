@@ -1,9 +1,10 @@
-//! `ops-bench strangers`: what callers without a valid token cost those who have one, and the nodes.
+//! `ops-bench strangers`: measures how a flood of unauthenticated clients affects authenticated clients and the nodes.
 //!
-//! Callers with a token ask a new cluster of three at a steady rate. Then they ask another new one for as long, beside strangers who open
-//! connections, send half messages and refused calls as fast as the rest of the machine allows. So both clusters grow alike, and take their
-//! snapshots at the same age. The strangers' process runs at idle priority, because real ones would use another machine. It connects only
-//! to the servers that this run has started.
+//! Authenticated clients send requests to a new three-node cluster at a fixed rate. Then they do the same on a second new
+//! cluster, while unauthenticated clients open connections and send partial messages and rejected requests as fast as the spare
+//! CPU allows. Using two clusters means that both grow equally and take their snapshots at the same age. The flood process runs
+//! at idle priority, because a real flood would come from another machine. It connects only to the servers that this run has
+//! started.
 
 pub(crate) mod flood;
 mod report;
@@ -18,39 +19,39 @@ use clap::Args;
 use proto_client::{Client, ClientConfig, v1};
 
 use crate::{
-    error::Fault,
+    error::BenchError,
+    log_progress,
     measure::{
-        memory::Watched,
-        paced::{self, Answers, ENVIRONMENT},
-        seconds_of,
+        memory::MemoryMonitor,
+        paced::{self, CallStats, ENVIRONMENT},
+        total_cpu_seconds,
     },
-    say,
     testbed::{CONNECTIONS, Nodes, Processes, cluster, seed},
 };
-use flood::Noise;
+use flood::Flood;
 use report::Report;
 
-/// For how long callers ask before they are measured.
-const WARMING: Duration = Duration::from_secs(10);
-/// How often it is looked how much memory the servers take.
-const LOOK: Duration = Duration::from_millis(500);
+/// How long the load runs before it is measured.
+const WARMUP: Duration = Duration::from_secs(10);
+/// How often the servers' memory is sampled.
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(500);
 
-/// A run.
+/// The options of `ops-bench strangers`.
 #[derive(Args, Clone, Debug)]
-pub(crate) struct StrangersPlan {
-    /// Seconds that the strangers go on
+pub(crate) struct UnauthenticatedPlan {
+    /// The duration of the flood in seconds
     #[arg(long, default_value_t = 300, value_parser = clap::value_parser!(u64).range(2..=3600))]
     seconds: u64,
-    /// Addresses of loopback that they come from, in turn
+    /// The number of loopback source addresses that the unauthenticated clients use
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=65_000))]
     addresses: u32,
-    /// Write the figures to this file as well
+    /// Also write the results to this file as JSON
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
-    /// Where the clusters are put; a real disk, or the figures mean nothing
+    /// The directory for the clusters' data. It must be on a real disk, or the results are meaningless
     #[arg(long, value_name = "DIRECTORY")]
     directory: Option<PathBuf>,
-    /// The server; the one beside this program where nothing is said
+    /// The server binary (default: the one next to this program)
     #[arg(long, value_name = "PROGRAM")]
     server: Option<PathBuf>,
     /// Keep the directory with the servers' logs
@@ -58,82 +59,86 @@ pub(crate) struct StrangersPlan {
     keep: bool,
 }
 
-/// Runs it. Fails when the strangers cost more than they may.
-pub(crate) async fn run(plan: &StrangersPlan, processes: &mut Processes) -> Result<ExitCode, Fault> {
+/// Runs the benchmark. Fails if the impact of the flood exceeds a limit.
+pub(crate) async fn run(plan: &UnauthenticatedPlan, processes: &mut Processes) -> Result<ExitCode, BenchError> {
     let directory = processes.directory_in(plan.directory.as_deref())?;
     let length = Duration::from_secs(plan.seconds);
 
-    say(&format!("callers with a token, alone, for {} s", plan.seconds));
-    let (_, nodes) = warmed(plan, &directory.join("alone"), processes).await?;
-    let alone = measured(&nodes, &processes.servers(), length).await?;
-    processes.all_run()?;
-    processes.end_servers().await;
+    log_progress(&format!("measuring authenticated clients without a flood, for {} s", plan.seconds));
+    let (_, nodes) = start_warm_cluster(plan, &directory.join("alone"), processes).await?;
+    let baseline = measure_load(&nodes, &processes.servers(), length).await?;
+    processes.check_running()?;
+    processes.kill_servers().await;
 
-    say(&format!("the same beside strangers from {} addresses", plan.addresses));
-    let (config, nodes) = warmed(plan, &directory.join("beside"), processes).await?;
-    let client = Client::connect(config.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
-    let records = record(&client).await?;
-    let noise = Noise::start(&config, plan.addresses).await?;
-    let beside = measured(&nodes, &processes.servers(), length).await?;
-    let noise = noise.stop().await?;
-    let records = record(&client).await?.saturating_sub(records + beside.answers.made());
-    processes.all_run()?;
+    log_progress(&format!("measuring them during a flood from {} addresses", plan.addresses));
+    let (config, nodes) = start_warm_cluster(plan, &directory.join("beside"), processes).await?;
+    let client = Client::connect(config.clone()).await.map_err(BenchError::cluster("connect to the cluster"))?;
+    let records = last_sequence_number(&client).await?;
+    let flood = Flood::start(&config, plan.addresses).await?;
+    let flooded = measure_load(&nodes, &processes.servers(), length).await?;
+    let flood = flood.stop().await?;
+    let records = last_sequence_number(&client).await?.saturating_sub(records + flooded.stats.requests_sent());
+    processes.check_running()?;
 
-    let report = Report::new(plan, noise, &alone, &beside, records);
+    let report = Report::new(plan, flood, &baseline, &flooded, records);
     report.show(plan.json.as_deref())?;
     if plan.keep {
-        say(&format!("kept {}", processes.keep_directory().display()));
+        log_progress(&format!("kept {}", processes.keep_directory().display()));
     }
-    Ok(if report.is_good() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    Ok(if report.has_passed() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
-/// A new cluster with secrets, which callers have asked for a while.
-async fn warmed(plan: &StrangersPlan, directory: &Path, processes: &mut Processes) -> Result<(ClientConfig, Nodes), Fault> {
-    std::fs::create_dir(directory).map_err(Fault::io("make", directory))?;
+/// Starts and seeds a new cluster, and warms it up with load.
+async fn start_warm_cluster(
+    plan: &UnauthenticatedPlan,
+    directory: &Path,
+    processes: &mut Processes,
+) -> Result<(ClientConfig, Nodes), BenchError> {
+    std::fs::create_dir(directory).map_err(BenchError::io("create", directory))?;
     let config = match &plan.server {
         Some(server) => cluster::start_with(server, directory, processes).await?,
         None => cluster::start(directory, processes).await?,
     };
-    let config = seed::caller(config, 0).await?;
-    seed::sow(&config, ENVIRONMENT).await?;
+    let config = seed::create_caller(config, 0).await?;
+    seed::put_secrets(&config, ENVIRONMENT).await?;
     let nodes = Nodes::of_cluster(&config, CONNECTIONS).await?;
-    paced::ask(&nodes, WARMING.min(Duration::from_secs(plan.seconds))).await?;
+    paced::run(&nodes, WARMUP.min(Duration::from_secs(plan.seconds))).await?;
     Ok((config, nodes))
 }
 
-/// What callers noticed for a time, and what the servers took meanwhile.
-struct Measured {
-    answers: Answers,
-    /// By how many MiB the memory of one server grew at most.
-    grown_mib: f64,
-    /// How many processors the servers kept busy.
-    busy: f64,
+/// The authenticated clients' latencies, and the servers' resource usage during the same time.
+struct Measurement {
+    stats: CallStats,
+    /// The largest memory growth of any server, in MiB.
+    memory_growth_mib: f64,
+    /// The average number of cores that the servers used.
+    busy_cores: f64,
 }
 
-/// Has callers ask for so long.
-async fn measured(nodes: &Nodes, servers: &[u32], length: Duration) -> Result<Measured, Fault> {
-    let watched = Watched::start(servers)?;
-    let memory = watched.each()?;
-    let worked = seconds_of(servers)?;
-    let (answers, grown) = tokio::join!(paced::ask(nodes, length), growth(&watched, &memory, length));
-    let busy = (seconds_of(servers)? - worked) / length.as_secs_f64();
-    Ok(Measured { answers: answers?, grown_mib: grown?, busy })
+/// Runs the authenticated load for `length`, and measures it.
+async fn measure_load(nodes: &Nodes, servers: &[u32], length: Duration) -> Result<Measurement, BenchError> {
+    let monitor = MemoryMonitor::new(servers)?;
+    let memory = monitor.each()?;
+    let cpu_before = total_cpu_seconds(servers)?;
+    let (stats, growth) = tokio::join!(paced::run(nodes, length), max_memory_growth_mib(&monitor, &memory, length));
+    let busy_cores = (total_cpu_seconds(servers)? - cpu_before) / length.as_secs_f64();
+    Ok(Measurement { stats: stats?, memory_growth_mib: growth?, busy_cores })
 }
 
-/// The number of the newest record.
-async fn record(client: &Client) -> Result<u64, Fault> {
-    let status = client.cluster().status(v1::StatusRequest {}).await.map_err(Fault::cluster("ask for the status"))?;
+/// The sequence number of the newest journal record.
+async fn last_sequence_number(client: &Client) -> Result<u64, BenchError> {
+    let status = client.cluster().status(v1::StatusRequest {}).await.map_err(BenchError::cluster("get the cluster status"))?;
     Ok(status.seq)
 }
 
-/// By how many MiB the memory of one server grew at most.
-async fn growth(watched: &Watched, before: &[f64], length: Duration) -> Result<f64, Fault> {
-    let until = tokio::time::Instant::now() + length;
-    let mut most = 0.0_f64;
-    while tokio::time::Instant::now() < until {
-        tokio::time::sleep(LOOK).await;
-        let grown = watched.each()?.into_iter().zip(before).map(|(now, before)| now - before);
-        most = grown.fold(most, f64::max);
+/// The largest memory growth of any server, in MiB.
+async fn max_memory_growth_mib(monitor: &MemoryMonitor, before: &[f64], length: Duration) -> Result<f64, BenchError> {
+    let deadline = tokio::time::Instant::now() + length;
+    let mut largest = 0.0_f64;
+    while tokio::time::Instant::now() < deadline {
+        tokio::time::sleep(SAMPLE_INTERVAL).await;
+        let growth = monitor.each()?.into_iter().zip(before).map(|(now, before)| now - before);
+        largest = growth.fold(largest, f64::max);
     }
-    Ok(most)
+    Ok(largest)
 }

@@ -1,4 +1,5 @@
-//! What one worker asks etcd. A read that is on record is a transaction: it takes the value, and puts a record of who took it.
+//! The requests that a worker sends to etcd. An audited read is emulated by a transaction that reads the value and writes an
+//! audit record.
 
 use std::time::Instant;
 
@@ -12,62 +13,63 @@ use uuid::Uuid;
 use super::messages::{PutRequest, PutResponse, RangeRequest, RequestOp, TxnRequest, TxnResponse};
 use crate::{
     measure::{
-        calls::described,
-        worker::{Caller, Outcome},
+        calls::describe_status,
+        worker::{CallResult, Caller},
     },
-    peers::rows::{Work, all_names},
-    plan::MANY,
+    peers::rows::{Workload, check_listing},
+    plan::BATCH_SIZE,
     testbed::{
-        Dice, VALUE_BYTES, read_path,
+        Rng, VALUE_BYTES, read_path,
         seed::{self, READ_FOLDER},
         value, write_path,
     },
 };
 
-/// Bytes of a record: who, what, when and from where.
+/// The size of an audit record that has a principal, an operation, a time and a source address.
 const RECORD_BYTES: usize = 96;
 
 pub(super) struct Job {
-    work: Work,
-    dice: Dice,
+    work: Workload,
+    rng: Rng,
 }
 
 impl Job {
-    pub(super) fn new(work: Work, worker: usize) -> Job {
-        Job { work, dice: Dice::of_worker(worker) }
+    pub(super) fn new(work: Workload, worker: usize) -> Job {
+        Job { work, rng: Rng::for_worker(worker) }
     }
 
-    async fn write(&mut self, connection: &Grpc<Channel>) -> Outcome {
-        let request = put(&write_path(self.dice.secret()), fresh_value());
-        let asked = Instant::now();
-        let answer = ask::<_, PutResponse>(connection.clone(), "/etcdserverpb.KV/Put", request).await;
-        (asked, answer.map(|_| 1))
+    async fn write(&mut self, connection: &Grpc<Channel>) -> CallResult {
+        let request = put(&write_path(self.rng.secret_number()), random_value());
+        let sent_at = Instant::now();
+        let response = unary_call::<_, PutResponse>(connection.clone(), "/etcdserverpb.KV/Put", request).await;
+        (sent_at, response.map(|_| 1))
     }
 
-    /// Reads so many secrets in one transaction.
-    async fn read(&mut self, connection: &Grpc<Channel>, count: usize) -> Outcome {
-        let request = self.reads(count);
-        let asked = Instant::now();
-        let answer = found(connection.clone(), request).await;
-        (asked, answer.map(|()| count as u64))
+    /// Reads `count` secrets in one transaction.
+    async fn read(&mut self, connection: &Grpc<Channel>, count: usize) -> CallResult {
+        let request = self.read_transaction(count);
+        let sent_at = Instant::now();
+        let response = read_and_check(connection.clone(), request).await;
+        (sent_at, response.map(|()| count as u64))
     }
 
-    async fn list(&mut self, connection: &Grpc<Channel>) -> Outcome {
-        // `0` follows `/`.
+    async fn list(&mut self, connection: &Grpc<Channel>) -> CallResult {
+        // `0` is the character after `/`, so the range covers the whole folder.
         let key = format!("{READ_FOLDER}/");
         let range_end = format!("{READ_FOLDER}0");
         let range = RangeRequest { key: key.into(), range_end: range_end.into(), keys_only: true };
-        let request = TxnRequest { success: recorded(range, READ_FOLDER).into() };
-        let asked = Instant::now();
-        let answer = ask::<_, TxnResponse>(connection.clone(), TRANSACTION, request).await;
-        let names = |answer: TxnResponse| answer.responses.iter().flat_map(|op| &op.range).flat_map(|range| &range.pairs).count();
-        (asked, answer.map(names).and_then(all_names))
+        let request = TxnRequest { success: with_audit_record(range, READ_FOLDER).into() };
+        let sent_at = Instant::now();
+        let response = unary_call::<_, TxnResponse>(connection.clone(), TXN_METHOD, request).await;
+        let names =
+            |response: TxnResponse| response.responses.iter().flat_map(|op| &op.range).flat_map(|range| &range.pairs).count();
+        (sent_at, response.map(names).and_then(check_listing))
     }
 
-    fn reads(&mut self, count: usize) -> TxnRequest {
+    fn read_transaction(&mut self, count: usize) -> TxnRequest {
         let read = |_| {
-            let path = read_path(self.dice.secret());
-            recorded(RangeRequest { key: path.clone().into(), ..RangeRequest::default() }, &path)
+            let path = read_path(self.rng.secret_number());
+            with_audit_record(RangeRequest { key: path.clone().into(), ..RangeRequest::default() }, &path)
         };
         TxnRequest { success: (0..count).flat_map(read).collect() }
     }
@@ -76,22 +78,22 @@ impl Job {
 impl Caller for Job {
     type Connection = Grpc<Channel>;
 
-    async fn call(&mut self, connection: &mut Grpc<Channel>) -> Outcome {
+    async fn call(&mut self, connection: &mut Grpc<Channel>) -> CallResult {
         match self.work {
-            Work::Reads => self.read(connection, 1).await,
-            Work::Writes => self.write(connection).await,
-            Work::Many => self.read(connection, MANY).await,
-            Work::Lists => self.list(connection).await,
-            Work::VaultReads => (Instant::now(), Err("etcd has no Vault API".into())),
-            Work::Logins => (Instant::now(), Err("etcd knows no machines".into())),
+            Workload::Reads => self.read(connection, 1).await,
+            Workload::Writes => self.write(connection).await,
+            Workload::Many => self.read(connection, BATCH_SIZE).await,
+            Workload::Lists => self.list(connection).await,
+            Workload::VaultReads => (Instant::now(), Err("etcd has no Vault API".into())),
+            Workload::Logins => (Instant::now(), Err("etcd has no machine logins".into())),
         }
     }
 }
 
-const TRANSACTION: &str = "/etcdserverpb.KV/Txn";
+const TXN_METHOD: &str = "/etcdserverpb.KV/Txn";
 
-/// A range, and the record of it.
-fn recorded(range: RangeRequest, subject: &str) -> [RequestOp; 2] {
+/// A range read, and the write of its audit record.
+fn with_audit_record(range: RangeRequest, subject: &str) -> [RequestOp; 2] {
     let record = format!("{:<RECORD_BYTES$}", format!("{} reads {subject}", seed::NAME));
     let record = put(&format!("audit/{}", Uuid::now_v7()), record.into());
     [RequestOp { range: Some(range), put: None }, RequestOp { range: None, put: Some(record) }]
@@ -101,31 +103,31 @@ pub(super) fn put(key: &str, value: Bytes) -> PutRequest {
     PutRequest { key: key.to_owned().into(), value }
 }
 
-/// A value as the other systems get it.
-pub(super) fn fresh_value() -> Bytes {
+/// A random value, like those that the other systems get.
+pub(super) fn random_value() -> Bytes {
     match value().kind {
         Some(v1::value::Kind::Bytes(bytes)) => bytes,
         _ => Bytes::new(),
     }
 }
 
-/// Whether all values that a transaction asks for are there.
-async fn found(connection: Grpc<Channel>, request: TxnRequest) -> Result<(), String> {
-    let wanted = request.success.iter().filter(|op| op.range.is_some()).count();
-    let answer: TxnResponse = ask(connection, TRANSACTION, request).await?;
-    let pairs = answer.responses.iter().flat_map(|op| &op.range).flat_map(|range| &range.pairs);
+/// Runs a transaction, and checks that it returned every requested value.
+async fn read_and_check(connection: Grpc<Channel>, request: TxnRequest) -> Result<(), String> {
+    let expected = request.success.iter().filter(|op| op.range.is_some()).count();
+    let response: TxnResponse = unary_call(connection, TXN_METHOD, request).await?;
+    let pairs = response.responses.iter().flat_map(|op| &op.range).flat_map(|range| &range.pairs);
     let found = pairs.filter(|pair| pair.value.len() == VALUE_BYTES).count();
-    if found == wanted { Ok(()) } else { Err(format!("etcd answered with {found} values of {VALUE_BYTES} bytes, not {wanted}")) }
+    if found == expected { Ok(()) } else { Err(format!("etcd returned {found} values of {VALUE_BYTES} bytes, not {expected}")) }
 }
 
-/// Makes one call.
-pub(super) async fn ask<Q, A>(mut connection: Grpc<Channel>, method: &'static str, request: Q) -> Result<A, String>
+/// Sends one unary gRPC request.
+pub(super) async fn unary_call<Q, R>(mut connection: Grpc<Channel>, method: &'static str, request: Q) -> Result<R, String>
 where
     Q: Message + 'static,
-    A: Message + Default + 'static,
+    R: Message + Default + 'static,
 {
     connection.ready().await.map_err(|error| format!("no connection: {error}"))?;
     let method = PathAndQuery::from_static(method);
-    let answer = connection.unary(tonic::Request::new(request), method, ProstCodec::default()).await;
-    answer.map(tonic::Response::into_inner).map_err(|status| described(&status))
+    let response = connection.unary(tonic::Request::new(request), method, ProstCodec::default()).await;
+    response.map(tonic::Response::into_inner).map_err(|status| describe_status(&status))
 }

@@ -1,12 +1,12 @@
-//! The messages of etcd's contract (`etcdserverpb/rpc.proto`) with the fields that are used here. What it has as one of several is written as
-//! optional fields: the bytes are the same.
+//! The messages of etcd's API (`etcdserverpb/rpc.proto`), with only the fields that are used here. A `oneof` is declared as
+//! optional fields, which have the same encoding.
 
 use bytes::Bytes;
 use prost::Message;
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct TxnRequest {
-    /// Done in this order, all or nothing.
+    /// Executed atomically, in this order.
     #[prost(message, repeated, tag = "2")]
     pub(super) success: Vec<RequestOp>,
 }
@@ -24,7 +24,7 @@ pub(super) struct RequestOp {
 pub(super) struct RangeRequest {
     #[prost(bytes = "bytes", tag = "1")]
     pub(super) key: Bytes,
-    /// The first key behind the range. Empty: `key` alone.
+    /// The exclusive end of the range. If it is empty, only `key` is read.
     #[prost(bytes = "bytes", tag = "2")]
     pub(super) range_end: Bytes,
     #[prost(bool, tag = "8")]
@@ -50,7 +50,7 @@ pub(super) struct TxnResponse {
 
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct ResponseOp {
-    /// Absent in the answer to a put.
+    /// Absent in the response to a put.
     #[prost(message, optional, tag = "1")]
     pub(super) range: Option<RangeResponse>,
 }

@@ -1,4 +1,4 @@
-//! Holdfast, asked over gRPC or through the Vault API.
+//! Runs a Holdfast cluster, and drives it over gRPC or through the Vault API.
 
 mod remote;
 
@@ -15,19 +15,19 @@ use tokio::task::JoinSet;
 pub(super) use self::remote::RemoteHoldfast;
 use super::{
     Api, PeersPlan, VaultClient, program,
-    rows::{TOKEN_HOURS, Work, all_names},
+    rows::{TOKEN_TTL_HOURS, Workload, check_listing},
 };
 use crate::{
-    error::Fault,
+    error::BenchError,
     measure::{
         self, Window,
-        calls::described,
+        calls::describe_status,
         tally::Tally,
-        worker::{self, Caller, Outcome},
+        worker::{self, CallResult, Caller},
     },
     plan,
     testbed::{
-        CONNECTIONS, Connection, Dice, Nodes, Ports, Processes, VALUE_BYTES, cluster,
+        CONNECTIONS, Connection, Nodes, Ports, Processes, Rng, VALUE_BYTES, cluster,
         delays::Delays,
         http::Http,
         seed::{self, READ_FOLDER},
@@ -35,19 +35,20 @@ use crate::{
 };
 
 const ENVIRONMENT: &str = "development";
-/// One machine may have 10,000 live tokens: a run logs in more often.
+/// Logins are spread over several machines (service accounts), because each may have only 10,000 live tokens and a run creates
+/// more.
 const MACHINES: u64 = 64;
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
 
 pub(super) struct Holdfast {
-    /// Connections of a caller with a token.
+    /// Authenticated connections.
     nodes: Nodes,
-    /// Connections of machines that have none yet.
+    /// Unauthenticated connections, for logins.
     without_token: Nodes,
     machines: Arc<[v1::LoginMachineRequest]>,
     config: ClientConfig,
     root: ClientConfig,
-    /// Only in the row that needs it, so that the others have no Vault policies or mounts.
+    /// Set only for the Vault API row, so that the other rows run without Vault policies or mounts.
     vault: Option<VaultClient>,
     server: PathBuf,
     directory: PathBuf,
@@ -60,17 +61,17 @@ impl Holdfast {
         delays: Option<&Delays>,
         ports: &mut Ports,
         processes: &mut Processes,
-    ) -> Result<Holdfast, Fault> {
-        let binary = cluster::named_or_own(plan.server.as_deref()).await?;
+    ) -> Result<Holdfast, BenchError> {
+        let binary = cluster::named_or_default(plan.server.as_deref()).await?;
         let root = cluster::start_delayed(ports, &binary, directory, delays, processes).await?;
-        let config = seed::caller(root.clone(), 0).await?;
-        seed::sow(&config, ENVIRONMENT).await?;
+        let config = seed::create_caller(root.clone(), 0).await?;
+        seed::put_secrets(&config, ENVIRONMENT).await?;
         let nodes = Nodes::of_cluster(&config, CONNECTIONS).await?;
         let without_token = Nodes::connect(&ClientConfig { token: None, ..config.clone() }, CONNECTIONS).await?;
         Ok(Holdfast {
             nodes,
             without_token,
-            machines: machines(root.clone()).await?,
+            machines: create_machines(root.clone()).await?,
             root,
             vault: None,
             config,
@@ -79,7 +80,7 @@ impl Holdfast {
         })
     }
 
-    pub(super) async fn set_up_vault_api(&mut self, http: Http, processes: &mut Processes) -> Result<(), Fault> {
+    pub(super) async fn set_up_vault_api(&mut self, http: Http, processes: &mut Processes) -> Result<(), BenchError> {
         self.vault = Some(VaultClient::for_holdfast(&self.root, http, processes).await?.0);
         Ok(())
     }
@@ -88,105 +89,110 @@ impl Holdfast {
         &self.root.endpoints
     }
 
-    /// Root's connection to the Vault API.
-    pub(super) fn root_api(&self) -> Result<Api, Fault> {
+    /// A Vault API connection with the root token.
+    pub(super) fn root_api(&self) -> Result<Api, BenchError> {
         Ok(VaultClient::connect_to_holdfast(&self.root, Http::One)?.1)
     }
 
-    /// Asks as root, because the Vault API row replaces the caller's policy.
-    pub(super) async fn leader(&self) -> Result<usize, Fault> {
+    /// The leader's index. Uses the root token, because the Vault API row replaces the client's policy.
+    pub(super) async fn leader(&self) -> Result<usize, BenchError> {
         Nodes::of_cluster(&self.root, 1).await?.leader_position().await
     }
 
-    /// Has every node write its snapshot now. Otherwise it would do so once it is idle, while another system is measured.
-    pub(super) async fn take_snapshots(&self) -> Result<(), Fault> {
-        let client = Client::connect(self.root.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
+    /// Makes every node write its snapshot now. Otherwise it would do so once it is idle, while another system is measured.
+    pub(super) async fn take_snapshots(&self) -> Result<(), BenchError> {
+        let client = Client::connect(self.root.clone()).await.map_err(BenchError::cluster("connect to the cluster"))?;
         for (_, node) in client.with_attempt_timeout(SNAPSHOT_TIMEOUT).each_node() {
-            node.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.map_err(Fault::cluster("take a snapshot"))?;
+            node.cluster()
+                .trigger_snapshot(v1::TriggerSnapshotRequest {})
+                .await
+                .map_err(BenchError::cluster("take a snapshot"))?;
         }
         Ok(())
     }
 
     /// Stores `count` more secrets.
-    pub(super) async fn fill(&self, count: u64) -> Result<(), Fault> {
-        let client = Client::connect(self.config.clone()).await.map_err(Fault::cluster("connect to the cluster"))?;
-        seed::sow_many(&client, ENVIRONMENT, count, VALUE_BYTES, seed::filler_path).await
+    pub(super) async fn fill(&self, count: u64) -> Result<(), BenchError> {
+        let client = Client::connect(self.config.clone()).await.map_err(BenchError::cluster("connect to the cluster"))?;
+        seed::put_many(&client, ENVIRONMENT, count, VALUE_BYTES, seed::filler_path).await
     }
 
-    /// `holdfast get`, by the program beside the server.
-    pub(super) fn read_command(&self, path: &str) -> Result<Command, Fault> {
+    /// A `holdfast get` command, using the CLI binary next to the server binary.
+    pub(super) fn read_command(&self, path: &str) -> Result<Command, BenchError> {
         let mut command = program::command(&self.server.with_file_name("holdfast"), &self.directory.join("command"))?;
         command.env("HOLDFAST_CONFIG", self.directory.join("kit/client.toml")).args(["get", "-e", ENVIRONMENT, path]);
         Ok(command)
     }
 
-    /// Calls go to all nodes, or `only` to one.
-    pub(super) fn begin(&self, work: Work, in_flight: usize, window: Window, only: Option<usize>) -> JoinSet<Tally> {
+    /// Starts the workers. Requests go to all nodes, or to the node `only`.
+    pub(super) fn start_load(&self, work: Workload, in_flight: usize, window: Window, only: Option<usize>) -> JoinSet<Tally> {
         let [nodes, without_token] =
             [&self.nodes, &self.without_token].map(|all| all.only(|node| only.is_none_or(|only| only == node)));
-        let calls = |work| measure::begin_calls(work, in_flight, &nodes, ENVIRONMENT, window);
+        let calls = |work| measure::start_workers(work, in_flight, &nodes, ENVIRONMENT, window);
         match work {
-            Work::Reads => calls(plan::Work::Reads),
-            Work::VaultReads => {
-                self.vault.as_ref().expect("the stage is prepared for its row").begin(work, in_flight, window, only)
-            }
-            Work::Writes => calls(plan::Work::Writes),
-            Work::Many => calls(plan::Work::Many),
-            Work::Lists => worker::start(in_flight, nodes.len(), window, |worker| (Lists, nodes.route(worker, in_flight))),
-            Work::Logins => worker::start(in_flight, without_token.len(), window, |worker| {
+            Workload::Reads => calls(plan::Workload::Reads),
+            Workload::VaultReads => self
+                .vault
+                .as_ref()
+                .expect("the Vault API is set up before its row is measured")
+                .start_load(work, in_flight, window, only),
+            Workload::Writes => calls(plan::Workload::Writes),
+            Workload::Many => calls(plan::Workload::Many),
+            Workload::Lists => worker::start(in_flight, nodes.len(), window, |worker| (Lists, nodes.route(worker, in_flight))),
+            Workload::Logins => worker::start(in_flight, without_token.len(), window, |worker| {
                 let services = without_token.services(worker, in_flight).into_iter();
                 let route = services.map(|(node, service)| (node, LoginClient::new(service))).collect();
-                (Logins { machines: Arc::clone(&self.machines), dice: Dice::of_worker(worker) }, route)
+                (Logins { machines: Arc::clone(&self.machines), rng: Rng::for_worker(worker) }, route)
             }),
         }
     }
 }
 
-/// Makes machines that log in to what the caller of the bench may.
-async fn machines(root: ClientConfig) -> Result<Arc<[v1::LoginMachineRequest]>, Fault> {
-    let client = Client::connect(root).await.map_err(Fault::cluster("connect to the cluster"))?;
-    let grants = v1::Grants { policies: vec![seed::NAME.into()], ttl_ms: TOKEN_HOURS * 3_600_000, ..Default::default() };
+/// Creates machines with the benchmark's policy, and returns a login request for each.
+async fn create_machines(root: ClientConfig) -> Result<Arc<[v1::LoginMachineRequest]>, BenchError> {
+    let client = Client::connect(root).await.map_err(BenchError::cluster("connect to the cluster"))?;
+    let grants = v1::Grants { policies: vec![seed::NAME.into()], ttl_ms: TOKEN_TTL_HOURS * 3_600_000, ..Default::default() };
     let mut machines = Vec::new();
     for number in 0..MACHINES {
         let name = format!("bench-{number}");
         let machine = v1::CreateMachineRequest { name: name.clone(), grants: Some(grants.clone()), ..Default::default() };
-        let made = client.machines().create(machine).await.map_err(Fault::cluster("make a machine"))?;
-        let wanted = v1::IssueSecretIdRequest { name, ..Default::default() };
-        let issued = client.machines().issue_secret_id(wanted).await.map_err(Fault::cluster("make a secret id"))?;
-        machines.push(v1::LoginMachineRequest { role_id: made.role_id, secret_id: issued.secret_id });
+        let created = client.machines().create(machine).await.map_err(BenchError::cluster("create a machine"))?;
+        let request = v1::IssueSecretIdRequest { name, ..Default::default() };
+        let issued = client.machines().issue_secret_id(request).await.map_err(BenchError::cluster("issue a secret ID"))?;
+        machines.push(v1::LoginMachineRequest { role_id: created.role_id, secret_id: issued.secret_id });
     }
     Ok(machines.into())
 }
 
-/// Lists the names of all secrets that are read, as the others do.
+/// Lists only the names in the read folder, as the other systems do.
 struct Lists;
 
 impl Caller for Lists {
     type Connection = Connection;
 
-    async fn call(&mut self, connection: &mut Connection) -> Outcome {
+    async fn call(&mut self, connection: &mut Connection) -> CallResult {
         let environment = ENVIRONMENT.into();
         let prefix = READ_FOLDER.into();
         let request = v1::ListRequest { environment, prefix, names_only: true, ..v1::ListRequest::default() };
-        let asked = Instant::now();
-        let answer = connection.list(request).await.map_err(|status| described(&status));
-        (asked, answer.and_then(|answer| all_names(answer.get_ref().entries.len())))
+        let sent_at = Instant::now();
+        let response = connection.list(request).await.map_err(|status| describe_status(&status));
+        (sent_at, response.and_then(|response| check_listing(response.get_ref().entries.len())))
     }
 }
 
 /// Logs in as one of the machines.
 struct Logins {
     machines: Arc<[v1::LoginMachineRequest]>,
-    dice: Dice,
+    rng: Rng,
 }
 
 impl Caller for Logins {
     type Connection = LoginClient<Service>;
 
-    async fn call(&mut self, connection: &mut LoginClient<Service>) -> Outcome {
-        let request = self.machines[(self.dice.roll() % MACHINES) as usize].clone();
-        let asked = Instant::now();
-        let answer = connection.machine(request).await;
-        (asked, answer.map(|_| 1).map_err(|status| described(&status)))
+    async fn call(&mut self, connection: &mut LoginClient<Service>) -> CallResult {
+        let request = self.machines[(self.rng.next_u64() % MACHINES) as usize].clone();
+        let sent_at = Instant::now();
+        let response = connection.machine(request).await;
+        (sent_at, response.map(|_| 1).map_err(|status| describe_status(&status)))
     }
 }

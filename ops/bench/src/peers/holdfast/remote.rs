@@ -1,4 +1,4 @@
-//! Whole tasks with Holdfast: the Rust client over gRPC, and `holdfast import`.
+//! End-to-end tasks against Holdfast, using the Rust client over gRPC and `holdfast import`.
 
 use proto_client::{Client, ClientConfig, Token, v1};
 use tokio::process::Command;
@@ -9,7 +9,7 @@ use crate::{
         kubernetes::ROLE,
         tasks::{RemoteClient, Secret},
     },
-    testbed::http::ANSWER_MAX,
+    testbed::http::REQUEST_TIMEOUT,
 };
 
 pub(in crate::peers) struct RemoteHoldfast<'a> {
@@ -21,7 +21,7 @@ pub(in crate::peers) struct RemoteHoldfast<'a> {
 impl RemoteClient for RemoteHoldfast<'_> {
     async fn log_in_and_read(&self, node: usize, jwt: Option<&str>, secrets: &[Secret]) -> Result<Vec<Vec<u8>>, String> {
         let endpoints = vec![self.urls[node].clone()];
-        let config = ClientConfig { endpoints, token: None, timeout: ANSWER_MAX, ..self.cluster.config.clone() };
+        let config = ClientConfig { endpoints, token: None, timeout: REQUEST_TIMEOUT, ..self.cluster.config.clone() };
         let client = Client::connect(config).await.map_err(|error| error.to_string())?;
         let login = match jwt {
             Some(jwt) => client.login().jwt(v1::LoginJwtRequest { issuer: ROLE.to_owned(), jwt: jwt.to_owned() }).await,

@@ -1,15 +1,15 @@
-//! Calls over HTTP to one server.
+//! A minimal HTTP client for the Vault API of one server.
 
 use bytes::Bytes;
 use reqwest::{Client, Method, StatusCode, header::HeaderValue};
 use serde::{Serialize, de::DeserializeOwned};
 
-use crate::{error::Fault, testbed::http::Http};
+use crate::{error::BenchError, testbed::http::Http};
 
-/// Characters of an error that are told.
+/// Error bodies are truncated to this many characters.
 const ERROR_CHARS_MAX: usize = 200;
 
-/// The way to one server, for one caller.
+/// A connection to one server, with an optional token.
 #[derive(Clone)]
 pub(crate) struct Api {
     client: Client,
@@ -23,8 +23,8 @@ impl Api {
         Api { client, address: address.to_owned(), token: None }
     }
 
-    /// With connections of its own.
-    pub(super) fn connect(certificate: &str, address: &str) -> Result<Api, Fault> {
+    /// Creates a client with its own connection pool.
+    pub(super) fn connect(certificate: &str, address: &str) -> Result<Api, BenchError> {
         Ok(Api::new(Http::One.client(certificate)?, address))
     }
 
@@ -36,12 +36,12 @@ impl Api {
         parse(&self.send(Method::GET, path, Vec::new()).await?)
     }
 
-    /// Writes, and says what came of it.
+    /// Sends a POST, and parses the response.
     pub(super) async fn write<T: DeserializeOwned>(&self, path: &str, body: &impl Serialize) -> Result<T, String> {
         parse(&self.send(Method::POST, path, to_json(body)?).await?)
     }
 
-    /// Writes what has no answer.
+    /// Sends a POST, and ignores the response body.
     pub(crate) async fn set(&self, path: &str, body: &impl Serialize) -> Result<(), String> {
         self.send(Method::POST, path, to_json(body)?).await.map(drop)
     }
@@ -51,10 +51,10 @@ impl Api {
         if let Some(token) = &self.token {
             request = request.header("X-Vault-Token", token);
         }
-        let answer = request.send().await.map_err(|error| with_causes(&error))?;
-        let status = answer.status();
-        let bytes = answer.bytes().await.map_err(|error| with_causes(&error))?;
-        if status.is_success() { Ok(bytes) } else { Err(refusal(status, &bytes)) }
+        let response = request.send().await.map_err(|error| with_causes(&error))?;
+        let status = response.status();
+        let bytes = response.bytes().await.map_err(|error| with_causes(&error))?;
+        if status.is_success() { Ok(bytes) } else { Err(describe_error(status, &bytes)) }
     }
 }
 
@@ -63,15 +63,15 @@ fn to_json(body: &impl Serialize) -> Result<Vec<u8>, String> {
 }
 
 fn parse<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, String> {
-    serde_json::from_slice(bytes).map_err(|error| format!("an answer does not read: {error}"))
+    serde_json::from_slice(bytes).map_err(|error| format!("cannot parse the response: {error}"))
 }
 
-fn refusal(status: StatusCode, body: &[u8]) -> String {
+fn describe_error(status: StatusCode, body: &[u8]) -> String {
     let text: String = String::from_utf8_lossy(body).chars().take(ERROR_CHARS_MAX).collect();
     format!("{status}: {}", text.trim())
 }
 
-/// An error with everything below it: reqwest's own text names only the address.
+/// Formats an error with its chain of causes, because reqwest's own message names only the URL.
 fn with_causes(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(error.source(), |cause| cause.source());
     causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))

@@ -1,4 +1,4 @@
-//! What one worker asks through the Vault API.
+//! The requests that a worker sends to the Vault API.
 
 use std::{sync::Arc, time::Instant};
 
@@ -8,21 +8,21 @@ use serde_json::json;
 
 use super::api::Api;
 use crate::{
-    measure::worker::{Caller, Outcome},
-    peers::rows::{MANY_AT_ONCE, Work, all_names},
-    plan::MANY,
+    measure::worker::{CallResult, Caller},
+    peers::rows::{READS_PER_BATCH_IN_FLIGHT, Workload, check_listing},
+    plan::BATCH_SIZE,
     testbed::{
-        Dice, VALUE_BYTES, read_path,
-        seed::{READ_FOLDER, at_once, text},
+        Rng, VALUE_BYTES, read_path,
+        seed::{READ_FOLDER, run_concurrently, text},
         write_path,
     },
 };
 
-/// Who asks.
+/// The credentials that the workers use.
 pub(super) struct Credentials {
-    /// Of a caller with one policy.
+    /// A token with one policy.
     pub(super) token: HeaderValue,
-    /// Of a machine that has no token yet.
+    /// AppRole credentials, for the login workload.
     pub(super) machine: Machine,
 }
 
@@ -33,14 +33,14 @@ pub(super) struct Machine {
 }
 
 pub(super) struct Job {
-    work: Work,
+    work: Workload,
     credentials: Arc<Credentials>,
-    dice: Dice,
+    rng: Rng,
 }
 
-/// Nearly every answer.
+/// The `data` wrapper around most responses.
 #[derive(Deserialize)]
-pub(super) struct Answer<T> {
+pub(super) struct Envelope<T> {
     pub(super) data: T,
 }
 
@@ -54,9 +54,9 @@ struct Names {
     keys: Vec<String>,
 }
 
-/// The answer to a login, or to a wish for a token.
+/// The response to a login or a token creation.
 #[derive(Deserialize)]
-pub(super) struct LoggedIn {
+pub(super) struct AuthResponse {
     pub(super) auth: Auth,
 }
 
@@ -66,70 +66,70 @@ pub(super) struct Auth {
 }
 
 impl Job {
-    pub(super) fn new(work: Work, credentials: &Arc<Credentials>, worker: usize) -> Job {
-        Job { work, credentials: Arc::clone(credentials), dice: Dice::of_worker(worker) }
+    pub(super) fn new(work: Workload, credentials: &Arc<Credentials>, worker: usize) -> Job {
+        Job { work, credentials: Arc::clone(credentials), rng: Rng::for_worker(worker) }
     }
 
-    async fn read(&mut self, api: Api) -> Outcome {
-        let path = read_path(self.dice.secret());
-        let asked = Instant::now();
-        (asked, found(api, path).await.map(|()| 1))
+    async fn read(&mut self, api: Api) -> CallResult {
+        let path = read_path(self.rng.secret_number());
+        let sent_at = Instant::now();
+        (sent_at, read_and_check(api, path).await.map(|()| 1))
     }
 
-    async fn read_each(&mut self, api: &Api) -> Outcome {
-        let paths: Vec<_> = (0..MANY).map(|_| read_path(self.dice.secret())).collect();
-        let asked = Instant::now();
-        let answers: Vec<_> = paths.into_iter().map(|path| found(api.clone(), path)).collect();
-        (asked, at_once(MANY_AT_ONCE, answers).await.map(|()| MANY as u64))
+    async fn read_each(&mut self, api: &Api) -> CallResult {
+        let paths: Vec<_> = (0..BATCH_SIZE).map(|_| read_path(self.rng.secret_number())).collect();
+        let sent_at = Instant::now();
+        let reads: Vec<_> = paths.into_iter().map(|path| read_and_check(api.clone(), path)).collect();
+        (sent_at, run_concurrently(READS_PER_BATCH_IN_FLIGHT, reads).await.map(|()| BATCH_SIZE as u64))
     }
 
-    async fn write(&mut self, api: &Api) -> Outcome {
-        let path = write_path(self.dice.secret());
-        let value = text(&mut self.dice);
-        let asked = Instant::now();
-        (asked, store(api, &path, &value).await.map(|()| 1))
+    async fn write(&mut self, api: &Api) -> CallResult {
+        let path = write_path(self.rng.secret_number());
+        let value = text(&mut self.rng);
+        let sent_at = Instant::now();
+        (sent_at, store(api, &path, &value).await.map(|()| 1))
     }
 
-    async fn log_in(&mut self, api: &Api) -> Outcome {
-        let asked = Instant::now();
-        let answer = api.write::<LoggedIn>("auth/approle/login", &self.credentials.machine).await;
-        (asked, answer.map(|_| 1))
+    async fn log_in(&mut self, api: &Api) -> CallResult {
+        let sent_at = Instant::now();
+        let response = api.write::<AuthResponse>("auth/approle/login", &self.credentials.machine).await;
+        (sent_at, response.map(|_| 1))
     }
 }
 
 impl Caller for Job {
     type Connection = Api;
 
-    async fn call(&mut self, api: &mut Api) -> Outcome {
-        let caller = api.clone().with_token(&self.credentials.token);
+    async fn call(&mut self, api: &mut Api) -> CallResult {
+        let authenticated = api.clone().with_token(&self.credentials.token);
         match self.work {
-            Work::Reads | Work::VaultReads => self.read(caller).await,
-            Work::Writes => self.write(&caller).await,
-            Work::Many => self.read_each(&caller).await,
-            Work::Lists => list(&caller).await,
-            Work::Logins => self.log_in(api).await,
+            Workload::Reads | Workload::VaultReads => self.read(authenticated).await,
+            Workload::Writes => self.write(&authenticated).await,
+            Workload::Many => self.read_each(&authenticated).await,
+            Workload::Lists => list(&authenticated).await,
+            Workload::Logins => self.log_in(api).await,
         }
     }
 }
 
-async fn list(api: &Api) -> Outcome {
-    let asked = Instant::now();
-    let answer = api.read::<Answer<Names>>(&format!("secret/metadata/{READ_FOLDER}?list=true")).await;
-    (asked, answer.and_then(|answer| all_names(answer.data.keys.len())))
+async fn list(api: &Api) -> CallResult {
+    let sent_at = Instant::now();
+    let response = api.read::<Envelope<Names>>(&format!("secret/metadata/{READ_FOLDER}?list=true")).await;
+    (sent_at, response.and_then(|response| check_listing(response.data.keys.len())))
 }
 
-/// Whether the value is there.
-async fn found(api: Api, path: String) -> Result<(), String> {
+/// Reads a secret, and checks the length of its value.
+async fn read_and_check(api: Api, path: String) -> Result<(), String> {
     let bytes = read_value(&api, path).await?.len();
-    if bytes == VALUE_BYTES { Ok(()) } else { Err(format!("the server answered with {bytes} bytes, not {VALUE_BYTES}")) }
+    if bytes == VALUE_BYTES { Ok(()) } else { Err(format!("the server returned {bytes} bytes, not {VALUE_BYTES}")) }
 }
 
 pub(super) async fn read_value(api: &Api, path: String) -> Result<String, String> {
-    let answer: Answer<Answer<Text>> = api.read(&format!("secret/data/{path}")).await?;
-    Ok(answer.data.data.value)
+    let response: Envelope<Envelope<Text>> = api.read(&format!("secret/data/{path}")).await?;
+    Ok(response.data.data.value)
 }
 
-/// Adds a version.
+/// Writes a new version of a secret.
 pub(super) async fn store(api: &Api, path: &str, value: &str) -> Result<(), String> {
     api.set(&format!("secret/data/{path}"), &json!({ "data": { "value": value } })).await
 }

@@ -9,13 +9,13 @@ use tokio::task::JoinSet;
 
 use super::{
     api::Api,
-    calls::{Credentials, Job, LoggedIn},
+    calls::{AuthResponse, Credentials, Job},
     servers::{header, populate},
 };
 use crate::{
-    error::Fault,
+    error::BenchError,
     measure::{Window, tally::Tally, worker},
-    peers::rows::Work,
+    peers::rows::Workload,
     testbed::{CONNECTIONS, Processes, http::Http, spread},
 };
 
@@ -28,21 +28,21 @@ pub(crate) struct VaultClient {
 }
 
 impl VaultClient {
-    /// Gives a new Holdfast cluster the mount, the policy, the token and the secrets that OpenBao gets. Also returns root's connection.
+    /// Sets up a new Holdfast cluster with the same mount, policy, token and secrets as OpenBao. Also returns a root connection.
     pub(crate) async fn for_holdfast(
         root: &ClientConfig,
         http: Http,
         processes: &mut Processes,
-    ) -> Result<(VaultClient, Api), Fault> {
+    ) -> Result<(VaultClient, Api), BenchError> {
         let (clients, api) = VaultClient::connect_to_holdfast(root, http)?;
         let credentials = populate(&api, processes).await?;
         Ok((VaultClient { addresses: root.endpoints.clone(), clients, credentials }, api))
     }
 
-    /// HTTP clients that trust the cluster, and root's connection to its first node.
-    pub(in crate::peers) fn connect_to_holdfast(root: &ClientConfig, http: Http) -> Result<(Vec<Client>, Api), Fault> {
+    /// Returns HTTP clients that trust the cluster's CA, and a root connection to its first node.
+    pub(in crate::peers) fn connect_to_holdfast(root: &ClientConfig, http: Http) -> Result<(Vec<Client>, Api), BenchError> {
         let (Some(certificate), Some(token)) = (&root.ca_pem, &root.token) else {
-            return Err(Fault::Unexpected("the settings of a new cluster lack the CA certificate or the token".to_owned()));
+            return Err(BenchError::Unexpected("the settings of a new cluster lack the CA certificate or the token".to_owned()));
         };
         let clients = http.clients(&String::from_utf8_lossy(certificate))?;
         let api = Api::new(clients[0].clone(), &root.endpoints[0]).with_token(&header(token.expose())?);
@@ -50,29 +50,35 @@ impl VaultClient {
     }
 
     /// The same client with a new token that has these policies, and `default`.
-    pub(crate) async fn with_policies(&self, root: &Api, policies: &[String]) -> Result<VaultClient, Fault> {
-        let created = root.write::<LoggedIn>("auth/token/create", &json!({ "policies": policies })).await;
-        let token = header(&created.map_err(Fault::cluster("create a token"))?.auth.client_token)?;
+    pub(crate) async fn with_policies(&self, root: &Api, policies: &[String]) -> Result<VaultClient, BenchError> {
+        let created = root.write::<AuthResponse>("auth/token/create", &json!({ "policies": policies })).await;
+        let token = header(&created.map_err(BenchError::cluster("create a token"))?.auth.client_token)?;
         Ok(VaultClient {
             credentials: Arc::new(Credentials { token, machine: self.credentials.machine.clone() }),
             ..self.clone()
         })
     }
 
-    pub(crate) fn begin_reads(&self, in_flight: usize, window: Window) -> JoinSet<Tally> {
-        self.begin(Work::VaultReads, in_flight, window, None)
+    pub(crate) fn start_reads(&self, in_flight: usize, window: Window) -> JoinSet<Tally> {
+        self.start_load(Workload::VaultReads, in_flight, window, None)
     }
 
-    /// Calls go to all servers, or `only` to one.
-    pub(in crate::peers) fn begin(&self, work: Work, in_flight: usize, window: Window, only: Option<usize>) -> JoinSet<Tally> {
+    /// Starts the workers. Requests go to all servers, or to the server `only`.
+    pub(in crate::peers) fn start_load(
+        &self,
+        work: Workload,
+        in_flight: usize,
+        window: Window,
+        only: Option<usize>,
+    ) -> JoinSet<Tally> {
         let nodes: Vec<usize> = only.map_or_else(|| (0..self.addresses.len()).collect(), |only| vec![only]);
         worker::start(in_flight, self.addresses.len(), window, |worker| {
-            let places = spread(worker, in_flight, nodes.len()).into_iter();
-            let way = |(place, turn): (usize, usize)| {
-                let client = &self.clients[turn % (CONNECTIONS / nodes.len())];
-                (nodes[place], Api::new(client.clone(), &self.addresses[nodes[place]]))
+            let targets = spread(worker, in_flight, nodes.len()).into_iter();
+            let connect = |(target, rank): (usize, usize)| {
+                let client = &self.clients[rank % (CONNECTIONS / nodes.len())];
+                (nodes[target], Api::new(client.clone(), &self.addresses[nodes[target]]))
             };
-            (Job::new(work, &self.credentials, worker), places.map(way).collect())
+            (Job::new(work, &self.credentials, worker), targets.map(connect).collect())
         })
     }
 }

@@ -1,4 +1,4 @@
-//! OpenBao: three servers, asked over whichever protocol is faster.
+//! Runs a three-server OpenBao cluster, and drives it over the HTTP version that is faster for it.
 
 mod api;
 mod calls;
@@ -17,19 +17,19 @@ use serde::Deserialize;
 use self::calls::store;
 pub(super) use self::remote::RemoteOpenBao;
 pub(crate) use self::{api::Api, client::VaultClient};
-use super::{PeersPlan, program, rows::Work};
+use super::{PeersPlan, program, rows::Workload};
 use crate::{
-    error::Fault,
+    error::BenchError,
     measure::{self, Servers, Window},
-    testbed::{Certified, Dice, Ports, Processes, cluster, delays::Delays, http::Http, seed},
+    testbed::{Ports, Processes, Rng, SelfSignedCertificate, cluster, delays::Delays, http::Http, seed},
 };
 
-/// How long each protocol is tried in a turn, and with how many reads under way.
-const TRIED: Duration = Duration::from_secs(1);
-const TRIED_IN_FLIGHT: usize = 64;
-/// How often it is asked who is active, and the wait between two questions: together longer than an election.
-const QUESTIONS: usize = 60;
-const ASKED_AGAIN: Duration = Duration::from_millis(500);
+/// The length and concurrency of one trial of an HTTP version.
+const TRIAL_LENGTH: Duration = Duration::from_secs(1);
+const TRIAL_IN_FLIGHT: usize = 64;
+/// How many times to poll for the active server. With `POLL_INTERVAL`, this covers more than one election.
+const POLLS_MAX: usize = 60;
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) struct OpenBao {
     pub(super) version: String,
@@ -51,33 +51,33 @@ struct Leader {
 }
 
 impl OpenBao {
-    /// Starts the servers, and puts all secrets.
+    /// Starts the servers, and seeds the secrets.
     pub(super) async fn start(
         plan: &PeersPlan,
         directory: &Path,
         delays: Option<&Delays>,
         ports: &mut Ports,
         processes: &mut Processes,
-    ) -> Result<OpenBao, Fault> {
+    ) -> Result<OpenBao, BenchError> {
         let addresses = ports.addresses(cluster::NODES)?;
-        let certified = Certified::for_this_machine()?;
-        servers::start(plan, directory, &addresses, &certified, delays, processes)?;
+        let self_signed = SelfSignedCertificate::for_localhost()?;
+        servers::start(plan, directory, &addresses, &self_signed, delays, processes)?;
         let addresses: Vec<_> = addresses.into_iter().map(|(client, _)| format!("https://{client}")).collect();
-        let first = Api::connect(&certified.certificate, &addresses[0])?;
-        let (credentials, root) = servers::found(&first, addresses.len(), processes).await?;
-        let status: SealStatus = first.read("sys/seal-status").await.map_err(Fault::cluster("ask OpenBao for its version"))?;
-        let clients = Http::Two.clients(&certified.certificate)?;
+        let first = Api::connect(&self_signed.certificate, &addresses[0])?;
+        let (credentials, root) = servers::initialize(&first, addresses.len(), processes).await?;
+        let status: SealStatus = first.read("sys/seal-status").await.map_err(BenchError::cluster("get OpenBao's version"))?;
+        let clients = Http::Two.clients(&self_signed.certificate)?;
         let mut openbao = OpenBao {
             version: status.version,
             http: Http::Two,
             client: VaultClient { addresses, clients, credentials },
             root,
-            certificate: certified.certificate.clone(),
+            certificate: self_signed.certificate.clone(),
             directory: directory.to_owned(),
         };
-        // Distant clients always use HTTP/2.
+        // Remote clients always use HTTP/2.
         if delays.is_none() {
-            openbao.choose(&certified.certificate).await?;
+            openbao.choose_http_version(&self_signed.certificate).await?;
         }
         Ok(openbao)
     }
@@ -90,38 +90,38 @@ impl OpenBao {
         self.http.name()
     }
 
-    /// Keeps the protocol over which it answers more reads.
-    async fn choose(&mut self, certificate: &str) -> Result<(), Fault> {
-        let ways = [(Http::One, Http::One.clients(certificate)?), (Http::Two, Http::Two.clients(certificate)?)];
-        let mut answered = [0; 2];
-        // Each comes first once, and last once.
-        for way in [0, 1, 1, 0] {
-            (self.http, self.client.clients) = ways[way].clone();
-            let window = Window::after_warming(TRIED);
-            let workers = self.client.begin(Work::Reads, TRIED_IN_FLIGHT, window, None);
-            let nobody = Servers { measured: None, waiting: None };
-            let slot = measure::finish((), workers, self.client.addresses.len(), window, &nobody).await?;
-            answered[way] += slot.tally.operations();
+    /// Tries both HTTP versions, and keeps the one with the higher read throughput.
+    async fn choose_http_version(&mut self, certificate: &str) -> Result<(), BenchError> {
+        let candidates = [(Http::One, Http::One.clients(certificate)?), (Http::Two, Http::Two.clients(certificate)?)];
+        let mut completed = [0; 2];
+        // Each version runs first once and last once, so that the order favours neither.
+        for candidate in [0, 1, 1, 0] {
+            (self.http, self.client.clients) = candidates[candidate].clone();
+            let window = Window::after_warmup(TRIAL_LENGTH);
+            let workers = self.client.start_load(Workload::Reads, TRIAL_IN_FLIGHT, window, None);
+            let unmeasured = Servers { measured: None, other_servers: None };
+            let slot = measure::finish((), workers, self.client.addresses.len(), window, &unmeasured).await?;
+            completed[candidate] += slot.tally.operations();
         }
-        let [one, two] = ways;
-        (self.http, self.client.clients) = if answered[1] > answered[0] { two } else { one };
+        let [one, two] = candidates;
+        (self.http, self.client.clients) = if completed[1] > completed[0] { two } else { one };
         Ok(())
     }
 
     /// Stores `count` more secrets.
-    pub(super) async fn fill(&self, count: u64) -> Result<(), Fault> {
+    pub(super) async fn fill(&self, count: u64) -> Result<(), BenchError> {
         let api = Api::new(self.client.clients[0].clone(), &self.client.addresses[self.active().await])
             .with_token(&self.client.credentials.token);
         let api = &api;
         let puts = (0..count)
-            .map(|number| async move { store(api, &seed::filler_path(number), &seed::text(&mut Dice::new(number))).await });
-        seed::at_once(seed::SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put secrets into OpenBao"))
+            .map(|number| async move { store(api, &seed::filler_path(number), &seed::text(&mut Rng::new(number))).await });
+        seed::run_concurrently(seed::SEED_CONCURRENCY, puts).await.map_err(BenchError::cluster("put secrets into OpenBao"))
     }
 
-    /// `bao kv get` at the active server.
-    pub(super) async fn read_command(&self, bao: &Path, path: &str) -> Result<Command, Fault> {
+    /// A `bao kv get` command for the active server.
+    pub(super) async fn read_command(&self, bao: &Path, path: &str) -> Result<Command, BenchError> {
         let mut command = program::command(bao, &self.directory.join("command"))?;
-        let token = self.client.credentials.token.to_str().map_err(Fault::cluster("take a token of OpenBao"))?;
+        let token = self.client.credentials.token.to_str().map_err(BenchError::cluster("convert OpenBao's token to text"))?;
         command.env("BAO_ADDR", &self.client.addresses[self.active().await]).env("BAO_TOKEN", token).env("HOME", &self.directory);
         command.env("BAO_CACERT", self.directory.join("certificate.pem")).args([
             "kv",
@@ -133,15 +133,17 @@ impl OpenBao {
         Ok(command)
     }
 
-    /// Which server is active. Where none is for long, the errors of the first one tell why.
+    /// The index of the active server. If none becomes active, this returns the first server, whose errors then show the cause.
     pub(super) async fn active(&self) -> usize {
         let first = Api::new(self.client.clients[0].clone(), &self.client.addresses[0]);
-        for _ in 0..QUESTIONS {
+        for _ in 0..POLLS_MAX {
             let leader = first.read::<Leader>("sys/leader").await.map(|leader| leader.leader_address);
-            if let Some(at) = leader.ok().and_then(|leader| self.client.addresses.iter().position(|address| *address == leader)) {
-                return at;
+            if let Some(index) =
+                leader.ok().and_then(|leader| self.client.addresses.iter().position(|address| *address == leader))
+            {
+                return index;
             }
-            tokio::time::sleep(ASKED_AGAIN).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
         0
     }

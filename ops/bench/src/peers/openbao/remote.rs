@@ -1,4 +1,5 @@
-//! Whole tasks with OpenBao: concurrent calls on one HTTP/2 connection. HTTP/1.1 would need two more round trips for each further connection.
+//! End-to-end tasks against OpenBao, as concurrent requests on one HTTP/2 connection. HTTP/1.1 would need two more round trips
+//! for each additional connection.
 
 use futures::future::try_join_all;
 use serde_json::json;
@@ -6,7 +7,7 @@ use serde_json::json;
 use super::{
     OpenBao,
     api::Api,
-    calls::{LoggedIn, read_value, store},
+    calls::{AuthResponse, read_value, store},
     servers::header,
 };
 use crate::{
@@ -14,7 +15,7 @@ use crate::{
         kubernetes::ROLE,
         tasks::{RemoteClient, Secret},
     },
-    testbed::{http::Http, seed::at_once},
+    testbed::{http::Http, seed::run_concurrently},
 };
 
 pub(in crate::peers) struct RemoteOpenBao<'a> {
@@ -26,7 +27,7 @@ pub(in crate::peers) struct RemoteOpenBao<'a> {
 
 impl RemoteOpenBao<'_> {
     fn connect(&self, node: usize) -> Result<Api, String> {
-        let client = Http::Two.client(&self.cluster.certificate).map_err(|fault| fault.to_string())?;
+        let client = Http::Two.client(&self.cluster.certificate).map_err(|error| error.to_string())?;
         Ok(Api::new(client, &self.urls[node]))
     }
 }
@@ -34,11 +35,11 @@ impl RemoteOpenBao<'_> {
 impl RemoteClient for RemoteOpenBao<'_> {
     async fn log_in_and_read(&self, node: usize, jwt: Option<&str>, secrets: &[Secret]) -> Result<Vec<Vec<u8>>, String> {
         let api = self.connect(node)?;
-        let login: LoggedIn = match jwt {
+        let login: AuthResponse = match jwt {
             Some(jwt) => api.write("auth/kubernetes/login", &json!({ "role": ROLE, "jwt": jwt })).await?,
             None => api.write("auth/approle/login", &self.cluster.client.credentials.machine).await?,
         };
-        let api = api.with_token(&header(&login.auth.client_token).map_err(|fault| fault.to_string())?);
+        let api = api.with_token(&header(&login.auth.client_token).map_err(|error| error.to_string())?);
         let values = try_join_all(secrets.iter().map(|secret| read_value(&api, secret.path()))).await?;
         Ok(values.into_iter().map(String::into_bytes).collect())
     }
@@ -46,6 +47,6 @@ impl RemoteClient for RemoteOpenBao<'_> {
     async fn import(&self, node: usize, secrets: &[Secret]) -> Result<(), String> {
         let api = &self.connect(node)?.with_token(&self.cluster.client.credentials.token);
         let writes = secrets.iter().map(|secret| async move { store(api, &secret.path(), &secret.value).await });
-        at_once(self.writes_in_flight, writes).await
+        run_concurrently(self.writes_in_flight, writes).await
     }
 }

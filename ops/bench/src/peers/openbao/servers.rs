@@ -1,4 +1,4 @@
-//! Three OpenBao servers with raft storage, an audit file and TLS. Everything else is as it is shipped.
+//! Starts and initializes three OpenBao servers with Raft storage, an audit file and TLS. All other settings are the defaults.
 
 use std::{path::Path, sync::Arc};
 
@@ -9,22 +9,22 @@ use uuid::Uuid;
 
 use super::{
     api::Api,
-    calls::{Answer, Credentials, LoggedIn, Machine, store},
+    calls::{AuthResponse, Credentials, Envelope, Machine, store},
 };
 use crate::{
-    error::Fault,
-    peers::{PeersPlan, program, rows::TOKEN_HOURS},
+    error::BenchError,
+    peers::{PeersPlan, program, rows::TOKEN_TTL_HOURS},
     testbed::{
-        Certified, Dice, Processes,
+        Processes, Rng, SelfSignedCertificate,
         delays::{self, Delays},
-        seed::{NAME, SOWN_AT_ONCE, at_once, paths, text},
+        seed::{NAME, SEED_CONCURRENCY, paths, run_concurrently, text},
     },
 };
 
 const POLICY: &str = r#"path "secret/*" { capabilities = ["create", "read", "update", "list"] }"#;
 
 #[derive(Deserialize)]
-struct Founded {
+struct InitResponse {
     root_token: String,
 }
 
@@ -53,25 +53,25 @@ struct IssuedId {
     secret_id: String,
 }
 
-/// Starts a server at each of `addresses`, the first of each pair for clients.
+/// Starts one server for each pair of client and cluster addresses.
 pub(super) fn start(
     plan: &PeersPlan,
     directory: &Path,
     addresses: &[(String, String)],
-    certified: &Certified,
+    self_signed: &SelfSignedCertificate,
     delays: Option<&Delays>,
     processes: &mut Processes,
-) -> Result<(), Fault> {
-    certified.write_to(directory)?;
-    // A key that the servers unseal themselves with. It makes no call faster or slower.
+) -> Result<(), BenchError> {
+    self_signed.write_to(directory)?;
+    // A static auto-unseal key. It does not affect request latency.
     let seal = directory.join("seal.key");
     let key = format!("{}{}", Uuid::new_v4().simple(), Uuid::new_v4().simple());
-    std::fs::write(&seal, key).map_err(Fault::io("write", &seal))?;
-    for (at, (_, peer)) in addresses.iter().enumerate() {
-        let name = format!("server-{}", at + 1);
+    std::fs::write(&seal, key).map_err(BenchError::io("write", &seal))?;
+    for (index, (_, peer)) in addresses.iter().enumerate() {
+        let name = format!("server-{}", index + 1);
         let mut command = program::command(&plan.bao, &directory.join(&name))?;
         let config = directory.join(format!("{name}.hcl"));
-        std::fs::write(&config, settings(directory, addresses, at, delays)).map_err(Fault::io("write", &config))?;
+        std::fs::write(&config, settings(directory, addresses, index, delays)).map_err(BenchError::io("write", &config))?;
         command.arg("server").arg("-config").arg(&config);
         // OpenBao 2.7's standbys ignore `kubernetes_ca_cert`, and would refuse every pod.
         command.envs(plan.kubernetes.as_ref().map(|file| ("SSL_CERT_FILE", file.with_file_name("ca.pem"))));
@@ -81,12 +81,13 @@ pub(super) fn start(
     Ok(())
 }
 
-/// The audit file's path is relative: the settings of the first server hold for all, and each has a directory of its own.
-fn settings(directory: &Path, addresses: &[(String, String)], at: usize, delays: Option<&Delays>) -> String {
-    let (client, cluster) = &addresses[at];
+/// A server's configuration. The audit file's path is relative, because the first server's audit settings apply to all servers,
+/// and each has its own working directory.
+fn settings(directory: &Path, addresses: &[(String, String)], index: usize, delays: Option<&Delays>) -> String {
+    let (client, cluster) = &addresses[index];
     let certificate = directory.join("certificate.pem");
     let key = directory.join("key.pem");
-    let others = addresses.iter().enumerate().filter(|(other, _)| *other != at);
+    let others = addresses.iter().enumerate().filter(|(other, _)| *other != index);
     let joins: String = others
         .map(|(_, (leader, _))| {
             format!(
@@ -118,65 +119,69 @@ audit "file" "file" {{
 }}
 log_level = "error"
 "#,
-        number = at + 1,
+        number = index + 1,
         listen = delays::listen_address(delays, cluster),
         seal = directory.join("seal.key").display(),
     )
 }
 
-/// Makes a cluster of the servers, with the first as the active one: a caller, a machine, and all secrets. Also returns root's connection.
-pub(super) async fn found(first: &Api, count: usize, processes: &mut Processes) -> Result<(Arc<Credentials>, Api), Fault> {
+/// Initializes the cluster with `first` as the active server, and populates it. Also returns a root connection.
+pub(super) async fn initialize(
+    first: &Api,
+    count: usize,
+    processes: &mut Processes,
+) -> Result<(Arc<Credentials>, Api), BenchError> {
     let keys = json!({ "recovery_shares": 1, "recovery_threshold": 1 });
-    let founded: Founded =
-        processes.answered("found a cluster of OpenBao", async || first.write("sys/init", &keys).await).await?;
-    let root = first.clone().with_token(&header(&founded.root_token)?);
-    // A server that has joined gets its vote some seconds later. Until then one disk alone is waited for.
-    let all_vote = async || {
-        let members: Answer<Configuration> = root.read("sys/storage/raft/configuration").await?;
+    let initialized: InitResponse =
+        processes.retry_until_ok("initialize the OpenBao cluster", async || first.write("sys/init", &keys).await).await?;
+    let root = first.clone().with_token(&header(&initialized.root_token)?);
+    // A server becomes a voter a few seconds after joining. Until then, writes would wait for only one disk.
+    let all_are_voters = async || {
+        let members: Envelope<Configuration> = root.read("sys/storage/raft/configuration").await?;
         let voters = members.data.config.servers.iter().filter(|member| member.voter).count();
-        if voters == count { Ok(()) } else { Err(format!("{voters} of {count} servers have a vote")) }
+        if voters == count { Ok(()) } else { Err(format!("{voters} of {count} servers are voters")) }
     };
-    processes.answered("wait until all servers of OpenBao have a vote", all_vote).await?;
+    processes.retry_until_ok("wait until all OpenBao servers are voters", all_are_voters).await?;
     Ok((populate(&root, processes).await?, root))
 }
 
-/// Creates a caller, a machine and all secrets through the Vault API.
-pub(super) async fn populate(root: &Api, processes: &mut Processes) -> Result<Arc<Credentials>, Fault> {
-    let credentials = enrol(root).await.map_err(Fault::cluster("set up the Vault API"))?;
+/// Creates a token, an AppRole and all secrets through the Vault API.
+pub(super) async fn populate(root: &Api, processes: &mut Processes) -> Result<Arc<Credentials>, BenchError> {
+    let credentials = create_credentials(root).await.map_err(BenchError::cluster("set up the Vault API"))?;
     let caller = root.clone().with_token(&credentials.token);
-    let mut dice = Dice::new(0);
-    // A new mount is not ready at once.
-    let value = text(&mut dice);
+    let mut rng = Rng::new(0);
+    // A new mount is not ready immediately.
+    let value = text(&mut rng);
     processes
-        .answered("put the first secret through the Vault API", async || store(&caller, "bench/first", &value).await)
+        .retry_until_ok("put the first secret through the Vault API", async || store(&caller, "bench/first", &value).await)
         .await?;
     let puts = paths().map(|path| {
         let caller = caller.clone();
-        let value = text(&mut dice);
+        let value = text(&mut rng);
         async move { store(&caller, &path, &value).await }
     });
-    at_once(SOWN_AT_ONCE, puts).await.map_err(Fault::cluster("put secrets through the Vault API"))?;
+    run_concurrently(SEED_CONCURRENCY, puts).await.map_err(BenchError::cluster("put secrets through the Vault API"))?;
     Ok(credentials)
 }
 
-/// A mount for secrets, a policy for it, a caller's token, and a machine that logs in to the same.
-async fn enrol(root: &Api) -> Result<Arc<Credentials>, String> {
+/// Creates a KV mount, a policy for it, and a token and an AppRole with that policy.
+async fn create_credentials(root: &Api) -> Result<Arc<Credentials>, String> {
     root.set("sys/mounts/secret", &json!({ "type": "kv", "options": { "version": "2" } })).await?;
     root.set(&format!("sys/policies/acl/{NAME}"), &json!({ "policy": POLICY })).await?;
-    let ttl = format!("{TOKEN_HOURS}h");
-    let wanted = json!({ "policies": [NAME], "no_default_policy": true, "ttl": ttl });
-    let caller: LoggedIn = root.write("auth/token/create", &wanted).await?;
+    let ttl = format!("{TOKEN_TTL_HOURS}h");
+    let request = json!({ "policies": [NAME], "no_default_policy": true, "ttl": ttl });
+    let caller: AuthResponse = root.write("auth/token/create", &request).await?;
     root.set("sys/auth/approle", &json!({ "type": "approle" })).await?;
     let role = format!("auth/approle/role/{NAME}");
     root.set(&role, &json!({ "token_policies": [NAME], "token_no_default_policy": true, "token_ttl": ttl })).await?;
-    let Answer { data: RoleId { role_id } } = root.read(&format!("{role}/role-id")).await?;
-    let Answer { data: IssuedId { secret_id } } = root.write(&format!("{role}/secret-id"), &json!({})).await?;
-    let token = header(&caller.auth.client_token).map_err(|fault| fault.to_string())?;
+    let Envelope { data: RoleId { role_id } } = root.read(&format!("{role}/role-id")).await?;
+    let Envelope { data: IssuedId { secret_id } } = root.write(&format!("{role}/secret-id"), &json!({})).await?;
+    let token = header(&caller.auth.client_token).map_err(|error| error.to_string())?;
     Ok(Arc::new(Credentials { token, machine: Machine { role_id, secret_id } }))
 }
 
-pub(super) fn header(token: &str) -> Result<HeaderValue, Fault> {
-    let mut value = HeaderValue::from_str(token).map_err(Fault::cluster("put a token into a header"))?;
+pub(super) fn header(token: &str) -> Result<HeaderValue, BenchError> {
+    let mut value = HeaderValue::from_str(token).map_err(BenchError::cluster("put a token into a header"))?;
     value.set_sensitive(true);
     Ok(value)
 }
