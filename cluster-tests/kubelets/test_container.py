@@ -23,9 +23,7 @@ def test_a_new_container_finds_the_data_in_the_volume(kubernetes: Kubernetes) ->
             docker() {{ podman "$@"; }}
             docker load --input {kubernetes.images[0]}""")
         shell.run(commands)
-        # A node reuses its health report for 250 ms, and the last one may be from before it was initialized.
         shell.run("""printf kept | holdfast put app/db - -e production
-            sleep 0.3
             docker healthcheck run holdfast
             docker stop holdfast""")
         assert shell.run("docker inspect --format '{{.State.ExitCode}}' holdfast").strip() == "0"

@@ -118,6 +118,9 @@ pub struct Report {
     pub status: Grade,
     /// Readiness: whether the node serves requests, and so should receive traffic.
     pub ready: bool,
+    /// The part of readiness that comes from the cluster. A cached report is outdated when it changes.
+    #[serde(skip)]
+    is_serving: bool,
     /// Liveness: false only if a restart would help. A node that waits for other nodes is live.
     pub(crate) live: bool,
     /// Empty for unauthenticated callers.
@@ -175,6 +178,7 @@ impl Report {
             role: v1::NodeRole::Sealed,
             status: Grade::Fail,
             ready: false,
+            is_serving: false,
             live: true,
             version: env!("CARGO_PKG_VERSION"),
             indicators: vec![keys],
@@ -243,10 +247,11 @@ impl Health {
         futures::future::join3(Arc::clone(&self.disk_monitor).run(), self.backup_volume.watch(disk), writes).await;
     }
 
-    /// Returns the node's health, from the cache if that is fresh.
+    /// Returns the node's health, from the cache if that is fresh and the node has not started or stopped serving since.
     pub async fn report(&self) -> Arc<Report> {
         if let Some((when, report)) = &*self.cached.lock()
             && when.elapsed() < CACHE_TTL
+            && report.is_serving == self.is_serving()
         {
             return report.clone();
         }
@@ -308,6 +313,7 @@ impl Health {
             zone: self.zone.clone(),
             role: node_role(&role, observed.standbys.contains(&sources.engine.node_id)),
             status: indicators.iter().map(|indicator| indicator.status).max().unwrap_or(Grade::Pass),
+            is_serving: observed.serving.is_ok(),
             ready: observed.serving.is_ok() && !observed.draining && !["disk", "journal"].into_iter().any(failed),
             live: !matches!(role, Role::Stopped { .. }) && observed.log_failure.is_none(),
             version: env!("CARGO_PKG_VERSION"),
