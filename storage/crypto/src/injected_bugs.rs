@@ -2,7 +2,7 @@
 
 use std::sync::OnceLock;
 
-/// The name and description of every bug that can be injected.
+/// The name and description of every bug that the simulation must find.
 pub const BUGS: [(&str, &str); 25] = [
     ("vote-not-synced", "a vote counts as saved before it is durable"),
     ("append-not-synced", "an entry counts as appended before it is durable"),
@@ -31,6 +31,17 @@ pub const BUGS: [(&str, &str); 25] = [
     ("refusal-forgotten", "a delayed attempt of a refused request is decided again"),
 ];
 
+/// The bugs that only a chaos run can find, because the simulation has no health checks, watches or copying of older audit records.
+pub const CHAOS_BUGS: [(&str, &str); 4] = [
+    ("ready-when-cut-off", "a node says that it is ready although it reaches no majority"),
+    ("cut-off-not-reported", "a node that reaches no majority tells its watchers that nothing has changed"),
+    ("watch-skips-changes", "a watch leaves out some changes"),
+    (
+        "missing-records-ignored",
+        "a node that starts from a snapshot neither copies the older audit records nor reports them missing",
+    ),
+];
+
 /// Whether the bug `name` is injected.
 #[must_use]
 pub fn is_active(name: &str) -> bool {
@@ -38,7 +49,7 @@ pub fn is_active(name: &str) -> bool {
     if !cfg!(debug_assertions) {
         return false;
     }
-    debug_assert!(BUGS.iter().any(|(known, _)| *known == name), "{name} is no bug of the list");
+    debug_assert!(BUGS.iter().chain(&CHAOS_BUGS).any(|(known, _)| *known == name), "{name} is not a listed bug");
     let selected = SELECTED.get_or_init(|| std::env::var("HOLDFAST_FAULT").ok()?.strip_prefix("bug:").map(str::to_owned));
     selected.as_deref() == Some(name)
 }

@@ -10,6 +10,7 @@ use proto::peer::v1::OwnSources;
 use proto::v1;
 use std::fmt;
 use std::ops::Range;
+use storage::injected_bugs;
 
 /// Older audit records that a node can read neither from its disk nor from the archive.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +50,7 @@ impl Engine {
         let view = self.view();
         let archive = &view.state.areas().archive;
         let first = archive.oldest_before(Revision(first_local)).0;
-        if first <= 1 {
+        if first <= 1 || injected_bugs::is_active("missing-records-ignored") {
             return None;
         }
         let archived = archive.after(Revision(0)).map(|segment| segment.last.0).take_while(|last| *last < first).last();

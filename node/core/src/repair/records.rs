@@ -131,6 +131,9 @@ impl RecordRepair {
         if started == 0 || self.journal.spans().is_empty() || awaits_timeline(&self.engine.view().state) {
             return Ok(false);
         }
+        if storage::injected_bugs::is_active("missing-records-ignored") {
+            return Ok(false);
+        }
         let mut kept = 0;
         let mut fetched = 0;
         let mut may_be_pending = true;

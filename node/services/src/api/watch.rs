@@ -18,6 +18,7 @@ use proto_record::leaf::Leaf;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
+use storage::injected_bugs;
 use storage::journal::{JournalError, StoredRecord};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -188,7 +189,7 @@ impl Watch {
             () = self.services.gate.clone().closed() => return Err(self.services.gate.refusal()),
         };
         if is_up_to_date || self.scope.paths.is_empty() {
-            Ok(Heartbeat { cut_off: !is_up_to_date })
+            Ok(Heartbeat { cut_off: !is_up_to_date && !injected_bugs::is_active("cut-off-not-reported") })
         } else {
             Err(Refused::unavailable("no majority confirms that this node is up to date: watch on another node"))
         }
@@ -246,7 +247,9 @@ impl Watch {
         let view = self.services.view();
         let filter = self.list_filter(&view)?;
         let mut events = Vec::new();
-        for record in records {
+        let is_skipped =
+            |record: &StoredRecord| record.seq.is_multiple_of(100) && injected_bugs::is_active("watch-skips-changes");
+        for record in records.iter().filter(|record| !is_skipped(record)) {
             events.extend(self.events(record, &view, &filter)?);
         }
         Ok(events)

@@ -48,7 +48,7 @@ use serde::Serialize;
 use slow_writes::SlowWrites;
 use std::sync::Arc;
 use std::time::Duration;
-use storage::wal::Wal;
+use storage::{injected_bugs, wal::Wal};
 use tokio::time::Instant;
 
 /// How long a report is cached.
@@ -314,7 +314,9 @@ impl Health {
             role: node_role(&role, observed.standbys.contains(&sources.engine.node_id)),
             status: indicators.iter().map(|indicator| indicator.status).max().unwrap_or(Grade::Pass),
             is_serving: observed.serving.is_ok(),
-            ready: observed.serving.is_ok() && !observed.draining && !["disk", "journal"].into_iter().any(failed),
+            ready: (observed.serving.is_ok() || injected_bugs::is_active("ready-when-cut-off"))
+                && !observed.draining
+                && !["disk", "journal"].into_iter().any(failed),
             live: !matches!(role, Role::Stopped { .. }) && observed.log_failure.is_none(),
             version: env!("CARGO_PKG_VERSION"),
             indicators,
