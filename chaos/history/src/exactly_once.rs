@@ -10,6 +10,8 @@ use crate::{
     result::{CheckResult, Finding},
 };
 
+pub(crate) const INVARIANT: &str = "exactly once: no request is applied twice, however often it is retried";
+
 /// Checks that:
 ///
 /// - all acknowledgements of a request report the same version;
@@ -20,10 +22,7 @@ use crate::{
 /// Pass an empty `records` if the journal is not available.
 #[must_use]
 pub fn exactly_once(operations: &[Operation], records: &[Record]) -> CheckResult {
-    let mut result = CheckResult::new(
-        "exactly once: no request is applied twice, however often it is retried",
-        operations.len() + records.len(),
-    );
+    let mut result = CheckResult::new(INVARIANT, operations.len(), "operations");
     check_one_version_per_request(operations, &mut result);
     check_one_request_per_version(operations, &mut result);
     check_one_version_per_value(operations, &mut result);

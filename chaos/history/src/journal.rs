@@ -12,6 +12,8 @@ use crate::{
     result::{CheckResult, Finding},
 };
 
+pub(crate) const INVARIANT: &str = "the journal (audit log) matches the history";
+
 /// The journal's codes for the operations that occur in a history.
 const SECRET_PUT: u16 = 10;
 const SECRET_READ: u16 = 12;
@@ -112,7 +114,7 @@ pub fn every_read_is_audited(operations: &[Operation], records: &[Record]) -> Ch
     }
     let reads = operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Found { .. }));
     let mut result =
-        CheckResult::new("no unaudited reads: every read that returned a value has its own audit record", reads.clone().count());
+        CheckResult::new("no unaudited reads: every read that returned a value has its own audit record", reads.clone().count(), "reads");
     for operation in reads {
         let Outcome::Found { version, .. } = operation.outcome else { continue };
         let expected = (operation.request, operation.key.as_str(), version);
@@ -148,8 +150,15 @@ pub fn every_read_is_audited(operations: &[Operation], records: &[Record]) -> Ch
 /// `records` must be all records that were written during the history.
 #[must_use]
 pub fn journal_matches_history(operations: &[Operation], records: &[Record]) -> CheckResult {
-    let mut result = CheckResult::new("the journal (audit log) matches the history", operations.len() + records.len());
+    let mut result = records_match_operations(operations, records);
     check_sequence(records, &mut result);
+    check_real_time_order(operations, records, &mut result);
+    result
+}
+
+/// The part of [`journal_matches_history`] that needs only the records of the history's secrets.
+pub(crate) fn records_match_operations(operations: &[Operation], records: &[Record]) -> CheckResult {
+    let mut result = CheckResult::new(INVARIANT, operations.len(), "operations");
     let by_request = RecordsByRequest::new(records);
     for operation in operations {
         if let Some(description) = by_request.describe_mismatch(operation) {
@@ -158,12 +167,11 @@ pub fn journal_matches_history(operations: &[Operation], records: &[Record]) -> 
         }
     }
     check_changes_were_requested(operations, records, &mut result);
-    check_real_time_order(operations, &by_request, &mut result);
     check_version_sequence(records, operations, &mut result);
     result
 }
 
-fn check_sequence(records: &[Record], result: &mut CheckResult) {
+pub(crate) fn check_sequence(records: &[Record], result: &mut CheckResult) {
     for pair in records.windows(2) {
         if pair[1].seq != pair[0].seq + 1 {
             result.add_violation(Finding::new(format!("journal gap: record {} follows record {}", pair[1].seq, pair[0].seq), []));
@@ -181,7 +189,7 @@ fn check_sequence(records: &[Record], result: &mut CheckResult) {
 struct RecordsByRequest<'a>(HashMap<Uuid, Vec<&'a Record>>);
 
 impl<'a> RecordsByRequest<'a> {
-    fn new(records: &'a [Record]) -> RecordsByRequest<'a> {
+    fn new(records: impl IntoIterator<Item = &'a Record>) -> RecordsByRequest<'a> {
         let mut by_request: HashMap<Uuid, Vec<&Record>> = HashMap::new();
         for record in records {
             by_request.entry(record.request).or_default().push(record);
@@ -239,13 +247,18 @@ fn check_changes_were_requested(operations: &[Operation], records: &[Record], re
 
 /// An operation that was invoked after another completed must have a later record. A retried request has several records, and the
 /// response may belong to any of them.
-fn check_real_time_order(operations: &[Operation], by_request: &RecordsByRequest<'_>, result: &mut CheckResult) {
+pub(crate) fn check_real_time_order<'a>(
+    operations: impl IntoIterator<Item = &'a Operation>,
+    records: impl IntoIterator<Item = &'a Record>,
+    result: &mut CheckResult,
+) {
     struct RecordSpan<'a> {
         operation: &'a Operation,
         first: u64,
         last: u64,
     }
-    let spans = operations.iter().filter(|operation| operation.is_answered()).filter_map(|operation| {
+    let by_request = RecordsByRequest::new(records);
+    let spans = operations.into_iter().filter(|operation| operation.is_answered()).filter_map(|operation| {
         if let (Outcome::Found { .. }, Some(seq)) = (&operation.outcome, operation.record) {
             return Some(RecordSpan { operation, first: seq, last: seq });
         }

@@ -15,12 +15,16 @@
 //! | every read that returned a value has its own audit record | [`every_read_is_audited`] |
 //! | the journal matches the history | [`journal_matches_history`] |
 //! | replicas at the same record have the same chain hash and state digest | [`replicas_agree`] |
+//! | a watch delivers exactly the changes in the journal | [`WatchLog::check`] |
+//!
+//! [`IncrementalChecker`] applies these checkers to a history while it grows, in bounded memory.
 //!
 //! # This crate never
 //! waits, reads a clock, or touches a disk or a socket, so the same history gives the same result everywhere.
 
 mod exactly_once;
 mod final_state;
+mod incremental;
 mod journal;
 mod json_lines;
 mod linearizable;
@@ -30,10 +34,12 @@ mod register;
 mod replicas;
 mod result;
 mod stale;
+mod watch;
 
 pub use crate::{
     exactly_once::exactly_once,
     final_state::{FinalSecret, FinalVersion, VersionContent, no_lost_writes, no_phantom_values},
+    incremental::{CheckedWindows, IncrementalChecker},
     journal::{Record, RecordOutcome, RecordedOperation, every_read_is_audited, journal_matches_history},
     json_lines::{InvalidLine, parse_history, to_json_line},
     linearizable::{BUDGET_DEFAULT, linearizable},
@@ -42,4 +48,5 @@ pub use crate::{
     replicas::{ReplicaState, replicas_agree},
     result::{CheckResult, Finding, Status},
     stale::no_stale_reads,
+    watch::{ChangeLog, WatchLog},
 };

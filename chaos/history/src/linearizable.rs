@@ -30,6 +30,7 @@ pub fn linearizable(operations: &[Operation], budget: usize) -> CheckResult {
     let mut result = CheckResult::new(
         "linearizability: each secret's operations have a sequential order consistent with real time",
         operations.len(),
+        "operations",
     );
     let mut by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for operation in operations {

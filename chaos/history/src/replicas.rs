@@ -26,6 +26,7 @@ pub fn replicas_agree(replica_states: &[ReplicaState]) -> CheckResult {
     let mut result = CheckResult::new(
         "replicas agree: nodes at the same record have the same chain hash and state digest",
         replica_states.len(),
+        "replicas",
     );
     let mut by_seq: BTreeMap<u64, Vec<&ReplicaState>> = BTreeMap::new();
     for state in replica_states {

@@ -15,6 +15,7 @@ pub fn no_stale_reads(operations: &[Operation]) -> CheckResult {
     let mut result = CheckResult::new(
         "no stale reads: every response reflects all operations that completed before its request",
         operations.len(),
+        "operations",
     );
     let mut by_key: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for operation in operations.iter().filter(|operation| reported_version(operation).is_some()) {

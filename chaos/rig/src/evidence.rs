@@ -13,6 +13,8 @@ use crate::RigError;
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
+/// A stream from a node that is paused or partitioned is abandoned after this silence.
+const STREAM_IDLE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Converts a byte value to text. Returns an empty string for a missing value or one of another kind.
 #[must_use]
@@ -126,6 +128,50 @@ pub async fn journal(client: &Client, from_seq: u64) -> Result<Journal, RigError
         verifier.verify_record(record.seq, &record.leaf, &record.chain);
     }
     Ok(verifier.finish(&head))
+}
+
+/// A record's sequence number and chain hash, from which the following records can be verified.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ChainPosition {
+    /// The sequence number, or 0 before the first record.
+    pub seq: u64,
+    link: chain::Link,
+}
+
+impl ChainPosition {
+    /// The position before the first record of the cluster that sent `head`.
+    #[must_use]
+    pub fn genesis(head: &v1::HeadResponse) -> ChainPosition {
+        ChainPosition { seq: 0, link: chain::genesis(&head.cluster_id.as_ref().try_into().unwrap_or_default()) }
+    }
+
+    /// The position of the newest record in `head`.
+    #[must_use]
+    pub fn of_head(head: &v1::HeadResponse) -> ChainPosition {
+        ChainPosition { seq: head.seq, link: head.chain.as_ref().try_into().unwrap_or_default() }
+    }
+}
+
+/// Exports a node's records after `start` up to `to_seq`, and verifies that they continue the hash chain. Also returns the position
+/// of the last one.
+///
+/// # Errors
+/// Fails if the node does not respond, or does not send all of the records.
+pub async fn journal_range(client: &Client, start: ChainPosition, to_seq: u64) -> Result<(Journal, ChainPosition), RigError> {
+    let first_seq = start.seq + 1;
+    let failed = |reason: String| RigError::new(format!("export records {first_seq} to {to_seq}"), reason);
+    let journal = Journal { first_seq, records: Vec::new(), violation: None };
+    let mut verifier = ChainVerifier { journal, next_seq: first_seq, link: Some(start.link) };
+    let request = v1::ExportRequest { from_seq: first_seq, to_seq };
+    let mut exported = client.audit().export(request).await.map_err(|error| failed(error.to_string()))?;
+    while verifier.next_seq <= to_seq {
+        let next = tokio::time::timeout(STREAM_IDLE_TIMEOUT, exported.next()).await.ok().flatten();
+        let record = next.ok_or_else(|| failed(format!("record {} did not arrive", verifier.next_seq)))?;
+        let record = record.map_err(|error| failed(error.to_string()))?;
+        verifier.verify_record(record.seq, &record.leaf, &record.chain);
+    }
+    let end = ChainPosition { seq: to_seq, link: verifier.link.unwrap_or(start.link) };
+    Ok((verifier.journal, end))
 }
 
 /// Verifies a journal's hash chain one record at a time.

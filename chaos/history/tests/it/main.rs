@@ -5,8 +5,10 @@
 mod anomalies;
 mod final_state;
 mod generator;
+mod incremental;
 mod journal;
 mod large_histories;
 mod notation;
 mod oracle;
 mod refusal;
+mod watch;

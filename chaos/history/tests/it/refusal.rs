@@ -1,9 +1,9 @@
-//! What the words of a refusal say of a secret.
+//! Extracting a version from the message of a refusal.
 
 use chaos_history::version_named;
 
 #[test]
-fn a_refusal_tells_where_the_secret_stands() {
+fn a_refusal_names_the_newest_version() {
     let at = |message| version_named(message, "a/k");
     assert_eq!(at("secret a/k does not exist"), Some(0));
     assert_eq!(at("a/k is at v12, not v2"), Some(12));
@@ -15,7 +15,7 @@ fn a_refusal_tells_where_the_secret_stands() {
 }
 
 #[test]
-fn a_refusal_for_another_reason_says_nothing_of_the_secret() {
+fn a_refusal_for_another_reason_names_no_version() {
     for message in
         ["development is sealed: unseal it", "v3 was destroyed meanwhile", "a/k v3 is expired since 3 ms", "b/k is at v3"]
     {
