@@ -1,9 +1,11 @@
 //! What a promotion may lose. Standbys replicate asynchronously, so the last responses of a lost region are checked as unknown.
 
+use std::time::Duration;
+
 use chaos_history::{Operation, Outcome};
 
 pub(crate) const INVARIANT: &str = "a promotion loses at most the last 5 s of the lost region";
-const LOSS_NS_MAX: u64 = 5_000_000_000;
+pub(crate) const LOSS_MAX: Duration = Duration::from_secs(5);
 
 /// The point at which a promotion forked the audit log's timeline. Times are those of the recorder.
 #[derive(Clone, Copy, Debug)]
@@ -33,7 +35,7 @@ impl Fork {
             .into_iter()
             .filter(|operation| operation.record.map_or(operation.returned_ns >= kept_ns, |record| record > self.record))
         {
-            if lost.record.is_some() && lost.returned_ns + LOSS_NS_MAX < self.lost_ns {
+            if lost.record.is_some() && Duration::from_nanos(self.lost_ns.saturating_sub(lost.returned_ns)) > LOSS_MAX {
                 result = result.and(Err(format!("the promotion at record {} lost {lost}", self.record)));
             }
             lost.outcome = Outcome::Unknown;

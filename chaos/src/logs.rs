@@ -1,21 +1,56 @@
 //! Finds panics in the nodes' logs.
 
-use std::path::{Path, PathBuf};
+use std::{
+    collections::HashMap,
+    fs::File,
+    io::{self, Read, Seek, SeekFrom},
+    path::{Path, PathBuf},
+};
+
+use chaos_history::CheckResult;
 
 use crate::error::RunError;
 
+pub(crate) const NO_CRASH: &str = "no node panics or exits unexpectedly";
+pub(crate) const UNIT: &str = "log lines";
 /// sled panics on a damaged file, mostly after a power cut. The server catches that panic and rebuilds the database.
 const CAUGHT_PANIC_PATH: &str = "/sled-";
 
-/// A panic in a node's log is a bug, even if the node kept running or was removed later.
-pub(crate) fn panics(directory: &Path) -> Result<Vec<String>, RunError> {
-    let mut found = Vec::new();
-    for path in logs(directory)? {
-        let log = std::fs::read(&path).map_err(RunError::io("read", &path))?;
-        let node = path.file_stem().map_or_else(String::new, |stem| stem.to_string_lossy().into_owned());
-        found.extend(panics_in(&String::from_utf8_lossy(&log)).map(|line| format!("{node}: {line}")));
+/// Reads each log once, as it grows.
+pub(crate) struct PanicScanner {
+    directory: PathBuf,
+    /// The number of bytes of each log that have been scanned.
+    offsets: HashMap<PathBuf, u64>,
+}
+
+impl PanicScanner {
+    pub(crate) fn new(directory: &Path) -> PanicScanner {
+        PanicScanner { directory: directory.to_owned(), offsets: HashMap::new() }
     }
-    Ok(found)
+
+    /// Checks the new lines. A panic is a bug, even if the node kept running or was removed later.
+    pub(crate) fn scan(&mut self) -> Result<CheckResult, RunError> {
+        let mut result = CheckResult::new(NO_CRASH, 0, UNIT);
+        for path in logs(&self.directory)? {
+            let offset = self.offsets.entry(path.clone()).or_default();
+            let text = read_complete_lines(&path, offset).map_err(RunError::io("read", &path))?;
+            let node = path.file_stem().unwrap_or_default().to_string_lossy();
+            let panics = panics_in(&text).map(|line| format!("{node}: {line}"));
+            result.merge(CheckResult::new(NO_CRASH, text.lines().count(), UNIT).with_violations(panics));
+        }
+        Ok(result)
+    }
+}
+
+/// Reads from `offset` to the last line break, and advances `offset` to there.
+fn read_complete_lines(path: &Path, offset: &mut u64) -> io::Result<String> {
+    let mut file = File::open(path)?;
+    file.seek(SeekFrom::Start(*offset))?;
+    let mut bytes = Vec::new();
+    file.read_to_end(&mut bytes)?;
+    bytes.truncate(bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |last| last + 1));
+    *offset += bytes.len() as u64;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// The logs of all nodes that ever ran in `directory`.
@@ -47,7 +82,14 @@ mod tests {
         write("node4.log", "  thread 'main' panicked at raft/src/a.rs:3:1:\nwhat it says\n");
         write("node2.log", "thread 'x' panicked at /home/u/.cargo/sled-0.34/src/b.rs:1:1:\nbytes \u{fffd}\n");
         write("kit.txt", "panicked at nothing");
-        assert_eq!(panics(directory.path()).unwrap(), ["node4: thread 'main' panicked at raft/src/a.rs:3:1:"]);
-        assert!(panics(&directory.path().join("gone")).is_err());
+        let mut scanner = PanicScanner::new(directory.path());
+        let mut new_panics =
+            || scanner.scan().unwrap().findings.into_iter().map(|finding| finding.description).collect::<Vec<_>>();
+        assert_eq!(new_panics(), ["node4: thread 'main' panicked at raft/src/a.rs:3:1:"]);
+        write("node1.log", "all is well\nthread 'x' pani");
+        assert_eq!(new_panics(), [""; 0]);
+        write("node1.log", "all is well\nthread 'x' panicked at b.rs\n");
+        assert_eq!(new_panics(), ["node1: thread 'x' panicked at b.rs"]);
+        assert!(PanicScanner::new(&directory.path().join("gone")).scan().is_err());
     }
 }

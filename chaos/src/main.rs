@@ -1,20 +1,21 @@
 //! `holdfast-chaos`: injects faults into a real cluster, and checks that every invariant holds.
 //!
 //! A run starts real servers, each with its own network namespace and disk if the machine supports that. It runs a client
-//! workload, injects the faults of a plan, and heals the cluster. Then it checks the clients' history, the journal (audit log)
-//! and the nodes' final state. With `--attach`, it tests an existing staging cluster instead, using only API calls and the
+//! workload and injects the faults of a plan. Meanwhile it checks the clients' history and the journal (audit log), and stops at
+//! the first violation. At the end it heals the cluster and checks the nodes' final state. With `--attach`, it tests an existing staging cluster instead, using only API calls and the
 //! operator's commands.
 //!
 //! # Outcome
 //!
 //! | exit code | meaning |
 //! |---|---|
-//! | 0 | all invariants held |
-//! | 1 | an invariant was violated, or the run was inconclusive: a planned fault never occurred, or too few requests completed |
+//! | 0 | passed: all invariants held |
+//! | 1 | failed: an invariant was violated. Or inconclusive: the harness failed, a planned fault never occurred, or too few requests completed |
 //! | 2 | usage error, or an empty history |
-//! | 3 | no result |
+//! | 3 | no report: the run could not start, or was interrupted |
 //!
-//! - Faults that the machine does not support are skipped and named on the report's first line. `--strict` fails the run instead.
+//! - Faults that the machine does not support are skipped and named on the report's first line. With `--strict`, the run is then
+//!   inconclusive.
 //! - If some faults have not occurred in the planned time, the run is extended by the same time, and by at least a minute.
 //! - SIGTERM, SIGINT and SIGHUP stop a run and clean up everything that it created. Under `nohup`, SIGHUP is ignored.
 //!
@@ -30,25 +31,28 @@
 //! kills a process that it did not start, sets the machine's clock, or changes a network that is not its own.
 
 mod areas;
-mod checks;
+mod checker;
 mod cluster;
 mod error;
+mod execution;
 mod fault_kind;
-mod final_state;
 mod fork;
+mod history_file;
 mod logs;
 mod minimum_work;
 mod nemesis;
-mod observations;
 mod options;
 mod plan;
+mod probes;
 mod profile;
 mod recorder;
 mod report;
+mod results;
 mod run;
 mod shell;
 mod stop;
 mod supervisor;
+mod verdict;
 mod workload;
 
 use std::{
@@ -57,7 +61,6 @@ use std::{
     process::ExitCode,
 };
 
-use chaos_history::parse_history;
 use clap::{Args, Parser, Subcommand};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -68,6 +71,7 @@ use crate::{
     nemesis::Hooks,
     options::{DEFAULT_ENVIRONMENT, RunOptions},
     plan::{BUILT_IN, Plan, PlanDuration},
+    verdict::Verdict,
 };
 
 /// An invariant was violated, or the run was inconclusive.
@@ -127,7 +131,7 @@ struct RunArguments {
     /// Keep the nodes' disks and logs; they are always kept after a run that did not pass, unless it was interrupted
     #[arg(long)]
     keep: bool,
-    /// Fail if this machine does not support a fault of the plan; by default, the fault is skipped and reported
+    /// Do not pass if this machine does not support a fault of the plan; by default, the fault is skipped and reported
     #[arg(long)]
     strict: bool,
     /// The server to run; by default, the one in this program's directory
@@ -233,18 +237,11 @@ fn plans() -> String {
 }
 
 fn check(path: &Path) -> Result<bool, RunError> {
-    let text = std::fs::read_to_string(path).map_err(RunError::io("read", path))?;
-    let operations = parse_history(&text).map_err(|error| RunError::invalid(path.display().to_string(), error))?;
-    if operations.is_empty() {
-        let reason = "it contains no operations; pass the history.jsonl of a run";
-        return Err(RunError::invalid(path.display().to_string(), reason));
-    }
-    let mut results = checks::check_history(&operations);
-    results.push(chaos_history::exactly_once(&operations, &[]));
+    let results = history_file::check(path)?;
     for result in &results {
         show(&result.to_string());
     }
-    Ok(results.iter().all(chaos_history::CheckResult::holds))
+    Ok(Verdict::of(&results, false) == Verdict::Passed)
 }
 
 /// Prints a progress message to standard error.

@@ -1,14 +1,13 @@
 //! The minimum number of completed requests that makes a run meaningful.
 //!
 //! At least the plan's `operations_min` calls complete, scaled by `--for`. A twentieth as many changes are acknowledged, and a
-//! tenth as many reads return a value. During faults, calls complete at a tenth of that rate. An invariant that was never
-//! exercised fails the run.
+//! tenth as many reads return a value. During faults, calls complete at a tenth of that rate. A run with fewer is inconclusive.
 
 use std::{collections::HashSet, time::Duration};
 
 use chaos_history::{Operation, Outcome};
 
-use crate::{final_state::CHECKER_CLIENT, nemesis::FaultEvent, options::RunOptions};
+use crate::{checker::CHECKER_CLIENT, nemesis::FaultEvent, options::RunOptions};
 
 /// At least one in this many of the required calls must be an acknowledged change.
 const CALLS_PER_CHANGE: u64 = 20;
@@ -26,33 +25,30 @@ pub(crate) struct CompletedWork {
     reads: u64,
     /// Calls that began and completed while a fault was active.
     under_faults: u64,
-    /// The total time during which a fault was active.
-    faults_ms: u64,
 }
 
 impl CompletedWork {
-    pub(crate) fn of(operations: &[Operation], fault_events: &[FaultEvent]) -> CompletedWork {
+    /// Counts more operations. Those during a fault that has not ended yet are not counted as under faults.
+    pub(crate) fn add(&mut self, operations: &[Operation], fault_events: &[FaultEvent]) {
         let fault_intervals = fault_intervals(fault_events);
-        let mut work =
-            CompletedWork { faults_ms: fault_intervals.iter().map(|(from, to)| to - from).sum(), ..CompletedWork::default() };
         let mut calls = HashSet::new();
         // The checker's own requests are not part of the workload.
         for operation in operations.iter().filter(|operation| operation.client < CHECKER_CLIENT && operation.is_answered()) {
-            work.changes += u64::from(operation.changed_version().is_some());
-            work.reads += u64::from(matches!(operation.outcome, Outcome::Found { .. }));
+            self.changes += u64::from(operation.changed_version().is_some());
+            self.reads += u64::from(matches!(operation.outcome, Outcome::Found { .. }));
             // Reads on a stream have no request id, and each is counted as one call.
             if operation.request.is_nil() || calls.insert(operation.request) {
-                work.calls += 1;
-                work.under_faults += u64::from(is_within(operation, &fault_intervals));
+                self.calls += 1;
+                self.under_faults += u64::from(is_within(operation, &fault_intervals));
             }
         }
-        work
     }
 
     /// Returns a message for each minimum that the run did not reach.
-    pub(crate) fn shortfalls(&self, options: &RunOptions) -> Vec<String> {
+    pub(crate) fn shortfalls(&self, options: &RunOptions, fault_events: &[FaultEvent]) -> Vec<String> {
+        let faults_ms = fault_intervals(fault_events).iter().map(|(from, to)| to - from).sum();
         let required = scale(options.plan.operations_min, options.duration, options.plan.duration.0);
-        let under_faults = scale(options.plan.operations_min, Duration::from_millis(self.faults_ms), options.plan.duration.0);
+        let under_faults = scale(options.plan.operations_min, Duration::from_millis(faults_ms), options.plan.duration.0);
         let minimums = [
             ("calls were answered", self.calls, required),
             ("changes were acknowledged", self.changes, required / CALLS_PER_CHANGE),
@@ -138,8 +134,15 @@ mod tests {
         (0..100).flat_map(|number| [put(number), get(number)]).collect()
     }
 
+    fn work(operations: &[Operation], faults: &[FaultEvent]) -> CompletedWork {
+        let mut work = CompletedWork::default();
+        work.add(operations, faults);
+        work
+    }
+
     fn shortfalls(operations: &[Operation]) -> Vec<String> {
-        CompletedWork::of(operations, &[event(100, 400), event(300, 900)]).shortfalls(&options_for(10))
+        let faults = [event(100, 400), event(300, 900)];
+        work(operations, &faults).shortfalls(&options_for(10), &faults)
     }
 
     #[test]
@@ -151,10 +154,10 @@ mod tests {
     fn a_listing_is_one_call_however_many_secrets_it_shows() {
         let listing = |_| answer(7, 20, Call::List, Outcome::Listed { version: 1, live: true });
         let listed: Vec<Operation> = (0..500).map(listing).collect();
-        assert_eq!(CompletedWork::of(&listed, &[]).calls, 1);
+        assert_eq!(work(&listed, &[]).calls, 1);
         assert!(shortfalls(&listed)[0].starts_with("1 calls were answered, but this run requires at least 100"));
         let streamed = [answer(0, 20, Call::Get, Outcome::Refused { found: Some(0) }), answer(0, 20, Call::Get, get(1).outcome)];
-        assert_eq!(CompletedWork::of(&streamed, &[]).calls, 2);
+        assert_eq!(work(&streamed, &[]).calls, 2);
     }
 
     #[test]
@@ -182,18 +185,18 @@ mod tests {
         };
         let late: Vec<Operation> = healthy().into_iter().map(after).collect();
         let through = [event(0, 900), event(10_000, 19_000)];
-        let shortfalls = CompletedWork::of(&late, &through).shortfalls(&options_for(10));
+        let shortfalls = work(&late, &through).shortfalls(&options_for(10), &through);
         assert_eq!(shortfalls, ["0 calls were answered while faults were active, but this run requires at least 9"]);
     }
 
     #[test]
     fn minimums_scale_with_the_duration_and_exclude_the_checkers_requests() {
         assert!(
-            CompletedWork::of(&healthy(), &[]).shortfalls(&options_for(40))[0]
+            work(&healthy(), &[]).shortfalls(&options_for(40), &[])[0]
                 .starts_with("200 calls were answered, but this run requires at least 400")
         );
-        assert_eq!(CompletedWork::of(&healthy()[..40], &[]).shortfalls(&options_for(4)), [""; 0]);
+        assert_eq!(work(&healthy()[..40], &[]).shortfalls(&options_for(4), &[]), [""; 0]);
         let checker_read = Operation { client: CHECKER_CLIENT, ..get(1) };
-        assert_eq!(CompletedWork::of(&[checker_read], &[]), CompletedWork::default());
+        assert_eq!(work(&[checker_read], &[]), CompletedWork::default());
     }
 }

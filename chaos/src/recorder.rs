@@ -1,85 +1,60 @@
-//! Records the clients' history: in memory for the checkers, and in a file for `holdfast-chaos check`.
+//! Collects the clients' operations for the checker, and keeps the run's clock.
 
 use std::{
-    fs::File,
-    io::{BufWriter, Write},
-    path::{Path, PathBuf},
     sync::{
-        Arc,
-        atomic::{AtomicBool, AtomicU64, Ordering},
+        Arc, Mutex, PoisonError,
+        atomic::{AtomicU64, Ordering},
     },
     time::Instant,
 };
 
-use chaos_history::{Operation, Outcome, to_json_line};
-use tokio::{sync::mpsc, task::JoinHandle};
-
-use crate::error::RunError;
+use chaos_history::{Operation, Outcome};
 
 /// Records operations as they complete. Cloning is cheap.
 #[derive(Clone, Debug)]
 pub(crate) struct Recorder {
     began: Instant,
-    sender: mpsc::UnboundedSender<Operation>,
     shared: Arc<Shared>,
 }
 
 #[derive(Debug, Default)]
 struct Shared {
-    power_is_failing: AtomicBool,
-    power_cuts: AtomicU64,
+    operations: Mutex<Vec<Operation>>,
+    power_failures: Outages,
+    region_losses: Outages,
     answered: AtomicU64,
+    last_acknowledged_change: AtomicU64,
     /// Responses that were recorded as unknown, because all nodes were losing power.
     uncertain_responses: AtomicU64,
 }
 
-/// Marks a power failure of all nodes until it is dropped, which also happens if the fault returns an error.
-#[derive(Debug)]
-pub(crate) struct PowerFailureGuard(Arc<Shared>);
+/// Counts the beginnings and the ends of outages of one kind, so it is odd during one. Such a fault locks every node, so two never
+/// overlap.
+type Outages = Arc<AtomicU64>;
 
-impl Drop for PowerFailureGuard {
+/// Marks an outage until it is dropped, which also happens if the fault returns an error.
+#[derive(Debug)]
+pub(crate) struct OutageGuard(Outages);
+
+impl OutageGuard {
+    fn begin(outages: &Outages) -> OutageGuard {
+        outages.fetch_add(1, Ordering::SeqCst);
+        OutageGuard(outages.clone())
+    }
+}
+
+impl Drop for OutageGuard {
     fn drop(&mut self) {
-        self.0.power_is_failing.store(false, Ordering::SeqCst);
-    }
-}
-
-/// The background task that stores operations until every `Recorder` has been dropped.
-#[derive(Debug)]
-pub(crate) struct HistoryWriter {
-    task: JoinHandle<Result<Vec<Operation>, RunError>>,
-}
-
-/// Starts recording to `path`.
-pub(crate) fn start(path: &Path) -> Result<(Recorder, HistoryWriter), RunError> {
-    let file = File::create(path).map_err(RunError::io("create", path))?;
-    let (sender, operations) = mpsc::unbounded_channel();
-    let task = tokio::spawn(write_history(operations, BufWriter::new(file), path.to_owned()));
-    let recorder = Recorder { began: Instant::now(), sender, shared: Arc::default() };
-    Ok((recorder, HistoryWriter { task }))
-}
-
-async fn write_history(
-    mut operations: mpsc::UnboundedReceiver<Operation>,
-    mut file: BufWriter<File>,
-    path: PathBuf,
-) -> Result<Vec<Operation>, RunError> {
-    let mut history = Vec::new();
-    while let Some(operation) = operations.recv().await {
-        writeln!(file, "{}", to_json_line(&operation)).map_err(RunError::io("write", &path))?;
-        history.push(operation);
-    }
-    file.flush().map_err(RunError::io("write", &path))?;
-    Ok(history)
-}
-
-impl HistoryWriter {
-    /// All operations, once every recorder has been dropped.
-    pub(crate) async fn finish(self) -> Result<Vec<Operation>, RunError> {
-        self.task.await.map_err(|error| RunError::invalid("the history", error))?
+        self.0.fetch_add(1, Ordering::SeqCst);
     }
 }
 
 impl Recorder {
+    /// Starts the run's clock.
+    pub(crate) fn new() -> Recorder {
+        Recorder { began: Instant::now(), shared: Arc::default() }
+    }
+
     /// Nanoseconds since the run began.
     pub(crate) fn now_ns(&self) -> u64 {
         u64::try_from(self.began.elapsed().as_nanos()).unwrap_or(u64::MAX)
@@ -92,7 +67,7 @@ impl Recorder {
 
     /// Records an operation that has just completed.
     pub(crate) fn record(&self, mut operation: Operation) {
-        if self.shared.power_is_failing.load(Ordering::SeqCst) && operation.is_answered() {
+        if self.shared.power_failures.load(Ordering::SeqCst) % 2 == 1 && operation.is_answered() {
             operation.outcome = Outcome::Unknown;
             operation.message = "answered while the power was failing".to_owned();
             self.shared.uncertain_responses.fetch_add(1, Ordering::Relaxed);
@@ -100,8 +75,20 @@ impl Recorder {
         if operation.is_answered() {
             self.shared.answered.fetch_add(1, Ordering::Relaxed);
         }
-        // The receiver is gone only if the run was cancelled.
-        let _ = self.sender.send(operation);
+        if let Some(record) = operation.record.filter(|_| operation.changed_version().is_some()) {
+            self.shared.last_acknowledged_change.store(record, Ordering::Relaxed);
+        }
+        self.shared.operations.lock().unwrap_or_else(PoisonError::into_inner).push(operation);
+    }
+
+    /// The operations that have completed since the last call.
+    pub(crate) fn take_operations(&self) -> Vec<Operation> {
+        std::mem::take(&mut self.shared.operations.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// The record of the change that was acknowledged last, or 0 before the first.
+    pub(crate) fn last_acknowledged_change(&self) -> u64 {
+        self.shared.last_acknowledged_change.load(Ordering::Relaxed)
     }
 
     /// Operations answered so far.
@@ -116,16 +103,20 @@ impl Recorder {
 
     /// While all disks fail at once, a sync in flight may still report success. Responses are therefore recorded as unknown until
     /// the guard is dropped.
-    pub(crate) fn begin_power_failure(&self) -> PowerFailureGuard {
-        self.shared.power_is_failing.store(true, Ordering::SeqCst);
-        self.shared.power_cuts.fetch_add(1, Ordering::SeqCst);
-        PowerFailureGuard(self.shared.clone())
+    pub(crate) fn begin_power_failure(&self) -> OutageGuard {
+        OutageGuard::begin(&self.shared.power_failures)
     }
 
-    /// Changes with each power cut of all nodes, and is `None` during one.
-    pub(crate) fn power_epoch(&self) -> Option<u64> {
-        let cuts = self.shared.power_cuts.load(Ordering::SeqCst);
-        (!self.shared.power_is_failing.load(Ordering::SeqCst)).then_some(cuts)
+    /// Marks the time from the loss of a region until its [`Fork`](crate::fork::Fork) is known.
+    pub(crate) fn begin_region_loss(&self) -> OutageGuard {
+        OutageGuard::begin(&self.shared.region_losses)
+    }
+
+    /// Changes with each power cut of all nodes and each loss of a region, and is `None` during one. Within one epoch, the cluster
+    /// may forget none of its responses.
+    pub(crate) fn epoch(&self) -> Option<u64> {
+        let counts = [&self.shared.power_failures, &self.shared.region_losses].map(|outages| outages.load(Ordering::SeqCst));
+        counts.iter().all(|count| count % 2 == 0).then(|| counts.iter().sum::<u64>() / 2)
     }
 }
 
@@ -134,6 +125,7 @@ mod tests {
     use chaos_history::Call;
 
     use super::*;
+    use crate::error::RunError;
 
     fn found() -> Operation {
         let request = uuid::Uuid::nil();
@@ -147,22 +139,20 @@ mod tests {
         Operation { client, request, record, called_ns, returned_ns, key, call: Call::Get, outcome, message }
     }
 
-    #[tokio::test]
-    async fn responses_are_trusted_again_after_a_power_cut_even_if_the_fault_failed() {
-        let directory = tempfile::tempdir().unwrap();
-        let (recorder, history) = start(&directory.path().join("history.jsonl")).unwrap();
+    #[test]
+    fn responses_are_trusted_again_after_a_power_cut_even_if_the_fault_failed() {
+        let recorder = Recorder::new();
         let failing_fault = || -> Result<(), RunError> {
             let _power_failure = recorder.begin_power_failure();
-            assert_eq!(recorder.power_epoch(), None);
+            assert_eq!(recorder.epoch(), None);
             recorder.record(found());
             Err(RunError::invalid("a disk", "it does not unmount"))
         };
         failing_fault().unwrap_err();
-        assert_eq!(recorder.power_epoch(), Some(1));
+        assert_eq!(recorder.epoch(), Some(1));
         recorder.record(found());
         assert_eq!((recorder.answered(), recorder.uncertain_responses()), (1, 1));
-        drop(recorder);
-        let outcomes: Vec<Outcome> = history.finish().await.unwrap().into_iter().map(|operation| operation.outcome).collect();
+        let outcomes: Vec<Outcome> = recorder.take_operations().into_iter().map(|operation| operation.outcome).collect();
         assert_eq!(outcomes, [Outcome::Unknown, found().outcome]);
     }
 }

@@ -14,8 +14,8 @@ pub(crate) struct StopSignal {
 }
 
 impl StopSignal {
-    /// Stops the run because Holdfast violated an invariant. The caller records the violation itself.
-    pub(crate) fn violation(&self) {
+    /// Stops the run. The caller has added the reason, usually a violation, to the results.
+    pub(crate) fn request(&self) {
         self.is_set.send_replace(true);
     }
 
@@ -48,10 +48,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_violation_wakes_every_clone_and_is_no_harness_failure() {
+    fn a_request_wakes_every_clone_and_is_no_harness_failure() {
         let stop = StopSignal::default();
         assert!(!stop.is_set() && stop.wait().now_or_never().is_none());
-        stop.clone().violation();
+        stop.clone().request();
         assert!(stop.is_set() && stop.wait().now_or_never().is_some());
         assert_eq!(stop.first_harness_failure(), None);
     }

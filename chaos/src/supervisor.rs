@@ -6,13 +6,15 @@ use std::{
     time::{Duration, Instant},
 };
 
+use chaos_history::CheckResult;
 use tokio::{sync::oneshot, task::JoinHandle};
 
 use crate::{
     cluster::{self, LocalCluster, node::Node},
     error::RunError,
-    progress,
+    logs, progress,
     recorder::Recorder,
+    results::Results,
     stop::StopSignal,
 };
 
@@ -22,15 +24,14 @@ const RESTART_BACKOFF: Duration = Duration::from_secs(5);
 
 pub(crate) struct Supervisor {
     shutdown: oneshot::Sender<()>,
-    /// Returns one message per unexpected exit.
-    task: JoinHandle<Vec<String>>,
+    task: JoinHandle<()>,
 }
 
 impl Supervisor {
-    /// Sets `stop` at the first unexpected exit or harness failure. After a harness failure, it restarts no more nodes.
-    pub(crate) fn start(cluster: Arc<LocalCluster>, recorder: Recorder, stop: StopSignal) -> Supervisor {
+    /// An unexpected exit is a violation. After a harness failure, it restarts no more nodes.
+    pub(crate) fn start(cluster: Arc<LocalCluster>, recorder: Recorder, results: Results, stop: StopSignal) -> Supervisor {
         let (shutdown, mut shutdown_requested) = oneshot::channel();
-        let mut watcher = NodeWatcher { cluster, recorder, stop, restarted_at: HashMap::new(), unexpected_exits: Vec::new() };
+        let mut watcher = NodeWatcher { cluster, recorder, results, stop, restarted_at: HashMap::new() };
         let task = tokio::spawn(async move {
             while watcher.stop.first_harness_failure().is_none() {
                 tokio::select! {
@@ -41,16 +42,14 @@ impl Supervisor {
                     watcher.stop.harness_failure(&error);
                 }
             }
-            watcher.unexpected_exits
         });
         Supervisor { shutdown, task }
     }
 
-    /// Stops the supervisor, and returns a message for each unexpected exit.
-    pub(crate) async fn stop(self) -> Vec<String> {
+    pub(crate) async fn stop(self) {
         // The task has already returned if the harness failed.
         let _ = self.shutdown.send(());
-        self.task.await.expect("the supervisor's task neither panics nor is aborted")
+        self.task.await.expect("the supervisor's task neither panics nor is aborted");
     }
 }
 
@@ -60,7 +59,7 @@ struct NodeWatcher {
     recorder: Recorder,
     stop: StopSignal,
     restarted_at: HashMap<u64, Instant>,
-    unexpected_exits: Vec<String>,
+    results: Results,
 }
 
 impl NodeWatcher {
@@ -81,8 +80,7 @@ impl NodeWatcher {
         let seconds = self.recorder.now_ms() as f64 / 1e3;
         let message = format!("node {id} exited unexpectedly at {seconds:.1} s: {}", node.log_tail(2).replace('\n', " / "));
         progress(&message);
-        self.unexpected_exits.push(message);
-        self.stop.violation();
+        self.results.add(CheckResult::new(logs::NO_CRASH, 0, logs::UNIT).with_violations([message]));
         // A fault that failed halfway may not have healed the disk.
         if let Some(disk) = node.disk.clone() {
             cluster::heal_disk(node, &disk).await?;

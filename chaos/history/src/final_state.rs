@@ -52,7 +52,8 @@ pub enum VersionContent {
 #[must_use]
 pub fn no_lost_writes(operations: &[Operation], secrets: &[FinalSecret]) -> CheckResult {
     let acknowledged: Vec<&Operation> = operations.iter().filter(|operation| operation.changed_version().is_some()).collect();
-    let mut result = CheckResult::new("no lost writes: every acknowledged write is in the final state", acknowledged.len(), "writes");
+    let mut result =
+        CheckResult::new("no lost writes: every acknowledged write is in the final state", acknowledged.len(), "writes");
     let secrets: BTreeMap<&str, &FinalSecret> = secrets.iter().map(|secret| (secret.key.as_str(), secret)).collect();
     let deletes = operations.iter().filter(|operation| operation.call == Call::Delete);
     let deleted: BTreeSet<(&str, Option<u64>)> =
@@ -73,7 +74,8 @@ pub fn no_lost_writes(operations: &[Operation], secrets: &[FinalSecret]) -> Chec
 /// than attempted puts. The history must start before these secrets were created.
 #[must_use]
 pub fn no_phantom_values(operations: &[Operation], secrets: &[FinalSecret]) -> CheckResult {
-    let mut result = CheckResult::new("no phantom values: every value in the final state was written by a client", secrets.len(), "secrets");
+    let mut result =
+        CheckResult::new("no phantom values: every value in the final state was written by a client", secrets.len(), "secrets");
     let mut puts: BTreeMap<&str, Vec<&String>> = BTreeMap::new();
     for operation in operations {
         if let Call::Put { value, .. } = &operation.call {

@@ -113,8 +113,11 @@ pub fn every_read_is_audited(operations: &[Operation], records: &[Record]) -> Ch
         by_seq.insert(record.seq, record);
     }
     let reads = operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Found { .. }));
-    let mut result =
-        CheckResult::new("no unaudited reads: every read that returned a value has its own audit record", reads.clone().count(), "reads");
+    let mut result = CheckResult::new(
+        "no unaudited reads: every read that returned a value has its own audit record",
+        reads.clone().count(),
+        "reads",
+    );
     for operation in reads {
         let Outcome::Found { version, .. } = operation.outcome else { continue };
         let expected = (operation.request, operation.key.as_str(), version);

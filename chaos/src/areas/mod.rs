@@ -18,14 +18,18 @@ mod checkpoints;
 mod pipelines;
 mod sync;
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::VecDeque,
+    time::{Duration, Instant},
+};
 
-use proto_client::Client;
+use chaos_history::CheckResult;
 use tokio::{sync::watch, task::JoinSet};
 
-use crate::{cluster::LocalCluster, error::RunError, nemesis::Assertion, recorder::Recorder};
+use crate::{cluster::LocalCluster, error::RunError, nemesis::FaultContext, recorder::Recorder, results::Results};
 use calls::Cluster;
 
+const UNIT: &str = "rounds";
 /// How long an area may take to work again after healing. A store's circuit breaker alone waits up to 30 s.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
 /// The newest rounds that are checked again at the end. The cluster keeps 500 break-glass requests, dropped rounds included.
@@ -71,18 +75,14 @@ trait Area: Send + Sync + 'static {
 /// The running workloads.
 pub(crate) struct Areas {
     healed: watch::Sender<bool>,
-    tasks: JoinSet<Vec<Assertion>>,
+    tasks: JoinSet<()>,
 }
 
 impl Areas {
     /// Creates the users, the pipeline and the store, and starts the rounds. No fault may be injected before it returns.
-    pub(crate) async fn start(
-        local_cluster: &LocalCluster,
-        client: &Client,
-        environment: &str,
-        recorder: &Recorder,
-    ) -> Result<Areas, RunError> {
-        let cluster = Cluster { root: client.clone(), environment: environment.to_owned() };
+    pub(crate) async fn start(local_cluster: &LocalCluster, context: &FaultContext) -> Result<Areas, RunError> {
+        let FaultContext { client, recorder, results, secrets, .. } = context;
+        let cluster = Cluster { root: client.clone(), environment: secrets.environment.clone() };
         let (break_glass, pipelines, sync) = tokio::try_join!(
             break_glass::BreakGlass::set_up(cluster.clone()),
             pipelines::Pipelines::set_up(cluster.clone()),
@@ -90,54 +90,59 @@ impl Areas {
         )?;
         let (healed, is_healed) = watch::channel(false);
         let mut tasks = JoinSet::new();
-        tasks.spawn(exercise(break_glass, recorder.clone(), is_healed.clone()));
-        tasks.spawn(exercise(pipelines, recorder.clone(), is_healed.clone()));
-        tasks.spawn(exercise(sync, recorder.clone(), is_healed.clone()));
-        tasks.spawn(exercise(checkpoints::Checkpoints::set_up(cluster, local_cluster)?, recorder.clone(), is_healed));
+        tasks.spawn(exercise(break_glass, recorder.clone(), results.clone(), is_healed.clone()));
+        tasks.spawn(exercise(pipelines, recorder.clone(), results.clone(), is_healed.clone()));
+        tasks.spawn(exercise(sync, recorder.clone(), results.clone(), is_healed.clone()));
+        tasks.spawn(exercise(
+            checkpoints::Checkpoints::set_up(cluster, local_cluster)?,
+            recorder.clone(),
+            results.clone(),
+            is_healed,
+        ));
         Ok(Areas { healed, tasks })
     }
 
-    /// Stops the rounds once the cluster is healed, and returns one assertion for each round that finished or violated its
-    /// invariant.
-    pub(crate) async fn finish(self) -> Vec<Assertion> {
+    /// Stops the rounds once the cluster is healed, and rechecks the newest. Dropping the workloads stops them without that.
+    pub(crate) async fn finish(self) {
         self.healed.send_replace(true);
-        self.tasks.join_all().await.into_iter().flatten().collect()
+        self.tasks.join_all().await;
     }
 }
 
-async fn exercise<A: Area>(area: A, recorder: Recorder, mut is_healed: watch::Receiver<bool>) -> Vec<Assertion> {
-    let mut rounds = Vec::new();
-    let mut violations = Vec::new();
+async fn exercise<A: Area>(area: A, recorder: Recorder, results: Results, mut is_healed: watch::Receiver<bool>) {
+    let mut rounds = VecDeque::new();
     while !*is_healed.borrow() {
-        let before = recorder.power_epoch();
+        let before = recorder.epoch();
         let outcome = area.round().await;
         // Responses may be untrue while all disks fail: see `Recorder::begin_power_failure`.
-        if before.is_some() && before == recorder.power_epoch() {
+        if before.is_some() && before == recorder.epoch() {
             match outcome {
-                Ok(round) => rounds.push(round),
-                Err(Failure::Violated(violation)) => violations.push(Some(violation)),
+                Ok(round) => rounds.push_back(round),
+                Err(Failure::Violated(violation)) => results.add_one(A::INVARIANT, UNIT, Some(violation)),
                 Err(Failure::Incomplete(_)) => {}
             }
         }
+        if rounds.len() >= RECHECKED_MAX {
+            rounds.pop_front();
+            results.add_one(A::INVARIANT, UNIT, None);
+        }
         let _ = tokio::time::timeout(A::PAUSE, is_healed.changed()).await;
     }
-    violations.extend(final_checks(&area, rounds, Instant::now() + RECOVERY_TIMEOUT).await);
-    violations.into_iter().map(|violation| Assertion { invariant: A::INVARIANT, violation }).collect()
+    let outcomes = final_checks(&area, rounds.into(), Instant::now() + RECOVERY_TIMEOUT).await;
+    results.add(CheckResult::new(A::INVARIANT, outcomes.len(), UNIT).with_violations(outcomes.into_iter().flatten()));
 }
 
-/// Runs a last round and rechecks the newest ones. Returns one entry per round: its violation, or `None`.
+/// Runs a last round and rechecks all `rounds`. Returns one entry per round: its violation, or `None`.
 async fn final_checks<A: Area>(area: &A, mut rounds: Vec<A::Round>, deadline: Instant) -> Vec<Option<String>> {
     match eventually(deadline, || area.round()).await {
         Ok(round) => rounds.push(round),
         Err(violation) => return vec![Some(violation)],
     }
-    let unchecked = rounds.len().saturating_sub(RECHECKED_MAX);
-    let mut violations = vec![None; unchecked];
-    for batch in rounds[unchecked..].chunks(CONCURRENT_RECHECKS) {
+    let mut violations = Vec::new();
+    for batch in rounds.chunks(CONCURRENT_RECHECKS) {
         let checks: Vec<_> = batch.iter().map(|round| eventually(deadline, move || area.recheck(round))).collect();
         violations.extend(futures::future::join_all(checks).await.into_iter().map(Result::err));
     }
-    crate::progress(&format!("checked {} rounds again: {}", rounds.len() - unchecked, A::INVARIANT));
     violations
 }
 

@@ -1,7 +1,7 @@
 //! The state that all faults share: the nodes, a client, the recorder, and the locks that keep faults from conflicting.
 
 use std::{
-    sync::{Arc, Mutex as StdMutex, PoisonError},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -10,12 +10,13 @@ use rand::{RngExt, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use tokio::sync::{Mutex, OwnedMutexGuard};
 
-use super::{Assertion, Assertions, cleanup::Cleanup};
+use super::cleanup::Cleanup;
 use crate::{
     cluster::{LocalCluster, node::Node},
     error::RunError,
     fork::Fork,
     recorder::Recorder,
+    results::Results,
     stop::StopSignal,
     workload::KeySpace,
 };
@@ -61,8 +62,7 @@ pub(crate) struct FaultContext {
     pub(crate) members: Mutex<Members>,
     /// Held by the fault that is rotating the environment's key or sealing it.
     pub(crate) environment_lock: Mutex<()>,
-    /// The results of the invariants that faults check themselves.
-    pub(crate) assertions: StdMutex<Assertions>,
+    pub(crate) results: Results,
     /// The promotions so far, oldest first.
     pub(crate) forks: Mutex<Vec<Fork>>,
     /// Ends the run early. No fault is started once it is set.
@@ -86,15 +86,7 @@ impl FaultContext {
 
     /// Records one check of an invariant. `violation` is `None` if the invariant held; otherwise the run stops.
     pub(crate) fn record_assertion(&self, invariant: &'static str, violation: Option<String>) {
-        let is_violated = violation.is_some();
-        self.assertions.lock().unwrap_or_else(PoisonError::into_inner).record(Assertion { invariant, violation });
-        if is_violated {
-            self.stop.violation();
-        }
-    }
-
-    pub(crate) fn assertions(&self) -> Assertions {
-        self.assertions.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.results.add_one(invariant, "cases", violation);
     }
 
     /// A client with a short timeout.

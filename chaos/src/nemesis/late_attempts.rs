@@ -1,6 +1,6 @@
 //! Delays the first attempt of a change until its retry was answered and another client has written.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use chaos_history::{Call, Expect, Operation, Outcome};
 use proto_client::Client;
@@ -11,10 +11,10 @@ use uuid::Uuid;
 
 use super::{FaultContext, Injection, network};
 use crate::{
+    checker::CHECKER_CLIENT,
     cluster::network::{Link, Port},
     error::RunError,
-    final_state::CHECKER_CLIENT,
-    workload::{change, outcome},
+    workload::{Window, change, outcome},
 };
 
 /// A change to a secret that does not exist yet. It is refused until another client has created the secret.
@@ -23,6 +23,8 @@ struct Request {
     called_ns: u64,
     key: String,
     call: Call,
+    /// Keeps the secret's history from being checked before the late attempt has arrived.
+    window: Arc<Window>,
 }
 
 impl Request {
@@ -30,7 +32,8 @@ impl Request {
         let id = Uuid::new_v4();
         let put = Call::Put { value: format!("late-{id}"), expect: Expect::Version(1) };
         let call = if rng.random_bool(0.5) { Call::Delete } else { put };
-        Request { id, called_ns: context.recorder.now_ns(), key: format!("{}late/{id}", context.secrets.prefix), call }
+        let window = context.secrets.hold_current(&context.recorder);
+        Request { id, called_ns: context.recorder.now_ns(), key: format!("{}late/{id}", window.folder), call, window }
     }
 
     /// Sends one attempt. A failure is recorded as unknown, because the other attempt may still be applied.
@@ -60,7 +63,13 @@ impl Request {
     async fn overtake(&self, context: &FaultContext, client: &Client) -> Result<(), RunError> {
         self.send_and_record(context, client).await?;
         let call = Call::Put { value: format!("overtaking-{}", self.id), expect: Expect::Anything };
-        let write = Request { id: Uuid::new_v4(), called_ns: context.recorder.now_ns(), key: self.key.clone(), call };
+        let write = Request {
+            id: Uuid::new_v4(),
+            called_ns: context.recorder.now_ns(),
+            key: self.key.clone(),
+            call,
+            window: self.window.clone(),
+        };
         write.send_and_record(context, client).await
     }
 }

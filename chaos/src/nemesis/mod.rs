@@ -3,7 +3,7 @@
 //! # Fault injection
 //!
 //! | fault | mechanism |
-//! | kill, pause, restart | signals to the run's own processes |
+//! |---|---|
 //! | kill, pause, restart | signals to the run's own processes |
 //! | power cut | `EXT4_IOC_SHUTDOWN` on the node's loop-mounted ext4, which discards unsynced data |
 //! | slow, hung, full or failing disk | cgroup I/O throttling, `fsfreeze`, a filler file, and `strace` fault injection on syncs |
@@ -19,7 +19,6 @@
 //! it is reported as missed.
 
 mod administration;
-mod assertions;
 mod attached;
 mod backup;
 mod certificates;
@@ -37,7 +36,6 @@ mod scheduler;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::{
-    assertions::{Assertion, Assertions},
     cleanup::Cleanup,
     context::{FaultContext, Members},
     hooks::{Hooks, START, STOP},

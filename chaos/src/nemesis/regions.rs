@@ -80,6 +80,7 @@ async fn fail_over(
     duration: Duration,
     rng: &mut ChaCha8Rng,
 ) -> Result<String, RunError> {
+    let region_loss = context.recorder.begin_region_loss();
     let lost_ns = context.recorder.now_ns();
     voters.iter_mut().for_each(|node| node.send_kill());
     for node in voters.iter_mut() {
@@ -94,6 +95,7 @@ async fn fail_over(
     let timeline = stream.map_err(RunError::call("get the new timeline"))?.timeline();
     let record = timeline.ok_or_else(|| RunError::invalid("the promoted cluster", "it reports no timeline"))?.fork_record;
     context.forks.lock().await.push(Fork { record, lost_ns, promoted_ns });
+    drop(region_loss);
     expect_voters(context, &ids(&standbys)).await?;
 
     voters.iter_mut().try_for_each(|node| node.start())?;

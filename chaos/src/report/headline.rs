@@ -3,10 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{FaultCount, Report, Skipped};
-use crate::fault_kind::FaultKind;
+use crate::{fault_kind::FaultKind, verdict::Verdict};
 
 pub(super) fn of(report: &Report) -> String {
-    let outcome = if report.passed { "Passed: every invariant held." } else { "Failed: see the invariants below." };
+    let outcome = match report.verdict() {
+        Verdict::Passed => "Passed: every invariant held.",
+        Verdict::Failed => "Failed: Holdfast violated an invariant.",
+        Verdict::Inconclusive => "Inconclusive: the run shows neither a violation nor that there is none.",
+    };
     format!("{outcome} {}.", faults(&report.faults, &report.skipped))
 }
 

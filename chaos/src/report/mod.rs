@@ -1,36 +1,47 @@
 //! The report of a run, as JSON for tools and as HTML for people.
 
 mod chart;
+mod failure;
 mod headline;
 mod page;
 mod replay;
 mod series;
+mod statistics;
 
 use std::{collections::BTreeMap, path::Path};
 
-use chaos_history::{CheckResult, Operation, Outcome, parse_history};
+use chaos_history::CheckResult;
 use serde::{Deserialize, Serialize};
 
+pub(crate) use self::{failure::describe_fault, statistics::Statistics};
 use crate::{
     cluster::cpu::CpuUsage,
     error::RunError,
+    execution::Observations,
     fault_kind::{FaultKind, Skipped},
-    nemesis::FaultEvent,
-    observations::Observations,
+    history_file, logs,
+    nemesis::{FaultContext, FaultEvent},
     options::RunOptions,
     plan::{FaultPlan, Plan, PlanDuration},
+    verdict::Verdict,
 };
 
-/// The names of a run's files.
-pub(crate) const HISTORY: &str = "history.jsonl";
 const JSON_FILE: &str = "report.json";
 const HTML_FILE: &str = "report.html";
+/// The number of operations that are loaded at once to redraw the timeline.
+const OPERATIONS_PER_CHUNK: usize = 10_000;
 
 /// The contents of `report.json`. Its keys are released, so renamed fields keep their old key.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Report {
-    /// Whether every invariant held and the run did enough work.
+    /// Whether the verdict is "passed".
     pub(crate) passed: bool,
+    /// It is absent in reports of 0.5.0. Use [`Report::verdict`].
+    #[serde(default)]
+    verdict: Option<Verdict>,
+    /// What went wrong in the test harness, and what to do about it.
+    #[serde(default)]
+    pub(crate) harness_failure: Option<String>,
     /// The plan's name, and the plan.
     pub(crate) name: String,
     pub(crate) plan: Plan,
@@ -48,7 +59,7 @@ pub(crate) struct Report {
     pub(crate) cluster: String,
     #[serde(rename = "strikes")]
     pub(crate) fault_events: Vec<FaultEvent>,
-    /// The unsupported faults of the plan. They fail the run if `strict` is set.
+    /// The unsupported faults of the plan. The run is inconclusive if there are any and `strict` is set.
     pub(crate) skipped: Vec<Skipped>,
     #[serde(default)]
     pub(crate) strict: bool,
@@ -66,6 +77,21 @@ pub(crate) struct Report {
     pub(crate) operations: BTreeMap<String, BTreeMap<String, u64>>,
     #[serde(rename = "verdicts")]
     pub(crate) results: Vec<CheckResult>,
+    /// The invariants that this run could not check, and that do not affect the verdict.
+    #[serde(default)]
+    pub(crate) not_checked: Vec<String>,
+    /// How long checking took after the workload had stopped.
+    #[serde(default)]
+    pub(crate) final_check_ms: u64,
+    /// The runner's peak resident memory.
+    #[serde(default)]
+    pub(crate) peak_memory_kib: u64,
+}
+
+impl Report {
+    pub(crate) fn verdict(&self) -> Verdict {
+        self.verdict.unwrap_or(if self.passed { Verdict::Passed } else { Verdict::Failed })
+    }
 }
 
 /// How often one kind of fault was injected.
@@ -85,22 +111,28 @@ pub(crate) fn of_run(
     faults: &[FaultPlan],
     skipped: Vec<Skipped>,
     observations: &Observations,
-    results: Vec<CheckResult>,
+    context: &FaultContext,
 ) -> Report {
     let count = |fault: &FaultPlan| {
         let of_kind = || observations.fault_events.iter().filter(|event| event.kind == fault.kind);
         let injected = of_kind().filter(|event| event.injected).count();
         FaultCount { kind: fault.kind, injected, missed: of_kind().count() - injected, required: fault.times_min }
     };
+    let results = context.results.all();
+    let harness_failure = context.stop.first_harness_failure();
+    let verdict = Verdict::of(&results, harness_failure.is_some());
+    let crashes = results.iter().filter(|result| result.invariant == logs::NO_CRASH).flat_map(|result| &result.findings);
     Report {
-        passed: results.iter().all(CheckResult::holds),
+        passed: verdict == Verdict::Passed,
+        verdict: Some(verdict),
+        harness_failure,
         name: options.name.clone(),
         plan: options.plan.clone(),
         seed: options.seed,
         replay: replay::of(options),
         began: observations.began.strftime("%Y-%m-%d %H:%M:%S UTC").to_string(),
         fault_duration: PlanDuration(options.duration),
-        took_ms: observations.took_ms,
+        took_ms: context.recorder.now_ms(),
         healed_at_ms: observations.healed_at_ms,
         cluster: if options.attach.is_some() {
             "a running cluster".into()
@@ -111,41 +143,29 @@ pub(crate) fn of_run(
         skipped,
         strict: options.strict,
         cpu_usage: observations.cpu_usage,
-        uncertain_responses: observations.uncertain_responses,
+        uncertain_responses: context.recorder.uncertain_responses(),
         faults: faults.iter().map(count).collect(),
-        unexpected_exits: observations.unexpected_exits.clone(),
-        operations: by_outcome(&observations.operations),
+        unexpected_exits: crashes.map(|finding| finding.description.clone()).collect(),
+        operations: observations.statistics.counts.clone(),
         results,
+        not_checked: context.results.not_checked(),
+        final_check_ms: observations.final_check_ms,
+        peak_memory_kib: peak_memory_kib(),
     }
 }
 
-fn by_outcome(operations: &[Operation]) -> BTreeMap<String, BTreeMap<String, u64>> {
-    let mut counts: BTreeMap<String, BTreeMap<String, u64>> = BTreeMap::new();
-    for operation in operations {
-        let outcome = match operation.outcome {
-            Outcome::Written { .. } | Outcome::Found { .. } | Outcome::Listed { .. } | Outcome::Deleted { .. } => "done",
-            Outcome::Refused { .. } => "refused",
-            Outcome::NotDone => "not done",
-            Outcome::Unknown => "unknown",
-        };
-        let call = match operation.call {
-            chaos_history::Call::Put { .. } => "put",
-            chaos_history::Call::Get => "get",
-            chaos_history::Call::List => "list",
-            chaos_history::Call::Delete => "delete",
-        };
-        *counts.entry(call.to_owned()).or_default().entry(outcome.to_owned()).or_default() += 1;
-    }
-    counts
+fn peak_memory_kib() -> u64 {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    status.lines().find_map(|line| line.strip_prefix("VmHWM:")?.trim_end_matches("kB").trim().parse().ok()).unwrap_or(0)
 }
 
 /// Writes the report into a run's directory.
-pub(crate) fn write(directory: &Path, report: &Report, operations: &[Operation]) -> Result<(), RunError> {
+pub(crate) fn write(directory: &Path, report: &Report, statistics: &Statistics) -> Result<(), RunError> {
     let json = serde_json::to_vec_pretty(report).map_err(|error| RunError::invalid("the report", error))?;
     let path = directory.join(JSON_FILE);
     std::fs::write(&path, json).map_err(RunError::io("write", &path))?;
     let path = directory.join(HTML_FILE);
-    std::fs::write(&path, page::of(report, operations)).map_err(RunError::io("write", &path))
+    std::fs::write(&path, page::of(report, &statistics.series())).map_err(RunError::io("write", &path))
 }
 
 /// Regenerates the HTML report from the files in a run's directory.
@@ -153,15 +173,33 @@ pub(crate) fn regenerate(directory: &Path) -> Result<Report, RunError> {
     let path = directory.join(JSON_FILE);
     let text = std::fs::read_to_string(&path).map_err(RunError::io("read", &path))?;
     let report: Report = serde_json::from_str(&text).map_err(|error| RunError::invalid(path.display().to_string(), error))?;
-    let history = directory.join(HISTORY);
-    let operations = parse_history(&std::fs::read_to_string(&history).map_err(RunError::io("read", &history))?);
-    let operations = operations.map_err(|error| RunError::invalid(history.display().to_string(), error))?;
-    write(directory, &report, &operations)?;
+    let mut statistics = Statistics::default();
+    let mut chunk = Vec::new();
+    history_file::read(&directory.join(history_file::FILE_NAME), |_, operation| {
+        chunk.push(operation);
+        if chunk.len() == OPERATIONS_PER_CHUNK {
+            statistics.add(&std::mem::take(&mut chunk));
+        }
+    })?;
+    statistics.add(&chunk);
+    write(directory, &report, &statistics)?;
     Ok(report)
 }
 
-/// The summary that is printed to the terminal.
+/// The summary that is printed to the terminal. Unless the run passed, it shows only what explains the verdict.
 pub(crate) fn summary(report: &Report, directory: &Path) -> String {
+    let details = failure::explain(report).unwrap_or_else(|| totals(report));
+    let label = match report.verdict() {
+        Verdict::Passed => "passed",
+        Verdict::Failed => "FAILED",
+        Verdict::Inconclusive => "INCONCLUSIVE",
+    };
+    let injected = headline::faults(&report.faults, &report.skipped);
+    format!("{details}{label}; {injected}; {}\nto repeat: {}", directory.join(HTML_FILE).display(), report.replay)
+}
+
+/// What the run did, and what each check examined.
+fn totals(report: &Report) -> String {
     let mut text = String::new();
     let injected: usize = report.faults.iter().map(|fault| fault.injected).sum();
     let answered: u64 = report
@@ -189,10 +227,14 @@ pub(crate) fn summary(report: &Report, directory: &Path) -> String {
     for result in &report.results {
         text.push_str(&format!("{result}\n"));
     }
-    let outcome = if report.passed { "passed" } else { "FAILED" };
-    let injected = headline::faults(&report.faults, &report.skipped);
-    text.push_str(&format!("{outcome}; {injected}; {}\n", directory.join(HTML_FILE).display()));
-    text.push_str(&format!("to repeat: {}", report.replay));
+    text.extend(report.not_checked.iter().map(|invariant| format!("NOT CHECKED: {invariant}\n")));
+    if report.peak_memory_kib > 0 {
+        let seconds = report.final_check_ms as f64 / 1e3;
+        text.push_str(&format!(
+            "the final checks took {seconds:.1} s; the runner's peak memory was {} MiB\n",
+            report.peak_memory_kib >> 10
+        ));
+    }
     text
 }
 

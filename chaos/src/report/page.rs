@@ -1,11 +1,13 @@
 //! The report as one self-contained HTML page, without scripts, fonts or external images.
 
-use chaos_history::{CheckResult, Operation, Status};
+use chaos_history::{CheckResult, Status};
 
 use super::{
     Report, Skipped,
     chart::{self, escape},
-    headline, series, uncertain_responses_note,
+    failure, headline,
+    series::Series,
+    uncertain_responses_note,
 };
 
 const STYLE: &str = "
@@ -23,15 +25,15 @@ path { fill: none; stroke-width: 1.4; } .answered, .p50 { stroke: #0969da; } .fa
 .grid { stroke: #8883; }
 ";
 
-pub(super) fn of(report: &Report, operations: &[Operation]) -> String {
-    let series = series::of(operations);
+pub(super) fn of(report: &Report, series: &Series) -> String {
     let title = format!("holdfast-chaos: {}", escape(&report.name));
     let parts = [
         heading(report),
-        format!("<h2>Invariants</h2>{}", results(&report.results)),
+        failure::explain(report).map(|text| format!("<pre>{}</pre>", escape(&text))).unwrap_or_default(),
+        format!("<h2>Invariants</h2>{}", results(&report.results, &report.not_checked)),
         format!(
             "<h2>Timeline</h2><p>Each bar is a fault, from injection until it was healed. Hover over a bar for details.</p>{}",
-            chart::render(report, &series)
+            chart::render(report, series)
         ),
         format!("<h2>Faults</h2>{}", faults(report)),
         format!(
@@ -73,12 +75,13 @@ fn heading(report: &Report) -> String {
     )
 }
 
-fn results(results: &[CheckResult]) -> String {
+fn results(results: &[CheckResult], not_checked: &[String]) -> String {
     let row = |result: &CheckResult| {
-        let (class, label) = match result.status {
-            Status::Holds => ("held", "held"),
-            Status::Violated => ("violated", "violated"),
-            Status::Undecided => ("undecided", "undecided"),
+        let label = result.label().to_lowercase();
+        let class = match result.status {
+            Status::Holds if result.examined > 0 => "held",
+            Status::Violated => "violated",
+            _ => "undecided",
         };
         let mut findings = String::new();
         for finding in &result.findings {
@@ -91,12 +94,14 @@ fn results(results: &[CheckResult]) -> String {
         }
         let invariant = escape(&result.invariant);
         format!(
-            "<tr><td class=\"{class}\">{label}</td><td>{invariant}{findings}</td><td class=\"number\">{}</td></tr>",
-            result.examined
+            "<tr><td class=\"{class}\">{label}</td><td>{invariant}{findings}</td><td class=\"number\">{} {}</td></tr>",
+            result.examined,
+            escape(&result.unit)
         )
     };
-    let rows: String = results.iter().map(row).collect();
-    format!("<table><tr><th>verdict</th><th>invariant</th><th class=\"number\">examined</th></tr>{rows}</table>")
+    let not_checked: Vec<CheckResult> = not_checked.iter().map(|invariant| CheckResult::new(invariant, 0, "")).collect();
+    let rows: String = results.iter().chain(&not_checked).map(row).collect();
+    format!("<table><tr><th>result</th><th>invariant</th><th class=\"number\">examined</th></tr>{rows}</table>")
 }
 
 fn faults(report: &Report) -> String {

@@ -1,11 +1,14 @@
 //! Throughput and latency in each time slice of a run.
 
-use std::collections::BTreeSet;
+use std::collections::HashSet;
 
-use chaos_history::{Operation, Outcome};
+use chaos_history::Operation;
 
 /// The most slices that the chart can resolve.
-const SLICES_MAX: u64 = 600;
+const SLICES_MAX: usize = 600;
+/// Latencies are counted in buckets that grow by 9 %, from 1 µs to over an hour.
+const BUCKETS_PER_DOUBLING: f64 = 8.0;
+const BUCKETS: usize = 256;
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub(crate) struct Slice {
@@ -24,45 +27,90 @@ pub(crate) struct Series {
     pub(crate) slices: Vec<Slice>,
 }
 
-/// Divides a run into slices of one second, or longer ones if there would be too many. A call that covers several secrets is
-/// counted once.
-pub(crate) fn of(operations: &[Operation]) -> Series {
-    let end_ms = operations.iter().map(|operation| operation.returned_ns / 1_000_000).max().unwrap_or(0);
-    let slice_ms = (end_ms / SLICES_MAX).div_ceil(1_000).max(1) * 1_000;
-    let count = usize::try_from(end_ms / slice_ms + 1).unwrap_or(1);
-    let mut latencies: Vec<Vec<u64>> = vec![Vec::new(); count];
-    let mut slices = vec![Slice::default(); count];
-    let mut calls = BTreeSet::new();
-    for operation in operations {
-        let own_key = operation.request.is_nil().then_some(&operation.key);
-        if !calls.insert((operation.request, own_key, operation.returned_ns / 1_000_000, operation.is_answered())) {
-            continue;
+/// Builds a [`Series`] in bounded memory. Slices start at one second, and double whenever there would be too many.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SeriesBuilder {
+    doublings: u32,
+    slices: Vec<Histogram>,
+}
+
+#[derive(Clone, Debug)]
+struct Histogram {
+    failed: u64,
+    /// The number of answered calls in each latency bucket.
+    buckets: [u32; BUCKETS],
+}
+
+impl Histogram {
+    const EMPTY: Histogram = Histogram { failed: 0, buckets: [0; BUCKETS] };
+
+    fn sum(histograms: &[Histogram]) -> Histogram {
+        let buckets = std::array::from_fn(|bucket| histograms.iter().map(|histogram| histogram.buckets[bucket]).sum());
+        Histogram { failed: histograms.iter().map(|histogram| histogram.failed).sum(), buckets }
+    }
+
+    fn to_slice(&self) -> Slice {
+        let answered = self.buckets.iter().copied().map(u64::from).sum();
+        Slice {
+            answered,
+            failed: self.failed,
+            p50_ms: self.quantile_ms(answered, 0.50),
+            p99_ms: self.quantile_ms(answered, 0.99),
         }
-        let index = usize::try_from(operation.returned_ns / 1_000_000 / slice_ms).unwrap_or(0).min(count - 1);
-        match operation.outcome {
-            Outcome::Unknown | Outcome::NotDone => slices[index].failed += 1,
-            _ => {
-                slices[index].answered += 1;
-                latencies[index].push(operation.returned_ns - operation.called_ns);
+    }
+
+    fn quantile_ms(&self, answered: u64, quantile: f64) -> f64 {
+        let mut seen = 0;
+        let bucket = self.buckets.iter().position(|count| {
+            seen += u64::from(*count);
+            seen > 0 && seen as f64 >= answered as f64 * quantile
+        });
+        bucket.map_or(0.0, |bucket| (bucket as f64 / BUCKETS_PER_DOUBLING).exp2() / 1e3)
+    }
+}
+
+impl SeriesBuilder {
+    /// A call that covers several secrets is counted once.
+    pub(super) fn add(&mut self, operations: &[Operation]) {
+        let mut calls = HashSet::new();
+        for operation in operations {
+            let own_key = operation.request.is_nil().then_some(&operation.key);
+            let ended_ms = operation.returned_ns / 1_000_000;
+            if !calls.insert((operation.request, own_key, operation.called_ns, operation.is_answered())) {
+                continue;
+            }
+            let histogram = self.histogram_at(ended_ms);
+            if operation.is_answered() {
+                let latency_us = operation.returned_ns.saturating_sub(operation.called_ns) as f64 / 1e3;
+                histogram.buckets[((latency_us.log2() * BUCKETS_PER_DOUBLING).round() as usize).min(BUCKETS - 1)] += 1;
+            } else {
+                histogram.failed += 1;
             }
         }
     }
-    for (slice, latencies) in slices.iter_mut().zip(&mut latencies) {
-        latencies.sort_unstable();
-        slice.p50_ms = quantile_ms(latencies, 0.50);
-        slice.p99_ms = quantile_ms(latencies, 0.99);
-    }
-    Series { slice_ms, slices }
-}
 
-fn quantile_ms(sorted_ns: &[u64], quantile: f64) -> f64 {
-    let rank = ((sorted_ns.len() as f64 * quantile).ceil() as usize).clamp(1, sorted_ns.len().max(1));
-    sorted_ns.get(rank - 1).map_or(0.0, |ns| *ns as f64 / 1e6)
+    pub(super) fn build(&self) -> Series {
+        Series { slice_ms: self.slice_ms(), slices: self.slices.iter().map(Histogram::to_slice).collect() }
+    }
+
+    fn slice_ms(&self) -> u64 {
+        1_000 << self.doublings
+    }
+
+    fn histogram_at(&mut self, at_ms: u64) -> &mut Histogram {
+        while at_ms / self.slice_ms() >= SLICES_MAX as u64 {
+            self.slices = self.slices.chunks(2).map(Histogram::sum).collect();
+            self.doublings += 1;
+        }
+        let index = (at_ms / self.slice_ms()) as usize;
+        self.slices.resize(self.slices.len().max(index + 1), Histogram::EMPTY);
+        &mut self.slices[index]
+    }
 }
 
 #[cfg(test)]
 mod tests {
-    use chaos_history::Call;
+    use chaos_history::{Call, Outcome};
     use uuid::Uuid;
 
     use super::*;
@@ -81,10 +129,16 @@ mod tests {
             message: String::new(),
         };
         let found = || Outcome::Refused { found: None };
-        let series = of(&[operation(1, 500, found()), operation(1, 500, found()), operation(2, 2_500, Outcome::Unknown)]);
+        let mut builder = SeriesBuilder::default();
+        builder.add(&[operation(1, 500, found()), operation(1, 500, found()), operation(2, 2_500, Outcome::Unknown)]);
+        let series = builder.build();
         assert_eq!((series.slice_ms, series.slices.len()), (1_000, 3));
         assert_eq!((series.slices[0].answered, series.slices[2].failed), (1, 1));
-        assert!((series.slices[0].p99_ms - 100.0).abs() < 1e-6);
-        assert_eq!(of(&[]).slices.len(), 1);
+        assert!((95.0..105.0).contains(&series.slices[0].p99_ms));
+
+        builder.add(&[operation(3, 24 * 3_600_000, found())]);
+        let day = builder.build();
+        assert!(day.slices.len() <= SLICES_MAX);
+        assert_eq!((day.slices[0].answered, day.slices[0].failed, day.slices.last().unwrap().answered), (1, 1, 1));
     }
 }

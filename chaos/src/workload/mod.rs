@@ -1,6 +1,7 @@
 //! The workload: clients that read and write secrets, and record every response.
 
 pub(crate) mod change;
+mod key_space;
 pub(crate) mod outcome;
 mod rate_limit;
 mod worker;
@@ -15,39 +16,12 @@ use rand::SeedableRng;
 use rand_chacha::ChaCha8Rng;
 use tokio::task::JoinSet;
 
+pub(crate) use self::key_space::{KeySpace, Window};
 use crate::{
     plan::WorkloadPlan,
     recorder::Recorder,
     workload::{rate_limit::RateLimiter, worker::Worker},
 };
-
-/// The secrets of one run. No other run uses them.
-#[derive(Clone, Debug)]
-pub(crate) struct KeySpace {
-    pub(crate) environment: String,
-    /// The prefix of every path, including the trailing slash.
-    pub(crate) prefix: String,
-    count: u32,
-    lifetime_ms: u64,
-}
-
-impl KeySpace {
-    pub(crate) fn new(environment: &str, run: &str, plan: &WorkloadPlan) -> KeySpace {
-        let lifetime_ms = u64::try_from(plan.keys_for.0.as_millis()).unwrap_or(u64::MAX).max(1);
-        KeySpace { environment: environment.to_owned(), prefix: format!("chaos/{run}/"), count: plan.keys, lifetime_ms }
-    }
-
-    /// The folder of the secrets in use at `now_ms`, including the trailing slash.
-    pub(crate) fn folder(&self, now_ms: u64) -> String {
-        format!("{}{:04}/", self.prefix, now_ms / self.lifetime_ms)
-    }
-
-    /// The paths in use at `now_ms`.
-    pub(crate) fn in_use(&self, now_ms: u64) -> Vec<String> {
-        let folder = self.folder(now_ms);
-        (0..self.count).map(|key| format!("{folder}k{key}")).collect()
-    }
-}
 
 /// The running clients.
 pub(crate) struct Workload {

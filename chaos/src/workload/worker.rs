@@ -72,21 +72,21 @@ impl Worker {
         let mut folder = String::new();
         while !self.stop.load(Ordering::Relaxed) {
             self.rate_limiter.acquire().await;
-            let now_ms = self.recorder.now_ms();
-            if folder != self.keys.folder(now_ms) {
-                folder = self.keys.folder(now_ms);
+            let window = self.keys.hold_current(&self.recorder);
+            if folder != window.folder {
+                folder.clone_from(&window.folder);
                 self.known_versions.clear();
             }
-            let keys = self.keys.in_use(now_ms);
+            let keys = &window.keys;
             match self.rng.random_range(0..100) {
-                0..20 => self.put(&keys, Expect::Anything).await,
-                20..42 => self.put_if(&keys).await,
-                42..46 => self.put(&keys, Expect::Absent).await,
-                46..51 => self.delete(&keys).await,
-                51..78 => self.get(&keys).await,
-                78..86 => self.get_many(&keys).await,
-                86..90 => self.list(&folder, &keys).await,
-                _ => self.read_on_stream(&keys).await,
+                0..20 => self.put(keys, Expect::Anything).await,
+                20..42 => self.put_if(keys).await,
+                42..46 => self.put(keys, Expect::Absent).await,
+                46..51 => self.delete(keys).await,
+                51..78 => self.get(keys).await,
+                78..86 => self.get_many(keys).await,
+                86..90 => self.list(&folder, keys).await,
+                _ => self.read_on_stream(keys).await,
             }
         }
     }

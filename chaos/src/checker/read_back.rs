@@ -1,0 +1,110 @@
+//! Reads the secrets of completed windows, with all of their versions.
+
+use std::time::{Duration, Instant};
+
+use chaos_history::{Call, FinalSecret, Operation, VersionContent};
+use chaos_rig::evidence;
+use futures::{StreamExt, TryStreamExt, stream};
+use proto_client::{Client, v1};
+use uuid::Uuid;
+
+use super::retry::Retry;
+use crate::{error::RunError, nemesis::FaultContext, workload::outcome};
+
+/// The client number of the checker's own requests. The workload's clients have lower numbers.
+pub(crate) const CHECKER_CLIENT: u32 = 1_000;
+/// After healing, a version may be unreadable for this long while a node repairs its copy.
+const READABLE_TIMEOUT: Duration = Duration::from_secs(10);
+const CONCURRENT_READS: usize = 16;
+
+/// Reads every secret in `folders`. One read of each is recorded, so that its history ends with its final state.
+pub(super) async fn secrets(
+    context: &FaultContext,
+    client: &Client,
+    folders: &[String],
+    retry: Retry,
+) -> Result<Vec<FinalSecret>, RunError> {
+    let mut paths = Vec::new();
+    for folder in folders {
+        paths.extend(retry.run(&context.recorder, || list(client, &context.secrets.environment, folder)).await?);
+    }
+    let reads = paths.into_iter().map(|path| async move {
+        record_final_read(context, client, &path).await;
+        secret(context, client, &path, retry).await
+    });
+    stream::iter(reads).buffer_unordered(CONCURRENT_READS).try_collect().await
+}
+
+/// Reads those of `paths` that still exist, without recording anything.
+pub(super) async fn secrets_again(
+    context: &FaultContext,
+    client: &Client,
+    paths: Vec<String>,
+    retry: Retry,
+) -> Result<Vec<FinalSecret>, RunError> {
+    let mut folders: Vec<&str> = paths.iter().filter_map(|path| Some(&path[..=path.rfind('/')?])).collect();
+    folders.dedup();
+    let mut existing = Vec::new();
+    for folder in folders {
+        existing.extend(retry.run(&context.recorder, || list(client, &context.secrets.environment, folder)).await?);
+    }
+    let paths: Vec<String> = paths.into_iter().filter(|path| existing.contains(path)).collect();
+    let reads = paths.into_iter().map(|path| async move { secret(context, client, &path, retry).await });
+    stream::iter(reads).buffer_unordered(CONCURRENT_READS).try_collect().await
+}
+
+async fn list(client: &Client, environment: &str, folder: &str) -> Result<Vec<String>, RunError> {
+    let mut paths = Vec::new();
+    let mut cursor = String::new();
+    loop {
+        let request = v1::ListRequest {
+            environment: environment.to_owned(),
+            prefix: folder.to_owned(),
+            recursive: true,
+            cursor,
+            include_deleted: true,
+            ..Default::default()
+        };
+        let page = client.secrets().list(request).await.map_err(RunError::call("list the secrets"))?;
+        paths.extend(page.entries.into_iter().filter(|entry| entry.secret.is_some()).map(|entry| entry.path));
+        cursor = page.next_cursor;
+        if cursor.is_empty() {
+            return Ok(paths);
+        }
+    }
+}
+
+async fn record_final_read(context: &FaultContext, client: &Client, path: &str) {
+    let request = Uuid::new_v4();
+    let called_ns = context.recorder.now_ns();
+    let get = v1::GetRequest { environment: context.secrets.environment.clone(), path: path.to_owned(), version: 0 };
+    let response = client.with_request_id(request).secrets().get(get).await;
+    context.recorder.record(Operation {
+        client: CHECKER_CLIENT,
+        request,
+        record: response.as_ref().ok().map(|response| response.index),
+        called_ns,
+        returned_ns: context.recorder.now_ns(),
+        key: path.to_owned(),
+        call: Call::Get,
+        outcome: response.as_ref().map_or_else(|error| outcome::failed(error, path), outcome::found),
+        message: response.err().map(|error| error.to_string()).unwrap_or_default(),
+    });
+}
+
+/// During faults, an unreadable version may only mean that the environment is sealed, so it is retried like a failed request. After
+/// healing, it is returned for the checkers to report.
+async fn secret(context: &FaultContext, client: &Client, path: &str, retry: Retry) -> Result<FinalSecret, RunError> {
+    let began = Instant::now();
+    let attempt = || async move {
+        let secret = evidence::secret(client, &context.secrets.environment, path, outcome::name_of).await?;
+        let is_final = retry == Retry::AfterHealing && began.elapsed() > READABLE_TIMEOUT;
+        for version in secret.versions.iter().filter(|_| !is_final) {
+            if let VersionContent::Unreadable(reason) = &version.content {
+                return Err(RunError::invalid(format!("read v{} of {path}", version.version), reason));
+            }
+        }
+        Ok(secret)
+    };
+    retry.run(&context.recorder, attempt).await
+}
