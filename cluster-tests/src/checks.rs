@@ -16,7 +16,7 @@ use proto_client::Client;
 ///
 /// # Panics
 /// When it does not verify.
-pub async fn the_journal_verifies(client: &Client) -> Vec<Record> {
+pub async fn verify_journal(client: &Client) -> Vec<Record> {
     let journal = evidence::journal(client, 1).await.expect("a node exports its journal");
     assert_eq!(journal.first_seq, 1, "the journal starts at the first record");
     assert_eq!(journal.violation, None);
@@ -39,7 +39,7 @@ async fn final_secrets(client: &Client, history: &History) -> Vec<FinalSecret> {
 ///
 /// # Panics
 /// When the nodes do not agree within a minute.
-pub async fn all_nodes_agree(clients: &[Client]) {
+pub async fn assert_nodes_agree(clients: &[Client]) {
     // The checker needs at least two nodes, but a cluster may have only one.
     if clients.len() > 1 {
         assert_holds(&replicas_agree(&evidence::replica_states(clients).await.expect("each node reports its replica state")));
@@ -50,19 +50,19 @@ pub async fn all_nodes_agree(clients: &[Client]) {
 ///
 /// # Panics
 /// When an invariant is violated.
-pub async fn everything_holds(cluster: &ProcessCluster, history: &History) {
+pub async fn assert_all_invariants(cluster: &ProcessCluster, history: &History) {
     let mut clients = Vec::new();
     for node in 0..cluster.len() {
         clients.push(cluster.checking_client(Some(node)).await);
     }
-    all_nodes_agree(&clients).await;
+    assert_nodes_agree(&clients).await;
     let operations: Vec<Operation> = history.writes.iter().flatten().chain(&history.reads).cloned().collect();
     let secrets = final_secrets(&clients[0], history).await;
     assert_holds(&no_lost_writes(&operations, &secrets));
     assert_holds(&no_phantom_values(&operations, &secrets));
     assert_holds(&no_stale_reads(&operations));
     for client in &clients {
-        let records = the_journal_verifies(client).await;
+        let records = verify_journal(client).await;
         assert_holds(&exactly_once(&operations, &records));
         assert_holds(&every_read_is_audited(&operations, &records));
         assert_holds(&journal_matches_history(&operations, &records));
@@ -77,7 +77,7 @@ fn assert_holds(result: &CheckResult) {
 ///
 /// # Panics
 /// When a value is refused or differs.
-pub async fn values_are(client: &Client, environment: &str, expected: impl IntoIterator<Item = (String, Vec<u8>)>) {
+pub async fn assert_secret_values(client: &Client, environment: &str, expected: impl IntoIterator<Item = (String, Vec<u8>)>) {
     let expected: Vec<_> = expected.into_iter().collect();
     for batch in expected.chunks(node_domain::limits::READ_MANY_MAX) {
         let items = batch.iter().map(|(path, _)| v1::GetManyItem { path: path.clone(), version: 0 }).collect();

@@ -12,5 +12,5 @@ pub mod ports;
 pub mod processes;
 pub mod receivers;
 pub mod simulation;
-pub mod waiting;
+pub mod wait;
 pub mod workload;

@@ -19,13 +19,13 @@ use std::time::{Duration, Instant};
 use tokio::time::timeout;
 
 /// How long a cluster may take to become ready on a busy machine.
-pub const READY: Duration = Duration::from_secs(60);
+pub const READY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The settings that all test kits give their nodes, so that a busy machine fails no test.
 const BUSY_MACHINE_SETTINGS_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/testkit/busy-machine.conf");
 
 /// Long election timeouts, for tests that stall nodes for seconds and need the leader to stay in place.
-pub const PATIENT: [&str; 2] = ["replication.election_min_ms=4000", "replication.election_max_ms=6000"];
+pub const LONG_ELECTION_TIMEOUTS: [&str; 2] = ["replication.election_min_ms=4000", "replication.election_max_ms=6000"];
 
 /// A node preallocates segments with zeros, and reads the newest at every start. The default size of 16 MiB would slow tests
 /// down.
@@ -43,7 +43,7 @@ pub struct ProcessCluster {
     base_settings: Vec<String>,
     settings: Vec<Vec<String>>,
     programs: Vec<Vec<String>>,
-    variables: Vec<(String, String)>,
+    env_vars: Vec<(String, String)>,
     /// The soft and hard limits on open files.
     open_files: Option<(u32, u32)>,
 }
@@ -96,7 +96,7 @@ impl ProcessCluster {
         let homes = plans.iter().map(|plan| kit::node_directory(&kit, plan.id)).collect();
         let base = std::fs::read_to_string(BUSY_MACHINE_SETTINGS_FILE).expect("the test kit has its settings");
         let base_settings = base.lines().filter(|line| !line.is_empty() && !line.starts_with('#')).map(str::to_owned).collect();
-        ProcessCluster { kit, plans, homes, children, base_settings, settings, programs, variables: Vec::new(), open_files: None }
+        ProcessCluster { kit, plans, homes, children, base_settings, settings, programs, env_vars: Vec::new(), open_files: None }
     }
 
     /// Keeps the shipped election timeouts, client ping timeout and password hash cost, for tests of timing and failover.
@@ -107,13 +107,13 @@ impl ProcessCluster {
     }
 
     /// Sets or removes an environment variable for nodes that start from now on.
-    pub fn set_variable(&mut self, name: &str, value: Option<&str>) {
-        self.variables.retain(|(known, _)| known != name);
-        self.variables.extend(value.map(|value| (name.to_owned(), value.to_owned())));
+    pub fn set_env_var(&mut self, name: &str, value: Option<&str>) {
+        self.env_vars.retain(|(known, _)| known != name);
+        self.env_vars.extend(value.map(|value| (name.to_owned(), value.to_owned())));
     }
 
     /// Sets the limits on open files for nodes that start from now on.
-    pub fn set_open_files(&mut self, soft_limit: u32, hard_limit: u32) {
+    pub fn set_open_file_limits(&mut self, soft_limit: u32, hard_limit: u32) {
         self.open_files = Some((soft_limit, hard_limit));
     }
 
@@ -130,7 +130,7 @@ impl ProcessCluster {
     ///
     /// # Panics
     /// When the kit cannot be written to.
-    pub fn keep_root_token(&self, text: &str) {
+    pub fn save_root_token(&self, text: &str) {
         std::fs::write(self.kit.join("root-token"), text).expect("the token file can be written");
     }
 
@@ -144,15 +144,15 @@ impl ProcessCluster {
     }
 
     /// Returns the nodes that have exited on their own since the last call. They can be started again.
-    pub fn ended(&mut self) -> Vec<usize> {
-        let mut ended = Vec::new();
+    pub fn take_exited(&mut self) -> Vec<usize> {
+        let mut exited = Vec::new();
         for (node, slot) in self.children.iter_mut().enumerate() {
             if slot.as_mut().is_some_and(|child| child.exit_status().is_some()) {
                 *slot = None;
-                ended.push(node);
+                exited.push(node);
             }
         }
-        ended
+        exited
     }
 
     /// Adds a setting to every node, such as `storage.segment_bytes=1048576`.
@@ -161,7 +161,7 @@ impl ProcessCluster {
     }
 
     /// Runs a node with another binary of the workspace. `program` is its name and the arguments that come before `--config`.
-    pub fn run_by(&mut self, node: usize, program: &[&str]) {
+    pub fn set_program(&mut self, node: usize, program: &[&str]) {
         self.programs[node] = program.iter().map(|&part| part.to_owned()).collect();
     }
 
@@ -188,7 +188,7 @@ impl ProcessCluster {
     /// # Panics
     /// When the kit cannot be extended.
     pub fn add_node(&mut self) -> NodePlan {
-        let plan = self.lay_out_node();
+        let plan = self.prepare_node();
         self.start(self.plans.len() - 1);
         plan
     }
@@ -197,7 +197,7 @@ impl ProcessCluster {
     ///
     /// # Panics
     /// When the kit cannot be extended.
-    pub fn lay_out_node(&mut self) -> NodePlan {
+    pub fn prepare_node(&mut self) -> NodePlan {
         let id = self.plans.iter().map(|plan| plan.id).max().unwrap_or(0) + 1;
         let plan = NodePlan { id, ..crate::ports::plans(1).remove(0) };
         kit::add_node(&self.kit, &plan).expect("the node can be added to the kit");
@@ -214,7 +214,7 @@ impl ProcessCluster {
     ///
     /// # Panics
     /// When the kit cannot be extended.
-    pub fn lay_out_read_node(&mut self, token: &str) -> usize {
+    pub fn prepare_read_node(&mut self, token: &str) -> usize {
         let home = self.kit.join("read-nodes");
         if !home.exists() {
             kit::add_read_nodes(&self.kit, &[]).expect("read nodes can be added to the kit");
@@ -243,7 +243,7 @@ impl ProcessCluster {
     }
 
     /// Uses `to` as a node's directory from now on. Does not move any files.
-    pub fn move_home(&mut self, node: usize, to: PathBuf) {
+    pub fn set_home(&mut self, node: usize, to: PathBuf) {
         self.homes[node] = to;
     }
 
@@ -305,7 +305,7 @@ impl ProcessCluster {
         command.current_dir(self.home(node)).args(arguments).args(node_arguments(&self.home(node), settings));
         // Parsing the system's trust store takes long in a debug build, and no test reaches a public server.
         command.env("SSL_CERT_FILE", concat!(env!("CARGO_MANIFEST_DIR"), "/testkit/trust-store.crt")).env_remove("SSL_CERT_DIR");
-        command.envs(self.variables.iter().map(|(name, value)| (name, value)));
+        command.envs(self.env_vars.iter().map(|(name, value)| (name, value)));
         let server = Server::start(format!("node {}", node + 1), command, &self.log(node));
         self.children[node] = Some(server.expect("the server can be run"));
     }
@@ -354,7 +354,7 @@ impl ProcessCluster {
     ///
     /// # Panics
     /// When the node is not running, or does not exit within `timeout`.
-    pub fn wait_ended(&mut self, node: usize, timeout: Duration) -> Option<i32> {
+    pub fn wait_for_exit(&mut self, node: usize, timeout: Duration) -> Option<i32> {
         let exit = self.children[node].as_mut().expect("the node is running").blocking_wait_for_exit(timeout);
         let status = exit.unwrap_or_else(|error| panic!("{error}{}", self.log_tails()));
         self.children[node] = None;
@@ -383,7 +383,7 @@ impl ProcessCluster {
     ///
     /// # Panics
     /// When the kit is incomplete.
-    pub async fn client_from(&self, first: usize) -> Client {
+    pub async fn client_starting_at(&self, first: usize) -> Client {
         let (before, from) = self.plans.split_at(first);
         self.connect(from.iter().chain(before).collect()).await
     }
@@ -419,16 +419,16 @@ impl ProcessCluster {
     /// Waits until all running nodes respond and agree on the leader, and returns the leader's index.
     ///
     /// # Panics
-    /// When that takes longer than [`READY`]. The message includes the end of each node's log.
+    /// When that takes longer than [`READY_TIMEOUT`]. The message includes the end of each node's log.
     pub async fn ready(&self) -> usize {
-        let deadline = Instant::now() + READY;
+        let deadline = Instant::now() + READY_TIMEOUT;
         let running = (0..self.plans.len()).filter(|node| self.children[*node].is_some());
         let nodes = join_all(running.map(|node| self.client(Some(node)))).await;
         loop {
             if let Some(leader) = self.agreed_leader(&nodes).await {
                 return leader;
             }
-            assert!(Instant::now() < deadline, "the cluster was not ready within {READY:?}: {}", self.log_tails());
+            assert!(Instant::now() < deadline, "the cluster was not ready within {READY_TIMEOUT:?}: {}", self.log_tails());
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }
@@ -463,7 +463,7 @@ impl Drop for ProcessCluster {
 
 /// The request that adds a prepared node to the cluster as a learner.
 #[must_use]
-pub fn learner(plan: &NodePlan) -> v1::AddLearnerRequest {
+pub fn add_learner_request(plan: &NodePlan) -> v1::AddLearnerRequest {
     v1::AddLearnerRequest {
         node_id: plan.id,
         zone: plan.zone.clone(),

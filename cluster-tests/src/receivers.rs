@@ -79,7 +79,7 @@ impl Receiver {
     }
 
     /// Sets the status of all further responses. With `None`, requests hang until this is called again.
-    pub fn answer(&self, status: Option<u16>) {
+    pub fn set_status(&self, status: Option<u16>) {
         self.status.send_replace(status);
     }
 
@@ -97,7 +97,7 @@ impl Receiver {
     ///
     /// # Panics
     /// When none arrives in time.
-    pub async fn next_with(&self, text: &str) -> Post {
+    pub async fn next_containing(&self, text: &str) -> Post {
         loop {
             let post = self.next().await;
             if post.body.contains(text) {

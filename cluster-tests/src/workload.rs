@@ -42,7 +42,7 @@ impl History {
     }
 
     /// Appends the writes that `later` has in addition, each with an unknown outcome: they may or may not have taken effect.
-    pub fn add_tries(&mut self, later: &History) {
+    pub fn add_unacknowledged_writes(&mut self, later: &History) {
         for (writes, later) in self.writes.iter_mut().zip(&later.writes) {
             let attempts = later[writes.len()..].iter().map(|write| Operation { outcome: Outcome::Unknown, ..write.clone() });
             writes.extend(attempts);
@@ -88,7 +88,7 @@ impl Workload {
     /// # Panics
     /// When a task panicked.
     #[must_use]
-    pub fn so_far(&self) -> History {
+    pub fn history(&self) -> History {
         self.history.lock().expect("no task panicked").clone()
     }
 

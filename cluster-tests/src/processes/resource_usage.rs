@@ -36,7 +36,7 @@ impl ProcessCluster {
     /// # Panics
     /// When the node is not running.
     #[must_use]
-    pub fn processor_time(&self, node: usize) -> Duration {
+    pub fn cpu_time(&self, node: usize) -> Duration {
         let child = self.children[node].as_ref().expect("the node is running");
         read_cpu_time(&PathBuf::from(format!("/proc/{}", child.id())))
     }
@@ -46,7 +46,7 @@ impl ProcessCluster {
     /// # Panics
     /// When the node is not running.
     #[must_use]
-    pub fn processor_time_of(&self, node: usize, thread: &str) -> Duration {
+    pub fn thread_cpu_time(&self, node: usize, thread: &str) -> Duration {
         let child = self.children[node].as_ref().expect("the node is running");
         let threads = std::fs::read_dir(format!("/proc/{}/task", child.id())).expect("a running node has threads");
         let threads = threads.flatten().map(|entry| entry.path());

@@ -1,7 +1,7 @@
 //! The gRPC API on a real three-node cluster, through each node.
 
-use cluster_tests::processes::{ProcessCluster, learner};
-use cluster_tests::waiting::until;
+use cluster_tests::processes::{ProcessCluster, add_learner_request};
+use cluster_tests::wait::until;
 use proto::v1;
 use proto_client::{Client, Token};
 use std::collections::BTreeMap;
@@ -323,7 +323,7 @@ async fn a_fourth_node_joins_becomes_a_voter_and_serves_reads_and_an_old_one_is_
         client.secrets().put(put(&format!("app/{number}"), text("v"))).await.unwrap();
     }
     let plan = fixture.cluster.add_node();
-    client.cluster().add_learner(learner(&plan)).await.unwrap();
+    client.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
     let promote = async || client.cluster().promote(v1::MemberRequest { node_id: plan.id, even_so: false }).await.is_ok();
     until("the new node is promoted to voter", promote).await;
     fixture.cluster.ready().await;

@@ -1,8 +1,8 @@
 //! Old journal (audit log) records move from the nodes to the backup store. Queries, exports and `audit verify` still find them.
 
-use cluster_tests::checks::the_journal_verifies;
-use cluster_tests::processes::{ProcessCluster, learner};
-use cluster_tests::waiting::until;
+use cluster_tests::checks::verify_journal;
+use cluster_tests::processes::{ProcessCluster, add_learner_request};
+use cluster_tests::wait::until;
 use futures::StreamExt;
 use proto::v1;
 use proto_client::Client;
@@ -67,7 +67,7 @@ async fn old_records_are_archived_and_the_journal_still_verifies_from_end_to_end
     for node in 0..3 {
         let client = cluster.client(Some(node)).await;
         until_old_records_are_archived(&client).await;
-        the_journal_verifies(&client).await;
+        verify_journal(&client).await;
     }
 
     // A query continues into the store, in both orders, and marks the records that come from there as archived.
@@ -80,13 +80,13 @@ async fn old_records_are_archived_and_the_journal_still_verifies_from_end_to_end
     assert_eq!((oldest[0].subject.as_str(), oldest[0].archived), ("app/0", true));
 
     // A new member receives the records that its peers hold, and reads the rest from the store.
-    let plan = cluster.lay_out_node();
+    let plan = cluster.prepare_node();
     settings.iter().for_each(|setting| cluster.set(setting));
     cluster.start(3);
-    client.cluster().add_learner(learner(&plan)).await.unwrap();
+    client.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
     let joined = cluster.client(Some(3)).await;
     until_old_records_are_archived(&joined).await;
-    the_journal_verifies(&joined).await;
+    verify_journal(&joined).await;
 
     // The error names a file that was modified in the store or is missing from it.
     let file = archived_files(&store).remove(0);
@@ -100,5 +100,5 @@ async fn old_records_are_archived_and_the_journal_still_verifies_from_end_to_end
     let error = export_error(&client).await;
     assert!(error.contains(&name) && error.contains("is missing there"), "{error}");
     std::fs::write(&file, bytes).unwrap();
-    the_journal_verifies(&client).await;
+    verify_journal(&client).await;
 }

@@ -198,8 +198,8 @@ async fn a_node_works_on_a_machine_without_system_ca_certificates() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     let nothing = directory.path().join("nothing").display().to_string();
-    cluster.set_variable("SSL_CERT_FILE", Some(&nothing));
-    cluster.set_variable("SSL_CERT_DIR", Some(&nothing));
+    cluster.set_env_var("SSL_CERT_FILE", Some(&nothing));
+    cluster.set_env_var("SSL_CERT_DIR", Some(&nothing));
     cluster.start_all();
     cluster.ready().await;
     assert_still_works(&cluster.client(None).await, "without/authorities").await;
@@ -232,7 +232,7 @@ async fn damage_to_a_stopped_nodes_log_is_detected_at_startup_and_nothing_is_dis
     // A damaged journal is fetched from the peers (see `self_repair`). The Raft log cannot be, because this node has
     // acknowledged its entries.
     cluster.signal(2, libc::SIGTERM);
-    cluster.wait_ended(2, Duration::from_secs(30));
+    cluster.wait_for_exit(2, Duration::from_secs(30));
     let folder = cluster.home(2).join("data/wal");
     let mut segments: Vec<_> = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path()).collect();
     segments.retain(|path| path.extension().is_some_and(|extension| extension == "seg"));

@@ -1,7 +1,7 @@
 //! TLS certificates are replaced while the nodes run, without failing any client call.
 
 use crate::maintenance::{goes_on, no_call_failed};
-use cluster_tests::checks::everything_holds;
+use cluster_tests::checks::assert_all_invariants;
 use cluster_tests::processes::ProcessCluster;
 use cluster_tests::workload::{History, Workload};
 use node::kit::{self, NodePlan};
@@ -82,7 +82,7 @@ mod slow {
         replace_files(&[(&trusted, both.clone())]);
         let mut clients = Vec::new();
         for first in 0..cluster.len() {
-            clients.push(cluster.client_from(first).await);
+            clients.push(cluster.client_starting_at(first).await);
         }
         let workload = Workload::start(&clients, 6, 6, History::default());
         goes_on(&workload, 20).await;
@@ -117,7 +117,7 @@ mod slow {
         // Open connections keep their old certificates, so restart every node to force new handshakes.
         for node in 0..cluster.len() {
             cluster.signal(node, libc::SIGTERM);
-            assert_eq!(cluster.wait_ended(node, Duration::from_secs(20)), Some(0), "a graceful stop exits with code 0");
+            assert_eq!(cluster.wait_for_exit(node, Duration::from_secs(20)), Some(0), "a graceful stop exits with code 0");
             cluster.start(node);
             cluster.ready().await;
             goes_on(&workload, 20).await;
@@ -129,6 +129,6 @@ mod slow {
             wait_until_trusted(&cluster, node, false).await;
         }
         replace_files(&[(&trusted, new)]);
-        everything_holds(&cluster, &history).await;
+        assert_all_invariants(&cluster, &history).await;
     }
 }

@@ -1,8 +1,8 @@
 //! `holdfastd dev` right after it starts, while it is starved of CPU time, and when its disk fills up.
 
 use chaos_rig::Server;
-use cluster_tests::processes::{READY, binary};
-use cluster_tests::waiting::until;
+use cluster_tests::processes::{READY_TIMEOUT, binary};
+use cluster_tests::wait::until;
 use rustix::fs::{FallocateFlags, fallocate};
 use rustix::process::Signal;
 use std::collections::BTreeSet;
@@ -72,7 +72,7 @@ async fn a_development_cluster_keeps_its_leader_while_it_is_suspended() {
         assert_eq!(term(), before);
     }
     assert!(server.signal(Signal::TERM));
-    assert!(server.blocking_wait_for_exit(READY).unwrap().success());
+    assert!(server.blocking_wait_for_exit(READY_TIMEOUT).unwrap().success());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -109,5 +109,5 @@ async fn a_development_cluster_pauses_on_a_full_disk_and_resumes_with_its_secret
     until("it accepts a write", async || holdfast("--timeout 1s put more --generate 16").status.success()).await;
     assert_eq!((before.len(), holdfast("get kept -o raw").stdout), (16, before));
     assert!(server.signal(Signal::TERM));
-    assert!(server.blocking_wait_for_exit(READY).unwrap().success());
+    assert!(server.blocking_wait_for_exit(READY_TIMEOUT).unwrap().success());
 }

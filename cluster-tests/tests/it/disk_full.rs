@@ -2,11 +2,11 @@
 
 use crate::archive::{put_with_large_metadata, until_old_records_are_archived};
 use crate::seal::{get, put};
-use cluster_tests::checks::the_journal_verifies;
+use cluster_tests::checks::verify_journal;
 use cluster_tests::disks::LoopDisk;
 use cluster_tests::ports;
-use cluster_tests::processes::{ProcessCluster, READY};
-use cluster_tests::waiting::until;
+use cluster_tests::processes::{ProcessCluster, READY_TIMEOUT};
+use cluster_tests::wait::until;
 use proto::v1;
 use serde_json::Value;
 use std::fs::File;
@@ -54,7 +54,7 @@ async fn health(address: &str) -> Value {
 /// Starts the node with the small disk, and returns the address of its health port.
 fn start_with_health_port(cluster: &mut ProcessCluster) -> String {
     let address = format!("127.0.0.1:{}", ports::free());
-    cluster.set_variable("HOLDFAST_LISTEN_HEALTH", Some(&address));
+    cluster.set_env_var("HOLDFAST_LISTEN_HEALTH", Some(&address));
     cluster.start(2);
     address
 }
@@ -102,7 +102,7 @@ async fn a_full_disk_pauses_the_leader_and_it_resumes_with_all_data_and_without_
         }
         assert!(get(&small_disk_client, "meanwhile").await == value(count));
     }
-    assert_eq!(cluster.ended(), [0; 0]);
+    assert_eq!(cluster.take_exited(), [0; 0]);
     assert!(std::fs::read_to_string(cluster.log(2)).unwrap().contains("node 3 is paused: No space left on device"));
     cluster.kill_all();
 }
@@ -113,7 +113,7 @@ async fn a_node_starts_on_a_full_disk_survives_a_stuck_database_and_stops_while_
     let Some((disk, mut cluster)) = cluster_with_small_disk(directory.path(), 3) else { return };
     (0..2).for_each(|node| cluster.start(node));
     let filler = fill(&disk);
-    cluster.set_variable("HOLDFAST_FAULT", Some("full disk: a database does not close"));
+    cluster.set_env_var("HOLDFAST_FAULT", Some("full disk: a database does not close"));
     let address = start_with_health_port(&mut cluster);
     until_health(&address, |health| health["role"] == "paused").await;
     std::fs::remove_file(&filler).unwrap();
@@ -131,11 +131,11 @@ async fn a_node_starts_on_a_full_disk_survives_a_stuck_database_and_stops_while_
     std::fs::remove_file(&filler).unwrap();
     until_health(&address, |health| health["ready"] == true).await;
     assert!(get(&cluster.client(Some(2)).await, "app/key").await == vec![1; 400 << 10]);
-    assert_eq!(cluster.ended(), [0; 0]);
+    assert_eq!(cluster.take_exited(), [0; 0]);
 
     pause(2).await;
     cluster.signal(2, libc::SIGTERM);
-    assert_eq!(cluster.wait_ended(2, READY), Some(0));
+    assert_eq!(cluster.wait_for_exit(2, READY_TIMEOUT), Some(0));
     cluster.kill_all();
 }
 
@@ -158,7 +158,7 @@ async fn a_follower_archives_recent_records_only_when_its_own_disk_is_low() {
     release(&fill(&disk), 16 << 20);
     cluster.start(2);
     until_old_records_are_archived(&small_disk_client).await;
-    the_journal_verifies(&small_disk_client).await;
+    verify_journal(&small_disk_client).await;
     assert_eq!(other.audit().head(v1::HeadRequest {}).await.unwrap().held_seq, 1);
     cluster.kill_all();
 }
@@ -191,7 +191,7 @@ async fn a_paused_node_frees_space_once_its_backup_location_is_available_again()
     std::fs::remove_file(filler).unwrap();
     let client = cluster.client(None).await;
     until_old_records_are_archived(&client).await;
-    the_journal_verifies(&client).await;
+    verify_journal(&client).await;
     assert!(std::fs::read_to_string(cluster.log(0)).unwrap().contains("to free disk space"));
     cluster.kill_all();
 }

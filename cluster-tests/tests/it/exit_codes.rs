@@ -51,8 +51,7 @@ async fn a_node_that_has_not_joined_its_cluster_is_unavailable_and_not_faulty() 
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
     cluster.start(1);
     let log = cluster.log(1);
-    cluster_tests::waiting::until("the node runs", async || std::fs::read_to_string(&log).unwrap().contains("node started"))
-        .await;
+    cluster_tests::wait::until("the node runs", async || std::fs::read_to_string(&log).unwrap().contains("node started")).await;
     let fixture = Desk { cluster, directory };
     // Both encrypt with the system key, which the node does not have yet.
     for arguments in [&["alert", "sink", "put", "ops", "--log"][..], &["user", "totp", "enrol", "ana"]] {

@@ -1,6 +1,6 @@
 //! Kills nodes and cuts the power to their disks under load.
 
-use cluster_tests::checks::everything_holds;
+use cluster_tests::checks::assert_all_invariants;
 use cluster_tests::disks::LoopDisk;
 use cluster_tests::processes::ProcessCluster;
 use cluster_tests::workload::{History, Workload};
@@ -41,7 +41,7 @@ async fn killing_the_leader_under_load_loses_no_acknowledged_write_and_no_record
     }
     println!("{} acknowledged writes, {} answered reads", history.acknowledged(), history.reads.len());
     assert!(history.acknowledged() > 50 && history.reads.len() > 50, "the workload made too little progress");
-    everything_holds(&cluster, &history).await;
+    assert_all_invariants(&cluster, &history).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -53,14 +53,14 @@ async fn a_stopping_leader_finishes_requests_in_flight_and_transfers_leadership(
     let workload = Workload::start(&[cluster.client(None).await], WRITERS, READERS, History::default());
     tokio::time::sleep(Duration::from_millis(500)).await;
     cluster.signal(leader, libc::SIGTERM);
-    assert_eq!(cluster.wait_ended(leader, Duration::from_secs(20)), Some(0), "a graceful shutdown exits with 0");
+    assert_eq!(cluster.wait_for_exit(leader, Duration::from_secs(20)), Some(0), "a graceful shutdown exits with 0");
     tokio::time::sleep(Duration::from_millis(500)).await;
     cluster.start(leader);
     cluster.ready().await;
     let history = workload.finish().await;
     let lost = history.unacknowledged();
     assert_eq!(lost, 0, "every write was acknowledged after retries");
-    everything_holds(&cluster, &history).await;
+    assert_all_invariants(&cluster, &history).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -82,7 +82,7 @@ async fn a_restart_after_a_snapshot_that_ends_with_reads_rebuilds_no_database() 
     cluster.ready().await;
     let log = std::fs::read_to_string(cluster.log(0)).unwrap();
     assert!(!log.contains("rebuilding it"), "{log}");
-    everything_holds(&cluster, &history).await;
+    assert_all_invariants(&cluster, &history).await;
 }
 
 mod repeated {
@@ -102,7 +102,7 @@ mod repeated {
             workload.wait_for_progress(WRITERS).await;
             tokio::time::sleep(Duration::from_millis(rng.random_range(0..800))).await;
             cluster.kill_all();
-            history = workload.so_far();
+            history = workload.history();
             workload.abandon();
         }
         cluster.start_all();
@@ -113,7 +113,7 @@ mod repeated {
             history.reads.len()
         );
         assert!(history.acknowledged() > 50, "the workload made too little progress");
-        everything_holds(&cluster, &history).await;
+        assert_all_invariants(&cluster, &history).await;
     }
 
     #[tokio::test(flavor = "multi_thread")]
@@ -148,12 +148,12 @@ mod repeated {
             tokio::time::sleep(Duration::from_millis(rng.random_range(0..800))).await;
             // Take the history before the first cut: an fdatasync in progress while the file system fails may still report
             // success.
-            history = workload.so_far();
+            history = workload.history();
             for disk in &disks {
                 disk.cut_power().unwrap();
             }
             cluster.kill_all();
-            history.add_tries(&workload.so_far());
+            history.add_unacknowledged_writes(&workload.history());
             workload.abandon();
             for disk in &disks {
                 disk.unmount().unwrap();
@@ -168,7 +168,7 @@ mod repeated {
             history.reads.len()
         );
         assert!(history.acknowledged() > 50, "the workload made too little progress");
-        everything_holds(&cluster, &history).await;
+        assert_all_invariants(&cluster, &history).await;
         cluster.kill_all();
     }
 }

@@ -123,7 +123,7 @@ async fn a_violation_is_denied_with_a_hint_audited_and_sent_as_a_signed_alert() 
     };
     let refused = dev.secrets().patch(patch).await.unwrap_err();
     assert!(refused.message.contains("violation"), "{refused}");
-    let post = receiver.next_with("\"violation\"").await;
+    let post = receiver.next_containing("\"violation\"").await;
     assert!(is_signed(&post, "key") && !is_signed(&post, "another"), "{post:?}");
     assert!(post.body.contains("dev in production") && post.body.contains("\"critical\""), "{post:?}");
     assert!(fixture.wait_until_delivered("hook").await.delivered >= 1);
@@ -141,13 +141,13 @@ async fn an_alert_is_delivered_again_if_the_leader_is_killed_before_recording_th
     let mut fixture = start().await;
     let receiver = Receiver::http().await;
     fixture.add_webhook(&receiver).await;
-    receiver.answer(None);
+    receiver.set_status(None);
     fixture.send_test_alert("planted-once").await;
     // The alert has arrived but gets no response, so the leader cannot have recorded it as delivered.
-    let first = receiver.next_with("planted-once").await;
+    let first = receiver.next_containing("planted-once").await;
     fixture.cluster.kill(fixture.leader);
-    receiver.answer(Some(200));
-    let second = receiver.next_with("planted-once").await;
+    receiver.set_status(Some(200));
+    let second = receiver.next_containing("planted-once").await;
     assert_eq!(first.header("x-holdfast-delivery"), second.header("x-holdfast-delivery"));
     fixture.cluster.start(fixture.leader);
     fixture.cluster.ready().await;
@@ -159,16 +159,16 @@ async fn a_failed_webhook_is_retried_and_a_redirect_is_not_followed() {
     let fixture = start().await;
     let receiver = Receiver::http().await;
     fixture.add_webhook(&receiver).await;
-    receiver.answer(Some(307));
+    receiver.set_status(Some(307));
     fixture.send_test_alert("planted-redirect").await;
-    receiver.next_with("planted-redirect").await;
+    receiver.next_containing("planted-redirect").await;
     // The second request is a retry. Had the redirect been followed, it would have arrived at once, with no failure recorded.
-    receiver.next_with("planted-redirect").await;
+    receiver.next_containing("planted-redirect").await;
     let sinks = fixture.root.alerts().list_sinks(v1::ListSinksRequest {}).await.unwrap().sinks;
     assert!(sinks[0].failures >= 1 && sinks[0].last_error.contains("307"), "{:?}", sinks[0]);
     assert!(sinks[0].waiting == 1 && sinks[0].oldest_at_ms > 0, "the lag is visible: {:?}", sinks[0]);
     assert!(!sinks[0].last_error.contains("planted-path"), "the error must not reveal the URL");
-    receiver.answer(Some(204));
+    receiver.set_status(Some(204));
     assert_eq!(fixture.wait_until_delivered("hook").await.failures, 0);
 }
 
@@ -189,7 +189,7 @@ async fn an_alert_is_emailed_to_every_recipient_with_an_existing_mailbox() {
     fixture.root.alerts().put_sink(request).await.unwrap();
     fixture.send_test_alert("planted-mail").await;
     for recipient in ["<ops@example.com>", "<ana@example.com>"] {
-        let mail = receiver.next_with("planted-mail").await;
+        let mail = receiver.next_containing("planted-mail").await;
         assert!(mail.body.contains("Subject: Holdfast [warning] test"), "{}", mail.body);
         let recipients: Vec<_> = mail.headers.iter().filter(|(name, _)| name.eq_ignore_ascii_case("rcpt to")).collect();
         assert!(matches!(recipients.as_slice(), [(_, to)] if to == recipient), "{:?}", mail.headers);

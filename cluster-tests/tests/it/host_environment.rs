@@ -2,8 +2,8 @@
 
 use crate::command_line::Desk;
 use crate::seal::{get, put};
-use cluster_tests::processes::{ProcessCluster, READY, copy_directory};
-use cluster_tests::waiting::until;
+use cluster_tests::processes::{ProcessCluster, READY_TIMEOUT, copy_directory};
+use cluster_tests::wait::until;
 use node::members::moved;
 use proto::v1;
 use std::fs::File;
@@ -28,10 +28,10 @@ async fn a_node_survives_stray_signals_and_an_unwritable_log() {
         tokio::time::sleep(Duration::from_millis(50)).await;
         client.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap();
     }
-    assert!(cluster.ended().is_empty());
+    assert!(cluster.take_exited().is_empty());
     // LXC stops a container with SIGPWR.
     cluster.signal(0, libc::SIGPWR);
-    assert_eq!(cluster.wait_ended(0, Duration::from_secs(30)), Some(0), "the node shuts down gracefully");
+    assert_eq!(cluster.wait_for_exit(0, Duration::from_secs(30)), Some(0), "the node shuts down gracefully");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -46,7 +46,7 @@ async fn a_node_run_as_root_creates_its_data_for_the_owner_of_the_data_directory
     cluster.start_all();
     cluster.ready().await;
     cluster.signal(0, libc::SIGTERM);
-    assert_eq!(cluster.wait_ended(0, Duration::from_secs(30)), Some(0));
+    assert_eq!(cluster.wait_for_exit(0, Duration::from_secs(30)), Some(0));
     for entry in std::fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().path()) {
         assert_eq!(entry.metadata().unwrap().uid(), owner, "{}", entry.display());
     }
@@ -92,7 +92,7 @@ async fn a_blocked_log_pipe_does_not_stall_a_node() {
     }
     // Some container images use SIGQUIT as their stop signal.
     cluster.signal(0, libc::SIGQUIT);
-    assert_eq!(cluster.wait_ended(0, Duration::from_secs(20)), Some(0));
+    assert_eq!(cluster.wait_for_exit(0, Duration::from_secs(20)), Some(0));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -113,7 +113,7 @@ async fn nodes_rejoin_at_new_addresses_and_an_audit_tail_misses_no_record() {
     cluster.kill(0);
     cluster.move_to_new_addresses(0);
     cluster.start(0);
-    let client = cluster.client_from(1).await;
+    let client = cluster.client_starting_at(1).await;
     put(&client, "app/key", b"kept").await;
     wait_for_new_addresses(cluster).await;
     let seen = tailed_seqs().len();
@@ -140,7 +140,7 @@ async fn nodes_rejoin_at_new_addresses_and_an_audit_tail_misses_no_record() {
 }
 
 async fn wait_for_new_addresses(cluster: &ProcessCluster) {
-    let client = cluster.client_from(1).await;
+    let client = cluster.client_starting_at(1).await;
     until("the Raft membership has the new addresses", async || {
         let Ok(status) = client.cluster().status(v1::StatusRequest {}).await else { return false };
         (0..3).all(|node| status.members.iter().any(|member| member.peer_address == cluster.peer_address(node)))
@@ -160,7 +160,7 @@ mod timed {
         let hung = (leader + 1) % 3;
         cluster.signal(hung, libc::SIGSTOP);
         // A new client tries its first address first, and the kernel accepts the connection although the node is stopped.
-        let client = cluster.client_from(hung).await.with_timeout(Duration::from_secs(6));
+        let client = cluster.client_starting_at(hung).await.with_timeout(Duration::from_secs(6));
         let result = client.environments().list(v1::ListEnvironmentsRequest {}).await;
         cluster.signal(hung, libc::SIGCONT);
         result.unwrap();
@@ -180,20 +180,20 @@ mod timed {
         cluster.start_all();
         let member = (cluster.ready().await + 1) % 3;
         cluster.signal(member, libc::SIGTERM);
-        assert_eq!(cluster.wait_ended(member, READY), Some(0));
+        assert_eq!(cluster.wait_for_exit(member, READY_TIMEOUT), Some(0));
         let image = directory.path().join("image");
         copy_directory(&cluster.home(member), &image);
         cluster.start(member);
         let leader = cluster.ready().await;
-        let client = cluster.client_from(leader).await;
+        let client = cluster.client_starting_at(leader).await;
         let leader_and_term = async || {
             let status = client.cluster().status(v1::StatusRequest {}).await.unwrap();
             (status.leader_id, status.term)
         };
         let before = leader_and_term().await;
 
-        cluster.lay_out_node();
-        cluster.move_home(3, image);
+        cluster.prepare_node();
+        cluster.set_home(3, image);
         cluster.move_to_new_addresses(3);
         cluster.start(3);
         let started = Instant::now();

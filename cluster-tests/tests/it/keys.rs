@@ -1,7 +1,7 @@
 //! Key rotation under load, with nodes killed at every step. Every value must be readable before, during and after it.
 
-use cluster_tests::checks::{all_nodes_agree, the_journal_verifies, values_are};
-use cluster_tests::processes::{ProcessCluster, READY};
+use cluster_tests::checks::{assert_nodes_agree, assert_secret_values, verify_journal};
+use cluster_tests::processes::{ProcessCluster, READY_TIMEOUT};
 use futures::{StreamExt, stream};
 use proto::v1;
 use proto_client::Client;
@@ -67,7 +67,7 @@ async fn read(client: &Client, number: usize) -> Result<Vec<u8>, String> {
 async fn assert_all_readable(cluster: &ProcessCluster) {
     for node in 0..cluster.len() {
         let client = &cluster.client(Some(node)).await;
-        values_are(client, ENVIRONMENT, (0..VALUES).map(|number| (path(number), expected_value(number)))).await;
+        assert_secret_values(client, ENVIRONMENT, (0..VALUES).map(|number| (path(number), expected_value(number)))).await;
     }
 }
 
@@ -121,7 +121,7 @@ async fn key_versions(client: &Client) -> Vec<(u32, u64)> {
 }
 
 async fn wait_for_only_key_version(client: &Client, wanted: u32) {
-    let deadline = Instant::now() + READY;
+    let deadline = Instant::now() + READY_TIMEOUT;
     loop {
         let versions = key_versions(client).await;
         if versions == [(wanted, VALUES as u64)] {
@@ -137,9 +137,9 @@ async fn verify_journals(cluster: &ProcessCluster) {
     for node in 0..cluster.len() {
         clients.push(cluster.client(Some(node)).await);
     }
-    all_nodes_agree(&clients).await;
+    assert_nodes_agree(&clients).await;
     for client in &clients {
-        the_journal_verifies(client).await;
+        verify_journal(client).await;
     }
 }
 
@@ -183,13 +183,13 @@ async fn an_environment_key_rotation_resumes_after_a_crash_at_any_step() {
     let mut cluster = start_with_secrets(directory.path()).await;
     for (round, point) in REWRAP_FAILPOINTS.into_iter().enumerate() {
         cluster.kill_all();
-        cluster.set_variable("HOLDFAST_FAULT", Some(point));
+        cluster.set_env_var("HOLDFAST_FAULT", Some(point));
         cluster.start_all();
         cluster.ready().await;
         cluster.client(None).await.keys().rotate(rotate_key_request()).await.unwrap();
         wait_for_crash(&mut cluster, point).await;
         cluster.kill_all();
-        cluster.set_variable("HOLDFAST_FAULT", None);
+        cluster.set_env_var("HOLDFAST_FAULT", None);
         cluster.start_all();
         cluster.ready().await;
         assert_all_readable(&cluster).await;
@@ -200,8 +200,8 @@ async fn an_environment_key_rotation_resumes_after_a_crash_at_any_step() {
 }
 
 async fn wait_for_crash(cluster: &mut ProcessCluster, point: &str) {
-    let deadline = Instant::now() + READY;
-    while cluster.ended().is_empty() {
+    let deadline = Instant::now() + READY_TIMEOUT;
+    while cluster.take_exited().is_empty() {
         assert!(Instant::now() < deadline, "no node reached the failpoint {point:?}");
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
@@ -214,21 +214,21 @@ async fn a_root_key_rotation_loses_nothing_and_can_be_repeated_after_a_crash_at_
     let mut root = 1;
     for point in ROOT_FAILPOINTS {
         cluster.kill_all();
-        cluster.set_variable("HOLDFAST_FAULT", Some(point));
+        cluster.set_env_var("HOLDFAST_FAULT", Some(point));
         cluster.start_all();
         cluster.ready().await;
         let client = cluster.client(None).await;
         // The client retries when its node crashes, and the next leader crashes too, until no quorum is left to respond.
         let short_timeout = client.with_timeout(Duration::from_secs(3));
-        let deadline = Instant::now() + READY;
+        let deadline = Instant::now() + READY_TIMEOUT;
         short_timeout.keys().rotate_root(v1::RotateRootRequest {}).await.unwrap_err();
         // On a busy machine, the request may time out before any node reaches the failpoint.
-        while cluster.ended().is_empty() {
+        while cluster.take_exited().is_empty() {
             assert!(Instant::now() < deadline, "no node reached the failpoint {point:?}");
             let _ = short_timeout.keys().rotate_root(v1::RotateRootRequest {}).await;
         }
         cluster.kill_all();
-        cluster.set_variable("HOLDFAST_FAULT", None);
+        cluster.set_env_var("HOLDFAST_FAULT", None);
         cluster.start_all();
         cluster.ready().await;
         assert_all_readable(&cluster).await;

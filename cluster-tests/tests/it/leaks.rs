@@ -131,7 +131,7 @@ async fn no_value_name_or_token_is_in_any_data_directory_or_log() {
     cluster.signal(1, libc::SIGTERM);
     cluster.signal(2, libc::SIGTERM);
     for node in [1, 2] {
-        cluster.wait_ended(node, Duration::from_secs(30));
+        cluster.wait_for_exit(node, Duration::from_secs(30));
     }
     assert_eq!(hits(&files(&cluster), &planted), Vec::<String>::new());
     let log = std::fs::read_to_string(cluster.log(0)).unwrap();

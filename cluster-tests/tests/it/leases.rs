@@ -2,7 +2,7 @@
 
 use crate::postgres::{PASSWORD, Postgres};
 use cluster_tests::processes::ProcessCluster;
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use proto::v1;
 use proto_client::Client;
 use std::path::Path;
@@ -112,7 +112,7 @@ mod slow {
         let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
         let hold = directory.path().join("hold");
         std::fs::create_dir(&hold).unwrap();
-        cluster.set_variable("HOLDFAST_HOLD", hold.to_str());
+        cluster.set_env_var("HOLDFAST_HOLD", hold.to_str());
         cluster.start_all();
         let leader = cluster.ready().await;
         let root = cluster.client(None).await;

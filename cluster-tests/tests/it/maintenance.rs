@@ -1,7 +1,7 @@
 //! Maintenance of a running cluster. Clients must not notice restarts, drains or a disk that hangs.
 
 use crate::command_line::Desk;
-use cluster_tests::checks::everything_holds;
+use cluster_tests::checks::assert_all_invariants;
 use cluster_tests::disks::LoopDisk;
 use cluster_tests::processes::ProcessCluster;
 use cluster_tests::workload::{ENVIRONMENT, History, Workload};
@@ -45,13 +45,13 @@ async fn no_request_fails_during_a_rolling_restart() {
     cluster.ready().await;
     let mut clients = Vec::new();
     for first in 0..cluster.len() {
-        clients.push(cluster.client_from(first).await);
+        clients.push(cluster.client_starting_at(first).await);
     }
     let workload = Workload::start(&clients, WRITERS, READERS, History::default());
     goes_on(&workload, 50).await;
     for node in 0..cluster.len() {
         cluster.signal(node, libc::SIGTERM);
-        assert_eq!(cluster.wait_ended(node, Duration::from_secs(20)), Some(0), "a graceful shutdown exits with 0");
+        assert_eq!(cluster.wait_for_exit(node, Duration::from_secs(20)), Some(0), "a graceful shutdown exits with 0");
         cluster.start(node);
         cluster.ready().await;
         goes_on(&workload, 50).await;
@@ -59,7 +59,7 @@ async fn no_request_fails_during_a_rolling_restart() {
     let history = workload.finish().await;
     println!("{} acknowledged writes, {} answered reads", history.acknowledged(), history.reads.len());
     no_call_failed(&history);
-    everything_holds(&cluster, &history).await;
+    assert_all_invariants(&cluster, &history).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -69,7 +69,7 @@ async fn a_drained_leader_transfers_leadership_and_rejects_requests_until_it_is_
     cluster.start_all();
     let leader = cluster.ready().await;
     let node_id = leader as u64 + 1;
-    let workload = Workload::start(&[cluster.client_from(leader).await], WRITERS, READERS, History::default());
+    let workload = Workload::start(&[cluster.client_starting_at(leader).await], WRITERS, READERS, History::default());
     goes_on(&workload, 20).await;
 
     let client = cluster.client(None).await;
@@ -87,7 +87,7 @@ async fn a_drained_leader_transfers_leadership_and_rejects_requests_until_it_is_
     put(&drained_node.with_timeout(Duration::from_secs(5)), "drain/taken").await.unwrap();
     let history = workload.finish().await;
     no_call_failed(&history);
-    everything_holds(&cluster, &history).await;
+    assert_all_invariants(&cluster, &history).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -142,7 +142,7 @@ mod timed {
         cluster.start_all();
         let leader = cluster.ready().await;
         let others: Vec<usize> = (0..3).filter(|node| *node != leader).collect();
-        let workload = Workload::start(&[cluster.client_from(others[0]).await], WRITERS, READERS, History::default());
+        let workload = Workload::start(&[cluster.client_starting_at(others[0]).await], WRITERS, READERS, History::default());
         goes_on(&workload, 20).await;
 
         let frozen = disks[leader].freeze().unwrap();
@@ -159,7 +159,7 @@ mod timed {
         cluster.ready().await;
         let history = workload.finish().await;
         no_call_failed(&history);
-        everything_holds(&cluster, &history).await;
+        assert_all_invariants(&cluster, &history).await;
         cluster.kill_all();
     }
 }

@@ -1,8 +1,8 @@
 //! Cluster membership: adding, demoting and removing nodes, and the feature level that all members support.
 
 use crate::seal::{get, put};
-use cluster_tests::processes::{ProcessCluster, READY, learner};
-use cluster_tests::waiting::{found, until};
+use cluster_tests::processes::{ProcessCluster, READY_TIMEOUT, add_learner_request};
+use cluster_tests::wait::{poll_for, until};
 use futures::TryStreamExt;
 use node::kit::NodePlan;
 use proto::v1;
@@ -43,8 +43,8 @@ async fn a_removed_node_is_audited_its_requests_are_refused_and_its_id_is_not_re
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
     cluster.start_all();
     let leader = cluster.ready().await;
-    let client = cluster.client_from(leader).await;
-    let mut seen = found("all members are recorded in the journal", async || {
+    let client = cluster.client_starting_at(leader).await;
+    let mut seen = poll_for("all members are recorded in the journal", async || {
         let seen = audit_subjects(&client, "member.seen").await;
         (seen.len() >= 3).then_some(seen)
     })
@@ -61,10 +61,11 @@ async fn a_removed_node_is_audited_its_requests_are_refused_and_its_id_is_not_re
     client.cluster().remove(v1::MemberRequest { node_id, even_so: false }).await.unwrap();
     // The id is refused immediately, even before the journal records the removal.
     let plan = NodePlan::parse(&format!("id={node_id},client=127.0.0.1:1,peer=127.0.0.1:2")).unwrap();
-    let refused = client.cluster().add_learner(learner(&plan)).await.unwrap_err();
+    let refused = client.cluster().add_learner(add_learner_request(&plan)).await.unwrap_err();
     assert_eq!(refused.code, Code::InvalidArgument);
     assert_eq!(refused.message, format!("node {node_id} was removed from the cluster, and node ids cannot be reused; 4 is free"));
-    let bad_address = v1::AddLearnerRequest { node_id: 4, client_address: "fd00::4:7100".to_owned(), ..learner(&plan) };
+    let bad_address =
+        v1::AddLearnerRequest { node_id: 4, client_address: "fd00::4:7100".to_owned(), ..add_learner_request(&plan) };
     let refused = client.cluster().add_learner(bad_address).await.unwrap_err();
     assert!(refused.message.contains("in brackets"), "{refused:?}");
     until("the journal records the removal", async || {
@@ -87,7 +88,7 @@ async fn a_removed_node_is_audited_its_requests_are_refused_and_its_id_is_not_re
 
     let other_id = (0..3).find(|node| *node != removed && *node != leader).unwrap() as u64 + 1;
     let plan = cluster.add_node();
-    client.cluster().add_learner(learner(&plan)).await.unwrap();
+    client.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
     let unknown = client.cluster().replace(v1::ReplaceRequest { node_id: 9, by_node_id: plan.id }).await.unwrap_err();
     assert_eq!(unknown.code, Code::NotFound, "{unknown}");
     until("node 4 replaces another voter", async || {
@@ -105,7 +106,7 @@ async fn a_voter_is_not_removed_if_the_remaining_voters_would_have_no_quorum() {
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
     cluster.start_all();
     let leader = cluster.ready().await;
-    let client = cluster.client_from(leader).await;
+    let client = cluster.client_starting_at(leader).await;
     let killed = (leader + 1) % 3;
     let other = (leader + 2) % 3;
     cluster.kill(killed);
@@ -127,7 +128,7 @@ async fn a_demoted_leader_transfers_leadership_and_serves_as_a_learner_until_it_
     let node_id = leader as u64 + 1;
     let demoted_node = cluster.client(Some(leader)).await;
     let other = cluster.client(Some((leader + 1) % 3)).await;
-    let client = cluster.client_from(leader).await;
+    let client = cluster.client_starting_at(leader).await;
     let unknown = client.cluster().demote(member(9)).await.unwrap_err();
     assert_eq!(unknown.code, Code::NotFound, "{unknown}");
     until("all members are recorded in the journal", async || audit_subjects(&client, "member.seen").await.len() == 3).await;
@@ -162,7 +163,7 @@ async fn a_new_learner_serves_requests_and_the_last_voter_cannot_be_demoted() {
     let founder = cluster.client(Some(0)).await;
     put(&founder, "app/before", b"before").await;
     let plan = cluster.add_node();
-    founder.cluster().add_learner(learner(&plan)).await.unwrap();
+    founder.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
     let new_node = cluster.client(Some(1)).await;
     assert_eq!(get(&new_node, "app/before").await, b"before");
     assert_never_stale(&founder, &new_node).await;
@@ -178,7 +179,7 @@ async fn a_new_learner_serves_requests_and_the_last_voter_cannot_be_demoted() {
 #[cfg(debug_assertions)]
 async fn restart(cluster: &mut ProcessCluster, node: usize) {
     cluster.signal(node, libc::SIGTERM);
-    assert_eq!(cluster.wait_ended(node, READY), Some(0));
+    assert_eq!(cluster.wait_for_exit(node, READY_TIMEOUT), Some(0));
     cluster.start(node);
     cluster.ready().await;
 }
@@ -195,20 +196,20 @@ async fn an_older_build_does_not_start_after_the_feature_level_was_raised() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3);
     // Behave like releases of feature level 1, whose peers exchange no membership proofs.
-    cluster.set_variable("HOLDFAST_FEATURE_LEVEL", Some("1"));
+    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("1"));
     cluster.start_all();
     cluster.ready().await;
     let client = cluster.client(None).await;
     until("level 1", async || audit_subjects(&client, "level.raised").await == ["features 1"]).await;
     // A rolling upgrade: the level rises only after the last node is upgraded, and both releases interoperate until then.
-    cluster.set_variable("HOLDFAST_FEATURE_LEVEL", None);
+    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
     for node in 0..cluster.len() {
         assert_eq!(audit_subjects(&client, "level.raised").await, ["features 1"]);
         if node == 2 {
             // A rollback is still possible.
-            cluster.set_variable("HOLDFAST_FEATURE_LEVEL", Some("1"));
+            cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("1"));
             restart(&mut cluster, 0).await;
-            cluster.set_variable("HOLDFAST_FEATURE_LEVEL", None);
+            cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
             restart(&mut cluster, 0).await;
         }
         restart(&mut cluster, node).await;
@@ -226,13 +227,13 @@ async fn an_older_build_does_not_start_after_the_feature_level_was_raised() {
     client.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
     let node = cluster.ready().await;
     cluster.client(Some(node)).await.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
-    cluster.set_variable("HOLDFAST_FEATURE_LEVEL", Some("1"));
+    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("1"));
     cluster.kill(node);
     cluster.start(node);
-    assert_eq!(cluster.wait_ended(node, READY), Some(1), "the older build exits");
+    assert_eq!(cluster.wait_for_exit(node, READY_TIMEOUT), Some(1), "the older build exits");
     let log = std::fs::read_to_string(cluster.log(node)).unwrap();
     assert!(log.contains(&format!("the cluster uses features of level {level}")) && log.contains("understands level 1"), "{log}");
-    cluster.set_variable("HOLDFAST_FEATURE_LEVEL", None);
+    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
     cluster.start(node);
     cluster.ready().await;
 }
@@ -242,14 +243,14 @@ async fn an_older_build_does_not_start_after_the_feature_level_was_raised() {
 async fn a_new_node_accepts_no_state_from_an_older_release_and_logs_how_to_join() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
-    cluster.set_variable("HOLDFAST_FEATURE_LEVEL", Some("1"));
+    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("1"));
     cluster.start_all();
     cluster.ready().await;
     let founder = cluster.client(Some(0)).await;
     put(&founder, "app/key", b"value").await;
-    cluster.set_variable("HOLDFAST_FEATURE_LEVEL", None);
+    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
     let plan = cluster.add_node();
-    founder.cluster().add_learner(learner(&plan)).await.unwrap();
+    founder.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
     until("the new node logs why it does not join", async || {
         let log = std::fs::read_to_string(cluster.log(1)).unwrap_or_default();
         log.contains("node 1 is not accepted: it runs an older release")
@@ -278,7 +279,7 @@ async fn the_cluster_learns_the_new_zone_of_a_restarted_node() {
     assert!(text.contains(&zone), "{text}");
     std::fs::write(&settings, text.replace(&zone, "elsewhere")).unwrap();
     cluster.start(moved);
-    let client = cluster.client_from((moved + 1) % 3).await;
+    let client = cluster.client_starting_at((moved + 1) % 3).await;
     until("the cluster knows the new zone", async || {
         let status = client.cluster().status(v1::StatusRequest {}).await;
         status.is_ok_and(|status| status.members.iter().any(|member| member.zone == "elsewhere"))

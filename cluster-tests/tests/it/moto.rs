@@ -1,7 +1,7 @@
 //! Auto-unseal with AWS KMS, tested against the emulator Moto. `ops/test.sh aws` starts Moto and runs these tests.
 
 use crate::seal::{get, init, put, reaches, standing, stranger, unauthenticated_clients, unseal_error};
-use cluster_tests::processes::{ProcessCluster, READY};
+use cluster_tests::processes::{ProcessCluster, READY_TIMEOUT};
 use proto::v1;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -56,7 +56,7 @@ fn start_cluster(directory: &std::path::Path, set_endpoint: impl FnOnce(&mut Pro
     for (name, value) in
         [("AWS_REGION", "eu-west-1"), ("AWS_ACCESS_KEY_ID", "AKIDTEST"), ("AWS_SECRET_ACCESS_KEY", "not-a-secret")]
     {
-        cluster.set_variable(name, Some(value));
+        cluster.set_env_var(name, Some(value));
     }
     cluster.start_all();
     cluster
@@ -97,7 +97,7 @@ async fn nodes_unseal_automatically_with_kms_and_wait_while_it_is_unreachable() 
     cluster.kill_all();
     cluster.start_all();
     let node = stranger(&cluster, 1).await;
-    let deadline = Instant::now() + READY;
+    let deadline = Instant::now() + READY_TIMEOUT;
     let reason = loop {
         let status = reaches(&node, "sealed").await;
         if !status.trouble.is_empty() {
@@ -132,8 +132,8 @@ async fn a_seal_migrates_from_shares_to_kms_and_back() {
     let proxy = KmsProxy::new().await;
     // The KMS-specific endpoint variable overrides the general one, which may point to an object store, for example.
     let mut cluster = start_cluster(directory.path(), |cluster| {
-        cluster.set_variable("AWS_ENDPOINT_URL", Some("http://127.0.0.1:1"));
-        cluster.set_variable("AWS_ENDPOINT_URL_KMS", Some(&proxy.endpoint));
+        cluster.set_env_var("AWS_ENDPOINT_URL", Some("http://127.0.0.1:1"));
+        cluster.set_env_var("AWS_ENDPOINT_URL_KMS", Some(&proxy.endpoint));
     });
     let initialized = init(&cluster, v1::InitRequest { shares: 3, threshold: 2, ..Default::default() }).await;
     crate::seal::unseal_all(&cluster, &initialized.shares[..2]).await;

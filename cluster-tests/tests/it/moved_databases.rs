@@ -1,9 +1,9 @@
 //! The databases of a stopped node are swapped, replaced with an older copy, or copied from another node. The node detects this
 //! and rebuilds them, and never returns a wrong value.
 
-use cluster_tests::checks::values_are;
+use cluster_tests::checks::assert_secret_values;
 use cluster_tests::processes::{ProcessCluster, copy_directory};
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use proto::v1;
 use proto_client::Client;
 use std::path::PathBuf;
@@ -41,13 +41,13 @@ async fn assert_values_of_round(cluster: &ProcessCluster, round: u32) {
     let client = cluster.client(Some(NODE)).await;
     for environment in ENVIRONMENTS {
         let expected = (0..SECRETS).map(|number| (format!("app/{number}"), expected_value(environment, number, round)));
-        values_are(&client, environment, expected).await;
+        assert_secret_values(&client, environment, expected).await;
     }
 }
 
 fn stop(cluster: &mut ProcessCluster, node: usize) {
     cluster.signal(node, libc::SIGTERM);
-    assert_eq!(cluster.wait_ended(node, Duration::from_secs(30)), Some(0));
+    assert_eq!(cluster.wait_for_exit(node, Duration::from_secs(30)), Some(0));
 }
 
 /// Stops the node, applies `change` to its databases, and starts it again. Returns what it logged since just before the stop.

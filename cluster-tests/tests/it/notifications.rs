@@ -122,15 +122,15 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_user_input_is_escaped
 
     cli.says(&["alert", "test", "--severity", "note", "--text", MARKUP]);
     let escaped = MARKUP.replace("\r\n", "\\r\\n");
-    let message = json_of(&chat.next_with("planted").await).unwrap();
+    let message = json_of(&chat.next_containing("planted").await).unwrap();
     let fallback = message["text"].as_str().unwrap();
     assert!(fallback.contains("&lt;!channel&gt;") && fallback.contains("&amp;") && !fallback.contains('<'), "{message}");
     assert_eq!(message["mrkdwn"], false);
     assert!(message["blocks"].as_array().unwrap().iter().all(|block| block["text"]["type"] == "plain_text"), "{message}");
     assert!(message["blocks"][1]["text"]["text"].as_str().unwrap().starts_with(&escaped), "{message}");
-    let event = json_of(&pager.next_with("ünï").await).unwrap();
+    let event = json_of(&pager.next_containing("ünï").await).unwrap();
     assert_eq!((&event["payload"]["severity"], &event["payload"]["custom_details"]["text"]), (&json!("info"), &json!(escaped)));
-    let email = mail.next_with("planted").await;
+    let email = mail.next_containing("planted").await;
     assert!(email.body.contains("Content-Type: text/plain") && !email.body.contains("\r\nBcc:"), "{}", email.body);
 
     // Sinks get the most severe alert first, then the oldest. A later note therefore cannot overtake the governance warning.
@@ -142,8 +142,8 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_user_input_is_escaped
     assert!(to_pager.contains("after the warning"), "PagerDuty skips governance alerts: {to_pager}");
 
     cli.says(&["alert", "test", "--severity", "critical", "--text", &format!("longest{}", "a".repeat(1017))]);
-    chat.next_with("longest").await;
-    mail.next_with("longest").await;
+    chat.next_containing("longest").await;
+    mail.next_containing("longest").await;
     let next = json_of(&pager.next().await).unwrap();
     assert_eq!((&next["payload"]["class"], &next["payload"]["severity"]), (&json!("test"), &json!("critical")));
     assert_ne!(next["dedup_key"], event["dedup_key"]);

@@ -1,8 +1,8 @@
 //! The peer port accepts only members. A stolen certificate is useless without the cluster's current keyring.
 
 use crate::seal::put;
-use cluster_tests::processes::{ProcessCluster, learner};
-use cluster_tests::waiting::until;
+use cluster_tests::processes::{ProcessCluster, add_learner_request};
+use cluster_tests::wait::until;
 use futures::TryStreamExt;
 use node_domain::command::SystemCommand;
 use node_domain::keys::KeysSystemCommand;
@@ -105,9 +105,9 @@ async fn a_stolen_certificate_grants_no_access_without_the_current_keyring() {
     let requires = async || std::fs::read_to_string(cluster.log(0)).is_ok_and(|log| log.contains(required));
     until("proofs are required", requires).await;
     // Node 2 is a member whose files were stolen; node 3 has files and was never invited.
-    let plan = cluster.lay_out_node();
-    client.cluster().add_learner(learner(&plan)).await.unwrap();
-    cluster.lay_out_node();
+    let plan = cluster.prepare_node();
+    client.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
+    cluster.prepare_node();
 
     assert_all_rejected(connect_as(&cluster, 2, None), 2, "a certificate alone").await;
     let foreign = KeyringProver { cluster: load_keyring(&cluster.home(0)).cluster, keyring: Keyring::generate(&OsEntropy) };

@@ -2,9 +2,9 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use cluster_tests::checks::all_nodes_agree;
+use cluster_tests::checks::assert_nodes_agree;
 use cluster_tests::processes::ProcessCluster;
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use futures::TryStreamExt;
 use jsonwebtoken::{Algorithm, EncodingKey, Header};
 use proto::v1;
@@ -74,7 +74,7 @@ mod slow {
         let mut cluster = ProcessCluster::prepare(directory.path(), 3);
         cluster.start_all();
         let leader = cluster.ready().await;
-        let root = cluster.client_from(leader).await.with_timeout(Duration::from_secs(120));
+        let root = cluster.client_starting_at(leader).await.with_timeout(Duration::from_secs(120));
         for path in SECRETS {
             let value = Some(v1::Value { kind: Some(v1::value::Kind::Bytes("value".into())) });
             root.secrets()
@@ -138,6 +138,6 @@ mod slow {
         let replayed = v1::BeginPipelineRunRequest { retry_key: String::new(), ..requests[7].clone() };
         assert!(root.pipelines().begin(replayed).await.unwrap_err().message.contains("has already opened run"));
         cluster.ready().await;
-        all_nodes_agree(&futures::future::join_all((0..3).map(|node| cluster.client(Some(node)))).await).await;
+        assert_nodes_agree(&futures::future::join_all((0..3).map(|node| cluster.client(Some(node)))).await).await;
     }
 }

@@ -1,8 +1,8 @@
 //! Read nodes join, serve, leave and are removed without an operator. Also checks which responses carry a leader hint.
 
 use crate::seal::{get, put};
-use cluster_tests::processes::{ProcessCluster, READY};
-use cluster_tests::waiting::{found, until};
+use cluster_tests::processes::{ProcessCluster, READY_TIMEOUT};
+use cluster_tests::wait::{poll_for, until};
 use futures::TryStreamExt;
 use proto::v1;
 use proto_client::{Client, Token};
@@ -24,7 +24,7 @@ async fn health(cluster: &ProcessCluster, node: usize) -> Option<v1::HealthRespo
 
 /// Waits until a read node is ready, and returns its id.
 async fn ready(cluster: &ProcessCluster, node: usize) -> u64 {
-    found("the read node is ready", async || health(cluster, node).await.filter(|health| health.ready)).await.node_id
+    poll_for("the read node is ready", async || health(cluster, node).await.filter(|health| health.ready)).await.node_id
 }
 
 /// The principals of an operation's records about a node.
@@ -81,7 +81,7 @@ async fn read_nodes_join_serve_and_leave_by_themselves_and_never_vote() {
     put(&client, "app/key", b"before").await;
     let allowed = token(&client, "scaler", "cluster").await;
     let denied = token(&client, "reader", "read").await;
-    let [first, second, refused] = [&allowed, &allowed, &denied].map(|token| cluster.lay_out_read_node(token));
+    let [first, second, refused] = [&allowed, &allowed, &denied].map(|token| cluster.prepare_read_node(token));
     cluster.start_all();
 
     let first_id = ready(&cluster, first).await;
@@ -111,7 +111,7 @@ async fn read_nodes_join_serve_and_leave_by_themselves_and_never_vote() {
     }
 
     cluster.signal(first, libc::SIGTERM);
-    assert_eq!(cluster.wait_ended(first, READY), Some(0));
+    assert_eq!(cluster.wait_for_exit(first, READY_TIMEOUT), Some(0));
     assert!(!is_member(&client, first_id).await);
     assert_eq!(audit_principals(&client, "cluster.remove", first_id).await, ["scaler"]);
     cluster.start(first);
@@ -121,7 +121,7 @@ async fn read_nodes_join_serve_and_leave_by_themselves_and_never_vote() {
     until("the silent read node is removed", async || !audit_principals(&client, "member.left", second_id).await.is_empty())
         .await;
     cluster.signal(second, libc::SIGCONT);
-    assert_eq!(cluster.wait_ended(second, READY), Some(1));
+    assert_eq!(cluster.wait_for_exit(second, READY_TIMEOUT), Some(1));
     cluster.start(second);
     let restarted_id = ready(&cluster, second).await;
     assert!(ready(&cluster, first).await != first_id && restarted_id != second_id);

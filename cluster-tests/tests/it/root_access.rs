@@ -3,7 +3,7 @@
 
 use crate::seal::{get, init, initialized_with, put, reaches, standing, stranger, unauthenticated_clients, unseal_all};
 use cluster_tests::processes::ProcessCluster;
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use node::boot::Platform;
 use node::config::Config;
 use node::kit::{self, NodePlan};

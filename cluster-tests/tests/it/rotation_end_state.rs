@@ -4,7 +4,7 @@
 use crate::command_line::Desk;
 use crate::postgres::{PASSWORD, Postgres};
 use cluster_tests::processes::ProcessCluster;
-use cluster_tests::waiting::{found, until};
+use cluster_tests::wait::{poll_for, until};
 use serde_json::{Value, json};
 
 struct Fixture {
@@ -18,7 +18,7 @@ async fn rotations_are_verified_and_commands_report_their_effect_on_the_database
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     cluster.set(&format!("backup.to={}", directory.path().join("backups").display()));
-    cluster.set_variable("HOLDFAST_FAULT", Some("rotation: nothing arrives late"));
+    cluster.set_env_var("HOLDFAST_FAULT", Some("rotation: nothing arrives late"));
     cluster.start_all();
     cluster.ready().await;
     let fixture = Fixture { cli: Desk { cluster, directory }, database };
@@ -197,7 +197,7 @@ impl Fixture {
 
     async fn wait_for_failure(&self, path: &str) -> String {
         let failure = async || self.status(path)["last_failure"].as_str().filter(|why| !why.is_empty()).map(str::to_owned);
-        found("the rotation fails", failure).await
+        poll_for("the rotation fails", failure).await
     }
 
     fn sql(&self, sql: &str) -> String {

@@ -3,7 +3,7 @@
 use crate::command_line::Desk;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use proto::v1;
 use proto_client::{Client, Token};
 use serde_json::Value;

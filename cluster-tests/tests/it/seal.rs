@@ -1,6 +1,6 @@
 //! The seal of real nodes: initializing, unsealing with shares, sealing and rekeying through the API, without losing data.
 
-use cluster_tests::processes::{ProcessCluster, READY};
+use cluster_tests::processes::{ProcessCluster, READY_TIMEOUT};
 use proto::v1;
 use proto_client::{Client, ClientConfig};
 use std::time::{Duration, Instant};
@@ -30,7 +30,7 @@ pub(crate) async fn standing(client: &Client) -> Option<v1::SealStatusResponse> 
 }
 
 pub(crate) async fn reaches(client: &Client, phase: &str) -> v1::SealStatusResponse {
-    let deadline = Instant::now() + READY;
+    let deadline = Instant::now() + READY_TIMEOUT;
     loop {
         let current = standing(client).await;
         if let Some(status) = current.as_ref().filter(|status| status.phase == phase) {
@@ -85,7 +85,7 @@ pub(crate) async fn init(cluster: &ProcessCluster, request: v1::InitRequest) -> 
             .await
             .unwrap();
     }
-    cluster.keep_root_token(&response.root_token);
+    cluster.save_root_token(&response.root_token);
     response
 }
 
@@ -205,7 +205,7 @@ async fn an_open_health_watch_does_not_block_stopping_or_unsealing_a_node() {
     let (mut cluster, shares) = initialized(directory.path(), 3, 2).await;
     let watch_during_stop = health_watch(&cluster, 0).await;
     cluster.signal(0, libc::SIGTERM);
-    assert_eq!(cluster.wait_ended(0, READY), Some(0), "a sealed node stops");
+    assert_eq!(cluster.wait_for_exit(0, READY_TIMEOUT), Some(0), "a sealed node stops");
     cluster.start(0);
     reaches(&stranger(&cluster, 0).await, "sealed").await;
     let watch_during_unseal = health_watch(&cluster, 0).await;
@@ -227,7 +227,7 @@ async fn new_shares_take_effect_once_confirmed_and_a_rekey_survives_a_crash() {
     let directory = tempfile::tempdir().unwrap();
     let (mut cluster, shares) = initialized(directory.path(), 3, 2).await;
     cluster.kill_all();
-    cluster.set_variable("HOLDFAST_FAULT", Some("rekey: resealed"));
+    cluster.set_env_var("HOLDFAST_FAULT", Some("rekey: resealed"));
     cluster.start_all();
     unseal_all(&cluster, &shares[..2]).await;
     let client = cluster.client(None).await.with_timeout(Duration::from_secs(8));
@@ -240,9 +240,9 @@ async fn new_shares_take_effect_once_confirmed_and_a_rekey_survives_a_crash() {
     assert_eq!(client.keys().confirm_rekey(unproven).await.unwrap_err().code, Code::InvalidArgument);
     let proven = v1::ConfirmRekeyRequest { id: response.id, proof: response.shares[..3].to_vec(), without_proof: false };
     client.keys().confirm_rekey(proven).await.unwrap_err();
-    let exited = cluster.ended();
+    let exited = cluster.take_exited();
     assert_eq!(exited.len(), 1, "the leader exited at the failpoint");
-    cluster.set_variable("HOLDFAST_FAULT", None);
+    cluster.set_env_var("HOLDFAST_FAULT", None);
     cluster.start_all();
     let node = stranger(&cluster, exited[0]).await;
     reaches(&node, "sealed").await;
@@ -252,7 +252,7 @@ async fn new_shares_take_effect_once_confirmed_and_a_rekey_survives_a_crash() {
     }
     reaches(&node, "unsealed").await;
     cluster.ready().await;
-    let deadline = Instant::now() + READY;
+    let deadline = Instant::now() + READY_TIMEOUT;
     for client in unauthenticated_clients(&cluster).await {
         while standing(&client).await.is_none_or(|status| status.generation != 2) {
             assert!(Instant::now() < deadline, "a node did not adopt the newer seal file");
@@ -296,7 +296,7 @@ async fn a_large_write_fails_over_from_a_sealed_node() {
     let anonymous = stranger(&cluster, sealed).await;
     reaches(&anonymous, "sealed").await;
 
-    let client = cluster.client_from(sealed).await;
+    let client = cluster.client_starting_at(sealed).await;
     let value = vec![7; 200 << 10];
     put(&client, "large", &value).await;
     assert!(get(&client, "large").await == value);
@@ -331,7 +331,7 @@ async fn all_nodes_can_be_sealed_even_without_a_quorum_and_the_journal_records_i
     }
     unseal_all(&cluster, &shares[1..]).await;
     let client = cluster.client(None).await;
-    let deadline = Instant::now() + READY;
+    let deadline = Instant::now() + READY_TIMEOUT;
     for node in ["node-1", "node-2", "node-3"] {
         while !sealed_in_journal(&client).await.iter().any(|subject| subject == node) {
             assert!(Instant::now() < deadline, "the journal has no record that {node} was sealed");

@@ -3,7 +3,7 @@
 use crate::seal::{
     get, initialized_with, put, reaches, share, standing, stranger, unauthenticated_clients, unseal_all, unseal_error,
 };
-use cluster_tests::processes::{ProcessCluster, binary, learner};
+use cluster_tests::processes::{ProcessCluster, add_learner_request, binary};
 use proto::v1;
 use proto_client::Client;
 use std::process::{Command, Stdio};
@@ -134,7 +134,7 @@ async fn unseal_attempts_are_rate_limited_and_the_limit_recovers() {
     let nonsense = node.seal().unseal(share("holdfast-share-1-nonsense")).await.unwrap_err();
     assert_eq!(nonsense.code, Code::InvalidArgument, "a malformed share does not use up an attempt: {nonsense}");
     // Another share is accepted as soon as the rate limit allows another attempt.
-    let deadline = std::time::Instant::now() + cluster_tests::processes::READY;
+    let deadline = std::time::Instant::now() + cluster_tests::processes::READY_TIMEOUT;
     while node.seal().unseal(share(&response.shares[1])).await.is_err() {
         assert!(std::time::Instant::now() < deadline, "the rate limit does not recover");
         tokio::time::sleep(std::time::Duration::from_millis(100)).await;
@@ -174,7 +174,7 @@ async fn a_new_node_adopts_the_seal_file_through_the_cli_and_joins() {
         node.seal().unseal(share(text)).await.unwrap();
     }
     reaches(&node, "unsealed").await;
-    cluster.client(None).await.cluster().add_learner(learner(&plan)).await.unwrap();
+    cluster.client(None).await.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
     cluster.ready().await;
     assert_eq!(get(&node, "a").await, b"value");
 }

@@ -1,6 +1,6 @@
 //! The limit on a principal's open streams per node, and the events that a watch of named secrets delivers.
 
-use cluster_tests::processes::{ProcessCluster, READY};
+use cluster_tests::processes::{ProcessCluster, READY_TIMEOUT};
 use futures::StreamExt;
 use proto::v1;
 use proto_client::Client;
@@ -26,7 +26,7 @@ fn watch() -> v1::WatchRequest {
 async fn other_principal(cluster: &ProcessCluster, root: &Client) -> Client {
     let request = v1::CreateTokenRequest { principal: "bob".into(), policies: vec!["root".into()], ..Default::default() };
     let created = root.tokens().create(request).await.unwrap();
-    cluster.keep_root_token(&created.token);
+    cluster.save_root_token(&created.token);
     cluster.client(None).await
 }
 
@@ -50,7 +50,7 @@ async fn streams_are_limited_per_principal_and_closing_one_frees_a_slot() {
 
     open.pop();
     drop(tail);
-    let deadline = Instant::now() + READY;
+    let deadline = Instant::now() + READY_TIMEOUT;
     // The node frees the slot only when the cancellation reaches it over the connection.
     while let Err(refused) = root.secrets().watch(watch()).await.map(|stream| open.push(stream)) {
         assert!(refused.code == Code::ResourceExhausted && Instant::now() < deadline, "{}", refused.message);
@@ -130,7 +130,7 @@ mod timed {
         let root = cluster.client(None).await;
         allow_reading(&root, "*").await;
         let request = v1::CreateTokenRequest { principal: "app".into(), policies: vec!["app".into()], ..Default::default() };
-        cluster.keep_root_token(&root.tokens().create(request).await.unwrap().token);
+        cluster.save_root_token(&root.tokens().create(request).await.unwrap().token);
         let app = cluster.client(None).await;
         let start = put(&root, "a").await;
         let secrets = app.secrets();

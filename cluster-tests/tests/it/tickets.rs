@@ -5,7 +5,7 @@ use crate::planted::{Planted, hits};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cluster_tests::processes::{ProcessCluster, binary};
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use node::kit::{self, NodePlan};
 use proto::v1;
 use proto_client::Client;
@@ -44,7 +44,7 @@ async fn start_with(settings: &[&str]) -> Fixture {
     settings.iter().for_each(|setting| cluster.set(setting));
     cluster.start_all();
     let leader = cluster.ready().await;
-    let client = cluster.client_from(leader).await;
+    let client = cluster.client_starting_at(leader).await;
     Fixture { cluster, client, directory }
 }
 
@@ -102,7 +102,7 @@ fn decode(ticket: &str) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_joins_with_a_single_use_ticket() {
     let mut fixture = start().await;
-    let plan = fixture.cluster.lay_out_node();
+    let plan = fixture.cluster.prepare_node();
     let (ticket, printed) = fixture.invite(3, "10m");
     assert!(printed.contains("cluster join") && printed.contains("delete") && printed.contains("promote 4"), "{printed}");
     let added = fixture.member(4).await;
@@ -137,7 +137,7 @@ async fn a_node_joins_with_a_single_use_ticket() {
     let alerts = fixture.client.alerts().list(v1::ListAlertsRequest::default()).await.unwrap().alerts;
     assert!(alerts.iter().any(|alert| alert.text.contains("files of node 4")), "{alerts:?}");
 
-    fixture.cluster.move_home(3, new.clone());
+    fixture.cluster.set_home(3, new.clone());
     fixture.cluster.start(3);
     fixture.cluster.ready().await;
     let promote = async || fixture.client.cluster().promote(v1::MemberRequest { node_id: 4, even_so: false }).await.is_ok();
@@ -150,7 +150,7 @@ async fn a_node_joins_with_a_single_use_ticket() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_ticket_expires_works_only_with_its_own_cluster_and_can_be_reissued() {
     let mut fixture = start().await;
-    fixture.cluster.lay_out_node();
+    fixture.cluster.prepare_node();
     let (expired, _) = fixture.invite(3, "1s");
     let token = decode(&expired)["token"].as_str().unwrap().to_owned();
     let lookup = async || fixture.client.wrapping().lookup(v1::UnwrapRequest { token: token.clone() }).await.is_err();
@@ -237,7 +237,7 @@ async fn arbitrary_bytes_can_be_wrapped_are_unwrapped_once_and_are_audited() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_ticket_or_key_leaks_into_a_data_directory_a_log_or_command_output() {
     let mut fixture = start_with(&["log.level=trace,openraft=trace", "storage.segment_bytes=1048576"]).await;
-    fixture.cluster.lay_out_node();
+    fixture.cluster.prepare_node();
     let read = |name: &str| std::fs::read_to_string(fixture.cluster.home(3).join(name)).unwrap();
     let peer = read("tls/peer.key").lines().nth(1).unwrap().to_owned();
     let seal = read("seal.key").trim().to_owned();

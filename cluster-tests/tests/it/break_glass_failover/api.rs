@@ -1,7 +1,7 @@
 //! HTTP calls that survive the loss of a node, and calls during which the leader is killed.
 
 use cluster_tests::processes::ProcessCluster;
-use cluster_tests::waiting::found;
+use cluster_tests::wait::poll_for;
 use serde_json::Value;
 use std::time::Duration;
 
@@ -54,7 +54,7 @@ impl Api {
     /// Tries the nodes in turn until one responds.
     pub(super) async fn send(&self, call: &Call) -> (u16, Value) {
         let mut node = 0;
-        found("a node answers", async || {
+        poll_for("a node answers", async || {
             node = (node + 1) % self.cluster.len();
             self.attempt(node, call).await
         })

@@ -3,9 +3,9 @@
 mod api;
 
 use api::{Api, Call, call};
-use cluster_tests::checks::all_nodes_agree;
+use cluster_tests::checks::assert_nodes_agree;
 use cluster_tests::processes::ProcessCluster;
-use cluster_tests::waiting::{found, until};
+use cluster_tests::wait::{poll_for, until};
 use futures::{StreamExt, TryStreamExt};
 use proto::v1;
 use proto::v1::break_glass_client::BreakGlassClient;
@@ -61,7 +61,7 @@ async fn with_the_leader_killed_at_each_step_a_grant_activates_once_expires_on_t
 
     check_expiry_without_a_leader(&mut api, &team, keys).await;
     api.cluster.ready().await;
-    all_nodes_agree(&futures::future::join_all((0..3).map(|node| api.cluster.client(Some(node)))).await).await;
+    assert_nodes_agree(&futures::future::join_all((0..3).map(|node| api.cluster.client(Some(node)))).await).await;
 }
 
 async fn set_up(api: &Api, keys: &Path) -> Team {
@@ -147,7 +147,7 @@ async fn check_revocation_in_every_api(api: &mut Api, team: &Team, id: &Value, g
     for node in 0..3 {
         for (token, path) in [(grant, SECRET), (child.as_str(), SECRET), (grant, "/v1/secret/data/db/password")] {
             let read = call(token, "GET", path, Value::Null);
-            let (status, _) = found("the node answers", async || api.attempt(node, &read).await).await;
+            let (status, _) = poll_for("the node answers", async || api.attempt(node, &read).await).await;
             assert!([401, 403].contains(&status), "node {node}, {path}: {status}");
         }
     }
@@ -185,7 +185,7 @@ async fn check_expiry_without_a_leader(api: &mut Api, team: &Team, keys: &Path) 
 
 /// Waits until no rotation is outstanding, and returns the report.
 async fn wait_for_cleanup(api: &Api, team: &Team, id: &Value) -> Value {
-    found("the clean-up finishes", async || {
+    poll_for("the clean-up finishes", async || {
         let report = api.ok(&get_request(&team.ana, id, "/report")).await;
         let mut states = report["exposures"].as_array().into_iter().flatten().map(|exposure| text(&exposure["state"]));
         let is_done =

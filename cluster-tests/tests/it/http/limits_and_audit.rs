@@ -5,7 +5,7 @@ use super::curl::{Response, curl};
 use super::vault::Client;
 use super::{JSON, start_node};
 use cluster_tests::processes::{ProcessCluster, binary};
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use futures::TryStreamExt;
 use proto::v1;
 use serde_json::{Value, json};
@@ -147,11 +147,11 @@ async fn long_lists_and_deep_policies_are_refused(root: &Client<'_>) {
     )
     .await;
     for (count, code) in [(256, 200), (257, 400), (4000, 400), (100_000, 400)] {
-        let before = root.cluster.processor_time(0);
+        let before = root.cluster.cpu_time(0);
         let response = root
             .send("POST", "staging/ssh/issue/any", json!({ "key_type": "ed25519", "valid_principals": names(count) }), &[])
             .await;
-        let cpu_time = root.cluster.processor_time(0) - before;
+        let cpu_time = root.cluster.cpu_time(0) - before;
         assert!(response.code == code && cpu_time.as_millis() < 1000, "{count} principals: {} after {cpu_time:?}", response.code);
     }
     assert_eq!(root.expect_error("POST", "identity/entity", json!({ "name": "wide", "policies": names(300) })).await, 400);
@@ -389,7 +389,7 @@ async fn sealing_an_environment_makes_its_mounts_unavailable(root: &Client<'_>) 
 async fn health_warns_about_role_ids_that_an_earlier_release_recorded() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
-    cluster.set_variable("HOLDFAST_FEATURE_LEVEL", Some("6"));
+    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("6"));
     cluster.start_all();
     cluster.ready().await;
     let token = cluster.root_token().expose().to_owned();
@@ -401,7 +401,7 @@ async fn health_warns_about_role_ids_that_an_earlier_release_recorded() {
     );
 
     cluster.kill_all();
-    cluster.set_variable("HOLDFAST_FEATURE_LEVEL", None);
+    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
     cluster.start_all();
     cluster.ready().await;
     until("the feature level has been raised", async || records(&cluster, "level.raised").await.len() == 3).await;

@@ -13,7 +13,7 @@ mod vault;
 
 use cluster_tests::processes::ProcessCluster;
 use cluster_tests::receivers::Receiver;
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use curl::curl;
 use proto::v1;
 
@@ -157,7 +157,7 @@ async fn a_request_joins_the_trace_of_its_caller_without_leaking_secret_names() 
     let put = [&["--request", "PUT", "--header", &token, "--header", &parent][..], &JSON].concat();
     let secret = "/api/v1/environments/production/secrets/app/hunter";
     assert_eq!(curl(&cluster, 0, secret, &put, br#"{"value":"hunter2"}"#).await.code, 200);
-    let export = collector.next_with(TRACE).await;
+    let export = collector.next_containing(TRACE).await;
     let spans: serde_json::Value = serde_json::from_str(&export.body).unwrap();
     let spans = spans["resourceSpans"][0]["scopeSpans"][0]["spans"].as_array().unwrap();
     let caller_spans: Vec<_> = spans.iter().filter(|span| span["traceId"] == TRACE).collect();

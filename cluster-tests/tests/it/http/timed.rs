@@ -2,7 +2,7 @@
 
 use super::*;
 use cluster_tests::processes::ProcessCluster;
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use proto::v1;
 use proto::v1::secrets_client::SecretsClient;
 use std::time::{Duration, Instant};

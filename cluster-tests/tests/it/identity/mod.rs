@@ -179,7 +179,7 @@ async fn revoking_a_token_on_one_node_revokes_it_and_its_children_on_all_nodes()
 async fn a_token_is_unwrapped_once_and_without_an_alert_when_the_leaders_response_is_lost() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
-    cluster.set_variable("HOLDFAST_FAULT", Some("conduit: the outcome of an opening is lost"));
+    cluster.set_env_var("HOLDFAST_FAULT", Some("conduit: the outcome of an opening is lost"));
     cluster.start_all();
     cluster.ready().await;
     let client = cluster.client(None).await.with_request_id(uuid::Uuid::new_v4());

@@ -1,8 +1,8 @@
 //! Clock skew: tokens expire by the log's timestamps, regardless of a follower's clock.
 
 use super::{as_token, get, put};
-use cluster_tests::processes::PATIENT;
-use cluster_tests::waiting::until;
+use cluster_tests::processes::LONG_ELECTION_TIMEOUTS;
+use cluster_tests::wait::until;
 use futures::TryStreamExt;
 use node::boot::{Node, Platform};
 use node::clock::{Clock, SystemClock};
@@ -39,7 +39,7 @@ async fn start_with_clocks(directory: &Path) -> (Vec<Node>, Vec<SkewedClock>, Ve
     let mut clients = Vec::new();
     for plan in &plans {
         let file = kit::node_directory(&kit, plan.id).join("holdfast.toml");
-        let config = Config::load(&file, std::iter::empty(), &PATIENT.map(str::to_owned)).unwrap();
+        let config = Config::load(&file, std::iter::empty(), &LONG_ELECTION_TIMEOUTS.map(str::to_owned)).unwrap();
         let clock = SkewedClock::default();
         let platform = Platform { clock: Arc::new(clock.clone()), ..Platform::real() };
         nodes.push(Node::boot(config, platform).await.unwrap());

@@ -15,7 +15,7 @@ async fn prepare_backups() -> Fixture {
     let increment = fixture.save_snapshot(&["--incremental"]);
     assert_eq!(increment["snapshot"]["kind"], "increment", "{increment}");
     fixture.destroy_all_nodes();
-    fixture.cluster.lay_out_node();
+    fixture.cluster.prepare_node();
     fixture
 }
 

@@ -1,7 +1,7 @@
 //! Restoring an environment or a single secret from a snapshot into the running cluster.
 
 use super::*;
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 
 /// Starts a cluster that saves snapshots to [`Fixture::backup_dir`], with these additional settings.
 async fn start_with_backups(nodes: u64, settings: &[&str]) -> Fixture {

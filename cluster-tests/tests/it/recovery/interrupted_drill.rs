@@ -1,7 +1,7 @@
 //! A restore drill that is stopped by a signal leaves nothing behind, and does not report the snapshots as bad.
 
 use super::*;
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use std::os::unix::process::CommandExt;
 
 #[tokio::test(flavor = "multi_thread")]

@@ -141,7 +141,7 @@ async fn a_bucket_with_object_lock_accepts_snapshots_and_an_archived_one_does_no
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     cluster.set(&format!("backup.to=s3://{location}"));
     cluster.set("backup.incremental_every_ms=0");
-    cluster.set_variable("HOLDFAST_S3_ENDPOINT", Some(&start_checksum_proxy().await));
+    cluster.set_env_var("HOLDFAST_S3_ENDPOINT", Some(&start_checksum_proxy().await));
     cluster.start_all();
     cluster.ready().await;
     let fixture = Fixture { cluster, directory };

@@ -18,13 +18,13 @@ pub(super) async fn restore_new_cluster_from(
 ) -> (usize, serde_json::Value) {
     let first = fixture.cluster.len();
     for _ in 0..3 {
-        fixture.cluster.lay_out_node();
+        fixture.cluster.prepare_node();
     }
     let kit = fixture.cluster.kit().display().to_string();
     let arguments = fixture.restore_arguments_from(location, first, &[&["--kit", &kit], extra].concat());
     let report = serde_json::from_str(&fixture.stdout_of("holdfastd", &as_strs(&arguments))).unwrap();
     let token = std::fs::read_to_string(fixture.cluster.home(first).join("root-token")).unwrap();
-    fixture.cluster.keep_root_token(&token);
+    fixture.cluster.save_root_token(&token);
     (first..first + 3).for_each(|node| fixture.cluster.start(node));
     fixture.cluster.ready().await;
     (first, report)
@@ -77,7 +77,7 @@ async fn a_cluster_is_restored_on_new_nodes_from_a_snapshot_and_its_seal() {
 async fn a_version_destroyed_while_a_snapshot_is_written_stays_destroyed() {
     let mut fixture = Fixture::start(1).await;
     fixture.cluster.kill_all();
-    fixture.cluster.set_variable("HOLDFAST_FAULT", Some("snapshot: values are read late"));
+    fixture.cluster.set_env_var("HOLDFAST_FAULT", Some("snapshot: values are read late"));
     fixture.cluster.start(0);
     fixture.cluster.ready().await;
     let client = fixture.cluster.client(None).await;
@@ -92,7 +92,7 @@ async fn a_version_destroyed_while_a_snapshot_is_written_stays_destroyed() {
     let stderr = String::from_utf8_lossy(&saved.stderr);
     assert!(saved.status.success(), "{stderr}");
     fixture.destroy_all_nodes();
-    fixture.cluster.set_variable("HOLDFAST_FAULT", None);
+    fixture.cluster.set_env_var("HOLDFAST_FAULT", None);
 
     let (_, report) = restore_new_cluster(&mut fixture, &[]).await;
     assert_eq!((&report["values"], &report["values_gone"]), (&6.into(), &1.into()));
@@ -111,7 +111,7 @@ async fn a_dry_run_reports_what_would_be_restored_and_writes_nothing() {
     write_secrets(&client, "app", 5).await;
     fixture.save_snapshot(&[]);
     fixture.destroy_all_nodes();
-    fixture.cluster.lay_out_node();
+    fixture.cluster.prepare_node();
     let before = sorted_files(&fixture.cluster.home(1).join("data"));
     let report: serde_json::Value =
         serde_json::from_str(&fixture.stdout_of("holdfastd", &as_strs(&fixture.restore_arguments(1, &["--dry-run"])))).unwrap();
@@ -136,7 +136,7 @@ async fn a_restore_refuses_a_reused_node_id_and_a_non_empty_data_directory() {
     let (code, output) = fixture.code_and_output("holdfastd", &as_strs(&fixture.restore_arguments(0, &[])));
     assert_eq!(code, Some(1));
     assert!(output.contains("node 1 was a member of the cluster when the snapshot was made"), "{output}");
-    fixture.cluster.lay_out_node();
+    fixture.cluster.prepare_node();
     std::fs::create_dir(fixture.cluster.home(1).join("data/wal")).unwrap();
     let (code, output) = fixture.code_and_output("holdfastd", &as_strs(&fixture.restore_arguments(1, &[])));
     assert_eq!(code, Some(1));
@@ -167,7 +167,7 @@ async fn records_from_before_a_restore_are_not_reported_as_lost_while_a_new_node
     write_secrets(&client, "app", 5).await;
     fixture.save_snapshot(&[]);
     fixture.destroy_all_nodes();
-    fixture.cluster.set_variable("HOLDFAST_FAULT", Some("repair: look often"));
+    fixture.cluster.set_env_var("HOLDFAST_FAULT", Some("repair: look often"));
     let (first, _) = restore_new_cluster(&mut fixture, &[]).await;
     fixture.cluster.kill(first + 2);
     // Outlast the search for missing records: a node reports them as lost after six checks, 500 ms apart.
@@ -199,7 +199,7 @@ async fn clusters_that_share_a_backup_location_are_restored_independently() {
     let seal = ["seal.json", "seal.key"].map(|name| fixture.cluster.home(0).join(name).display().to_string());
     fixture.stdout_of("holdfast", &["snapshot", "verify", &location, "--seal-file", &seal[0], "--seal-key-file", &seal[1]]);
     fixture.destroy_all_nodes();
-    fixture.cluster.lay_out_node();
+    fixture.cluster.prepare_node();
     let report: serde_json::Value =
         serde_json::from_str(&fixture.stdout_of("holdfastd", &as_strs(&fixture.restore_arguments(1, &["--dry-run"])))).unwrap();
     assert_eq!(report["secrets"], 3);

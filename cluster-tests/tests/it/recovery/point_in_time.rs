@@ -91,7 +91,7 @@ async fn restores_to_thirty_random_revisions_match_a_replay_from_the_beginning()
     }
     let chains = chain_by_seq(&client).await;
     fixture.cluster.kill_all();
-    fixture.cluster.lay_out_node();
+    fixture.cluster.prepare_node();
     let kinds: Vec<String> =
         sorted_files(&fixture.backup_dir()).iter().map(|file| file.extension().unwrap().to_string_lossy().into_owned()).collect();
     assert_eq!(kinds.iter().filter(|kind| *kind == "full").count(), 1, "the first set has only one full snapshot");
@@ -124,7 +124,7 @@ async fn a_restore_to_the_middle_of_an_upgrade_keeps_automatic_rotation_off() {
     let wait_for_level = async |fixture: &Fixture, level: u64| {
         let client = fixture.cluster.client(None).await;
         let query = || v1::QueryRequest { operation: "level.raised".into(), ..Default::default() };
-        cluster_tests::waiting::found("the feature level is raised", async || {
+        cluster_tests::wait::poll_for("the feature level is raised", async || {
             let records: Vec<_> = client.audit().query(query()).await.unwrap().collect().await;
             records.into_iter().map(Result::unwrap).find(|record| record.version == level).map(|record| record.seq)
         })
@@ -137,13 +137,13 @@ async fn a_restore_to_the_middle_of_an_upgrade_keeps_automatic_rotation_off() {
     };
     let directory = tempfile::tempdir().unwrap();
     let mut fixture = Fixture { cluster: ProcessCluster::prepare(directory.path(), 1), directory };
-    fixture.cluster.set_variable("HOLDFAST_FEATURE_LEVEL", Some("6"));
+    fixture.cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("6"));
     fixture.cluster.start_all();
     fixture.cluster.ready().await;
     wait_for_level(&fixture, 6).await;
     fixture.save_snapshot(&[]);
     fixture.cluster.kill_all();
-    fixture.cluster.set_variable("HOLDFAST_FEATURE_LEVEL", None);
+    fixture.cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
     fixture.cluster.start_all();
     fixture.cluster.ready().await;
     wait_for_level(&fixture, node_domain::operation::NEWEST_LEVEL.into()).await;

@@ -1,7 +1,7 @@
 //! Recovery from a single surviving node after a majority of the voters is permanently lost.
 
 use super::*;
-use cluster_tests::processes::learner;
+use cluster_tests::processes::add_learner_request;
 use std::os::unix::fs::{MetadataExt, chown};
 
 #[tokio::test(flavor = "multi_thread")]
@@ -49,7 +49,7 @@ async fn the_last_survivor_recovers_with_all_its_data_and_a_new_node_joins_it() 
 
     // A new node joins and receives all data.
     let plan = fixture.cluster.add_node();
-    survivor_client.cluster().add_learner(learner(&plan)).await.unwrap();
+    survivor_client.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
     let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
     while survivor_client.cluster().promote(v1::MemberRequest { node_id: plan.id, even_so: false }).await.is_err() {
         assert!(std::time::Instant::now() < deadline, "the new node did not catch up");

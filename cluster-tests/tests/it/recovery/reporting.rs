@@ -1,7 +1,7 @@
 //! Lost snapshots are reported, and a restore is not reported as damage.
 
 use super::*;
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -22,11 +22,11 @@ async fn a_restored_node_that_waits_for_the_others_finds_no_damage() {
     let mut fixture = Fixture::start(1).await;
     fixture.save_snapshot(&[]);
     fixture.destroy_all_nodes();
-    (0..3).for_each(|_| drop(fixture.cluster.lay_out_node()));
+    (0..3).for_each(|_| drop(fixture.cluster.prepare_node()));
     let kit = fixture.cluster.kit().display().to_string();
     fixture.stdout_of("holdfastd", &as_strs(&fixture.restore_arguments(1, &["--kit", &kit])));
-    fixture.cluster.keep_root_token(&std::fs::read_to_string(fixture.cluster.home(1).join("root-token")).unwrap());
-    fixture.cluster.set_variable("HOLDFAST_FAULT", Some("repair: look often"));
+    fixture.cluster.save_root_token(&std::fs::read_to_string(fixture.cluster.home(1).join("root-token")).unwrap());
+    fixture.cluster.set_env_var("HOLDFAST_FAULT", Some("repair: look often"));
     fixture.cluster.start(1);
     let log = fixture.cluster.log(1);
     until("the node runs", async || std::fs::read_to_string(&log).unwrap().contains("node started")).await;

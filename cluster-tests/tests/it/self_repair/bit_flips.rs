@@ -47,7 +47,7 @@ async fn starts_successfully(cluster: &mut ProcessCluster, node: usize) -> bool 
     let client = cluster.client(Some(node)).await.with_timeout(Duration::from_secs(2));
     let deadline = Instant::now() + START_TIMEOUT;
     loop {
-        if cluster.ended().contains(&node) {
+        if cluster.take_exited().contains(&node) {
             return false;
         }
         if client.cluster().status(v1::StatusRequest {}).await.is_ok_and(|status| status.leader_id != 0) {
@@ -73,7 +73,7 @@ async fn bit_flips_in_any_file_of_one_node_never_cause_a_wrong_response() {
     snapshot_all(&cluster).await;
     let victim = (cluster.ready().await + 1) % 3;
     cluster.signal(victim, libc::SIGTERM);
-    cluster.wait_ended(victim, REPAIR_TIMEOUT);
+    cluster.wait_for_exit(victim, REPAIR_TIMEOUT);
     let mut tolerated = 0;
     let mut refused = 0;
     let mut number = 180;
@@ -94,7 +94,7 @@ async fn bit_flips_in_any_file_of_one_node_never_cause_a_wrong_response() {
             assert_values(&victim_client, 0..number).await;
             tolerated += 1;
             cluster.signal(victim, libc::SIGTERM);
-            cluster.wait_ended(victim, REPAIR_TIMEOUT);
+            cluster.wait_for_exit(victim, REPAIR_TIMEOUT);
         } else {
             let log = std::fs::read(cluster.log(victim)).unwrap();
             let logged = String::from_utf8_lossy(&log[log_offset..]).into_owned();

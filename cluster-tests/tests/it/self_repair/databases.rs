@@ -14,7 +14,7 @@ const VALUE_COUNT: usize = 900;
 /// Stops a node gracefully, so that all its data is flushed to its databases.
 fn stop(cluster: &mut ProcessCluster, node: usize) {
     cluster.signal(node, libc::SIGTERM);
-    assert_eq!(cluster.wait_ended(node, REPAIR_TIMEOUT), Some(0));
+    assert_eq!(cluster.wait_for_exit(node, REPAIR_TIMEOUT), Some(0));
 }
 
 fn open(database: &Path) -> sled::Result<sled::Db> {
@@ -91,7 +91,7 @@ async fn a_database_that_opens_but_is_unreadable_is_rebuilt_without_the_process_
     cluster.ready().await;
     assert_values(&cluster.client(Some(victim)).await, 0..VALUE_COUNT).await;
     assert_journals_complete(&cluster).await;
-    assert!(cluster.ended().is_empty(), "no process exited");
+    assert!(cluster.take_exited().is_empty(), "no process exited");
     assert!(!cluster.home(victim).join("data/state/.unusable").exists(), "the rebuild removes the marker file");
     // The node also restarts from the rebuilt database.
     cluster.kill(victim);

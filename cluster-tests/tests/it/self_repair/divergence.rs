@@ -11,9 +11,9 @@ async fn cluster_with_a_faulty_node(directory: &Path) -> (ProcessCluster, usize)
     let faulty = (cluster.ready().await + 1) % 3;
     put_all(&cluster.client(None).await, 0..30).await;
     cluster.kill(faulty);
-    cluster.set_variable("HOLDFAST_FAULT", Some("fold: come apart"));
+    cluster.set_env_var("HOLDFAST_FAULT", Some("fold: come apart"));
     cluster.start(faulty);
-    cluster.set_variable("HOLDFAST_FAULT", None);
+    cluster.set_env_var("HOLDFAST_FAULT", None);
     cluster.ready().await;
     (cluster, faulty)
 }
@@ -71,17 +71,17 @@ async fn refusals_until_repaired(cluster: &ProcessCluster, client: &Client, node
 async fn a_diverged_node_stops_serving_and_recovers_the_state_from_its_peers() {
     let directory = tempfile::tempdir().unwrap();
     let (mut cluster, faulty) = cluster_with_a_faulty_node(directory.path()).await;
-    let client = cluster.client_from((faulty + 1) % 3).await;
+    let client = cluster.client_starting_at((faulty + 1) % 3).await;
     put_diverging(&client, 1).await;
     let refused = refusals_until_repaired(&cluster, &client, faulty).await;
     println!("{refused} reads were refused during the repair");
     assert!(refused > 0, "the diverged node never stopped serving reads");
-    assert!(cluster.ended().is_empty(), "the node recovers without exiting");
+    assert!(cluster.take_exited().is_empty(), "the node recovers without exiting");
     let logged = std::fs::read_to_string(cluster.log(faulty)).unwrap();
     assert!(logged.contains("this node's copy has diverged"), "{logged}");
     assert!(!divergence_marker(&cluster, faulty).exists());
     cluster.ready().await;
-    all_nodes_agree(&clients(&cluster).await).await;
+    assert_nodes_agree(&clients(&cluster).await).await;
     assert_values(&cluster.client(Some(faulty)).await, 0..30).await;
     assert_journals_complete(&cluster).await;
     assert_eq!((repair_count(&client, "began", faulty).await, damage_alert_count(&client).await), (1, 1));
@@ -91,7 +91,7 @@ async fn a_diverged_node_stops_serving_and_recovers_the_state_from_its_peers() {
 async fn a_diverged_leader_is_outvoted() {
     let directory = tempfile::tempdir().unwrap();
     let (mut cluster, faulty) = cluster_with_a_faulty_node(directory.path()).await;
-    let client = cluster.client_from((faulty + 1) % 3).await;
+    let client = cluster.client_starting_at((faulty + 1) % 3).await;
     let transfer = v1::MemberRequest { node_id: faulty as u64 + 1, even_so: false };
     until("the faulty node is the leader", || async {
         let _ = client.cluster().transfer_leader(transfer).await;
@@ -100,9 +100,9 @@ async fn a_diverged_leader_is_outvoted() {
     .await;
     put_diverging(&client, 1).await;
     until_repaired(&client, faulty).await;
-    assert!(cluster.ended().is_empty());
+    assert!(cluster.take_exited().is_empty());
     cluster.ready().await;
-    all_nodes_agree(&clients(&cluster).await).await;
+    assert_nodes_agree(&clients(&cluster).await).await;
     for other in (0..3).filter(|node| *node != faulty) {
         assert_eq!(repair_count(&client, "began", other).await, 0, "node {} is healthy and must not start a repair", other + 1);
     }
@@ -113,11 +113,11 @@ async fn a_diverged_leader_is_outvoted() {
 async fn a_node_that_diverges_repeatedly_exits_and_refuses_to_restart() {
     let directory = tempfile::tempdir().unwrap();
     let (mut cluster, faulty) = cluster_with_a_faulty_node(directory.path()).await;
-    let client = cluster.client_from((faulty + 1) % 3).await;
+    let client = cluster.client_starting_at((faulty + 1) % 3).await;
     let deadline = Instant::now() + REPAIR_TIMEOUT * 2;
     let mut number = 0;
     // Keep writing, so that the node has diverged again at every state check.
-    while !cluster.ended().contains(&faulty) {
+    while !cluster.take_exited().contains(&faulty) {
         assert!(Instant::now() < deadline, "the node has not given up: {}", cluster.log_tails());
         // During its last attempt the node records the failure in the journal. Pause the writes until it has done so.
         let is_last_attempt = std::fs::read_to_string(cluster.log(faulty)).unwrap().contains("the repair does not succeed");
@@ -129,7 +129,7 @@ async fn a_node_that_diverges_repeatedly_exits_and_refuses_to_restart() {
     }
     assert!(divergence_marker(&cluster, faulty).exists());
     cluster.start(faulty);
-    assert_ne!(cluster.wait_ended(faulty, REPAIR_TIMEOUT), Some(0), "a restart must fail too");
+    assert_ne!(cluster.wait_for_exit(faulty, REPAIR_TIMEOUT), Some(0), "a restart must fail too");
     let logged = std::fs::read_to_string(cluster.log(faulty)).unwrap();
     assert!(logged.contains("diverged again"), "{logged}");
     assert!(repair_count(&client, "failed", faulty).await > 0);

@@ -1,7 +1,7 @@
 //! Damage to each kind of file of a stopped node: the journal, snapshots, the Raft log, and the whole disk.
 
 use super::*;
-use cluster_tests::processes::learner;
+use cluster_tests::processes::add_learner_request;
 
 /// Writes 120 values and takes two snapshots on every node, so that no node's log still starts at the first entry.
 async fn put_with_snapshots(cluster: &ProcessCluster, client: &Client) {
@@ -104,13 +104,13 @@ async fn a_node_with_a_damaged_or_lost_log_refuses_to_start_and_the_others_conti
     let end = used_bytes(&log[0]);
     flip_bits(first, [end / 3]);
     cluster.start(victim);
-    assert_ne!(cluster.wait_ended(victim, REPAIR_TIMEOUT), Some(0));
+    assert_ne!(cluster.wait_for_exit(victim, REPAIR_TIMEOUT), Some(0));
     put_all(&client, 40..50).await;
     for file in &log {
         std::fs::remove_file(file).unwrap();
     }
     cluster.start(victim);
-    assert_ne!(cluster.wait_ended(victim, REPAIR_TIMEOUT), Some(0));
+    assert_ne!(cluster.wait_for_exit(victim, REPAIR_TIMEOUT), Some(0));
     let logged = std::fs::read_to_string(cluster.log(victim)).unwrap();
     assert!(logged.contains("is damaged at offset"), "{logged}");
     assert!(logged.contains("its log is lost, so it must not rejoin under the same node id"), "{logged}");
@@ -137,7 +137,7 @@ async fn a_node_with_a_destroyed_disk_is_replaced_by_a_new_node_that_fetches_all
     std::fs::remove_dir_all(cluster.home(victim).join("data")).unwrap();
     put_all(&client, 80..100).await;
     let plan = cluster.add_node();
-    client.cluster().add_learner(learner(&plan)).await.unwrap();
+    client.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
     let joined = cluster.client(Some(3)).await;
     let replace = v1::ReplaceRequest { node_id: victim as u64 + 1, by_node_id: plan.id };
     until("the new node is a voter", || async { client.cluster().replace(replace).await.is_ok() }).await;
@@ -147,7 +147,7 @@ async fn a_node_with_a_destroyed_disk_is_replaced_by_a_new_node_that_fetches_all
         joined.audit().head(v1::HeadRequest {}).await.is_ok_and(|head| head.first_seq == 1)
     })
     .await;
-    the_journal_verifies(&joined).await;
+    verify_journal(&joined).await;
     assert_values(&joined, 0..100).await;
 }
 
@@ -171,7 +171,7 @@ mod timed {
         .await;
         let signalled_at = Instant::now();
         cluster.signal(0, libc::SIGTERM);
-        assert_eq!(cluster.wait_ended(0, REPAIR_TIMEOUT), Some(0));
+        assert_eq!(cluster.wait_for_exit(0, REPAIR_TIMEOUT), Some(0));
         assert!(signalled_at.elapsed() < Duration::from_secs(10), "it stopped after {:?}", signalled_at.elapsed());
         // Once its peers are running, the node starts and has lost nothing.
         cluster.start_all();

@@ -8,9 +8,9 @@ mod files;
 mod scrub;
 mod values;
 
-use cluster_tests::checks::{all_nodes_agree, the_journal_verifies, values_are};
+use cluster_tests::checks::{assert_nodes_agree, assert_secret_values, verify_journal};
 use cluster_tests::processes::ProcessCluster;
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use proto::v1;
 use proto_client::Client;
 use std::path::{Path, PathBuf};
@@ -61,7 +61,7 @@ async fn assert_values(client: &Client, numbers: std::ops::Range<usize>) {
     for number in numbers.clone().step_by(25) {
         assert_eq!(get(client, number).await, value(number), "app/{number}");
     }
-    values_are(client, ENVIRONMENT, numbers.map(|number| (format!("app/{number}"), value(number).into_bytes()))).await;
+    assert_secret_values(client, ENVIRONMENT, numbers.map(|number| (format!("app/{number}"), value(number).into_bytes()))).await;
 }
 
 /// Takes a snapshot on every node, so that the logs are purged and the values exist only in the databases.
@@ -134,9 +134,9 @@ async fn assert_journals_complete(cluster: &ProcessCluster) {
         })
         .await;
     }
-    all_nodes_agree(&clients).await;
+    assert_nodes_agree(&clients).await;
     for client in &clients {
-        the_journal_verifies(client).await;
+        verify_journal(client).await;
     }
 }
 

@@ -115,7 +115,7 @@ async fn the_scrub_compares_unread_rows_with_the_state_and_rewrites_damaged_ones
     snapshot_all(&cluster).await;
     let victim = (cluster.ready().await + 1) % 3;
     cluster.kill(victim);
-    cluster.set_variable("HOLDFAST_FAULT", Some("stores: rows at rest are damaged"));
+    cluster.set_env_var("HOLDFAST_FAULT", Some("stores: rows at rest are damaged"));
     cluster.start(victim);
     cluster.ready().await;
     until_repaired(&client, victim).await;

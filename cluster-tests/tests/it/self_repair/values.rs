@@ -11,9 +11,9 @@ async fn a_damaged_row_is_fetched_from_another_node_and_repaired() {
     snapshot_all(&cluster).await;
     let victim = (cluster.ready().await + 1) % 3;
     cluster.kill(victim);
-    cluster.set_variable("HOLDFAST_FAULT", Some("stores: every row is damaged"));
+    cluster.set_env_var("HOLDFAST_FAULT", Some("stores: every row is damaged"));
     cluster.start(victim);
-    cluster.set_variable("HOLDFAST_FAULT", None);
+    cluster.set_env_var("HOLDFAST_FAULT", None);
     cluster.ready().await;
     let victim_client = cluster.client(Some(victim)).await;
     assert_values(&victim_client, 0..40).await;
@@ -32,7 +32,7 @@ async fn a_damaged_row_without_a_good_replica_fails_with_a_clear_error() {
     put_all(&client, 0..3).await;
     snapshot_all(&cluster).await;
     cluster.kill(0);
-    cluster.set_variable("HOLDFAST_FAULT", Some("stores: every row is damaged"));
+    cluster.set_env_var("HOLDFAST_FAULT", Some("stores: every row is damaged"));
     cluster.start(0);
     cluster.ready().await;
     let get = v1::GetRequest { environment: ENVIRONMENT.into(), path: "app/1".into(), version: 0 };
@@ -54,7 +54,7 @@ async fn a_full_disk_fails_only_those_reads_of_a_stream_that_need_the_disk() {
     put_all(&cluster.client(None).await, 0..1).await;
     snapshot_all(&cluster).await;
     cluster.kill(0);
-    cluster.set_variable("HOLDFAST_FAULT", Some("stores: no database reopens"));
+    cluster.set_env_var("HOLDFAST_FAULT", Some("stores: no database reopens"));
     cluster.start(0);
     cluster.ready().await;
     let client = cluster.client(None).await;

@@ -122,7 +122,7 @@ async fn a_core_file_of_a_node_holds_no_value_token_or_key() {
     let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
     let marker = random_text("marker");
     let reversed: String = marker.chars().rev().collect();
-    cluster.run_by(0, &["unguarded-node", "--marker", &reversed]);
+    cluster.set_program(0, &["unguarded-node", "--marker", &reversed]);
     let keys = cluster_keys(&cluster);
     cluster.start_all();
     cluster.ready().await;
@@ -132,7 +132,7 @@ async fn a_core_file_of_a_node_holds_no_value_token_or_key() {
 
     for node in [0, 1] {
         cluster.signal(node, libc::SIGABRT);
-        cluster.wait_ended(node, Duration::from_secs(60));
+        cluster.wait_for_exit(node, Duration::from_secs(60));
     }
     assert_eq!(find_core_file(&cluster.home(1)), None, "holdfastd leaves no core file");
     let core = find_core_file(&cluster.home(0)).expect("unguarded-node leaves a core file");

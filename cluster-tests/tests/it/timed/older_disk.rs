@@ -1,7 +1,7 @@
 //! A follower restarts from an older copy of its disk, while the leader to which it acknowledged newer entries still leads.
 
-use cluster_tests::checks::{all_nodes_agree, the_journal_verifies};
-use cluster_tests::processes::{PATIENT, ProcessCluster, READY, copy_directory};
+use cluster_tests::checks::{assert_nodes_agree, verify_journal};
+use cluster_tests::processes::{LONG_ELECTION_TIMEOUTS, ProcessCluster, READY_TIMEOUT, copy_directory};
 use proto::v1;
 use proto_client::Client;
 use std::time::{Duration, Instant};
@@ -20,7 +20,7 @@ async fn put_range(client: &Client, from: u32, to: u32) {
 
 /// Waits for an alert about a node's disk.
 async fn wait_for_node_alert(client: &Client) -> v1::Alert {
-    let deadline = Instant::now() + READY;
+    let deadline = Instant::now() + READY_TIMEOUT;
     loop {
         let alerts = client.alerts().list(v1::ListAlertsRequest::default()).await.unwrap().alerts;
         if let Some(alert) = alerts.into_iter().find(|alert| alert.kind == "node") {
@@ -36,7 +36,7 @@ async fn a_follower_with_a_rolled_back_disk_exits_permanently_and_the_others_con
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
     // Only the leader's memory of earlier acknowledgements reveals the rollback, so the leader must not change.
-    PATIENT.iter().for_each(|setting| cluster.set(setting));
+    LONG_ELECTION_TIMEOUTS.iter().for_each(|setting| cluster.set(setting));
     cluster.start_all();
     let leader = cluster.ready().await;
     let node = (leader + 1) % cluster.len();
@@ -56,11 +56,11 @@ async fn a_follower_with_a_rolled_back_disk_exits_permanently_and_the_others_con
     std::fs::remove_dir_all(&data).unwrap();
     copy_directory(&older, &data);
     cluster.start(node);
-    assert_eq!(cluster.wait_ended(node, READY), Some(1), "the node exits by itself");
+    assert_eq!(cluster.wait_for_exit(node, READY_TIMEOUT), Some(1), "the node exits by itself");
     let log = std::fs::read_to_string(cluster.log(node)).unwrap();
     assert!(log.contains("its disk is an older one") && log.contains("under a new node id"), "{log}");
     cluster.start(node);
-    assert_eq!(cluster.wait_ended(node, READY), Some(1), "the node refuses to restart");
+    assert_eq!(cluster.wait_for_exit(node, READY_TIMEOUT), Some(1), "the node refuses to restart");
     let log = std::fs::read_to_string(cluster.log(node)).unwrap();
     assert!(log.contains("lost-log says"), "{log}");
 
@@ -71,7 +71,7 @@ async fn a_follower_with_a_rolled_back_disk_exits_permanently_and_the_others_con
         "{alert:?}"
     );
     assert_eq!(cluster.ready().await, leader, "the leader has not changed");
-    assert!(cluster.ended().is_empty());
+    assert!(cluster.take_exited().is_empty());
     for other in 0..cluster.len() {
         let log = std::fs::read_to_string(cluster.log(other)).unwrap();
         assert!(!log.contains("panicked"), "node {}: {log}", other + 1);
@@ -87,8 +87,8 @@ async fn a_follower_with_a_rolled_back_disk_exits_permanently_and_the_others_con
     for node in 0..cluster.len() {
         clients.push(cluster.client(Some(node)).await);
     }
-    all_nodes_agree(&clients).await;
+    assert_nodes_agree(&clients).await;
     for client in &clients {
-        the_journal_verifies(client).await;
+        verify_journal(client).await;
     }
 }

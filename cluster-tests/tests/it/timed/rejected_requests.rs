@@ -1,6 +1,6 @@
 //! Requests that are too frequent, too large or invalid are rejected cheaply, and do not affect other callers.
 
-use cluster_tests::processes::{PATIENT, ProcessCluster, binary};
+use cluster_tests::processes::{LONG_ELECTION_TIMEOUTS, ProcessCluster, binary};
 use futures::StreamExt;
 use proto::v1;
 use proto_client::{Client, Token};
@@ -44,7 +44,7 @@ impl Fixture {
 #[tokio::test(flavor = "multi_thread")]
 async fn large_rejected_requests_leave_short_journal_records_and_cause_no_election() {
     // Use long election timeouts, so that a busy machine cannot cause an election and only the requests could.
-    let fixture = start(3, &PATIENT).await;
+    let fixture = start(3, &LONG_ELECTION_TIMEOUTS).await;
     let eve = fixture.reader().await;
     let before = fixture.root.cluster().status(v1::StatusRequest {}).await.unwrap();
     let regex = format!("planted({}", "[ab]".repeat(4000));

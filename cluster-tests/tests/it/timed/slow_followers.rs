@@ -1,6 +1,6 @@
 //! A cluster whose election timeouts were raised for slow machines or links.
 
-use cluster_tests::processes::{PATIENT, ProcessCluster};
+use cluster_tests::processes::{LONG_ELECTION_TIMEOUTS, ProcessCluster};
 use proto::v1;
 use std::time::Duration;
 
@@ -8,7 +8,7 @@ use std::time::Duration;
 async fn a_leader_waits_for_its_followers_until_the_election_timeout() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
-    PATIENT.iter().for_each(|setting| cluster.set(setting));
+    LONG_ELECTION_TIMEOUTS.iter().for_each(|setting| cluster.set(setting));
     cluster.start_all();
     let leader = cluster.ready().await;
     let client = cluster.client(Some(leader)).await;

@@ -1,7 +1,7 @@
 //! Unauthenticated clients can use only a bounded share of a node's resources, and cannot lock other callers out.
 
 use crate::seal::{endpoint, init, reaches, share, standing, stranger};
-use cluster_tests::processes::{ProcessCluster, READY};
+use cluster_tests::processes::{ProcessCluster, READY_TIMEOUT};
 use futures::future::join_all;
 use futures::{StreamExt, stream};
 use http_body::Frame;
@@ -135,12 +135,12 @@ async fn an_expensive_value_rule_is_not_compiled_for_an_unauthenticated_client()
     let schema = format!("{{\"allOf\":[{}]}}", vec![r#"{"pattern":"\\p{L}{50}aa"}"#; 50].join(","));
     let rule = v1::ValueRule { name: "slow".into(), json_schema: schema, ..Default::default() };
     let request = || v1::PutValueRuleRequest { rule: Some(rule.clone()) };
-    let before = cluster.processor_time(0);
+    let before = cluster.cpu_time(0);
     let unauthenticated = with_invalid_token(&client, 0);
     for refused in join_all((0..10).map(|_| async { unauthenticated.value_rules().put(request()).await.unwrap_err() })).await {
         assert_eq!(refused.code, Code::Unauthenticated, "{}", refused.message);
     }
-    let cpu_time = cluster.processor_time(0) - before;
+    let cpu_time = cluster.cpu_time(0) - before;
     // Compiling the rule once takes at least half a second.
     assert!(cpu_time < Duration::from_secs(1), "ten refusals took {cpu_time:?}");
 }
@@ -150,14 +150,14 @@ async fn a_flood_of_passwords_is_hashed_at_low_priority_and_a_single_one_is_not(
     let directory = tempfile::tempdir().unwrap();
     let (cluster, client) = start_node(directory.path()).await;
     let is_hashed_at_low_priority = async |attempt: u32| {
-        let before = cluster.processor_time_of(0, "strangers");
+        let before = cluster.thread_cpu_time(0, "strangers");
         let user = format!("nobody-{attempt}");
         let password = "whatever it is".into();
         let login = v1::LoginPasswordRequest { user, password, code: String::new() };
         let refused = with_invalid_token(&client, 0).login().password(login).await.unwrap_err();
         assert_eq!(refused.code, Code::Unauthenticated, "{}", refused.message);
         // TLS handshakes run on the same low-priority threads, but take only a millisecond or two.
-        cluster.processor_time_of(0, "strangers").saturating_sub(before) >= Duration::from_millis(50)
+        cluster.thread_cpu_time(0, "strangers").saturating_sub(before) >= Duration::from_millis(50)
     };
     assert!(!is_hashed_at_low_priority(0).await);
     assert!(stream::iter(1..40).any(&is_hashed_at_low_priority).await, "40 guesses in a row had normal priority");
@@ -211,7 +211,7 @@ async fn a_thousand_rejected_calls_leave_about_a_hundred_records_and_lock_nobody
 
     // A summary record counts the unrecorded calls. It has the operation name of the newest one.
     let query = v1::QueryRequest { outcome: "refused".into(), ..Default::default() };
-    let deadline = Instant::now() + READY;
+    let deadline = Instant::now() + READY_TIMEOUT;
     loop {
         let records: Vec<_> = client.audit().query(query.clone()).await.unwrap().collect().await;
         if records.iter().flatten().any(|record| record.reason.contains("have no records of their own")) {
@@ -311,7 +311,7 @@ async fn a_new_client_connects_while_unauthenticated_handshakes_run_on_a_separat
     request.metadata_mut().insert("authorization", format!("Bearer {}", cluster.root_token().expose()).parse().unwrap());
     v1::secrets_client::SecretsClient::new(new_client).get(request).await.unwrap();
     assert!(join_all(handshakes).await.iter().all(Result::is_ok), "every unauthenticated client connects too");
-    let cpu_time = cluster.processor_time_of(0, "strangers");
+    let cpu_time = cluster.thread_cpu_time(0, "strangers");
     assert!(cpu_time >= Duration::from_millis(30), "300 handshakes took {cpu_time:?} of CPU time on their own thread");
 }
 
@@ -319,20 +319,20 @@ async fn a_new_client_connects_while_unauthenticated_handshakes_run_on_a_separat
 async fn a_low_open_file_limit_is_raised_and_connections_stay_within_it() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1).with_shipped_defaults();
-    cluster.set_open_files(100, 400);
+    cluster.set_open_file_limits(100, 400);
     cluster.start_all();
     cluster.ready().await;
     let client = cluster.client(None).await;
     let _held = open_idle_connections(&client, 500).await;
-    let before = cluster.processor_time(0);
+    let before = cluster.cpu_time(0);
     tokio::time::sleep(Duration::from_secs(2)).await;
-    let cpu_time = cluster.processor_time(0) - before;
+    let cpu_time = cluster.cpu_time(0) - before;
     assert!(cpu_time < Duration::from_secs(1), "a node at its connection limit must not spin: {cpu_time:?} of CPU time in 2 s");
     for number in 0..20 {
         put(&client, &format!("files/{number}"), 700_000).await;
     }
     assert!(cluster.client(None).await.secrets().get(get("files/0")).await.is_ok(), "a new client can connect too");
-    assert!(cluster.ended().is_empty());
+    assert!(cluster.take_exited().is_empty());
     let log = std::fs::read_to_string(cluster.log(0)).unwrap();
     assert!(log.contains("175 connections are let in at a time"), "{log}");
 }

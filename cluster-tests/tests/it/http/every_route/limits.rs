@@ -174,9 +174,9 @@ impl Meter<'_> {
             // Resets the peak memory counter. For a non-dumpable process only root may do that; otherwise, only growth beyond the
             // earlier peak is measured.
             let _ = std::fs::write(format!("/proc/{}/clear_refs", self.cluster.process_id(0)), "5");
-            let before = (self.cluster.processor_time(0), self.cluster.peak_memory_bytes(0));
+            let before = (self.cluster.cpu_time(0), self.cluster.peak_memory_bytes(0));
             let response = send().await;
-            let cpu = self.cluster.processor_time(0) - before.0;
+            let cpu = self.cluster.cpu_time(0) - before.0;
             let growth = self.cluster.peak_memory_bytes(0).saturating_sub(before.1);
             if !is_refusal(&response) {
                 return self.failures.push(format!("{label}: {} {:.200}", response.status, response.text));
@@ -254,12 +254,12 @@ async fn time_to_receive(cluster: &ProcessCluster, root: &Caller) -> Duration {
     const REQUESTS: u32 = 10;
     let method = methods().into_iter().find(|method| name_of(method) == "Environments.List").unwrap();
     let message = delimited(1000, &vec![b'a'; 8_000_000]);
-    let before = cluster.processor_time(0);
+    let before = cluster.cpu_time(0);
     for _ in 0..REQUESTS {
         let response = root.grpc(&method, &message).await;
         assert_eq!(response.status, Code::Ok as u16, "{response:?}");
     }
-    (cluster.processor_time(0) - before) / REQUESTS
+    (cluster.cpu_time(0) - before) / REQUESTS
 }
 
 fn is_too_large(response: &Response) -> bool {
@@ -273,7 +273,7 @@ async fn every_field_at_ten_times_its_limit_is_refused_cheaply() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     // By default the allocator reserves 1 GiB at once, which the cap would not bound.
-    cluster.set_variable("MIMALLOC_ARENA_RESERVE", Some("64MiB"));
+    cluster.set_env_var("MIMALLOC_ARENA_RESERVE", Some("64MiB"));
     let root = start(&mut cluster).await;
     let cap = Rlimit { current: Some(MEMORY_CAP_BYTES), maximum: Some(MEMORY_CAP_BYTES) };
     prlimit(Pid::from_raw(cluster.process_id(0).try_into().unwrap()), Resource::Data, cap).unwrap();

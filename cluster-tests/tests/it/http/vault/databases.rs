@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::postgres::{PASSWORD, Postgres};
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use proto::v1;
 
 /// The configuration of a connection that uses this user as its administrator.

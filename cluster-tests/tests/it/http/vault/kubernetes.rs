@@ -4,7 +4,7 @@ mod api_server;
 
 use super::{Client, start_node};
 use api_server::{API_AUDIENCE, ApiServer, ISSUER};
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use serde_json::{Value, json};
 
 impl Client<'_> {

@@ -173,7 +173,7 @@ async fn a_denied_ldap_change_is_not_activated_by_a_later_change_by_root() {
 async fn ldap_cannot_be_configured_while_an_older_node_could_expose_the_bind_password() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
-    cluster.set_variable("HOLDFAST_FEATURE_LEVEL", Some("5"));
+    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("5"));
     cluster.start_all();
     cluster.ready().await;
     let root = Client { cluster: &cluster, token: cluster.root_token().expose().to_owned() };

@@ -200,7 +200,7 @@ async fn start_provider(signer: &Signer, directory: &std::path::Path) -> (tokio:
     let mut openssl = tokio::process::Command::new("openssl");
     openssl.args(["s_server", "-quiet", "-WWW", "-cert", "provider.pem", "-accept", &address]).current_dir(directory);
     let server = openssl.stderr(std::process::Stdio::null()).kill_on_drop(true).spawn().unwrap();
-    cluster_tests::waiting::until("the provider listens", async || tokio::net::TcpStream::connect(&address).await.is_ok()).await;
+    cluster_tests::wait::until("the provider listens", async || tokio::net::TcpStream::connect(&address).await.is_ok()).await;
     (server, url, tls.cert.pem())
 }
 

@@ -3,7 +3,7 @@
 
 use super::*;
 use crate::command_line::Desk;
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use futures::future::join_all;
 use proto::v1;
 use rcgen::KeyPair;
@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 
 async fn level_7_cluster(directory: &std::path::Path, nodes: u64) -> ProcessCluster {
     let mut cluster = ProcessCluster::prepare(directory, nodes);
-    cluster.set_variable("HOLDFAST_FEATURE_LEVEL", Some("7"));
+    cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", Some("7"));
     cluster.start_all();
     cluster.ready().await;
     cluster
@@ -307,7 +307,7 @@ async fn a_stored_policy_keeps_its_meaning_until_an_operator_confirms_the_upgrad
     let created = root.post("auth/token/create", json!({ "policies": ["wide", "prod"] })).await;
 
     cli.cluster.kill_all();
-    cli.cluster.set_variable("HOLDFAST_FEATURE_LEVEL", None);
+    cli.cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
     cli.cluster.start_all();
     cli.cluster.ready().await;
     let recorded = |operation: &str| cli.says(&["audit", "query", "--operation", operation]);

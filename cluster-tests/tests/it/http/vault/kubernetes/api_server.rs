@@ -2,7 +2,7 @@
 
 use chaos_rig::Server;
 use cluster_tests::ports;
-use cluster_tests::waiting::until;
+use cluster_tests::wait::until;
 use serde_json::{Value, json};
 use std::path::{Path, PathBuf};
 use std::process::Command;
