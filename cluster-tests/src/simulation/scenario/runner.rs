@@ -121,19 +121,8 @@ impl Runner<'_> {
             Line::Seal => return Ok(perform(sim, leader(sim).unwrap_or(1), OperatorAction::Seal).await),
             Line::Unseal => return Ok(perform(sim, leader(sim).unwrap_or(1), OperatorAction::Unseal).await),
             Line::Wait(ms) => tokio::time::sleep(Duration::from_millis(*ms)).await,
-            Line::Settle => {
-                let equal = |sim: &Simulator| {
-                    have_same_revision(&sim.cluster.up().iter().map(|(_, node)| node.applied_state()).collect::<Vec<_>>())
-                };
-                return Ok(self.wait_until("all nodes are at the same revision", equal).await);
-            }
-            Line::SameState(nodes) => {
-                let up = sim.cluster.up();
-                let replica_states: Vec<_> =
-                    up.iter().filter(|(id, _)| nodes.contains(id)).map(|(_, node)| node.applied_state()).collect();
-                let same = replica_states.len() == nodes.len() && replica_states.windows(2).all(|pair| pair[0] == pair[1]);
-                return Ok(if same { Ok(()) } else { Err(format!("the states differ or a node is down: {replica_states:?}")) });
-            }
+            Line::Settle => return Ok(self.wait_until("all nodes are at the same revision", have_same_revision).await),
+            Line::SameState(nodes) => return Ok(check_same_state(sim, nodes)),
         }
         Ok(Ok(()))
     }
@@ -229,6 +218,14 @@ fn pairs<'a>(left: &'a [u64], right: &'a [u64]) -> impl Iterator<Item = (u64, u6
     left.iter().flat_map(|from| right.iter().map(|to| (*from, *to)))
 }
 
-fn have_same_revision(replica_states: &[(u64, [u8; 32], [u8; 32])]) -> bool {
-    replica_states.windows(2).all(|pair| pair[0].0 == pair[1].0)
+fn have_same_revision(sim: &Simulator) -> bool {
+    let revisions: Vec<u64> = sim.cluster.up().iter().map(|(_, node)| node.applied_state().0).collect();
+    revisions.windows(2).all(|pair| pair[0] == pair[1])
+}
+
+fn check_same_state(sim: &Simulator, nodes: &[u64]) -> Result<(), String> {
+    let up = sim.cluster.up();
+    let states: Vec<_> = up.iter().filter(|(id, _)| nodes.contains(id)).map(|(_, node)| node.applied_state()).collect();
+    let same = states.len() == nodes.len() && states.windows(2).all(|pair| pair[0] == pair[1]);
+    if same { Ok(()) } else { Err(format!("the states differ or a node is down: {states:?}")) }
 }
