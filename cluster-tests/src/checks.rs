@@ -2,7 +2,7 @@
 
 use crate::processes::ProcessCluster;
 use crate::workload::{ENVIRONMENT, History};
-use chaos_history::{CheckResult, FinalSecret, Operation, Record};
+use chaos_history::{CheckResult, FinalRegister, Operation, Record};
 use chaos_history::{
     every_read_is_audited, exactly_once, journal_matches_history, no_lost_writes, no_phantom_values, no_stale_reads,
     replicas_agree,
@@ -26,7 +26,7 @@ pub async fn verify_journal(client: &Client) -> Vec<Record> {
 }
 
 /// The final state of each writer's secret, with its retained versions.
-async fn final_secrets(client: &Client, history: &History) -> Vec<FinalSecret> {
+async fn final_secrets(client: &Client, history: &History) -> Vec<FinalRegister> {
     let mut secrets = Vec::new();
     for writes in history.writes.iter().filter(|writes| writes.iter().any(Operation::is_answered)) {
         let secret = evidence::secret(client, ENVIRONMENT, &writes[0].key, evidence::text).await;

@@ -11,7 +11,7 @@ use crate::{
 
 /// The state of a secret after the workload has stopped.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FinalSecret {
+pub struct FinalRegister {
     /// Its path.
     pub key: String,
     /// The newest version.
@@ -22,7 +22,7 @@ pub struct FinalSecret {
     pub versions: Vec<FinalVersion>,
 }
 
-/// One version of a [`FinalSecret`].
+/// One version of a [`FinalRegister`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FinalVersion {
     /// The version number.
@@ -50,11 +50,11 @@ pub enum VersionContent {
 /// The version must exist, unless it is beyond the retention limit. It must be soft-deleted if a delete of it was acknowledged,
 /// and may be if a delete was indeterminate. Otherwise it must be readable and have the value that was written.
 #[must_use]
-pub fn no_lost_writes(operations: &[Operation], secrets: &[FinalSecret]) -> CheckResult {
+pub fn no_lost_writes(operations: &[Operation], secrets: &[FinalRegister]) -> CheckResult {
     let acknowledged: Vec<&Operation> = operations.iter().filter(|operation| operation.changed_version().is_some()).collect();
     let mut result =
         CheckResult::new("no lost writes: every acknowledged write is in the final state", acknowledged.len(), "writes");
-    let secrets: BTreeMap<&str, &FinalSecret> = secrets.iter().map(|secret| (secret.key.as_str(), secret)).collect();
+    let secrets: BTreeMap<&str, &FinalRegister> = secrets.iter().map(|secret| (secret.key.as_str(), secret)).collect();
     let deletes = operations.iter().filter(|operation| operation.call == Call::Delete);
     let deleted: BTreeSet<(&str, Option<u64>)> =
         deletes.filter_map(|delete| Some((delete.key.as_str(), possibly_deleted_version(delete)?))).collect();
@@ -73,7 +73,7 @@ pub fn no_lost_writes(operations: &[Operation], secrets: &[FinalSecret]) -> Chec
 /// Checks that every live version in the final state has the value of a put to that secret, and that no secret has more versions
 /// than attempted puts. The history must start before these secrets were created.
 #[must_use]
-pub fn no_phantom_values(operations: &[Operation], secrets: &[FinalSecret]) -> CheckResult {
+pub fn no_phantom_values(operations: &[Operation], secrets: &[FinalRegister]) -> CheckResult {
     let mut result =
         CheckResult::new("no phantom values: every value in the final state was written by a client", secrets.len(), "secrets");
     let mut puts: BTreeMap<&str, Vec<&String>> = BTreeMap::new();
@@ -82,7 +82,7 @@ pub fn no_phantom_values(operations: &[Operation], secrets: &[FinalSecret]) -> C
             puts.entry(&operation.key).or_default().push(value);
         }
     }
-    for FinalSecret { key, newest, versions, .. } in secrets {
+    for FinalRegister { key, newest, versions, .. } in secrets {
         let attempted = puts.get(key.as_str()).map_or(&[][..], Vec::as_slice);
         if *newest > attempted.len() as u64 {
             result.add_violation(Finding::new(
@@ -117,9 +117,9 @@ fn possibly_deleted_version(delete: &Operation) -> Option<Option<u64>> {
     }
 }
 
-fn describe_loss(operation: &Operation, secret: &FinalSecret, deleted: &BTreeSet<(&str, Option<u64>)>) -> Option<String> {
+fn describe_loss(operation: &Operation, secret: &FinalRegister, deleted: &BTreeSet<(&str, Option<u64>)>) -> Option<String> {
     let version = operation.changed_version()?;
-    let FinalSecret { key, newest, versions_kept, versions } = secret;
+    let FinalRegister { key, newest, versions_kept, versions } = secret;
     if version > *newest {
         return Some(format!("lost write: {key}: v{version} was acknowledged, but the final version is v{newest}"));
     }

@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 use crate::{
     exactly_once::{self, exactly_once},
-    final_state::{FinalSecret, no_lost_writes, no_phantom_values},
+    final_state::{FinalRegister, no_lost_writes, no_phantom_values},
     journal::{self, Record, check_real_time_order, check_sequence, every_read_is_audited, records_match_operations},
     linearizable::{BUDGET_DEFAULT, linearizable},
     operation::{Call, Operation, Outcome},
@@ -113,7 +113,7 @@ impl IncrementalChecker {
 
     /// Checks all windows with a number below `before`, and drops them. Their operations must all have been added, and so must the
     /// journal up to a record that was written after the last of them completed. `secrets` is their state at that time.
-    pub fn check(&mut self, before: u64, secrets: &[FinalSecret]) -> CheckedWindows {
+    pub fn check(&mut self, before: u64, secrets: &[FinalRegister]) -> CheckedWindows {
         let is_closed = |path: &str| window_of(&self.prefix, path).is_none_or(|window| window < before);
         let operations: Vec<Operation> = self.operations.extract_if(.., |operation| is_closed(&operation.key)).collect();
         let records: Vec<Record> = self.records.extract_if(.., |record| is_closed(&record.subject)).collect();
@@ -162,8 +162,8 @@ fn window_of(prefix: &str, path: &str) -> Option<u64> {
 }
 
 /// The writes whose versions the cluster still has to keep, and the deletes that may have been applied.
-fn retained_writes(operations: &[Operation], secrets: &[FinalSecret]) -> Vec<Operation> {
-    let secrets: HashMap<&str, &FinalSecret> = secrets.iter().map(|secret| (secret.key.as_str(), secret)).collect();
+fn retained_writes(operations: &[Operation], secrets: &[FinalRegister]) -> Vec<Operation> {
+    let secrets: HashMap<&str, &FinalRegister> = secrets.iter().map(|secret| (secret.key.as_str(), secret)).collect();
     let is_retained = |operation: &&Operation| match operation.changed_version() {
         Some(version) => secrets.get(operation.key.as_str()).is_none_or(|secret| version + secret.versions_kept > secret.newest),
         None => operation.call == Call::Delete && operation.outcome == Outcome::Unknown,

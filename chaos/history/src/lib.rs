@@ -38,7 +38,7 @@ mod watch;
 
 pub use crate::{
     exactly_once::exactly_once,
-    final_state::{FinalSecret, FinalVersion, VersionContent, no_lost_writes, no_phantom_values},
+    final_state::{FinalRegister, FinalVersion, VersionContent, no_lost_writes, no_phantom_values},
     incremental::{CheckedWindows, IncrementalChecker},
     journal::{Record, RecordOutcome, RecordedOperation, every_read_is_audited, journal_matches_history},
     json_lines::{InvalidLine, parse_history, to_json_line},

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use chaos_history::{FinalSecret, FinalVersion, Record, ReplicaState, VersionContent, replicas_agree};
+use chaos_history::{FinalRegister, FinalVersion, Record, ReplicaState, VersionContent, replicas_agree};
 use futures::StreamExt;
 use proto_client::{Client, v1};
 use proto_record::{chain, leaf::Leaf};
@@ -40,7 +40,7 @@ pub async fn secret(
     environment: &str,
     path: &str,
     name_of: fn(Option<&v1::Value>) -> String,
-) -> Result<FinalSecret, RigError> {
+) -> Result<FinalRegister, RigError> {
     let request = v1::HistoryRequest { environment: environment.to_owned(), path: path.to_owned() };
     let history = client.secrets().history(request).await.map_err(RigError::from_client("list a secret's versions"))?;
     let retained = history.versions;
@@ -59,7 +59,7 @@ pub async fn secret(
     let secret = history.secret.unwrap_or_default();
     let newest = secret.newest_version;
     let versions_kept = u64::from(secret.max_versions);
-    Ok(FinalSecret { key: path.to_owned(), newest, versions_kept, versions: versions.collect() })
+    Ok(FinalRegister { key: path.to_owned(), newest, versions_kept, versions: versions.collect() })
 }
 
 /// Returns the state of every replica at a common record. Each client must be connected to one node. Polls until the replicas

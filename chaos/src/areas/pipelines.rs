@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_run_whose_end_was_lost_is_a_violation() {
+    fn a_run_that_is_open_again_after_it_ended_is_a_violation() {
         assert!(check_ended(&run(7, "ended", "succeeded")).is_ok());
         assert_eq!(violation(check_ended(&run(7, "ended", "abandoned"))), "run 7 succeeded, and is ended (abandoned)");
         assert!(check_ended(&run(7, "running", "")).is_err());

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use chaos_history::{Call, FinalSecret, Operation, VersionContent};
+use chaos_history::{Call, FinalRegister, Operation, VersionContent};
 use chaos_rig::evidence;
 use futures::{StreamExt, TryStreamExt, stream};
 use proto_client::{Client, v1};
@@ -23,7 +23,7 @@ pub(super) async fn secrets(
     client: &Client,
     folders: &[String],
     retry: Retry,
-) -> Result<Vec<FinalSecret>, RunError> {
+) -> Result<Vec<FinalRegister>, RunError> {
     let mut paths = Vec::new();
     for folder in folders {
         paths.extend(retry.run(&context.recorder, || list(client, &context.secrets.environment, folder)).await?);
@@ -41,7 +41,7 @@ pub(super) async fn secrets_again(
     client: &Client,
     paths: Vec<String>,
     retry: Retry,
-) -> Result<Vec<FinalSecret>, RunError> {
+) -> Result<Vec<FinalRegister>, RunError> {
     let mut folders: Vec<&str> = paths.iter().filter_map(|path| Some(&path[..=path.rfind('/')?])).collect();
     folders.dedup();
     let mut existing = Vec::new();
@@ -94,7 +94,7 @@ async fn record_final_read(context: &FaultContext, client: &Client, path: &str) 
 
 /// During faults, an unreadable version may only mean that the environment is sealed, so it is retried like a failed request. After
 /// healing, it is returned for the checkers to report.
-async fn secret(context: &FaultContext, client: &Client, path: &str, retry: Retry) -> Result<FinalSecret, RunError> {
+async fn secret(context: &FaultContext, client: &Client, path: &str, retry: Retry) -> Result<FinalRegister, RunError> {
     let began = Instant::now();
     let attempt = || async move {
         let secret = evidence::secret(client, &context.secrets.environment, path, outcome::name_of).await?;

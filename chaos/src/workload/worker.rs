@@ -160,14 +160,14 @@ impl Worker {
         }
     }
 
-    fn get_request(&self, key: &str) -> v1::GetRequest {
+    fn read_request(&self, key: &str) -> v1::GetRequest {
         v1::GetRequest { environment: self.keys.environment.clone(), path: key.to_owned(), version: 0 }
     }
 
     async fn get(&mut self, keys: &[String]) {
         let key = self.pick(keys);
         let invocation = self.invoke();
-        match self.client.with_request_id(invocation.request).secrets().get(self.get_request(&key)).await {
+        match self.client.with_request_id(invocation.request).secrets().get(self.read_request(&key)).await {
             Ok(response) => self.record(&invocation, &key, Call::Get, Completion::found(&response)),
             Err(error) => self.record_failure(&invocation, &key, Call::Get, &error),
         }
@@ -241,7 +241,7 @@ impl Worker {
         };
         let chosen: Vec<String> = keys.sample(&mut self.rng, STREAM_WINDOW.min(keys.len())).cloned().collect();
         let invocation = Invocation { request: Uuid::nil(), called_ns: self.recorder.now_ns() };
-        let responses = join_all(chosen.iter().map(|key| stream.read(self.get_request(key)))).await;
+        let responses = join_all(chosen.iter().map(|key| stream.read(self.read_request(key)))).await;
         let mut broken = false;
         for (key, response) in chosen.iter().zip(responses) {
             match response {

@@ -5,7 +5,7 @@ use super::operators::OperatorAction;
 use super::simulator::Simulator;
 use super::violations_of;
 use chaos_history::{
-    BUDGET_DEFAULT, Call, Expect, FinalSecret, FinalVersion, Operation, Record, ReplicaState, VersionContent,
+    BUDGET_DEFAULT, Call, Expect, FinalRegister, FinalVersion, Operation, Record, ReplicaState, VersionContent,
     every_read_is_audited, exactly_once, journal_matches_history, linearizable, no_lost_writes, no_stale_reads, replicas_agree,
 };
 use proto::v1;
@@ -180,7 +180,7 @@ fn check_membership(sim: &Simulator) -> Result<(), String> {
 }
 
 /// Reads the final state of every secret that occurs in the history.
-async fn read_secrets(clients: &Clients, routes: &Routes, operations: &[Operation]) -> Result<Vec<FinalSecret>, String> {
+async fn read_secrets(clients: &Clients, routes: &Routes, operations: &[Operation]) -> Result<Vec<FinalRegister>, String> {
     let mut keys: Vec<&str> = operations.iter().map(|operation| operation.key.as_str()).collect();
     keys.sort_unstable();
     keys.dedup();
@@ -206,7 +206,7 @@ async fn read_secrets(clients: &Clients, routes: &Routes, operations: &[Operatio
         let secret = history.secret.unwrap_or_default();
         let newest = secret.newest_version;
         let versions_kept = u64::from(secret.max_versions);
-        secrets.push(FinalSecret { key: key.to_owned(), newest, versions_kept, versions });
+        secrets.push(FinalRegister { key: key.to_owned(), newest, versions_kept, versions });
     }
     Ok(secrets)
 }

@@ -1,6 +1,6 @@
 //! TLS certificates are replaced while the nodes run, without failing any client call.
 
-use crate::maintenance::{goes_on, no_call_failed};
+use crate::maintenance::{assert_no_request_failed, wait_for_writes};
 use cluster_tests::checks::assert_all_invariants;
 use cluster_tests::processes::ProcessCluster;
 use cluster_tests::workload::{History, Workload};
@@ -85,7 +85,7 @@ mod slow {
             clients.push(cluster.client_starting_at(first).await);
         }
         let workload = Workload::start(&clients, 6, 6, History::default());
-        goes_on(&workload, 20).await;
+        wait_for_writes(&workload, 20).await;
 
         // Every node first trusts both CAs, then presents a certificate from the new CA, and finally trusts only the new CA.
         for node in 0..cluster.len() {
@@ -108,7 +108,7 @@ mod slow {
             let files: Vec<_> = names.map(|name| (home.join(name), read(&from.join(name)))).into();
             replace_files(&files.iter().map(|(path, contents)| (path.as_path(), contents.clone())).collect::<Vec<_>>());
             wait_until_trusted(&cluster, node, true).await;
-            goes_on(&workload, 20).await;
+            wait_for_writes(&workload, 20).await;
         }
         for node in 0..cluster.len() {
             replace_files(&[(&cluster.home(node).join("tls/ca.pem"), new.clone())]);
@@ -120,10 +120,10 @@ mod slow {
             assert_eq!(cluster.wait_for_exit(node, Duration::from_secs(20)), Some(0), "a graceful stop exits with code 0");
             cluster.start(node);
             cluster.ready().await;
-            goes_on(&workload, 20).await;
+            wait_for_writes(&workload, 20).await;
         }
         let history = workload.finish().await;
-        no_call_failed(&history);
+        assert_no_request_failed(&history);
         replace_files(&[(&trusted, old)]);
         for node in 0..cluster.len() {
             wait_until_trusted(&cluster, node, false).await;

@@ -5,24 +5,24 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
 /// A running cluster and a temporary directory, for tests that run the `holdfast` CLI.
-pub(crate) struct Desk {
+pub(crate) struct CliFixture {
     pub(crate) cluster: ProcessCluster,
     pub(crate) directory: tempfile::TempDir,
 }
 
-async fn start_three_nodes() -> Desk {
-    Desk::start(3).await
+async fn start_three_nodes() -> CliFixture {
+    CliFixture::start(3).await
 }
 
-impl Desk {
+impl CliFixture {
     /// Starts a cluster that saves its snapshots to `backups` in the temporary directory.
-    pub(crate) async fn start(nodes: u64) -> Desk {
+    pub(crate) async fn start(nodes: u64) -> CliFixture {
         let directory = tempfile::tempdir().unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), nodes);
         cluster.set(&format!("backup.to={}", directory.path().join("backups").display()));
         cluster.start_all();
         cluster.ready().await;
-        Desk { cluster, directory }
+        CliFixture { cluster, directory }
     }
 
     /// A `holdfast` command that is configured for this cluster and isolated from the user's own settings.
@@ -40,14 +40,14 @@ impl Desk {
     }
 
     /// Runs `holdfast`, asserts that it succeeds, and returns its standard output.
-    pub(crate) fn says(&self, arguments: &[&str]) -> String {
+    pub(crate) fn stdout_of(&self, arguments: &[&str]) -> String {
         let output = self.holdfast(arguments);
         assert!(output.status.success(), "{arguments:?}: {}", String::from_utf8_lossy(&output.stderr));
         String::from_utf8_lossy(&output.stdout).into_owned()
     }
 
     /// Runs `holdfast`, and returns its exit code and its standard output followed by its standard error.
-    pub(crate) fn exits(&self, arguments: &[&str]) -> (Option<i32>, String) {
+    pub(crate) fn code_and_output(&self, arguments: &[&str]) -> (Option<i32>, String) {
         let output = self.holdfast(arguments);
         let printed = [output.stdout, output.stderr].concat();
         (output.status.code(), String::from_utf8_lossy(&printed).into_owned())
@@ -66,7 +66,7 @@ fn example_dotenv() -> PathBuf {
 async fn an_imported_dotenv_file_is_exported_unchanged_by_every_node() {
     let fixture = start_three_nodes().await;
     let file = example_dotenv();
-    fixture.says(&["import", file.to_str().unwrap(), "--env", "development", "--prefix", "orders/"]);
+    fixture.stdout_of(&["import", file.to_str().unwrap(), "--env", "development", "--prefix", "orders/"]);
     let addresses: Vec<String> = {
         let settings = std::fs::read_to_string(fixture.cluster.kit().join("client.toml")).unwrap();
         settings.split('"').filter(|part| part.starts_with("https://")).map(str::to_owned).collect()
@@ -75,9 +75,9 @@ async fn an_imported_dotenv_file_is_exported_unchanged_by_every_node() {
     let mut exports = Vec::new();
     for address in &addresses {
         let value =
-            fixture.says(&["--addr", address, "secret", "get", "orders/DB_PASSWORD", "--env", "development", "-o", "raw"]);
+            fixture.stdout_of(&["--addr", address, "secret", "get", "orders/DB_PASSWORD", "--env", "development", "-o", "raw"]);
         assert_eq!(value, "p@ss w0rd with $dollar and #hash");
-        exports.push(fixture.says(&[
+        exports.push(fixture.stdout_of(&[
             "--addr",
             address,
             "export",
@@ -97,30 +97,33 @@ async fn an_imported_dotenv_file_is_exported_unchanged_by_every_node() {
     assert!(exported["JWT_SIGNING_KEY"].as_str().unwrap().lines().count() == 4);
     // The export can be imported into another environment without changes.
     let dotenv = fixture.file("again.env");
-    std::fs::write(&dotenv, fixture.says(&["export", "--env", "development", "--prefix", "orders/", "--format", "dotenv"]))
+    std::fs::write(&dotenv, fixture.stdout_of(&["export", "--env", "development", "--prefix", "orders/", "--format", "dotenv"]))
         .unwrap();
-    fixture.says(&["import", dotenv.to_str().unwrap(), "--env", "staging", "--prefix", "orders/"]);
-    assert_eq!(fixture.says(&["export", "--env", "staging", "--prefix", "orders/", "--format", "json"]), exports[0]);
-    fixture.says(&["audit", "verify", "--all-nodes"]);
+    fixture.stdout_of(&["import", dotenv.to_str().unwrap(), "--env", "staging", "--prefix", "orders/"]);
+    assert_eq!(fixture.stdout_of(&["export", "--env", "staging", "--prefix", "orders/", "--format", "json"]), exports[0]);
+    fixture.stdout_of(&["audit", "verify", "--all-nodes"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn exit_codes_identify_the_kind_of_failure() {
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     let value = fixture.file("value");
     std::fs::write(&value, "secret value").unwrap();
     let value_argument = format!("@{}", value.display());
-    fixture.says(&["secret", "put", "db/password", &value_argument, "-e", "development"]);
-    assert_eq!(fixture.exits(&["secret", "get", "db/none", "-e", "development"]).0, Some(3));
-    let (code, output) = fixture.exits(&["secret", "put", "db/password", "plain=value", "-e", "development"]);
+    fixture.stdout_of(&["secret", "put", "db/password", &value_argument, "-e", "development"]);
+    assert_eq!(fixture.code_and_output(&["secret", "get", "db/none", "-e", "development"]).0, Some(3));
+    let (code, output) = fixture.code_and_output(&["secret", "put", "db/password", "plain=value", "-e", "development"]);
     assert_eq!(code, Some(2), "a value on the command line is refused: {output}");
     let wrong = fixture.file("wrong-token");
     std::fs::write(&wrong, "hf_wrong").unwrap();
     let wrong = wrong.display().to_string();
-    assert_eq!(fixture.exits(&["--token-file", &wrong, "secret", "get", "db/password", "-e", "development"]).0, Some(5));
-    let (code, output) = fixture.exits(&["--addr", "https://127.0.0.1:1", "--timeout", "1s", "cluster", "status"]);
+    assert_eq!(
+        fixture.code_and_output(&["--token-file", &wrong, "secret", "get", "db/password", "-e", "development"]).0,
+        Some(5)
+    );
+    let (code, output) = fixture.code_and_output(&["--addr", "https://127.0.0.1:1", "--timeout", "1s", "cluster", "status"]);
     assert_eq!(code, Some(7), "{output}");
-    let (code, output) = fixture.exits(&["audit", "verify", "--expect-head", &"00".repeat(32)]);
+    let (code, output) = fixture.code_and_output(&["audit", "verify", "--expect-head", &"00".repeat(32)]);
     assert_eq!(code, Some(8), "{output}");
 }
 
@@ -142,11 +145,11 @@ fn split_bundle(bundle: &[u8]) -> (Vec<u8>, Vec<Vec<u8>>, Vec<u8>) {
 async fn every_kind_of_damage_to_an_exported_journal_is_detected_and_located() {
     let fixture = start_three_nodes().await;
     let file = example_dotenv();
-    fixture.says(&["import", file.to_str().unwrap(), "--env", "development"]);
+    fixture.stdout_of(&["import", file.to_str().unwrap(), "--env", "development"]);
     let bundle = fixture.file("journal.hfj");
     let path = bundle.display().to_string();
-    fixture.says(&["audit", "export", "--out", &path]);
-    fixture.says(&["audit", "verify", "--bundle", &path]);
+    fixture.stdout_of(&["audit", "export", "--out", &path]);
+    fixture.stdout_of(&["audit", "verify", "--bundle", &path]);
     let good = std::fs::read(&bundle).unwrap();
     let (head, records, tail) = split_bundle(&good);
     assert!(records.len() > 60);
@@ -155,7 +158,7 @@ async fn every_kind_of_damage_to_an_exported_journal_is_detected_and_located() {
     let assert_detected = |name: &str, records: Vec<Vec<u8>>, expected: &str| {
         let damaged = fixture.file(name);
         std::fs::write(&damaged, [head.clone(), records.concat(), tail.clone()].concat()).unwrap();
-        let (code, output) = fixture.exits(&["audit", "verify", "--bundle", damaged.to_str().unwrap()]);
+        let (code, output) = fixture.code_and_output(&["audit", "verify", "--bundle", damaged.to_str().unwrap()]);
         assert_eq!(code, Some(8), "{name}: {output}");
         assert!(output.contains(expected), "{name}: expected {expected:?}: {output}");
     };
@@ -174,5 +177,5 @@ async fn every_kind_of_damage_to_an_exported_journal_is_detected_and_located() {
     );
     let truncated = fixture.file("truncated");
     std::fs::write(&truncated, &good[..good.len() - tail.len() - 10]).unwrap();
-    assert_eq!(fixture.exits(&["audit", "verify", "--bundle", truncated.to_str().unwrap()]).0, Some(8));
+    assert_eq!(fixture.code_and_output(&["audit", "verify", "--bundle", truncated.to_str().unwrap()]).0, Some(8));
 }

@@ -1,10 +1,10 @@
 //! A developer's everyday tasks, run through the real `holdfast` CLI.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use std::io::Write;
 use std::process::{Command, Stdio};
 
-impl Desk {
+impl CliFixture {
     /// Writes a value from standard input, and returns the command's standard output and standard error.
     fn put(&self, path: &str, value: &str, extra: &[&str]) -> String {
         let mut command = self.command(&[&["put", path, "-", "-e", "development"], extra].concat());
@@ -39,7 +39,7 @@ impl Desk {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn printed_versions_paths_and_addresses_are_accepted_as_input() {
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     for value in ["one", "two", "three"] {
         fixture.put("db/password", value, &[]);
     }
@@ -62,31 +62,31 @@ async fn printed_versions_paths_and_addresses_are_accepted_as_input() {
         let (code, output) = fixture.try_in_development(&arguments);
         assert_eq!(code, Some(0), "{arguments:?}: {output}");
     }
-    let tokens: serde_json::Value = serde_json::from_str(&fixture.says(&["token", "list", "-o", "json"])).unwrap();
+    let tokens: serde_json::Value = serde_json::from_str(&fixture.stdout_of(&["token", "list", "-o", "json"])).unwrap();
     let accessor = tokens["tokens"][0]["accessor"].as_str().unwrap().to_owned();
     for shown in [&accessor[..], &accessor[..8]] {
-        assert!(fixture.says(&["token", "lookup", shown]).contains(&accessor));
+        assert!(fixture.stdout_of(&["token", "lookup", shown]).contains(&accessor));
     }
     let created = tokens["tokens"][0]["created"].as_str().unwrap();
-    fixture.says(&["audit", "query", "--since", created, "--limit", "1"]);
+    fixture.stdout_of(&["audit", "query", "--since", created, "--limit", "1"]);
     // Tables of members show addresses without https://.
-    let status: serde_json::Value = serde_json::from_str(&fixture.says(&["cluster", "status", "-o", "json"])).unwrap();
-    fixture.says(&["--addr", status["members"][0]["client_address"].as_str().unwrap(), "env", "list"]);
+    let status: serde_json::Value = serde_json::from_str(&fixture.stdout_of(&["cluster", "status", "-o", "json"])).unwrap();
+    fixture.stdout_of(&["--addr", status["members"][0]["client_address"].as_str().unwrap(), "env", "list"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn put_reports_expiry_rotation_and_likely_mistakes() {
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     let output = fixture.put("db/password", "a long enough value", &["--type", "password"]);
     assert!(output.contains("makes it due for rotation by 20") && output.contains("stays readable"), "{output}");
     let metadata = |path: &str| -> serde_json::Value {
-        serde_json::from_str(&fixture.says(&["secret", "metadata", path, "-e", "development", "-o", "json"])).unwrap()
+        serde_json::from_str(&fixture.stdout_of(&["secret", "metadata", path, "-e", "development", "-o", "json"])).unwrap()
     };
     assert!(metadata("db/password")["expires"].is_null() && metadata("db/password")["rotation_due"].is_string());
     let output = fixture.put("db/short", "value", &["--ttl", "30d"]);
     assert!(output.contains("it expires at 20") && output.contains("it cannot be read after that"), "{output}");
     assert!(metadata("db/short")["expires"].is_string());
-    assert!(fixture.says(&["ls", "db", "-e", "development"]).contains("EXPIRES"));
+    assert!(fixture.stdout_of(&["ls", "db", "-e", "development"]).contains("EXPIRES"));
     assert!(fixture.put("db/short", "value", &[]).contains("the value is the same as before"));
     assert!(!fixture.put("db/short", "another", &[]).contains("same"));
     for (value, warning) in [
@@ -105,7 +105,7 @@ async fn put_reports_expiry_rotation_and_likely_mistakes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ls_and_get_are_explicit_about_empty_and_ambiguous_results() {
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     fixture.put("app/one", "first", &[]);
     fixture.put("app/two", "second", &[]);
     assert!(
@@ -123,13 +123,13 @@ async fn ls_and_get_are_explicit_about_empty_and_ambiguous_results() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_folder_is_deleted_and_undeleted_with_one_command() {
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     // More secrets than fit in one transaction.
     let document: serde_json::Value =
         (0..130).map(|number| (format!("n{number}"), serde_json::Value::from(format!("value {number}")))).collect();
     let file = fixture.file("many.json");
     std::fs::write(&file, document.to_string()).unwrap();
-    fixture.says(&["import", file.to_str().unwrap(), "-e", "development", "--prefix", "app"]);
+    fixture.stdout_of(&["import", file.to_str().unwrap(), "-e", "development", "--prefix", "app"]);
     fixture.put("app-billing/stripe", "stays", &[]);
     let (code, output) = fixture.try_in_development(&["rm", "app/"]);
     assert!(code == Some(2) && output.contains("app/ is a folder") && output.contains("-r"), "{output}");
@@ -148,7 +148,7 @@ async fn a_folder_is_deleted_and_undeleted_with_one_command() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn run_execs_the_program_with_secrets_as_environment_variables() {
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     fixture.put("app/db/api-key", "k3y with $dollar", &[]);
     fixture.put("app/login", "{\"user\":\"ana\",\"port\":5432}", &["--json"]);
     fixture.put("other/key", "not for it", &[]);
@@ -173,7 +173,7 @@ async fn run_execs_the_program_with_secrets_as_environment_variables() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn put_prompts_on_a_terminal_and_run_passes_the_terminal_to_the_program() {
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     let (code, output) = fixture.in_a_terminal("put app/typed", "typed value\ntyped value\n");
     assert!(code == Some(0) && output.contains("value again:"), "{output}");
     assert_eq!(fixture.try_in_development(&["get", "app/typed"]), (Some(0), "typed value".into()));
@@ -185,14 +185,14 @@ async fn put_prompts_on_a_terminal_and_run_passes_the_terminal_to_the_program() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_log_in_a_file_is_plain_text() {
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     let log = std::fs::read(fixture.cluster.log(0)).unwrap();
     assert!(!log.is_empty() && !log.contains(&0x1b), "{}", String::from_utf8_lossy(&log));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_command_accepts_an_environment_prefix_on_a_path() {
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     let file = fixture.file("one.env");
     std::fs::write(&file, "KEY=value\n").unwrap();
     let file = file.to_str().unwrap();
@@ -216,7 +216,7 @@ async fn every_command_accepts_an_environment_prefix_on_a_path() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_repeated_or_misspelt_command_destroys_nothing() {
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     fixture.put("app", "the secret app", &[]);
     fixture.put("app/old", "deleted on purpose", &[]);
     fixture.put("app/x", "in the folder", &[]);
@@ -238,7 +238,7 @@ async fn a_repeated_or_misspelt_command_destroys_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_value_round_trips_byte_for_byte_and_can_be_undeleted() {
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     let file = fixture.file("large");
     let bytes: Vec<u8> = (0..1 << 20).map(|at: u32| (at % 251) as u8).collect();
     std::fs::write(&file, &bytes).unwrap();
@@ -270,20 +270,20 @@ async fn a_value_round_trips_byte_for_byte_and_can_be_undeleted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn thousands_of_secrets_are_imported_listed_and_exported() {
     const SECRET_COUNT: usize = 2_500;
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     let file = fixture.file("many.env");
     let text: String = (0..SECRET_COUNT).map(|number| format!("K{number}=v{number}\n")).collect();
     std::fs::write(&file, &text).unwrap();
-    fixture.says(&["import", file.to_str().unwrap(), "-e", "development", "--prefix", "app", "-q"]);
+    fixture.stdout_of(&["import", file.to_str().unwrap(), "-e", "development", "--prefix", "app", "-q"]);
     let listed: serde_json::Value =
-        serde_json::from_str(&fixture.says(&["ls", "app", "-e", "development", "-o", "json"])).unwrap();
+        serde_json::from_str(&fixture.stdout_of(&["ls", "app", "-e", "development", "-o", "json"])).unwrap();
     assert_eq!(listed["entries"].as_array().unwrap().len(), SECRET_COUNT);
-    let exported = fixture.says(&["export", "--prefix", "app", "-e", "development", "-q"]);
+    let exported = fixture.stdout_of(&["export", "--prefix", "app", "-e", "development", "-q"]);
     assert_eq!(exported.lines().collect::<std::collections::BTreeSet<_>>(), text.lines().collect());
 }
 
 /// The completions for `words`, requested the way bash does.
-fn completions(fixture: &Desk, words: &[&str]) -> Vec<String> {
+fn completions(fixture: &CliFixture, words: &[&str]) -> Vec<String> {
     let mut command = fixture.command(&[&["--", "holdfast"], words].concat());
     command.envs([("HOLDFAST_COMPLETE", "bash"), ("_CLAP_IFS", "\n"), ("_CLAP_COMPLETE_COMP_TYPE", "9")]);
     command.env("_CLAP_COMPLETE_SPACE", "false").env("_CLAP_COMPLETE_INDEX", words.len().to_string());
@@ -293,9 +293,9 @@ fn completions(fixture: &Desk, words: &[&str]) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shell_completion_offers_cluster_names_and_local_files() {
-    let fixture = Desk::start(1).await;
+    let fixture = CliFixture::start(1).await;
     fixture.put("app/db/password", "x", &[]);
-    fixture.says(&["transit", "create", "api", "-e", "development"]);
+    fixture.stdout_of(&["transit", "create", "api", "-e", "development"]);
     std::fs::write(fixture.file("server.key"), "x").unwrap();
     for (words, expected) in [
         (&["get", "ap"][..], &["app/"][..]),

@@ -1,6 +1,6 @@
 //! Error messages of the CLI give the reason in plain English and say what to do next, with the appropriate exit code.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use std::path::PathBuf;
 
 /// Jargon from libraries and the operating system, which must not appear in messages for users.
@@ -26,7 +26,7 @@ const JARGON: [&str; 16] = [
 /// A failing command: its arguments, its exit code, and fragments that its error message must contain.
 type ErrorCase<'a> = (&'a [&'a str], i32, &'a [&'a str]);
 
-impl Desk {
+impl CliFixture {
     /// Runs every case, and checks that its error message is free of jargon and gives advice.
     fn assert_error_messages(&self, variables: &[(&str, &str)], table: &[ErrorCase<'_>]) {
         for (arguments, code, fragments) in table {
@@ -54,11 +54,11 @@ impl Desk {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_error_says_why_and_what_to_do_next() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let variables = [("HOLDFAST_ENV", "development")];
     let value = cli.write("value", "a value");
     let value = format!("@{}", value.display());
-    cli.says(&["put", "db/password", &value, "-e", "development"]);
+    cli.stdout_of(&["put", "db/password", &value, "-e", "development"]);
     let hcl = cli.write("app.hcl", "path \"secret/data/app/*\" {\n  capabilities = [\"read\"]\n}\n").display().to_string();
     cli.assert_error_messages(
         &variables,
@@ -91,13 +91,13 @@ async fn each_error_says_why_and_what_to_do_next() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_missing_permission_is_explained_with_the_rule_that_would_grant_it() {
-    let cli = Desk::start(1).await;
-    cli.says(&["policy", "put", "reader", "--allow", "development:app/*:read,list"]);
+    let cli = CliFixture::start(1).await;
+    cli.stdout_of(&["policy", "put", "reader", "--allow", "development:app/*:read,list"]);
     let token = cli.file("reader.token");
     let token = token.to_str().unwrap();
-    cli.says(&["token", "create", "dev1", "--policy", "reader", "--out", token]);
+    cli.stdout_of(&["token", "create", "dev1", "--policy", "reader", "--out", token]);
     let expiring = cli.file("short.token");
-    cli.says(&["token", "create", "dev2", "--policy", "reader", "--ttl", "1ms", "--out", expiring.to_str().unwrap()]);
+    cli.stdout_of(&["token", "create", "dev2", "--policy", "reader", "--ttl", "1ms", "--out", expiring.to_str().unwrap()]);
     let value = cli.write("value", "a value");
     let value = format!("@{}", value.display());
     let table: [ErrorCase<'_>; 14] = [
@@ -131,7 +131,7 @@ async fn a_missing_permission_is_explained_with_the_rule_that_would_grant_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_address_or_profile_is_explained_without_jargon() {
-    let mut cli = Desk::start(3).await;
+    let mut cli = CliFixture::start(3).await;
     let settings = std::fs::read_to_string(cli.cluster.kit().join("client.toml")).unwrap();
     let address = settings.split("https://").nth(1).unwrap().split('"').next().unwrap().to_owned();
     let plain = format!("http://{address}");
@@ -152,7 +152,7 @@ async fn a_wrong_address_or_profile_is_explained_without_jargon() {
     let kit = cli.cluster.kit().display().to_string();
     let one =
         cli.write("one.toml", &format!("addr = \"{address}\"\nca_file = \"{kit}/ca.pem\"\ntoken_file = \"{kit}/root-token\"\n"));
-    cli.says(&["--profile-file", one.to_str().unwrap(), "env", "list"]);
+    cli.stdout_of(&["--profile-file", one.to_str().unwrap(), "env", "list"]);
     let wrong = cli.write("wrong.toml", "adress = 'https://a'\n");
     cli.assert_error_messages(
         &[],
@@ -170,12 +170,12 @@ async fn a_wrong_address_or_profile_is_explained_without_jargon() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_policy_that_would_lose_a_condition_is_refused() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let rule = "rules:\n- {environment: production, path: '*', capabilities: [read]}\n";
     for (extra, expected) in [("when: {mfa: true}\n", "when is unknown here"), ("deny: true\n", "deny is unknown here")] {
         let file = cli.write("policy.yaml", &format!("{rule}{extra}"));
         cli.assert_error_messages(&[], &[(&["policy", "put", "p", file.to_str().unwrap()], 2, &[expected, "line 3"])]);
     }
-    let (code, _) = cli.exits(&["policy", "get", "p"]);
+    let (code, _) = cli.code_and_output(&["policy", "get", "p"]);
     assert_eq!(code, Some(3), "nothing was written");
 }

@@ -1,11 +1,11 @@
 //! Each class of error has its own exit code. Exit code 1 is reserved for unexpected errors.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use cluster_tests::processes::ProcessCluster;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_class_of_error_has_its_own_exit_code() {
-    let mut fixture = Desk::start(1).await;
+    let mut fixture = CliFixture::start(1).await;
     let path = |name: &str| fixture.file(name).display().to_string();
     let folder = path("");
     let file = path("a.env");
@@ -13,9 +13,9 @@ async fn each_class_of_error_has_its_own_exit_code() {
     let list_only_token = path("weak");
     std::fs::write(&file, "A=1\n").unwrap();
     std::fs::write(&token, "hf_unknown").unwrap();
-    fixture.says(&["import", &file, "-e", "development"]);
-    fixture.says(&["policy", "put", "lists", "--allow", "development:*:list"]);
-    std::fs::write(&list_only_token, fixture.says(&["token", "create", "ana", "--policy", "lists", "-o", "raw"])).unwrap();
+    fixture.stdout_of(&["import", &file, "-e", "development"]);
+    fixture.stdout_of(&["policy", "put", "lists", "--allow", "development:*:list"]);
+    std::fs::write(&list_only_token, fixture.stdout_of(&["token", "create", "ana", "--policy", "lists", "-o", "raw"])).unwrap();
     let many: String = (0..200).map(|number| format!("K{number}=1\n")).collect();
     std::fs::write(path("many.env"), many).unwrap();
     let cases: [(&[&str], i32); 11] = [
@@ -37,11 +37,11 @@ async fn each_class_of_error_has_its_own_exit_code() {
     }
 
     fixture.cluster.kill_all();
-    assert_eq!(fixture.exits(&["env", "list", "--timeout", "1s"]).0, Some(7));
+    assert_eq!(fixture.code_and_output(&["env", "list", "--timeout", "1s"]).0, Some(7));
     fixture.cluster.set("limits.requests_per_second=1");
     fixture.cluster.set("limits.burst=1");
     fixture.cluster.start_all();
-    let mut codes = (0..200).map(|_| fixture.exits(&["env", "list", "--timeout", "500ms"]).0);
+    let mut codes = (0..200).map(|_| fixture.code_and_output(&["env", "list", "--timeout", "500ms"]).0);
     assert_eq!(codes.find(|code| ![Some(0), Some(7)].contains(code)), Some(Some(10)), "the rate limit outlasts the timeout");
 }
 
@@ -52,10 +52,10 @@ async fn a_node_that_has_not_joined_its_cluster_is_unavailable_and_not_faulty() 
     cluster.start(1);
     let log = cluster.log(1);
     cluster_tests::wait::until("the node runs", async || std::fs::read_to_string(&log).unwrap().contains("node started")).await;
-    let fixture = Desk { cluster, directory };
+    let fixture = CliFixture { cluster, directory };
     // Both encrypt with the system key, which the node does not have yet.
     for arguments in [&["alert", "sink", "put", "ops", "--log"][..], &["user", "totp", "enrol", "ana"]] {
-        let (code, output) = fixture.exits(&[arguments, &["--timeout", "3s"]].concat());
+        let (code, output) = fixture.code_and_output(&[arguments, &["--timeout", "3s"]].concat());
         assert_eq!(code, Some(7), "{arguments:?}: {output}");
     }
 }

@@ -1,7 +1,7 @@
 //! No flag is accepted and then ignored. The CLI's crate checks every flag of `holdfast`; this module checks those of
 //! `holdfastd`, and the cases that need a cluster.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use cluster_tests::processes::binary;
 use std::process::Command;
 
@@ -64,12 +64,12 @@ fn the_server_rejects_conflicting_duplicate_and_incomplete_flags() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_result_that_differs_from_the_flags_is_reported() {
-    let cli = Desk::start(1).await;
-    let run = |line: &str| cli.exits(&line.split(' ').collect::<Vec<_>>());
+    let cli = CliFixture::start(1).await;
+    let run = |line: &str| cli.code_and_output(&line.split(' ').collect::<Vec<_>>());
     let file = |name: &str| cli.file(name).display().to_string();
-    cli.says(&["policy", "put", "admin", "--allow", "*:*:tokens,list"]);
-    cli.says(&["token", "create", "ana", "--policy", "admin", "--ttl", "10m", "--out", &file("ana")]);
-    cli.says(&["machine", "create", "ci", "--policy", "admin", "--secret-id-ttl", "1h", "--secret-id-uses", "2"]);
+    cli.stdout_of(&["policy", "put", "admin", "--allow", "*:*:tokens,list"]);
+    cli.stdout_of(&["token", "create", "ana", "--policy", "admin", "--ttl", "10m", "--out", &file("ana")]);
+    cli.stdout_of(&["machine", "create", "ci", "--policy", "admin", "--secret-id-ttl", "1h", "--secret-id-uses", "2"]);
     for (line, warning) in [
         (
             format!("token create job --policy admin --ttl 30d --token-file {} --out {}", file("ana"), file("job")),
@@ -84,7 +84,8 @@ async fn a_result_that_differs_from_the_flags_is_reported() {
         let (code, output) = run(&line);
         assert!(code == Some(0) && output.contains(warning), "{line}: {output}");
     }
-    let json = |line: &str| serde_json::from_str::<serde_json::Value>(&cli.says(&line.split(' ').collect::<Vec<_>>())).unwrap();
+    let json =
+        |line: &str| serde_json::from_str::<serde_json::Value>(&cli.stdout_of(&line.split(' ').collect::<Vec<_>>())).unwrap();
     let secret = json("machine secret-id ci -o json");
     std::fs::write(file("id"), secret["secret_id"].as_str().unwrap()).unwrap();
     let token = json(&format!("login --machine {} --secret-id-file {} -o json", secret["role_id"].as_str().unwrap(), file("id")));

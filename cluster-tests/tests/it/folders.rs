@@ -1,6 +1,6 @@
 //! A prefix is a folder: `app` and `app/` both match `app/…` and nothing else, in every RPC and command that takes a prefix.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use futures::StreamExt;
 use proto::v1;
 use proto_client::Client;
@@ -65,7 +65,7 @@ fn string_fields(printed: &str, list: &str, member: &str) -> BTreeSet<String> {
 }
 
 /// The paths that `watch` prints, up to `app/last`.
-fn watched_paths(cli: &Desk, prefix: &str, start_index: u64) -> BTreeSet<String> {
+fn watched_paths(cli: &CliFixture, prefix: &str, start_index: u64) -> BTreeSet<String> {
     let mut watch = cli.command(&["watch", prefix, "-e", ENVIRONMENT, "--after", &start_index.to_string(), "-o", "json"]);
     let mut watch = watch.stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
@@ -79,14 +79,14 @@ fn watched_paths(cli: &Desk, prefix: &str, start_index: u64) -> BTreeSet<String>
 }
 
 /// The paths that each command matches for a prefix.
-fn matched_by_commands(cli: &Desk, prefix: &str, start_index: u64) -> Vec<(&'static str, BTreeSet<String>)> {
-    let run_json = |arguments: &[&str]| cli.says(&[arguments, &["-e", ENVIRONMENT, "-o", "json"]].concat());
+fn matched_by_commands(cli: &CliFixture, prefix: &str, start_index: u64) -> Vec<(&'static str, BTreeSet<String>)> {
+    let run_json = |arguments: &[&str]| cli.stdout_of(&[arguments, &["-e", ENVIRONMENT, "-o", "json"]].concat());
     let plan = run_json(&["promote", "plan", "--from", ENVIRONMENT, "--to", "production", "--prefix", prefix]);
     let id = serde_json::from_str::<serde_json::Value>(&plan).unwrap()["id"].to_string();
-    cli.says(&["promote", "cancel", &id]);
+    cli.stdout_of(&["promote", "cancel", &id]);
     let exported: serde_json::Value = serde_json::from_str(&run_json(&["export", "--prefix", prefix, "--reveal"])).unwrap();
     let exported = exported.as_object().unwrap().keys().map(|name| format!("app/{name}")).collect();
-    let variables = cli.says(&["run", "-e", ENVIRONMENT, "--prefix", prefix, "--", "env"]);
+    let variables = cli.stdout_of(&["run", "-e", ENVIRONMENT, "--prefix", prefix, "--", "env"]);
     let names = [("DB_KEY=", "app/db/key"), ("KEY=", "app/key"), ("LAST=", "app/last"), ("STRIPE=", "app-billing/stripe")];
     let variables = names.iter().filter(|(name, _)| variables.lines().any(|line| line.starts_with(name)));
     let deletion: serde_json::Value = serde_json::from_str(&run_json(&["rm", "-r", prefix, "--dry-run"])).unwrap();
@@ -107,13 +107,13 @@ fn matched_by_commands(cli: &Desk, prefix: &str, start_index: u64) -> Vec<(&'sta
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_prefix_matches_the_same_folder_in_every_rpc_and_command() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let client = cli.cluster.client(None).await;
     let start_index = put(&client, "other/first", "1").await;
     for path in OUTSIDE.iter().chain(&INSIDE) {
         put(&client, path, "then").await;
     }
-    cli.says(&["snapshot", "save"]);
+    cli.stdout_of(&["snapshot", "save"]);
     for path in OUTSIDE.iter().chain(&INSIDE) {
         put(&client, path, "now").await;
     }
@@ -128,8 +128,8 @@ async fn a_prefix_matches_the_same_folder_in_every_rpc_and_command() {
     // A restore, and its deletion of newer secrets, also affects only the folder.
     put(&client, "app/newer", "now").await;
     put(&client, "app-billing/newer", "now").await;
-    cli.says(&["snapshot", "restore", "-e", ENVIRONMENT, "--prefix", "app", "--delete-newer", "--yes"]);
-    let read = |path: &str| cli.exits(&["get", path, "-e", ENVIRONMENT]);
+    cli.stdout_of(&["snapshot", "restore", "-e", ENVIRONMENT, "--prefix", "app", "--delete-newer", "--yes"]);
+    let read = |path: &str| cli.code_and_output(&["get", path, "-e", ENVIRONMENT]);
     assert_eq!(read("app/key"), (Some(0), "then".into()));
     assert_eq!(read("app/newer").0, Some(6), "it did not exist when the snapshot was saved");
     for path in ["app", "app2/key", "app-billing/stripe", "app-billing/newer"] {

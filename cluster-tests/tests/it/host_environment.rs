@@ -1,6 +1,6 @@
 //! A node keeps working through events on its host: signals, blocked logs, changes of address and cloned machines.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use crate::seal::{get, put};
 use cluster_tests::processes::{ProcessCluster, READY_TIMEOUT, copy_directory};
 use cluster_tests::wait::until;
@@ -97,7 +97,7 @@ async fn a_blocked_log_pipe_does_not_stall_a_node() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_rejoin_at_new_addresses_and_an_audit_tail_misses_no_record() {
-    let mut cli = Desk::start(3).await;
+    let mut cli = CliFixture::start(3).await;
     let records = cli.file("records");
     let mut tail = cli.command(&["audit", "tail", "-f", "--from-seq", "1", "-o", "json"]);
     let mut tail = tail.stdout(File::create(&records).unwrap()).stderr(Stdio::null()).spawn().unwrap();

@@ -1,14 +1,14 @@
 //! Import and export: values are imported exactly as written, other programs read the same values from an export, and a repeated
 //! import changes nothing.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use node_domain::ids::SecretPath;
 use serde_json::{Value, json};
 use std::process::{Command, Stdio};
 
 const KEY: &str = "-----BEGIN EXAMPLE KEY-----\nQUJDREVGRw==\nSElKS0xNTg==\n-----END EXAMPLE KEY-----\n";
 
-impl Desk {
+impl CliFixture {
     fn write_fixture(&self, name: &str, contents: impl AsRef<[u8]>) -> String {
         let path = self.file(name);
         std::fs::write(&path, contents).unwrap();
@@ -32,12 +32,12 @@ impl Desk {
 
     /// The secrets in a folder, as JSON.
     fn secrets(&self, folder: &str) -> Value {
-        let text = self.says(&["export", "-q", "-e", "development", "--format", "json", "--prefix", folder]);
+        let text = self.stdout_of(&["export", "-q", "-e", "development", "--format", "json", "--prefix", folder]);
         serde_json::from_str(&text).unwrap()
     }
 
     fn versions(&self, path: &str) -> usize {
-        let history = self.says(&["secret", "history", path, "-e", "development", "-o", "json"]);
+        let history = self.stdout_of(&["secret", "history", path, "-e", "development", "-o", "json"]);
         serde_json::from_str::<Value>(&history).unwrap()["versions"].as_array().unwrap().len()
     }
 }
@@ -48,7 +48,7 @@ fn encode_utf16(text: &str) -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn values_are_imported_verbatim_in_every_format_and_encoding() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let quoted_key = format!("A=1\nKEY='{KEY}'\nB=2\n");
     let files: Vec<(&str, Vec<u8>, Value)> = vec![
         ("empty.yaml", b"A: abc\nPASSWORD:\n".into(), json!({ "A": "abc", "PASSWORD": "" })),
@@ -110,7 +110,7 @@ async fn values_are_imported_verbatim_in_every_format_and_encoding() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn exported_secrets_are_the_same_in_a_shell_and_after_an_import() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     assert_eq!(cli.run_with_stdin(KEY, &["secret", "put", "app/tls-key", "-"]).0, Some(0));
     let login = r#"{"user":"ana","password":"it's \"$1\"","account":123456789012345678901234567890}"#;
     assert_eq!(cli.run_with_stdin(login, &["secret", "put", "app/login", "-", "--json"]).0, Some(0));
@@ -129,17 +129,17 @@ async fn exported_secrets_are_the_same_in_a_shell_and_after_an_import() {
     let line = cli.run_in_development(&["secret", "get", "app/tls-key", "-o", "env"]);
     assert_eq!(read("eval \"$0\"; printf %s \"$TLS_KEY\"", &line), KEY);
 
-    let before = cli.says(&["export", "-q", "-e", "development", "--format", "json", "--prefix", "app"]);
+    let before = cli.stdout_of(&["export", "-q", "-e", "development", "--format", "json", "--prefix", "app"]);
     assert!(before.contains("123456789012345678901234567890"), "{before}");
     for format_name in ["dotenv", "json", "yaml"] {
-        let text = cli.says(&["export", "-q", "-e", "development", "--format", format_name, "--prefix", "app"]);
+        let text = cli.stdout_of(&["export", "-q", "-e", "development", "--format", format_name, "--prefix", "app"]);
         assert_eq!(
             cli.run_with_stdin(&text, &["import", "-", "--format", format_name, "--prefix", format_name]).0,
             Some(0),
             "{format_name}"
         );
         assert_eq!(
-            cli.says(&["export", "-q", "-e", "development", "--format", "json", "--prefix", format_name]),
+            cli.stdout_of(&["export", "-q", "-e", "development", "--format", "json", "--prefix", format_name]),
             before,
             "{format_name}"
         );
@@ -165,7 +165,7 @@ async fn exported_secrets_are_the_same_in_a_shell_and_after_an_import() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_writes_only_changes_and_a_dry_run_lists_them() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let file = cli.write_fixture("app.env", "A=1\nB=2\n");
     cli.run_in_development(&["import", &file, "--prefix", "app"]);
     for _ in 0..3 {
@@ -218,13 +218,13 @@ async fn an_import_writes_only_changes_and_a_dry_run_lists_them() {
         cli.run_in_development(&["--token-file", &token, "import", &file, "--prefix", "app", "--overwrite"])
             .contains("2 written")
     );
-    let denied = cli.says(&["audit", "query", "--actor", "ci/writer", "--outcome", "denied", "-o", "json"]);
+    let denied = cli.stdout_of(&["audit", "query", "--actor", "ci/writer", "--outcome", "denied", "-o", "json"]);
     assert_eq!(serde_json::from_str::<Value>(&denied).unwrap()["records"], json!([]));
 
     a_writer_without_list_can_overwrite_a_path_that_resembles_a_mistyped_environment(&cli);
 }
 
-fn a_writer_without_list_can_overwrite_a_path_that_resembles_a_mistyped_environment(cli: &Desk) {
+fn a_writer_without_list_can_overwrite_a_path_that_resembles_a_mistyped_environment(cli: &CliFixture) {
     let put = |token: &str, path: &str| cli.run_with_stdin("a value", &["--token-file", token, "put", path]).0;
     let token_with = |name: &str, rule: &str| {
         let file = cli.file(name).display().to_string();
@@ -239,7 +239,7 @@ fn a_writer_without_list_can_overwrite_a_path_that_resembles_a_mistyped_environm
     assert_eq!(put(&updater, "develop:new"), Some(3));
     assert_eq!(put(&creator, "develop:old"), Some(3), "without `update`, it looks like a path that does not exist");
 
-    let writes = cli.says(&["audit", "query", "--actor", "ci/updater", "--operation", "secret.put", "-o", "json"]);
+    let writes = cli.stdout_of(&["audit", "query", "--actor", "ci/updater", "--operation", "secret.put", "-o", "json"]);
     let writes: Value = serde_json::from_str(&writes).unwrap();
     let outcomes: Vec<_> = writes["records"].as_array().unwrap().iter().map(|record| record["outcome"].as_str()).collect();
     assert_eq!(outcomes, [Some("done"); 2]);

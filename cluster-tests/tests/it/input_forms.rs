@@ -1,11 +1,11 @@
 //! Paths, files and commands in the forms that users bring from other tools.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn forms_from_other_tools_work_or_are_explained() {
-    let cli = Desk::start(1).await;
-    let run = |arguments: &[&str]| cli.exits(&[arguments, &["-e", "development"]].concat());
+    let cli = CliFixture::start(1).await;
+    let run = |arguments: &[&str]| cli.code_and_output(&[arguments, &["-e", "development"]].concat());
     let succeeds = |arguments: &[&str]| {
         let (code, printed) = run(arguments);
         assert_eq!(code, Some(0), "{arguments:?}: {printed}");
@@ -18,7 +18,7 @@ async fn forms_from_other_tools_work_or_are_explained() {
 
     // A leading slash, as in AWS Parameter Store.
     succeeds(&["import", &file("store.json", r#"{"/db/password": "x"}"#), "--prefix", "/shop"]);
-    assert_eq!(cli.says(&["get", "development:/shop/db/password", "-o", "raw"]), "x");
+    assert_eq!(cli.stdout_of(&["get", "development:/shop/db/password", "-o", "raw"]), "x");
     succeeds(&["secret", "copy", "/shop/db/password", "/shop/db/copy"]);
     assert!(succeeds(&["ls", "/shop", "-r"]).contains("shop/db/copy"));
     assert!(succeeds(&["ls", "/"]).contains("shop"));

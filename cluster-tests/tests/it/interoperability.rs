@@ -1,6 +1,6 @@
 //! Interoperability at the edges: older gRPC tools, environment variables that are not UTF-8, and requests of the maximum size.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use cluster_tests::processes::binary;
 use proto::v1;
 use std::collections::BTreeSet;
@@ -16,7 +16,7 @@ fn without_reflection(names: impl Iterator<Item = String>) -> BTreeSet<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn both_versions_of_grpc_reflection_list_the_same_services() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let channel = crate::seal::channel(&cli.cluster, 0).await;
 
     let request = older::server_reflection_request::MessageRequest::ListServices(String::new());
@@ -43,7 +43,7 @@ async fn both_versions_of_grpc_reflection_list_the_same_services() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_unrelated_non_utf8_environment_variable_does_not_crash_the_cli_or_the_server() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let name = OsStr::from_bytes(b"CAF\xe9");
     let value = OsStr::from_bytes(b"\xff\xfe");
     let listed = cli.command(&["env", "list"]).env(name, value).env("LEGACY", value).output().unwrap();
@@ -57,7 +57,7 @@ async fn an_unrelated_non_utf8_environment_variable_does_not_crash_the_cli_or_th
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_transaction_of_the_maximum_size_is_accepted() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     // The values stay within the limit of 4 MiB, but with the paths the message exceeds 4 MiB on the wire.
     let put = |path: String, bytes: usize| {
         let value = Some(v1::Value { kind: Some(v1::value::Kind::Bytes(vec![b'x'; bytes].into())) });

@@ -60,7 +60,8 @@ async fn create_credentials(client: &Client) -> v1::CreateCredentialsResponse {
 async fn wait_for_users(database: &Postgres, users: &[&str]) {
     let mut found = String::new();
     for _ in 0..1200 {
-        found = database.ask("postgres", PASSWORD, "SELECT rolname FROM pg_roles WHERE rolname LIKE 'hf!_%' ESCAPE '!'").unwrap();
+        found =
+            database.query("postgres", PASSWORD, "SELECT rolname FROM pg_roles WHERE rolname LIKE 'hf!_%' ESCAPE '!'").unwrap();
         if found.lines().eq(users.iter().copied()) {
             return;
         }
@@ -121,9 +122,9 @@ mod slow {
         let one = create_credentials(&root).await;
         let other = create_credentials(&root).await;
         for credentials in [&one, &other] {
-            assert_eq!(database.ask(&credentials.username, &credentials.password, "SELECT count(*) FROM orders").unwrap(), "0");
+            assert_eq!(database.query(&credentials.username, &credentials.password, "SELECT count(*) FROM orders").unwrap(), "0");
             assert!(
-                database.ask(&credentials.username, &credentials.password, "DROP TABLE orders").is_err(),
+                database.query(&credentials.username, &credentials.password, "DROP TABLE orders").is_err(),
                 "the user may only read"
             );
         }
@@ -139,9 +140,9 @@ mod slow {
             listed.leases
         );
         wait_for_users(&database, &[&other.username]).await;
-        let login_error = database.ask(&one.username, &one.password, "SELECT 1").unwrap_err();
+        let login_error = database.query(&one.username, &one.password, "SELECT 1").unwrap_err();
         assert!(login_error.contains("authentication failed"), "{login_error}");
-        assert_eq!(database.ask(&other.username, &other.password, "SELECT 1").unwrap(), "1");
+        assert_eq!(database.query(&other.username, &other.password, "SELECT 1").unwrap(), "1");
 
         let everything =
             v1::RevokeLeasesRequest { environment: ENVIRONMENT.into(), prefix: "orders/".into(), ..Default::default() };

@@ -1,6 +1,6 @@
 //! Maintenance of a running cluster. Clients must not notice restarts, drains or a disk that hangs.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use cluster_tests::checks::assert_all_invariants;
 use cluster_tests::disks::LoopDisk;
 use cluster_tests::processes::ProcessCluster;
@@ -15,14 +15,14 @@ const WRITERS: usize = 6;
 const READERS: usize = 6;
 
 /// Asserts that every request succeeded, possibly after retries.
-pub(crate) fn no_call_failed(history: &History) {
+pub(crate) fn assert_no_request_failed(history: &History) {
     let unanswered = history.unacknowledged();
     assert_eq!(unanswered, 0, "every write was acknowledged after retries");
     assert_eq!(history.unanswered_reads, Vec::<String>::new(), "every read was answered after retries");
 }
 
 /// Waits until this many more writes of the workload are acknowledged.
-pub(crate) async fn goes_on(workload: &Workload, writes: usize) {
+pub(crate) async fn wait_for_writes(workload: &Workload, writes: usize) {
     let before = workload.acknowledged();
     let deadline = Instant::now() + Duration::from_secs(60);
     while workload.acknowledged() < before + writes {
@@ -48,17 +48,17 @@ async fn no_request_fails_during_a_rolling_restart() {
         clients.push(cluster.client_starting_at(first).await);
     }
     let workload = Workload::start(&clients, WRITERS, READERS, History::default());
-    goes_on(&workload, 50).await;
+    wait_for_writes(&workload, 50).await;
     for node in 0..cluster.len() {
         cluster.signal(node, libc::SIGTERM);
         assert_eq!(cluster.wait_for_exit(node, Duration::from_secs(20)), Some(0), "a graceful shutdown exits with 0");
         cluster.start(node);
         cluster.ready().await;
-        goes_on(&workload, 50).await;
+        wait_for_writes(&workload, 50).await;
     }
     let history = workload.finish().await;
     println!("{} acknowledged writes, {} answered reads", history.acknowledged(), history.reads.len());
-    no_call_failed(&history);
+    assert_no_request_failed(&history);
     assert_all_invariants(&cluster, &history).await;
 }
 
@@ -70,7 +70,7 @@ async fn a_drained_leader_transfers_leadership_and_rejects_requests_until_it_is_
     let leader = cluster.ready().await;
     let node_id = leader as u64 + 1;
     let workload = Workload::start(&[cluster.client_starting_at(leader).await], WRITERS, READERS, History::default());
-    goes_on(&workload, 20).await;
+    wait_for_writes(&workload, 20).await;
 
     let client = cluster.client(None).await;
     let drained = client.cluster().drain(v1::MemberRequest { node_id, even_so: false }).await.unwrap();
@@ -81,18 +81,18 @@ async fn a_drained_leader_transfers_leadership_and_rejects_requests_until_it_is_
     assert!(refused.message.contains("accepts no requests"), "{refused}");
     let status = drained_node.with_timeout(Duration::from_secs(5)).cluster().status(v1::StatusRequest {}).await.unwrap();
     assert!(status.draining, "a drained node still reports its status");
-    goes_on(&workload, 20).await;
+    wait_for_writes(&workload, 20).await;
 
     client.cluster().resume(v1::MemberRequest { node_id, even_so: false }).await.unwrap();
     put(&drained_node.with_timeout(Duration::from_secs(5)), "drain/taken").await.unwrap();
     let history = workload.finish().await;
-    no_call_failed(&history);
+    assert_no_request_failed(&history);
     assert_all_invariants(&cluster, &history).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_watch_continues_after_its_node_is_drained_and_resumed() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let client = cli.cluster.client(None).await;
     let mut watch = cli.command(&["watch", "watched", "-e", ENVIRONMENT, "--after", "1", "-o", "json"]);
     let mut watch = watch.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
@@ -101,8 +101,8 @@ async fn a_watch_continues_after_its_node_is_drained_and_resumed() {
         || lines.next().map(|line| serde_json::from_str::<serde_json::Value>(&line.unwrap()).unwrap()["path"].clone());
     put(&client, "watched/before").await.unwrap();
     assert_eq!(next_changed_path(), Some("watched/before".into()));
-    cli.says(&["cluster", "drain", "1"]);
-    cli.says(&["cluster", "resume", "1"]);
+    cli.stdout_of(&["cluster", "drain", "1"]);
+    cli.stdout_of(&["cluster", "resume", "1"]);
     put(&client, "watched/after").await.unwrap();
     assert_eq!(next_changed_path(), Some("watched/after".into()));
     watch.kill().and_then(|()| watch.wait()).unwrap();
@@ -143,7 +143,7 @@ mod timed {
         let leader = cluster.ready().await;
         let others: Vec<usize> = (0..3).filter(|node| *node != leader).collect();
         let workload = Workload::start(&[cluster.client_starting_at(others[0]).await], WRITERS, READERS, History::default());
-        goes_on(&workload, 20).await;
+        wait_for_writes(&workload, 20).await;
 
         let frozen = disks[leader].freeze().unwrap();
         let frozen_at = Instant::now();
@@ -154,11 +154,11 @@ mod timed {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
         println!("another node became the leader after {:?}", frozen_at.elapsed());
-        goes_on(&workload, 10 * WRITERS).await;
+        wait_for_writes(&workload, 10 * WRITERS).await;
         drop(frozen);
         cluster.ready().await;
         let history = workload.finish().await;
-        no_call_failed(&history);
+        assert_no_request_failed(&history);
         assert_all_invariants(&cluster, &history).await;
         cluster.kill_all();
     }

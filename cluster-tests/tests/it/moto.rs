@@ -1,6 +1,6 @@
 //! Auto-unseal with AWS KMS, tested against the emulator Moto. `ops/test.sh aws` starts Moto and runs these tests.
 
-use crate::seal::{get, init, put, reaches, standing, stranger, unauthenticated_clients, unseal_error};
+use crate::seal::{get, init, put, seal_status, unauthenticated_client, unauthenticated_clients, unseal_error, wait_for_phase};
 use cluster_tests::processes::{ProcessCluster, READY_TIMEOUT};
 use proto::v1;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ fn start_cluster(directory: &std::path::Path, set_endpoint: impl FnOnce(&mut Pro
 
 async fn wait_until_all_unsealed(cluster: &ProcessCluster) {
     for node in unauthenticated_clients(cluster).await {
-        let status = reaches(&node, "unsealed").await;
+        let status = wait_for_phase(&node, "unsealed").await;
         assert_eq!((status.kind.as_str(), status.trouble.as_str()), ("aws-kms", ""));
     }
     cluster.ready().await;
@@ -80,8 +80,8 @@ async fn nodes_unseal_automatically_with_kms_and_wait_while_it_is_unreachable() 
     let mut cluster = start_cluster(directory.path(), |cluster| cluster.set(&format!("seal.kms_endpoint={}", proxy.endpoint)));
     let kms = "aws:00000000-0000-0000-0000-000000000000".to_owned();
     let unknown = v1::InitRequest { kms, setup_code: cluster.setup_code(), ..Default::default() };
-    let first = stranger(&cluster, 0).await;
-    reaches(&first, "uninitialized").await;
+    let first = unauthenticated_client(&cluster, 0).await;
+    wait_for_phase(&first, "uninitialized").await;
     let refused = first.seal().init(unknown).await.unwrap_err();
     assert!(refused.code == Code::FailedPrecondition && refused.message.contains("has no key"), "{}", refused.message);
     let initialized = init(&cluster, v1::InitRequest { kms: kms_key(), ..Default::default() }).await;
@@ -96,10 +96,10 @@ async fn nodes_unseal_automatically_with_kms_and_wait_while_it_is_unreachable() 
     proxy.set_open(false);
     cluster.kill_all();
     cluster.start_all();
-    let node = stranger(&cluster, 1).await;
+    let node = unauthenticated_client(&cluster, 1).await;
     let deadline = Instant::now() + READY_TIMEOUT;
     let reason = loop {
-        let status = reaches(&node, "sealed").await;
+        let status = wait_for_phase(&node, "sealed").await;
         if !status.trouble.is_empty() {
             break status.trouble;
         }
@@ -115,11 +115,11 @@ async fn nodes_unseal_automatically_with_kms_and_wait_while_it_is_unreachable() 
 
     // A node that an operator has sealed stays sealed until an unseal request tells it to use the KMS.
     cluster.client(Some(1)).await.seal().seal(v1::SealRequest {}).await.unwrap();
-    let node = stranger(&cluster, 1).await;
-    assert_eq!(reaches(&node, "sealed").await.trouble, "");
-    assert_eq!(standing(&node).await.unwrap().phase, "sealed");
+    let node = unauthenticated_client(&cluster, 1).await;
+    assert_eq!(wait_for_phase(&node, "sealed").await.trouble, "");
+    assert_eq!(seal_status(&node).await.unwrap().phase, "sealed");
     node.seal().unseal(v1::UnsealRequest { service: true, ..Default::default() }).await.unwrap();
-    reaches(&node, "unsealed").await;
+    wait_for_phase(&node, "unsealed").await;
     cluster.ready().await;
 }
 
@@ -153,7 +153,7 @@ async fn a_seal_migrates_from_shares_to_kms_and_back() {
     cluster.kill_all();
     cluster.start_all();
     for node in unauthenticated_clients(&cluster).await {
-        assert_eq!(reaches(&node, "sealed").await.kind, "shamir");
+        assert_eq!(wait_for_phase(&node, "sealed").await.kind, "shamir");
     }
     crate::seal::unseal_all(&cluster, &staged.shares[..2]).await;
     assert_eq!(get(&client, "a").await, b"value");

@@ -1,6 +1,6 @@
 //! Alerts for Slack, PagerDuty and mail, against local servers that reject what the documented APIs reject.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use cluster_tests::receivers::{Post, Receiver, is_well_formed_mail};
 use serde_json::{Value, json};
 use std::io::Write;
@@ -75,7 +75,7 @@ fn pagerduty(post: &Post) -> (u16, String) {
 }
 
 /// Runs `holdfast alert sink put` with `secret` on standard input. Returns whether it succeeded, and its output.
-fn put_sink(cli: &Desk, arguments: &str, secret: &str) -> (bool, String) {
+fn put_sink(cli: &CliFixture, arguments: &str, secret: &str) -> (bool, String) {
     let arguments: Vec<&str> = "alert sink put --secret-stdin".split(' ').chain(arguments.split(' ')).collect();
     let mut child = cli.command(&arguments).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     writeln!(child.stdin.take().unwrap(), "{secret}").unwrap();
@@ -106,7 +106,7 @@ fn the_local_servers_reject_what_the_real_ones_reject() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_user_input_is_escaped() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let chat = Receiver::enforcing(slack).await;
     let pager = Receiver::enforcing(pagerduty).await;
     let mail = Receiver::smtp().await;
@@ -118,9 +118,9 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_user_input_is_escaped
     assert!(put_sink(&cli, &paging, routing_key()).0);
     let smtp =
         format!("alert sink put mail --smtp {} --tls none --from a@example.com --to b@example.com --least note", mail.address);
-    cli.says(&smtp.split(' ').collect::<Vec<_>>());
+    cli.stdout_of(&smtp.split(' ').collect::<Vec<_>>());
 
-    cli.says(&["alert", "test", "--severity", "note", "--text", MARKUP]);
+    cli.stdout_of(&["alert", "test", "--severity", "note", "--text", MARKUP]);
     let escaped = MARKUP.replace("\r\n", "\\r\\n");
     let message = json_of(&chat.next_containing("planted").await).unwrap();
     let fallback = message["text"].as_str().unwrap();
@@ -134,14 +134,14 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_user_input_is_escaped
     assert!(email.body.contains("Content-Type: text/plain") && !email.body.contains("\r\nBcc:"), "{}", email.body);
 
     // Sinks get the most severe alert first, then the oldest. A later note therefore cannot overtake the governance warning.
-    cli.says(&["env", "set", "staging", "--approvals", "0"]);
-    cli.says(&["alert", "test", "--severity", "note", "--text", "after the warning"]);
+    cli.stdout_of(&["env", "set", "staging", "--approvals", "0"]);
+    cli.stdout_of(&["alert", "test", "--severity", "note", "--text", "after the warning"]);
     let to_chat = chat.next().await.body;
     let to_pager = pager.next().await.body;
     assert!(to_chat.contains("without any approval"), "{to_chat}");
     assert!(to_pager.contains("after the warning"), "PagerDuty skips governance alerts: {to_pager}");
 
-    cli.says(&["alert", "test", "--severity", "critical", "--text", &format!("longest{}", "a".repeat(1017))]);
+    cli.stdout_of(&["alert", "test", "--severity", "critical", "--text", &format!("longest{}", "a".repeat(1017))]);
     chat.next_containing("longest").await;
     mail.next_containing("longest").await;
     let next = json_of(&pager.next().await).unwrap();
@@ -158,10 +158,10 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_user_input_is_escaped
     }
 
     assert!(put_sink(&cli, "chat --slack", &format!("{webhook}-revoked")).0);
-    cli.says(&["alert", "test"]);
+    cli.stdout_of(&["alert", "test"]);
     let mut sinks = String::new();
     for _ in 0..300 {
-        sinks = cli.says(&["alert", "sinks", "-o", "json"]);
+        sinks = cli.stdout_of(&["alert", "sinks", "-o", "json"]);
         if sinks.contains("Slack answered") {
             break;
         }

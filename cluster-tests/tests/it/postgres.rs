@@ -65,8 +65,8 @@ impl Postgres {
         let database = Postgres { port, server, _folder: folder };
         let tables = "CREATE TABLE orders (id int); CREATE ROLE readers; GRANT SELECT ON orders TO readers";
         for _ in 0..600 {
-            if database.ask("postgres", PASSWORD, "SELECT 1").is_ok() {
-                database.ask("postgres", PASSWORD, tables).unwrap();
+            if database.query("postgres", PASSWORD, "SELECT 1").is_ok() {
+                database.query("postgres", PASSWORD, tables).unwrap();
                 return Some(database);
             }
             std::thread::sleep(Duration::from_millis(50));
@@ -75,7 +75,7 @@ impl Postgres {
     }
 
     /// Logs in and runs `sql`. Returns the output, or the error message.
-    pub(super) fn ask(&self, user: &str, password: &str, sql: &str) -> Result<String, String> {
+    pub(super) fn query(&self, user: &str, password: &str, sql: &str) -> Result<String, String> {
         let mut psql = Command::new("psql");
         psql.args(["-X", "-q", "-A", "-t", "-h", "127.0.0.1", "-d", "postgres", "-U", user, "-p", &self.port.to_string()]);
         let output = psql.args(["-c", sql]).env("PGPASSWORD", password).output().unwrap();

@@ -1,7 +1,9 @@
 //! Guards the paths to root access: a node's initial keys, a KMS seal, passphrases and the first root token. Also checks what
 //! unauthenticated clients can learn.
 
-use crate::seal::{get, init, initialized_with, put, reaches, standing, stranger, unauthenticated_clients, unseal_all};
+use crate::seal::{
+    get, init, initialized_with, put, seal_status, unauthenticated_client, unauthenticated_clients, unseal_all, wait_for_phase,
+};
 use cluster_tests::processes::ProcessCluster;
 use cluster_tests::wait::until;
 use node::boot::Platform;
@@ -38,7 +40,7 @@ async fn an_uninitialized_node_accepts_keys_only_with_its_setup_code() {
     cluster.start_all();
     let nodes = unauthenticated_clients(&cluster).await;
     for node in &nodes {
-        reaches(node, "uninitialized").await;
+        wait_for_phase(node, "uninitialized").await;
     }
     let early =
         nodes[0].with_timeout(Duration::from_secs(1)).environments().list(v1::ListEnvironmentsRequest {}).await.unwrap_err();
@@ -53,7 +55,7 @@ async fn an_uninitialized_node_accepts_keys_only_with_its_setup_code() {
         };
         assert_eq!(nodes[1].seal().adopt(foreign).await.unwrap_err().code, Code::PermissionDenied);
     }
-    assert_eq!(standing(&nodes[0]).await.unwrap().phase, "uninitialized");
+    assert_eq!(seal_status(&nodes[0]).await.unwrap().phase, "uninitialized");
     let log = std::fs::read_to_string(cluster.log(2)).unwrap();
     assert!(
         log.contains(
@@ -96,8 +98,8 @@ async fn the_keys_capability_cannot_be_escalated_to_root_under_a_kms_seal() {
     let platform = Platform { kms: service, ..Platform::real() };
     let scenario = async {
         init(&cluster, v1::InitRequest { kms: "aws:alias/holdfast".into(), ..Default::default() }).await;
-        let node = stranger(&cluster, 0).await;
-        reaches(&node, "unsealed").await;
+        let node = unauthenticated_client(&cluster, 0).await;
+        wait_for_phase(&node, "unsealed").await;
         let root = cluster.client(None).await;
         until("the cluster is bootstrapped", async || root.cluster().status(v1::StatusRequest {}).await.is_ok()).await;
         put(&root, "a", b"value").await;
@@ -137,7 +139,7 @@ async fn the_keys_capability_does_not_allow_guessing_the_seal_passphrase() {
     cluster.start_all();
     let passphrase = "correct horse battery staple";
     init(&cluster, v1::InitRequest { passphrase: passphrase.into(), ..Default::default() }).await;
-    let node = stranger(&cluster, 0).await;
+    let node = unauthenticated_client(&cluster, 0).await;
     node.seal().unseal(v1::UnsealRequest { passphrase: passphrase.into(), ..Default::default() }).await.unwrap();
     cluster.ready().await;
     let root = cluster.client(None).await;
@@ -190,7 +192,7 @@ async fn health_shows_the_version_and_details_only_to_authenticated_clients() {
     cluster.ready().await;
     // Replace the client key with one that does not match its certificate, so that health has a problem to report.
     std::fs::copy(cluster.home(0).join("tls/peer.key"), cluster.home(0).join("tls/client.key")).unwrap();
-    let node = stranger(&cluster, 0).await;
+    let node = unauthenticated_client(&cluster, 0).await;
     let root = cluster.client(None).await;
     let version_and_message = async |client: &Client| {
         let health = client.cluster().health(v1::HealthRequest {}).await.unwrap();
@@ -206,8 +208,8 @@ async fn health_shows_the_version_and_details_only_to_authenticated_clients() {
     assert!(page.contains("\"version\":\"\"") && page.contains(&message) && !page.contains(env!("CARGO_PKG_VERSION")), "{page}");
     assert!(http_get(&health, "/health/ready").await.starts_with("HTTP/1.1 200"));
     assert!(http_get(&health, "/metrics").await.contains("\nholdfast_"), "Prometheus scrapes the metrics on this port");
-    assert_eq!(standing(&node).await.unwrap().version, "");
-    assert_eq!(standing(&root).await.unwrap().version, env!("CARGO_PKG_VERSION"));
+    assert_eq!(seal_status(&node).await.unwrap().version, "");
+    assert_eq!(seal_status(&root).await.unwrap().version, env!("CARGO_PKG_VERSION"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -216,7 +218,7 @@ async fn health_reports_the_first_root_token_once_there_is_a_user_until_it_is_re
     let (cluster, initialized) =
         initialized_with(directory.path(), v1::InitRequest { shares: 2, threshold: 2, ..Default::default() }).await;
     unseal_all(&cluster, &initialized.shares).await;
-    let node = stranger(&cluster, 0).await;
+    let node = unauthenticated_client(&cluster, 0).await;
     let root = cluster.client(None).await;
     let status = async || {
         let indicators = node.cluster().health(v1::HealthRequest {}).await.unwrap().indicators;

@@ -1,6 +1,6 @@
 //! Automatic rotation of secrets, tested with real processes.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use cluster_tests::processes::ProcessCluster;
 use proto::v1;
 use proto_client::{Client, ClientError};
@@ -128,7 +128,7 @@ async fn every_rotation_completes_when_the_leader_crashes_partway() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_emergency_rotation_covers_exactly_the_secrets_that_a_principal_has_read() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let root = cli.cluster.client(None).await;
     for path in ["app/a", "app/b", "app/c"] {
         put(&root, path, "by hand").await;
@@ -136,7 +136,7 @@ async fn an_emergency_rotation_covers_exactly_the_secrets_that_a_principal_has_r
     schedule(&root, "app", 60_000).await;
     let ana = cli.token_of("ana", "production:app/*:read");
     for path in ["app/a", "app/c"] {
-        assert_eq!(cli.says(&["--token-file", &ana, "secret", "get", path, "-e", ENVIRONMENT, "-o", "raw"]), "by hand");
+        assert_eq!(cli.stdout_of(&["--token-file", &ana, "secret", "get", path, "-e", ENVIRONMENT, "-o", "raw"]), "by hand");
     }
     // A read by another principal does not count.
     get(&root, "app/b", 0).await.unwrap();

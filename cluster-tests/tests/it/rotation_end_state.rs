@@ -1,14 +1,14 @@
 //! The state in which a rotation leaves a real PostgreSQL, and what commands report about it. All cases share one node and one
 //! database.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use crate::postgres::{PASSWORD, Postgres};
 use cluster_tests::processes::ProcessCluster;
 use cluster_tests::wait::{poll_for, until};
 use serde_json::{Value, json};
 
 struct Fixture {
-    cli: Desk,
+    cli: CliFixture,
     database: Postgres,
 }
 
@@ -21,7 +21,7 @@ async fn rotations_are_verified_and_commands_report_their_effect_on_the_database
     cluster.set_env_var("HOLDFAST_FAULT", Some("rotation: nothing arrives late"));
     cluster.start_all();
     cluster.ready().await;
-    let fixture = Fixture { cli: Desk { cluster, directory }, database };
+    let fixture = Fixture { cli: CliFixture { cluster, directory }, database };
     fixture.succeeds("put old/key --generate 16 --ttl 1s");
 
     missing_privileges_are_named_before_anything_fails(&fixture);
@@ -160,7 +160,7 @@ async fn an_emergency_stays_open_while_the_old_password_logs_in(fixture: &Fixtur
 impl Fixture {
     /// The exit code and the output of a command whose arguments have no spaces.
     fn run(&self, command: &str) -> (Option<i32>, String) {
-        self.cli.exits(&command.split(' ').chain(["-e", "production"]).collect::<Vec<_>>())
+        self.cli.code_and_output(&command.split(' ').chain(["-e", "production"]).collect::<Vec<_>>())
     }
 
     fn succeeds(&self, command: &str) -> String {
@@ -201,7 +201,7 @@ impl Fixture {
     }
 
     fn sql(&self, sql: &str) -> String {
-        self.database.ask("postgres", PASSWORD, sql).unwrap()
+        self.database.query("postgres", PASSWORD, sql).unwrap()
     }
 
     fn create_user(&self, user: &str) {
@@ -209,6 +209,6 @@ impl Fixture {
     }
 
     fn logs_in(&self, user: &str, password: &str) -> bool {
-        self.database.ask(user, password, "SELECT 1").is_ok()
+        self.database.query(user, password, "SELECT 1").is_ok()
     }
 }

@@ -9,7 +9,7 @@ mod guide;
 #[path = "../../../ops/released/rust/guide.rs"]
 mod released_guide;
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 
 #[test]
 fn every_block_of_the_guide_is_a_part_of_the_example() {
@@ -31,12 +31,12 @@ fn the_example_builds_no_message_as_a_complete_literal() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_example_logs_in_reads_writes_and_watches() {
-    let cli = Desk::start(1).await;
-    cli.says(&["policy", "put", "guide", "--allow", "development:guide/*:read,list,create,update"]);
+    let cli = CliFixture::start(1).await;
+    cli.stdout_of(&["policy", "put", "guide", "--allow", "development:guide/*:read,list,create,update"]);
     let machine: serde_json::Value =
-        serde_json::from_str(&cli.says(&["machine", "create", "guide", "--policy", "guide", "-o", "json"])).unwrap();
+        serde_json::from_str(&cli.stdout_of(&["machine", "create", "guide", "--policy", "guide", "-o", "json"])).unwrap();
     let secret_id_file = cli.file("secret-id").display().to_string();
-    cli.says(&["machine", "secret-id", "guide", "--out", &secret_id_file]);
+    cli.stdout_of(&["machine", "secret-id", "guide", "--out", &secret_id_file]);
     let address = format!("https://{}", cli.cluster.client_address(0).trim_start_matches("https://"));
     let ca_file = cli.cluster.kit().join("ca.pem").display().to_string();
 

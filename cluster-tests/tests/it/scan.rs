@@ -1,6 +1,6 @@
 //! `holdfast scan --own` finds stored values without reading them.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use cluster_tests::wait::until;
@@ -12,22 +12,22 @@ use storage_crypto::scan_tags::ScanKey;
 const SECRETS_FOUND: Option<i32> = Some(11);
 
 /// Runs a command line in the production environment. No argument may contain a space.
-fn run(cli: &Desk, line: &str) -> (Option<i32>, String) {
+fn run(cli: &CliFixture, line: &str) -> (Option<i32>, String) {
     let arguments: Vec<&str> = line.split(' ').chain(["-e", "production"]).collect();
-    cli.exits(&arguments)
+    cli.code_and_output(&arguments)
 }
 
-fn succeeds(cli: &Desk, line: &str) -> String {
-    cli.says(&line.split(' ').chain(["-e", "production"]).collect::<Vec<_>>())
+fn succeeds(cli: &CliFixture, line: &str) -> String {
+    cli.stdout_of(&line.split(' ').chain(["-e", "production"]).collect::<Vec<_>>())
 }
 
-fn write(cli: &Desk, name: &str, text: &str) -> String {
+fn write(cli: &CliFixture, name: &str, text: &str) -> String {
     std::fs::write(cli.file(name), text).unwrap();
     cli.file(name).display().to_string()
 }
 
 /// The line and description of each finding.
-fn findings(cli: &Desk, line: &str) -> Vec<(u64, String)> {
+fn findings(cli: &CliFixture, line: &str) -> Vec<(u64, String)> {
     let output = cli.command(&line.split(' ').chain(["-e", "production", "-o", "json"]).collect::<Vec<_>>()).output().unwrap();
     assert_eq!(output.status.code(), SECRETS_FOUND, "{output:?}");
     let report: Value = serde_json::from_slice(&output.stdout).unwrap();
@@ -37,7 +37,7 @@ fn findings(cli: &Desk, line: &str) -> Vec<(u64, String)> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_scan_finds_stored_values_names_them_by_permission_and_raises_alerts() {
-    let cli = Desk::start(3).await;
+    let cli = CliFixture::start(3).await;
     let value_of = |path: &str| succeeds(&cli, &format!("secret get {path} -o raw"));
     let chosen = uuid::Uuid::new_v4().simple().to_string();
     succeeds(&cli, &format!("secret put app/vendor @{}", write(&cli, "vendor", &chosen)));
@@ -53,8 +53,8 @@ async fn a_scan_finds_stored_values_names_them_by_permission_and_raises_alerts()
     let encoded = STANDARD.encode(format!("ab:{rotated}"));
     let log = write(&cli, "app.log", &format!("saw id{key}x\nsaw {encoded}\nsaw {chosen}\nsaw {out_of_scope}\n"));
 
-    cli.says(&["policy", "put", "scanner", "--allow", "production:app/*:scan", "--allow", "production:app/key:list"]);
-    let token = cli.says(&["token", "create", "ci", "--policy", "scanner", "-o", "raw"]);
+    cli.stdout_of(&["policy", "put", "scanner", "--allow", "production:app/*:scan", "--allow", "production:app/key:list"]);
+    let token = cli.stdout_of(&["token", "create", "ci", "--policy", "scanner", "-o", "raw"]);
     let scan = format!("--token-file {} scan --own {log}", write(&cli, "token", &token));
     let named = (1, "Value of production:app/key v1".to_owned());
     let unnamed = |line| (line, "Value of a secret in production that you may not list".to_owned());
@@ -65,9 +65,9 @@ async fn a_scan_finds_stored_values_names_them_by_permission_and_raises_alerts()
     assert!(printed.contains("1 of 3 secrets, whose values might be guessable"), "{printed}");
     assert!([key.as_str(), &rotated, "app/rotated"].iter().all(|secret| !printed.contains(secret)), "{printed}");
 
-    let alerts = cli.says(&["alert", "list", "-o", "json"]);
+    let alerts = cli.stdout_of(&["alert", "list", "-o", "json"]);
     assert!(alerts.contains("a scan by ci found the value of app/rotated v2 in production"), "{alerts}");
-    let records = cli.says(&["audit", "query", "--actor", "ci", "-o", "json"]);
+    let records = cli.stdout_of(&["audit", "query", "--actor", "ci", "-o", "json"]);
     assert!(["scan.export", "scan.report", "scan.leak"].iter().all(|operation| records.contains(operation)), "{records}");
     assert!(!records.contains("secret.read"), "{records}");
 

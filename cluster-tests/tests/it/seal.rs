@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use tonic::Code;
 
 /// A client of one node without a token.
-pub(crate) async fn stranger(cluster: &ProcessCluster, node: usize) -> Client {
+pub(crate) async fn unauthenticated_client(cluster: &ProcessCluster, node: usize) -> Client {
     let text = std::fs::read_to_string(cluster.kit().join("client.toml")).unwrap();
     let address = text.split('"').filter(|part| part.starts_with("https://")).nth(node).unwrap().to_owned();
     let mut config = ClientConfig::new([address]);
@@ -20,19 +20,19 @@ pub(crate) async fn stranger(cluster: &ProcessCluster, node: usize) -> Client {
 pub(crate) async fn unauthenticated_clients(cluster: &ProcessCluster) -> Vec<Client> {
     let mut clients = Vec::new();
     for node in 0..cluster.len() {
-        clients.push(stranger(cluster, node).await);
+        clients.push(unauthenticated_client(cluster, node).await);
     }
     clients
 }
 
-pub(crate) async fn standing(client: &Client) -> Option<v1::SealStatusResponse> {
+pub(crate) async fn seal_status(client: &Client) -> Option<v1::SealStatusResponse> {
     client.seal().status(v1::SealStatusRequest {}).await.ok()
 }
 
-pub(crate) async fn reaches(client: &Client, phase: &str) -> v1::SealStatusResponse {
+pub(crate) async fn wait_for_phase(client: &Client, phase: &str) -> v1::SealStatusResponse {
     let deadline = Instant::now() + READY_TIMEOUT;
     loop {
-        let current = standing(client).await;
+        let current = seal_status(client).await;
         if let Some(status) = current.as_ref().filter(|status| status.phase == phase) {
             return status.clone();
         }
@@ -71,7 +71,7 @@ pub(crate) async fn initialized_with(
 pub(crate) async fn init(cluster: &ProcessCluster, request: v1::InitRequest) -> v1::InitResponse {
     let clients = unauthenticated_clients(cluster).await;
     for client in &clients {
-        reaches(client, "uninitialized").await;
+        wait_for_phase(client, "uninitialized").await;
     }
     let setup_code = cluster.setup_code();
     let request = v1::InitRequest { setup_code: setup_code.clone(), ..request };
@@ -92,11 +92,11 @@ pub(crate) async fn init(cluster: &ProcessCluster, request: v1::InitRequest) -> 
 /// Unseals every node with these shares.
 pub(crate) async fn unseal_all(cluster: &ProcessCluster, shares: &[String]) {
     for client in unauthenticated_clients(cluster).await {
-        reaches(&client, "sealed").await;
+        wait_for_phase(&client, "sealed").await;
         for text in shares {
             client.seal().unseal(share(text)).await.unwrap();
         }
-        reaches(&client, "unsealed").await;
+        wait_for_phase(&client, "unsealed").await;
     }
     cluster.ready().await;
 }
@@ -125,7 +125,7 @@ async fn a_cluster_is_initialized_through_the_api_and_three_of_five_shares_unsea
     let (cluster, shares) = initialized(directory.path(), 5, 3).await;
     let (_other, foreign) = initialized(tempfile::tempdir().unwrap().path(), 3, 2).await;
     assert_eq!(shares.len(), 5);
-    let node = stranger(&cluster, 0).await;
+    let node = unauthenticated_client(&cluster, 0).await;
     let status = node.seal().unseal(share(&shares[0])).await.unwrap();
     assert_eq!((status.phase.as_str(), status.progress, status.threshold, status.shares), ("sealed", 1, 3, 5));
     assert!(unseal_error(&node, share(&shares[0])).await.contains("share 1 was given already"));
@@ -133,7 +133,7 @@ async fn a_cluster_is_initialized_through_the_api_and_three_of_five_shares_unsea
     let (start, end) = shares[1].split_at(20);
     let last = if end.starts_with('a') { "b" } else { "a" };
     assert!(unseal_error(&node, share(&format!("{start}{last}{}", &end[1..]))).await.contains("mistyped"));
-    assert_eq!(standing(&node).await.unwrap().progress, 1, "rejected shares do not add to the progress");
+    assert_eq!(seal_status(&node).await.unwrap().progress, 1, "rejected shares do not add to the progress");
     let reset = v1::UnsealRequest { reset: true, ..Default::default() };
     assert_eq!(node.seal().unseal(reset).await.unwrap().progress, 0);
     let refused = cluster.client(Some(0)).await.secrets().list(v1::ListRequest::default()).await.unwrap_err();
@@ -152,11 +152,11 @@ async fn a_sealed_node_serves_only_the_seal_api_and_catches_up_after_unsealing()
     unseal_all(&cluster, &shares[..2]).await;
     put(&cluster.client(None).await, "a", b"before").await;
     let node = cluster.client(Some(1)).await;
-    let anonymous = stranger(&cluster, 1).await;
+    let anonymous = unauthenticated_client(&cluster, 1).await;
     let refused = anonymous.seal().seal(v1::SealRequest {}).await.unwrap_err();
     assert_eq!(refused.code, Code::Unauthenticated);
     node.seal().seal(v1::SealRequest {}).await.unwrap();
-    let status = reaches(&anonymous, "sealed").await;
+    let status = wait_for_phase(&anonymous, "sealed").await;
     assert!(status.root_versions.is_empty());
     let refused = node.with_timeout(Duration::from_secs(2)).secrets().list(v1::ListRequest::default()).await.unwrap_err();
     assert_eq!(refused.code, Code::Unavailable);
@@ -165,7 +165,7 @@ async fn a_sealed_node_serves_only_the_seal_api_and_catches_up_after_unsealing()
     for text in &shares[1..] {
         anonymous.seal().unseal(share(text)).await.unwrap();
     }
-    reaches(&anonymous, "unsealed").await;
+    wait_for_phase(&anonymous, "unsealed").await;
     cluster.ready().await;
     assert_eq!((get(&node, "a").await, get(&node, "b").await), (b"before".to_vec(), b"meanwhile".to_vec()));
     let operations = audited_operations(&others).await;
@@ -207,7 +207,7 @@ async fn an_open_health_watch_does_not_block_stopping_or_unsealing_a_node() {
     cluster.signal(0, libc::SIGTERM);
     assert_eq!(cluster.wait_for_exit(0, READY_TIMEOUT), Some(0), "a sealed node stops");
     cluster.start(0);
-    reaches(&stranger(&cluster, 0).await, "sealed").await;
+    wait_for_phase(&unauthenticated_client(&cluster, 0).await, "sealed").await;
     let watch_during_unseal = health_watch(&cluster, 0).await;
     unseal_all(&cluster, &shares[..2]).await;
     drop((watch_during_stop, watch_during_unseal));
@@ -244,17 +244,17 @@ async fn new_shares_take_effect_once_confirmed_and_a_rekey_survives_a_crash() {
     assert_eq!(exited.len(), 1, "the leader exited at the failpoint");
     cluster.set_env_var("HOLDFAST_FAULT", None);
     cluster.start_all();
-    let node = stranger(&cluster, exited[0]).await;
-    reaches(&node, "sealed").await;
+    let node = unauthenticated_client(&cluster, exited[0]).await;
+    wait_for_phase(&node, "sealed").await;
     assert!(unseal_error(&node, share(&shares[0])).await.contains("of set"), "the node that crashed has the new seal");
     for text in &response.shares[1..4] {
         node.seal().unseal(share(text)).await.unwrap();
     }
-    reaches(&node, "unsealed").await;
+    wait_for_phase(&node, "unsealed").await;
     cluster.ready().await;
     let deadline = Instant::now() + READY_TIMEOUT;
     for client in unauthenticated_clients(&cluster).await {
-        while standing(&client).await.is_none_or(|status| status.generation != 2) {
+        while seal_status(&client).await.is_none_or(|status| status.generation != 2) {
             assert!(Instant::now() < deadline, "a node did not adopt the newer seal file");
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
@@ -273,8 +273,8 @@ async fn a_node_without_its_key_file_stays_sealed_reports_why_and_accepts_the_ke
     let text = std::fs::read_to_string(&file).unwrap();
     std::fs::remove_file(&file).unwrap();
     cluster.start_all();
-    let node = stranger(&cluster, 1).await;
-    let status = reaches(&node, "sealed").await;
+    let node = unauthenticated_client(&cluster, 1).await;
+    let status = wait_for_phase(&node, "sealed").await;
     assert!(status.kind == "key-file" && status.trouble.contains("seal.key_file"), "{status:?}");
     assert!(status.trouble.contains("log says") && !status.trouble.contains('/') && status.version.is_empty(), "{status:?}");
     assert!(std::fs::read_to_string(cluster.log(1)).unwrap().contains(&file.display().to_string()), "the log names the file");
@@ -282,7 +282,7 @@ async fn a_node_without_its_key_file_stays_sealed_reports_why_and_accepts_the_ke
     let wrong = unseal_error(&node, key_file(&"0".repeat(64))).await;
     assert!(wrong.contains("wrong seal key") && !wrong.contains("0000"), "{wrong}");
     node.seal().unseal(key_file(&text)).await.unwrap();
-    reaches(&node, "unsealed").await;
+    wait_for_phase(&node, "unsealed").await;
     cluster.ready().await;
 }
 
@@ -293,8 +293,8 @@ async fn a_large_write_fails_over_from_a_sealed_node() {
     cluster.start_all();
     let sealed = (cluster.ready().await + 1) % 3;
     cluster.client(Some(sealed)).await.seal().seal(v1::SealRequest {}).await.unwrap();
-    let anonymous = stranger(&cluster, sealed).await;
-    reaches(&anonymous, "sealed").await;
+    let anonymous = unauthenticated_client(&cluster, sealed).await;
+    wait_for_phase(&anonymous, "sealed").await;
 
     let client = cluster.client_starting_at(sealed).await;
     let value = vec![7; 200 << 10];
@@ -327,7 +327,7 @@ async fn all_nodes_can_be_sealed_even_without_a_quorum_and_the_journal_records_i
         assert!(refused.is_err(), "node {node} was sealed without a token");
         let client = cluster.client(Some(node)).await.with_timeout(Duration::from_secs(10));
         client.seal().seal(v1::SealRequest {}).await.unwrap();
-        reaches(anonymous, "sealed").await;
+        wait_for_phase(anonymous, "sealed").await;
     }
     unseal_all(&cluster, &shares[1..]).await;
     let client = cluster.client(None).await;
@@ -348,7 +348,7 @@ async fn unseal_shares_create_a_root_token_after_the_last_one_is_revoked() {
     let revoked = cluster.client(None).await;
     put(&revoked, "a", b"kept").await;
     revoked.tokens().revoke(v1::RevokeTokenRequest::default()).await.unwrap();
-    let anonymous = stranger(&cluster, 1).await;
+    let anonymous = unauthenticated_client(&cluster, 1).await;
     for wrong in [vec![shares[0].clone()], vec![shares[0].clone(), shares[0].clone()], vec!["hfs1-none".to_owned()]] {
         let request = v1::RootTokenRequest { current: wrong, ttl_ms: 60_000 };
         let refused = anonymous.seal().root_token(request).await.unwrap_err();

@@ -1,7 +1,8 @@
 //! Every kind of seal through the API: initializing, unsealing, adoption by a new node, and migration to another kind.
 
 use crate::seal::{
-    get, initialized_with, put, reaches, share, standing, stranger, unauthenticated_clients, unseal_all, unseal_error,
+    get, initialized_with, put, seal_status, share, unauthenticated_client, unauthenticated_clients, unseal_all, unseal_error,
+    wait_for_phase,
 };
 use cluster_tests::processes::{ProcessCluster, add_learner_request, binary};
 use proto::v1;
@@ -23,9 +24,9 @@ fn key_file(text: &str) -> v1::UnsealRequest {
 
 async fn unseal_each(cluster: &ProcessCluster, request: &v1::UnsealRequest) {
     for node in unauthenticated_clients(cluster).await {
-        reaches(&node, "sealed").await;
+        wait_for_phase(&node, "sealed").await;
         node.seal().unseal(request.clone()).await.unwrap();
-        reaches(&node, "unsealed").await;
+        wait_for_phase(&node, "unsealed").await;
     }
     cluster.ready().await;
 }
@@ -48,7 +49,7 @@ async fn a_passphrase_seal_unseals_after_init_and_after_a_restart() {
     let request = v1::InitRequest { passphrase: PASSPHRASE.into(), ..Default::default() };
     let (mut cluster, response) = initialized_with(directory.path(), request).await;
     assert!(response.shares.is_empty() && response.key_file.is_empty(), "the response contains no shares and no key file");
-    let node = stranger(&cluster, 0).await;
+    let node = unauthenticated_client(&cluster, 0).await;
     let wrong = unseal_error(&node, passphrase("wrong")).await;
     assert!(wrong.contains("wrong seal key") && !wrong.contains("wrong\""), "{wrong}");
     let kind = unseal_error(&node, share("holdfast-share")).await;
@@ -85,8 +86,8 @@ async fn a_seal_migrates_from_shares_to_a_passphrase_to_a_key_file_and_only_the_
     rekey(&client, request, |_| vec![PASSPHRASE.into()]).await;
     cluster.kill_all();
     cluster.start_all();
-    let node = stranger(&cluster, 0).await;
-    reaches(&node, "sealed").await;
+    let node = unauthenticated_client(&cluster, 0).await;
+    wait_for_phase(&node, "sealed").await;
     assert!(unseal_error(&node, share(&response.shares[0])).await.contains("this seal is of kind passphrase"));
     assert!(unseal_error(&node, passphrase(OTHER_PASSPHRASE)).await.contains("wrong seal key"));
     unseal_each(&cluster, &passphrase(PASSPHRASE)).await;
@@ -97,16 +98,16 @@ async fn a_seal_migrates_from_shares_to_a_passphrase_to_a_key_file_and_only_the_
     // One node has the key file and unseals automatically. The others get the key through the API.
     std::fs::write(cluster.home(0).join("seal.key"), &text).unwrap();
     cluster.start_all();
-    reaches(&stranger(&cluster, 0).await, "unsealed").await;
-    let node = stranger(&cluster, 1).await;
-    let status = reaches(&node, "sealed").await;
+    wait_for_phase(&unauthenticated_client(&cluster, 0).await, "unsealed").await;
+    let node = unauthenticated_client(&cluster, 1).await;
+    let status = wait_for_phase(&node, "sealed").await;
     assert!(status.kind == "key-file" && status.generation == 3, "{status:?}");
     assert!(unseal_error(&node, passphrase(PASSPHRASE)).await.contains("this seal is of kind key-file"));
     for index in 1..3 {
-        let node = stranger(&cluster, index).await;
-        reaches(&node, "sealed").await;
+        let node = unauthenticated_client(&cluster, index).await;
+        wait_for_phase(&node, "sealed").await;
         node.seal().unseal(key_file(&text)).await.unwrap();
-        reaches(&node, "unsealed").await;
+        wait_for_phase(&node, "unsealed").await;
     }
     cluster.ready().await;
     assert_eq!(get(&cluster.client(Some(2)).await, "a").await, b"value");
@@ -117,7 +118,7 @@ async fn unseal_attempts_are_rate_limited_and_the_limit_recovers() {
     let directory = tempfile::tempdir().unwrap();
     let request = v1::InitRequest { shares: 3, threshold: 2, ..Default::default() };
     let (cluster, response) = initialized_with(directory.path(), request).await;
-    let node = stranger(&cluster, 1).await;
+    let node = unauthenticated_client(&cluster, 1).await;
     let mut attempts = 0;
     let exhausted = loop {
         match node.seal().unseal(share(&response.shares[0])).await {
@@ -129,7 +130,7 @@ async fn unseal_attempts_are_rate_limited_and_the_limit_recovers() {
     };
     assert!(exhausted.message.contains("try again in a second"), "{}", exhausted.message);
     assert!(attempts >= 8, "the limit must allow for typing errors: {attempts}");
-    let status = standing(&node).await.unwrap();
+    let status = seal_status(&node).await.unwrap();
     assert_eq!((status.phase.as_str(), status.progress), ("sealed", 1), "a status request does not use up an attempt");
     let nonsense = node.seal().unseal(share("holdfast-share-1-nonsense")).await.unwrap_err();
     assert_eq!(nonsense.code, Code::InvalidArgument, "a malformed share does not use up an attempt: {nonsense}");
@@ -139,7 +140,7 @@ async fn unseal_attempts_are_rate_limited_and_the_limit_recovers() {
         assert!(std::time::Instant::now() < deadline, "the rate limit does not recover");
         tokio::time::sleep(std::time::Duration::from_millis(100)).await;
     }
-    reaches(&node, "unsealed").await;
+    wait_for_phase(&node, "unsealed").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -157,7 +158,7 @@ async fn a_new_node_adopts_the_seal_file_through_the_cli_and_joins() {
         command.env("HOLDFAST_TOKEN_FILE", cluster.kit().join("root-token")).stdin(Stdio::null()).output().unwrap()
     };
     let node = cluster.client(Some(3)).await;
-    reaches(&node, "uninitialized").await;
+    wait_for_phase(&node, "uninitialized").await;
     let listed = node.with_timeout(Duration::from_millis(300)).environments().list(v1::ListEnvironmentsRequest {}).await;
     assert!(listed.unwrap_err().message.contains("holdfast operator init"), "the error must suggest initializing, not unsealing");
     let adopted = holdfast(&["operator", "adopt", &address]);
@@ -173,7 +174,7 @@ async fn a_new_node_adopts_the_seal_file_through_the_cli_and_joins() {
     for text in &response.shares[1..] {
         node.seal().unseal(share(text)).await.unwrap();
     }
-    reaches(&node, "unsealed").await;
+    wait_for_phase(&node, "unsealed").await;
     cluster.client(None).await.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
     cluster.ready().await;
     assert_eq!(get(&node, "a").await, b"value");

@@ -1,18 +1,18 @@
 //! Who has read which secret, according to the index of the journal (audit log).
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use serde_json::{Value, json};
 
-impl Desk {
+impl CliFixture {
     pub(crate) fn json_output(&self, arguments: &[&str]) -> Value {
-        serde_json::from_str(&self.says(&[arguments, &["-o", "json"]].concat())).unwrap()
+        serde_json::from_str(&self.stdout_of(&[arguments, &["-o", "json"]].concat())).unwrap()
     }
 
     /// Creates a token for the principal `name` with the rule `allowed`. Returns the path of the token file.
     pub(crate) fn token_of(&self, name: &str, allowed: &str) -> String {
-        self.says(&["policy", "put", name, "--allow", allowed]);
+        self.stdout_of(&["policy", "put", name, "--allow", allowed]);
         let file = self.file(name).display().to_string();
-        self.says(&["token", "create", name, "--policy", name, "--out", &file]);
+        self.stdout_of(&["token", "create", name, "--policy", name, "--out", &file]);
         file
     }
 }
@@ -25,30 +25,32 @@ fn project(entries: &Value, members: &[&str]) -> Vec<Value> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_readers_of_a_secret_are_shown_only_to_callers_with_the_audit_capability() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let [ana, eve, lead] = [
         cli.token_of("ana", "development:db/*:read"),
         cli.token_of("eve", "development:app/*:read"),
         cli.token_of("lead", "development:db/*:audit"),
     ];
     let environment = ["-e", "development"];
-    let read =
-        |token: &str, path: &str| cli.exits(&[&["--token-file", token, "secret", "get", path][..], &environment].concat()).0;
+    let read = |token: &str, path: &str| {
+        cli.code_and_output(&[&["--token-file", token, "secret", "get", path][..], &environment].concat()).0
+    };
     let file = cli.file("value");
     for value in ["one", "two"] {
         std::fs::write(&file, value).unwrap();
-        cli.says(&[&["secret", "put", "db/password", &format!("@{}", file.display())][..], &environment].concat());
+        cli.stdout_of(&[&["secret", "put", "db/password", &format!("@{}", file.display())][..], &environment].concat());
         assert_eq!((read(&ana, "db/password"), read(&ana, "db/password")), (Some(0), Some(0)));
     }
     assert_ne!(read(&eve, "db/password"), Some(0));
     // The read history follows the secret when it is moved.
-    cli.says(&[&["secret", "move", "db/password", "db/main"][..], &environment].concat());
+    cli.stdout_of(&[&["secret", "move", "db/password", "db/main"][..], &environment].concat());
     assert_eq!(read(&ana, "db/main"), Some(0));
 
     let readers = cli.json_output(&[&["--token-file", &lead, "secret", "readers", "db/main"][..], &environment].concat());
     assert_eq!(project(&readers["readers"], &["principal", "version", "count"]), [json!(["ana", 1, 2]), json!(["ana", 2, 3])]);
     for (token, path) in [(&ana, "db/main"), (&lead, "app/key")] {
-        let (code, printed) = cli.exits(&[&["--token-file", token, "secret", "readers", path][..], &environment].concat());
+        let (code, printed) =
+            cli.code_and_output(&[&["--token-file", token, "secret", "readers", path][..], &environment].concat());
         assert!(code != Some(0) && printed.contains("audit"), "{printed}");
     }
     let readers = cli.json_output(&[&["secret", "readers", "db/main"][..], &environment].concat());

@@ -8,7 +8,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 
 /// The bind DN and password of the account that searches for users.
-pub(super) const FINDER: [&str; 2] = ["cn=finder,dc=example,dc=org", "of the finder"];
+pub(super) const SEARCH_ACCOUNT: [&str; 2] = ["cn=finder,dc=example,dc=org", "of the finder"];
 /// The password of every user in the directory.
 pub(super) const PASSWORD: &str = "of ana and of leo";
 
@@ -61,7 +61,7 @@ member: uid=ana,ou=people,dc=example,dc=org
 pub(super) struct Slapd {
     pub(super) port: u16,
     /// The CA certificate that signed the server's certificate, as PEM.
-    pub(super) authority: String,
+    pub(super) ca_pem: String,
     server: Child,
     _folder: TempDir,
 }
@@ -77,8 +77,8 @@ impl Slapd {
         }
         let folder = tempfile::tempdir().unwrap();
         let path_of = |name: &str| folder.path().join(name);
-        let authority = write_certificates(folder.path());
-        let [bind_dn, password] = FINDER;
+        let ca_pem = write_certificates(folder.path());
+        let [bind_dn, password] = SEARCH_ACCOUNT;
         let instance_settings = [
             ("TLSCACertificateFile", path_of("ca.pem").display().to_string()),
             ("TLSCertificateFile", path_of("server.pem").display().to_string()),
@@ -104,7 +104,7 @@ impl Slapd {
         server_command.args(["-h", &format!("ldap://127.0.0.1:{port}/"), "-f"]);
         let log = std::fs::File::create(path_of("log")).unwrap();
         let server = server_command.arg(path_of("slapd.conf")).stderr(log).spawn().unwrap();
-        let directory = Slapd { port, authority, server, _folder: folder };
+        let directory = Slapd { port, ca_pem, server, _folder: folder };
         for _ in 0..600 {
             if TcpStream::connect(("127.0.0.1", port)).is_ok() {
                 return Some(directory);

@@ -1,6 +1,6 @@
 //! A large value can be written over a slow uplink, even though that takes seconds.
 
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use proto_client::{Client, ClientConfig, v1};
 use std::io;
 use std::net::SocketAddr;
@@ -54,7 +54,7 @@ async fn forward(client: TcpStream, to: SocketAddr) -> io::Result<()> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_large_value_arrives_over_a_slow_link() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let address = start_throttling_proxy(cli.cluster.client_address(0).parse().unwrap()).await;
     let client = Client::connect(ClientConfig {
         ca_pem: Some(std::fs::read(cli.cluster.kit().join("ca.pem")).unwrap()),

@@ -44,7 +44,7 @@ const TECHNICAL_WORDS: &[&str] = &[
 ];
 
 /// Judges a value by what its name announces.
-pub(crate) fn judge(kind: Kind, value: &[u8]) -> Option<Confidence> {
+pub(crate) fn evaluate(kind: Kind, value: &[u8]) -> Option<Confidence> {
     if value.len() < 6 || value.len() > 1024 || is_harmless(value) || is_placeholder(value) {
         return None;
     }
@@ -61,7 +61,7 @@ pub(crate) fn judge(kind: Kind, value: &[u8]) -> Option<Confidence> {
             return None;
         }
         let password = decoded.splitn(2, |byte| *byte == b':').last().unwrap_or_default();
-        return judge(if password.len() < decoded.len() { Kind::Password } else { kind }, password);
+        return evaluate(if password.len() < decoded.len() { Kind::Password } else { kind }, password);
     }
     match kind {
         Kind::Password => password(value),

@@ -132,7 +132,7 @@ fn members<'a>(node: Node<'a>, key: &[u8]) -> impl Iterator<Item = Node<'a>> + u
 
 fn plain(rule: (&'static str, &'static str), node: Node<'_>) -> Option<DeclaredSecret> {
     let value = unescaped(node.value());
-    Some(DeclaredSecret { rule, confidence: judge(&value)?, span: node.span(), value, is_base64: false })
+    Some(DeclaredSecret { rule, confidence: evaluate(&value)?, span: node.span(), value, is_base64: false })
 }
 
 /// A generated password may have so many symbols that it looks like code.
@@ -148,7 +148,7 @@ fn encoded(node: Node<'_>) -> Option<DeclaredSecret> {
     }
     let bytes = decode::base64(text);
     let (value, confidence) = match str::from_utf8(&bytes) {
-        Ok(_) => (bytes.trim_ascii().to_vec(), judge(bytes.trim_ascii())?),
+        Ok(_) => (bytes.trim_ascii().to_vec(), evaluate(bytes.trim_ascii())?),
         // The sizes of symmetric keys.
         Err(_) if (16..=128).contains(&bytes.len()) && is_random(text) => (bytes, Confidence::Medium),
         Err(_) => return None,
@@ -162,8 +162,8 @@ fn unescaped(text: &[u8]) -> Vec<u8> {
 }
 
 /// These documents also hold settings, such as `orders-replica-2`, that would pass for a password under a key that says so.
-fn judge(value: &[u8]) -> Option<Confidence> {
-    let confidence = credential::judge(Kind::Password, value)?;
+fn evaluate(value: &[u8]) -> Option<Confidence> {
+    let confidence = credential::evaluate(Kind::Password, value)?;
     let has_symbol = value.iter().any(|byte| b"!#$%&*+?@^~".contains(byte));
     let has_random_part = value.split(|byte| !byte.is_ascii_alphanumeric()).any(|part| part.len() >= 10 && !is_wordy(part));
     let is_mixed_case = value.iter().any(u8::is_ascii_lowercase) && value.iter().any(u8::is_ascii_uppercase);

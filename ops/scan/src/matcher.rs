@@ -115,7 +115,7 @@ impl Matcher {
         found.extend(layout::named_values(text, origin).into_iter().filter_map(|(kind, span)| {
             let value = &text[span.clone()];
             let confidence =
-                credential::judge(kind, value)?.min(if origin.is_test { Confidence::Low } else { Confidence::Medium });
+                credential::evaluate(kind, value)?.min(if origin.is_test { Confidence::Low } else { Confidence::Medium });
             let (rule, description) = generic_rule(kind);
             Some(Match::new(rule, description, Rank::Assignment, confidence, span, value))
         }));
@@ -184,7 +184,7 @@ impl Matcher {
         let value = &text[assignment.value.clone()];
         let span = assignment.value.clone();
         let kind = context::kind(text, assignment)?;
-        let confidence = credential::judge(kind, value)?;
+        let confidence = credential::evaluate(kind, value)?;
         if origin.is_lock_file && value.iter().all(u8::is_ascii_hexdigit) {
             return None;
         }
@@ -282,8 +282,11 @@ fn after_word(rule: &Rule, text: &[u8], at: usize, found: &mut Vec<Match>) -> us
             && b"\"'".contains(&text[span.start - 1]);
         let is_own_value = words.len() == 1 && gap.contains(&b'=');
         let is_identifier = words.iter().any(|word| IDENTIFIERS.contains(&word.as_str()));
-        let is_secret =
-            if rule.is_custom { rule.check.judge(value).is_some() } else { credential::judge(Kind::Token, value).is_some() };
+        let is_secret = if rule.is_custom {
+            rule.check.evaluate(value).is_some()
+        } else {
+            credential::evaluate(Kind::Token, value).is_some()
+        };
         if (is_labelled || is_argument || is_own_value || rule.is_custom) && !is_identifier && is_secret {
             found.push(Match::new(&rule.id, &rule.name, Rank::Context, Confidence::Medium, span, value));
         }
@@ -338,7 +341,7 @@ fn validated(rule: &Rule, text: &[u8], whole: Range<usize>) -> Option<Match> {
     let rank = if rule.check.is_generic() { Rank::Generic } else { Rank::Format };
     let specificity =
         if rule.is_custom { usize::MAX } else { rule.prefixes.iter().map(Vec::len).min().unwrap_or(CONTAINS_SPECIFICITY) };
-    Some(Match { specificity, ..Match::new(&rule.id, &rule.name, rank, rule.check.judge(value)?, span, value) })
+    Some(Match { specificity, ..Match::new(&rule.id, &rule.name, rank, rule.check.evaluate(value)?, span, value) })
 }
 
 fn without_overlaps(mut matches: Vec<Match>) -> Vec<Match> {

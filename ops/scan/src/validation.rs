@@ -57,7 +57,7 @@ impl Check {
         matches!(self, Check::Token | Check::Password | Check::Basic)
     }
 
-    pub(crate) fn judge(self, value: &[u8]) -> Option<Confidence> {
+    pub(crate) fn evaluate(self, value: &[u8]) -> Option<Confidence> {
         let body = without_prefix(value);
         let is_old_token = self == Check::Holdfast && !body.starts_with(HOLDFAST_MARKER);
         if let Some(checksum) = self.checksum().filter(|_| !is_old_token) {
@@ -66,8 +66,8 @@ impl Check {
         }
         match self {
             Check::None => Some(Confidence::High),
-            Check::Token => credential::judge(Kind::Token, value),
-            Check::Password => credential::judge(Kind::Password, value),
+            Check::Token => credential::evaluate(Kind::Token, value),
+            Check::Password => credential::evaluate(Kind::Password, value),
             Check::Phrase => (!is_placeholder(value)).then_some(Confidence::Medium),
             Check::Basic => basic(value),
             Check::Jwt => jwt(value),
@@ -90,7 +90,7 @@ fn without_prefix(mut value: &[u8]) -> &[u8] {
 fn basic(value: &[u8]) -> Option<Confidence> {
     let decoded = decode::base64(value);
     let (user, password) = decoded.split_at(decoded.iter().position(|byte| *byte == b':')?);
-    credential::judge(Kind::Password, &password[1..]).max(credential::judge(Kind::Token, user))
+    credential::evaluate(Kind::Password, &password[1..]).max(credential::evaluate(Kind::Token, user))
 }
 
 fn jwt(value: &[u8]) -> Option<Confidence> {

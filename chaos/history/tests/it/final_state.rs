@@ -1,7 +1,7 @@
 //! Tests the checkers of the final state: lost writes, phantom values and diverged replicas.
 
 use chaos_history::{
-    FinalSecret, FinalVersion, ReplicaState, Status, VersionContent, no_lost_writes, no_phantom_values, replicas_agree,
+    FinalRegister, FinalVersion, ReplicaState, Status, VersionContent, no_lost_writes, no_phantom_values, replicas_agree,
 };
 
 use crate::notation::history;
@@ -11,13 +11,13 @@ fn value(text: &str) -> VersionContent {
 }
 
 /// A secret with a retention limit of two versions.
-fn secret(key: &str, newest: u64, versions: &[(u64, VersionContent)]) -> FinalSecret {
+fn secret(key: &str, newest: u64, versions: &[(u64, VersionContent)]) -> FinalRegister {
     let versions = versions.iter().map(|(version, content)| FinalVersion { version: *version, content: content.clone() });
-    FinalSecret { key: key.into(), newest, versions_kept: 2, versions: versions.collect() }
+    FinalRegister { key: key.into(), newest, versions_kept: 2, versions: versions.collect() }
 }
 
 #[track_caller]
-fn assert_lost(text: &str, secrets: &[FinalSecret], message: &str) {
+fn assert_lost(text: &str, secrets: &[FinalRegister], message: &str) {
     let result = no_lost_writes(&history(text), secrets);
     assert!(!result.holds());
     assert!(result.findings[0].description.contains(message), "{result}");

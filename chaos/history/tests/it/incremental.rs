@@ -1,7 +1,7 @@
 //! Anomalies that span two windows, which a checker that looks at each window alone would miss.
 
 use chaos_history::{
-    Call, CheckResult, Expect, FinalSecret, FinalVersion, IncrementalChecker, Operation, Outcome, Record, RecordOutcome,
+    Call, CheckResult, Expect, FinalRegister, FinalVersion, IncrementalChecker, Operation, Outcome, Record, RecordOutcome,
     RecordedOperation, VersionContent, no_lost_writes,
 };
 use uuid::Uuid;
@@ -31,10 +31,10 @@ fn record(seq: u64, put: &Operation) -> Record {
     Record { seq, stamp_us: seq, operation, outcome: RecordOutcome::Done, version: 1, secret: 1, request: put.request, subject }
 }
 
-fn secret(put: &Operation) -> FinalSecret {
+fn secret(put: &Operation) -> FinalRegister {
     let Call::Put { value, .. } = &put.call else { unreachable!() };
     let versions = vec![FinalVersion { version: 1, content: VersionContent::Value(value.clone()) }];
-    FinalSecret { key: put.key.clone(), newest: 1, versions_kept: 10, versions }
+    FinalRegister { key: put.key.clone(), newest: 1, versions_kept: 10, versions }
 }
 
 fn findings(results: Vec<CheckResult>) -> Vec<String> {

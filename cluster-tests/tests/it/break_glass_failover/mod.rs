@@ -101,7 +101,7 @@ async fn set_up(api: &Api, keys: &Path) -> Team {
 }
 
 async fn check_bad_signatures(api: &Api, team: &Team, id: &Value, keys: &Path) {
-    let to_sign = text(&api.ok(&get_request(&team.ben, id, "")).await["text_to_sign"]);
+    let to_sign = text(&api.ok(&fetch_request(&team.ben, id, "")).await["text_to_sign"]);
     let cases = [
         (sign(keys, "cat", "approval@holdfast", &to_sign), "does not list the signing key for ben"),
         (sign(keys, "ben", "git", &to_sign), "another namespace"),
@@ -169,7 +169,7 @@ async fn check_expiry_without_a_leader(api: &mut Api, team: &Team, keys: &Path) 
     api.cluster.kill(leader);
     until("the grant is refused", async || api.send(&read).await.0 == 401).await;
     api.cluster.start(leader);
-    api.ok_while_killing_the_leader(&get_request(&team.ana, &id, "")).await;
+    api.ok_while_killing_the_leader(&fetch_request(&team.ana, &id, "")).await;
     let report = wait_for_cleanup(api, team, &id).await;
     let mut grpc = BreakGlassClient::new(api.cluster.checking_client(Some(api.cluster.ready().await)).await.service());
     let request = grpc.get(v1::GetBreakGlassRequest { id: number(&id) }).await.unwrap().into_inner();
@@ -186,7 +186,7 @@ async fn check_expiry_without_a_leader(api: &mut Api, team: &Team, keys: &Path) 
 /// Waits until no rotation is outstanding, and returns the report.
 async fn wait_for_cleanup(api: &Api, team: &Team, id: &Value) -> Value {
     poll_for("the clean-up finishes", async || {
-        let report = api.ok(&get_request(&team.ana, id, "/report")).await;
+        let report = api.ok(&fetch_request(&team.ana, id, "/report")).await;
         let mut states = report["exposures"].as_array().into_iter().flatten().map(|exposure| text(&exposure["state"]));
         let is_done =
             report["request"]["cleaned_up_at"].is_string() && states.all(|state| !["exposed", "rotating"].contains(&&*state));
@@ -219,7 +219,7 @@ fn check_report(report: &Value, keys: &Path) {
 }
 
 async fn signed_approval(api: &Api, name: &str, token: &str, id: &Value, keys: &Path) -> Call {
-    let to_sign = text(&api.ok(&get_request(token, id, "")).await["text_to_sign"]);
+    let to_sign = text(&api.ok(&fetch_request(token, id, "")).await["text_to_sign"]);
     // As an editor on Windows would save it.
     let signature = sign(keys, name, "approval@holdfast", &to_sign).replace('\n', "\r\n");
     post_action(token, id, "approve", json!({ "signature": signature }))
@@ -234,7 +234,7 @@ fn post_action(token: &str, id: &Value, action: &str, body: Value) -> Call {
     call(token, "POST", &format!("break-glass/requests/{}/{action}", number(id)), body)
 }
 
-fn get_request(token: &str, id: &Value, suffix: &str) -> Call {
+fn fetch_request(token: &str, id: &Value, suffix: &str) -> Call {
     call(token, "GET", &format!("break-glass/requests/{}{suffix}", number(id)), Value::Null)
 }
 

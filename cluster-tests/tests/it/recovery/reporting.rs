@@ -6,14 +6,14 @@ use std::time::Duration;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn saving_to_a_location_that_has_lost_its_snapshots_raises_an_alert() {
-    let cli = crate::command_line::Desk::start(1).await;
-    let is_raised = || cli.says(&["alert", "list", "-o", "json"]).contains("starts a new backup set");
-    cli.says(&["snapshot", "save"]);
-    cli.says(&["snapshot", "save"]);
+    let cli = crate::command_line::CliFixture::start(1).await;
+    let is_raised = || cli.stdout_of(&["alert", "list", "-o", "json"]).contains("starts a new backup set");
+    cli.stdout_of(&["snapshot", "save"]);
+    cli.stdout_of(&["snapshot", "save"]);
     assert!(!is_raised());
     std::fs::rename(cli.file("backups"), cli.file("unmounted")).unwrap();
     std::fs::create_dir(cli.file("backups")).unwrap();
-    cli.says(&["snapshot", "save"]);
+    cli.stdout_of(&["snapshot", "save"]);
     assert!(is_raised());
 }
 

@@ -1,6 +1,6 @@
 //! Unauthenticated clients can use only a bounded share of a node's resources, and cannot lock other callers out.
 
-use crate::seal::{endpoint, init, reaches, share, standing, stranger};
+use crate::seal::{endpoint, init, seal_status, share, unauthenticated_client, wait_for_phase};
 use cluster_tests::processes::{ProcessCluster, READY_TIMEOUT};
 use futures::future::join_all;
 use futures::{StreamExt, stream};
@@ -254,20 +254,20 @@ async fn a_sealed_node_can_be_unsealed_however_many_connections_others_hold() {
     let mut cluster = ProcessCluster::prepare_without_keys(directory.path(), 1).with_shipped_defaults();
     cluster.start_all();
     let initialized = init(&cluster, v1::InitRequest { shares: 2, threshold: 2, ..Default::default() }).await;
-    let operator = stranger(&cluster, 0).await;
-    reaches(&operator, "sealed").await;
+    let operator = unauthenticated_client(&cluster, 0).await;
+    wait_for_phase(&operator, "sealed").await;
     drop(operator);
     // Each client sends one request and keeps its connection open.
     let others = join_all((0..600).map(|_| async {
-        let other = stranger(&cluster, 0).await.with_timeout(Duration::from_secs(5));
-        standing(&other).await;
+        let other = unauthenticated_client(&cluster, 0).await.with_timeout(Duration::from_secs(5));
+        seal_status(&other).await;
         other
     }));
     let _others = others.await;
     for text in &initialized.shares {
-        stranger(&cluster, 0).await.seal().unseal(share(text)).await.unwrap();
+        unauthenticated_client(&cluster, 0).await.seal().unseal(share(text)).await.unwrap();
     }
-    reaches(&stranger(&cluster, 0).await, "unsealed").await;
+    wait_for_phase(&unauthenticated_client(&cluster, 0).await, "unsealed").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -21,7 +21,7 @@ async fn a_partly_created_static_role_is_completed_by_the_next_request() {
     let client = cluster.client(None).await;
     let environment = || "production".to_owned();
     for (user, has_secret) in [("early", false), ("late", true)] {
-        database.ask("postgres", PASSWORD, &format!("CREATE ROLE {user} LOGIN")).unwrap();
+        database.query("postgres", PASSWORD, &format!("CREATE ROLE {user} LOGIN")).unwrap();
         let path = format!("static-creds/{user}");
         let schedule = v1::Schedule {
             environment: environment(),
@@ -48,7 +48,7 @@ async fn a_partly_created_static_role_is_completed_by_the_next_request() {
             read["data"]["password"].as_str().unwrap().to_owned()
         };
         let first = password().await;
-        assert_eq!(database.ask(user, &first, "SELECT 1").unwrap(), "1");
+        assert_eq!(database.query(user, &first, "SELECT 1").unwrap(), "1");
         assert_eq!(password().await, first, "rewriting a complete role keeps its password");
     }
 }
@@ -59,7 +59,7 @@ async fn an_administrator_without_enough_privileges_is_accepted_with_a_warning()
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
-    database.ask("postgres", PASSWORD, "CREATE ROLE app LOGIN; CREATE ROLE weak LOGIN PASSWORD 'weak'").unwrap();
+    database.query("postgres", PASSWORD, "CREATE ROLE app LOGIN; CREATE ROLE weak LOGIN PASSWORD 'weak'").unwrap();
     root.expect_ok("POST", "database/config/orders", connection(&database, "postgres", PASSWORD), &[]).await;
     root.expect_ok("POST", "database/static-roles/app", json!({ "db_name": "orders", "username": "app" }), &[]).await;
     let accepted = root.expect_ok("POST", "database/config/orders", connection(&database, "weak", "weak"), &[]).await;
@@ -113,7 +113,7 @@ async fn dynamic_credentials_have_a_lease_that_can_be_looked_up_renewed_and_revo
     let password = created["data"]["password"].as_str().unwrap();
     let id = created["lease_id"].as_str().unwrap();
     assert!(id.starts_with("database/creds/reader/"), "{id}");
-    assert_eq!(database.ask(user, password, "SELECT count(*) FROM orders").unwrap(), "0");
+    assert_eq!(database.query(user, password, "SELECT count(*) FROM orders").unwrap(), "0");
 
     let lease = json!({ "lease_id": id });
     let lookup = root.expect_ok("PUT", "sys/leases/lookup", lease.clone(), &[]).await;
@@ -126,12 +126,12 @@ async fn dynamic_credentials_have_a_lease_that_can_be_looked_up_renewed_and_revo
     for seconds in [&renewed["lease_duration"], &lookup["data"]["ttl"]] {
         assert!((6600..=7260).contains(&seconds.as_u64().unwrap()), "about two hours are left: {renewed} {lookup}");
     }
-    assert_eq!(database.ask(user, password, "SELECT 1").unwrap(), "1");
+    assert_eq!(database.query(user, password, "SELECT 1").unwrap(), "1");
 
     root.expect_ok("PUT", "sys/leases/revoke", lease, &[]).await;
     let count = format!("SELECT count(*) FROM pg_roles WHERE rolname = '{user}'");
-    until("the user is removed from the database", async || database.ask("postgres", PASSWORD, &count).unwrap() == "0").await;
-    assert!(database.ask(user, password, "SELECT 1").is_err());
+    until("the user is removed from the database", async || database.query("postgres", PASSWORD, &count).unwrap() == "0").await;
+    assert!(database.query(user, password, "SELECT 1").is_err());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -183,8 +183,8 @@ async fn a_role_sets_defaults_and_its_users_are_dropped_with_their_connection() 
     let created = root.data(&format!("staging/postgres/creds/{name}")).await;
     let user = created["username"].as_str().unwrap();
     let password = created["password"].as_str().unwrap();
-    database.ask("postgres", PASSWORD, "CREATE TABLE later (id int)").unwrap();
-    let query_as_user = |query: &str| database.ask(user, password, query);
+    database.query("postgres", PASSWORD, "CREATE TABLE later (id int)").unwrap();
+    let query_as_user = |query: &str| database.query(user, password, query);
     assert_eq!(query_as_user("SELECT count(*) FROM orders, later").unwrap(), "0");
     assert_eq!(query_as_user("SHOW statement_timeout").unwrap(), "77s");
 
@@ -194,5 +194,5 @@ async fn a_role_sets_defaults_and_its_users_are_dropped_with_their_connection() 
         root.expect_ok("DELETE", path, Value::Null, &[]).await;
     }
     let count = format!("SELECT count(*) FROM pg_roles WHERE rolname = '{user}'");
-    assert_eq!(database.ask("postgres", PASSWORD, &count).unwrap(), "0");
+    assert_eq!(database.query("postgres", PASSWORD, &count).unwrap(), "0");
 }

@@ -2,18 +2,18 @@
 
 use super::oidc::{Issuer, parameter};
 use super::*;
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use proto::v1;
 
 /// Runs a command line whose arguments have no spaces, and returns its JSON.
-fn holdfast(cli: &Desk, line: &str) -> Value {
+fn holdfast(cli: &CliFixture, line: &str) -> Value {
     let arguments: Vec<&str> = line.split(' ').chain(["-o", "json"]).collect();
-    serde_json::from_str(&cli.says(&arguments)).unwrap()
+    serde_json::from_str(&cli.stdout_of(&arguments)).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_are_managed_through_every_api_and_follow_the_identity_provider() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let issuer = Issuer::start().await;
     let root = Client { cluster: &cli.cluster, token: cli.cluster.root_token().expose().to_owned() };
     for name in ["deploy", "reader"] {
@@ -26,7 +26,7 @@ async fn groups_are_managed_through_every_api_and_follow_the_identity_provider()
     namespaces(&root).await;
 }
 
-async fn native_logins(cli: &Desk, issuer: &Issuer) {
+async fn native_logins(cli: &CliFixture, issuer: &Issuer) {
     let url = &issuer.url;
     let issuer_flags = format!("--url {url} --jwks-url {url}/keys --audience holdfast --any-subject --policy reader");
     assert_eq!(
@@ -45,10 +45,10 @@ async fn native_logins(cli: &Desk, issuer: &Issuer) {
     assert_eq!(policies_with(Value::Null).await, None, "a token without the claim is rejected");
     assert_eq!(holdfast(cli, "group get platform")["member_count"], 1);
     assert!(policies_with(json!([])).await.unwrap().is_empty());
-    assert_eq!(cli.says(&["audit", "query", "--operation", "group.sync"]).matches("group.sync").count(), 2);
+    assert_eq!(cli.stdout_of(&["audit", "query", "--operation", "group.sync"]).matches("group.sync").count(), 2);
 }
 
-async fn logins_at_a_mount(cli: &Desk, root: &Client<'_>, issuer: &Issuer) {
+async fn logins_at_a_mount(cli: &CliFixture, root: &Client<'_>, issuer: &Issuer) {
     let anonymous = Client { cluster: root.cluster, token: String::new() };
     let callback = "http://localhost:8250/oidc/callback";
     root.expect_ok("POST", "sys/auth/sso", json!({ "type": "oidc" }), &[]).await;
@@ -86,7 +86,7 @@ async fn logins_at_a_mount(cli: &Desk, root: &Client<'_>, issuer: &Issuer) {
     assert!(lookup["identity_policies"].is_null() && lookup["entity_id"] == login["entity_id"], "{lookup}");
 }
 
-async fn entities_and_internal_groups(cli: &Desk, root: &Client<'_>) {
+async fn entities_and_internal_groups(cli: &CliFixture, root: &Client<'_>) {
     let password = json!({ "password": "correct horse battery" });
     root.expect_ok("POST", "auth/userpass/users/bob", password.clone(), &[]).await;
     for line in

@@ -1,15 +1,15 @@
 //! The LDAP auth method, tested against a real OpenLDAP server.
 
 use super::*;
-use crate::slapd::{FINDER, PASSWORD, Slapd};
+use crate::slapd::{PASSWORD, SEARCH_ACCOUNT, Slapd};
 use proto::v1;
 
 /// The auth method's configuration for this server.
 fn settings(server: &Slapd) -> Value {
     json!({
         "url": format!("ldap://127.0.0.1:{}", server.port),
-        "binddn": FINDER[0],
-        "bindpass": FINDER[1],
+        "binddn": SEARCH_ACCOUNT[0],
+        "bindpass": SEARCH_ACCOUNT[1],
         "userdn": "ou=people,dc=example,dc=org",
         "userattr": "uid",
         "groupdn": "ou=groups,dc=example,dc=org",
@@ -36,7 +36,7 @@ async fn users_log_in_with_their_ldap_password() {
     );
     root.expect_ok("POST", "auth/corp/config", settings(&server), &[]).await;
     let read_back = root.expect_ok("GET", "auth/corp/config", nothing.clone(), &[]).await["data"].clone();
-    assert!(read_back["userattr"] == "uid" && !read_back.to_string().contains(FINDER[1]), "{read_back}");
+    assert!(read_back["userattr"] == "uid" && !read_back.to_string().contains(SEARCH_ACCOUNT[1]), "{read_back}");
     root.expect_ok("POST", "auth/corp/groups/ops", json!({ "policies": "ops" }), &[]).await;
 
     let login = async |name: &str| {
@@ -85,7 +85,7 @@ async fn users_log_in_with_their_ldap_password() {
         503,
         "the server's certificate is not trusted"
     );
-    root.expect_ok("POST", "auth/corp/config", json!({ "certificate": server.authority }), &[]).await;
+    root.expect_ok("POST", "auth/corp/config", json!({ "certificate": server.ca_pem }), &[]).await;
     login("ana").await;
 
     let bind_password = v1::GetRequest { environment: "vault".into(), path: "~directories/corp".into(), version: 1 };
@@ -197,7 +197,8 @@ async fn an_ldap_mount_cannot_authenticate_the_users_of_a_mount_with_a_colliding
     let inside = ["--header", "x-vault-namespace: vault"];
     let entry = json!({ "data": { "text": settings(&server).to_string() } });
     root.expect_ok("POST", "secret/data/logins-elsewhere/team.ldap", entry, &inside).await;
-    root.expect_ok("POST", "secret/data/~directories/team.ldap", json!({ "data": { "password": FINDER[1] } }), &inside).await;
+    root.expect_ok("POST", "secret/data/~directories/team.ldap", json!({ "data": { "password": SEARCH_ACCOUNT[1] } }), &inside)
+        .await;
     root.expect_ok("POST", "secret/data/logins/team.ldap", json!({ "data": { "text": "" } }), &inside).await;
     root.expect_ok("POST", "secret/metadata/logins/team.ldap", json!({ "custom_metadata": { "type": "ldap" } }), &inside).await;
 

@@ -2,14 +2,14 @@
 //! evaluated.
 
 use super::*;
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 
 const ALL: &str = "create read update delete list sudo";
 const PASSWORD: &str = "correct horse battery staple";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn vault_policies_are_evaluated_on_the_request_path() {
-    let cli = Desk::start(1).await;
+    let cli = CliFixture::start(1).await;
     let root = Client::new(&cli.cluster, cli.cluster.root_token().expose());
     a_vault_administrator_cannot_take_over_native_administrators(&cli, &root).await;
     a_role_has_one_path(&root).await;
@@ -36,8 +36,8 @@ async fn client_with_policy<'a>(root: &Client<'a>, namespace: &str, name: &str, 
     Client::new(root.cluster, created["auth"]["client_token"].as_str().unwrap())
 }
 
-async fn a_vault_administrator_cannot_take_over_native_administrators(cli: &Desk, root: &Client<'_>) {
-    cli.says(&["policy", "put", "native", "--allow", "*:*:identities,policies"]);
+async fn a_vault_administrator_cannot_take_over_native_administrators(cli: &CliFixture, root: &Client<'_>) {
+    cli.stdout_of(&["policy", "put", "native", "--allow", "*:*:identities,policies"]);
     root.post("auth/userpass/users/operator", json!({ "password": PASSWORD, "policies": "native" })).await;
     root.post("auth/approle/role/operator-job", json!({ "policies": "native" })).await;
     let admin = client_with_policy(root, "", "admin", &[("*", ALL)]).await;
@@ -223,11 +223,11 @@ async fn a_namespace_has_its_own_administrator(root: &Client<'_>) {
     }
 }
 
-async fn a_policy_can_be_read_and_written_back(cli: &Desk, root: &Client<'_>) {
+async fn a_policy_can_be_read_and_written_back(cli: &CliFixture, root: &Client<'_>) {
     let file = cli.file("policy.yaml");
     let copy = |from: &str, to: &str| {
-        std::fs::write(&file, cli.says(&["policy", "get", from, "-o", "yaml"])).unwrap();
-        cli.exits(&["policy", "put", to, file.to_str().unwrap(), "-o", "json"])
+        std::fs::write(&file, cli.stdout_of(&["policy", "get", from, "-o", "yaml"])).unwrap();
+        cli.code_and_output(&["policy", "put", to, file.to_str().unwrap(), "-o", "json"])
     };
     client_with_policy(root, "", "app", &[("secret/data/app/*", "read"), ("sys/mounts", "read")]).await;
     let (same_name_exit, kept) = copy("app", "app");
@@ -238,12 +238,12 @@ async fn a_policy_can_be_read_and_written_back(cli: &Desk, root: &Client<'_>) {
     assert!(copy("own", "copy").1.contains("cannot express the templates"));
 }
 
-async fn a_simulation_predicts_what_writing_back_does(cli: &Desk, root: &Client<'_>) {
+async fn a_simulation_predicts_what_writing_back_does(cli: &CliFixture, root: &Client<'_>) {
     root.post("secret/data/simulated/a", json!({ "data": { "a": "1" } })).await;
     let reader =
         client_with_policy(root, "", "narrow", &[("secret/data/simulated/*", "deny"), ("secret/data/simulated/a", "read")]).await;
     reader.expect_ok("GET", "secret/data/simulated/a", Value::Null, &[]).await;
-    let mut document: Value = serde_json::from_str(&cli.says(&["policy", "get", "narrow", "-o", "json"])).unwrap();
+    let mut document: Value = serde_json::from_str(&cli.stdout_of(&["policy", "get", "narrow", "-o", "json"])).unwrap();
     let file = cli.file("narrow.json");
     for (text, expected) in [
         (document["vault_text"].clone(), ": 0 would be denied"),
@@ -252,7 +252,7 @@ async fn a_simulation_predicts_what_writing_back_does(cli: &Desk, root: &Client<
     ] {
         document["vault_text"] = text;
         std::fs::write(&file, document.to_string()).unwrap();
-        let (_, output) = cli.exits(&["policy", "simulate", "narrow", file.to_str().unwrap()]);
+        let (_, output) = cli.code_and_output(&["policy", "simulate", "narrow", file.to_str().unwrap()]);
         assert!(output.contains(expected), "{output}");
     }
 }

@@ -2,7 +2,7 @@
 //! confirms the policy's upgrade.
 
 use super::*;
-use crate::command_line::Desk;
+use crate::command_line::CliFixture;
 use cluster_tests::wait::until;
 use futures::future::join_all;
 use proto::v1;
@@ -298,7 +298,7 @@ async fn deferred_changes_are_applied_with_the_permissions_of_their_author_not_o
 #[tokio::test(flavor = "multi_thread")]
 async fn a_stored_policy_keeps_its_meaning_until_an_operator_confirms_the_upgrade() {
     let directory = tempfile::tempdir().unwrap();
-    let mut cli = Desk { cluster: level_7_cluster(directory.path(), 1).await, directory };
+    let mut cli = CliFixture { cluster: level_7_cluster(directory.path(), 1).await, directory };
     let root = Client::new(&cli.cluster, cli.cluster.root_token().expose());
     let wide =
         r#"path "secret/data/*" { capabilities = ["create", "update"] } path "sys/mounts/*" { capabilities = ["update"] }"#;
@@ -310,7 +310,7 @@ async fn a_stored_policy_keeps_its_meaning_until_an_operator_confirms_the_upgrad
     cli.cluster.set_env_var("HOLDFAST_FEATURE_LEVEL", None);
     cli.cluster.start_all();
     cli.cluster.ready().await;
-    let recorded = |operation: &str| cli.says(&["audit", "query", "--operation", operation]);
+    let recorded = |operation: &str| cli.stdout_of(&["audit", "query", "--operation", operation]);
     until("the feature level has been raised", async || {
         recorded("level.raised").contains(&format!("level: {}", node_domain::operation::NEWEST_LEVEL))
     })
@@ -320,7 +320,7 @@ async fn a_stored_policy_keeps_its_meaning_until_an_operator_confirms_the_upgrad
         let write = holder.send("POST", "secret/data/prod/db", json!({ "data": { "a": 1 } }), &[]).await;
         [write.code, holder.send("POST", "sys/mounts/new", json!({ "type": "kv" }), &[]).await.code]
     };
-    let check = || serde_json::from_str::<Value>(&cli.says(&["policy", "check-upgrade", "-o", "json"])).unwrap();
+    let check = || serde_json::from_str::<Value>(&cli.stdout_of(&["policy", "check-upgrade", "-o", "json"])).unwrap();
     let difference = |policies: &[&str], gained: bool, path: &str, capabilities: &[&str]| json!({ "policies": policies, "gained": gained, "native": false, "path": path, "capabilities": capabilities });
     let found = check();
     for expected in [
@@ -331,7 +331,7 @@ async fn a_stored_policy_keeps_its_meaning_until_an_operator_confirms_the_upgrad
     }
     assert_eq!(codes().await, [200, 403]);
 
-    cli.says(&["policy", "confirm-upgrade", "--all"]);
+    cli.stdout_of(&["policy", "confirm-upgrade", "--all"]);
     assert_eq!(codes().await, [403, 204]);
     assert_eq!((check()["policies"].clone(), recorded("policy.enforce").matches("policy.enforce").count()), (json!([]), 2));
 }
