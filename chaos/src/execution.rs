@@ -18,7 +18,7 @@ use crate::{
     plan::{FaultPlan, PlanDuration},
     probes::Probes,
     progress,
-    report::{self, Statistics},
+    statistics::Statistics,
     supervisor::Supervisor,
     workload::Workload,
 };
@@ -115,7 +115,7 @@ async fn inject_faults(
     progress(&format!("injecting faults for {}", PlanDuration(options.duration)));
     let recorder = context.recorder.clone();
     let observer = Arc::new(move |event: &FaultEvent| {
-        progress(&format!("{} ({} responses)", report::describe_fault(event), recorder.answered()));
+        progress(&format!("{event} ({} responses)", recorder.answered()));
         log.lock().unwrap_or_else(PoisonError::into_inner).push(event.clone());
     });
     let plan = &options.plan;

@@ -7,7 +7,7 @@ use std::{collections::HashSet, time::Duration};
 
 use chaos_history::{Operation, Outcome};
 
-use crate::{checker::CHECKER_CLIENT, nemesis::FaultEvent, options::RunOptions};
+use crate::{nemesis::FaultEvent, options::RunOptions, workload::CHECKER_CLIENT};
 
 /// At least one in this many of the required calls must be an acknowledged change.
 const CALLS_PER_CHANGE: u64 = 20;

@@ -97,6 +97,7 @@ OPTIONAL: list[Suite] = [
     Script("drills", f"{DRILLS}/break-glass.sh", variables=LONG_FORM),
     Script("drills", f"python3 {DRILLS}/region_loss.py", variables=LONG_FORM),
     Script("drills", f"{DRILLS}/chaos-smoke.sh 90s regions", programs=CHAOS),
+    Script("drills", f"{DRILLS}/chaos-planted-bugs.sh", programs=CHAOS),
     Script("drills", "ops/released/check.sh 3dd53686 85061645", variables=LONG_FORM),
     Pytest("drills", RECOVERY, RECOVERY_DRILLS, variables=LONG_FORM),
     journeys("drills", "test_installation.py::*killed_again*", "test_one_address.py", "test_total_loss.py", variables=LONG_FORM),

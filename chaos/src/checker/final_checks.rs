@@ -8,7 +8,7 @@ use proto_client::Client;
 use uuid::Uuid;
 
 use super::{
-    CHECKER_CLIENT, Checker, REQUEST_TIMEOUT,
+    Checker, REQUEST_TIMEOUT,
     retry::{RETRY_INTERVAL, Retry},
 };
 use crate::{
@@ -16,7 +16,7 @@ use crate::{
     error::RunError,
     nemesis::FaultContext,
     shell,
-    workload::{change, outcome},
+    workload::{CHECKER_CLIENT, change, outcome},
 };
 
 const READABLE: &str = "after healing, every node responds and the final state can be read";

@@ -20,7 +20,6 @@ use chaos_rig::evidence::{self, ChainPosition};
 use proto_client::{Client, v1};
 use tokio::{sync::watch, task::block_in_place};
 
-pub(crate) use self::read_back::CHECKER_CLIENT;
 use self::{
     recheck::{Batch, Rechecker},
     retry::Retry,
@@ -37,7 +36,7 @@ use crate::{
     nemesis::{FaultContext, FaultEvent},
     options::RunOptions,
     progress,
-    report::Statistics,
+    statistics::Statistics,
 };
 
 const HASH_CHAIN: &str = "every node has the same journal, with an intact hash chain";

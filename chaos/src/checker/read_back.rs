@@ -9,10 +9,12 @@ use proto_client::{Client, v1};
 use uuid::Uuid;
 
 use super::retry::Retry;
-use crate::{error::RunError, nemesis::FaultContext, workload::outcome};
+use crate::{
+    error::RunError,
+    nemesis::FaultContext,
+    workload::{CHECKER_CLIENT, outcome},
+};
 
-/// The client number of the checker's own requests. The workload's clients have lower numbers.
-pub(crate) const CHECKER_CLIENT: u32 = 1_000;
 /// After healing, a version may be unreadable for this long while a node repairs its copy.
 const READABLE_TIMEOUT: Duration = Duration::from_secs(10);
 const CONCURRENT_READS: usize = 16;

@@ -11,10 +11,9 @@ use uuid::Uuid;
 
 use super::{FaultContext, Injection, network};
 use crate::{
-    checker::CHECKER_CLIENT,
     cluster::network::{Link, Port},
     error::RunError,
-    workload::{Window, change, outcome},
+    workload::{CHECKER_CLIENT, Window, change, outcome},
 };
 
 /// A change to a secret that does not exist yet. It is refused until another client has created the secret.

@@ -60,6 +60,17 @@ pub(crate) struct FaultEvent {
     pub(crate) evidence: String,
 }
 
+/// One line of the fault log.
+impl std::fmt::Display for FaultEvent {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "{:7.1} – {:7.1} s  ", self.began_ms as f64 / 1e3, self.ended_ms as f64 / 1e3)?;
+        match self.injected {
+            true => write!(formatter, "injected {} {}: {}", self.kind.name(), self.target, self.evidence),
+            false => write!(formatter, "missed {}: {}", self.kind.name(), self.evidence),
+        }
+    }
+}
+
 /// Describes a fault that was injected successfully.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Injection {

@@ -2,7 +2,8 @@
 
 use std::fmt::Write;
 
-use super::{Report, series::Series};
+use super::Report;
+use crate::series::Series;
 use crate::{fault_kind::FaultKind, nemesis::FaultEvent};
 
 const WIDTH: f64 = 1_080.0;
@@ -119,7 +120,7 @@ fn plot_latency(svg: &mut String, scale: &Scale, series: &Series, top: f64) {
 }
 
 /// Plots a line, with gaps where `y` returns `None`.
-fn line(svg: &mut String, class: &str, scale: &Scale, series: &Series, y: impl Fn(&super::series::Slice) -> Option<f64>) {
+fn line(svg: &mut String, class: &str, scale: &Scale, series: &Series, y: impl Fn(&crate::series::Slice) -> Option<f64>) {
     let mut path = String::new();
     let mut pen_is_down = false;
     for (at, slice) in series.slices.iter().enumerate() {

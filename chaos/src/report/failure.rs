@@ -50,18 +50,9 @@ fn faults_before(faults: &[FaultEvent], at_ms: u64) -> Vec<String> {
     }
     let shown = earlier[earlier.len().saturating_sub(FAULTS_SHOWN)..].iter().map(|fault| {
         let active = if fault.ended_ms >= at_ms { " [still active then]" } else { "" };
-        format!("{}{active}", describe_fault(fault))
+        format!("{fault}{active}")
     });
     std::iter::once("The last faults before it:".to_owned()).chain(shown).collect()
-}
-
-/// One line of the fault log.
-pub(crate) fn describe_fault(fault: &FaultEvent) -> String {
-    let what = match fault.injected {
-        true => format!("injected {} {}", fault.kind.name(), fault.target),
-        false => format!("missed {}", fault.kind.name()),
-    };
-    format!("{:7.1} – {:7.1} s  {what}: {}", fault.began_ms as f64 / 1e3, fault.ended_ms as f64 / 1e3, fault.evidence)
 }
 
 fn reasons_for_no_result(harness_failure: Option<&str>, results: &[CheckResult]) -> Vec<String> {

@@ -5,15 +5,12 @@ mod failure;
 mod headline;
 mod page;
 mod replay;
-mod series;
-mod statistics;
 
 use std::{collections::BTreeMap, path::Path};
 
 use chaos_history::CheckResult;
 use serde::{Deserialize, Serialize};
 
-pub(crate) use self::{failure::describe_fault, statistics::Statistics};
 use crate::{
     cluster::cpu::CpuUsage,
     error::RunError,
@@ -23,6 +20,7 @@ use crate::{
     nemesis::{FaultContext, FaultEvent},
     options::RunOptions,
     plan::{FaultPlan, Plan, PlanDuration},
+    statistics::Statistics,
     verdict::Verdict,
 };
 

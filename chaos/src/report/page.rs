@@ -5,10 +5,9 @@ use chaos_history::{CheckResult, Status};
 use super::{
     Report, Skipped,
     chart::{self, escape},
-    failure, headline,
-    series::Series,
-    uncertain_responses_note,
+    failure, headline, uncertain_responses_note,
 };
+use crate::series::Series;
 
 const STYLE: &str = "
 :root { color-scheme: light dark; }

@@ -23,6 +23,9 @@ use crate::{
     workload::{rate_limit::RateLimiter, worker::Worker},
 };
 
+/// The client number of the checker's own requests. The workload's clients have lower numbers.
+pub(crate) const CHECKER_CLIENT: u32 = 1_000;
+
 /// The running clients.
 pub(crate) struct Workload {
     stop: Arc<AtomicBool>,

@@ -29,7 +29,7 @@ pub(crate) struct Series {
 
 /// Builds a [`Series`] in bounded memory. Slices start at one second, and double whenever there would be too many.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SeriesBuilder {
+pub(crate) struct SeriesBuilder {
     doublings: u32,
     slices: Vec<Histogram>,
 }
@@ -71,7 +71,7 @@ impl Histogram {
 
 impl SeriesBuilder {
     /// A call that covers several secrets is counted once.
-    pub(super) fn add(&mut self, operations: &[Operation]) {
+    pub(crate) fn add(&mut self, operations: &[Operation]) {
         let mut calls = HashSet::new();
         for operation in operations {
             let own_key = operation.request.is_nil().then_some(&operation.key);
@@ -89,7 +89,7 @@ impl SeriesBuilder {
         }
     }
 
-    pub(super) fn build(&self) -> Series {
+    pub(crate) fn build(&self) -> Series {
         Series { slice_ms: self.slice_ms(), slices: self.slices.iter().map(Histogram::to_slice).collect() }
     }
 

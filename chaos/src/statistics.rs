@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use chaos_history::{Call, Operation, Outcome};
 
-use super::series::{Series, SeriesBuilder};
+use crate::series::{Series, SeriesBuilder};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Statistics {
     /// The number of operations, by call and then by outcome.
-    pub(super) counts: BTreeMap<String, BTreeMap<String, u64>>,
+    pub(crate) counts: BTreeMap<String, BTreeMap<String, u64>>,
     series: SeriesBuilder,
 }
 
@@ -37,7 +37,7 @@ impl Statistics {
         self.counts.values().flat_map(BTreeMap::values).sum()
     }
 
-    pub(super) fn series(&self) -> Series {
+    pub(crate) fn series(&self) -> Series {
         self.series.build()
     }
 }
