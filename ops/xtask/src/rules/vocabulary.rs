@@ -1,6 +1,7 @@
-//! Names in the product use standard technical terms, not the invented words that those replaced.
+//! Names use standard technical terms, not the invented words that those replaced.
 //!
-//! The rule reads file names, folder names and Rust identifiers outside tests. Words that also have an ordinary technical meaning
+//! The rule reads the identifiers in all Rust code, including tests, and the names of Rust files and of their folders. In the
+//! product's folders it also reads the names of other files, except test data. Words that also have an ordinary technical meaning
 //! (`right`, `ring`, `make`, `count`, `end`) are not checked.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -11,7 +12,7 @@ use crate::{
     workspace::Workspace,
 };
 
-const FOLDERS: &[&str] = &["node/", "raft/", "storage/", "proto/", "ops/cli/"];
+const PRODUCT_FOLDERS: &[&str] = &["node/", "raft/", "storage/", "proto/", "ops/cli/"];
 const CLI_TESTS: &str = "ops/cli/e2e/";
 
 /// Retired words and pairs of words, and the terms to use instead. Regular plurals and verb forms are implied.
@@ -93,21 +94,20 @@ const DECLARATIONS: &[&str] = &["mod", "struct", "enum", "union", "trait", "type
 pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
     let mut vocabulary = Vocabulary::new();
     let mut findings = check_paths(workspace, &mut vocabulary);
-    for source in workspace.product_sources().filter(|source| is_in_scope(&source.path)) {
+    for source in &workspace.sources {
         findings.extend(check_source(source, &mut vocabulary));
     }
     findings
 }
 
-fn is_in_scope(path: &str) -> bool {
-    FOLDERS.iter().any(|folder| path.starts_with(folder)) && !path.starts_with(CLI_TESTS) && !is_test_path(path)
+fn is_product_file(path: &str) -> bool {
+    PRODUCT_FOLDERS.iter().any(|folder| path.starts_with(folder)) && !path.starts_with(CLI_TESTS) && !is_test_path(path)
 }
 
 /// Reports a folder once, however many files it has.
 fn check_paths<'a>(workspace: &'a Workspace, vocabulary: &mut Vocabulary<'a>) -> Vec<Finding> {
-    let tests: HashSet<&String> = workspace.sources.iter().filter(|source| source.is_test).map(|source| &source.path).collect();
     let mut paths = BTreeSet::new();
-    for file in workspace.files.iter().filter(|file| is_in_scope(file) && !tests.contains(file)) {
+    for file in workspace.files.iter().filter(|file| file.ends_with(".rs") || is_product_file(file)) {
         paths.insert(file.as_str());
         paths.extend(file.match_indices('/').map(|(end, _)| &file[..end]));
     }
@@ -130,7 +130,7 @@ fn check_source<'a>(source: &'a Source, vocabulary: &mut Vocabulary<'a>) -> Vec<
         }
         let Some(advice) = vocabulary.advice(name) else { continue };
         let is_declared = source.tokens[..index].last().is_some_and(|previous| DECLARATIONS.contains(&previous.text.as_str()));
-        let is_allowed = source.is_test_line(token.line) || (RELEASED.contains(&name) && !is_declared);
+        let is_allowed = RELEASED.contains(&name) && !is_declared;
         if !is_allowed && reported.insert(name) {
             findings.push(Finding::new("vocabulary", &source.path, token.line, advice));
         }
@@ -249,13 +249,20 @@ mod tests {
     }
 
     #[test]
-    fn tests_and_other_folders_are_not_checked() {
-        let workspace = Workspace::of(vec![
-            source("raft/src/lib.rs", "#[cfg(test)]\nmod twin;"),
-            source("raft/src/twin.rs", "struct Twin;"),
-            source("node/tests/desk.rs", "struct Desk;"),
-            source("chaos/src/judge.rs", "struct Judge;"),
-        ]);
-        assert!(check(&workspace).is_empty());
+    fn tests_and_tools_are_checked_too() {
+        for path in ["node/tests/a.rs", "chaos/src/a.rs", "cluster-tests/tests/a.rs", "ops/bench/src/a.rs", "ops/scan/src/a.rs"] {
+            assert_eq!(check(&Workspace::of(vec![source(path, "struct Judge;")])).len(), 1, "{path}");
+        }
+        assert_eq!(findings_in("#[cfg(test)]\nmod tests {\n    #[test]\n    fn a_stranger_is_refused() {}\n}").len(), 1);
+    }
+
+    #[test]
+    fn in_tests_and_tools_only_the_paths_of_rust_files_are_checked() {
+        let rust = ["chaos/src/judge.rs", "node/tests/desk/a.rs"];
+        let others = ["chaos/plans/trouble.toml", "node/tests/golden/wish.json", "ops/cli/e2e/door.py", "ops/shelf/mend.sh"];
+        let mut workspace = Workspace::of(Vec::new());
+        workspace.files = rust.into_iter().chain(others).map(String::from).collect();
+        let paths: Vec<String> = check(&workspace).into_iter().map(|finding| finding.path).collect();
+        assert_eq!(paths, ["chaos/src/judge.rs", "node/tests/desk"]);
     }
 }
