@@ -1,7 +1,7 @@
 //! Vault policies. `cluster-tests/drills/vault-policies.sh` compares their evaluation with a real OpenBao.
 
 mod compiled;
-mod could;
+mod could_access;
 mod delegation;
 mod evaluation;
 mod native;

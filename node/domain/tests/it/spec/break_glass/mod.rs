@@ -9,7 +9,7 @@ mod protection;
 mod random_walk;
 mod resets;
 mod samples;
-mod shares;
+mod shared_limits;
 mod token_ids;
 
 pub(super) use samples::{BY_NAME, of_operation};
