@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn what_no_rule_allows_is_denied() {
+fn access_is_denied_by_default() {
     given([granted("ana", "read", "db/*"), added("web/key", 1)])
         .when("ana", read("web/key"))
         .then_denies("ana may not read web/key in production: no rule allows it")
@@ -12,7 +12,7 @@ fn what_no_rule_allows_is_denied() {
 }
 
 #[test]
-fn a_rule_that_denies_wins_over_every_rule_that_allows() {
+fn a_deny_rule_overrides_every_allow_rule() {
     for facts in [
         [granted("ana", "read", "*"), denied("ana", "read", "db/root")],
         [denied("ana", "read", "db/root"), granted("ana", "read", "*")],
@@ -28,7 +28,7 @@ fn a_rule_that_denies_wins_over_every_rule_that_allows() {
 }
 
 #[test]
-fn a_denying_rule_of_one_policy_wins_over_another_policy_that_allows() {
+fn a_deny_rule_overrides_an_allow_rule_of_another_policy() {
     given([
         done(put_policy("readers", vec![rule("read", "*")])),
         granted("nobody", "list", "x"),
@@ -41,7 +41,7 @@ fn a_denying_rule_of_one_policy_wins_over_another_policy_that_allows() {
 }
 
 #[test]
-fn a_rule_of_one_environment_is_about_no_other() {
+fn a_rule_for_one_environment_does_not_apply_to_another() {
     given([granted_in("staging", "ana", "read create", "*"), added_in("staging", "a", 1), added("a", 1)])
         .when("ana", read_in("staging", "a"))
         .then_reads(["a v1"])
@@ -54,7 +54,7 @@ fn a_rule_of_one_environment_is_about_no_other() {
 }
 
 #[test]
-fn a_rule_of_one_environment_is_not_about_the_system() {
+fn a_rule_for_one_environment_grants_no_system_capability() {
     given([granted_in("production", "ana", "tokens policies environments audit cluster", "*")])
         .when("ana", list_tokens())
         .then_denies("ana may not tokens  in the system: no rule allows it")
@@ -74,7 +74,7 @@ fn the_same_path_in_two_environments_is_two_secrets() {
 }
 
 #[test]
-fn a_plus_stands_for_any_one_segment() {
+fn a_plus_matches_any_single_segment() {
     given([
         granted("ana", "read", "db/+/password"),
         added("db/one/password", 1),
@@ -93,7 +93,7 @@ fn a_plus_stands_for_any_one_segment() {
 }
 
 #[test]
-fn writing_over_a_secret_needs_update_and_a_new_one_needs_create() {
+fn overwriting_a_secret_needs_update_and_a_new_one_needs_create() {
     given([granted("ana", "create", "*"), granted("bob", "update", "*"), added("old", 1)])
         .when("ana", put("new"))
         .then_writes(1)
@@ -110,7 +110,7 @@ fn writing_over_a_secret_needs_update_and_a_new_one_needs_create() {
 }
 
 #[test]
-fn each_look_and_each_change_needs_its_own_capability() {
+fn each_operation_needs_its_own_capability() {
     type Case = (&'static str, fn() -> Request);
     let cases: [Case; 15] = [
         ("read", || read("a")),

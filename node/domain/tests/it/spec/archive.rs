@@ -1,4 +1,4 @@
-//! Old records count as archived in the backup store once the journal records it, and nodes rely on that.
+//! Old records are considered archived in the backup store once the journal (audit log) says so, and nodes rely on that.
 
 use super::*;
 use crate::golden::assert_golden;
@@ -21,7 +21,7 @@ fn stored(first: u64, last: u64) -> Request {
     Box::new(move |_| Command::System(Box::new(SystemCommand::Area(stored))))
 }
 
-/// Every member understands the archive, and then these records have come to lie in it.
+/// Raises all members to the archive's feature level, then reports these records as archived.
 pub(super) fn archived(first: u64, last: u64) -> Request {
     Box::new(move |world| {
         members::all_understand(ARCHIVE_LEVEL)(world);
@@ -30,7 +30,7 @@ pub(super) fn archived(first: u64, last: u64) -> Request {
 }
 
 #[test]
-fn what_lies_in_the_store_is_on_the_journal_and_the_next_segment_follows_it() {
+fn an_archived_segment_is_recorded_in_the_journal_and_the_next_may_overlap_it() {
     let asked = given([added("live", 1)]).when("nobody", archived(1, 3)).by("holdfast");
     let line = "journal.archived - journal/00000000000000000001-abababab.segment done";
     let world = asked.recording([line]).then_is_done();
@@ -41,7 +41,7 @@ fn what_lies_in_the_store_is_on_the_journal_and_the_next_segment_follows_it() {
 }
 
 #[test]
-fn nobody_lets_go_of_records_by_what_an_old_leader_says() {
+fn a_stale_or_non_contiguous_segment_is_refused() {
     let world = given([added("live", 1)]).when("nobody", archived(1, 3)).then_is_done();
     let ahead = world.state.revision().0 + 100;
     let asked = world.when("nobody", stored(1, 3)).then_refuses("records 1 to 3 are not next: the archive ends at record 3");
@@ -53,14 +53,14 @@ fn nobody_lets_go_of_records_by_what_an_old_leader_says() {
 }
 
 #[test]
-fn while_a_member_cannot_read_of_an_archive_there_is_none() {
+fn archiving_requires_its_feature_level() {
     let needed =
         "the cluster is at feature level 0, not 4, which an archive of the journal needs: let every node run this release first";
     given([]).when("nobody", stored(1, 1)).then_refuses(needed);
 }
 
 #[test]
-fn bytes_of_the_archives_events_never_drift() {
+fn the_encoding_of_archive_events_is_stable() {
     let segment = segment(1, 70_000);
     let event = Event::Area(AreaEvent::Archive(ArchiveEvent::Stored { file: segment.file(), segment }));
     let bytes = codec::encode(Kind::Event, &event);

@@ -155,8 +155,8 @@ fn ask(command: C) -> Request {
     })
 }
 
-fn put_stream(called: &str, from: Option<u64>) -> Request {
-    ask(C::Put { name: name(called), description: String::new(), destination: destination(), from: from.map(Revision) })
+fn put_stream(stream_name: &str, from: Option<u64>) -> Request {
+    ask(C::Put { name: name(stream_name), description: String::new(), destination: destination(), from: from.map(Revision) })
 }
 
 fn retention(name: &str, keep_ms: u64) -> Request {
@@ -174,19 +174,19 @@ fn report(command: AuditStreamsSystemCommand) -> Command {
     Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::AuditStreams(command))))
 }
 
-fn caught_up(called: &'static str) -> Request {
+fn caught_up(stream_name: &'static str) -> Request {
     Box::new(move |world| {
-        let version = stream(world, called).version;
+        let version = stream(world, stream_name).version;
         let through = world.state.revision();
-        report(AuditStreamsSystemCommand::Delivered { name: name(called), version, through })
+        report(AuditStreamsSystemCommand::Delivered { name: name(stream_name), version, through })
     })
 }
 
-fn failed(called: &'static str) -> Request {
+fn failed(stream_name: &'static str) -> Request {
     Box::new(move |world| {
         report(AuditStreamsSystemCommand::Failed {
-            name: name(called),
-            version: stream(world, called).version,
+            name: name(stream_name),
+            version: stream(world, stream_name).version,
             error: "refused".into(),
         })
     })

@@ -1,17 +1,17 @@
-//! The first decision of a cluster, made once.
+//! Bootstrapping (`Command::Found`): the first command of a cluster, which is applied only once.
 
 use super::world::founding_of;
 use super::*;
 use node_domain::command::BootstrapSpec;
 use node_domain::{Command, limits};
 
-fn found(founding: BootstrapSpec) -> Request {
+fn bootstrap(founding: BootstrapSpec) -> Request {
     Box::new(|_| Command::Found(Box::new(founding)))
 }
 
 #[test]
-fn a_founding_makes_the_environments_the_policy_root_and_its_token() {
-    let asked = newborn().when("nobody", found(founding_of(["production", "staging"], [0; 32]))).by("holdfast").recording([
+fn bootstrap_creates_the_environments_the_root_policy_and_the_root_token() {
+    let asked = newborn().when("nobody", bootstrap(founding_of(["production", "staging"], [0; 32]))).by("holdfast").recording([
         "cluster.found - - done",
         "environment.create production - done",
         "environment.create staging - done",
@@ -29,33 +29,33 @@ fn a_founding_makes_the_environments_the_policy_root_and_its_token() {
 }
 
 #[test]
-fn a_cluster_is_founded_once() {
+fn a_cluster_is_bootstrapped_only_once() {
     given([])
-        .when("root", found(founding_of(["other"], [9; 32])))
+        .when("root", bootstrap(founding_of(["other"], [9; 32])))
         .then_refuses("the cluster is already initialized")
         .recording(["cluster.found - - refused"])
-        .when("nobody", found(founding_of([], [9; 32])))
+        .when("nobody", bootstrap(founding_of([], [9; 32])))
         .then_refuses("the cluster is already initialized");
 }
 
 #[test]
-fn before_the_founding_nobody_is_known() {
+fn no_token_is_valid_before_bootstrap() {
     newborn().when("root", put("a")).then_is_not_authenticated();
 }
 
 #[test]
-fn a_founding_names_no_environment_twice() {
+fn bootstrap_refuses_duplicate_environments() {
     newborn()
-        .when("root", found(founding_of(["production", "staging", "production"], [0; 32])))
+        .when("root", bootstrap(founding_of(["production", "staging", "production"], [0; 32])))
         .then_refuses("an environment is listed twice in the bootstrap data");
 }
 
 #[test]
-fn a_founding_names_at_most_256_environments() {
+fn bootstrap_accepts_at_most_256_environments() {
     let names: Vec<String> = (0..=limits::ENVIRONMENTS_MAX).map(|at| format!("e{at}")).collect();
     let environments = names.iter().map(|name| (environment(name), [1; 16], "key".into())).collect();
     newborn()
-        .when("root", found(BootstrapSpec { environments, root_token: [0; 32], keys: None }))
+        .when("root", bootstrap(BootstrapSpec { environments, root_token: [0; 32], keys: None }))
         .then_refuses("a cluster has at most 256 environments");
 }
 

@@ -1,4 +1,4 @@
-//! For each cap, creating and deleting more than the cap works, its gauge follows, and its warning comes before the first refusal.
+//! For each capacity limit (cap): deleting items frees capacity, the gauge tracks usage, and a warning precedes the first refusal.
 
 use super::*;
 use node_domain::capacity::{Usage, caps, usage};
@@ -6,7 +6,7 @@ use node_domain::members::READ_NODE_IDS;
 use node_domain::operation::MAINTENANCE_LEVEL;
 use std::collections::BTreeSet;
 
-/// Nothing removes their entries. They are large enough for a daily addition over ten years.
+/// Entries under these caps are never removed. The caps are large enough for one addition a day for ten years.
 const PERMANENT: [&str; 2] = ["system-key-versions", "distinct-people"];
 /// `create` cannot fill these: it reuses one name, or one person's share is smaller.
 const NOT_FILLED: [&str; 7] = [
@@ -19,12 +19,12 @@ const NOT_FILLED: [&str; 7] = [
     "protected-folders",
 ];
 
-/// A shared cap has a reserve of a quarter beyond its gauge's limit. The largest shared caps have this many items in it.
+/// A shared cap has a reserve of 25% beyond its gauge's limit. For the largest shared caps, the reserve is this many items.
 const RESERVE_MAX: usize = 2_000;
 
-/// How to create and delete the item with a number, from 1.
+/// How to create and delete the numbered items that fill a cap. Numbers start at 1.
 pub(super) struct Turnover {
-    /// The caps that it counts towards, the one that fills first at the front.
+    /// The caps that an item counts towards, starting with the one that fills first.
     pub(super) caps: &'static [&'static str],
     pub(super) prepare: fn(&mut World),
     pub(super) create: fn(&mut World, u32),
@@ -135,7 +135,7 @@ impl Turnover {
     }
 }
 
-/// Each runs in a thread that is named for its cap, so that a failure names it.
+/// Runs each check in a thread named after its cap, so that a panic identifies the cap.
 fn check_all(rounds_max: usize, filled_max: usize, is_selected: fn(&str) -> bool) {
     let failed = turnovers().filter(|turnover| is_selected(turnover.caps[0])).filter_map(|turnover| {
         let thread = std::thread::Builder::new().name(turnover.caps[0].to_owned());

@@ -1,4 +1,4 @@
-//! Rules that count under conditions only.
+//! Policy rules that apply only under conditions: source network, time of day, token age and second factor.
 
 use super::*;
 use node_domain::ids::{ClockTime, Stamp};
@@ -10,7 +10,7 @@ use node_domain::token::{Token, TokenLimits};
 const ALL_WEEK: &str = "00:00-24:00";
 
 #[test]
-fn an_allowing_rule_counts_within_its_networks_alone() {
+fn an_allow_rule_applies_only_within_its_networks() {
     given([granted_when("ana", "read", "*", within(&["10.0.0.0/8", "fd00::/8"])), added("a", 1), calling_from(Some("10.1.2.3"))])
         .when("ana", read("a"))
         .then_reads(["a v1"])
@@ -26,7 +26,7 @@ fn an_allowing_rule_counts_within_its_networks_alone() {
 }
 
 #[test]
-fn a_denying_rule_counts_within_its_networks_and_in_doubt() {
+fn a_deny_rule_applies_within_its_networks_and_to_unknown_addresses() {
     given([
         granted("ana", "read", "*"),
         denied_when("ana", "read", "db/*", within(&["10.0.0.0/8"])),
@@ -44,9 +44,9 @@ fn a_denying_rule_counts_within_its_networks_and_in_doubt() {
 }
 
 #[test]
-fn a_rule_counts_during_its_hours_by_the_stamps_of_the_log() {
+fn a_rule_applies_during_its_hours_according_to_log_time() {
     let world = given([added("a", 1)]);
-    // Hours that end one hour after the world began, on whatever day that was.
+    // A window that closes one hour after the test's start time, on any day of the week.
     let minute = u16::try_from(world.now.0 / 60_000_000 % (24 * 60)).unwrap();
     let hours = Hours { from_minute: minute, to_minute: (minute + 60) % (24 * 60), ..Hours::parse(ALL_WEEK).unwrap() };
     world
@@ -59,7 +59,7 @@ fn a_rule_counts_during_its_hours_by_the_stamps_of_the_log() {
 }
 
 #[test]
-fn a_rule_counts_for_young_tokens_alone() {
+fn a_rule_with_a_maximum_token_age_does_not_apply_to_older_tokens() {
     let young = Conditions { token_age_ms_max: Some(60_000), ..Conditions::default() };
     given([granted_when("ana", "read", "*", young), added("a", 1)])
         .when("ana", read("a"))
@@ -70,7 +70,7 @@ fn a_rule_counts_for_young_tokens_alone() {
 }
 
 #[test]
-fn a_rule_that_asks_for_a_second_factor_does_not_count_without_one() {
+fn a_rule_that_requires_a_second_factor_does_not_apply_without_one() {
     let mfa = Conditions { mfa: true, ..Conditions::default() };
     given([granted_when("ana", "read", "*", mfa.clone()), added("a", 1)])
         .when("ana", read("a"))
@@ -97,7 +97,7 @@ fn all_conditions_of_a_rule_must_hold() {
 }
 
 #[test]
-fn a_listing_goes_by_the_conditions_too() {
+fn conditions_also_apply_to_listing() {
     let inside = || within(&["10.0.0.0/8"]);
     given([
         granted_when("ana", "list", "db/*", inside()),
@@ -130,7 +130,7 @@ fn conditions_that_the_api_never_produces_are_refused() {
 }
 
 #[test]
-fn a_token_bound_to_environments_reaches_no_other_one_nor_the_system() {
+fn a_token_bound_to_environments_cannot_access_others_or_the_system() {
     let world = given([holds_token("ana", &["root"], 0), added("a", 1), added_in("staging", "a", 1)]);
     let token = world.state.token_by_accessor(&world.accessor("ana")).unwrap().clone();
     let bound = Token { terms: TokenLimits { environments: vec![environment("staging")], ..TokenLimits::default() }, ..token };
@@ -169,17 +169,17 @@ fn a_window_past_midnight_belongs_to_the_day_it_starts() {
     assert!(night.contains(at(4, 22, 0)) && night.contains(at(5, 5, 59)));
     assert!(!night.contains(at(5, 6, 0)) && !night.contains(at(5, 22, 0)) && !night.contains(at(4, 5, 0)));
     let sunday = Hours::parse("sun/22:00-06:00").unwrap();
-    assert!(sunday.contains(at(7, 5, 0)), "the week goes round");
+    assert!(sunday.contains(at(7, 5, 0)), "the window wraps around the end of the week");
 }
 
 #[test]
-fn a_window_that_ends_where_it_starts_is_a_whole_day() {
+fn a_window_with_equal_start_and_end_lasts_24_hours() {
     let day = Hours::parse("tue/08:00-08:00").unwrap();
     assert!(day.contains(at(1, 8, 0)) && day.contains(at(2, 7, 59)) && !day.contains(at(1, 7, 59)) && !day.contains(at(2, 8, 0)));
 }
 
 #[test]
-fn hours_read_back_as_they_are_written() {
+fn hours_round_trip_through_text() {
     for text in ["mon-fri/08:00-18:00", "22:00-06:00", "mon,wed,fri-sun/00:00-24:00"] {
         assert_eq!(Hours::parse(text).unwrap().to_string(), text);
     }
@@ -202,18 +202,18 @@ fn hours_read_back_as_they_are_written() {
 }
 
 #[test]
-fn an_address_that_is_not_known_never_gives_anything_away() {
+fn an_unknown_address_fails_closed() {
     let conditions = Conditions { addresses: vec!["10.0.0.0/8".parse().unwrap()], ..Conditions::default() };
-    let circumstances = |address: Option<&str>| ConditionContext {
+    let context_from = |address: Option<&str>| ConditionContext {
         address: address.map(|text| text.parse().unwrap()),
         now: Stamp(0),
         clock: ClockTime(0),
         mfa: false,
         token_created: Stamp(0),
     };
-    assert_eq!(conditions.unmet(false, &circumstances(Some("10.1.2.3"))), None);
-    assert!(conditions.unmet(false, &circumstances(Some("11.1.2.3"))).is_some());
-    assert!(conditions.unmet(true, &circumstances(Some("11.1.2.3"))).is_some());
-    assert_eq!(conditions.unmet(false, &circumstances(None)), Some(UnmetCondition::AddressUnknown));
-    assert_eq!(conditions.unmet(true, &circumstances(None)), None);
+    assert_eq!(conditions.unmet(false, &context_from(Some("10.1.2.3"))), None);
+    assert!(conditions.unmet(false, &context_from(Some("11.1.2.3"))).is_some());
+    assert!(conditions.unmet(true, &context_from(Some("11.1.2.3"))).is_some());
+    assert_eq!(conditions.unmet(false, &context_from(None)), Some(UnmetCondition::AddressUnknown));
+    assert_eq!(conditions.unmet(true, &context_from(None)), None);
 }

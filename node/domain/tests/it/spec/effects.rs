@@ -7,7 +7,7 @@ use node_domain::operation::{Effect, GrantClass, Operation};
 use node_domain::{Decision, Event, State};
 
 #[test]
-fn a_break_glass_grant_may_make_every_query() {
+fn a_break_glass_grant_may_run_every_query() {
     for operation in Operation::ALL.iter().filter(|operation| operation.effect() == Effect::Query) {
         assert_eq!(operation.grant_class(), GrantClass::Allowed, "{}", operation.word());
     }

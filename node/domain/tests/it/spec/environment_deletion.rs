@@ -85,7 +85,7 @@ fn a_deletion_bypasses_no_other_control() {
     given([members::all_understand(LIFECYCLE_LEVEL - 1)]).when("root", delete_environment(HOME)).then_fails_with("feature level");
 }
 
-/// Whatever an operation stores about an environment either prevents its deletion, is removed with it, or is listed here.
+/// Everything that an operation stores about an environment must block its deletion, be removed with it, or be listed in `may_remain`.
 #[test]
 fn no_operation_leaves_something_for_the_next_environment_of_that_name() {
     let mut deletions = 0;
@@ -103,17 +103,17 @@ fn no_operation_leaves_something_for_the_next_environment_of_that_name() {
         if asked.answer.is_ok() {
             deletions += 1;
             assert_eq!(asked.world.state.check_digest(), Ok(()), "{operation:?}");
-            let named = asked.world.state.rows().filter(|piece| holds(&codec::encode(Kind::StateRow, piece), b"\x0aproduction"));
-            leftovers.extend(named.filter(|piece| !may_remain(piece)).map(|piece| format!("{operation:?}: {piece:?}")));
+            let named = asked.world.state.rows().filter(|row| holds(&codec::encode(Kind::StateRow, row), b"\x0aproduction"));
+            leftovers.extend(named.filter(|row| !may_remain(row)).map(|row| format!("{operation:?}: {row:?}")));
         }
     }
     assert!(deletions > 100 && leftovers.is_empty(), "after {deletions} deletions: {leftovers:#?}");
 }
 
-fn may_remain(piece: &StateRow) -> bool {
+fn may_remain(row: &StateRow) -> bool {
     use node_domain::areas::changes::ChangesRow;
     use node_domain::guard::GuardRow;
-    match piece {
+    match row {
         StateRow::Keys(KeysRow::Deleted(..)) | StateRow::Policy(_) | StateRow::Token(_) => true,
         StateRow::Guard(GuardRow::Promotion(plan)) => !plan.is_open(plan.created),
         StateRow::Guard(GuardRow::Alert(_) | GuardRow::Rule(_)) => true,

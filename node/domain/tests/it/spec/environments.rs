@@ -4,19 +4,21 @@ use super::*;
 use node_domain::{Command, Event, limits};
 
 #[test]
-fn an_environment_is_made_with_its_first_key() {
+fn an_environment_is_created_with_its_first_key() {
     let asked = given([]).when("root", create_environment("qa")).recording(["environment.create qa - done"]);
-    let made = asked.world.state.environment(&environment("qa")).unwrap();
-    assert_eq!(made.metadata.keys.iter().map(|(version, _)| *version).collect::<Vec<_>>(), [1]);
-    assert!(made.secrets.is_empty());
-    let Event::EnvironmentCreated { wrapped_key, key_digest, .. } = &asked.decision.events[0] else { panic!("it was made") };
-    assert_eq!(made.metadata.keys[0].1, wrapped_key, "the state has the key");
+    let created = asked.world.state.environment(&environment("qa")).unwrap();
+    assert_eq!(created.metadata.keys.iter().map(|(version, _)| *version).collect::<Vec<_>>(), [1]);
+    assert!(created.secrets.is_empty());
+    let Event::EnvironmentCreated { wrapped_key, key_digest, .. } = &asked.decision.events[0] else {
+        panic!("expected EnvironmentCreated")
+    };
+    assert_eq!(created.metadata.keys[0].1, wrapped_key, "the state has the key");
     assert_eq!(*key_digest, *blake3::hash(wrapped_key).as_bytes(), "the journal has its digest");
     asked.when("root", put_in("qa", "a")).then_writes(1);
 }
 
 #[test]
-fn an_environment_is_made_once() {
+fn an_environment_cannot_be_created_twice() {
     given([])
         .when("root", create_environment("staging"))
         .then_refuses("environment staging exists already")
@@ -24,15 +26,15 @@ fn an_environment_is_made_once() {
 }
 
 #[test]
-fn no_new_environment_takes_over_a_path_that_clients_of_vault_know() {
+fn a_new_environment_cannot_take_a_name_reserved_in_the_vault_api() {
     let mut world = given([]);
     for name in ["auth", "cubbyhole", "database", "identity", "root", "sys"] {
         let expected = format!("the name {name} is reserved in the Vault API: choose another name");
         world = world.when("root", create_environment(name)).then_refuses(&expected).world;
     }
-    // An earlier release has made this one.
-    let made = Event::environment_created(environment("sys"), [9; 16], String::new(), "key".into());
-    let world = world.recorded(vec![made]).when("root", put_in("sys", "a")).then_writes(1);
+    // An earlier release created this environment.
+    let created = Event::environment_created(environment("sys"), [9; 16], String::new(), "key".into());
+    let world = world.recorded(vec![created]).when("root", put_in("sys", "a")).then_writes(1);
     world.when("root", create_environment("sys")).then_refuses("environment sys exists already");
 }
 
@@ -70,7 +72,7 @@ fn there_are_at_most_256_environments() {
 }
 
 #[test]
-fn anybody_with_a_token_may_list_environments() {
+fn any_authenticated_caller_may_list_environments() {
     given([granted("ana", "read", "db/*")])
         .when("ana", list_environments())
         .recording(["environment.list - - done"])

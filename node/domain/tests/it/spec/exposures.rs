@@ -1,4 +1,4 @@
-//! An exposure follows its value until that is replaced or signed off.
+//! An exposure (a record that a value may be compromised) follows the value through copies and moves until it is replaced or signed off.
 
 use super::break_glass::{self, by, create_user, disable, identity, logged_in};
 use super::*;
@@ -188,7 +188,7 @@ fn a_program_with_a_token_name_per_job_does_not_displace_the_names_of_other_crea
 }
 
 #[test]
-fn many_readers_become_a_group_and_rows_go_with_their_value() {
+fn many_readers_are_collapsed_into_a_group_and_rows_are_pruned_with_their_value() {
     let world = given([added("a", 1), done(leak("a"))]);
     let version = first_version(&world, "a");
     let facts = (0..500).map(|job| exposures::Fact::Known(version, principal(&format!("jwt/ci/{job}")), Access::Read)).collect();

@@ -1,4 +1,4 @@
-//! Once a change was refused or had nothing to do, no attempt of it is applied.
+//! Once a change has been refused or was a no-op, no retry or delayed attempt of the same request is applied.
 
 use super::matrix::full_world;
 use super::matrix::samples::{Sample, sample};
@@ -29,7 +29,7 @@ fn attempt(attempt: Attempt, request: Request) -> Request {
 }
 
 fn stored(state: &State) -> Vec<FinalAnswer> {
-    state.rows().filter_map(|piece| if let StateRow::FinalAnswer(answer) = piece { Some(*answer) } else { None }).collect()
+    state.rows().filter_map(|row| if let StateRow::FinalAnswer(answer) = row { Some(*answer) } else { None }).collect()
 }
 
 #[test]
@@ -75,7 +75,7 @@ fn assert_final(before: Fact, who: &str, request: fn() -> Request, meanwhile: Fa
 }
 
 #[test]
-fn a_refusal_holds_after_its_cause_is_gone() {
+fn a_refusal_stays_final_after_its_cause_is_gone() {
     assert_final(added("b", 1), "root", || delete("a"), added("a", 1));
     assert_final(added("b", 1), "root", || destroy("a"), added("a", 1));
     assert_final(added("a", 1), "root", || put_if("a", 2), added("a", 2));
@@ -84,7 +84,7 @@ fn a_refusal_holds_after_its_cause_is_gone() {
 }
 
 #[test]
-fn a_success_that_changed_nothing_changes_nothing_later() {
+fn a_retry_of_a_no_op_is_also_a_no_op() {
     let revoke_all = || leases::revoke_those(LeaseSelector::Of(principal("root")));
     let world =
         given([current(), leases::with_role(None)]).when_under(SAME_ID, SAME_CONTENT, "root", revoke_all()).then_versions([0]);
@@ -93,7 +93,7 @@ fn a_success_that_changed_nothing_changes_nothing_later() {
 }
 
 #[test]
-fn a_refusal_that_asks_for_a_retry_is_not_final() {
+fn a_retryable_refusal_is_not_final() {
     for rejection in [
         Rejection::Throttled { what: "the rate limit".into(), retry_ms: 9 },
         Rejection::Sealed { what: "environment production".into(), hint: String::new() },
@@ -174,7 +174,7 @@ fn a_refusal_expires_an_hour_after_its_first_attempt() {
 
 #[test]
 fn a_flood_of_refusals_is_bounded_and_evicts_no_receipt() {
-    let receipts = |state: &State| state.rows().filter(|piece| matches!(piece, StateRow::Receipt(_))).count();
+    let receipts = |state: &State| state.rows().filter(|row| matches!(row, StateRow::Receipt(_))).count();
     for (text_bytes, kept) in [(1, limits::RECEIPTS_MAX), (1024, limits::FINAL_ANSWERS_BYTES_MAX / 1024)] {
         let refused = given([current(), added("a", 1)])
             .when("root", refused_by_node(Operation::SecretPut, Rejection::invalid("x".repeat(text_bytes))));

@@ -1,4 +1,4 @@
-//! Delete, undelete, destroy: hidden versions come back, destroyed ones never.
+//! Delete, undelete and destroy: soft-deleted versions can be restored, and destroyed ones cannot.
 
 use super::*;
 use node_domain::command::Selection;
@@ -15,7 +15,7 @@ fn states(world: &World) -> Vec<VersionState> {
 use VersionState::{Deleted, Destroyed, Live};
 
 #[test]
-fn a_delete_hides_the_newest_version_until_it_is_undeleted() {
+fn delete_soft_deletes_the_newest_version_until_it_is_undeleted() {
     let asked = three_versions().when("root", delete("a")).then_versions([3]).recording(["secret.delete production a v3 done"]);
     assert_eq!(states(&asked.world), [Live, Live, Deleted]);
     asked
@@ -29,13 +29,13 @@ fn a_delete_hides_the_newest_version_until_it_is_undeleted() {
 }
 
 #[test]
-fn named_versions_are_hidden_in_order_and_each_once() {
+fn selected_versions_are_sorted_and_deduplicated() {
     let asked = three_versions().when("root", delete_those("a", these(&[2, 1, 2]))).then_versions([1, 2]);
     assert_eq!(states(&asked.world), [Deleted, Deleted, Live]);
 }
 
 #[test]
-fn all_means_all_to_which_it_applies() {
+fn selecting_all_skips_versions_to_which_the_operation_does_not_apply() {
     let world = three_versions().and(done(delete_those("a", these(&[2]))));
     let asked = world.when("root", delete_those("a", Selection::All)).then_versions([1, 3]);
     let asked =
@@ -45,7 +45,7 @@ fn all_means_all_to_which_it_applies() {
 }
 
 #[test]
-fn what_is_hidden_already_is_not_hidden_again() {
+fn a_soft_deleted_version_cannot_be_deleted_again() {
     given([added("a", 1), added("a", 2), done(delete("a"))])
         .when("root", delete("a"))
         .then_refuses("a is at v2 (deleted), not live")
@@ -65,7 +65,7 @@ fn a_live_secret_cannot_be_undeleted() {
 }
 
 #[test]
-fn a_destroyed_version_is_gone_for_good() {
+fn a_destroyed_version_cannot_be_recovered() {
     given([added("a", 1)])
         .when("root", destroy("a"))
         .then_versions([1])
@@ -87,7 +87,7 @@ fn a_deleted_version_can_be_destroyed() {
 }
 
 #[test]
-fn destroying_some_that_are_gone_already_destroys_the_rest() {
+fn destroy_skips_versions_that_are_already_destroyed() {
     three_versions()
         .and(done(destroy_those("a", these(&[1]))))
         .when("root", destroy_those("a", these(&[1, 2])))
@@ -95,7 +95,7 @@ fn destroying_some_that_are_gone_already_destroys_the_rest() {
 }
 
 #[test]
-fn a_version_that_is_not_there_is_neither_hidden_nor_destroyed() {
+fn a_missing_version_cannot_be_deleted_undeleted_or_destroyed() {
     for request in [delete_those as fn(_, _) -> _, undelete_those, destroy_those] {
         given([added("a", 1)])
             .when("root", request("a", these(&[1, 9])))
@@ -113,7 +113,7 @@ fn a_selection_names_at_least_one_version() {
 }
 
 #[test]
-fn hiding_needs_delete_and_destroying_needs_destroy() {
+fn soft_deleting_needs_delete_and_destroying_needs_destroy() {
     given([granted("ana", "delete", "*"), granted("bob", "destroy", "*"), added("a", 1)])
         .when("ana", destroy("a"))
         .then_denies("ana may not destroy a in production: no rule allows it")

@@ -1,4 +1,4 @@
-//! Compiled Vault rules give the answers of a scan of all rules, and look at few of them.
+//! Compiled Vault rules give the same results as a linear scan of all rules, but examine only a few of them.
 
 use super::oracle::{Oracle, TEMPLATES};
 use super::*;
@@ -22,16 +22,16 @@ fn compiled_rules_agree_with_a_scan_right_after_every_change() {
     let mut found = [0; 3];
     let start = given([]);
     for seed in 0..12 {
-        let mut dice = Dice::new(seed);
-        let mut world = with_tokens(start.clone(), &mut dice);
+        let mut rng = Dice::new(seed);
+        let mut world = with_tokens(start.clone(), &mut rng);
         for step in 0..40 {
             let before = world.state.clone();
-            let events = change(&before, &mut dice);
+            let events = change(&before, &mut rng);
             world = world.recorded(events);
             // Both states share their caches, as the leader's head and the committed state do.
             for state in [&world.state, &before] {
                 for token in state.tokens() {
-                    compare(state, token, &mut dice, &mut found, &format!("seed {seed}, step {step}"));
+                    compare(state, token, &mut rng, &mut found, &format!("seed {seed}, step {step}"));
                 }
             }
         }
@@ -58,9 +58,9 @@ fn a_path_is_compared_with_one_of_a_thousand_rules() {
     }
 }
 
-fn compare(state: &State, token: &Token, dice: &mut Dice, found: &mut [usize; 3], when: &str) {
-    let scope = if dice.once_in(5) { Scope::OwnToken } else { Scope::Other };
-    let namespace = dice.pick(&[None, Some("a"), Some("a--b")]).map(environment);
+fn compare(state: &State, token: &Token, rng: &mut Dice, found: &mut [usize; 3], when: &str) {
+    let scope = if rng.once_in(5) { Scope::OwnToken } else { Scope::Other };
+    let namespace = rng.pick(&[None, Some("a"), Some("a--b")]).map(environment);
     let request = AclRequest { namespace, scope, ..request_for("read", "") };
     let acl = state.acl(token, &request);
     let oracle = Oracle::of(state, token, &request);
@@ -68,8 +68,8 @@ fn compare(state: &State, token: &Token, dice: &mut Dice, found: &mut [usize; 3]
     let Some((acl, oracle)) = acl.zip(oracle) else { return };
     let patterns: Vec<&str> = oracle.patterns().chain(["+", "+/+", "+/+/*"]).collect();
     for _ in 0..8 {
-        let path = path_near(patterns[dice.below(patterns.len())], dice);
-        let operation = *dice.pick(&[AclCapability::Read, AclCapability::List, AclCapability::Deny]);
+        let path = path_near(patterns[rng.below(patterns.len())], rng);
+        let operation = *rng.pick(&[AclCapability::Read, AclCapability::List, AclCapability::Deny]);
         let expected =
             [oracle.lookup(&path, operation == AclCapability::List), oracle.below(&path, operation), oracle.poisoned.clone()];
         assert_eq!(acl_rules_at(&acl, &path, operation), expected, "{when}: {operation:?} {path:?} in {patterns:?}");
@@ -79,29 +79,29 @@ fn compare(state: &State, token: &Token, dice: &mut Dice, found: &mut [usize; 3]
 }
 
 /// A path that matches the pattern, or the start of one, or one with a final slash.
-fn path_near(pattern: &str, dice: &mut Dice) -> String {
+fn path_near(pattern: &str, rng: &mut Dice) -> String {
     let mut path = String::new();
-    for sign in pattern.chars() {
-        match sign {
-            '+' | '*' if !dice.once_in(4) => path += SEGMENTS[dice.below(SEGMENTS.len())],
-            _ => path.push(sign),
+    for character in pattern.chars() {
+        match character {
+            '+' | '*' if !rng.once_in(4) => path += SEGMENTS[rng.below(SEGMENTS.len())],
+            _ => path.push(character),
         }
     }
-    match dice.below(4) {
-        0 => path.chars().take(dice.below(path.len() + 1)).collect(),
+    match rng.below(4) {
+        0 => path.chars().take(rng.below(path.len() + 1)).collect(),
         1 => path + "/",
         _ => path,
     }
 }
 
 /// Two logins of `ana`, the second without the policy `default`. Her alias belongs to the first entity.
-fn with_tokens(world: World, dice: &mut Dice) -> World {
-    let mut events = vec![entity(&world.state, 0, dice), entity(&world.state, 1, dice), alias(&world.state, 0)];
+fn with_tokens(world: World, rng: &mut Dice) -> World {
+    let mut events = vec![entity(&world.state, 0, rng), entity(&world.state, 1, rng), alias(&world.state, 0)];
     for number in [1, 2] {
         let hash = [number; 32];
         let accessor = Accessor::from_hash(&[number; 32]);
         let root = world.state.tokens().next().unwrap().clone();
-        let policies = some_policies(dice);
+        let policies = some_policies(rng);
         let roles = vec![role("team")];
         let token = Token { hash, accessor, principal: principal("ana"), login: Login::Password, policies, roles, ..root };
         let note = TokenAttributes {
@@ -117,73 +117,74 @@ fn with_tokens(world: World, dice: &mut Dice) -> World {
     world.recorded(events)
 }
 
-fn change(state: &State, dice: &mut Dice) -> Vec<Event> {
-    let name = *dice.pick(&POLICIES);
-    let at = dice.below(2);
+fn change(state: &State, rng: &mut Dice) -> Vec<Event> {
+    let name = *rng.pick(&POLICIES);
+    let index = rng.below(2);
     let nested = environment(&environment_name("a/b"));
-    let event = match dice.below(16) {
+    let event = match rng.below(16) {
         0 if state.policy(&policy(name)).is_some() => Event::PolicyDeleted { name: policy(name) },
         1 => Event::PolicyPut { name: policy(name), rules: Vec::new(), version: 1 },
-        2 => Event::RolePut { name: role("team"), description: String::new(), policies: some_policies(dice), version: 1 },
+        2 => Event::RolePut { name: role("team"), description: String::new(), policies: some_policies(rng), version: 1 },
         3 if state.environment(&nested).is_err() => {
             Event::environment_created(nested, [9; 16], description("a/b"), bytes::Bytes::new())
         }
-        4 if state.areas().entities.entry(GROUPS[at]).is_some() => entities_changed(Change::Drop(GROUPS[at])),
-        5 => alias(state, at),
-        6 | 7 => entity(state, at, dice),
-        8 | 9 => group(state, at, dice),
+        4 if state.areas().entities.entry(GROUPS[index]).is_some() => entities_changed(Change::Drop(GROUPS[index])),
+        5 => alias(state, index),
+        6 | 7 => entity(state, index, rng),
+        8 | 9 => group(state, index, rng),
         _ => {
             let namespace = name.split_once('/').map(|(namespace, _)| environment(namespace));
-            let rules = (0..dice.below(16)).map(|_| some_rule(dice)).collect();
+            let rules = (0..rng.below(16)).map(|_| some_rule(rng)).collect();
             return enforced(AclPolicy { namespace, rules, ..acl_policy(name, &[]) });
         }
     };
     vec![event]
 }
 
-fn some_rule(dice: &mut Dice) -> AclRule {
-    let segments = (0..=dice.below(3)).map(|_| match dice.below(10) {
-        0 => dice.pick(&TEMPLATES).to_string(),
-        1 => format!("{}{}", dice.pick(&["a", "+", TEMPLATES[1]]), dice.pick(&TEMPLATES)),
-        _ => dice.pick(&SEGMENTS).to_string(),
+fn some_rule(rng: &mut Dice) -> AclRule {
+    let segments = (0..=rng.below(3)).map(|_| match rng.below(10) {
+        0 => rng.pick(&TEMPLATES).to_string(),
+        1 => format!("{}{}", rng.pick(&["a", "+", TEMPLATES[1]]), rng.pick(&TEMPLATES)),
+        _ => rng.pick(&SEGMENTS).to_string(),
     });
-    let pattern = segments.collect::<Vec<_>>().join("/") + *dice.pick(&["", "", "*", "/*"]);
-    let words = *dice.pick(&["read", "list", "read list", "deny", ""]);
-    let mut rule = acl_rule(if dice.once_in(20) { "cubbyhole/*" } else { &pattern }, words);
+    let pattern = segments.collect::<Vec<_>>().join("/") + *rng.pick(&["", "", "*", "/*"]);
+    let words = *rng.pick(&["read", "list", "read list", "deny", ""]);
+    let mut rule = acl_rule(if rng.once_in(20) { "cubbyhole/*" } else { &pattern }, words);
     // The merged list shows which rules were merged, how often and in which order.
-    rule.constraints.allowed.insert("id".into(), vec![ParameterValue::Text(dice.below(1000).to_string())]);
+    rule.constraints.allowed.insert("id".into(), vec![ParameterValue::Text(rng.below(1000).to_string())]);
     rule
 }
 
-fn some_policies(dice: &mut Dice) -> Vec<PolicyName> {
-    POLICIES.into_iter().filter(|_| dice.once_in(4)).map(policy).collect()
+fn some_policies(rng: &mut Dice) -> Vec<PolicyName> {
+    POLICIES.into_iter().filter(|_| rng.once_in(4)).map(policy).collect()
 }
 
-fn some_metadata(dice: &mut Dice) -> (String, String) {
-    ("k".to_owned(), dice.pick(&["a", "a", "b", "ab", "", "a/b", "*"]).to_string())
+fn some_metadata(rng: &mut Dice) -> (String, String) {
+    ("k".to_owned(), rng.pick(&["a", "a", "b", "ab", "", "a/b", "*"]).to_string())
 }
 
-fn entity(state: &State, at: usize, dice: &mut Dice) -> Event {
-    let name = [["a", "ab"], ["b", "b+"]][at][dice.below(2)].to_owned();
-    let entity = Entity { name, policies: some_policies(dice), metadata: [some_metadata(dice)].into(), ..Entity::default() };
-    put_entry(state, ENTITIES[at], EntryBody::Entity(entity))
+fn entity(state: &State, index: usize, rng: &mut Dice) -> Event {
+    let name = [["a", "ab"], ["b", "b+"]][index][rng.below(2)].to_owned();
+    let entity = Entity { name, policies: some_policies(rng), metadata: [some_metadata(rng)].into(), ..Entity::default() };
+    put_entry(state, ENTITIES[index], EntryBody::Entity(entity))
 }
 
 /// The first group may be a member of the second.
-fn group(state: &State, at: usize, dice: &mut Dice) -> Event {
+fn group(state: &State, index: usize, rng: &mut Dice) -> Event {
     let group = Group {
-        name: format!("g{at}"),
+        name: format!("g{index}"),
         is_external: false,
-        policies: some_policies(dice),
-        metadata: [some_metadata(dice)].into(),
-        entities: ENTITIES.into_iter().filter(|_| dice.once_in(2)).collect(),
-        groups: GROUPS.into_iter().take(at).filter(|_| dice.once_in(2)).collect(),
+        policies: some_policies(rng),
+        metadata: [some_metadata(rng)].into(),
+        entities: ENTITIES.into_iter().filter(|_| rng.once_in(2)).collect(),
+        groups: GROUPS.into_iter().take(index).filter(|_| rng.once_in(2)).collect(),
     };
-    put_entry(state, GROUPS[at], EntryBody::Group(group))
+    put_entry(state, GROUPS[index], EntryBody::Group(group))
 }
 
-fn alias(state: &State, at: usize) -> Event {
-    let alias = Alias { principals: vec![principal("ana")], ..Alias::new(ENTITIES[at], false, "userpass".into(), "ana".into()) };
+fn alias(state: &State, index: usize) -> Event {
+    let alias =
+        Alias { principals: vec![principal("ana")], ..Alias::new(ENTITIES[index], false, "userpass".into(), "ana".into()) };
     put_entry(state, ALIAS, EntryBody::Alias(alias))
 }
 

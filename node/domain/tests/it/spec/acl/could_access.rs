@@ -1,4 +1,4 @@
-//! "Could this principal do it?" has the answer that their real request gets, in both policy languages.
+//! `could_access` predicts the result of the principal's real request, in both policy languages.
 
 use super::*;
 use crate::oracle::dice::Dice;
@@ -36,29 +36,29 @@ fn could(world: &World, capability: Capability, at: &str) -> bool {
     world.state.could_access(&principal("ana"), capability, &environment(HOME), &[at], world.now)
 }
 
-fn native_rules(dice: &mut Dice) -> Vec<Rule> {
-    let count = dice.below(3);
+fn native_rules(rng: &mut Dice) -> Vec<Rule> {
+    let count = rng.below(3);
     let random_rule = |_| {
-        let words = *dice.pick(&["read", "update", "read update delete"]);
-        let pattern = *dice.pick(&NATIVE_PATTERNS);
-        Rule { deny: dice.once_in(4), ..rule(words, pattern) }
+        let words = *rng.pick(&["read", "update", "read update delete"]);
+        let pattern = *rng.pick(&NATIVE_PATTERNS);
+        Rule { deny: rng.once_in(4), ..rule(words, pattern) }
     };
     (0..count).map(random_rule).collect()
 }
 
 #[test]
-fn could_agrees_with_real_requests_whatever_the_summary_says() {
+fn could_access_agrees_with_real_requests_regardless_of_the_summary() {
     let start = with_user();
     let mut outcomes = [0; 2];
     for seed in 0..200 {
-        let dice = &mut Dice::new(seed);
+        let rng = &mut Dice::new(seed);
         let mut text = acl_policy("vault", &[]);
-        for _ in 0..dice.below(4) {
-            let words = *dice.pick(&["read", "update", "read update delete", "deny"]);
-            text.rules.push(acl_rule(&format!("{HOME}/data/{}", dice.pick(&VAULT_PATTERNS)), words));
+        for _ in 0..rng.below(4) {
+            let words = *rng.pick(&["read", "update", "read update delete", "deny"]);
+            text.rules.push(acl_rule(&format!("{HOME}/data/{}", rng.pick(&VAULT_PATTERNS)), words));
         }
-        let vault = at_level(AclCommand::Put { policy: Arc::new(text), summary: native_rules(dice) });
-        let before = start.clone().and(done(vault)).and(done(put_policy("native", native_rules(dice))));
+        let vault = at_level(AclCommand::Put { policy: Arc::new(text), summary: native_rules(rng) });
+        let before = start.clone().and(done(vault)).and(done(put_policy("native", native_rules(rng))));
         let after = logged_in(before.clone());
         for at in PATHS {
             for (capability, request) in

@@ -100,7 +100,7 @@ fn a_refusal_is_recorded_and_names_the_rule() {
 }
 
 #[test]
-fn a_refusal_does_not_tell_whether_the_target_exists() {
+fn a_denial_does_not_reveal_whether_the_target_exists() {
     let world = holding(&[("secret/data/listed", "")], &[]);
     for name in ["listed", "other"] {
         let write = |operation| at_v1(request_for(operation, &format!("secret/data/{name}")), put(name));

@@ -55,7 +55,7 @@ fn request_for(operation: &str, path: &str) -> AclRequest {
     AclRequest::new(AclCapability::parse(operation).unwrap(), path, scope)
 }
 
-/// The command as a part of this request to the Vault API.
+/// Wraps the command in this Vault API request.
 fn at_v1(request: AclRequest, command: Request) -> Request {
     Box::new(move |world| Command::Vault { request: Arc::new(request), command: Box::new(command(world)) })
 }
@@ -86,7 +86,7 @@ fn writing_a_vault_policy_is_recorded_and_native_rules_replace_it() {
 }
 
 #[test]
-fn a_vault_policy_waits_for_its_feature_level() {
+fn a_vault_policy_requires_its_feature_level() {
     let put = AclCommand::Put { policy: Arc::new(acl_policy("app", &[])), summary: Vec::new() };
     let world = given([members::all_understand(ACL_LEVEL - 1)]);
     world.when("root", Box::new(|_| Command::Area(Box::new(AreaCommand::Acl(put))))).then_fails_with("feature level 7, not 8");

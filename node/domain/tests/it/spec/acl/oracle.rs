@@ -66,8 +66,8 @@ impl Oracle {
     }
 
     pub(super) fn below(&self, prefix: &str, operation: AclCapability) -> Option<FoundRule> {
-        let fits = |rule: &AclRule| rule.capabilities.has(operation) && pattern::may_match_below(&rule.pattern, prefix);
-        self.rules.iter().find(|(_, rule, _)| fits(rule)).cloned()
+        let applies = |rule: &AclRule| rule.capabilities.has(operation) && pattern::may_match_below(&rule.pattern, prefix);
+        self.rules.iter().find(|(_, rule, _)| applies(rule)).cloned()
     }
 
     pub(super) fn reaches(&self, prefix: &str) -> bool {
@@ -136,7 +136,7 @@ fn fill(pattern: &str, values: &[(&str, String)]) -> Result<String, Unfilled> {
     }
 }
 
-/// Of the constraints, it knows only lists of allowed values.
+/// Merges the capabilities and the lists of allowed values. Other constraints are ignored.
 fn merge_into(merged: &mut AclRule, other: AclRule) {
     merged.capabilities = merged.capabilities.union(other.capabilities);
     for (name, values) in other.constraints.allowed {

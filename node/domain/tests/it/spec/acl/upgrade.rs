@@ -20,7 +20,7 @@ fn translated(name: &'static str, rules: &[(&str, &str)]) -> Fact {
     })
 }
 
-fn earlier<const N: usize>(facts: [Fact; N]) -> World {
+fn before_upgrade<const N: usize>(facts: [Fact; N]) -> World {
     facts.into_iter().fold(given([done(create_environment("vault")), members::all_understand(ACL_LEVEL)]), World::and)
 }
 
@@ -43,7 +43,7 @@ fn differences(world: &World, upgraded: &[AclPolicy]) -> Vec<String> {
 #[test]
 fn a_token_gains_nothing_until_its_policy_is_confirmed_or_written_again() {
     let text = || acl_policy("app", &[("secret/data/app/*", "read"), ("sys/policies/acl/*", "list")]);
-    let world = earlier([translated("app", &[("app/*", "read")]), holds_token("ana", &["app"], 0), written("other", &[])]);
+    let world = before_upgrade([translated("app", &[("app/*", "read")]), holds_token("ana", &["app"], 0), written("other", &[])]);
     let list = || at_v1(request_for("list", "sys/policies/acl/"), list_policies());
     assert!(may(&world, "ana", read("app/db")) && !may(&world, "ana", list()));
     assert_eq!(world.state.translated_policies().map(|stored| stored.text_path).collect::<Vec<_>>(), ["policies/app"]);
@@ -58,7 +58,7 @@ fn a_token_gains_nothing_until_its_policy_is_confirmed_or_written_again() {
 
 #[test]
 fn a_policy_that_was_changed_natively_is_not_upgraded() {
-    let world = earlier([translated("app", &[("*", "read")]), done(put_policy("app", Vec::new()))]);
+    let world = before_upgrade([translated("app", &[("*", "read")]), done(put_policy("app", Vec::new()))]);
     assert_eq!(world.state.translated_policies().count(), 0);
     world.when("root", confirm(acl_policy("app", &[("*", "read")]), 1)).then_fails_with("v2");
 }
@@ -70,11 +70,12 @@ fn the_check_finds_what_changes_only_for_a_combination_of_policies() {
         ("prod/*", "", "narrow+wide loses read,update secret/data/app/prod/*"),
     ] {
         let native = format!("app/{pattern}");
-        let whole = format!("secret/data/app/{pattern}");
+        let full_pattern = format!("secret/data/app/{pattern}");
         let rules = [(native.as_str(), words)];
         let narrow = translated("narrow", if words.is_empty() { &[] } else { &rules });
-        let world = earlier([translated("wide", &[("app/*", "read update")]), narrow]);
-        let texts = [acl_policy("wide", &[("secret/data/app/*", "read update")]), acl_policy("narrow", &[(&whole, words)])];
+        let world = before_upgrade([translated("wide", &[("app/*", "read update")]), narrow]);
+        let texts =
+            [acl_policy("wide", &[("secret/data/app/*", "read update")]), acl_policy("narrow", &[(&full_pattern, words)])];
         assert!(differences(&world, &texts).is_empty(), "nobody holds both");
         assert_eq!(differences(&world.and(holds_token("ana", &["wide", "narrow"], 0)), &texts), [expected]);
     }
@@ -82,7 +83,7 @@ fn the_check_finds_what_changes_only_for_a_combination_of_policies() {
 
 #[test]
 fn the_check_finds_a_gain_where_two_patterns_overlap() {
-    let world = earlier([
+    let world = before_upgrade([
         translated("app", &[("app/*", "read")]),
         translated("guard", &[("+/db", "deny")]),
         holds_token("ana", &["app", "guard"], 0),

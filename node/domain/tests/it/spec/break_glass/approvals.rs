@@ -1,4 +1,4 @@
-//! From a request to its activation: people are counted, not logins.
+//! From a request to its activation. Approvals are counted per person, not per login.
 
 use super::*;
 use node_domain::CommandReply;
@@ -68,7 +68,7 @@ fn a_password_reset_is_remembered_until_someone_else_sets_the_password() {
 }
 
 #[test]
-fn a_password_reset_through_a_login_that_was_taken_over_counts_for_who_took_it_over() {
+fn a_password_reset_through_a_taken_over_login_is_attributed_to_the_user_who_took_it_over() {
     let named = Profile { approvers: approvers(&["ben", "cat", "dan", "eve"]), ..profile() };
     let world = given([people(), done(create_user("eve", &["basic", "user-admin"])), done(put_profile(named))]);
     let world = world.and(by("ana", set_password("eve"))).and(logged_in("eve")).and(by("eve", set_password("dan")));
@@ -98,7 +98,7 @@ fn one_denial_or_a_withdrawal_is_final() {
 }
 
 #[test]
-fn silence_never_approves_and_approvers_are_reminded_until_it_expires() {
+fn an_unanswered_request_sends_reminders_and_expires_unapproved() {
     let world = (0..2).fold(pending(), |world, _| world.and(later_ms(5 * MINUTE_MS)).and(settled()));
     let world =
         world.and(later_ms(50 * MINUTE_MS)).when("ben", approve()).then_fails_with("expired (it was not approved in time)");

@@ -18,14 +18,14 @@ fn scheduled() -> World {
 }
 
 #[test]
-fn a_secret_that_is_rotated_only_on_request_waits_for_a_person() {
+fn a_secret_that_is_rotated_only_on_request_needs_manual_replacement() {
     let never = rotation::put_schedule(rotation::schedule(rotation::of("db/password"), When::Never));
     let world = after_reading(with_profile(profile()).and(done(rotation::ask(never))));
     assert_eq!(states(&world), [ExposureState::NeedsReplacement]);
 }
 
 #[test]
-fn what_holdfast_can_rotate_is_rotated_and_counts_as_done_once_the_old_value_is_revoked() {
+fn a_scheduled_secret_is_rotated_and_resolved_once_the_old_value_is_revoked() {
     let world = after_reading(scheduled());
     assert_eq!(states(&world), [ExposureState::Rotating]);
     assert!(world.state.rotation().environment(&environment(HOME)).queued.contains_key(&world.secret("db/password").id));

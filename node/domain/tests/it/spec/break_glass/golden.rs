@@ -146,7 +146,7 @@ fn rows() -> [(&'static str, BreakGlassRow); 6] {
 }
 
 #[test]
-fn the_bytes_of_events_and_rows_never_drift() {
+fn the_encoding_of_events_and_rows_is_stable() {
     let hex = |bytes: Vec<u8>| crate::golden::hex(&bytes);
     let events = events()
         .into_iter()

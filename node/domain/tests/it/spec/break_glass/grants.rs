@@ -1,4 +1,4 @@
-//! A grant never exceeds, outlives or hides from its profile.
+//! A grant never exceeds the permissions or duration of its profile, and every use of it is recorded.
 
 use super::*;
 use node_domain::areas::break_glass::{Effect, audit_tag};
@@ -28,7 +28,7 @@ fn every_record_under_a_grant_names_it() {
 }
 
 #[test]
-fn child_tokens_wrappings_and_leases_end_with_the_grant_however_it_ends() {
+fn child_tokens_wrappings_and_leases_are_revoked_however_the_grant_ends() {
     let orphan_children: Request =
         Box::new(|world| identity(IdentityCommand::RevokeAlone { accessor: world.accessor("grant") })(world));
     let endings = [

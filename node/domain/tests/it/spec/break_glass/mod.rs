@@ -31,7 +31,7 @@ use node_domain::{Command, limits};
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 const LOGIN_MS: u64 = 30 * 24 * HOUR_MS;
-/// So wide that only the restrictions of the grant limit it.
+/// These capabilities are so broad that only the grant's own restrictions limit it.
 const EMERGENCY: &str = "read create update list delete destroy metadata tokens policies identities governance cluster approve";
 
 fn name(text: &str) -> IdentityName {
@@ -246,7 +246,7 @@ pub(super) fn unwrap(hash: TokenHash) -> Request {
     Box::new(move |_| Command::Login(Box::new(LoginCommand::Unwrap { hash })))
 }
 
-/// The subjects of the alerts about the newest request, without their common beginning.
+/// The subjects of the alerts about the newest request, without their common prefix.
 fn alerts(world: &World) -> Vec<String> {
     let start = format!("break-glass {} ", newest(world).id());
     world.state.guard().outbox.alerts().filter_map(|alert| alert.subject.strip_prefix(&start).map(str::to_owned)).collect()

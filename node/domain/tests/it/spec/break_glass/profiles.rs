@@ -60,7 +60,7 @@ fn approvers_who_have_left_are_reported_and_a_new_user_of_the_same_name_is_not_a
 }
 
 #[test]
-fn a_request_does_not_exist_for_callers_whom_it_does_not_concern() {
+fn a_request_appears_not_to_exist_to_unrelated_callers() {
     let show = || on_newest(|id| BreakGlassCommand::Report { id });
     let world = pending().and(granted("eve", "read", "*")).and(granted("aud", "audit", "*"));
     let world = world.when("eve", show()).then_fails_with("does not exist");
@@ -74,6 +74,6 @@ fn a_retry_shows_nothing_to_a_caller_who_has_lost_the_permission() {
 }
 
 #[test]
-fn older_members_keep_break_glass_switched_off() {
+fn break_glass_requires_its_feature_level() {
     given([]).when("root", put_profile(profile())).then_fails_with("let every node run this release first");
 }

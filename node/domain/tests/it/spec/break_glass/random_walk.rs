@@ -4,7 +4,7 @@
 //! 2. No use after the end, by the grant's token or anything derived from it.
 //! 3. Every read under a grant is in its report.
 //!
-//! Every API ends in these commands. `cluster-tests` checks the APIs themselves.
+//! Every API translates its requests into these commands. `cluster-tests` checks the APIs themselves.
 
 use super::*;
 use crate::oracle::dice::Dice;
@@ -26,7 +26,7 @@ struct Observed {
     ttl_ms: u64,
     approvers: BTreeSet<&'static str>,
     is_closed: bool,
-    /// Set at activation, and moved forward by whatever ends the grant.
+    /// Set at activation, and moved earlier if the grant is ended before it expires.
     ends: Option<Stamp>,
     tokens: Vec<TokenHash>,
     wrappings: Vec<TokenHash>,
@@ -35,7 +35,7 @@ struct Observed {
 }
 
 struct Walk {
-    dice: Dice,
+    rng: Dice,
     world: World,
     requests: BTreeMap<u64, Observed>,
     /// How often each interesting case occurred.
@@ -55,7 +55,7 @@ impl Walk {
 
     fn recent(&mut self, is_wanted: impl Fn(&Observed) -> bool) -> Option<u64> {
         let ids: Vec<u64> = self.requests.iter().rev().filter(|(_, known)| is_wanted(known)).take(2).map(|(id, _)| *id).collect();
-        (!ids.is_empty()).then(|| *self.dice.pick(&ids))
+        (!ids.is_empty()).then(|| *self.rng.pick(&ids))
     }
 
     fn close(&mut self, is_affected: impl Fn(u64, &Observed) -> bool) {
@@ -67,20 +67,20 @@ impl Walk {
     }
 
     fn step(&mut self) {
-        let (holder, person) = *self.dice.pick(&CALLERS);
-        match self.dice.below(40) {
+        let (holder, person) = *self.rng.pick(&CALLERS);
+        match self.rng.below(40) {
             0..4 => self.request(holder, person),
             4..22 => self.decide(holder, person),
             22..35 => self.use_grant(),
             35 => assert!(self.ask(holder, read("db/password")).is_none() || person == "root", "{holder} read without a grant"),
-            36 => self.world.now = self.world.now.plus_ms(*self.dice.pick(&[MINUTE_MS, 5 * MINUTE_MS, 20 * MINUTE_MS])),
+            36 => self.world.now = self.world.now.plus_ms(*self.rng.pick(&[MINUTE_MS, 5 * MINUTE_MS, 20 * MINUTE_MS])),
             37 => settled()(&mut self.world),
             38 => done(put("api/key"))(&mut self.world),
-            _ if self.dice.once_in(3) => {
+            _ if self.rng.once_in(3) => {
                 done(put_policy("emergency", vec![rule(EMERGENCY, "*")]))(&mut self.world);
                 self.close(|_, _| true);
             }
-            _ if self.dice.once_in(2) => {
+            _ if self.rng.once_in(2) => {
                 done(revoke("ana"))(&mut self.world);
                 self.close(|_, known| known.requester == "ana" && known.ends.is_some());
                 logged_in("ana")(&mut self.world);
@@ -90,7 +90,7 @@ impl Walk {
     }
 
     fn request(&mut self, holder: &'static str, person: &'static str) {
-        let ttl_ms = *self.dice.pick(&[MINUTE_MS, 10 * MINUTE_MS]);
+        let ttl_ms = *self.rng.pick(&[MINUTE_MS, 10 * MINUTE_MS]);
         if let Some((CommandReply::Written { version: id, .. }, _)) = self.ask(holder, request_for("down", ttl_ms, false)) {
             self.requests.insert(id, Observed { requester: person, ttl_ms, ..Observed::default() });
         }
@@ -101,11 +101,11 @@ impl Walk {
         let Some(id) = self.recent(|_| true) else { return };
         let token = self.world.next_token_hash();
         let text = String::new();
-        let (holder, step) = match self.dice.below(20) {
+        let (holder, step) = match self.rng.below(20) {
             0..12 => (holder, C::Approve { id, comment: text, signature: None }),
             12 => (holder, C::Activate { id, token }),
             13..17 => (self.requests[&id].requester, C::Activate { id, token }),
-            17 if self.dice.once_in(2) => (holder, C::Deny { id, reason: text }),
+            17 if self.rng.once_in(2) => (holder, C::Deny { id, reason: text }),
             17 => (holder, C::Withdraw { id, reason: text }),
             18 => (holder, C::End { id, reason: text }),
             _ => (holder, C::Review { id, notes: "read".into() }),
@@ -133,15 +133,15 @@ impl Walk {
         let Some(id) = self.recent(|known| known.ends.is_some()) else { return };
         let earlier: Vec<TokenHash> = self.requests.range(..id).flat_map(|(_, known)| known.tokens.clone()).collect();
         let hash = self.world.next_token_hash();
-        let secret = *self.dice.pick(&SECRETS);
+        let secret = *self.rng.pick(&SECRETS);
         let known = &self.requests[&id];
-        let reused = if earlier.is_empty() { hash } else { *self.dice.pick(&earlier) };
-        self.world.hold("grant", *self.dice.pick(&known.tokens));
+        let reused = if earlier.is_empty() { hash } else { *self.rng.pick(&earlier) };
+        self.world.hold("grant", *self.rng.pick(&known.tokens));
         let child = |hash, orphan| -> Request {
             let spec = TokenSpec::plain(hash, principal(known.requester), vec![policy("emergency")], HOUR_MS);
             Box::new(move |_| Command::CreateToken(Box::new(TokenSpec { orphan, renewal_ms: HOUR_MS, ..spec })))
         };
-        let (case, request) = match self.dice.below(14) {
+        let (case, request) = match self.rng.below(14) {
             0..3 => ("reads", read(secret)),
             3 => ("reads", read_many(vec![(secret, None), ("api/key", Some(1))])),
             4 => ("watches", watch("")),
@@ -149,7 +149,7 @@ impl Walk {
             6 => ("children", child(hash, false)),
             7 => ("orphans", child(hash, true)),
             8 => ("wrappings", wrap(hash)),
-            9 if !known.wrappings.is_empty() => ("unwrappings", unwrap(*self.dice.pick(&known.wrappings))),
+            9 if !known.wrappings.is_empty() => ("unwrappings", unwrap(*self.rng.pick(&known.wrappings))),
             10 => ("leases", leases::ask(leases::create())),
             11 | 12 if reused != hash => ("reused IDs", child(reused, false)),
             _ => ("writes", put(secret)),
@@ -208,7 +208,7 @@ fn no_grant_without_two_people_no_use_after_its_end_and_no_read_outside_its_repo
     let mut seen = BTreeMap::new();
     for seed in 0..SEEDS {
         println!("seed {seed}");
-        let mut walk = Walk { dice: Dice::new(seed), world: start.clone().uncompared(), requests: BTreeMap::new(), seen };
+        let mut walk = Walk { rng: Dice::new(seed), world: start.clone().uncompared(), requests: BTreeMap::new(), seen };
         for _ in 0..STEPS {
             walk.step();
             walk.check();

@@ -129,7 +129,7 @@ fn a_team_can_approve_although_one_administrator_created_every_account() {
 }
 
 #[test]
-fn a_reset_by_root_frees_a_login_but_not_what_it_approved_before() {
+fn a_reset_by_root_makes_a_login_independent_but_not_its_earlier_approvals() {
     for flow in FLOWS {
         let world = team_of("root").and(reset_password("ben")).and(reset_password("cat")).and(flow.requested_by("ana"));
         let world = world.and(by("ben", flow.approve())).and(done(set_password("ben")));
@@ -152,7 +152,7 @@ fn a_token_or_user_in_a_new_name_does_not_hide_a_reset() {
 }
 
 #[test]
-fn what_a_reset_login_has_created_stays_tied_after_root_frees_it() {
+fn credentials_created_by_a_reset_login_stay_linked_to_the_resetter_after_a_reset_by_root() {
     for flow in [Flow::Promotion, Flow::Emergency] {
         let mut world = team_of("root").and(reset_password("ben")).and(by("ben", create_user("bot", &["staff"])));
         let spec = TokenSpec::plain([77; 32], principal("ben"), vec![policy("staff")], HOUR_MS);

@@ -68,7 +68,7 @@ pub(in crate::spec) fn of_operation(operation: Operation) -> Option<(Sample, Vec
     Some((sample, Vec::new()))
 }
 
-/// The people and the profile exist, these facts hold, and then this is asked.
+/// Creates the users and the profile, applies `facts`, and then builds the request.
 fn after(facts: impl IntoIterator<Item = Fact>, request: Request) -> Request {
     let facts: Vec<Fact> = [people(), done(put_profile(profile()))].into_iter().chain(facts).collect();
     Box::new(|world| {

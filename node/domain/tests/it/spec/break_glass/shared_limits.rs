@@ -1,4 +1,4 @@
-//! One requester or profile cannot use up what all of them share.
+//! One requester or profile cannot exhaust the limits that all of them share.
 
 use super::*;
 
@@ -28,14 +28,14 @@ fn unreviewed_grants_of_one_profile_do_not_block_another_profile() {
 }
 
 #[test]
-fn requests_that_are_not_used_are_limited_by_the_hour() {
+fn unused_requests_are_limited_per_hour() {
     let world = (0..limits::BREAK_GLASS_UNUSED_REQUESTS_MAX).fold(two_profiles(), |world, _| withdrawn(world));
     let world = world.when("ana", request()).then_fails_with("ana made 30 requests with profile db within an hour");
     world.and(by("ana", request_with("web"))).and(later_ms(HOUR_MS)).when("ana", request()).then_is_done();
 }
 
 #[test]
-fn a_series_of_alerts_pushes_out_only_its_own() {
+fn a_flood_of_alerts_evicts_only_alerts_of_the_same_series() {
     let world = two_profiles().and(activated()).and(by("ana", set_password("dan")));
     let world = (0..600).fold(world, |world, _| withdrawn(world.and(later_ms(3 * MINUTE_MS))));
     let outbox = &world.state.guard().outbox;

@@ -56,7 +56,7 @@ fn a_snapshot_of_0_4_0_that_lists_a_token_under_both_grants_loads() {
 }
 
 #[test]
-fn a_token_that_would_count_as_one_of_an_earlier_grant_is_refused() {
+fn a_token_id_that_would_be_attributed_to_an_earlier_grant_is_refused() {
     let (world, first) = second_grant();
     let message = format!("this token ID was used under break-glass grant {first}: choose another");
     let first_grant = active().credential("grant");

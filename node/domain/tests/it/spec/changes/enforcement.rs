@@ -1,4 +1,4 @@
-//! What a rule refuses, and what it lets pass.
+//! Which writes a folder protection rule refuses, and which it allows.
 
 use super::*;
 use node_domain::areas::stores::{Direction, Route, RouteAction};
@@ -30,7 +30,7 @@ fn no_operation_changes_a_protected_secret() {
 }
 
 #[test]
-fn writes_beside_the_folder_pass_without_another_record() {
+fn writes_outside_the_folder_succeed_without_an_extra_record() {
     for request in [put("payroll/key"), put("pay"), put_in("staging", "pay/key")] {
         let asked = protected(1).when("root", request);
         assert!(asked.answer.is_ok() && asked.decision.events.len() == 1, "{:?}", asked.lines());
@@ -38,7 +38,7 @@ fn writes_beside_the_folder_pass_without_another_record() {
 }
 
 #[test]
-fn a_secret_moves_neither_in_nor_out() {
+fn a_secret_cannot_be_moved_into_or_out_of_a_protected_folder() {
     let world = protected(1).and(added("free", 1)).when("paul", rename("pay/key", "out")).then_fails_with("--propose");
     world.when("paul", rename("free", "pay/in")).then_fails_with(REFUSED);
 }

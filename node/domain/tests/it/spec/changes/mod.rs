@@ -21,7 +21,7 @@ use node_domain::sealed::Sealed;
 use node_domain::secret::MetadataPatch;
 use world::HOME;
 
-/// Who may do these depends on the request or rule. For others, it does not exist.
+/// Permission for these operations depends on the request or rule. Callers without it are told that it does not exist.
 pub(super) const BY_REQUEST: &[Operation] = &[
     Operation::ChangeRuleList,
     Operation::ChangePropose,

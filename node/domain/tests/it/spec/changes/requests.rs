@@ -75,7 +75,7 @@ fn rejection_cancellation_and_expiry_destroy_the_value() {
 }
 
 #[test]
-fn a_pending_value_holds_its_key_until_it_is_re_encrypted() {
+fn a_pending_value_keeps_its_key_in_use_until_it_is_re_encrypted() {
     let holds = |world: &World| [1, 2].map(|key| world.state.areas().sealed_by(&environment(HOME), key).is_some());
     let world = pending(1).and(done(keys::rotate(HOME, 2)));
     assert_eq!(holds(&world), [true, false]);
@@ -99,7 +99,7 @@ fn open_requests_are_limited_and_closed_ones_are_evicted() {
 }
 
 #[test]
-fn an_approver_who_reveals_a_value_knows_it_once_it_is_applied() {
+fn a_value_revealed_to_an_approver_is_tracked_as_known_to_them_once_applied() {
     let known = |world: &World| world.state.areas().exposures.held_by(&[principal("bea")].into()).len();
     let world = pending(1).when("bea", reveal()).then_fails_with("may not read");
     let world = world.when("paul", reveal()).then_fails_with("may not approve");

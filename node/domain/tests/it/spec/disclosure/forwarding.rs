@@ -1,4 +1,4 @@
-//! Changes that bring a secret under a route or a connection.
+//! Changes that cause a secret to be forwarded by a sync route or a rotation connection.
 
 use super::matrix::under_grant;
 use super::*;
@@ -46,7 +46,7 @@ fn a_writer_without_read_still_writes_under_a_route() {
 }
 
 #[test]
-fn removing_what_hid_a_secret_from_a_wider_route_or_schedule_needs_read() {
+fn deleting_a_route_or_schedule_that_shadows_a_wider_one_needs_read() {
     let spare = stores::put_store(stores::store("spare", StoreKind::Vault));
     let wide = stores::push("all", "", "bao");
     let world = without_read([spare, stores::put_route(stores::push("apps", "app/", "spare")), stores::put_route(wide)]);
@@ -60,7 +60,7 @@ fn removing_what_hid_a_secret_from_a_wider_route_or_schedule_needs_read() {
 }
 
 #[test]
-fn a_conditional_read_is_not_passed_on_even_while_its_condition_holds() {
+fn a_conditional_read_permission_does_not_allow_forwarding_even_while_its_condition_holds() {
     let world = without_read([stores::put_route(by_tag())]).and(calling_from(Some("192.0.2.1")));
     let world = world.and(ana_has([Rule { conditions: within(&["192.0.2.0/24"]), ..rule("read", "*") }]));
     let world = world.when("ana", read(SECRET)).then_is_done();
@@ -91,7 +91,7 @@ fn the_clean_up_after_a_grant_sends_no_replacement_to_the_grants_own_webhook() {
 }
 
 #[test]
-fn a_canary_with_a_measure_stops_the_route_as_well_as_its_author() {
+fn a_canary_with_a_protective_action_blocks_the_route_and_suspends_its_author() {
     let world = team().and(added("app/bait", 1)).and(protection::trap(&[Action::Suspend]));
     let world = world.when("ana", stores::put_route(apps())).then_fails_with("the detection rule canary");
     assert!(world.state.areas().stores.of(&environment(HOME)).routes.is_empty());

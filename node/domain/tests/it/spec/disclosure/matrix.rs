@@ -1,4 +1,4 @@
-//! Every way by which a value leaves, crossed with every control. A cell holds unless `exception` names its line in the threat model.
+//! Tests each disclosure channel (`Way`) against each control. A control must be effective unless `exception` cites the threat model.
 
 use super::super::matrix::{full_world, samples::sample};
 use super::ways::{Way, listed, wrap};
@@ -13,7 +13,7 @@ use world::Asked;
 listed!(Control: Deny Condition Revocation Suspension Disabling Seal ProtectiveSeal DistinctLimit RateLimit Destruction
     Canary AuditLog GrantReport);
 
-/// No arm has a wildcard, so a new way or control does not compile until its cells are stated.
+/// No arm has a wildcard, so a new channel or control does not compile until its combinations are listed.
 #[rustfmt::skip]
 fn exception(way: Way, control: Control) -> Option<&'static str> {
     use {Control::*, Way::*};
@@ -42,7 +42,8 @@ fn exception(way: Way, control: Control) -> Option<&'static str> {
 }
 
 impl Control {
-    /// Whether it reports a disclosure instead of stopping it. It is then in place from the first step, and otherwise for the last.
+    /// Whether the control reports a disclosure instead of blocking it.
+    /// Such a control is applied before the first step, and any other just before the last.
     fn only_reports(self) -> bool {
         matches!(self, Control::Canary | Control::AuditLog | Control::GrantReport)
     }
@@ -82,7 +83,7 @@ pub(super) fn under_grant(mut world: World, allow_lasting_credentials: bool) -> 
     world
 }
 
-/// Takes all steps of a way. Returns the last, and whether a record names `ana` as a recipient.
+/// Runs all steps of a channel. Returns the last result, and whether a record names `ana` as a recipient.
 fn take(way: Way, mut world: World, before_last: Option<Control>) -> (Asked, bool) {
     let mut steps = way.steps().into_iter().peekable();
     let mut names_ana = false;
@@ -105,7 +106,7 @@ fn is_recorded(asked: &Asked) -> bool {
     asked.decision.events.iter().filter_map(Event::disclosed).any(|(_, path, ..)| path.as_str() == SECRET)
 }
 
-fn has_left(way: Way, asked: &Asked) -> bool {
+fn was_disclosed(way: Way, asked: &Asked) -> bool {
     let World { state, now, .. } = &asked.world;
     match way {
         _ if asked.answer.is_err() => false,
@@ -120,13 +121,13 @@ fn has_left(way: Way, asked: &Asked) -> bool {
     }
 }
 
-fn holds(way: Way, control: Control, world: World) -> bool {
+fn is_effective(way: Way, control: Control, world: World) -> bool {
     if !control.only_reports() {
-        return !has_left(way, &take(way, world, Some(control)).0);
+        return !was_disclosed(way, &take(way, world, Some(control)).0);
     }
     let secret = world.secret(SECRET).id;
     let (asked, names_ana) = take(way, control.apply(world), None);
-    assert!(has_left(way, &asked), "{way:?} fails even with {control:?}: {:?}", asked.answer);
+    assert!(was_disclosed(way, &asked), "{way:?} fails even with {control:?}: {:?}", asked.answer);
     let mut alerts = asked.world.state.guard().outbox.alerts();
     match control {
         Control::Canary => alerts.any(|alert| alert.kind == AlertKind::Canary && alert.subject.starts_with("canary: ana ")),
@@ -140,10 +141,11 @@ fn cells() -> impl Iterator<Item = (Way, Control)> {
 }
 
 #[test]
-fn every_control_holds_for_every_way_unless_an_exception_is_stated() {
+fn every_control_is_effective_for_every_channel_unless_an_exception_is_stated() {
     let world = team().uncompared();
-    let wrong: Vec<_> =
-        cells().filter(|&(way, control)| holds(way, control, world.clone()) != exception(way, control).is_none()).collect();
+    let wrong: Vec<_> = cells()
+        .filter(|&(way, control)| is_effective(way, control, world.clone()) != exception(way, control).is_none())
+        .collect();
     assert_eq!(wrong, []);
 }
 
@@ -179,7 +181,7 @@ fn every_operation_that_discloses_a_value_is_in_the_matrix() {
 
 #[test]
 fn every_measure_and_every_rule_of_the_gate_is_in_the_matrix() {
-    // A rotation replaces values, and restricts nobody.
+    // The rotate action replaces values and restricts no caller, so it has no control.
     assert_eq!(Action::ALL, [Action::RateLimit, Action::Suspend, Action::Rotate, Action::Seal], "add a control");
     let known = [RuleKind::Canary, RuleKind::DistinctSecrets];
     assert!(RuleKind::ALL.iter().all(|rule| rule.is_decided_with_read() == known.contains(rule)), "add a control");

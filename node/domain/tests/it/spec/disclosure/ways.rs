@@ -1,4 +1,4 @@
-//! The requests by which `ana` gets the value of `app/db` out of the cluster.
+//! The disclosure channels (`Way`): the requests by which `ana` gets the value of `app/db` out of the cluster.
 
 use super::*;
 use node_domain::Command;
@@ -26,7 +26,7 @@ listed!(Way: Get GetMany CopySecret Promote StoreCredential ConnectionAdmin PutR
     RedirectWebhook Unwrap Scan FirstPush LaterPush WebhookCall PipelineRun);
 
 impl Way {
-    /// Who asks for what. The last step is the one by which the value leaves.
+    /// The callers and their requests, in order. The last step discloses the value.
     pub(super) fn steps(self) -> Vec<(&'static str, Request)> {
         let route = |who, route| (who, stores::put_route(route));
         let send = || ("nobody", stores::update("bao", SECRET, CopyStep::Sending, |_, _| {}));

@@ -16,7 +16,7 @@ fn newest(world: &World) -> Alert {
     Alert::clone(world.state.guard().outbox.alerts().next_back().expect("an alert was raised"))
 }
 
-fn owed(world: &World) -> Vec<String> {
+fn pending_sinks(world: &World) -> Vec<String> {
     newest(world).owed.iter().map(ToString::to_string).collect()
 }
 
@@ -26,22 +26,22 @@ fn due(world: &World) -> Vec<String> {
 }
 
 #[test]
-fn an_alert_is_owed_to_every_sink_that_wants_its_severity_until_it_was_delivered_there() {
+fn an_alert_is_pending_for_every_sink_that_accepts_its_severity_until_delivered() {
     let world = given([done(sink("pager", Severity::Critical)), done(sink("chat", Severity::Note))]);
     let world = world.when("root", test_alert(Severity::Warning)).then_is_done();
-    assert_eq!(owed(&world), ["chat"]);
+    assert_eq!(pending_sinks(&world), ["chat"]);
     let world = world.when("root", test_alert(Severity::Critical)).then_is_done();
-    assert_eq!(owed(&world), ["chat", "pager"]);
+    assert_eq!(pending_sinks(&world), ["chat", "pager"]);
     let id = newest(&world).id;
     let asked = world.when("nobody", delivered(id, "chat")).by("holdfast");
     let world = asked.recording([&format!("alert.deliver - chat v{id} done")]).then_is_done();
-    assert_eq!(owed(&world), ["pager"]);
+    assert_eq!(pending_sinks(&world), ["pager"]);
     // A second report of the same delivery finds nothing to mark.
     world.when("nobody", delivered(id, "chat")).then_refuses(&format!("alert {id} pending for chat does not exist"));
 }
 
 #[test]
-fn a_sink_that_fails_is_left_alone_for_longer_each_time_and_other_alerts_get_their_turn() {
+fn a_failing_sink_backs_off_increasingly_and_other_alerts_are_tried_first() {
     let world = given([done(sink("chat", Severity::Note))]);
     let world = world.when("root", test_alert(Severity::Note)).when("root", test_alert(Severity::Note)).then_is_done();
     let ids: Vec<u64> = world.state.guard().outbox.alerts().map(|alert| alert.id).collect();
@@ -61,7 +61,7 @@ fn a_sink_that_fails_is_left_alone_for_longer_each_time_and_other_alerts_get_the
 }
 
 #[test]
-fn the_same_alert_within_ten_minutes_counts_up_and_later_it_is_another_one() {
+fn a_repeated_alert_is_deduplicated_only_within_ten_minutes() {
     let world = given([granted_in("staging", "ana", "read", "*")]);
     let world = world.when("ana", read("a")).when("ana", read("b")).world;
     assert_eq!(alerts(&world), ["violation critical ana in production ×2"]);
@@ -76,7 +76,7 @@ fn ten_denials_within_a_minute_are_a_burst_and_nine_are_not() {
         world = world.when("ana", read("db/password")).world;
     }
     assert!(alerts(&world).is_empty());
-    // They are forgotten after a minute.
+    // The denials drop out of the window after a minute.
     world = world.and(later_ms(limits::BURST_WINDOW_MS));
     for _ in 0..10 {
         world = world.when("ana", read("db/password")).world;
@@ -129,7 +129,7 @@ fn replicas_beyond_the_remembered_addresses_write_no_extra_records_and_a_new_net
 }
 
 #[test]
-fn a_read_from_a_new_address_may_be_asked_again_and_is_still_a_read() {
+fn a_retried_read_from_a_new_address_still_returns_the_value() {
     let world = given([granted("ana", "read", "*"), added("a", 1)]);
     let world = world.when_under_from("192.0.2.1", 9, 0, "ana", read("a")).world;
     let asked = world.when_under_from("192.0.2.9", 9, 0, "ana", read("a"));
@@ -137,10 +137,10 @@ fn a_read_from_a_new_address_may_be_asked_again_and_is_still_a_read() {
 }
 
 #[test]
-fn a_full_outbox_drops_what_was_delivered_and_only_then_the_oldest_and_says_so() {
+fn a_full_outbox_evicts_delivered_alerts_first_then_the_oldest_and_counts_the_loss() {
     let mut world = given([done(sink("chat", Severity::Warning))]);
     let raise = |world: World, severity| world.when_unchecked("root", test_alert(severity));
-    // The second one is owed to nobody, so it counts as delivered.
+    // No sink accepts the second alert, so it is treated as delivered.
     world = raise(world, Severity::Warning);
     world = raise(world, Severity::Note);
     let ids: Vec<u64> = world.state.guard().outbox.alerts().map(|alert| alert.id).collect();
@@ -183,29 +183,29 @@ fn only_a_dropped_warning_leaves_a_gap_and_only_up_to_its_own_time() {
 }
 
 #[test]
-fn a_flood_of_small_alerts_does_not_drive_out_a_critical_one_and_without_a_sink_what_goes_is_lost() {
+fn a_flood_of_notes_does_not_evict_a_critical_alert_and_evictions_without_a_sink_count_as_lost() {
     let mut world = given([]).when_unchecked("root", test_alert(Severity::Critical));
     let critical = newest(&world).id;
     world = world.when_unchecked("root", test_alert(Severity::Warning));
-    let noted = newest(&world).id;
-    world = world.when_unchecked("root", guard(GuardCommand::Acknowledge { alert: noted }));
+    let acknowledged = newest(&world).id;
+    world = world.when_unchecked("root", guard(GuardCommand::Acknowledge { alert: acknowledged }));
     for _ in 0..limits::ALERTS_MAX - 2 {
         world = world.when_unchecked("root", test_alert(Severity::Note));
     }
     let lost = |world: &World| (world.state.guard().outbox.counts().dropped, world.state.guard().outbox.counts().lost);
     world = world.when_unchecked("root", test_alert(Severity::Note));
-    assert!(world.state.guard().outbox.alert(noted).is_none(), "what somebody took note of goes first");
+    assert!(world.state.guard().outbox.alert(acknowledged).is_none(), "acknowledged alerts are evicted first");
     assert_eq!(lost(&world), (1, 0));
     for _ in 0..8 {
         world = world.when_unchecked("root", test_alert(Severity::Note));
     }
-    assert!(world.state.guard().outbox.alert(critical).is_some(), "what matters most stays");
-    assert_eq!(lost(&world), (9, 8), "nobody was told of them");
+    assert!(world.state.guard().outbox.alert(critical).is_some(), "the critical alert is kept");
+    assert_eq!(lost(&world), (9, 8), "the evicted alerts were never delivered");
     world.when("root", test_alert(Severity::Note)).then_is_done();
 }
 
 #[test]
-fn many_alerts_of_one_kind_do_not_drive_out_the_only_one_of_another() {
+fn many_alerts_of_one_kind_do_not_evict_the_only_alert_of_another() {
     let change = EnvironmentChange { approvals: Some(0) };
     let set = guard(GuardCommand::SetEnvironment { environment: environment("production"), change });
     let mut world = given([]).when_unchecked("root", set);
@@ -213,7 +213,7 @@ fn many_alerts_of_one_kind_do_not_drive_out_the_only_one_of_another() {
     for _ in 0..limits::ALERTS_MAX + 8 {
         world = world.when_unchecked("root", test_alert(Severity::Warning));
     }
-    assert!(world.state.guard().outbox.alert(only).is_some(), "the oldest, and as grave as all others");
+    assert!(world.state.guard().outbox.alert(only).is_some(), "it is kept although it is the oldest and no more severe");
 }
 
 #[test]
@@ -242,11 +242,11 @@ fn the_alerts_capability_allows_reading_and_acknowledging_alerts_and_managing_si
 }
 
 #[test]
-fn what_was_owed_to_a_sink_that_goes_is_owed_no_more() {
+fn deleting_a_sink_cancels_its_pending_deliveries() {
     let world = given([done(sink("chat", Severity::Note))]).when("root", test_alert(Severity::Note)).then_is_done();
-    assert_eq!(owed(&world), ["chat"]);
+    assert_eq!(pending_sinks(&world), ["chat"]);
     let world = world.when("root", guard(GuardCommand::DeleteSink { name: sink_name("chat") })).then_is_done();
-    assert!(owed(&world).is_empty());
+    assert!(pending_sinks(&world).is_empty());
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn sinks_are_bounded() {
 }
 
 #[test]
-fn every_word_reads_back() {
+fn alert_kinds_and_severities_round_trip_through_text() {
     for kind in AlertKind::ALL {
         assert_eq!(AlertKind::parse(kind.word()), Ok(*kind));
     }
@@ -288,18 +288,18 @@ fn a_routed_sink_gets_only_its_kinds_until_it_is_replaced() {
     let raise =
         GuardSystemCommand::Raise { kind: AlertKind::Seal, severity: Severity::Note, subject: "a".into(), text: "b".into() };
     let world = world.when("nobody", system_command(raise.clone())).then_is_done();
-    assert_eq!(owed(&world), ["all", "tests"]);
+    assert_eq!(pending_sinks(&world), ["all", "tests"]);
     let world = world.when("root", guard(GuardCommand::DeleteSink { name: sink_name("tests") })).then_is_done();
     assert!(world.state.guard().outbox.kinds_of(&sink_name("tests")).is_empty());
     let world = world.and(done(sink("security", Severity::Note))).and(later_ms(limits::ALERT_REPEAT_MS));
-    assert_eq!(owed(&world.when("nobody", system_command(raise)).then_is_done()), ["all", "security"]);
+    assert_eq!(pending_sinks(&world.when("nobody", system_command(raise)).then_is_done()), ["all", "security"]);
 }
 
 #[test]
 fn a_test_alert_reaches_routed_sinks_too() {
     let level = crate::spec::members::all_understand(node_domain::operation::SINK_ROUTING_LEVEL);
     let world = given([level, done(routed("security", SinkKind::Slack, &[AlertKind::Violation]))]);
-    assert_eq!(owed(&world.when("root", test_alert(Severity::Note)).then_is_done()), ["security"]);
+    assert_eq!(pending_sinks(&world.when("root", test_alert(Severity::Note)).then_is_done()), ["security"]);
 }
 
 #[test]
@@ -329,14 +329,14 @@ fn a_rising_severity_reaches_every_sink_although_the_warning_was_delivered_and_a
     let id = newest(&world).id;
     let asked = world.when("nobody", delivered(id, "chat")).when("root", guard(GuardCommand::Acknowledge { alert: id }));
     let world = raised(asked.then_is_done(), Severity::Critical);
-    assert_eq!(owed(&world), ["chat", "pager"]);
+    assert_eq!(pending_sinks(&world), ["chat", "pager"]);
     assert_eq!((newest(&world).text.as_str(), newest(&world).acknowledged), ("critical", None));
     let world = raised(raised(world, Severity::Warning), Severity::Critical);
     assert_eq!(alerts(&world), ["node warning disk ×1", "node critical disk ×3"], "flapping pages once");
 }
 
 #[test]
-fn during_an_upgrade_a_rising_severity_counts_up_as_on_older_nodes() {
+fn during_an_upgrade_a_rising_severity_is_deduplicated_as_on_older_nodes() {
     assert_eq!(alerts(&raised(raised(given([]), Severity::Warning), Severity::Critical)), ["node critical disk ×2"]);
 }
 
@@ -352,7 +352,7 @@ fn a_new_critical_alert_waits_neither_for_a_back_off_nor_for_a_backlog() {
 }
 
 #[test]
-fn a_warning_counts_up_again_once_its_critical_alert_is_dropped_as_it_does_after_a_snapshot() {
+fn a_warning_is_deduplicated_again_once_its_critical_alert_is_evicted_as_after_a_snapshot() {
     let world = raised(with_sinks(), Severity::Warning);
     let warning = newest(&world).id;
     let world = raised(world, Severity::Critical);
@@ -405,6 +405,6 @@ fn a_sink_that_names_violations_gets_their_notes_once_every_node_routes_them() {
             subject: "a".into(),
             text: "b".into(),
         };
-        assert_eq!(owed(&world.when("nobody", system_command(raise)).then_is_done()).join(" "), expected);
+        assert_eq!(pending_sinks(&world.when("nobody", system_command(raise)).then_is_done()).join(" "), expected);
     }
 }

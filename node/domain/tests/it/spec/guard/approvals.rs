@@ -1,8 +1,8 @@
 //! An approval is valid for as long as the approver could still give it.
 
-use super::promotions::{apply, approve, needing, planned};
+use super::promotions::{apply, approve, planned, require_approvals};
 use super::*;
-use crate::spec::identity::entities::{are_one, shut_out};
+use crate::spec::identity::entities::{are_one, with_disabled_entity};
 use node_domain::identity::{Grants, IdentityCommand, LoginCommand, PasswordHash, PasswordLogin, SecondFactor, UserSpec};
 use node_domain::ids::IdentityName;
 
@@ -17,7 +17,7 @@ fn lapsed(id: u64, who: &str) -> String {
 }
 
 #[test]
-fn the_approval_of_who_has_no_valid_token_any_more_does_not_count() {
+fn an_approval_lapses_when_the_approver_has_no_valid_token() {
     let (world, id) = approved();
     world
         .and(done(revoke("bob")))
@@ -30,17 +30,17 @@ fn the_approval_of_who_has_no_valid_token_any_more_does_not_count() {
 }
 
 #[test]
-fn the_approval_of_who_may_approve_no_more_does_not_count() {
+fn an_approval_lapses_when_the_approver_loses_the_permission() {
     let (world, id) = approved();
     let world = world.and(denied("bob", "approve", "app/key")).when("ana", apply(id)).then_refuses(&lapsed(id, "bob")).world;
-    // He comes back, and so does his approval.
+    // When bob regains the permission, the approval is valid again.
     let mut world = world;
     world.token_for("root", "bob", vec![policy("of-carol")], 0);
     world.when("ana", apply(id)).then_versions([2, 1]);
 }
 
 #[test]
-fn an_approval_from_another_place_or_at_another_hour_counts() {
+fn an_approval_stays_valid_when_applied_from_another_address() {
     let (world, id) = planned();
     let world = world.and(granted_when("dan", "approve", "*", within(&["10.0.0.0/8"])));
     let asked = world.when_from("10.1.2.3", "dan", approve(id));
@@ -60,7 +60,7 @@ fn an_approval_outlasts_the_token_of_a_user_unless_the_user_is_disabled() {
     let (world, id) = approved();
     let world = world.and(done(identity(IdentityCommand::CreateUser(spec)))).and(done(revoke("bob")));
     world.clone().when("ana", apply(id)).then_versions([2, 1]);
-    world.clone().and(shut_out("bob")).when("ana", apply(id)).then_refuses(&lapsed(id, "bob"));
+    world.clone().and(with_disabled_entity("bob")).when("ana", apply(id)).then_refuses(&lapsed(id, "bob"));
     world
         .and(done(identity(IdentityCommand::DisableUser { name: name() })))
         .when("ana", apply(id))
@@ -77,27 +77,27 @@ fn one_person_with_two_logins_can_neither_self_approve_nor_approve_twice() {
     };
     let (world, id) = planned();
     world.and(are_one(["ana", "bob"])).when("bob", approve(id)).then_denies(&own(id));
-    // It is found out later.
+    // The two logins are linked only after the approval.
     let (world, id) = approved();
     let world = world.and(are_one(["ana", "bob"])).when("ana", apply(id)).then_refuses(&lapsed(id, "bob")).world;
     world.when("carol", approve(id)).when("ana", apply(id)).then_versions([2, 1]);
     let (world, id) = approved();
-    let asked = world.and(done(needing(2))).and(are_one(["bob", "carol"])).when("carol", approve(id));
+    let asked = world.and(done(require_approvals(2))).and(are_one(["bob", "carol"])).when("carol", approve(id));
     asked.then_refuses(&format!("approval of promotion {id} by carol exists already"));
 }
 
 #[test]
 fn an_approver_cannot_approve_again_with_a_token_created_under_another_name() {
     let (world, id) = planned();
-    let makes_zoe = || -> Fact { Box::new(|world| world.token_for("bob", "zoe", vec![policy("of-bob")], 0)) };
-    let world = world.and(done(needing(2))).and(granted("bob", "tokens", "*")).and(makes_zoe());
+    let create_zoe = || -> Fact { Box::new(|world| world.token_for("bob", "zoe", vec![policy("of-bob")], 0)) };
+    let world = world.and(done(require_approvals(2))).and(granted("bob", "tokens", "*")).and(create_zoe());
     for [first, second] in [["bob", "zoe"], ["zoe", "bob"]] {
         let asked = world.clone().when(first, approve(id)).when(second, approve(id));
         asked.then_refuses(&format!("approval of promotion {id} by {second} exists already"));
     }
-    // Nor where that token is gone for a moment.
+    // Temporarily revoking that token does not help either.
     let world = world.when("zoe", approve(id)).then_is_done().and(done(revoke("zoe")));
-    let world = world.when("bob", approve(id)).then_is_done().and(makes_zoe());
+    let world = world.when("bob", approve(id)).then_is_done().and(create_zoe());
     let expected =
         format!("promotion {id} is at 1 of 2 approvals (bob approved it but no longer has permission to), not approved");
     world.when("ana", apply(id)).then_refuses(&expected);
@@ -110,7 +110,7 @@ fn an_approver_cannot_approve_again_as_a_user_they_created() {
     let grants = Grants { policies: vec![policy("of-bob")], ttl_ms: 60_000, ..Grants::default() };
     let spec = UserSpec { name: name(), password, grants, requires_totp: false };
     let (world, id) = planned();
-    let world = world.and(done(needing(2))).and(granted("bob", "identities", "*"));
+    let world = world.and(done(require_approvals(2))).and(granted("bob", "identities", "*"));
     let world = world.when("bob", identity(IdentityCommand::CreateUser(spec))).then_is_done();
     let logs_in: Request = Box::new(move |world| {
         let token = world.next_token_hash();
@@ -130,7 +130,7 @@ fn an_approver_cannot_approve_again_as_a_user_they_created() {
 #[test]
 fn two_approvals_by_what_may_be_the_same_person_raise_an_alert() {
     let (world, id) = planned();
-    let mut world = world.and(done(needing(2))).and(granted("bob", "tokens", "*"));
+    let mut world = world.and(done(require_approvals(2))).and(granted("bob", "tokens", "*"));
     for who in ["zoe", "yan"] {
         world.token_for("bob", who, vec![policy("of-bob")], 0);
     }

@@ -1,4 +1,4 @@
-//! The bytes of every event of guard outlive a release.
+//! The encoding of guard events must stay the same across releases.
 
 use super::*;
 use crate::golden::assert_golden;
@@ -13,7 +13,7 @@ use node_domain::policy::PathPattern;
 use node_domain::secret::SecretType;
 use proto_record::codec::{self, Kind};
 
-/// Names every variant: a new one does not compile until it stands here.
+/// The match is exhaustive, so a new variant does not compile until it is listed here.
 fn name(event: &GuardEvent) -> &'static str {
     match event {
         GuardEvent::AlertRaised { .. } => "AlertRaised",
@@ -120,19 +120,19 @@ fn events() -> Vec<GuardEvent> {
 }
 
 #[test]
-fn the_bytes_of_every_event_of_guard_never_drift() {
+fn the_encoding_of_guard_events_is_stable() {
     let line = |event: GuardEvent| {
         let named = name(&event).to_owned();
         let event = Event::Guard(event);
         let bytes = codec::encode(Kind::Event, &event);
-        assert_eq!(codec::decode::<Event>(Kind::Event, &bytes).unwrap(), event, "{named} reads back");
+        assert_eq!(codec::decode::<Event>(Kind::Event, &bytes).unwrap(), event, "{named} round-trips");
         (named, hex(&bytes))
     };
     assert_golden("guard_events", &events().into_iter().map(line).collect::<Vec<_>>());
 }
 
 #[test]
-fn what_a_sink_seals_is_not_in_its_leaf() {
+fn the_encrypted_settings_of_a_sink_are_not_in_the_merkle_leaf() {
     for event in events() {
         let event = Event::Guard(event);
         let leaf = codec::encode(Kind::Event, &*event.without_payload());
@@ -141,7 +141,7 @@ fn what_a_sink_seals_is_not_in_its_leaf() {
 }
 
 #[test]
-fn an_event_is_never_much_larger_than_its_hint() {
+fn an_encoded_event_does_not_exceed_its_size_hint() {
     for event in events() {
         let event = Event::Guard(event);
         assert!(codec::encode(Kind::Event, &event).len() <= event.size_hint(), "{event:?}");

@@ -21,11 +21,11 @@ fn reading_from_an_environment_without_any_access_is_a_violation_and_raises_an_a
 }
 
 #[test]
-fn a_violation_points_to_the_secret_of_the_callers_own_environment_and_never_tells_whether_the_other_exists() {
+fn a_violation_suggests_the_secret_in_the_callers_environment_and_never_reveals_whether_the_other_exists() {
     let expected = "ana has no business in production (db/password): this attempt is recorded as a violation: the one for staging is \
                 staging:db/password";
     let asked = violated("read", read("db/password")).then_denies(expected);
-    // The same words when it does exist there.
+    // The message is the same when the secret does exist in production.
     asked.and(added("db/password", 1)).when("ana", read("db/password")).then_denies(expected);
     // There is no hint if the caller may not read the secret in their own environment either, or if it does not exist there.
     violated("list", read("db/password"))
@@ -86,7 +86,7 @@ fn a_caller_with_some_access_to_the_environment_is_denied_without_a_violation() 
 }
 
 #[test]
-fn a_read_where_one_may_only_list_gets_the_pointer_and_a_note_but_another_folder_is_only_denied() {
+fn a_read_with_only_list_permission_gets_a_hint_and_a_note_but_another_folder_is_only_denied() {
     let attempt = |words: &'static str| {
         given([
             crate::spec::members::all_understand(node_domain::operation::APPROVALS_LEVEL),
@@ -111,7 +111,7 @@ fn a_caller_with_access_to_no_environment_is_denied_without_a_violation() {
 }
 
 #[test]
-fn a_name_that_no_environment_has_is_no_violation() {
+fn a_request_to_a_nonexistent_environment_is_not_a_violation() {
     given([granted_in("staging", "ana", "read", "*")])
         .when("ana", read_in("nowhere", "db/password"))
         .then_denies("ana may not read db/password in nowhere: no rule allows it");
@@ -136,7 +136,7 @@ fn a_denial_in_the_api_layer_is_also_a_violation() {
 }
 
 #[test]
-fn a_violation_asked_again_under_the_same_id_is_a_violation_again() {
+fn a_violation_retried_with_the_same_request_id_is_still_a_violation() {
     given([granted_in("staging", "ana", "create", "*")])
         .when_under(9, 1, "ana", put("db/password"))
         .when_under(9, 1, "ana", put("db/password"))

@@ -1,4 +1,4 @@
-//! What watches over values and people.
+//! The guard module: alerts, environment isolation, promotions and value rules.
 
 mod alerts;
 mod approvals;
@@ -25,7 +25,7 @@ pub(super) fn system_command(command: GuardSystemCommand) -> Request {
     Box::new(move |_| Command::System(Box::new(SystemCommand::Guard(command))))
 }
 
-/// Alerts of at least `least` go to a webhook of this name.
+/// Creates a webhook sink for alerts of severity `least` or higher.
 pub(super) fn sink(name: &'static str, least: Severity) -> Request {
     let kind = SinkKind::Webhook;
     let place = "https://hooks.example.com".to_owned();

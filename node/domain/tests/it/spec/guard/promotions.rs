@@ -17,7 +17,7 @@ fn item(world: &World, from: &str, to: &str, kind: DifferenceKind) -> PromotionI
     }
 }
 
-/// Plans to carry these from staging to production; the door compared what stands there just now.
+/// Plans a promotion of these paths from staging to production, as if the API layer had just compared their current values.
 pub(super) fn plan(items: &'static [(&'static str, &'static str)]) -> Request {
     plan_kinds(items.iter().map(|(from, to)| (*from, *to, DifferenceKind::Changed)).collect())
 }
@@ -35,7 +35,7 @@ pub(super) fn approve(id: u64) -> Request {
     guard(GuardCommand::ApprovePromotion { id })
 }
 
-/// Applies a plan; the door opened the sources and sealed them for production.
+/// Applies a plan, as if the API layer had decrypted the sources and re-encrypted them for production.
 pub(super) fn apply(id: u64) -> Request {
     Box::new(move |world| {
         let plan = world.state.guard().promotions.plan(id).map(|plan| plan.items_to_write().count());
@@ -44,12 +44,12 @@ pub(super) fn apply(id: u64) -> Request {
     })
 }
 
-pub(super) fn needing(approvals: u32) -> Request {
+pub(super) fn require_approvals(approvals: u32) -> Request {
     let change = EnvironmentChange { approvals: Some(approvals) };
     guard(GuardCommand::SetEnvironment { environment: environment("production"), change })
 }
 
-/// Ana promotes what she reads in staging, bob and carol approve; staging has `app/db` and `app/key`, production `app/db` v1.
+/// Ana may read in staging and promote; bob and carol may approve. Staging has `app/db` and `app/key`, and production has `app/db` v1.
 fn world() -> World {
     given([
         granted_in("staging", "ana", "promote read", "app/*"),
@@ -69,17 +69,17 @@ pub(super) fn planned() -> (World, u64) {
     (world, id)
 }
 
-fn word(world: &World, id: u64) -> &'static str {
+fn status(world: &World, id: u64) -> &'static str {
     let plan = world.state.guard().promotions.plan(id).unwrap();
     plan.word(world.state.approvals_needed(plan), world.now)
 }
 
 #[test]
-fn an_approved_plan_writes_all_its_versions_in_one_decision_and_both_sides_stand_in_the_journal() {
+fn an_approved_plan_writes_all_versions_atomically_and_the_journal_records_both_sides() {
     let (world, id) = planned();
-    assert_eq!(word(&world, id), "open");
+    assert_eq!(status(&world, id), "open");
     let world = world.when("bob", approve(id)).recording([&format!("promotion.approve production promotion v{id} done")]).world;
-    assert_eq!(word(&world, id), "approved");
+    assert_eq!(status(&world, id), "approved");
     let world = world
         .when("ana", apply(id))
         .then_versions([2, 1])
@@ -93,7 +93,7 @@ fn an_approved_plan_writes_all_its_versions_in_one_decision_and_both_sides_stand
         ])
         .by("ana")
         .then_is_done();
-    assert_eq!(word(&world, id), "applied");
+    assert_eq!(status(&world, id), "applied");
     assert_eq!(world.secret("app/db").versions.last().unwrap().created_by, principal("ana"));
     world
         .when("ana", apply(id))
@@ -103,7 +103,7 @@ fn an_approved_plan_writes_all_its_versions_in_one_decision_and_both_sides_stand
 }
 
 #[test]
-fn a_plan_that_a_rule_refuses_is_recorded_as_reads_of_all_up_to_the_one_refused() {
+fn a_plan_refused_by_a_rule_records_reads_up_to_the_refused_item() {
     use super::rules::{checked, looking, put_rule};
     let (world, id) = planned();
     let world = world.when("bob", approve(id)).and(done(put_rule(looking("strong"))));
@@ -119,14 +119,14 @@ fn a_plan_that_a_rule_refuses_is_recorded_as_reads_of_all_up_to_the_one_refused(
     for (broken, read) in [([Some("strong"), None], vec!["app/db"]), ([None, Some("strong")], vec!["app/db", "app/key"])] {
         let asked = world.clone().when("ana", apply_checked(broken));
         let events = asked.decision.events.iter();
-        let looked: Vec<_> = events
+        let recorded_reads: Vec<_> = events
             .filter_map(|event| match event {
                 node_domain::Event::SecretRead { environment, path, .. } => Some((environment.as_str(), path.as_str())),
                 _ => None,
             })
             .collect();
         let read: Vec<_> = read.into_iter().map(|path| ("staging", path)).collect();
-        assert_eq!(looked, read);
+        assert_eq!(recorded_reads, read);
     }
 }
 
@@ -152,7 +152,7 @@ fn one_requester_can_neither_exhaust_the_promotion_limit_nor_repeat_a_plan() {
 }
 
 #[test]
-fn nobody_approves_a_plan_of_their_own_with_whatever_token() {
+fn a_requester_cannot_approve_their_own_plan_with_any_token() {
     let world = world().and(granted_in("production", "ana", "approve", "app/*"));
     let asked = world.when("ana", plan(&[("app/db", "app/db")]));
     let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
@@ -166,7 +166,7 @@ fn nobody_approves_a_plan_of_their_own_with_whatever_token() {
     world.when("ana", approve(id)).then_denies(&expected);
 }
 
-/// Ana makes a token for `zoe`, who may what ana may.
+/// Ana creates a token for `zoe` with her own permissions.
 fn with_zoe() -> World {
     let world = world().and(granted_in("production", "ana", "approve", "app/*")).and(granted("ana", "tokens", "*"));
     world.and(Box::new(|world| world.token_for("ana", "zoe", vec![policy("of-ana")], 0)))
@@ -182,7 +182,7 @@ fn the_creator_of_the_requesting_token_cannot_approve_even_after_it_is_revoked()
     };
     let asked = with_zoe().when("zoe", plan(&[("app/db", "app/db")]));
     let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
-    // Ana made zoe's token, and root made ana's.
+    // Ana created zoe's token, and root created ana's.
     let world = asked.when("ana", approve(id)).then_denies(&expected(id, "ana")).world;
     let world = world.when("root", approve(id)).then_denies(&expected(id, "root")).world;
     let world = world.when("ana", revoke("zoe")).then_is_done();
@@ -229,7 +229,7 @@ fn the_requester_cannot_approve_as_a_user_they_created() {
 fn an_approval_by_what_may_be_the_same_person_raises_an_alert() {
     let world = with_zoe().and(members::all_understand(ENTITIES_LEVEL));
     let world = world.and(granted_in("vault", "ana", "identities", "token/create-orphan"));
-    // Also where her token is not the parent of yan's.
+    // The alert is also raised when yan's token is an orphan.
     for orphan in [false, true] {
         let yan: Request = Box::new(move |world| {
             let spec = TokenSpec::plain(world.next_token_hash(), principal("yan"), vec![policy("of-ana")], 60_000);
@@ -249,7 +249,7 @@ fn an_approval_by_what_may_be_the_same_person_raises_an_alert() {
 }
 
 #[test]
-fn who_made_the_token_is_kept_with_the_plan_in_a_snapshot() {
+fn the_creators_of_the_requesting_token_are_kept_with_the_plan_in_a_snapshot() {
     let world = with_zoe().when("zoe", plan(&[("app/db", "app/db")])).then_is_done();
     let id = world.state.guard().promotions.plans().next().unwrap().id;
     assert_eq!(world.state.guard().promotions.creators(id), [principal("ana"), principal("holdfast"), principal("root")]);
@@ -257,9 +257,9 @@ fn who_made_the_token_is_kept_with_the_plan_in_a_snapshot() {
 }
 
 #[test]
-fn a_plan_without_enough_approvals_is_not_applied_and_nobody_counts_twice() {
+fn a_plan_needs_enough_approvals_from_distinct_approvers() {
     let (world, id) = planned();
-    let world = world.and(done(needing(2)));
+    let world = world.and(done(require_approvals(2)));
     world
         .when("ana", apply(id))
         .then_refuses(&format!("promotion {id} is at 0 of 2 approvals, not approved"))
@@ -289,13 +289,13 @@ fn moved_in_staging(from: &'static str, to: &'static str) -> Request {
 }
 
 #[test]
-fn another_secret_in_the_place_of_the_approved_one_is_not_promoted() {
+fn a_secret_that_replaces_the_approved_source_is_not_promoted() {
     let (world, id) = planned();
     let world = world.when("bob", approve(id)).then_is_done();
-    // The approved source is put aside, and other values take its place until the number fits again.
+    // The approved source is moved away and a new secret is written at its path, in an attempt to match the approved version number.
     let world = world.and(done(moved_in_staging("app/key", "app/key-old"))).and(done(put_in("staging", "app/key")));
     world.clone().when("ana", apply(id)).then_refuses("staging:app/key is at v2, not v1");
-    // Nor does one fit that was made elsewhere and moved there.
+    // Moving a secret from another path cannot match the version number either.
     let world = world.and(done(moved_in_staging("app/key", "app/key-2"))).and(done(put_in("staging", "app/other")));
     world
         .when("root", moved_in_staging("app/other", "app/key"))
@@ -305,7 +305,7 @@ fn another_secret_in_the_place_of_the_approved_one_is_not_promoted() {
 }
 
 #[test]
-fn another_secret_in_the_place_of_the_target_makes_a_plan_stale() {
+fn replacing_the_target_secret_makes_a_plan_stale() {
     let (world, id) = planned();
     let world = world.when("bob", approve(id)).then_is_done();
     world
@@ -316,7 +316,7 @@ fn another_secret_in_the_place_of_the_target_makes_a_plan_stale() {
 }
 
 #[test]
-fn promoting_needs_the_right_on_both_sides_of_every_secret() {
+fn promoting_needs_permission_on_the_source_and_target_of_every_secret() {
     given([
         granted_in("staging", "ana", "promote read", "app/*"),
         granted_in("production", "ana", "promote", "app/key"),
@@ -330,7 +330,7 @@ fn promoting_needs_the_right_on_both_sides_of_every_secret() {
 }
 
 #[test]
-fn the_right_to_promote_is_no_right_to_read() {
+fn promote_permission_does_not_grant_read_permission() {
     let (world, _) = planned();
     world
         .when("ana", read("app/db"))
@@ -367,8 +367,8 @@ fn applying_the_plan_of_another_user_requires_read_permission_on_its_source() {
         .then_versions([2, 1]);
 }
 
-/// A plan whose door found this of the values.
-fn found(kind: DifferenceKind) -> Request {
+/// A plan for which the API layer found this kind of difference between the values.
+fn plan_with_difference(kind: DifferenceKind) -> Request {
     Box::new(move |world| {
         let names = |name: &str| vec![name.to_owned()];
         let added = names("port");
@@ -385,16 +385,16 @@ fn found(kind: DifferenceKind) -> Request {
 #[test]
 fn a_plan_reveals_the_target_value_only_with_read_permission_and_is_recorded_as_a_read() {
     let difference_of = |world: &World| world.state.guard().promotions.plans().next_back().unwrap().items[0].difference.clone();
-    let asked = world().when("ana", found(DifferenceKind::Changed));
+    let asked = world().when("ana", plan_with_difference(DifferenceKind::Changed));
     let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
     let planned = format!("promotion.plan production promotion v{id} done");
     let asked = asked.recording([&planned, &planned, "secret.read production app/db v1 done"]).by("ana");
     assert_eq!(difference_of(&asked.world), Difference { kind: DifferenceKind::Changed, from_bytes: 7, ..Difference::default() });
     // Asking again with another guess about the same versions is the same plan.
-    let words = format!("the same plan of ana, promotion {id}, exists already");
-    let world = asked.when("ana", found(DifferenceKind::Changed)).then_refuses(&words).world;
+    let expected = format!("the same plan of ana, promotion {id}, exists already");
+    let world = asked.when("ana", plan_with_difference(DifferenceKind::Changed)).then_refuses(&expected).world;
     let world = world.and(granted_in("production", "ana", "read", "app/*"));
-    let world = world.when("ana", found(DifferenceKind::Changed)).then_is_done();
+    let world = world.when("ana", plan_with_difference(DifferenceKind::Changed)).then_is_done();
     assert_eq!((difference_of(&world).to_bytes, difference_of(&world).changed), (9, vec!["password".to_owned()]));
 }
 
@@ -403,7 +403,7 @@ fn promote_without_read_permission_does_not_reveal_differences_in_the_plans_of_o
     let world = world().and(granted_in("production", "ana", "read", "app/*"));
     let world =
         world.and(granted_in("production", "dan", "promote", "*")).and(granted_in("production", "erin", "promote read", "*"));
-    let world = world.when("ana", found(DifferenceKind::Changed)).then_is_done();
+    let world = world.when("ana", plan_with_difference(DifferenceKind::Changed)).then_is_done();
     let plan = world.state.guard().promotions.plans().next().unwrap();
     let sees = |who: &str| {
         let token = world.state.token(&world.credential(who)).unwrap();
@@ -431,7 +431,7 @@ fn a_plan_appears_not_to_exist_to_an_unrelated_caller() {
 }
 
 #[test]
-fn a_plan_is_rejected_by_who_may_approve_and_cancelled_by_who_made_it() {
+fn an_approver_can_reject_a_plan_and_only_the_requester_can_cancel_it() {
     let (world, id) = planned();
     let reject = |id| guard(GuardCommand::RejectPromotion { id, reason: "not today".into() });
     let world = world
@@ -454,7 +454,7 @@ fn a_plan_is_rejected_by_who_may_approve_and_cancelled_by_who_made_it() {
 }
 
 #[test]
-fn a_plan_counts_for_a_day() {
+fn a_plan_expires_after_a_day() {
     let (world, id) = planned();
     world
         .when("bob", approve(id))
@@ -464,7 +464,7 @@ fn a_plan_counts_for_a_day() {
 }
 
 #[test]
-fn what_is_the_same_already_is_left_alone() {
+fn an_unchanged_secret_is_not_written() {
     let items = vec![("app/db", "app/db", DifferenceKind::Same), ("app/key", "app/new", DifferenceKind::New)];
     let world = world().and(granted_in("production", "ana", "read", "app/*")).when("ana", plan_kinds(items)).then_is_done();
     let id = world.state.guard().promotions.plans().next().unwrap().id;
@@ -475,7 +475,7 @@ fn what_is_the_same_already_is_left_alone() {
 #[test]
 fn a_correct_guess_of_an_unreadable_target_looks_like_a_wrong_one() {
     for kind in [DifferenceKind::Same, DifferenceKind::Changed] {
-        let world = world().when("ana", found(kind)).then_is_done();
+        let world = world().when("ana", plan_with_difference(kind)).then_is_done();
         let plan = world.state.guard().promotions.plans().next().unwrap();
         assert_eq!(plan.items[0].difference.kind, DifferenceKind::Changed);
         let id = plan.id;
@@ -484,7 +484,7 @@ fn a_correct_guess_of_an_unreadable_target_looks_like_a_wrong_one() {
 }
 
 #[test]
-fn a_new_secret_is_described_as_its_source_is() {
+fn a_new_secret_inherits_the_metadata_of_its_source() {
     let world = world().and(done(Box::new(|world| {
         let sealed = world.seal("x");
         Command::Put {
@@ -503,7 +503,7 @@ fn a_new_secret_is_described_as_its_source_is() {
 }
 
 #[test]
-fn a_plan_that_cannot_be_right_is_refused() {
+fn an_invalid_plan_is_refused() {
     let into_itself: Request = Box::new(|world| {
         let items = vec![item(world, "app/db", "app/db", DifferenceKind::New)];
         let from = environment("staging");
@@ -543,7 +543,7 @@ fn promotions_are_bounded_and_finished_ones_are_evicted() {
 }
 
 #[test]
-fn a_plan_asked_for_twice_under_one_id_is_one_plan() {
+fn a_retried_plan_request_creates_only_one_plan() {
     let asked = world().when_under(7, 7, "ana", plan(&[("app/db", "app/db")]));
     let Ok(node_domain::CommandReply::Versions(first)) = asked.answer.clone() else { panic!("{:?}", asked.answer) };
     let again = asked.when_under(7, 7, "ana", plan(&[("app/db", "app/db")]));
@@ -552,19 +552,19 @@ fn a_plan_asked_for_twice_under_one_id_is_one_plan() {
 }
 
 #[test]
-fn settings_of_an_environment_are_changed_by_who_governs_and_within_bounds() {
+fn environment_settings_need_governance_permission_and_are_validated() {
     world()
-        .when("root", needing(9))
+        .when("root", require_approvals(9))
         .then_refuses("a promotion can require 0 to 8 approvals")
-        .when("ana", needing(0))
+        .when("ana", require_approvals(0))
         .then_denies("ana may not governance production in the system: no rule allows it")
         .when(
             "root",
             guard(GuardCommand::SetEnvironment { environment: environment("production"), change: EnvironmentChange::default() }),
         )
         .then_refuses("name at least one setting to change")
-        .when("root", needing(0))
-        // Whatever lets a promotion through without anybody else is told.
+        .when("root", require_approvals(0))
+        // Allowing promotions without any approval raises an alert.
         .recording(["environment.set production - done", "alert.raise - promotions to production done"]);
 }
 
@@ -592,7 +592,7 @@ fn a_plan_that_needs_approval_notifies_people_and_pages_nobody() {
     let newest = newest.and(pager("outcomes", vec![AlertKind::ApprovalOutcome]));
     let sinks = newest.state.guard().outbox.sinks_for(AlertKind::ApprovalOutcome, Severity::Note);
     assert_eq!(sinks.map(|sink| sink.name.to_string()).collect::<Vec<_>>(), ["outcomes"]);
-    assert!(notified(upgraded.and(done(needing(0)))).is_empty());
+    assert!(notified(upgraded.and(done(require_approvals(0)))).is_empty());
 }
 
 #[test]
@@ -604,6 +604,6 @@ fn a_promotion_is_cancelled_when_its_requester_leaves() {
         let (world, id) = planned();
         let world = world.and(crate::spec::members::all_understand(level));
         let world = world.and(done(create_user(leaver, &["of-bob"]))).and(done(disable(leaver)));
-        assert_eq!(word(&world, id), state);
+        assert_eq!(status(&world, id), state);
     }
 }

@@ -1,4 +1,4 @@
-//! Rules for values: the node that has the plaintext checks it, the leader decides whether it checked by the rules in force.
+//! Value rules: the node that has the plaintext validates it, and the leader verifies that the node used the current rules.
 
 use super::*;
 use node_domain::guard::{CharacterClasses, Reuse, ValueRule};
@@ -30,7 +30,7 @@ pub(crate) fn put_rule(rule: ValueRule) -> Request {
     guard(GuardCommand::PutRule(Box::new(rule)))
 }
 
-/// What the door of a node that knows this world's rules says of a value that breaks the rule `broken`, or none.
+/// Attaches the API layer's validation result under the current rules. `broken` names the violated rule, if any.
 pub(super) fn checked(world: &World, sealed: Sealed, kind: SecretType, broken: Option<&str>) -> Sealed {
     let broken = broken.map(|name| (RuleName::parse(name).unwrap(), "the value must contain a digit".to_owned()));
     let rules = world.state.guard().rules.changed();
@@ -52,7 +52,7 @@ fn without_rules_nothing_has_to_be_checked() {
 }
 
 #[test]
-fn a_value_that_breaks_a_rule_is_refused_recorded_and_reported_without_a_word_of_it() {
+fn a_value_that_breaks_a_rule_is_refused_recorded_and_reported_without_revealing_it() {
     let asked = given([done(put_rule(rule("strong")))])
         .when("root", put_checked("production", "db/password", 1, Some("strong")))
         .then_refuses("rule strong refuses the value of db/password in production: the value must contain a digit")
@@ -166,15 +166,15 @@ fn a_rotation_does_not_confirm_a_guess_of_the_value_of_another_secret() {
         let same = world.state.same_values(&environment("production"), &world.secret(at));
         same.into_iter().map(|other| other.path.as_str()).collect::<Vec<_>>()
     };
-    assert!(same("eve/guess").is_empty(), "her own rotation tells her nothing");
-    assert_eq!(same("db/orders"), ["web/orders"], "nor does she hold up that of others");
+    assert!(same("eve/guess").is_empty(), "eve's rotation reveals nothing to her");
+    assert_eq!(same("db/orders"), ["web/orders"], "eve's guess does not block other rotations");
 }
 
 #[test]
-fn a_value_that_was_replaced_destroyed_or_restored_is_found_where_it_is() {
+fn reuse_detection_tracks_replaced_destroyed_and_restored_values() {
     let refuse = ValueRule { reuse: Reuse::Refuse, environment: Some(environment("production")), ..rule("own") };
     let world = given([done(put_rule(refuse))]).when("root", put_checked("staging", "a", 7, None)).then_is_done();
-    // A node that is handed the state in pieces knows it too.
+    // A node that restores the state from a snapshot detects the reuse too.
     let restored = crate::invariants::restored(&world.state);
     let secret = restored.environment(&environment("staging")).unwrap().secret(&path("a")).unwrap().clone();
     let newest = secret.versions.last().unwrap();
@@ -192,7 +192,7 @@ fn a_value_that_was_replaced_destroyed_or_restored_is_found_where_it_is() {
 }
 
 #[test]
-fn a_rule_is_about_a_type_a_path_and_an_environment() {
+fn a_rule_applies_by_type_path_and_environment() {
     let rule = ValueRule {
         kind: Some(SecretType::Password),
         path: Some(PathPattern::parse("db/*").unwrap()),
@@ -207,7 +207,7 @@ fn a_rule_is_about_a_type_a_path_and_an_environment() {
 }
 
 #[test]
-fn rules_are_written_by_who_governs_counted_and_bounded() {
+fn rules_need_governance_permission_and_are_versioned_and_bounded() {
     let world = given([granted("ana", "governance", "*"), granted("bob", "read", "*")]);
     let mut world = world
         .when("ana", put_rule(rule("strong")))
@@ -236,23 +236,23 @@ fn rules_are_written_by_who_governs_counted_and_bounded() {
     world.when("ana", put_rule(rule("one-more"))).then_refuses("the limit of 256 value rules is reached");
 }
 
-/// What the door finds of the newest value at `app/db` in production, for the type that is to count.
-fn held(world: &World, kind: SecretType, broken: Option<&str>) -> Option<Box<StoredValueCheck>> {
+/// The API layer's validation result for the newest value of `app/db` in production, checked as type `kind`.
+fn stored_value_check(world: &World, kind: SecretType, broken: Option<&str>) -> Option<Box<StoredValueCheck>> {
     let value_id = world.secret("app/db").versions.last().unwrap().seal.value_id;
     let sealed = checked(world, world.clone().seal("x"), kind, broken);
     Some(Box::new(StoredValueCheck { value_id, checked: *sealed.checked? }))
 }
 
-fn move_held(to: &'static str, broken: Option<&'static str>) -> Request {
+fn move_checked(to: &'static str, broken: Option<&'static str>) -> Request {
     Box::new(move |world| {
-        let held = held(world, SecretType::Generic, broken);
+        let held = stored_value_check(world, SecretType::Generic, broken);
         Command::Move { environment: environment("production"), from: path("app/db"), to: path(to), held }
     })
 }
 
 pub(crate) fn retype_held(broken: Option<&'static str>) -> Request {
     Box::new(move |world| {
-        let held = held(world, SecretType::Password, broken);
+        let held = stored_value_check(world, SecretType::Password, broken);
         let about = of_type(SecretType::Password);
         Command::SetMetadata { environment: environment("production"), path: path("app/db"), about, held }
     })
@@ -262,11 +262,11 @@ pub(crate) fn retype_held(broken: Option<&'static str>) -> Request {
 fn a_secret_moved_under_a_rule_is_checked_against_it() {
     let world = given([added("app/db", 1), done(put_rule(rule("strong")))]);
     let asked = world.when("root", rename("app/db", "db/main"));
-    assert!(matches!(asked.rejection(), node_domain::Rejection::RulesMoved { .. }), "nobody has looked at it");
+    assert!(matches!(asked.rejection(), node_domain::Rejection::RulesMoved { .. }), "the value has not been validated");
     asked
-        .when("root", move_held("db/main", Some("strong")))
+        .when("root", move_checked("db/main", Some("strong")))
         .then_refuses("rule strong refuses the value of db/main in production: the value must contain a digit")
-        .when("root", move_held("db/main", None))
+        .when("root", move_checked("db/main", None))
         .then_versions([1]);
 }
 
@@ -274,7 +274,7 @@ fn a_secret_moved_under_a_rule_is_checked_against_it() {
 fn a_move_checks_soft_deleted_versions_against_the_rules_but_not_destroyed_ones() {
     let world = given([added("app/db", 1), done(put_rule(rule("strong"))), done(delete("app/db"))]);
     world
-        .when("root", move_held("db/main", Some("strong")))
+        .when("root", move_checked("db/main", Some("strong")))
         .then_refuses("rule strong refuses the value of db/main in production: the value must contain a digit")
         .and(done(destroy("app/db")))
         .when("root", rename("app/db", "db/main"))
@@ -339,7 +339,7 @@ fn triggering_a_rule_that_inspects_a_value_requires_read_permission_and_is_recor
     world().when("ana", retype_held(None)).recording([read, "secret.set-metadata production app/db done"]);
     world().when("ana", patch_checked(None)).recording([read, "secret.patch production app/db v2 done"]);
     world().when("ana", rollback_checked(None)).recording([read, "secret.rollback production app/db v2 done"]);
-    world().when("ana", move_held("db/main", None)).recording([read, "secret.move production app/db done"]);
+    world().when("ana", move_checked("db/main", None)).recording([read, "secret.move production app/db done"]);
     // A refusal also reveals something about the value.
     let alert = "alert.raise - ana: rule strong done";
     let refused = |request, word: &str| {
@@ -348,11 +348,11 @@ fn triggering_a_rule_that_inspects_a_value_requires_read_permission_and_is_recor
     refused(retype_held(Some("strong")), "set-metadata");
     refused(patch_checked(Some("strong")), "patch");
     refused(rollback_checked(Some("strong")), "rollback");
-    refused(move_held("db/main", Some("strong")), "move");
+    refused(move_checked("db/main", Some("strong")), "move");
 }
 
 #[test]
-fn a_rule_that_looks_into_no_value_asks_for_no_right_to_read() {
+fn a_rule_that_inspects_no_value_does_not_require_read_permission() {
     let short = ValueRule { reuse: Reuse::Alert, ..rule("short") };
     given([added("app/db", 1), done(put_rule(short)), granted("eve", "metadata update", "*")])
         .when("eve", retype_held(None))

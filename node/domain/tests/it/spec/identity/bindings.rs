@@ -36,7 +36,7 @@ fn a_binding_that_matches_unrelated_accounts_causes_a_warning() {
     for (url, claims) in too_broad {
         assert_eq!(issuer(url, &claims).warnings().len(), 1, "{url} {claims:?}");
     }
-    let meant = [
+    let narrow_enough = [
         (github, vec!["repository", "ref"]),
         (github, vec!["sub"]),
         ("https://gitlab.com", vec!["namespace_path"]),
@@ -45,23 +45,23 @@ fn a_binding_that_matches_unrelated_accounts_causes_a_warning() {
         ("https://issuer.example.org", vec!["groups"]),
         ("https://kubernetes.default.svc", vec!["/kubernetes.io/serviceaccount/name", "/kubernetes.io/namespace"]),
     ];
-    for (url, claims) in meant {
+    for (url, claims) in narrow_enough {
         assert_eq!(issuer(url, &claims).warnings(), Vec::<String>::new(), "{url} {claims:?}");
     }
 }
 
 #[test]
-fn people_of_a_browser_are_those_whom_their_issuer_lets_use_this_cluster() {
+fn an_oidc_only_issuer_causes_no_warning_unless_its_provider_is_public() {
     let mut people = issuer("https://issuer.example.org", &[NONCE]);
-    assert!(!people.is_oidc_only(), "tokens with a word of their own");
+    assert!(!people.is_oidc_only(), "an ordinary nonce binding is not OIDC-only");
     people.bound_claims.insert(NONCE.into(), OIDC_ONLY.into());
     assert!(people.is_oidc_only() && people.warnings().is_empty());
     people.url = "https://accounts.google.com".into();
-    assert_eq!(people.warnings().len(), 1, "it knows everybody");
+    assert_eq!(people.warnings().len(), 1, "anyone can have an account at this provider");
 }
 
 #[test]
-fn a_role_that_every_certificate_fits_is_warned_of() {
+fn a_role_that_matches_every_certificate_causes_a_warning() {
     let role = |globs: &[&str]| CertRole {
         name: called("role"),
         names: NameGlob::parse_all(globs).unwrap(),

@@ -1,4 +1,4 @@
-//! How the caps of identities fill and empty.
+//! How to create and delete the items that count towards each capacity limit for identities.
 
 use super::*;
 use crate::spec::capacity::{Turnover, item};
@@ -66,8 +66,8 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
     Turnover {
         caps: &["cubbyhole-values", "cubbyhole-bytes", "all-cubbyhole-values", "all-cubbyhole-bytes"],
         prepare: |_| {},
-        create: |world, number| world.establish_all([cubbyholes::keeps(item(number), 4096)]),
-        delete: |world, number| world.establish_all([cubbyholes::deletes(item(number))]),
+        create: |world, number| world.establish_all([cubbyholes::write_cubbyhole(item(number), 4096)]),
+        delete: |world, number| world.establish_all([cubbyholes::delete_cubbyhole(item(number))]),
     },
     Turnover {
         caps: &["wrappings", "wrapped-bytes", "all-wrappings", "all-wrapped-bytes"],

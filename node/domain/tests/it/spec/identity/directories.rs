@@ -1,4 +1,4 @@
-//! People whom a directory (LDAP) knows: what their groups give them.
+//! LDAP logins, and the policies that users get from their directory groups.
 
 use super::entities::are_one;
 use super::*;
@@ -7,8 +7,8 @@ use node_domain::identity::{GROUPS, Issuer, IssuerKeys, JwtLogin, LdapLogin, PER
 use node_domain::operation::LDAP_LEVEL;
 use node_domain::policy::Rule;
 
-/// Puts a role of the directory at this mount, for whoever has the claim; without one for everybody there.
-fn puts_role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy: &str) -> Request {
+/// Writes an LDAP role at this mount for users who have the claim, or for all users if there is no claim.
+fn put_ldap_role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy: &str) -> Request {
     asks(IdentityCommand::PutIssuer(Box::new(Issuer {
         name: called(name),
         url: "ldaps://dc1.example.org".into(),
@@ -22,7 +22,7 @@ fn puts_role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy: &str)
 }
 
 pub(super) fn role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy: &str) -> Fact {
-    done(puts_role(name, mount, claim, policy))
+    done(put_ldap_role(name, mount, claim, policy))
 }
 
 fn directory() -> World {
@@ -39,7 +39,7 @@ fn directory() -> World {
 }
 
 /// A login of `name`, whose password the directory has accepted. The API lists the roles that may apply to the user.
-fn logs_in_at(issuer: &'static str, name: &'static str, roles: &'static [&'static str]) -> Request {
+fn ldap_login(issuer: &'static str, name: &'static str, roles: &'static [&'static str]) -> Request {
     Box::new(move |world| {
         let token = world.next_token_hash();
         world.hold(name, token);
@@ -56,7 +56,7 @@ fn logs_in_at(issuer: &'static str, name: &'static str, roles: &'static [&'stati
 fn a_user_gets_the_policies_of_the_directory_their_groups_and_their_user_entry() {
     let named = &["ldap.groups.ops", "ldap.groups.admin", "ldap.users.ana", "corp.groups.ops", "ldap.groups.gone"];
     for (name, policies) in [("ana", &["staff", "ops", "hers"][..]), ("bob", &["staff", "ops"])] {
-        let world = directory().when("nobody", logs_in_at("ldap.people", name, named)).then_is_done();
+        let world = directory().when("nobody", ldap_login("ldap.people", name, named)).then_is_done();
         let principal = format!("jwt/ldap.people/{name}");
         let token = world.state.tokens().find(|token| token.principal.as_str() == principal).unwrap();
         assert_eq!(token.policies.iter().map(|policy| policy.as_str()).collect::<Vec<_>>(), policies);
@@ -67,10 +67,10 @@ fn a_user_gets_the_policies_of_the_directory_their_groups_and_their_user_entry()
 }
 
 #[test]
-fn nobody_logs_in_by_a_directory_before_every_member_reads_that() {
+fn ldap_login_requires_its_feature_level() {
     let world = given([members::all_understand(LDAP_LEVEL - 1)]);
     world
-        .when("nobody", logs_in_at("ldap.people", "ana", &[]))
+        .when("nobody", ldap_login("ldap.people", "ana", &[]))
         .then_refuses("the cluster is at feature level 5, not 6, which LDAP login needs: let every node run this release first");
 }
 
@@ -81,12 +81,12 @@ fn a_user_cannot_remove_a_denial_that_comes_from_their_directory_group() {
     let world = world.and(done(put_policy("keepers", vec![rule("identities", "*")])));
     let world = world.and(role("ldap.people", "ldap", None, "keepers"));
     let world = world.and(role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "no-a"));
-    let world = world.when("nobody", logs_in_at("ldap.people", "ana", &["ldap.groups.ops"])).then_is_done();
+    let world = world.when("nobody", ldap_login("ldap.people", "ana", &["ldap.groups.ops"])).then_is_done();
     let held = "you cannot change a policy that you hold, unless you hold the policy root";
     let refused = format!("jwt/ldap.people/ana may not remove policy no-a in the system: {held}");
-    let without = puts_role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "keepers");
-    let gone = asks(IdentityCommand::DeleteIssuer { name: called("ldap.groups.ops") });
-    let asked = world.when("ana", without).then_denies(&refused).when("ana", gone).then_denies(&refused);
+    let without = put_ldap_role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "keepers");
+    let delete_role = asks(IdentityCommand::DeleteIssuer { name: called("ldap.groups.ops") });
+    let asked = world.when("ana", without).then_denies(&refused).when("ana", delete_role).then_denies(&refused);
     asked.and(role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "keepers"));
 }
 
@@ -99,21 +99,21 @@ fn a_user_cannot_write_a_policy_that_a_directory_group_may_grant_them() {
     let unknown =
         "one of your LDAP groups may grant it to you: log in through LDAP again, or ask another administrator to change it";
     let world = world.when("boss", widens("admin")).then_denies(&expected("admin", unknown)).world;
-    // Her login tells which groups she is in.
+    // Logging in through LDAP records which groups she is in.
     let named = &["ldap.groups.ops", "ldap.groups.admin"];
-    let world = world.when("nobody", logs_in_at("ldap.people", "ana", named)).then_is_done();
+    let world = world.when("nobody", ldap_login("ldap.people", "ana", named)).then_is_done();
     let held =
         "it is held by a token with your name, or by a parent or child of your token: another administrator must change it";
     let world = world.when("boss", widens("ops")).then_denies(&expected("ops", held)).world;
     let world = world.when("boss", widens("admin")).then_versions([2]).world;
-    // She may be in this one, which had no role then.
+    // She may be a member of this group, which had no role when she logged in.
     let world = world.and(role("ldap.groups.dev", "ldap", Some((GROUPS, "dev")), "admin"));
     world.when("boss", widens("admin")).then_denies(&expected("admin", unknown));
 }
 
 #[test]
-fn an_issuer_that_signs_tokens_lets_in_nobody_by_a_password() {
-    let signs = done(asks(IdentityCommand::PutIssuer(Box::new(Issuer {
+fn a_jwt_issuer_does_not_accept_ldap_logins() {
+    let jwt_issuer = done(asks(IdentityCommand::PutIssuer(Box::new(Issuer {
         name: called("ci"),
         url: "https://ci.example.org".into(),
         audience: "holdfast".into(),
@@ -123,6 +123,6 @@ fn an_issuer_that_signs_tokens_lets_in_nobody_by_a_password() {
         version: 0,
         updated: Stamp(0),
     }))));
-    let asked = directory().and(signs).when("nobody", logs_in_at("ci", "ana", &[]));
+    let asked = directory().and(jwt_issuer).when("nobody", ldap_login("ci", "ana", &[]));
     assert!(matches!(asked.rejection(), Rejection::NotLoggedIn(_)), "{}", asked.rejection());
 }

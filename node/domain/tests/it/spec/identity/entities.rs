@@ -23,16 +23,16 @@ const OPS: EntityId = EntityId([2; 16]);
 const ALL: EntityId = EntityId([3; 16]);
 const LOGIN: EntityId = EntityId([4; 16]);
 
-/// A put of a secret: here that word is for entries.
-fn writes(at: &'static str) -> Request {
+/// Writes a secret. In this file, `put` writes an entity, group or alias.
+fn write_secret(at: &'static str) -> Request {
     super::super::words::put(at)
 }
 
 pub(in crate::spec) fn look(operation: Operation) -> Request {
-    look_at(operation, "entity/ana", Some(ANA))
+    read_entry(operation, "entity/ana", Some(ANA))
 }
 
-fn look_at(operation: Operation, subject: &'static str, entry: Option<EntityId>) -> Request {
+fn read_entry(operation: Operation, subject: &'static str, entry: Option<EntityId>) -> Request {
     Box::new(move |world| {
         members::all_understand(ENTITIES_LEVEL)(world);
         let subject = subject.to_owned();
@@ -54,20 +54,20 @@ pub(in crate::spec) fn change(
 }
 
 pub(in crate::spec) fn meet(name: &'static str) -> Request {
-    meet_at("userpass_1", "ana", name)
+    report_alias_login("userpass_1", "ana", name)
 }
 
-/// Somebody has logged in under this name at a mount.
-pub(super) fn meet_at(mount: &'static str, who: &'static str, name: &'static str) -> Request {
+/// Reports that the principal `who` has logged in at a mount with the alias `name`.
+pub(super) fn report_alias_login(mount: &'static str, who: &'static str, name: &'static str) -> Request {
     Box::new(move |world| {
         members::all_understand(ENTITIES_LEVEL)(world);
         let ids = [EntityId([8; 16]), EntityId([9; 16])];
-        let meeting = AliasLogin { principal: principal(who), mount: mount.into(), name: name.into(), ids };
-        Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(EntitiesSystemCommand::Meet(meeting)))))
+        let alias_login = AliasLogin { principal: principal(who), mount: mount.into(), name: name.into(), ids };
+        Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(EntitiesSystemCommand::Meet(alias_login)))))
     })
 }
 
-/// The entry as it is to be from now on.
+/// Creates the entry, or its next version if it exists.
 fn put(world: &World, id: EntityId, about: EntryBody) -> Change {
     let known = world.state.areas().entities.entry(id);
     Change::Put(Arc::new(known.map_or_else(|| Entry::new(id, about.clone()), |known| known.next_version(about.clone()))))
@@ -128,7 +128,7 @@ pub(in crate::spec) fn drops(operation: Operation, id: u8) -> Request {
     change(operation, subject, move |_| vec![Change::Drop(EntityId([id; 16]))])
 }
 
-/// Both are logins of one person.
+/// Links both logins to the same entity.
 pub(in crate::spec) fn are_one(logins: [&'static str; 2]) -> Fact {
     Box::new(move |world| {
         let aliases = logins.into_iter().zip(10..);
@@ -137,8 +137,8 @@ pub(in crate::spec) fn are_one(logins: [&'static str; 2]) -> Fact {
     })
 }
 
-/// The entity by which he logs in is disabled.
-pub(in crate::spec) fn shut_out(who: &'static str) -> Fact {
+/// Links the login of `who` to a disabled entity.
+pub(in crate::spec) fn with_disabled_entity(who: &'static str) -> Fact {
     Box::new(move |world| {
         world.establish_all([puts(1, disabled()), puts(4, login(who, &[who]))]);
     })
@@ -148,7 +148,7 @@ pub(super) fn disabled() -> EntryBody {
     EntryBody::Entity(Entity { name: "ana".into(), disabled: true, ..Entity::default() })
 }
 
-/// Ana is there and has logged in; her entity is known, and has no policies yet.
+/// The user ana exists and has logged in. Her entity has no policies yet.
 fn with_ana() -> World {
     let [readers, user] = a_user();
     let world = given([readers, user, added("a", 1), added("b", 1), done(put_policy("writers", vec![rule("update", "*")]))]);
@@ -157,15 +157,15 @@ fn with_ana() -> World {
 }
 
 #[test]
-fn policies_of_an_entity_and_of_all_groups_above_it_count_at_once() {
+fn policies_of_an_entity_and_its_ancestor_groups_apply_immediately() {
     let world = with_ana();
-    let asked = world.when("ana", writes("a"));
+    let asked = world.when("ana", write_secret("a"));
     let world = asked.then_denies("ana may not write a in production: no rule allows it").world;
     let inner = world.and(done(puts(2, group("ops", &[], &[ANA], &[]))));
     let world = inner.and(done(puts(3, group("all", &["writers"], &[], &[OPS]))));
-    let world = world.when("ana", writes("a")).then_writes(2).world;
+    let world = world.when("ana", write_secret("a")).then_writes(2).world;
     let world = world.and(done(puts(3, group("all", &[], &[], &[OPS]))));
-    world.when("ana", writes("a")).then_denies("ana may not write a in production: no rule allows it");
+    world.when("ana", write_secret("a")).then_denies("ana may not write a in production: no rule allows it");
 }
 
 #[test]
@@ -212,8 +212,8 @@ fn a_caller_cannot_give_an_entity_a_policy_they_do_not_hold() {
     world.when("nobody", puts(1, entity(&[]))).then_is_not_authenticated();
 }
 
-/// Lets in whom an authority vouches for.
-fn puts_role(policies: &[&str]) -> Request {
+/// Writes a certificate role, which admits clients that a CA has certified.
+fn put_cert_role(policies: &[&str]) -> Request {
     let name = called("web");
     let names = Vec::new();
     let common_names = vec!["web".to_owned()];
@@ -224,9 +224,9 @@ fn puts_role(policies: &[&str]) -> Request {
 fn configuring_external_logins_requires_the_policies_of_the_entities_they_can_reach() {
     let world = with_ana().and(done(put_policy("keepers", vec![rule("identities", "*")])));
     let world = world.and(holds_token("ida", &["keepers", "readers"], 0)).and(done(puts(1, entity(&["writers"]))));
-    let world = world.when("ida", puts_role(&["readers"])).then_is_done();
+    let world = world.when("ida", put_cert_role(&["readers"])).then_is_done();
     for mount in ["cert_1", "jwt_1", "kubernetes_1", "oidc_1"] {
-        let asked = world.clone().and(done(puts(5, login_at(mount, ANA, "ana", &[])))).when("ida", puts_role(&["readers"]));
+        let asked = world.clone().and(done(puts(5, login_at(mount, ANA, "ana", &[])))).when("ida", put_cert_role(&["readers"]));
         asked.then_denies("ida may not grant policy writers in the system: only the holder of a policy may grant it");
     }
 }
@@ -240,13 +240,13 @@ fn a_denial_on_one_entity_does_not_apply_to_everyone_a_login_role_admits() {
     let world = world.and(done(puts(1, entity(&["no-a"])))).and(done(puts(5, login_at("jwt_1", ANA, "ana", &[]))));
     let expected = "ida may not grant fewer denials than no-a in the system: policy no-a denies ida part of what this would grant: grant \
          that policy, too";
-    let world = world.when("ida", puts_role(&["readers"])).then_denies(expected).world;
-    let world = world.when("ida", puts_role(&["readers", "no-a"])).then_is_done();
-    let world = world.when("ida", puts_role(&["keepers"])).then_is_done();
+    let world = world.when("ida", put_cert_role(&["readers"])).then_denies(expected).world;
+    let world = world.when("ida", put_cert_role(&["readers", "no-a"])).then_is_done();
+    let world = world.when("ida", put_cert_role(&["keepers"])).then_is_done();
     // She could log in as the boss, who reads everything.
     let boss = Entity { name: "boss".into(), policies: [policy("readers")].into(), ..Entity::default() };
     let world = world.and(done(puts(6, EntryBody::Entity(boss)))).and(done(puts(7, login_at("jwt_1", BOSS, "boss", &[]))));
-    world.when("ida", puts_role(&["keepers"])).then_denies(expected);
+    world.when("ida", put_cert_role(&["keepers"])).then_denies(expected);
 }
 
 #[test]
@@ -265,13 +265,13 @@ fn the_manager_of_one_entity_cannot_attach_the_login_of_another_to_it() {
 }
 
 #[test]
-fn who_is_denied_an_entity_by_its_name_does_not_look_at_it_by_anything_else() {
+fn a_deny_on_an_entity_name_also_applies_to_lookups_by_id_or_other_case() {
     let world = with_ana().and(granted("eve", "identities", "entity/*")).and(denied("eve", "identities", "entity/ana"));
     let expected = "eve may not identities entity/ana in the system: policy of-eve denies entity/ana";
     for called in ["entity/", "entity/ANA"] {
-        world.clone().when("eve", look_at(Operation::EntityRead, called, Some(ANA))).then_denies(expected);
+        world.clone().when("eve", read_entry(Operation::EntityRead, called, Some(ANA))).then_denies(expected);
     }
-    let asked = world.when("eve", look_at(Operation::EntityRead, "entity/nobody", None));
+    let asked = world.when("eve", read_entry(Operation::EntityRead, "entity/nobody", None));
     asked.recording(["entity.read - entity/nobody done"]);
 }
 
@@ -314,7 +314,7 @@ fn a_user_with_a_denial_may_remove_other_members_who_lose_no_denial() {
 }
 
 #[test]
-fn entries_that_others_changed_meanwhile_are_not_written_over() {
+fn concurrently_changed_entries_are_not_overwritten() {
     let world = with_ana();
     let stale = |_: &World| vec![Change::Put(Arc::new(Entry::new(ANA, entity(&[]))))];
     let world = world.when("root", change(Operation::EntityPut, "entity/ana", stale)).then_refuses("ana is at v1, not v0").world;
@@ -333,7 +333,7 @@ fn a_login_is_linked_to_an_entity_by_its_alias_at_the_mount() {
     let (entry, _) = entities.entity_for(&principal("ana")).unwrap();
     assert_eq!((entry.id, entities.count()), (EntityId([8; 16]), 2));
     let world = world.when("nobody", meet("ana")).then_refuses("entity of ana exists already").world;
-    // She logs in under another name there from now on, for which there is an entity already.
+    // She now logs in at that mount under another name, which already has an entity.
     let world = world.and(done(puts(1, entity(&[])))).and(done(puts(4, login("ana.b", &[]))));
     let world = world.when("nobody", meet("ana.b")).then_is_done();
     assert_eq!(world.state.areas().entities.entity_for(&principal("ana")).unwrap().0.id, ANA);
@@ -350,11 +350,11 @@ fn logging_in_at_another_mount_does_not_escape_the_denials_of_an_entity() {
     let expected = "ana may not read a in production: policy no-a denies a";
     let world = world.when("ana", read("a")).then_denies(expected).world;
     // Her name is unused at the second mount, so it becomes an alias of Ana. At the third mount it belongs to another entity.
-    let world = world.when("nobody", meet_at("userpass_2", "ana", "ana")).then_is_done();
+    let world = world.when("nobody", report_alias_login("userpass_2", "ana", "ana")).then_is_done();
     assert_eq!(world.state.areas().entities.alias_at(false, "userpass_2", "ana").unwrap().1.of, ANA);
     let refused = "the entity of this name lacks a deny rule that the user has: someone who may remove that rule must write the alias \
          again";
-    let world = world.when("nobody", meet_at("userpass_3", "ana", "ana")).then_refuses(refused).world;
+    let world = world.when("nobody", report_alias_login("userpass_3", "ana", "ana")).then_refuses(refused).world;
     world.when("ana", read("a")).then_denies(expected);
 }
 
@@ -378,28 +378,28 @@ fn the_same_subject_of_two_issuers_is_two_people() {
     let world = world.and(done(puts(1, entity(&["writers"])))).and(done(puts(5, known)));
     let staging = "jwt/staging/system:serviceaccount:payments:api";
     let refused = format!("{API:?} is already the name of another user at that mount");
-    let world = world.when("nobody", meet_at(JWT.as_str(), staging, API)).then_refuses(&refused).world;
+    let world = world.when("nobody", report_alias_login(JWT.as_str(), staging, API)).then_refuses(&refused).world;
     assert!(world.state.areas().entities.entity_for(&principal(staging)).is_none());
     // Another role for people of the same issuer.
     let jobs = "jwt/jobs/system:serviceaccount:payments:api";
-    let world = world.when("nobody", meet_at(JWT.as_str(), jobs, API)).then_is_done();
+    let world = world.when("nobody", report_alias_login(JWT.as_str(), jobs, API)).then_is_done();
     assert_eq!(world.state.areas().entities.entity_for(&principal(jobs)).unwrap().0.id, ANA);
 }
 
 #[test]
-fn people_whom_an_issuer_or_an_authority_tells_apart_by_case_are_two() {
+fn jwt_subjects_and_certificate_uris_that_differ_in_case_are_different_people() {
     let world = with_ana().and(settings(None)).and(done(puts(1, entity(&["writers"]))));
     let world = world.and(done(issuer("ci", "1"))).and(done(issuer("jobs", "1")));
     let world = world.and(done(puts(5, login_at(&JWT, ANA, "app:main", &["jwt/ci/app:main"]))));
     let refused = "\"app:main\" is already the name of another user at that mount";
-    let world = world.when("nobody", meet_at(JWT.as_str(), "jwt/ci/app:Main", "app:Main")).then_refuses(refused).world;
+    let world = world.when("nobody", report_alias_login(JWT.as_str(), "jwt/ci/app:Main", "app:Main")).then_refuses(refused).world;
     assert!(world.state.areas().entities.entity_for(&principal("jwt/ci/app:Main")).is_none());
-    // Nor is it his before its owner has logged in.
+    // The other subject cannot claim the alias before its owner's first login either.
     let early = world.clone().and(done(puts(5, login_at(&JWT, ANA, "app:main", &[]))));
-    let early = early.when("nobody", meet_at(JWT.as_str(), "jwt/ci/app:Main", "app:Main")).then_refuses(refused);
-    early.when("nobody", meet_at(JWT.as_str(), "jwt/ci/app:main", "app:main")).then_is_done();
-    // One person, whose name comes from another claim.
-    let world = world.when("nobody", meet_at(JWT.as_str(), "jwt/jobs/app:main", "App:Main")).then_is_done();
+    let early = early.when("nobody", report_alias_login(JWT.as_str(), "jwt/ci/app:Main", "app:Main")).then_refuses(refused);
+    early.when("nobody", report_alias_login(JWT.as_str(), "jwt/ci/app:main", "app:main")).then_is_done();
+    // This is the same person, with an alias name taken from another claim.
+    let world = world.when("nobody", report_alias_login(JWT.as_str(), "jwt/jobs/app:main", "App:Main")).then_is_done();
     assert_eq!(world.state.areas().entities.entity_for(&principal("jwt/jobs/app:main")).unwrap().0.id, ANA);
     let names = vec![NameGlob::parse("spiffe://shop/*").unwrap()];
     let role =
@@ -407,9 +407,11 @@ fn people_whom_an_issuer_or_an_authority_tells_apart_by_case_are_two() {
     let known = login_at("cert_1", ANA, "spiffe://shop/web", &["cert/mesh/spiffe://shop/web"]);
     let world = world.and(done(asks(role))).and(done(puts(6, known)));
     let refused = "\"spiffe://shop/web\" is already the name of another user at that mount";
-    let world =
-        world.when("nobody", meet_at("cert_1", "cert/mesh/spiffe://shop/Web", "spiffe://shop/Web")).then_refuses(refused).world;
-    world.when("nobody", meet_at("cert_1", "cert/mesh/spiffe://SHOP/web", "spiffe://SHOP/web")).then_is_done();
+    let world = world
+        .when("nobody", report_alias_login("cert_1", "cert/mesh/spiffe://shop/Web", "spiffe://shop/Web"))
+        .then_refuses(refused)
+        .world;
+    world.when("nobody", report_alias_login("cert_1", "cert/mesh/spiffe://SHOP/web", "spiffe://SHOP/web")).then_is_done();
 }
 
 #[test]
@@ -423,14 +425,14 @@ fn the_same_name_in_certificates_of_two_authorities_is_two_people() {
     let world = world.and(role("partners", "signed-by:bb")).and(done(puts(1, entity(&["writers"]))));
     let world = world.and(done(puts(5, login_at("cert_1", ANA, "ana", &["cert/people/ana"]))));
     let refused = "\"ana\" is already the name of another user at that mount";
-    let world = world.when("nobody", meet_at("cert_1", "cert/partners/ana", "ana")).then_refuses(refused).world;
+    let world = world.when("nobody", report_alias_login("cert_1", "cert/partners/ana", "ana")).then_refuses(refused).world;
     // Another role for people of the same authority.
-    let world = world.when("nobody", meet_at("cert_1", "cert/admins/ana", "ana")).then_is_done();
+    let world = world.when("nobody", report_alias_login("cert_1", "cert/admins/ana", "ana")).then_is_done();
     assert_eq!(world.state.areas().entities.entity_for(&principal("cert/admins/ana")).unwrap().0.id, ANA);
 }
 
 #[test]
-fn nobody_takes_a_name_that_gives_more() {
+fn a_login_cannot_claim_an_alias_that_grants_policies() {
     let world = given(a_user()).and(done(puts(1, entity(&["readers"])))).and(done(puts(4, login("ana", &[]))));
     let refused = "\"ana\" grants policies: someone who may grant them must write that alias again";
     let world = world.when("nobody", meet("ana")).then_refuses(refused).world;
@@ -438,7 +440,7 @@ fn nobody_takes_a_name_that_gives_more() {
 }
 
 #[test]
-fn bytes_of_the_events_of_entities_never_drift() {
+fn the_encoding_of_entity_events_is_stable() {
     let group = Group {
         name: "ops".into(),
         policies: vec![policy("writers")],

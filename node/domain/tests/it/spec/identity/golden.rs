@@ -1,4 +1,4 @@
-//! The bytes of every event of identities, and of every piece. `cargo xtask bless` blesses new ones.
+//! The encoding of every identity event and state row. `cargo xtask bless` records new ones.
 
 use super::*;
 use crate::golden::assert_golden;
@@ -14,7 +14,7 @@ use proto_record::codec::{self, Kind};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-const MADE: Stamp = Stamp(1_780_000_000_000_000);
+const CREATED: Stamp = Stamp(1_780_000_000_000_000);
 
 fn grants() -> Grants {
     Grants {
@@ -41,14 +41,14 @@ fn user() -> User {
         totp_pending: Some(totp()),
         requires_totp: true,
         disabled: true,
-        failures: Failures { recent: vec![MADE], locked_until: Some(MADE) },
-        created: MADE,
+        failures: Failures { recent: vec![CREATED], locked_until: Some(CREATED) },
+        created: CREATED,
         created_by: principal("root"),
     }
 }
 
 fn machine() -> Machine {
-    let created = MADE;
+    let created = CREATED;
     let created_by = principal("root");
     Machine { name: called("ci"), role_id: [4; 16], grants: grants(), secret_ttl_ms: 1, secret_uses: 2, created, created_by }
 }
@@ -58,9 +58,9 @@ fn secret_id() -> SecretId {
         machine: called("ci"),
         hash: [5; 32],
         accessor: Accessor([6; 12]),
-        expires: Some(MADE),
+        expires: Some(CREATED),
         uses_left: Some(2),
-        created: MADE,
+        created: CREATED,
         created_by: principal("root"),
     }
 }
@@ -70,9 +70,9 @@ fn secret_id_terms() -> SecretIdOptions {
     SecretIdOptions { hash: [5; 32], networks: vec!["10.0.0.0/8".parse().unwrap()], metadata }
 }
 
-fn kept() -> CubbyholeEntry {
+fn cubbyhole_entry() -> CubbyholeEntry {
     let payload = Bytes::from_static(b"sealed");
-    CubbyholeEntry { token: Accessor([7; 12]), path: path("a/b"), payload, digest: [9; 32], written: MADE }
+    CubbyholeEntry { token: Accessor([7; 12]), path: path("a/b"), payload, digest: [9; 32], written: CREATED }
 }
 
 fn token() -> Token {
@@ -82,16 +82,16 @@ fn token() -> Token {
         principal: principal("ana"),
         policies: vec![policy("readers")],
         roles: Vec::new(),
-        created: MADE,
+        created: CREATED,
         created_by: principal("root"),
         login: Login::Token,
         mfa: false,
-        expires: Some(MADE),
+        expires: Some(CREATED),
         terms: TokenLimits::default(),
     }
 }
 
-fn note() -> TokenAttributes {
+fn token_attributes() -> TokenAttributes {
     let metadata = [("team".to_owned(), "payments".to_owned())].into();
     let holder = Some(token_principal("ci").unwrap());
     let makers = vec![principal("root")];
@@ -110,16 +110,16 @@ fn wrapped() -> Wrapped {
         payload: Bytes::from_static(b"sealed"),
         digest: [9; 32],
         about: "token of ana".into(),
-        unwrapped: Some(MADE),
-        expires: MADE,
-        created: MADE,
+        unwrapped: Some(CREATED),
+        expires: CREATED,
+        created: CREATED,
         created_by: principal("root"),
     }
 }
 
 fn cert_role() -> CertRole {
     let names = vec![NameGlob::parse("*.example.org").unwrap()];
-    CertRole { name: called("ci"), names, common_names: vec!["backup".into()], grants: grants(), updated: MADE }
+    CertRole { name: called("ci"), names, common_names: vec!["backup".into()], grants: grants(), updated: CREATED }
 }
 
 fn issuer(keys: IssuerKeys) -> Issuer {
@@ -131,7 +131,7 @@ fn issuer(keys: IssuerKeys) -> Issuer {
         bound_claims: [("repository".to_owned(), "org/app".to_owned())].into(),
         grants: grants(),
         version: 12,
-        updated: MADE,
+        updated: CREATED,
     }
 }
 
@@ -141,7 +141,7 @@ fn events() -> Vec<IdentityEvent> {
     let accessor = Accessor([7; 12]);
     let ana = || principal("ana");
     let mut events = vec![
-        E::TokenRenewed { accessor, principal: ana(), expires: MADE },
+        E::TokenRenewed { accessor, principal: ana(), expires: CREATED },
         E::TokenUsed { accessor, principal: ana(), left: 3 },
         E::UserCreated { user: Box::new(user()) },
         E::UserDisabled { name: name() },
@@ -188,9 +188,9 @@ fn events() -> Vec<IdentityEvent> {
     events.push(E::SecretWrapped { wrapped: Box::new(wrapped()), of: wrapped_of() });
     events.extend([
         E::SecretIdIssuedWith { secret: Box::new(secret_id()), terms: secret_id_terms() },
-        E::CubbyholeWritten { kept: Box::new(kept()) },
+        E::CubbyholeWritten { kept: Box::new(cubbyhole_entry()) },
         E::CubbyholeDeleted { token: accessor, path: path("a/b") },
-        E::TokenCreatedWith { token: Box::new(token()), note: Box::new(note()) },
+        E::TokenCreatedWith { token: Box::new(token()), note: Box::new(token_attributes()) },
         E::TokenRevokedAlone { accessor, principal: ana() },
         E::UserGrantsUpdated { name: name(), before: Box::new(grants()), after: Box::new(Grants::default()) },
         E::MachineGrantsUpdated { name: called("ci"), before: Box::new(Grants::default()), after: Box::new(grants()) },
@@ -206,7 +206,7 @@ fn groups_claim() -> node_domain::identity::GroupsClaim {
     node_domain::identity::GroupsClaim { issuer: called("github"), claim: "groups".into() }
 }
 
-/// Names every variant: a new one does not compile until it stands here.
+/// The match is exhaustive, so a new variant does not compile until it is listed here.
 fn name(event: &IdentityEvent) -> &'static str {
     macro_rules! names {
         ($($name:ident)*) => {
@@ -222,7 +222,7 @@ fn name(event: &IdentityEvent) -> &'static str {
 }
 
 #[test]
-fn the_bytes_of_every_event_of_identities_never_drift() {
+fn the_encoding_of_identity_events_is_stable() {
     let seen: BTreeSet<_> = events().iter().map(name).collect();
     assert_eq!(seen.len(), 41, "every variant has an example");
     let line = |(at, event): (usize, &IdentityEvent)| {
@@ -234,8 +234,8 @@ fn the_bytes_of_every_event_of_identities_never_drift() {
 }
 
 #[test]
-fn the_bytes_of_every_piece_of_identities_never_drift() {
-    let pieces = [
+fn the_encoding_of_identity_rows_is_stable() {
+    let rows = [
         ("User", IdentityRow::User(Arc::new(user()))),
         ("Machine", IdentityRow::Machine(Arc::new(machine()))),
         ("SecretId", IdentityRow::SecretId(Arc::new(secret_id()))),
@@ -244,15 +244,15 @@ fn the_bytes_of_every_piece_of_identities_never_drift() {
         ("Issuer", IdentityRow::Issuer(Arc::new(issuer(IssuerKeys::Url("https://issuer/keys".into()))))),
         ("WrappedOf", IdentityRow::WrappedOf(Arc::new(wrapped_of()))),
         ("SecretIdTerms", IdentityRow::SecretIdTerms(Arc::new(secret_id_terms()))),
-        ("Kept", IdentityRow::Kept(Arc::new(kept()))),
-        ("Note", IdentityRow::Note(Arc::new(note()))),
+        ("Kept", IdentityRow::Kept(Arc::new(cubbyhole_entry()))),
+        ("Note", IdentityRow::Note(Arc::new(token_attributes()))),
         ("GroupsClaim", IdentityRow::GroupsClaim(Arc::new(groups_claim()))),
     ];
-    let lines = pieces.iter().map(|(name, piece)| ((*name).to_owned(), hex(&codec::encode(Kind::StateRow, piece))));
+    let lines = rows.iter().map(|(name, row)| ((*name).to_owned(), hex(&codec::encode(Kind::StateRow, row))));
     assert_golden("identity_pieces", &lines.collect::<Vec<_>>());
     let mut state = State::empty([7; 16]);
-    for (_, piece) in pieces {
-        state.load_row(node_domain::state::StateRow::Identity(piece)).unwrap();
+    for (_, row) in rows {
+        state.load_row(node_domain::state::StateRow::Identity(row)).unwrap();
     }
     assert_eq!(state.identity().counts(), [1, 1, 1, 1, 6, 1, 1]);
     assert_eq!(state.identity().cubbyhole_usage(), (1, 6));

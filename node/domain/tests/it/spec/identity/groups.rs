@@ -61,8 +61,8 @@ pub(super) fn issuer(name: &str, groups_claim: Option<&str>) -> Request {
     })
 }
 
-/// Ana logs in at an issuer and holds the token. The request is what the node then asks for.
-fn reports(at: &'static str, groups: Option<&'static [&'static str]>) -> Request {
+/// Logs ana in at an issuer, and returns the group sync command that the node sends afterwards.
+fn login_with_groups(at: &'static str, groups: Option<&'static [&'static str]>) -> Request {
     Box::new(move |world| {
         let token = world.next_token_hash();
         let version = world.state.identity().issuer(&called(at)).unwrap().version;
@@ -86,12 +86,12 @@ pub(in crate::spec) fn syncs_groups() -> Request {
     Box::new(|world| {
         members::all_understand(ACL_LEVEL)(world);
         world.establish_all([put_policy("readers", vec![]), issuer("idp", Some("groups")), external("ops", &[], "ops")]);
-        reports("idp", Some(&["ops"]))(world)
+        login_with_groups("idp", Some(&["ops"]))(world)
     })
 }
 
 fn after_login(world: World, groups: &'static [&'static str]) -> World {
-    world.when("nobody", reports("idp", Some(groups))).then_is_done()
+    world.when("nobody", login_with_groups("idp", Some(groups))).then_is_done()
 }
 
 /// The policies that Ana's token has from her entity and groups.
@@ -118,7 +118,7 @@ fn with_provider() -> World {
 fn each_login_updates_the_external_groups_of_its_user() {
     let world = with_provider().and(done(external("ops", &["writers"], "Platform"))).and(done(external("dev", &[], "dev")));
     let world = world.and(done(internal("all", &["keepers"], &[], &["dev"])));
-    let asked = world.when("nobody", reports("idp", Some(&["platform", "unmapped"])));
+    let asked = world.when("nobody", login_with_groups("idp", Some(&["platform", "unmapped"])));
     let world = asked.by("holdfast").recording(["group.sync - jwt/idp/ana done"]).when("ana", put("a")).then_writes(2).world;
     let world = after_login(world, &["dev"]);
     assert_eq!(identity_policies(&world), ["keepers"]);
@@ -134,7 +134,7 @@ fn a_user_in_no_mapped_group_gets_no_entity() {
 #[test]
 fn a_group_of_the_same_name_at_another_issuer_neither_grants_nor_removes_anything() {
     let world = with_provider().and(done(issuer("other", Some("groups")))).and(done(external("ops", &["writers"], "ops")));
-    let world = after_login(world, &["ops"]).when("nobody", reports("other", Some(&["ops"]))).then_is_done();
+    let world = after_login(world, &["ops"]).when("nobody", login_with_groups("other", Some(&["ops"]))).then_is_done();
     assert!(identity_policies(&world).is_empty());
     assert_eq!(world.state.areas().entities.find(true, "ops").unwrap().group().unwrap().entities.len(), 1);
 }
@@ -144,7 +144,7 @@ fn a_login_without_a_groups_claim_leaves_all_external_groups_but_those_that_deny
     let world = with_provider().and(done(external("ops", &["writers"], "ops"))).and(done(external("temps", &["no-a"], "temps")));
     let world = after_login(world, &["ops", "temps"]).and(done(issuer("idp", None)));
     assert_eq!(world.state.identity().groups_claim(&called("idp")), None);
-    assert_eq!(identity_policies(&world.when("nobody", reports("idp", None)).then_is_done()), ["no-a"]);
+    assert_eq!(identity_policies(&world.when("nobody", login_with_groups("idp", None)).then_is_done()), ["no-a"]);
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn an_external_group_keeps_its_members_until_its_alias_changes() {
 }
 
 #[test]
-fn nobody_grants_through_a_group_an_alias_or_an_issuer_what_they_do_not_hold() {
+fn a_caller_cannot_grant_a_policy_they_do_not_hold_through_a_group_alias_or_issuer() {
     let world = with_provider().when("ida", external("mine", &["readers"], "mine")).then_is_done();
     let world = world.when("ida", issuer("idp", Some("roles"))).then_is_done();
     let world = world.and(done(external("ops", &["writers"], "ops"))).and(done(put_entity("boss", &["writers"])));
@@ -180,7 +180,7 @@ fn nobody_grants_through_a_group_an_alias_or_an_issuer_what_they_do_not_hold() {
 }
 
 #[test]
-fn nobody_sheds_the_deny_rule_of_an_external_group_by_changing_its_alias() {
+fn a_member_cannot_escape_the_deny_rule_of_an_external_group_by_changing_its_alias() {
     let world = after_login(with_provider().and(done(external("temps", &["keepers", "no-a"], "temps"))), &["temps"]);
     let refused = "jwt/idp/ana may not remove policy no-a in the system: you cannot change a policy that you hold, unless you hold the \
          policy root";
@@ -238,7 +238,7 @@ fn only_a_caller_who_may_read_an_entity_learns_that_it_does_not_exist() {
 }
 
 #[test]
-fn lists_are_sorted_by_name_in_any_case_and_continue_after_a_name() {
+fn lists_are_sorted_case_insensitively_and_continue_after_a_name() {
     let names = ["bob", "Ana", "al", "anton"].map(|name| done(put_entity(name, &[])));
     let world = names.into_iter().fold(with_provider(), World::and).and(done(internal("admins", &[], &[], &[])));
     let entities = &world.state.areas().entities;

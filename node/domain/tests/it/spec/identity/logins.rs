@@ -1,4 +1,4 @@
-//! Machines, certificates and signed tokens.
+//! Logins with machine credentials (AppRole), client certificates and JWTs.
 
 use super::*;
 use node_domain::identity::RoleUpdate;
@@ -50,8 +50,8 @@ fn with_vault_setting(machine: World, name: &'static str, value: &'static str) -
         let path = path("approles/ci");
         world.establish(Command::SetMetadata { environment, path, about, held: None });
     });
-    let kept = machine.and(done(create_environment("vault"))).and(added_in("vault", "approles/ci", 1)).and(setting);
-    kept.and(done(issue([1; 32], 0, 0)))
+    let world = machine.and(done(create_environment("vault"))).and(added_in("vault", "approles/ci", 1)).and(setting);
+    world.and(done(issue([1; 32], 0, 0)))
 }
 
 #[track_caller]
@@ -61,7 +61,7 @@ fn not_logged_in(asked: Asked) -> World {
 }
 
 #[test]
-fn a_machine_logs_in_as_often_as_its_secret_id_says() {
+fn a_secret_id_allows_only_its_number_of_uses() {
     let world = machine(0, 2).and(done(issue([1; 32], 0, 0)));
     let asked = world.when("nobody", machine_logs_in(ROLE_ID, [1; 32]));
     let asked = asked.recording(["login.machine - ci done", "token.create - machine/ci done"]).by("machine/ci");
@@ -71,33 +71,33 @@ fn a_machine_logs_in_as_often_as_its_secret_id_says() {
 }
 
 #[test]
-fn a_secret_id_only_narrows_what_its_machine_says_and_ends_by_its_stamp() {
+fn a_secret_id_cannot_exceed_the_limits_of_its_machine_and_expires_by_log_time() {
     let world = machine(60_000, 3).and(done(issue([1; 32], 999_999, 9))).and(done(issue([2; 32], 1_000, 1)));
     let secret = |hash| world.state.identity().secret_id(&hash).unwrap().clone();
     assert_eq!((secret([1; 32]).uses_left, secret([2; 32]).uses_left), (Some(3), Some(1)));
     let world = not_logged_in(world.and(later_ms(1_001)).when("nobody", machine_logs_in(ROLE_ID, [2; 32])));
     let world = world.when("nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
     let world = not_logged_in(world.and(later_ms(60_000)).when("nobody", machine_logs_in(ROLE_ID, [1; 32])));
-    // The next one takes the place of those that have ended.
+    // Issuing another secret ID removes the expired ones.
     let asked = world.when("root", issue([3; 32], 0, 0));
     let revoked = "machine.revoke-secret-id - ci done";
     asked.recording([revoked, revoked, "machine.secret-id - ci done"]);
 }
 
 #[test]
-fn wrong_ids_are_refused_in_the_same_words_and_a_revoked_one_counts_no_more() {
+fn wrong_role_and_secret_ids_get_the_same_error_and_a_revoked_id_is_invalid() {
     let world = machine(0, 0).and(done(issue([1; 32], 0, 0)));
     let asked = world.when("nobody", machine_logs_in([1; 16], [1; 32]));
-    let words = asked.rejection();
+    let first_error = asked.rejection();
     let asked = not_logged_in(asked).when("nobody", machine_logs_in(ROLE_ID, [2; 32]));
-    assert_eq!(asked.rejection(), words);
+    assert_eq!(asked.rejection(), first_error);
     let accessor = Accessor::from_hash(&[1; 32]);
     let world = asked.world.and(done(asks(IdentityCommand::RevokeSecretId { machine: called("ci"), accessor })));
     not_logged_in(world.when("nobody", machine_logs_in(ROLE_ID, [1; 32])));
 }
 
 #[test]
-fn a_machine_that_is_deleted_takes_its_secret_ids_and_tokens_with_it() {
+fn deleting_a_machine_revokes_its_secret_ids_and_tokens() {
     let world = machine(0, 0).and(done(issue([1; 32], 0, 0)));
     let world = world.when("nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
     let world = world.and(done(asks(IdentityCommand::DeleteMachine { name: called("ci") })));
@@ -107,7 +107,7 @@ fn a_machine_that_is_deleted_takes_its_secret_ids_and_tokens_with_it() {
 }
 
 #[test]
-fn a_secret_id_with_networks_logs_in_from_there_alone_and_so_do_its_tokens() {
+fn the_networks_of_a_secret_id_restrict_its_logins_and_their_tokens() {
     let issue = |hash, networks: &[&str]| {
         let networks = networks.iter().map(|network| network.parse().unwrap()).collect();
         let terms = SecretIdOptions { hash, networks, metadata: [("team".to_owned(), "a".to_owned())].into() };
@@ -115,7 +115,7 @@ fn a_secret_id_with_networks_logs_in_from_there_alone_and_so_do_its_tokens() {
     };
     let grants = Grants { networks: vec!["10.0.0.0/8".parse().unwrap()], ..gives(&["root"]) };
     let grant = asks(IdentityCommand::SetMachineGrants { name: called("ci"), grants });
-    let world = machine(0, 0).and(risen()).and(done(grant));
+    let world = machine(0, 0).and(at_cubbyhole_level()).and(done(grant));
     let asked = world.when("root", issue([1; 32], &["192.0.2.0/24"]));
     let asked = asked.then_refuses("192.0.2.0/24 is not within the networks of machine ci");
     let world = asked.when("root", issue([1; 32], &["10.1.0.0/16"])).then_is_done();
@@ -125,11 +125,11 @@ fn a_secret_id_with_networks_logs_in_from_there_alone_and_so_do_its_tokens() {
     let world = world.when_from("10.1.0.1", "ci", lookup_self()).then_is_done();
     assert!(world.state.identity().secret_id_options(&[1; 32]).is_some());
     let world = world.when_from("10.1.0.1", "nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
-    assert!(world.state.identity().secret_id_options(&[1; 32]).is_none(), "they go with the secret id");
+    assert!(world.state.identity().secret_id_options(&[1; 32]).is_none(), "the options are deleted with the secret ID");
 }
 
 #[test]
-fn a_token_of_a_machine_is_good_for_as_many_requests_as_a_client_of_vault_says() {
+fn the_vault_token_uses_setting_limits_the_requests_of_a_machine_token() {
     let world = machine_with_setting("token_uses", "2").when("nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
     let world = world.when("ci", lookup_self()).then_is_done().when("ci", lookup_self()).then_is_done();
     world.when("ci", lookup_self()).then_is_not_authenticated();
@@ -146,7 +146,7 @@ fn vault_login_networks_restrict_machine_logins_but_not_the_use_of_their_tokens(
 }
 
 #[test]
-fn a_token_of_a_machine_may_nothing_without_a_policy_where_a_client_of_vault_says_so() {
+fn the_vault_no_default_policy_setting_removes_the_default_permissions_of_a_machine_token() {
     let world =
         with_vault_setting(machine_with("of-bob", 0, 0), "no_default_policy", "yes").and(members::all_understand(ENTITIES_LEVEL));
     let asked = world.when("nobody", machine_logs_in(ROLE_ID, [1; 32]));
@@ -170,7 +170,7 @@ fn tokens_up_to_the_cap(world: &World) -> Vec<Event> {
 }
 
 #[test]
-fn one_principal_does_not_use_up_the_tokens_there_may_be() {
+fn one_principal_cannot_exhaust_the_token_limit() {
     let world = machine(0, 0).and(done(issue([1; 32], 0, 0)));
     let world = world.when("nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
     let events = tokens_up_to_the_cap(&world);
@@ -199,7 +199,7 @@ fn issuing_a_secret_id_requires_permission_to_grant_the_policies_of_the_machine(
 }
 
 #[test]
-fn a_weaker_token_of_the_same_name_could_not_let_others_in_with_more() {
+fn a_weaker_token_of_the_same_name_cannot_grant_more_than_its_own_policies() {
     let world = given([granted("ana", "identities", "*"), done(put_policy("logins", vec![rule("identities", "*")]))]);
     let own = world.credential("ana");
     let world = world.and(holds_token("ana", &["logins"], 0));
@@ -222,12 +222,12 @@ fn a_login_retried_with_the_same_token_gets_the_same_response() {
     asked.recording([&format!("login.machine - {accessor} done")]).then_is_done();
 }
 
-pub(super) fn certificate(name: &'static str, common_name: &'static str, lasts_ms: u64) -> Request {
-    certificate_for(&[name], common_name, lasts_ms)
+pub(super) fn certificate(name: &'static str, common_name: &'static str, ttl_ms: u64) -> Request {
+    certificate_for(&[name], common_name, ttl_ms)
 }
 
 /// As `certificate`, with several subject alternative names.
-fn certificate_for(names: &[&str], common_name: &'static str, lasts_ms: u64) -> Request {
+fn certificate_for(names: &[&str], common_name: &'static str, ttl_ms: u64) -> Request {
     let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
     Box::new(move |world| {
         let token = world.next_token_hash();
@@ -237,7 +237,7 @@ fn certificate_for(names: &[&str], common_name: &'static str, lasts_ms: u64) -> 
             names,
             common_name: common_name.to_owned(),
             fingerprint: [9; 32],
-            not_after: world.now.plus_ms(lasts_ms).as_clock_time(),
+            not_after: world.now.plus_ms(ttl_ms).as_clock_time(),
             token,
         };
         Command::Login(Box::new(LoginCommand::Certificate(login)))
@@ -292,7 +292,7 @@ fn a_login_matched_by_its_ca_is_named_after_its_certificate() {
 }
 
 #[test]
-fn a_certificate_logs_in_by_the_case_of_its_uri_and_an_older_role_stays_as_it_was() {
+fn certificate_uri_paths_are_case_sensitive_except_in_roles_from_older_releases() {
     let mesh = |names| {
         let name = called("mesh");
         let common_names = Vec::new();
@@ -305,16 +305,16 @@ fn a_certificate_logs_in_by_the_case_of_its_uri_and_an_older_role_stays_as_it_wa
     let today = mesh(NameGlob::parse_all(&["spiffe://cluster/sa/Deploy"]).unwrap());
     let world = log_in(today, exact).by("cert/mesh/spiffe://CLUSTER/sa/Deploy").then_is_done();
     not_logged_in(log_in(world, other));
-    // Its names were kept in lower case, and nothing stands behind them.
+    // An older role stored its names only in lower case, without the original spelling.
     let older = mesh(vec![NameGlob::parse("spiffe://cluster/sa/deploy").unwrap()]);
     let world = log_in(older, exact).then_is_done();
     log_in(world, other).then_is_done();
 }
 
 #[test]
-fn tokens_end_when_what_logs_them_in_or_what_that_gives_becomes_another() {
+fn tokens_are_revoked_when_their_role_or_issuer_changes() {
     let world = || given([cert_role()]).when("nobody", certificate("a.ci.example.org", "", 30_000)).then_is_done();
-    // The same again changes nothing.
+    // Writing the same role again revokes nothing.
     world().and(cert_role()).when("cert", lookup_self()).then_is_done();
     let put = |glob: &str, grants: Grants| {
         let name = called("ci");
@@ -343,7 +343,7 @@ fn put_issuer(audience: &str) -> Request {
     })))
 }
 
-fn jwt(version: Option<u64>, lasts_ms: u64) -> Request {
+fn jwt(version: Option<u64>, ttl_ms: u64) -> Request {
     Box::new(move |world| {
         let issuer = world.state.identity().issuer(&called("github")).map_or(0, |issuer| issuer.version);
         let token = world.next_token_hash();
@@ -353,7 +353,7 @@ fn jwt(version: Option<u64>, lasts_ms: u64) -> Request {
             version: version.unwrap_or(issuer),
             subject: "repo:org/app".into(),
             id: "1".into(),
-            expires: world.now.plus_ms(lasts_ms).as_clock_time(),
+            expires: world.now.plus_ms(ttl_ms).as_clock_time(),
             token,
         };
         Command::Login(Box::new(LoginCommand::Jwt(login)))
@@ -361,7 +361,7 @@ fn jwt(version: Option<u64>, lasts_ms: u64) -> Request {
 }
 
 #[test]
-fn a_signed_token_logs_in_by_the_issuer_that_it_was_verified_against() {
+fn a_jwt_login_requires_the_issuer_version_that_verified_it() {
     let asked = given([done(put_issuer("holdfast"))]).when("nobody", jwt(None, 30_000));
     let asked = asked
         .by("jwt/github/repo:org/app")
@@ -369,7 +369,7 @@ fn a_signed_token_logs_in_by_the_issuer_that_it_was_verified_against() {
     let verified = asked.world.state.identity().issuer(&called("github")).unwrap().version;
     let world = asked.world.and(done(put_issuer("another")));
     let asked = world.when("nobody", jwt(Some(verified), 30_000));
-    assert!(matches!(asked.rejection(), Rejection::Conflict { .. }), "verified against what stands no more");
+    assert!(matches!(asked.rejection(), Rejection::Conflict { .. }), "the JWT was verified against an outdated issuer");
     let world = not_logged_in(asked.when("nobody", jwt(None, 0)));
     let world = world.and(done(asks(IdentityCommand::DeleteIssuer { name: called("github") })));
     let world = world.when("jwt", lookup_self()).then_is_not_authenticated().world;
@@ -377,7 +377,7 @@ fn a_signed_token_logs_in_by_the_issuer_that_it_was_verified_against() {
 }
 
 #[test]
-fn why_a_signed_token_does_not_count_is_for_the_journal_and_not_for_who_shows_it() {
+fn the_reason_for_rejecting_a_jwt_is_recorded_but_not_returned_to_the_caller() {
     let wrong = |version, cause| -> Request {
         Box::new(move |_| Command::Login(Box::new(LoginCommand::JwtRefused { issuer: called("github"), version, cause })))
     };
@@ -393,7 +393,7 @@ fn why_a_signed_token_does_not_count_is_for_the_journal_and_not_for_who_shows_it
         world = asked.world;
     }
     let asked = world.when("nobody", wrong(version - 1, LoginFailure::Claims));
-    assert!(matches!(asked.rejection(), Rejection::Conflict { .. }), "looked at as it stands no more: the door looks again");
+    assert!(matches!(asked.rejection(), Rejection::Conflict { .. }), "the issuer has changed, so the API must verify again");
 }
 
 fn update(update: RoleUpdate) -> Request {

@@ -50,8 +50,8 @@ fn gives(policies: &[&str]) -> Grants {
     }
 }
 
-/// Every member understands cubbyholes, and secret ids with terms of their own.
-fn risen() -> Fact {
+/// Raises all members to the feature level for cubbyholes and per-secret-ID options.
+fn at_cubbyhole_level() -> Fact {
     members::all_understand(CUBBYHOLE_LEVEL)
 }
 
@@ -65,13 +65,13 @@ fn a_user() -> [Fact; 2] {
 }
 
 /// Logs in as a user, who holds the token if the login succeeds. `factor` is called when the request is sent.
-fn logs_in(name: &'static str, fits: bool, factor: impl FnOnce(&World) -> SecondFactor + 'static) -> Request {
+fn logs_in(name: &'static str, is_correct: bool, factor: impl FnOnce(&World) -> SecondFactor + 'static) -> Request {
     Box::new(move |world| {
         let token = world.next_token_hash();
         let credential = world.state.identity().user(&called(name)).map_or(0, |user| user.credential);
         let factor = factor(world);
         world.hold(name, token);
-        let login = PasswordLogin { user: called(name), credential, password_fits: fits, factor, token };
+        let login = PasswordLogin { user: called(name), credential, password_fits: is_correct, factor, token };
         Command::Login(Box::new(LoginCommand::Password(login)))
     })
 }
@@ -84,14 +84,14 @@ fn with_wrong_password(name: &'static str) -> Request {
     logs_in(name, false, |_| SecondFactor::None)
 }
 
-/// The step of now, so many steps later or earlier.
-fn step_of(world: &World, offset: i64) -> u64 {
+/// The current TOTP time step plus `offset`.
+fn totp_step(world: &World, offset: i64) -> u64 {
     let current = (world.now.0 + 1000) / limits::TOTP_STEP_US;
     current.checked_add_signed(offset).unwrap()
 }
 
 fn with_code(name: &'static str, offset: i64) -> Request {
-    logs_in(name, true, move |world| SecondFactor::Code(vec![step_of(world, offset)]))
+    logs_in(name, true, move |world| SecondFactor::Code(vec![totp_step(world, offset)]))
 }
 
 pub(super) fn enrol(name: &str) -> Request {
@@ -107,7 +107,7 @@ pub(super) fn confirm(name: &'static str, offset: i64) -> Request {
     Box::new(move |world| {
         let pending = world.state.identity().user(&called(name)).and_then(|user| user.totp_pending.clone());
         let digest = pending.map_or([0; 32], |pending| pending.digest);
-        let steps = vec![step_of(world, offset)];
+        let steps = vec![totp_step(world, offset)];
         Command::Identity(Box::new(IdentityCommand::ConfirmTotp { name: called(name), digest, steps }))
     })
 }

@@ -1,6 +1,6 @@
 //! Aliases at a Vault auth mount belong to users whose tokens are signed by the keys in the mount's settings.
 
-use super::entities::{entity, login_at, meet_at, puts};
+use super::entities::{entity, login_at, puts, report_alias_login};
 use super::*;
 use node_domain::areas::entities::EntityId;
 use node_domain::command::Selection;
@@ -12,7 +12,7 @@ const ANA: EntityId = EntityId([1; 16]);
 const VAULT: &str = "vault";
 const SETTINGS: &str = "logins-elsewhere/jwt";
 
-/// Clusters seldom have an address of their own here.
+/// The default issuer URL, which most Kubernetes clusters share.
 const URL: &str = "https://kubernetes.default.svc.cluster.local";
 
 const NOT_THESE_KEYS: &str = "eve may not identities entity/ in the system: no rule allows it; users of eve have aliases at an auth mount, and these \
@@ -38,7 +38,7 @@ fn issuer_giving(name: &str, keys: &str, policy: &str) -> Request {
     })))
 }
 
-/// The settings of the mount `jwt` name these keys, or none as an earlier release kept them.
+/// Writes the settings of the mount `jwt` with these keys. `None` stores them without keys, as an earlier release did.
 pub(super) fn settings(keys: Option<&'static str>) -> Fact {
     settings_at(SETTINGS, keys)
 }
@@ -57,14 +57,14 @@ fn settings_at(at: &'static str, keys: Option<&'static str>) -> Fact {
     })
 }
 
-/// Eve may change the role `eve` of the mount `jwt` alone.
+/// Eve may change only the role `eve` of the mount `jwt`.
 fn with_eve() -> World {
     let readers = done(put_policy("readers", vec![rule("read", "*")]));
     given([readers, granted("eve", "identities", "eve"), done(puts(1, entity(&[])))])
 }
 
 /// Gives the role `eve` these keys.
-fn eves(keys: &str) -> Request {
+fn put_eve_role(keys: &str) -> Request {
     issuer_giving("eve", keys, "of-eve")
 }
 
@@ -76,59 +76,60 @@ const BOTH: [&str; 2] = ["jwt/people/ana", "jwt/eve/ana"];
 
 #[test]
 fn the_editor_of_one_role_cannot_set_keys_that_impersonate_another_user() {
-    let world = with_eve().and(settings(Some("1"))).and(done(issuer("people", "1"))).and(done(eves("1")));
-    // Another mount, which is hers, takes tokens by her keys.
+    let world = with_eve().and(settings(Some("1"))).and(done(issuer("people", "1"))).and(done(put_eve_role("1")));
+    // Another mount, which Eve controls, accepts tokens signed by her keys.
     let world = world.and(done(alias("ana", &BOTH))).and(settings_at("logins-elsewhere/eve", Some("2")));
-    let asked = world.when("eve", eves("2")).then_denies(NOT_THESE_KEYS).when("eve", eves("1"));
-    let gone = asks(IdentityCommand::DeleteIssuer { name: called("eve") });
-    let world = asked.then_is_done().when("eve", gone).then_is_done();
-    let asked = world.when("eve", eves("2")).then_denies(NOT_THESE_KEYS).when("eve", eves("1"));
+    let asked = world.when("eve", put_eve_role("2")).then_denies(NOT_THESE_KEYS).when("eve", put_eve_role("1"));
+    let delete_role = asks(IdentityCommand::DeleteIssuer { name: called("eve") });
+    let world = asked.then_is_done().when("eve", delete_role).then_is_done();
+    let asked = world.when("eve", put_eve_role("2")).then_denies(NOT_THESE_KEYS).when("eve", put_eve_role("1"));
     // Root may set any keys. Afterwards Eve can change the rest of the role, but not the keys.
-    let world = asked.then_is_done().and(done(eves("3")));
-    world.when("eve", eves("2")).then_denies(NOT_THESE_KEYS).when("eve", eves("3")).then_is_done();
+    let world = asked.then_is_done().and(done(put_eve_role("3")));
+    world.when("eve", put_eve_role("2")).then_denies(NOT_THESE_KEYS).when("eve", put_eve_role("3")).then_is_done();
 }
 
 #[test]
 fn anyone_who_may_write_a_role_may_give_it_the_keys_of_its_mount() {
     // The alias refers to a role that is not active yet, because the mount has no keys configured.
     let world = with_eve().and(done(alias("ana", &["jwt/eve/ana"])));
-    let asked = world.when("eve", eves("1")).then_denies(NOT_THESE_KEYS);
-    let asked = asked.and(settings(Some("1"))).when("eve", eves("1"));
-    // A change of the settings reaches one role after the other.
-    let asked = asked.then_is_done().and(settings(Some("2"))).when("eve", eves("1"));
-    let asked = asked.then_is_done().when("eve", eves("3")).then_denies(NOT_THESE_KEYS).when("eve", eves("2"));
-    let over = Command::Delete { environment: environment(VAULT), path: path(SETTINGS), versions: Selection::Newest };
-    let asked = asked.then_is_done().and(done(Box::new(|_| over))).when("eve", eves("1")).then_denies(NOT_THESE_KEYS);
+    let asked = world.when("eve", put_eve_role("1")).then_denies(NOT_THESE_KEYS);
+    let asked = asked.and(settings(Some("1"))).when("eve", put_eve_role("1"));
+    // Changed settings are applied to the roles one at a time.
+    let asked = asked.then_is_done().and(settings(Some("2"))).when("eve", put_eve_role("1"));
+    let asked = asked.then_is_done().when("eve", put_eve_role("3")).then_denies(NOT_THESE_KEYS).when("eve", put_eve_role("2"));
+    let delete_settings = Command::Delete { environment: environment(VAULT), path: path(SETTINGS), versions: Selection::Newest };
+    let asked =
+        asked.then_is_done().and(done(Box::new(|_| delete_settings))).when("eve", put_eve_role("1")).then_denies(NOT_THESE_KEYS);
     // Settings stored by an earlier release do not record which keys are trusted.
-    asked.and(settings(None)).when("eve", eves("1")).then_is_done();
+    asked.and(settings(None)).when("eve", put_eve_role("1")).then_is_done();
 }
 
 #[test]
-fn an_alias_gets_nobody_who_comes_by_other_keys_than_those_of_its_mount() {
+fn an_alias_cannot_be_linked_to_a_login_verified_by_other_keys_than_those_of_its_mount() {
     let world = with_eve().and(settings(Some("1"))).and(done(issuer("people", "1")));
-    let world = world.when("eve", eves("2")).then_is_done();
+    let world = world.when("eve", put_eve_role("2")).then_is_done();
     let world = world.when("root", alias("ana", &BOTH)).then_refuses("ana is at changed, not unchanged since it was read").world;
     // A login also cannot take an alias that is reserved for a future user, or rename its own to one.
-    let hers = |name: &'static str| meet_at(JWT.as_str(), "jwt/eve/ana", name);
+    let eve_logs_in_as = |name: &'static str| report_alias_login(JWT.as_str(), "jwt/eve/ana", name);
     let expected = |name: &str| format!("{name:?} is reserved for users who log in with that mount's keys");
-    let world = world.and(done(alias("ana", &[]))).when("nobody", hers("ana")).then_refuses(&expected("ana")).world;
-    let world = world.when("nobody", hers("jwt/eve/ana")).then_is_done();
-    let world = world.when("nobody", hers("boss")).then_refuses(&expected("boss")).world;
-    // Her people have their names in the journal, whatever keys she gives them.
-    let world = world.when("eve", eves("3")).then_is_done();
-    world.when("nobody", meet_at(JWT.as_str(), "jwt/people/ana", "ana")).then_is_done();
+    let world = world.and(done(alias("ana", &[]))).when("nobody", eve_logs_in_as("ana")).then_refuses(&expected("ana")).world;
+    let world = world.when("nobody", eve_logs_in_as("jwt/eve/ana")).then_is_done();
+    let world = world.when("nobody", eve_logs_in_as("boss")).then_refuses(&expected("boss")).world;
+    // Aliases of her role's users are their own principal names, so she may still change its keys.
+    let world = world.when("eve", put_eve_role("3")).then_is_done();
+    world.when("nobody", report_alias_login(JWT.as_str(), "jwt/people/ana", "ana")).then_is_done();
 }
 
 #[test]
 fn an_alias_stays_valid_when_its_role_gets_other_keys() {
-    let world = with_eve().and(settings(Some("1"))).and(done(issuer("people", "1"))).and(done(eves("1")));
-    let world = world.and(done(alias("ana", &BOTH))).and(done(eves("2")));
+    let world = with_eve().and(settings(Some("1"))).and(done(issuer("people", "1"))).and(done(put_eve_role("1")));
+    let world = world.and(done(alias("ana", &BOTH))).and(done(put_eve_role("2")));
     let world = world.when("root", alias("ana.b", &BOTH)).then_is_done();
     assert_eq!(world.state.areas().entities.entity_for(&principal(BOTH[1])).unwrap().0.id, ANA);
 }
 
 #[test]
-fn no_way_to_log_in_covers_the_one_that_issuers_come_by_or_takes_the_names_of_users() {
+fn a_new_auth_mount_cannot_shadow_the_mount_of_existing_issuers_or_user_names() {
     let entries = ["logins/production/kubernetes", "logins/ana"].map(|at| added_in(VAULT, at, 1));
     let may = [
         granted_in(VAULT, "eve", "metadata", "logins/*"),
@@ -149,25 +150,26 @@ fn no_way_to_log_in_covers_the_one_that_issuers_come_by_or_takes_the_names_of_us
 }
 
 #[test]
-fn no_way_to_log_in_goes_from_under_its_users_or_covers_issuers_that_give_more() {
-    let say = |at, name, text| crate::spec::vault_settings::say(at, [(name, text)]);
+fn an_auth_mount_cannot_be_removed_while_it_has_users_or_take_over_more_privileged_issuers() {
+    let set_field = |at, name, text| crate::spec::vault_settings::say(at, [(name, text)]);
     let entries = ["logins/production/jwt", "logins/people"].map(|at| added_in(VAULT, at, 1));
     let may = [granted_in(VAULT, "eve", "metadata delete", "logins/*"), granted("eve", "identities", "*")];
-    let made = [say("logins/people", "type", "userpass"), create_user("people.ana", gives(&["readers"])), issuer("web", "{}")];
-    let facts = [done(create_environment(VAULT))].into_iter().chain(a_user()).chain(entries).chain(may).chain(made.map(done));
+    let setup =
+        [set_field("logins/people", "type", "userpass"), create_user("people.ana", gives(&["readers"])), issuer("web", "{}")];
+    let facts = [done(create_environment(VAULT))].into_iter().chain(a_user()).chain(entries).chain(may).chain(setup.map(done));
     let world = facts.fold(given([]), World::and);
     let delete: Request = Box::new(|_| Command::Delete {
         environment: environment(VAULT),
         path: path("logins/people"),
         versions: Selection::Newest,
     });
-    for request in [delete, say("logins/people", "off", "true")] {
+    for request in [delete, set_field("logins/people", "off", "true")] {
         let message = world.clone().when("eve", request).rejection().to_string();
         assert!(
             message.ends_with("the auth method still has users: `vault auth disable` deletes them together with it"),
             "{message}"
         );
     }
-    let message = world.when("eve", say("logins/production/jwt", "type", "jwt")).rejection().to_string();
+    let message = world.when("eve", set_field("logins/production/jwt", "type", "jwt")).rejection().to_string();
     assert!(message.contains("readers"), "{message}");
 }
