@@ -1,8 +1,8 @@
 //! Keys: rotated while everything can be read, retired when nothing needs them, and environments that are sealed.
 
+mod bootstrap;
 mod environments;
 pub(crate) mod examples;
-mod founding;
 mod root;
 mod rotation;
 
