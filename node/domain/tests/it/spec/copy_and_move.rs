@@ -22,7 +22,7 @@ fn a_copy_takes_the_newest_value_and_its_metadata() {
 }
 
 #[test]
-fn a_copy_lands_where_nothing_live_stands_unless_it_expects_what_stands_there() {
+fn a_copy_overwrites_a_live_secret_only_if_it_expects_its_version() {
     given([added("a", 1), added("b", 1), added("b", 2)])
         .when("root", copy("a", "b"))
         .then_refuses("b is at v2, not absent")
@@ -39,7 +39,7 @@ fn a_copy_lands_where_nothing_live_stands_unless_it_expects_what_stands_there() 
 }
 
 #[test]
-fn only_what_can_be_read_is_copied() {
+fn a_missing_or_deleted_secret_cannot_be_copied() {
     given([added("a", 1)])
         .when("root", copy("none", "b"))
         .then_refuses("secret none does not exist")
@@ -49,7 +49,7 @@ fn only_what_can_be_read_is_copied() {
 }
 
 #[test]
-fn a_value_that_is_valid_no_more_is_not_copied() {
+fn an_expired_value_cannot_be_copied() {
     let world = given([done(put_about("a", valid_for_ms(60_000)))]);
     let end = world.secret("a").versions[0].expires.get().unwrap();
     world
@@ -60,7 +60,7 @@ fn a_value_that_is_valid_no_more_is_not_copied() {
 }
 
 #[test]
-fn a_copy_of_bytes_that_are_the_newest_no_more_is_refused() {
+fn a_copy_of_a_stale_version_is_refused() {
     given([added("a", 1), added("a", 2)])
         .when(
             "root",
@@ -75,7 +75,7 @@ fn a_copy_of_bytes_that_are_the_newest_no_more_is_refused() {
 }
 
 #[test]
-fn a_copy_needs_read_there_and_create_or_update_here() {
+fn a_copy_needs_read_on_the_source_and_create_or_update_on_the_target() {
     given([
         granted("ana", "read", "a"),
         granted("ana", "create", "new/*"),
@@ -103,7 +103,7 @@ fn a_move_takes_all_versions_and_leaves_nothing_to_read_behind() {
 }
 
 #[test]
-fn nothing_is_moved_onto_something_deleted_or_not() {
+fn a_move_onto_an_existing_or_soft_deleted_secret_is_refused() {
     given([added("a", 1), added("b", 1)])
         .when("root", rename("a", "b"))
         .then_refuses("secret b exists already")
@@ -118,7 +118,7 @@ fn nothing_is_moved_onto_something_deleted_or_not() {
 }
 
 #[test]
-fn a_move_needs_delete_and_read_there_and_create_here() {
+fn a_move_needs_delete_and_read_on_the_source_and_create_on_the_target() {
     given([granted("ana", "delete", "a"), granted("bob", "create", "b"), added("a", 1)])
         .when("ana", rename("a", "b"))
         .then_denies("ana may not read a in production: no rule allows it")
@@ -134,7 +134,7 @@ fn a_move_needs_delete_and_read_there_and_create_here() {
 }
 
 #[test]
-fn who_expects_a_version_never_meets_another_secret_that_took_its_place() {
+fn a_conditional_write_never_matches_a_new_secret_at_the_same_path() {
     given([added("a", 1), added("a", 2), done(rename("a", "b"))])
         .when("root", put("a"))
         .then_writes(3)
@@ -148,7 +148,7 @@ fn who_expects_a_version_never_meets_another_secret_that_took_its_place() {
 }
 
 #[test]
-fn a_secret_with_lower_numbers_is_not_moved_where_higher_ones_stood() {
+fn a_secret_cannot_move_to_a_path_that_had_higher_version_numbers() {
     given([added("a", 1), added("a", 2), added("b", 1), added("c", 1), added("c", 2), added("c", 3), done(rename("a", "old"))])
         .when("root", rename("b", "a"))
         .then_refuses("b is at v1, not above v2, the last version that a had: copy it there instead")
@@ -158,7 +158,7 @@ fn a_secret_with_lower_numbers_is_not_moved_where_higher_ones_stood() {
 }
 
 #[test]
-fn a_secret_comes_back_to_where_it_was() {
+fn a_secret_can_be_moved_back_to_its_former_path() {
     given([added("a", 1), done(rename("a", "b"))])
         .when("root", rename("b", "a"))
         .then_versions([1])

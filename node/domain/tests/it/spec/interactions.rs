@@ -1,4 +1,4 @@
-//! Where one part of the domain meets another: seals and promotions, alerts and logins, bound tokens and plans, repeated requests.
+//! Interactions between parts of the domain: seals and promotions, alerts and logins, bound tokens and plans, and retries.
 
 use super::guard::{alerts, guard, sink};
 use super::keys::{ask, rotate, seal, unseal};
@@ -50,7 +50,7 @@ fn approve(id: u64) -> Request {
     guard(GuardCommand::ApprovePromotion { id })
 }
 
-fn look_at(id: u64) -> Request {
+fn read_plan(id: u64) -> Request {
     guard(GuardCommand::ReadPromotion { id })
 }
 
@@ -74,7 +74,7 @@ fn planned() -> (World, u64) {
 #[test]
 fn nothing_is_planned_approved_shown_or_applied_while_either_side_is_sealed() {
     for place in [HOME, STAGING] {
-        let words = SEALED.replace(HOME, place);
+        let message = SEALED.replace(HOME, place);
         let (world, id) = planned();
         let world = world.when("bob", approve(id)).and(done(seal(place)));
         let sees_plan = |world: &World, who: &str| {
@@ -83,22 +83,22 @@ fn nothing_is_planned_approved_shown_or_applied_while_either_side_is_sealed() {
             let plan = world.state.guard().promotions.plan(id).unwrap();
             world.state.may_see_promotion(&context, plan)
         };
-        assert!(!sees_plan(&world, "ana"), "a list shows what stands in a sealed environment");
+        assert!(!sees_plan(&world, "ana"), "a listing must not show plans for a sealed environment");
         let asked = world
             .when("ana", plan(NEW))
-            .then_refuses(&words)
-            .when("ana", look_at(id))
-            .then_refuses(&words)
+            .then_refuses(&message)
+            .when("ana", read_plan(id))
+            .then_refuses(&message)
             .when("ana", apply(id))
-            .then_refuses(&words);
+            .then_refuses(&message);
         let world = asked.and(done(unseal(place)));
         assert!(sees_plan(&world, "ana"));
-        world.when("ana", look_at(id)).when("ana", apply(id)).then_versions([1]);
+        world.when("ana", read_plan(id)).when("ana", apply(id)).then_versions([1]);
     }
 }
 
 #[test]
-fn a_plan_into_a_sealed_environment_may_still_be_taken_back() {
+fn a_plan_into_a_sealed_environment_can_still_be_cancelled() {
     let (world, id) = planned();
     let world = world.and(done(seal(HOME)));
     world.when("bob", approve(id)).then_refuses(SEALED).when("ana", guard(GuardCommand::CancelPromotion { id })).then_is_done();
@@ -117,7 +117,7 @@ fn a_check_of_the_rules_for_values_lists_nothing_of_a_sealed_environment() {
 }
 
 #[test]
-fn a_violation_points_to_nothing_in_a_sealed_environment() {
+fn a_violation_message_suggests_no_path_in_a_sealed_environment() {
     given([granted_in(STAGING, "ana", "read", "*"), added_in(STAGING, "a", 1), done(seal(STAGING))])
         .when("ana", read("a"))
         .then_denies("ana has no business in production (a): this attempt is recorded as a violation");
@@ -162,7 +162,7 @@ fn an_environment_bound_token_has_no_system_access_and_sees_no_plans_for_other_e
         .then_denies("ana may not tokens zoe in the system: the token is valid in staging only")
         .when("ana", seal(HOME))
         .then_denies("ana may not keys production in the system: the token is valid in staging only")
-        .when("ana", look_at(id))
+        .when("ana", read_plan(id))
         .then_refuses(&format!("promotion {id} does not exist"))
         .when("ana", guard(GuardCommand::CancelPromotion { id }))
         .then_refuses(&format!("promotion {id} does not exist"));
@@ -195,7 +195,7 @@ fn identity(command: IdentityCommand) -> Command {
     Command::Identity(Box::new(command))
 }
 
-/// A user `ursula` who is given the policy `shared`.
+/// Creates the user `ursula` with the policy `shared`.
 fn a_user() -> [Fact; 2] {
     let grants = Grants { policies: vec![policy("shared")], ttl_ms: 60_000, ..Grants::default() };
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
@@ -225,30 +225,30 @@ fn the_failure_that_locks_a_user_raises_an_alert_and_no_other_failure_does() {
 }
 
 #[test]
-fn a_second_unwrapping_raises_an_alert_and_so_does_a_look_after_the_first() {
+fn a_second_unwrap_or_a_lookup_after_unwrapping_raises_an_alert() {
     let spec =
         || WrapSpec { hash: [9; 32], payload: wrapped_key("token"), about: "token of ana".into(), ttl_ms: 60_000, of: None };
     let wrap: Request = Box::new(move |_| identity(IdentityCommand::Wrap(spec())));
     let unwrap = || -> Request { Box::new(|_| Command::Login(Box::new(LoginCommand::Unwrap { hash: [9; 32] }))) };
-    let look: Request = Box::new(|_| Command::Login(Box::new(LoginCommand::LookupWrapped { hash: [9; 32] })));
+    let lookup: Request = Box::new(|_| Command::Login(Box::new(LoginCommand::LookupWrapped { hash: [9; 32] })));
     let subject = "wrapped by root";
     let asked = given([done(sink("chat", Severity::Critical)), done(wrap)]).when("nobody", unwrap());
     assert!(alerts(&asked.world).is_empty());
     let asked = asked
         .when("nobody", unwrap())
         .recording(["wrap.unwrap - - denied", &format!("alert.raise - {subject} done")])
-        .when("nobody", look)
+        .when("nobody", lookup)
         .recording(["wrap.lookup - - denied", &format!("alert.raise - {subject} done")]);
     assert_eq!(alerts(&asked.world), [format!("unwrap-twice critical {subject} ×2")]);
-    assert_eq!(asked.world.state.guard().outbox.alerts().next().unwrap().owed.len(), 1, "it goes out");
-    // When its time is up nobody can say any more.
+    assert_eq!(asked.world.state.guard().outbox.alerts().next().unwrap().owed.len(), 1, "it is queued for delivery");
+    // After its TTL, the token can no longer be distinguished from an unknown one.
     let asked = asked.and(later_ms(60_000)).when("nobody", unwrap());
     assert!(matches!(asked.rejection(), Rejection::NotLoggedIn(_)));
     assert_eq!(asked.lines().len(), 1);
 }
 
 #[test]
-fn seals_and_rotations_raise_alerts_in_the_name_of_who_asked() {
+fn alerts_for_seals_and_rotations_name_the_caller() {
     let root = |world: &World| {
         let keys = |home: &node_domain::state::Environment| {
             let rewrapped = home.metadata.keys.iter().map(|(version, _)| (*version, wrapped_key("again")));
@@ -265,7 +265,7 @@ fn seals_and_rotations_raise_alerts_in_the_name_of_who_asked() {
         .when("ana", unseal(HOME))
         .when("ana", ask(KeysCommand::SealNode { node: 3 }))
         .when("holdfast", Box::new(move |world| rotated(2, root(world))))
-        // The same version once more is no rotation.
+        // Repeating the same version is not a rotation.
         .when("holdfast", Box::new(move |world| rotated(2, root(world))));
     assert_eq!(
         alerts(&asked.world),
@@ -288,7 +288,7 @@ fn a_refused_rotation_or_seal_raises_nothing() {
     assert!(alerts(&asked.world).is_empty());
 }
 
-// Uses.
+// Use limits.
 
 /// A world in which `ana` has a token that may read and is limited to `uses` requests.
 fn limited(uses: u32) -> World {
@@ -317,13 +317,13 @@ fn a_refused_a_violating_and_a_malformed_request_each_use_up_a_limited_token() {
     let asked = asked.when("ana", read("a"));
     assert_eq!(left(&asked), Some(0));
     let asked = asked.when("ana", read("a")).then_is_not_authenticated();
-    assert_eq!(left(&asked), None, "what has ended is not used");
+    assert_eq!(left(&asked), None, "an exhausted token consumes no use");
 }
 
-// Asked again.
+// Retries.
 
 #[test]
-fn a_promotion_applied_twice_under_one_id_answers_alike_items_that_were_the_same_included() {
+fn a_retried_promotion_returns_the_same_response_including_unchanged_items() {
     const MIXED: &[(&str, DifferenceKind)] = &[("app/db", DifferenceKind::Same), ("app/key", DifferenceKind::New)];
     let (world, _) = planned();
     let world = world.and(granted_in(HOME, "ana", "read", "app/*")).when("ana", plan(MIXED)).then_is_done();
@@ -338,7 +338,7 @@ fn a_promotion_applied_twice_under_one_id_answers_alike_items_that_were_the_same
 }
 
 #[test]
-fn an_approval_a_sink_and_a_rotation_asked_twice_answer_alike() {
+fn retried_approvals_sink_updates_and_rotations_return_the_same_response() {
     let (world, id) = planned();
     let asked = world.when_under(2, 2, "bob", approve(id)).then_answers(CommandReply::Done);
     let asked = asked.when_under(2, 2, "bob", approve(id)).then_answers(CommandReply::Done);
@@ -366,14 +366,14 @@ fn a_login_leaves_no_receipt_and_a_retry_with_the_same_token_creates_no_second_o
     let tokens = world.state.tokens().count();
     let asked = world.when_under(1, 1, "nobody", logs_in(true, [9; 32])).then_answers(CommandReply::Done);
     assert_eq!(asked.world.state.tokens().count(), tokens);
-    // The same request id with another token is another login: nothing of the first is answered.
+    // The same request id with another token is a new login, and reveals nothing about the first.
     let asked = asked.when_under(1, 1, "nobody", logs_in(true, [8; 32]));
     assert_eq!(asked.decision.accessor, Some(Accessor::from_hash(&[8; 32])));
     let asked = asked.when_under(1, 1, "nobody", logs_in(false, [7; 32]));
     assert!(matches!(asked.rejection(), Rejection::NotLoggedIn(_)));
 }
 
-// Second factors of others.
+// Second factors of other users.
 
 #[test]
 fn enrolling_a_second_factor_requires_the_policies_of_the_user() {
@@ -396,7 +396,7 @@ fn enrolling_a_second_factor_requires_the_policies_of_the_user() {
 // Replays.
 
 #[test]
-fn a_replay_asks_of_each_record_what_its_request_was_asked() {
+fn a_replay_requires_the_same_permission_as_the_original_request() {
     let assert_requires = |asked: world::Asked, expected: &str| {
         let event = &asked.decision.events[0];
         let actual = match Requirement::from_event(event) {
@@ -421,7 +421,7 @@ fn a_replay_asks_of_each_record_what_its_request_was_asked() {
         assert_requires(asked.when("root", guard(GuardCommand::CheckRules { environment: None })), "governance  in the system");
     let asked = asked.when("nobody", logs_in(true, [9; 32]));
     let created = asked.decision.events.iter().find(|event| matches!(event, Event::TokenCreated { .. })).unwrap();
-    assert_eq!(Requirement::from_event(created), Requirement::Nothing, "a login needs no right");
+    assert_eq!(Requirement::from_event(created), Requirement::Nothing, "a login needs no permission");
     let (world, id) = planned();
     assert_requires(world.when("bob", approve(id)).when("ana", guard(GuardCommand::CancelPromotion { id })), "nothing");
     let (world, id) = planned();

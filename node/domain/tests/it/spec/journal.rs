@@ -1,4 +1,4 @@
-//! Every request leaves a record: what was asked, where, about what, by whom, and how it ended.
+//! Every request leaves a record in the journal (audit log): operation, environment, subject, caller and outcome.
 
 use super::*;
 use node_domain::ids::Revision;
@@ -8,7 +8,7 @@ use node_domain::{Command, Event, RequestMeta, limits, testing};
 /// A request, and its line in the journal without the outcome.
 type Refused = (fn() -> Request, &'static str);
 
-/// Every command, about a secret `a`, a principal `bob`, a policy `p`; and how its refusal stands in the journal.
+/// Every command, applied to the secret `a`, the principal `bob` or the policy `p`, with the journal line of its refusal.
 pub(super) const EVERY_COMMAND: &[Refused] = &[
     (|| put("a"), "secret.put production a"),
     (|| put_if("a", 1), "secret.put production a"),
@@ -35,7 +35,7 @@ pub(super) const EVERY_COMMAND: &[Refused] = &[
     (|| create_environment("qa"), "environment.create qa -"),
     (|| create_token("bob", &["p"]), "token.create - bob"),
     (list_tokens, "token.list - -"),
-    (|| Box::new(|_| Command::RevokeToken { accessor: BOBS }), "token.revoke - 020202020202020202020202"),
+    (|| Box::new(|_| Command::RevokeToken { accessor: BOBS_ACCESSOR }), "token.revoke - 020202020202020202020202"),
     (|| put_policy("p", vec![]), "policy.put - p"),
     (|| read_policy("p"), "policy.read - p"),
     (list_policies, "policy.list - -"),
@@ -44,7 +44,7 @@ pub(super) const EVERY_COMMAND: &[Refused] = &[
     (|| promote(3), "cluster.promote - node-3"),
 ];
 
-const BOBS: node_domain::ids::Accessor = node_domain::ids::Accessor([2; 12]);
+const BOBS_ACCESSOR: node_domain::ids::Accessor = node_domain::ids::Accessor([2; 12]);
 
 #[test]
 fn an_unauthenticated_request_leaves_one_record() {
@@ -73,7 +73,7 @@ fn an_unauthenticated_batch_read_leaves_one_record() {
 }
 
 #[test]
-fn a_look_at_the_journal_or_the_cluster_leaves_a_record() {
+fn journal_queries_and_cluster_requests_leave_a_record() {
     given([granted("ana", "audit", "*"), granted("bob", "cluster", "node-*")])
         .when("ana", query_audit("actor=bob"))
         .recording(["audit.query - actor=bob done"])
@@ -99,25 +99,31 @@ fn audit_permission_on_some_paths_does_not_allow_queries_about_principals() {
 }
 
 #[test]
-fn a_look_at_the_journal_or_the_cluster_is_of_its_own_family() {
+fn audit_and_cluster_commands_accept_only_their_own_operations() {
     use node_domain::operation::Operation;
-    const NO_LOOK: &str = "is not a journal query";
-    const NO_MEMBER: &str = "is not an operation of the cluster";
-    // Before all members know the newest, records call them something older.
+    const NOT_A_QUERY: &str = "is not a journal query";
+    const NOT_A_CLUSTER_OPERATION: &str = "is not an operation of the cluster";
+    // Newer operations are recorded under an older name until all members support them.
     for operation in Operation::ALL.iter().filter(|operation| operation.level() == 0) {
         let word = operation.word();
-        let looks = given([]).when("root", audit_as(*operation));
-        // Who has read a secret is asked of that secret.
+        let audit_result = given([]).when("root", audit_as(*operation));
+        // A query for the readers of a secret has its own command, which names the secret.
         match word.starts_with("audit.") && *operation != Operation::AuditReaders {
-            true => drop(looks.recording([&format!("{word} - x done")])),
-            false => drop(looks.then_refuses(&format!("{word} {NO_LOOK}")).recording([&format!("{word} - x refused")])),
+            true => drop(audit_result.recording([&format!("{word} - x done")])),
+            false => {
+                drop(audit_result.then_refuses(&format!("{word} {NOT_A_QUERY}")).recording([&format!("{word} - x refused")]))
+            }
         }
-        let asks = given([]).when("root", cluster_as(*operation));
-        // Nobody asks for the first record of a timeline.
+        let cluster_result = given([]).when("root", cluster_as(*operation));
+        // The first record of a timeline cannot be requested.
         let first = [Operation::Found, Operation::ClusterRestored, Operation::ClusterRecovered].contains(operation);
         match word.starts_with("cluster.") && !first {
-            true => drop(asks.recording([&format!("{word} - node-3 done")])),
-            false => drop(asks.then_refuses(&format!("{word} {NO_MEMBER}")).recording([&format!("{word} - node-3 refused")])),
+            true => drop(cluster_result.recording([&format!("{word} - node-3 done")])),
+            false => drop(
+                cluster_result
+                    .then_refuses(&format!("{word} {NOT_A_CLUSTER_OPERATION}"))
+                    .recording([&format!("{word} - node-3 refused")]),
+            ),
         }
     }
 }
@@ -165,7 +171,7 @@ fn the_record_of_an_unauthenticated_request_has_a_bounded_size() {
 }
 
 #[test]
-fn the_place_a_request_came_from_is_cut_between_characters() {
+fn the_source_of_a_request_is_truncated_at_a_character_boundary() {
     let mut world = given([]);
     let source = format!("12/{}", "é".repeat(limits::SOURCE_BYTES_MAX));
     let ask = RequestMeta { credential: None, request: [1; 16], fingerprint: 1, source, address: None };
@@ -176,7 +182,7 @@ fn the_place_a_request_came_from_is_cut_between_characters() {
 }
 
 #[test]
-fn stamps_increase_even_where_the_leaders_clock_goes_back() {
+fn timestamps_increase_even_if_the_leaders_clock_goes_back() {
     let asked = given([]).when("root", transact(vec![putting("a", None), putting("b", None), putting("c", None)]));
     let before = asked.world.state.stamp();
     let asked = asked.and(earlier_ms(3_600_000)).when("root", put("a"));
@@ -185,7 +191,7 @@ fn stamps_increase_even_where_the_leaders_clock_goes_back() {
 }
 
 #[test]
-fn a_rule_may_grant_everything_but_says_so() {
+fn a_rule_can_list_many_capabilities_explicitly() {
     let everything: Vec<Rule> =
         vec![rule("read create update list metadata delete destroy tokens policies environments audit cluster", "*")];
     given([
@@ -199,7 +205,7 @@ fn a_rule_may_grant_everything_but_says_so() {
 }
 
 #[test]
-fn what_no_entry_of_the_log_holds_is_refused_before_it_is_decided() {
+fn a_decision_too_large_for_a_log_entry_is_refused() {
     let observed = |bytes: usize| {
         let operation = node_domain::operation::Operation::SecretList;
         let environment = None;

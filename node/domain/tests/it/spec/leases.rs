@@ -21,7 +21,7 @@ use world::HOME;
 
 const MINUTE_MS: u64 = 60_000;
 
-/// Every member understands leases, and then this is asked.
+/// Raises all members to the feature level of leases, then sends the command.
 pub(crate) fn ask(asked: LeasesCommand) -> Request {
     Box::new(move |world| {
         members::all_understand(LEASES_LEVEL)(world);
@@ -58,7 +58,7 @@ fn create_for_ms(ttl_ms: u64) -> LeasesCommand {
     LeasesCommand::Create { environment: environment(HOME), role: role_name(), user: "hf_orders_x".into(), ttl_ms }
 }
 
-/// There is a role for credentials; with `admin`, whoever makes it has to be allowed to read that.
+/// Creates a role for dynamic credentials. If `admin` names a secret, the creator must be allowed to read it.
 pub(crate) fn with_role(admin: Option<&'static str>) -> Fact {
     Box::new(move |world| {
         world.establish_all([rotation::ask(rotation::put_connection(admin)), ask(put_role())]);
@@ -66,7 +66,7 @@ pub(crate) fn with_role(admin: Option<&'static str>) -> Fact {
 }
 
 /// Sends `request` for a new lease of `root`. Its database user has been created if `is_made` is true.
-pub(crate) fn leased(is_made: bool, request: impl FnOnce(LeaseName) -> Command + 'static) -> Request {
+pub(crate) fn leased(is_created: bool, request: impl FnOnce(LeaseName) -> Command + 'static) -> Request {
     Box::new(move |world| {
         if world.state.areas().leases.role(&environment(HOME), &role_name()).is_none() {
             with_role(None)(world);
@@ -74,14 +74,14 @@ pub(crate) fn leased(is_made: bool, request: impl FnOnce(LeaseName) -> Command +
         let asked = ask(create())(world);
         world.establish(asked);
         let lease = newest(world).name;
-        if is_made {
+        if is_created {
             world.establish(system_command(LeasesSystemCommand::Made { environment: environment(HOME), lease: lease.clone() }));
         }
         request(lease)
     })
 }
 
-/// As `leased`, and it has been revoked.
+/// Like `leased`, but the lease has been revoked.
 pub(crate) fn revoked(request: impl FnOnce(LeaseName) -> Command + 'static) -> Request {
     Box::new(move |world| {
         let revoke = leased(true, |lease| {
@@ -102,24 +102,24 @@ pub(crate) fn system_command(asked: LeasesSystemCommand) -> Command {
 }
 
 /// A system command of the leader about the newest lease.
-fn says(asked: impl FnOnce(LeaseName) -> LeasesSystemCommand + 'static) -> Request {
+fn for_newest_lease(asked: impl FnOnce(LeaseName) -> LeasesSystemCommand + 'static) -> Request {
     Box::new(|world| system_command(asked(newest(world).name)))
 }
 
-fn made() -> Request {
-    says(|lease| LeasesSystemCommand::Made { environment: environment(HOME), lease })
+fn confirm_created() -> Request {
+    for_newest_lease(|lease| LeasesSystemCommand::Made { environment: environment(HOME), lease })
 }
 
 fn expire() -> Request {
-    says(|lease| LeasesSystemCommand::Expire { environment: environment(HOME), lease })
+    for_newest_lease(|lease| LeasesSystemCommand::Expire { environment: environment(HOME), lease })
 }
 
 fn end() -> Request {
-    says(|lease| LeasesSystemCommand::End { environment: environment(HOME), lease })
+    for_newest_lease(|lease| LeasesSystemCommand::End { environment: environment(HOME), lease })
 }
 
 fn fail(failures: u32) -> Request {
-    says(move |lease| LeasesSystemCommand::Fail {
+    for_newest_lease(move |lease| LeasesSystemCommand::Fail {
         environment: environment(HOME),
         lease,
         failures,
@@ -154,7 +154,7 @@ fn newest(world: &World) -> Lease {
 
 fn count(world: &World) -> usize {
     let leases = &world.state.areas().leases;
-    assert_eq!(leases.count(), leases.all().count(), "each is due at some time");
+    assert_eq!(leases.count(), leases.all().count(), "every lease has a due time");
     leases.count()
 }
 
@@ -167,7 +167,7 @@ fn reading_the_role_path_issues_credentials_that_are_journaled_before_the_user_i
     let name = newest(&asked.world).name;
     let world = asked.recording([&format!("creds.create production {name} done")]).then_is_done();
     assert_eq!(newest(&world).phase, Phase::Making);
-    let asked = world.when("nobody", made());
+    let asked = world.when("nobody", confirm_created());
     let world = asked.recording([&format!("creds.made production {name} done")]).by("holdfast").then_is_done();
     let lease = newest(&world);
     assert_eq!((lease.phase, lease.principal, lease.beginning.token), (Phase::Active, principal("ana"), world.accessor("ana")));
@@ -247,7 +247,7 @@ fn redirecting_a_connection_with_leases_requires_read_access_to_its_admin_secret
 fn credentials_last_as_long_as_their_role_allows_and_renewals_do_not_go_beyond_that() {
     let asked = given([with_role(None)]).when("root", ask(create_for_ms(4 * MINUTE_MS)));
     let asked = asked.then_refuses("the TTL for credentials of orders must be 1 to 180 seconds, not 240");
-    let world = asked.when("root", ask(create())).when("nobody", made()).then_is_done();
+    let world = asked.when("root", ask(create())).when("nobody", confirm_created()).then_is_done();
     let begun = newest(&world).begun;
     let world = world.and(later_ms(MINUTE_MS / 2)).when("root", renew(0)).then_is_done();
     assert!(newest(&world).beginning.expires > begun.plus_ms(MINUTE_MS));
@@ -259,9 +259,9 @@ fn credentials_last_as_long_as_their_role_allows_and_renewals_do_not_go_beyond_t
 }
 
 #[test]
-fn a_lease_ends_when_its_time_is_up_or_its_token_ends_and_not_before() {
+fn a_lease_expires_only_with_its_ttl_or_its_token() {
     let world = given([with_role(None), granted("ana", "read", "creds/*")]);
-    let world = world.when("ana", ask(create())).when("nobody", made()).then_is_done();
+    let world = world.when("ana", ask(create())).when("nobody", confirm_created()).then_is_done();
     let name = newest(&world).name;
     let asked = world.when("nobody", expire()).then_refuses(&format!("lease {name} is at active, not over"));
     let late = asked.world.clone().and(later_ms(MINUTE_MS)).when("nobody", expire()).then_is_done();
@@ -284,26 +284,26 @@ fn the_last_use_of_a_token_gives_no_credentials() {
     );
 }
 
-/// What was sent to make it may arrive until then.
+/// The statement that creates the user may still reach the database until the deadline.
 #[test]
-fn a_user_that_nobody_says_was_made_is_removed_when_it_is_clear_whether_it_was() {
+fn an_unconfirmed_user_is_removed_only_after_the_creation_deadline() {
     let world = given([with_role(None)]).when("root", ask(create())).then_is_done();
-    let made_by = newest(&world).creation_deadline();
+    let deadline = newest(&world).creation_deadline();
     let revoked = world.clone().when("root", revoke_those(LeaseSelector::Under("orders/".into()))).then_is_done();
-    assert_eq!(newest(&revoked).next_try, made_by);
+    assert_eq!(newest(&revoked).next_try, deadline);
     let again = revoked.when("root", revoke_those(LeaseSelector::One(newest(&world).name))).then_is_done();
-    assert_eq!(newest(&again).next_try, made_by, "whoever asks twice does not hurry it");
+    assert_eq!(newest(&again).next_try, deadline, "a second revocation does not move the deadline");
     let name = newest(&world).name;
-    let asked = world.and(later_ms(limits::LEASE_CREATION_MS)).when("nobody", made());
+    let asked = world.and(later_ms(limits::LEASE_CREATION_MS)).when("nobody", confirm_created());
     let world = asked.then_refuses(&format!("lease {name} is at being revoked, not still being created"));
     let world = world.when("nobody", expire()).then_is_done();
     assert_eq!(removable_count(&world), 1);
 }
 
 #[test]
-fn the_user_of_a_lease_that_ends_is_removed_from_its_system_when_that_is_due() {
-    let world = given([with_role(None)]).when("root", ask(create())).when("nobody", made()).then_is_done();
-    assert_eq!(removable_count(&world), 0, "it is in force");
+fn the_database_user_of_a_revoked_lease_is_removed_when_due() {
+    let world = given([with_role(None)]).when("root", ask(create())).when("nobody", confirm_created()).then_is_done();
+    assert_eq!(removable_count(&world), 0, "the lease is active");
     let world = world.when("root", revoke_those(LeaseSelector::Under(String::new()))).then_is_done();
     assert_eq!(removable_count(&world), 1);
     let world = world.when("nobody", fail(0)).then_is_done();
@@ -320,7 +320,7 @@ fn leases_are_revoked_one_by_one_by_prefix_and_by_principal() {
     let ana = || LeaseSelector::Of(principal("ana"));
     let world = ["ana", "ana", "bob"]
         .into_iter()
-        .fold(world, |world, who| world.when(who, ask(create())).when("nobody", made()).then_is_done());
+        .fold(world, |world, who| world.when(who, ask(create())).when("nobody", confirm_created()).then_is_done());
     let others = newest(&world).name;
     let asked = world.when("ana", revoke_those(LeaseSelector::One(others)));
     let asked = asked.then_denies("ana may not delete creds/orders in production: no rule allows it");
@@ -342,7 +342,7 @@ fn leases_are_revoked_one_by_one_by_prefix_and_by_principal() {
 
 #[test]
 fn a_failed_user_removal_is_retried_and_then_needs_an_operator() {
-    let world = given([with_role(None)]).when("root", ask(create())).when("nobody", made()).then_is_done();
+    let world = given([with_role(None)]).when("root", ask(create())).when("nobody", confirm_created()).then_is_done();
     let mut world = world.when("root", revoke_those(LeaseSelector::Under(String::new()))).then_is_done();
     let alerts = |world: &World| world.state.guard().outbox.alerts().filter(|alert| alert.kind == AlertKind::Lease).count();
     let mut waits = Vec::new();
@@ -362,14 +362,14 @@ fn a_failed_user_removal_is_retried_and_then_needs_an_operator() {
 }
 
 #[test]
-fn a_request_that_is_asked_again_finds_its_lease() {
+fn a_retried_request_finds_its_lease() {
     let world = given([with_role(None)]).when_under(9, 7, "root", ask(create())).then_is_done();
     let world = world.when_under(9, 7, "root", ask(create())).then_is_done();
     let found = world.state.areas().leases.find_by_request(&principal("root"), &[9; 16]).map(|lease| lease.name.clone());
     assert_eq!((count(&world), found), (1, Some(newest(&world).name)));
 }
 
-fn beginning() -> LeaseSpec {
+fn lease_spec() -> LeaseSpec {
     LeaseSpec {
         connection: ConnectionName::parse("orders-db").unwrap(),
         user: "hf_orders_x".into(),
@@ -407,7 +407,7 @@ fn the_bytes_of_every_event_and_row_of_leases_never_drift() {
     let events = [
         LeasesEvent::RolePut { environment: place(), role: Box::new(role(1000, 2000)) },
         LeasesEvent::RoleDeleted { environment: place(), name: role_name() },
-        LeasesEvent::Begun { environment: place(), lease: lease(), beginning: Box::new(beginning()) },
+        LeasesEvent::Begun { environment: place(), lease: lease(), beginning: Box::new(lease_spec()) },
         LeasesEvent::Made { environment: place(), lease: lease() },
         LeasesEvent::Renewed { environment: place(), lease: lease(), expires: Stamp(5) },
         LeasesEvent::Revoked { environment: place(), about: about.clone(), leases: leases.clone() },
@@ -431,7 +431,7 @@ fn the_bytes_of_every_event_and_row_of_leases_never_drift() {
     let row = Lease {
         environment: place(),
         name: lease(),
-        beginning: beginning(),
+        beginning: lease_spec(),
         principal: principal("ana"),
         begun: Stamp(4),
         phase: Phase::Ending,
@@ -451,7 +451,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
     Turnover {
         caps: &["leases", "all-leases"],
         prepare: |world| with_role(None)(world),
-        create: |world, _| world.establish_all([ask(create()), made()]),
+        create: |world, _| world.establish_all([ask(create()), confirm_created()]),
         delete: |world, _| world.establish_all([revoke_those(LeaseSelector::One(newest(world).name)), end()]),
     },
     Turnover {

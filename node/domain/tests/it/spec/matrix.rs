@@ -23,13 +23,13 @@ use std::sync::LazyLock;
 use ways::Way;
 use world::Asked;
 
-/// What an area says of an operation, where that is its own: how it is asked for, and the ways by which it tells a value.
+/// For an operation that belongs to the area, returns its sample request and the ways in which it can disclose a value.
 pub(crate) type OfArea = fn(Operation) -> Option<(Sample, Vec<Way>)>;
 
-/// Where, and what: every environment and the system where it names none.
+/// An environment and the capabilities granted in it. `None` means every environment and the system.
 type Allowed = (Option<&'static str>, &'static str);
 
-/// Who asks, and the rules of his policy `of-<who>`.
+/// Each caller, with the rules of their policy `of-<who>`.
 static HOLDERS: [(&str, &[Allowed]); 13] = [
     ("nobody", &[]),
     ("no-policy", &[]),
@@ -46,10 +46,10 @@ static HOLDERS: [(&str, &[Allowed]); 13] = [
     ("root", &[]),
 ];
 
-/// The longest word of an operation, about.
+/// The approximate length of the longest operation name.
 const WORD_CHARS_MAX: usize = 28;
 
-/// A world in which all is there that a sample names, and everybody holds what he is called after.
+/// A world that contains every object that a sample names, and in which each caller has the permissions in `HOLDERS`.
 pub(super) fn full_world() -> World {
     thread_local! {
         // Many samples start from it, and building it checks all invariants after each request.
@@ -69,13 +69,13 @@ fn build_full_world() -> World {
         done(put_role("team", &["team"])),
         holds_token("somebody", &["team"], 0),
         added_in("staging", "app", 1),
-        // Those who ask for promotions and approve them before anybody else does something with them.
+        // These users request and approve the promotions that the samples act on.
         granted_in("staging", "rita", "promote read", "*"),
         granted_in("production", "rita", "promote", "*"),
         granted_in("production", "bob", "approve", "*"),
     ]);
     let mut world = world;
-    // Whoever makes a token approves nothing that it asks for: hers is made by nobody, so that root approves, too.
+    // The creator of a token cannot approve its requests. Rita logs in herself, so that root can approve hers.
     samples::has_logged_in(&mut world, "rita");
     let holders = HOLDERS.iter().filter(|(who, _)| !["nobody", "root"].contains(who));
     holders.fold(world, |mut world, (who, rules)| {
@@ -92,17 +92,17 @@ fn build_full_world() -> World {
 /// The sample and the disclosure paths that the operation's area provides.
 fn of_area(operation: Operation) -> (Sample, Vec<Way>) {
     let found = AREAS.iter().find_map(|of_operation| of_operation(operation));
-    found.unwrap_or_else(|| panic!("{} has no sample: its area has to say how it is asked for", operation.word()))
+    found.unwrap_or_else(|| panic!("{} has no sample: its area must provide one", operation.word()))
 }
 
-/// What comes of a request of `who`, in a word.
+/// The table entry for the outcome of a request.
 fn verdict(asked: &Asked, operation: Operation) -> &'static str {
     match &asked.answer {
         Ok(_) => "yes",
         Err(rejection) if rejection.is_denial() => "-",
-        // Founding again: nobody may, and no policy says so.
+        // A second bootstrap is refused for everyone, regardless of policies.
         Err(_) if operation == Operation::Found => "never",
-        // Whom a plan does not concern is told that there is none.
+        // Callers who are not involved in a request get "not found".
         Err(Rejection::NotFound { what, .. })
             if what == "promotion" || what == "change request" || what.starts_with("break-glass") =>
         {
@@ -112,7 +112,7 @@ fn verdict(asked: &Asked, operation: Operation) -> &'static str {
     }
 }
 
-/// A record of this operation comes of it, the first where it is refused.
+/// Asserts that the operation was recorded. If it was refused, its record must be the first.
 fn assert_recorded(asked: &Asked, operation: Operation) {
     let recorded: Vec<Operation> = asked.decision.events.iter().map(node_domain::Event::operation).collect();
     let first = recorded.first() == Some(&operation);
@@ -133,7 +133,7 @@ fn cell(world: &World, who: &str, operation: Operation, sample: Sample) -> &'sta
             "open"
         }
         Sample::Itself(request) => {
-            // Whatever token came along: the journal names the cluster.
+            // The journal names the cluster as the actor, whichever token was sent.
             let asked = world.clone().when(who, request).by("holdfast");
             assert_recorded(&asked, operation);
             assert_eq!(verdict(&asked, operation), "yes", "{}", operation.word());
@@ -143,17 +143,17 @@ fn cell(world: &World, who: &str, operation: Operation, sample: Sample) -> &'sta
         Sample::Beside(world, request) => {
             let asked = world.when("root", request);
             let position = asked.decision.events.iter().position(|event| event.operation() == operation);
-            assert!(position.is_some(), "{} does not go along with its sample", operation.word());
+            assert!(position.is_some(), "{} is not a side effect of its sample", operation.word());
             "self"
         }
     }
 }
 
-/// What comes of each operation for each holder, worked out once.
+/// The outcome of each operation for each caller, computed once.
 static CELLS: LazyLock<HashMap<(Operation, &str), &str>> = LazyLock::new(|| {
     let world = full_world();
     let others = world.clone().uncompared();
-    // What root does is done to the same state as what others do.
+    // Root and the other callers start from the same state.
     let row = |operation: &Operation| {
         let first = sample(*operation);
         // Such a sample has its own world and caller, so every column would repeat the same request.
@@ -168,7 +168,7 @@ static CELLS: LazyLock<HashMap<(Operation, &str), &str>> = LazyLock::new(|| {
 });
 
 #[test]
-fn every_operation_is_for_those_alone_whom_the_table_names() {
+fn permissions_for_every_operation_match_the_golden_table() {
     let columns = HOLDERS.iter().map(|(who, _)| *who);
     // Keeps the columns aligned with their titles for operation names of any length.
     let row = |word: &str, cells: &[String]| {
@@ -192,13 +192,13 @@ fn every_operation_is_for_those_alone_whom_the_table_names() {
 fn every_allowed_caller_holds_the_capability_that_the_operation_maps_to() {
     for operation in Operation::ALL {
         let Sample::Asked(_) = sample(*operation) else {
-            assert_eq!(operation.capability(), None, "{} is asked by nobody with a token", operation.word());
+            assert_eq!(operation.capability(), None, "{} is never requested with a token", operation.word());
             continue;
         };
         let allowed: Vec<_> = HOLDERS.iter().filter(|(who, _)| *who != "root" && CELLS[&(*operation, *who)] == "yes").collect();
         let Some(capability) = operation.capability() else {
             let needed = allowed.len() < HOLDERS.len() - 2 && !UNMAPPED.contains(operation) && !is_by_identity(operation);
-            assert!(!needed, "{} needs something, and the map names nothing", operation.word());
+            assert!(!needed, "{} is restricted, but maps to no capability", operation.word());
             continue;
         };
         for (who, rules) in allowed {
@@ -217,20 +217,20 @@ fn is_by_identity(operation: &Operation) -> bool {
         || changes::BY_REQUEST.contains(operation)
 }
 
-/// What is not for everybody with a token though no one capability decides: founding again, and plans, which are for whom they concern.
+/// Restricted operations that map to no single capability: a second bootstrap, and promotions, which only those involved may access.
 const UNMAPPED: &[Operation] = &[Operation::Found, Operation::PromotionRead, Operation::PromotionCancel];
 
 fn every_mapped_capability_is_held_by_an_allowed_caller_in_the_table() {
     for operation in Operation::ALL.iter().filter(|operation| operation.capability().is_some()) {
         let others = HOLDERS.iter().filter(|(who, _)| *who != "root");
         let may = others.filter(|(who, _)| CELLS[&(*operation, *who)] == "yes").count();
-        let for_root_alone = ROOTS.contains(operation);
+        let for_root_alone = ROOT_ONLY.contains(operation);
         assert_eq!(may == 0, for_root_alone, "{}: {may} besides root", operation.word());
     }
 }
 
-/// What needs two rights that nobody in the table has together, or the root token itself.
-const ROOTS: &[Operation] = &[
+/// Operations that need the root token, or two permissions that no caller in the table has together.
+const ROOT_ONLY: &[Operation] = &[
     Operation::PolicySimulate,
     Operation::UserConfirm,
     Operation::SnapshotRestore,
@@ -246,7 +246,7 @@ const ROOTS: &[Operation] = &[
 
 /// `policy simulate` must reach the original decision from the record alone.
 #[test]
-fn the_right_to_one_thing_below_a_prefix_counts_where_the_row_of_an_operation_says_so_and_in_a_replay() {
+fn permission_on_one_path_below_a_prefix_suffices_only_for_prefix_operations_also_in_a_replay() {
     let world = full_world();
     for operation in Operation::ALL {
         let Sample::Asked(request) = sample(*operation) else { continue };
@@ -277,13 +277,13 @@ fn the_right_to_one_thing_below_a_prefix_counts_where_the_row_of_an_operation_sa
     }
 }
 
-/// Of all that is asked of areas, these are answered again without any right. Whoever has leases or passwords ends them without one, and is told
-/// their number. What the password of a new lease was, nobody is told again.
-const ANSWERED_AGAIN: &[Operation] =
+/// Retries of these area operations are answered without a permission check. Owners may revoke their leases and passwords without
+/// any permission, and learn only their number. A retry never returns the password of a new lease.
+const RETRIED_WITHOUT_PERMISSION: &[Operation] =
     &[Operation::CredsCreate, Operation::LeaseRevoke, Operation::LeaseForget, Operation::SshPasswordRevoke];
 
-/// What is no area, and shows by its answer what stands.
-const SHOWING: &[Operation] = &[
+/// Operations outside the areas whose responses reveal current state.
+const REVEALING_STATE: &[Operation] = &[
     Operation::ConnectionPut,
     Operation::SchedulePut,
     Operation::RotationResume,
@@ -296,14 +296,14 @@ fn a_retry_reveals_nothing_in_any_area_after_permissions_are_lost() {
     let every = Capability::ALL.map(|(_, word)| word).join(" ");
     let mut world = full_world();
     world.rule("eve", None, &every, "*", false);
-    // Some requests give on what she has to hold herself.
+    // Some requests grant policies that the caller must hold.
     world.token_for("root", "eve", vec![policy("of-eve"), policy("shared")], 0);
-    let is_open = |operation: &Operation| ANSWERED_AGAIN.contains(operation) || posture::OPEN.contains(operation);
+    let is_open = |operation: &Operation| RETRIED_WITHOUT_PERMISSION.contains(operation) || posture::OPEN.contains(operation);
     for operation in Operation::ALL.iter().filter(|operation| !is_open(operation) && !is_by_identity(operation)) {
         let Sample::Asked(request) = sample(*operation) else { continue };
         let mut world = world.clone();
         let command = request(&mut world);
-        if !matches!(command, Command::Area(_)) && !SHOWING.contains(operation) {
+        if !matches!(command, Command::Area(_)) && !REVEALING_STATE.contains(operation) {
             continue;
         }
         let same = command.clone();

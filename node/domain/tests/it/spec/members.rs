@@ -25,7 +25,7 @@ pub(crate) fn announce(node: u64, level: u32) -> Request {
     system_command(MembersSystemCommand::Announce { node, build: Build { level, version: "1.2.3".into() } })
 }
 
-/// Every member understands what this feature level brings.
+/// Raises all members to this feature level.
 pub(crate) fn all_understand(level: u32) -> Fact {
     Box::new(move |world| {
         if world.state.members().level() < level {
@@ -64,7 +64,7 @@ fn add(node: u64) -> Request {
 }
 
 #[test]
-fn members_are_journalled_as_they_come_change_and_go() {
+fn membership_changes_are_journalled() {
     let asked = given([]).when("nobody", see(&[(1, "a", true), (2, "b", true)])).by("holdfast");
     let world = asked.recording(["member.seen - node-1 done", "member.seen - node-2 done"]).then_is_done();
     let asked = world.when("nobody", see(&[(1, "a", true), (2, "b", false), (3, "c", true)]));
@@ -108,11 +108,11 @@ fn read_nodes_wait_for_the_upgrade_are_limited_and_leave_nothing_in_the_state() 
 }
 
 #[test]
-fn the_level_rises_when_all_members_understand_it_and_never_goes_back() {
+fn the_feature_level_rises_when_all_members_support_it_and_never_falls() {
     let world = given([]).when("nobody", announce(1, 1)).then_is_done();
-    assert_eq!(world.state.members().level(), 0, "nobody is known to be a member");
+    assert_eq!(world.state.members().level(), 0, "no members are known yet");
     let world = world.when("nobody", see(&[(1, "a", true), (2, "b", false)])).then_is_done();
-    assert_eq!(world.state.members().level(), 0, "node 2 has said nothing");
+    assert_eq!(world.state.members().level(), 0, "node 2 has not announced its level");
     let asked = world.when("nobody", announce(2, 1));
     let world = asked.recording(["member.announced - node-2 done", "level.raised - features v1 done"]).then_is_done();
     assert_eq!(world.state.members().level(), 1);
@@ -121,7 +121,7 @@ fn the_level_rises_when_all_members_understand_it_and_never_goes_back() {
     let world =
         world.when("nobody", see(&[(1, "a", true)])).recording(["member.left - node-2 done", "level.raised - features v2 done"]);
     let world = world.then_is_done();
-    assert_eq!(world.state.members().level(), 2, "whoever held it back has left");
+    assert_eq!(world.state.members().level(), 2, "the member with the lower level has left");
     let asked = world.when("nobody", announce(4, 1));
     asked.then_refuses("node 4 understands features up to level 1, the cluster uses 2");
 }
@@ -178,7 +178,7 @@ fn automatic_promotion_needs_a_learner_and_an_upgraded_cluster() {
     }
 }
 
-/// Names every variant: a new one does not compile until it stands here.
+/// Names every variant, so that a new one does not compile until it is added here.
 fn name(event: &MembersEvent) -> &'static str {
     match event {
         MembersEvent::MemberSeen { .. } => "MemberSeen",

@@ -10,7 +10,7 @@ use node_domain::token::Login;
 use node_domain::{Event, State};
 
 /// Creates an entry, moves it away and back, and deletes it. `is_found` builds the index before each change.
-fn follows(at: &str, settings: &[(&str, &str)], is_found: impl Fn(&State) -> bool) {
+fn assert_index_follows_changes(at: &str, settings: &[(&str, &str)], is_found: impl Fn(&State) -> bool) {
     let mut world = given([done(create_environment(VAULT))]);
     let home = || environment(VAULT);
     let secret = SecretId(1);
@@ -45,11 +45,11 @@ fn follows(at: &str, settings: &[(&str, &str)], is_found: impl Fn(&State) -> boo
 #[test]
 fn a_mount_is_found_by_its_folder_while_it_exists() {
     let home = environment(VAULT);
-    follows("mounts/archive", &[("at", "kv/team/a/")], |state| {
+    assert_index_follows_changes("mounts/archive", &[("at", "kv/team/a/")], |state| {
         assert!(state.vault_paths_of(&home, "kv/team.a/db", "data").is_none());
         state.vault_paths_of(&home, "kv/team/a/db", "data").is_some_and(|(paths, _)| paths[0].path == "archive/db")
     });
-    follows("mounts/team/db", &[("type", "database"), ("at", "database/team/db/")], |state| {
+    assert_index_follows_changes("mounts/team/db", &[("type", "database"), ("at", "database/team/db/")], |state| {
         state.database_role_in_mount(&home, "team.db.reader").0 == "reader"
     });
 }
@@ -58,10 +58,12 @@ fn a_mount_is_found_by_its_folder_while_it_exists() {
 fn an_auth_mount_is_found_by_the_name_of_a_role_while_it_exists() {
     let mount = "a-long-namespace/approle";
     for name in ["a-long-namespace.approle.ci".to_owned(), short_prefix(mount) + "ci"] {
-        follows(&format!("logins/{mount}"), &[("type", "approle")], |state| {
+        assert_index_follows_changes(&format!("logins/{mount}"), &[("type", "approle")], |state| {
             state.auth_mount(Login::Machine, &name).unwrap().path == mount
         });
     }
-    follows("logins-elsewhere/team/k8s", &[], |state| state.configured_mounts_naming("team.k8s.web").eq(["team/k8s"]));
-    follows("roles-elsewhere/team/k8s/web", &[], |state| state.role_entries_of("team.k8s.web").len() == 1);
+    assert_index_follows_changes("logins-elsewhere/team/k8s", &[], |state| {
+        state.configured_mounts_naming("team.k8s.web").eq(["team/k8s"])
+    });
+    assert_index_follows_changes("roles-elsewhere/team/k8s/web", &[], |state| state.role_entries_of("team.k8s.web").len() == 1);
 }

@@ -39,7 +39,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
     let request = match operation {
         Operation::PkiCreate => root(),
         Operation::PkiImport => import(),
-        Operation::PkiRead => request_for(looking("roles/server", false)),
+        Operation::PkiRead => request_for(read_action("roles/server", false)),
         Operation::PkiList => list(),
         Operation::PkiConfigure => request_for(PkiAction::Configure(PkiSettingsChange::default())),
         Operation::PkiDelete => request_for(PkiAction::Delete(PkiDeletion::Everything)),
@@ -73,7 +73,7 @@ fn list() -> Request {
     })
 }
 
-fn just(wanted: PkiAction) -> Request {
+fn send_action(wanted: PkiAction) -> Request {
     ask(Box::new(|_| wanted))
 }
 
@@ -114,12 +114,12 @@ fn put_role() -> Request {
     put_role_of("")
 }
 
-/// The same, bound to this certificate of the authority.
+/// Like `put_role`, but bound to this issuer.
 fn put_role_of(issuer: &str) -> Request {
     let names = NameRules { domains: vec!["example.org".into()], subdomains: true, hosts_only: true, ..NameRules::default() };
     let subject = Subject::from([(SubjectPart::Organization, "Example".to_owned())]);
     let usages = Usages::parse(&["DigitalSignature".into()], &["ServerAuth".into()]).unwrap();
-    just(PkiAction::PutRole(PkiRole {
+    send_action(PkiAction::PutRole(PkiRole {
         names,
         subject,
         usages,
@@ -162,7 +162,7 @@ fn issue(number: &str, common_name: &str) -> Request {
     ask(issuing(SignMode::Issued, number, spec_for(common_name)))
 }
 
-/// As `issue`, signed by this certificate of the authority.
+/// Like `issue`, but signed by this issuer.
 fn issue_by(issuer: &'static str, number: &str) -> Request {
     let action = issuing(SignMode::Issued, number, spec_for("a.example.org"));
     ask(Box::new(move |world| match action(world) {
@@ -171,7 +171,7 @@ fn issue_by(issuer: &'static str, number: &str) -> Request {
     }))
 }
 
-/// There are a root, the role and the certificate `0a`, and this is asked.
+/// Creates a root, the role and the certificate `0a`, then builds the request.
 fn with_all(request: Request) -> Request {
     Box::new(|world| {
         world.establish_all([root(), put_role(), issue("0a", "a.example.org")]);
@@ -184,10 +184,10 @@ fn signing(signing: SignMode) -> Request {
 }
 
 fn request_for(wanted: PkiAction) -> Request {
-    with_all(just(wanted))
+    with_all(send_action(wanted))
 }
 
-fn looking(path: &str, lists: bool) -> PkiAction {
+fn read_action(path: &str, lists: bool) -> PkiAction {
     PkiAction::Look { path: path.to_owned(), lists }
 }
 
@@ -204,7 +204,7 @@ fn system_command(command: PkiSystemCommand) -> Request {
 }
 
 fn web(world: &World) -> Arc<Authority> {
-    world.state.areas().pki.authority(&environment(HOME), &name("web")).expect("the authority is there").clone()
+    world.state.areas().pki.authority(&environment(HOME), &name("web")).expect("the authority exists").clone()
 }
 
 fn signed(world: &World, number: &str) -> Arc<Certificate> {
@@ -212,16 +212,19 @@ fn signed(world: &World, number: &str) -> Arc<Certificate> {
 }
 
 #[test]
-fn a_certificate_is_issued_by_a_role_to_who_may_use_that() {
+fn issuing_a_certificate_needs_permission_on_the_role_and_obeys_its_constraints() {
     let world =
         given([done(root()), done(put_role()), granted("shop", "update", "pki/web/issue/server"), granted("eve", "read", "*")]);
     let asked = world.when("eve", issue("0a", "a.example.org"));
     let asked = asked.then_denies("eve may not update pki/web/issue/server in production: no rule allows it");
     let asked = asked.when("shop", issue("0a", "a.example.org"));
     let world = asked.recording(["pki.issue production pki/web/issue/server done"]).then_is_done();
-    let made = signed(&world, "0a");
-    assert_eq!((made.name.as_str(), made.issuer.as_str(), made.role.as_ref()), ("a.example.org", "root", Some(&name("server"))));
-    assert!(made.begins < world.now && made.ends.0 - made.begins.0 <= (DAY_MS + 31_000) * 1000);
+    let issued = signed(&world, "0a");
+    assert_eq!(
+        (issued.name.as_str(), issued.issuer.as_str(), issued.role.as_ref()),
+        ("a.example.org", "root", Some(&name("server")))
+    );
+    assert!(issued.begins < world.now && issued.ends.0 - issued.begins.0 <= (DAY_MS + 31_000) * 1000);
     for (common_name, why) in [
         ("example.org", "common name example.org not allowed by this role"),
         ("a.example.com", "common name a.example.com not allowed by this role"),
@@ -286,7 +289,7 @@ fn creating_a_role_requires_sign_verbatim_on_its_issuer() {
 fn creating_a_second_certificate_for_a_key_requires_sign_verbatim_on_the_first() {
     for (how, path) in [
         (CaSource::Root { is_exported: false }, "pki/web/root/*"),
-        // Another authority can sign one for a key that it knows the public half of.
+        // Another authority can sign a certificate for any key whose public half it knows.
         (CaSource::Signed, "pki/web/intermediate/*"),
         (CaSource::Bundle, "pki/web/config/ca"),
     ] {
@@ -303,9 +306,9 @@ fn rename(issuer: &str, name: &str) -> PkiAction {
 }
 
 #[test]
-fn who_is_denied_an_issuer_by_its_name_does_not_get_at_it_by_its_id() {
+fn a_denial_on_an_issuer_name_cannot_be_bypassed_through_its_id() {
     let may = [granted("eve", "update destroy", "pki/web/*"), denied("eve", "update destroy", "pki/web/issuer/prod*")];
-    let world = given([done(root()), done(import()), done(just(rename("root", "prod")))]);
+    let world = given([done(root()), done(import()), done(send_action(rename("root", "prod")))]);
     let world = may.into_iter().fold(world, World::and);
     let revoke = PkiAction::ChangeIssuer { issuer: "default".into(), name: None, revokes: true };
     let default = PkiAction::Configure(PkiSettingsChange { issuer: Some("root".into()), ..PkiSettingsChange::default() });
@@ -313,45 +316,45 @@ fn who_is_denied_an_issuer_by_its_name_does_not_get_at_it_by_its_id() {
         (rename("root", "x"), "update", "prod"),
         (revoke, "update", "prod/revoke"),
         (PkiAction::Delete(PkiDeletion::Issuer("root".into())), "destroy", "prod"),
-        // Nor by having it sign where none is named, by calling another one so, or among all.
+        // It also cannot be bypassed by making the issuer the default, giving another issuer a matching name, or deleting all issuers.
         (default, "update", "prod"),
         (rename("other", "prod-2"), "update", "prod-2"),
         (PkiAction::Delete(PkiDeletion::Issuers), "destroy", "prod"),
-        // Nor by its key.
+        // Deleting its key is denied too.
         (PkiAction::Delete(PkiDeletion::Key("key".into())), "destroy", "prod"),
     ] {
         let why = "policy of-eve denies pki/web/issuer/prod*";
         let expected = format!("eve may not {capability} pki/web/issuer/{path} in production: {why}");
-        world.clone().when("eve", just(asked)).then_denies(&expected);
+        world.clone().when("eve", send_action(asked)).then_denies(&expected);
     }
-    // Nor by naming none, where it signs then.
+    // So is naming no issuer while this one is the default.
     for asked in [ask(issuing(SignMode::Verbatim, "0b", spec_for("a.example.org"))), put_role()] {
         let expected =
             "eve may not update pki/web/issuer/prod/sign-verbatim in production: policy of-eve denies pki/web/issuer/prod*";
         world.clone().when("eve", asked).then_denies(expected);
     }
-    world.when("eve", just(rename("other", "next"))).then_is_done();
+    world.when("eve", send_action(rename("other", "next"))).then_is_done();
 }
 
 #[test]
-fn a_name_that_roles_wait_for_is_given_by_who_may_have_anything_signed_by_them() {
+fn giving_an_issuer_a_name_that_roles_refer_to_requires_sign_verbatim() {
     let world =
         given([done(root()), done(import()), done(put_role_of("prod")), granted("eve", "update", "pki/web/issuer/other")]);
-    let asked = world.when("eve", just(rename("other", "prod")));
+    let asked = world.when("eve", send_action(rename("other", "prod")));
     let asked = asked.then_denies("eve may not update pki/web/issuer/prod/sign-verbatim in production: no rule allows it");
-    asked.when("eve", just(rename("other", "next"))).then_is_done();
+    asked.when("eve", send_action(rename("other", "next"))).then_is_done();
 }
 
 #[test]
-fn each_setting_of_an_authority_takes_its_own_right() {
+fn each_setting_of_an_authority_needs_its_own_permission() {
     let change = PkiSettingsChange { issuer: Some("root".into()), crl_off: Some(true), ..PkiSettingsChange::default() };
     let world = given([done(root()), granted("eve", "update", "pki/web/config/issuers")]);
-    let asked = world.when("eve", just(PkiAction::Configure(change)));
+    let asked = world.when("eve", send_action(PkiAction::Configure(change)));
     asked.then_denies("eve may not update pki/web/config/crl in production: no rule allows it");
 }
 
 #[test]
-fn a_certificate_ends_with_its_role_and_before_who_has_signed_it() {
+fn certificate_validity_is_limited_by_the_role_and_the_issuer() {
     let world = given([done(root()), done(put_role())]);
     let long = |days: u64| CertificateSpec { ttl_ms: days * DAY_MS, ..spec_for("a.example.org") };
     let world = world.when("root", ask(issuing(SignMode::Issued, "0a", long(400)))).then_is_done();
@@ -360,13 +363,13 @@ fn a_certificate_ends_with_its_role_and_before_who_has_signed_it() {
     let asked = world.when("root", ask(issuing(SignMode::Verbatim, "0b", long(31))));
     assert!(asked.rejection().to_string().contains("beyond the expiration of the CA certificate"));
     let world = asked.when("root", ask(issuing(SignMode::Authority, "0b", long(31)))).then_is_done();
-    assert!(signed(&world, "0b").ends > web(&world).issuers[&name("root")].ends, "an authority may outlast who signs it");
+    assert!(signed(&world, "0b").ends > web(&world).issuers[&name("root")].ends, "an intermediate CA may outlast its issuer");
     let late = world.and(later_ms(DAY_MS)).when("root", issue("0c", "a.example.org"));
     late.then_refuses("issuing the certificate took too long: try again");
 }
 
 #[test]
-fn a_request_that_is_repeated_makes_no_other_certificate() {
+fn a_retried_request_issues_no_second_certificate() {
     let world = given([done(root()), done(put_role())]);
     let asked = world.when_under(1, 5, "root", issue("0a", "a.example.org"));
     assert!(matches!(asked.answer, Ok(CommandReply::Versions(_))));
@@ -378,25 +381,25 @@ fn a_request_that_is_repeated_makes_no_other_certificate() {
 }
 
 #[test]
-fn a_revoked_certificate_is_on_the_list_until_it_has_ended() {
+fn a_revoked_certificate_stays_on_the_crl_until_it_has_expired() {
     let mut world = given([done(root()), done(put_role()), done(issue("0a", "a.example.org"))]);
     let before = web(&world).settings();
-    world = world.when("root", just(revoke("0a"))).recording(["pki.revoke production pki/web/revoke done"]).then_is_done();
+    world = world.when("root", send_action(revoke("0a"))).recording(["pki.revoke production pki/web/revoke done"]).then_is_done();
     let after = web(&world).settings();
     assert!(signed(&world, "0a").revoked.is_some() && after.crl_number == before.crl_number + 1);
-    world = world.when("root", just(revoke("0a"))).then_is_done();
-    assert_eq!(web(&world).settings(), after, "once is enough");
-    let asked = world.when("root", just(revoke("0b"))).then_refuses("certificate with serial 0b does not exist");
-    let asked = asked.when("root", just(revoke("01")));
+    world = world.when("root", send_action(revoke("0a"))).then_is_done();
+    assert_eq!(web(&world).settings(), after, "a second revocation changes nothing");
+    let asked = world.when("root", send_action(revoke("0b"))).then_refuses("certificate with serial 0b does not exist");
+    let asked = asked.when("root", send_action(revoke("01")));
     let world = asked.then_refuses("adding an issuer to its own CRL is not allowed: revoke the issuer instead").world;
 
     let place = || (environment(HOME), name("web"));
-    let turn = || {
+    let next_crl = || {
         let (environment, authority) = place();
         system_command(PkiSystemCommand::NextCrl { environment, authority })
     };
-    let asked = world.when("nobody", turn()).then_refuses("the revocation list does not need to be renewed yet");
-    let mut world = asked.and(later_ms(2 * DAY_MS)).when("nobody", turn()).by("holdfast").then_is_done();
+    let asked = world.when("nobody", next_crl()).then_refuses("the revocation list does not need to be renewed yet");
+    let mut world = asked.and(later_ms(2 * DAY_MS)).when("nobody", next_crl()).by("holdfast").then_is_done();
     assert_eq!(web(&world).settings().crl_number, after.crl_number + 1);
     world = world.and(later_ms(PKI_RETENTION_MS));
     let (environment, authority) = place();
@@ -407,7 +410,7 @@ fn a_revoked_certificate_is_on_the_list_until_it_has_ended() {
 
 #[test]
 fn a_key_is_renamed_unless_that_evades_a_denial() {
-    let rename = |key: &str, name: &str| just(PkiAction::RenameKey { key: key.to_owned(), name: name.to_owned() });
+    let rename = |key: &str, name: &str| send_action(PkiAction::RenameKey { key: key.to_owned(), name: name.to_owned() });
     let may = [granted("eve", "update destroy", "pki/web/*"), denied("eve", "destroy", "pki/web/key/prod*")];
     let mut world = may.into_iter().fold(given([done(root())]), World::and);
     members::all_understand(ACL_LEVEL)(&mut world);
@@ -422,24 +425,24 @@ fn a_key_is_renamed_unless_that_evades_a_denial() {
 }
 
 #[test]
-fn an_authority_goes_over_to_another_root_and_signs_no_more_by_a_revoked_one() {
+fn an_authority_can_switch_its_default_issuer_and_a_revoked_issuer_cannot_sign() {
     let mut world = given([done(root()), done(put_role()), done(import())]);
-    assert_eq!(web(&world).settings().issuer, "root", "the first one signs until somebody says otherwise");
+    assert_eq!(web(&world).settings().issuer, "root", "the first issuer is the default until that is changed");
     let asked = world.when("root", add(CaSource::Signed, "unknown", Some("third")));
     world = asked.then_refuses("none of this certificate authority's keys matches the certificate").world;
     let rename = PkiAction::ChangeIssuer { issuer: "other".into(), name: Some("next".into()), revokes: false };
-    world = world.when("root", just(rename)).then_is_done();
+    world = world.when("root", send_action(rename)).then_is_done();
     let change = PkiSettingsChange { issuer: Some("next".into()), ..PkiSettingsChange::default() };
-    world = world.when("root", just(PkiAction::Configure(change))).then_is_done();
+    world = world.when("root", send_action(PkiAction::Configure(change))).then_is_done();
     assert_eq!(web(&world).issuer("default").unwrap().id, name("other"));
     let end = PkiAction::ChangeIssuer { issuer: "root".into(), name: None, revokes: true };
-    world = world.when("root", just(end)).then_is_done();
+    world = world.when("root", send_action(end)).then_is_done();
     let asked = world
         .when("root", issue("0b", "a.example.org"))
         .then_refuses("the issuer is revoked, or its private key is not stored in Holdfast");
-    world = asked.when("root", just(PkiAction::Delete(PkiDeletion::Issuers))).then_is_done();
+    world = asked.when("root", send_action(PkiAction::Delete(PkiDeletion::Issuers))).then_is_done();
     assert!(web(&world).keys.is_empty() && web(&world).issuer("").is_none() && !web(&world).roles.is_empty());
-    world = world.when("root", just(PkiAction::Delete(PkiDeletion::Everything))).then_is_done();
+    world = world.when("root", send_action(PkiAction::Delete(PkiDeletion::Everything))).then_is_done();
     assert!(world.state.areas().pki.authority(&environment(HOME), &name("web")).is_none());
 }
 
@@ -451,9 +454,12 @@ fn ca_keys_are_reencrypted_with_the_newest_key_of_their_environment() {
     let key = web(&world).keys[&name("key")].clone();
     let seal = &key.sealed.seal;
     let payload = key.sealed.payload.clone().unwrap();
-    let anew = Sealed::new(2, seal.value_id, seal.size_bytes, false, payload);
-    let kept =
-        PkiSystemCommand::Keep { environment: environment(HOME), authority: name("web"), keys: vec![(key.id.clone(), anew)] };
+    let reencrypted = Sealed::new(2, seal.value_id, seal.size_bytes, false, payload);
+    let kept = PkiSystemCommand::Keep {
+        environment: environment(HOME),
+        authority: name("web"),
+        keys: vec![(key.id.clone(), reencrypted)],
+    };
     let asked = world.when("nobody", system_command(kept.clone())).recording(["key.rewrap production pki/web/keys done"]);
     let world = asked.then_is_done();
     assert_eq!(sealed_by_first(&world), None);
@@ -531,7 +537,7 @@ fn bytes_of_every_event_and_row_never_drift() {
 }
 
 #[test]
-fn a_name_is_allowed_by_its_domain_and_by_nothing_that_looks_like_it() {
+fn a_role_allows_names_in_its_domain_but_not_lookalikes() {
     let allow = |names: &NameRules, common_name: &str| {
         let role = PkiRole { names: names.clone(), ..PkiRole::new(name("server")) };
         let refused = role.draft(&spec_for(common_name), Stamp(0), None).err().map(|why| why.to_string());
@@ -568,7 +574,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         caps: &["pki-authorities"],
         prepare: |_| {},
         create: |world, _| world.establish_all([root()]),
-        delete: |world, _| world.establish_all([just(PkiAction::Delete(PkiDeletion::Everything))]),
+        delete: |world, _| world.establish_all([send_action(PkiAction::Delete(PkiDeletion::Everything))]),
     },
     Turnover {
         caps: &["pki-issuers"],
@@ -578,14 +584,14 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         },
         delete: |world, number| {
             let parts = [PkiDeletion::Issuer(item(number).into()), PkiDeletion::Key(item(number).into())];
-            world.establish_all(parts.map(|part| just(PkiAction::Delete(part))));
+            world.establish_all(parts.map(|part| send_action(PkiAction::Delete(part))));
         },
     },
     Turnover {
         caps: &["pki-roles"],
         prepare: |world| world.establish_all([root()]),
-        create: |world, number| world.establish_all([just(PkiAction::PutRole(PkiRole::new(name(item(number)))))]),
-        delete: |world, number| world.establish_all([just(PkiAction::Delete(PkiDeletion::Role(name(item(number)))))]),
+        create: |world, number| world.establish_all([send_action(PkiAction::PutRole(PkiRole::new(name(item(number)))))]),
+        delete: |world, number| world.establish_all([send_action(PkiAction::Delete(PkiDeletion::Role(name(item(number)))))]),
     },
     Turnover {
         caps: &["certificates"],
@@ -594,7 +600,10 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         delete: |world, _| {
             // The root's own certificate is stored too.
             later_ms(31 * DAY_MS)(world);
-            world.establish_all([just(PkiAction::Tidy { older_than_ms: 0 }), just(PkiAction::Delete(PkiDeletion::Issuers))]);
+            world.establish_all([
+                send_action(PkiAction::Tidy { older_than_ms: 0 }),
+                send_action(PkiAction::Delete(PkiDeletion::Issuers)),
+            ]);
         },
     },
 ];

@@ -1,4 +1,4 @@
-//! Policies: changed by name, counting at once, and root for ever the same.
+//! Policies are changed by name and apply immediately. The root policy is immutable.
 
 use super::*;
 use node_domain::limits;
@@ -6,7 +6,7 @@ use node_domain::policy::{AccessRequest, TestedCaller, Verdict};
 use node_domain::replay::{RecordedRequest, Replay};
 
 #[test]
-fn a_policy_counts_its_changes() {
+fn each_change_increments_the_policy_version() {
     given([])
         .when("root", put_policy("p", vec![rule("read", "*")]))
         .then_versions([1])
@@ -16,7 +16,7 @@ fn a_policy_counts_its_changes() {
 }
 
 #[test]
-fn a_changed_policy_counts_at_once_for_the_tokens_that_hold_it() {
+fn a_changed_policy_applies_immediately_to_existing_tokens() {
     given([granted("ana", "read", "*"), added("a", 1), done(put_policy("of-ana", vec![rule("list", "*")]))])
         .when("ana", read("a"))
         .then_denies("ana may not read a in production: no rule allows it")
@@ -25,7 +25,7 @@ fn a_changed_policy_counts_at_once_for_the_tokens_that_hold_it() {
 }
 
 #[test]
-fn the_policy_root_is_there_from_the_start_and_is_neither_changed_nor_deleted() {
+fn the_root_policy_is_built_in_and_cannot_be_changed_or_deleted() {
     given([granted("ana", "policies", "*")])
         .when("root", put_policy("root", vec![]))
         .then_refuses("the policy root cannot be changed")
@@ -40,7 +40,7 @@ fn the_policy_root_is_there_from_the_start_and_is_neither_changed_nor_deleted() 
 }
 
 #[test]
-fn a_policy_that_is_not_there_is_neither_read_nor_deleted() {
+fn an_unknown_policy_cannot_be_read_or_deleted() {
     given([])
         .when("root", read_policy("p"))
         .then_refuses("policy p does not exist")
@@ -51,7 +51,7 @@ fn a_policy_that_is_not_there_is_neither_read_nor_deleted() {
 }
 
 #[test]
-fn a_policy_that_is_named_before_it_is_written_allows_nothing_and_takes_no_others_place() {
+fn a_placeholder_policy_allows_nothing_and_replaces_no_existing_policy() {
     let awaited = |name: &'static str| -> Request { Box::new(move |_| node_domain::Command::AwaitPolicy { name: policy(name) }) };
     let world = given([done(put_policy("team", vec![rule("read", "*")]))]);
     let asked = world.when("root", awaited("team")).recording(["policy.read - team done"]);
@@ -161,7 +161,7 @@ fn testing_the_permissions_of_others_needs_the_capability_on_all_policies() {
 }
 
 #[test]
-fn a_question_is_answered_by_the_rule_that_decides_and_every_rule_that_is_about_it() {
+fn a_policy_test_reports_the_deciding_rule_and_all_matching_rules() {
     let world = given([
         granted("ana", "read", "*"),
         denied_when("ana", "read", "db/*", within(&["10.0.0.0/8"])),
@@ -180,7 +180,7 @@ fn a_question_is_answered_by_the_rule_that_decides_and_every_rule_that_is_about_
     assert!(matches!(&outside.verdict, Verdict::Allowed(ground) if ground.index == 0));
     let why = outside.considered[1].unmet.unwrap().to_string();
     assert_eq!(why, "the address 192.168.1.1 is not in the rule's networks");
-    assert!(matches!(ask(None).verdict, Verdict::Denied(_)), "a denying rule counts in doubt");
+    assert!(matches!(ask(None).verdict, Verdict::Denied(_)), "a deny rule applies if the address is unknown");
 }
 
 #[test]
@@ -220,7 +220,7 @@ fn simulating_needs_policies_and_the_journal() {
 }
 
 #[test]
-fn a_replay_says_what_a_policy_would_change_and_what_it_cannot_know() {
+fn a_replay_reports_changed_outcomes_and_requests_that_it_cannot_evaluate() {
     let mut world =
         given([granted("ana", "read create", "*"), granted("bob", "read", "web/*"), added("db/a", 1), added("web/a", 1)]);
     let mut decisions = Vec::new();
@@ -260,5 +260,5 @@ fn a_replay_says_what_a_policy_would_change_and_what_it_cannot_know() {
     let counts = replay.counts();
     assert_eq!((counts.same, counts.denied, counts.allowed), (3, 3, 0));
     assert_eq!((counts.token_gone, counts.without_token, counts.need_nothing, counts.unknown), (2, 1, 1, 0));
-    assert_eq!(world.state.policy(&policy("of-ana")).unwrap().version(), 1, "nothing was changed by it");
+    assert_eq!(world.state.policy(&policy("of-ana")).unwrap().version(), 1, "the replay changed nothing");
 }

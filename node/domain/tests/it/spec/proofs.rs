@@ -141,7 +141,7 @@ fn a_checkpoint_needs_a_majority_of_the_voters_on_one_root() {
 }
 
 #[test]
-fn a_late_signature_makes_its_key_known_and_one_of_an_earlier_round_completes_nothing() {
+fn a_late_signature_registers_its_key_but_does_not_count_in_a_later_round() {
     let world = given([cluster(), done(request()), done(sign(1, 7)), done(sign(2, 7))]);
     let first = world.state.areas().proofs.latest().unwrap().round;
     let late = system_command(move |_| ProofsSystemCommand::Sign {
@@ -164,7 +164,7 @@ fn an_open_round_is_replaced_only_after_its_timeout_or_a_change_of_voters() {
 }
 
 #[test]
-fn signatures_of_other_nodes_and_hashes_that_do_not_fit_are_refused() {
+fn signatures_from_non_members_or_with_the_wrong_hashes_are_refused() {
     let world =
         given([cluster(), done(request())]).when("nobody", sign(9, 7)).then_refuses("node 9 is not a member, so it cannot sign");
     let too_many = system_command(|round| ProofsSystemCommand::Sign {

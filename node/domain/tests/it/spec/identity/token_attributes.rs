@@ -6,43 +6,46 @@ use node_domain::areas::entities::EntityId;
 use node_domain::identity::{TokenAttributes, VaultTokenSpec, token_principal};
 use node_domain::operation::ENTITIES_LEVEL;
 
-fn understood() -> Fact {
+fn entities_supported() -> Fact {
     members::all_understand(ENTITIES_LEVEL)
 }
 
 /// Creates a token with attributes. It has the policy root unless `change` sets others.
-fn noted(who: &'static str, change: impl FnOnce(&mut VaultTokenSpec) + 'static) -> Request {
+fn create_with_attributes(who: &'static str, change: impl FnOnce(&mut VaultTokenSpec) + 'static) -> Request {
     Box::new(move |world| {
         let hash = world.next_token_hash();
         let spec = TokenSpec::plain(hash, principal(who), vec![policy("root")], 0);
-        let mut noted = VaultTokenSpec { spec, note: TokenAttributes::new(Accessor::from_hash(&hash)) };
-        change(&mut noted);
+        let mut token_spec = VaultTokenSpec { spec, note: TokenAttributes::new(Accessor::from_hash(&hash)) };
+        change(&mut token_spec);
         world.hold(who, hash);
-        asks(IdentityCommand::CreateToken(Box::new(noted)))(world)
+        asks(IdentityCommand::CreateToken(Box::new(token_spec)))(world)
     })
 }
 
-/// Ends the token that `whose` shows, and none that it has made.
+/// Revokes the token of `owner`, but not its children.
 fn revoke_alone(whose: &'static str) -> Request {
     Box::new(move |world| asks(IdentityCommand::RevokeAlone { accessor: world.accessor(whose) })(world))
 }
 
 #[test]
-fn a_token_may_no_more_than_its_note_leaves_it() {
-    let bare = noted("ana", |noted| {
-        noted.spec.policies = vec![policy("of-bob")];
-        noted.note.is_bare = true;
+fn a_token_without_the_default_policy_or_a_batch_token_is_restricted() {
+    let bare = create_with_attributes("ana", |token_spec| {
+        token_spec.spec.policies = vec![policy("of-bob")];
+        token_spec.note.is_bare = true;
     });
-    let asked = given([understood(), added("a", 1), granted("bob", "read", "*")]).when("root", bare);
+    let asked = given([entities_supported(), added("a", 1), granted("bob", "read", "*")]).when("root", bare);
     let asked = asked.recording(["token.create - ana done"]).when("ana", lookup_self());
     assert!(asked.rejection().is_denial(), "{}", asked.rejection());
     let asked = asked.and(granted("bob", "tokens", "ana")).when("ana", lookup_self()).then_is_done();
-    let asked = asked.when("ana", read("a")).then_reads(["a v1"]).when("root", noted("job", |noted| noted.note.is_batch = true));
+    let asked = asked
+        .when("ana", read("a"))
+        .then_reads(["a v1"])
+        .when("root", create_with_attributes("job", |token_spec| token_spec.note.is_batch = true));
     let world = asked.when("job", create_token("x", &["root"])).then_refuses("batch tokens cannot create tokens").world;
     let all = |is_bare| {
-        noted("all", move |noted| {
-            noted.spec.policies = vec![policy("default")];
-            noted.note.is_bare = is_bare;
+        create_with_attributes("all", move |token_spec| {
+            token_spec.spec.policies = vec![policy("default")];
+            token_spec.note.is_bare = is_bare;
         })
     };
     let world = world.and(done(put_policy("default", vec![rule("read", "*")]))).when("root", all(false)).then_is_done();
@@ -52,18 +55,20 @@ fn a_token_may_no_more_than_its_note_leaves_it() {
 
 #[test]
 fn token_metadata_is_bounded() {
-    let says = |bytes| noted("ana", move |noted| drop(noted.note.metadata.insert("a".to_owned(), "x".repeat(bytes))));
-    let most = limits::TOKEN_METADATA_BYTES_MAX - 1;
-    let asked = given([understood()]).when("root", says(most + 1));
+    let with_metadata = |bytes| {
+        create_with_attributes("ana", move |token_spec| drop(token_spec.note.metadata.insert("a".to_owned(), "x".repeat(bytes))))
+    };
+    let max_bytes = limits::TOKEN_METADATA_BYTES_MAX - 1;
+    let asked = given([entities_supported()]).when("root", with_metadata(max_bytes + 1));
     asked
         .then_refuses("a token has at most 16 entries of metadata, of 1024 bytes in all")
-        .when("root", says(most))
+        .when("root", with_metadata(max_bytes))
         .then_is_done();
 }
 
 #[test]
-fn a_note_ends_with_its_token() {
-    let world = given([understood()]).when("root", noted("ana", |_| ())).then_is_done();
+fn token_attributes_are_deleted_with_their_token() {
+    let world = given([entities_supported()]).when("root", create_with_attributes("ana", |_| ())).then_is_done();
     let accessor = world.accessor("ana");
     assert!(world.state.identity().token_attributes(&accessor).is_some());
     let world = world.when("root", revoke("ana")).then_is_done();
@@ -74,12 +79,12 @@ fn a_note_ends_with_its_token() {
 fn a_token_with_an_alias_has_the_policies_of_its_entity() {
     let holder = || token_principal("ci").unwrap();
     let job = move || {
-        noted("job", move |noted| {
-            noted.spec.policies = vec![policy("of-other")];
-            noted.note.holder = Some(holder());
+        create_with_attributes("job", move |token_spec| {
+            token_spec.spec.policies = vec![policy("of-other")];
+            token_spec.note.holder = Some(holder());
         })
     };
-    let facts = [understood(), granted("ops", "read", "a"), granted("other", "read tokens", "*")];
+    let facts = [entities_supported(), granted("ops", "read", "a"), granted("other", "read tokens", "*")];
     let world = given(facts).and(added("a", 1)).when("root", puts(1, entity(&["of-ops"]))).then_is_done();
     let alias = login_at("token_1", EntityId([1; 16]), "ci", &[holder().as_str()]);
     let world = world.when("root", puts(4, alias)).then_is_done();
@@ -93,16 +98,16 @@ fn a_token_with_an_alias_has_the_policies_of_its_entity() {
 #[test]
 fn creating_a_token_with_an_alias_requires_permission_for_that_name() {
     let job = |who: &'static str, alias: &'static str| {
-        noted(who, move |noted| {
-            noted.spec.policies = vec![policy("of-eve")];
-            noted.note.holder = Some(token_principal(alias).unwrap());
+        create_with_attributes(who, move |token_spec| {
+            token_spec.spec.policies = vec![policy("of-eve")];
+            token_spec.note.holder = Some(token_principal(alias).unwrap());
         })
     };
-    let world = given([understood(), granted("eve", "tokens", "job")]).and(done(puts(1, entity(&[]))));
+    let world = given([entities_supported(), granted("eve", "tokens", "job")]).and(done(puts(1, entity(&[]))));
     let world = world.and(done(puts(4, login_at("token_1", EntityId([1; 16]), "ci-1", &["token/ci-1"]))));
     let world =
         world.when("eve", job("job", "ci-1")).then_denies("eve may not tokens ci-1 in the system: no rule allows it").world;
-    // A token of that entity makes others.
+    // A token of that entity can create others.
     let asked = world.when("root", job("build", "ci-1")).when("build", job("job", "ci-1")).recording(["token.create - job done"]);
     let asked = asked.when("build", job("job", "ci-2"));
     let asked = asked.then_denies("build may not tokens ci-2 in the system: no rule allows it");
@@ -112,12 +117,13 @@ fn creating_a_token_with_an_alias_requires_permission_for_that_name() {
 #[test]
 fn a_token_cannot_remove_a_denial_that_comes_from_its_entity() {
     let job = || {
-        noted("job", |noted| {
-            noted.spec.policies = vec![policy("keepers")];
-            noted.note.holder = Some(token_principal("ci").unwrap());
+        create_with_attributes("job", |token_spec| {
+            token_spec.spec.policies = vec![policy("keepers")];
+            token_spec.note.holder = Some(token_principal("ci").unwrap());
         })
     };
-    let world = given([understood(), denied("night", "read", "a"), done(put_policy("keepers", vec![rule("identities", "*")]))]);
+    let world =
+        given([entities_supported(), denied("night", "read", "a"), done(put_policy("keepers", vec![rule("identities", "*")]))]);
     let world = world.when("root", puts(1, entity(&["of-night"]))).then_is_done();
     let alias = login_at("token_1", EntityId([1; 16]), "ci", &["token/ci"]);
     let world = world.when("root", puts(4, alias)).when("root", job()).then_is_done();
@@ -129,10 +135,10 @@ fn a_token_cannot_remove_a_denial_that_comes_from_its_entity() {
 
 #[test]
 fn with_the_orphan_permission_a_token_can_be_revoked_without_its_children() {
-    let world = given([understood(), granted("eve", "tokens", "*"), granted("max", "tokens", "*")]);
+    let world = given([entities_supported(), granted("eve", "tokens", "*"), granted("max", "tokens", "*")]);
     let world = world.and(granted_in("vault", "max", "identities", "token/create-orphan"));
-    let bob = noted("bob", |noted| noted.spec.ttl_ms = 60_000);
-    let world = world.when("root", noted("ana", |_| ())).when("ana", bob).then_is_done();
+    let bob = create_with_attributes("bob", |token_spec| token_spec.spec.ttl_ms = 60_000);
+    let world = world.when("root", create_with_attributes("ana", |_| ())).when("ana", bob).then_is_done();
     let denied = "eve may not orphan ana in the system: creating an orphan token requires the policy root, or the capability identities \
          on token/create-orphan in vault";
     let asked = world.when("eve", revoke_alone("ana")).then_denies(denied).when("max", revoke_alone("ana"));
@@ -141,30 +147,32 @@ fn with_the_orphan_permission_a_token_can_be_revoked_without_its_children() {
     let bob = world.accessor("bob");
     assert_eq!(world.state.token_by_accessor(&bob).unwrap().terms.parent, None);
     let makers = &world.state.identity().token_attributes(&bob).unwrap().makers;
-    assert!(makers.contains(&principal("ana")) && makers.contains(&principal("root")), "who led to it is known: {makers:?}");
+    assert!(makers.contains(&principal("ana")) && makers.contains(&principal("root")), "its ancestors are recorded: {makers:?}");
 }
 
 #[test]
 fn an_orphan_token_lasts_no_longer_than_a_login_unless_root_creates_it() {
     let permissions = [granted("max", "tokens", "*"), granted_in("vault", "max", "identities", "token/orphan")];
     let alone = |who| {
-        noted(who, |noted| {
-            noted.spec.orphan = true;
-            noted.spec.policies = vec![policy("of-max")];
+        create_with_attributes(who, |token_spec| {
+            token_spec.spec.orphan = true;
+            token_spec.spec.policies = vec![policy("of-max")];
         })
     };
-    let world = permissions.into_iter().fold(given([understood()]), World::and);
+    let world = permissions.into_iter().fold(given([entities_supported()]), World::and);
     let world = world.when("max", alone("left")).when("root", alone("kept")).then_is_done();
     let end = world.end_of_token("left").unwrap();
     assert!(end <= world.now.plus_ms(limits::LOGIN_TTL_MS_MAX) && world.end_of_token("kept").is_none());
-    let made = world.when("max", noted("max", |noted| noted.spec.policies = vec![policy("of-max")])).then_is_done();
+    let made = world
+        .when("max", create_with_attributes("max", |token_spec| token_spec.spec.policies = vec![policy("of-max")]))
+        .then_is_done();
     let why = "one of its child tokens can outlive a login: only a holder of the policy root may orphan that token";
-    // Without any end, and by renewals for a year.
+    // A child that never expires, and one that can be renewed for a year.
     for (renewal_ms, ttl_ms_max) in [(0, 0), (60_000, 12 * limits::LOGIN_TTL_MS_MAX)] {
-        let below = noted("below", move |noted| {
-            noted.spec.policies = vec![policy("of-max")];
-            noted.spec.renewal_ms = renewal_ms;
-            noted.spec.ttl_ms_max = ttl_ms_max;
+        let below = create_with_attributes("below", move |token_spec| {
+            token_spec.spec.policies = vec![policy("of-max")];
+            token_spec.spec.renewal_ms = renewal_ms;
+            token_spec.spec.ttl_ms_max = ttl_ms_max;
         });
         let made = made.clone().when("max", below).then_is_done();
         made.when("max", revoke_alone("max")).then_refuses(why).when("root", revoke_alone("max")).then_is_done();

@@ -1,4 +1,4 @@
-//! Tokens: how long, how often, from where, and what ends with what.
+//! Token limits: TTL, number of uses, networks, and revocation together with the parent.
 
 use super::*;
 use node_domain::command::TokenSpec;
@@ -32,7 +32,7 @@ fn from(world: World, who: &str, address: Option<&str>, command: Command) -> Ask
 }
 
 #[test]
-fn a_renewal_counts_from_now_and_never_beyond_the_latest_end() {
+fn a_renewal_extends_from_now_up_to_the_maximum_ttl() {
     let world = given([])
         .when(
             "root",
@@ -47,15 +47,15 @@ fn a_renewal_counts_from_now_and_never_beyond_the_latest_end() {
     let asked = world.and(later_ms(30_000)).when("ana", renew_own(0)).recording(["token.renew - ana done"]).by("ana");
     assert_eq!(asked.world.end_of_token("ana"), Some(asked.decision.stamp.plus_ms(60_000)));
     let asked = asked.and(later_ms(50_000)).when("ana", renew_own(10_000));
-    assert_eq!(asked.world.end_of_token("ana"), Some(asked.decision.stamp.plus_ms(10_000)), "as long as was asked");
+    assert_eq!(asked.world.end_of_token("ana"), Some(asked.decision.stamp.plus_ms(10_000)), "the requested increment applies");
     let world = asked.when("ana", renew_own(999_999)).then_is_done().and(later_ms(50_000));
     let world = world.when("ana", renew_own(0)).then_is_done();
-    assert_eq!(world.end_of_token("ana"), Some(made.plus_ms(150_000)), "the latest end");
+    assert_eq!(world.end_of_token("ana"), Some(made.plus_ms(150_000)), "the maximum TTL applies");
     world.and(later_ms(30_000)).when("ana", renew_own(0)).then_is_not_authenticated();
 }
 
 #[test]
-fn a_token_without_a_latest_end_is_renewed_for_ever() {
+fn a_token_without_a_maximum_ttl_can_be_renewed_indefinitely() {
     let mut world = given([]).when("root", token_with("ana", |spec| spec.renewal_ms = 60_000)).then_is_done();
     for _ in 0..50 {
         world = world.and(later_ms(59_000)).when("ana", renew_own(0)).then_is_done();
@@ -64,7 +64,7 @@ fn a_token_without_a_latest_end_is_renewed_for_ever() {
 }
 
 #[test]
-fn what_cannot_be_renewed_says_so_and_others_may_renew_with_the_capability() {
+fn renewal_needs_a_renewable_token_and_permission_for_other_tokens() {
     let world = given([granted("bob", "read", "*")]).when("root", token_with("ana", |spec| spec.ttl_ms = 60_000)).then_is_done();
     let accessor = world.accessor("ana");
     let asked = world.when("ana", renew_own(0)).then_refuses(&format!("token {accessor} cannot be renewed: create a new one"));
@@ -96,7 +96,7 @@ fn a_child_is_never_renewed_beyond_its_parent() {
 }
 
 #[test]
-fn each_request_is_a_use_refusals_included_and_the_last_one_ends_the_token() {
+fn every_request_consumes_a_use_even_if_refused_and_the_last_use_invalidates_the_token() {
     given([added("a", 1)])
         .when("root", token_with("ana", |spec| spec.uses_max = 3))
         .when("ana", read("a"))
@@ -123,7 +123,7 @@ fn a_token_with_a_use_limit_cannot_create_tokens_but_can_revoke_itself() {
 }
 
 #[test]
-fn a_token_bound_to_networks_counts_from_there_alone_and_its_theft_names_it() {
+fn a_network_bound_token_is_refused_from_other_networks_and_the_record_names_it() {
     let bound = token_with("ana", |spec| spec.networks = vec!["10.0.0.0/8".parse().unwrap(), "fd00::/8".parse().unwrap()]);
     let mut world = given([]).when("root", bound).then_is_done();
     let accessor = world.accessor("ana");
@@ -138,7 +138,7 @@ fn a_token_bound_to_networks_counts_from_there_alone_and_its_theft_names_it() {
 }
 
 #[test]
-fn a_token_made_by_a_bound_one_is_bound_as_narrowly() {
+fn a_child_token_inherits_the_network_restriction() {
     let bound = token_with("ana", |spec| spec.networks = vec!["10.0.0.0/8".parse().unwrap()]);
     let world = given([]).when("root", bound).then_is_done();
     let plain = |hash| TokenSpec::plain(hash, principal("bob"), vec![policy("root")], 0);
@@ -170,13 +170,13 @@ fn a_token_bound_to_networks_cannot_create_a_login_for_other_networks() {
 }
 
 #[test]
-fn a_token_bound_to_networks_changes_no_settings_of_logins_that_count_from_anywhere() {
+fn a_network_bound_token_cannot_configure_logins_that_are_allowed_from_anywhere() {
     let bound = token_with("ana", |spec| {
         spec.networks = vec!["10.0.0.0/8".parse().unwrap()];
         spec.policies = vec![policy("all")];
     });
     let all = put_policy("all", vec![rule("create update identities", "*")]);
-    // The role has no entry of its own, and counts all the same.
+    // The role has no settings entry of its own, but it still applies.
     let world = given([done(create_environment("vault")), done(all)]);
     let world = world.and(super::directories::role("ldap.people", "ldap", None, "all")).when("root", bound).then_is_done();
     let name = called("ci");
@@ -196,7 +196,7 @@ fn a_token_bound_to_networks_changes_no_settings_of_logins_that_count_from_anywh
 }
 
 #[test]
-fn a_token_bound_to_environments_makes_no_others() {
+fn an_environment_bound_token_cannot_create_tokens() {
     let bound = token_with("ana", |spec| spec.environments = vec![environment("staging")]);
     given([])
         .when("root", bound)
@@ -205,7 +205,7 @@ fn a_token_bound_to_environments_makes_no_others() {
 }
 
 #[test]
-fn what_a_token_made_ends_with_it_down_to_the_last() {
+fn revoking_a_token_revokes_all_its_descendants() {
     let world = given([])
         .when("root", token_with("ana", |_| ()))
         .when("ana", token_with("bob", |_| ()))
@@ -222,13 +222,13 @@ fn what_a_token_made_ends_with_it_down_to_the_last() {
 }
 
 #[test]
-fn a_parent_that_ends_by_its_stamp_takes_its_children_with_it() {
+fn child_tokens_expire_with_their_parent() {
     let world = given([])
         .when("root", token_with("ana", |spec| spec.ttl_ms = 60_000))
         .when("ana", token_with("bob", |_| ()))
         .then_is_done();
     let world = world.and(later_ms(60_000)).when("bob", lookup_self()).then_is_not_authenticated().world;
-    // Swept together, by the record of the one that made the other.
+    // Both tokens are removed by a single record for the parent.
     let world =
         world.when("root", create_token("new", &["root"])).recording(["token.revoke - ana done", "token.create - new done"]);
     assert_eq!(world.world.state.tokens().count(), 2);
@@ -256,7 +256,7 @@ fn creating_an_orphan_token_requires_the_identities_capability() {
 }
 
 #[test]
-fn tokens_make_tokens_eight_deep_and_no_deeper() {
+fn tokens_can_be_nested_at_most_eight_deep() {
     const NAMES: [&str; 8] = ["a", "b", "c", "d", "e", "f", "g", "h"];
     let mut world = given([]);
     let mut creator = "root";
@@ -270,21 +270,21 @@ fn tokens_make_tokens_eight_deep_and_no_deeper() {
 }
 
 #[test]
-fn a_lookup_by_accessor_needs_the_capability_and_tells_nothing_without() {
+fn a_lookup_by_accessor_without_permission_does_not_reveal_whether_the_token_exists() {
     let world = given([granted("ana", "read", "*"), granted("bob", "read", "*")]);
     let accessor = world.accessor("bob");
     let lookup = |accessor| asks(IdentityCommand::LookupToken { accessor });
     let asked = world.when("ana", lookup(accessor));
-    let words = asked.rejection().to_string().replace(&accessor.to_string(), "X");
+    let message = asked.rejection().to_string().replace(&accessor.to_string(), "X");
     let asked = asked.when("ana", lookup(Accessor([3; 12])));
-    assert_eq!(asked.rejection().to_string().replace(&Accessor([3; 12]).to_string(), "X"), words);
+    assert_eq!(asked.rejection().to_string().replace(&Accessor([3; 12]).to_string(), "X"), message);
     let asked = asked.when("bob", lookup(accessor)).by("bob");
     let asked = asked.when("root", lookup(accessor)).recording([&format!("token.lookup - {accessor} done")]);
     asked.when("root", lookup(Accessor([3; 12]))).then_refuses("token 030303030303030303030303 does not exist");
 }
 
 #[test]
-fn a_use_that_is_counted_makes_no_receipt() {
+fn counting_a_use_does_not_create_a_receipt() {
     let world = given([added("a", 1)]).when("root", token_with("ana", |spec| spec.uses_max = 9)).then_is_done();
     let asked = world.when_under(7, 7, "ana", read("a")).then_reads(["a v1"]);
     let asked = asked.when_under(7, 7, "ana", read("a")).then_reads(["a v1"]);
@@ -292,7 +292,7 @@ fn a_use_that_is_counted_makes_no_receipt() {
 }
 
 #[test]
-fn what_a_node_asks_for_its_own_sake_and_wrapping_an_answer_are_no_uses() {
+fn catching_up_and_wrapping_a_response_consume_no_uses() {
     let world = given([granted("ana", "read", "*"), added("a", 1)]);
     let mut world = world.when("root", token_with("ana", |spec| spec.uses_max = 2)).then_is_done();
     let left = |world: &World| world.state.token(&world.credential("ana")).unwrap().terms.uses_left;
@@ -307,7 +307,7 @@ fn what_a_node_asks_for_its_own_sake_and_wrapping_an_answer_are_no_uses() {
     };
     let world = world.when("ana", read("a")).when("ana", wrap(1)).then_is_done();
     assert_eq!(left(&world), Some(1));
-    // What the caller brings is no answer.
+    // Wrapping data that the caller supplies does consume a use.
     let given = |number: u8| -> Request {
         let payload = b"<<ciphertext>> of a note".to_vec().into();
         let about = "bytes: a note".into();
@@ -316,7 +316,7 @@ fn what_a_node_asks_for_its_own_sake_and_wrapping_an_answer_are_no_uses() {
     let spent = world.clone().when("ana", given(7)).then_is_done();
     assert_eq!(left(&spent), Some(0));
     spent.when("ana", given(8)).then_is_not_authenticated();
-    // The last use, and its answer is wrapped still; nothing else is done by the token any more, nor that for long.
+    // The response to the last use can still be wrapped during a grace period. All other requests fail.
     let world = world.when("ana", read("a")).when("ana", wrap(2)).then_is_done();
     assert_eq!(left(&world), Some(0));
     world

@@ -1,4 +1,4 @@
-//! What takes two people takes two: not one with tokens, users, machines or certificates of several names.
+//! The two-person rule cannot be bypassed by one person with several tokens, users, machines or certificates.
 
 use super::entities::are_one;
 use super::logins::{ROLE_ID, certificate, issue, machine_logs_in};
@@ -39,14 +39,14 @@ fn denied_as(who: &str, world: World, named: &str, why: &str) {
 }
 
 /// `creator` has created the user `name`, who may write policies and has logged in.
-fn user_made_by(creator: &str, name: &'static str, world: World) -> World {
+fn user_created_by(creator: &str, name: &'static str, world: World) -> World {
     let world = world.when(creator, create_user(name, gives(&["vouching"]))).then_is_done();
     world.when("nobody", with_password(name)).then_is_done()
 }
 
 /// `creator` has created the machine `ci`, which may write policies. It has logged in with a secret id from Dora, which is valid for
 /// `uses` logins, or for any number if that is 0.
-fn machine_made_by(creator: &str, uses: u32) -> World {
+fn machine_created_by(creator: &str, uses: u32) -> World {
     let name = called("ci");
     let grants = gives(&["vouching"]);
     let machine = IdentityCommand::CreateMachine { name, role_id: ROLE_ID, grants, secret_ttl_ms: 0, secret_uses: 0 };
@@ -58,7 +58,7 @@ fn machine_made_by(creator: &str, uses: u32) -> World {
 #[test]
 fn a_token_with_a_new_name_cannot_write_a_policy_that_its_creator_holds_through_another_token() {
     let mut world = world();
-    // Dora's second token, from root, holds no `ops`; what she makes with it does not, either.
+    // Dora's second token, created by root, does not hold `ops`, and neither do its children.
     world = world.and(holds_token("dora", &["vouching"], 0));
     world.token_for("dora", "carla", vec![policy("vouching")], 0);
     denied("carla", world, "carla");
@@ -76,10 +76,10 @@ fn a_caller_cannot_write_a_policy_held_by_an_orphan_that_descends_from_their_tok
 
 #[test]
 fn a_user_cannot_write_a_policy_that_its_creator_holds() {
-    let world = user_made_by("dora", "zed", world());
+    let world = user_created_by("dora", "zed", world());
     denied("zed", world.clone(), "zed");
-    // Nor does one that this one makes, and so on.
-    denied("yan", user_made_by("zed", "yan", world), "yan");
+    // The same applies to a user that this user creates.
+    denied("yan", user_created_by("zed", "yan", world), "yan");
 }
 
 #[test]
@@ -90,24 +90,24 @@ fn a_user_cannot_write_a_policy_that_a_login_of_its_creator_grants() {
         done(create_user("dora", gives(&["ops"]))),
         holds_token("dora", &["vouching"], 0),
     ]);
-    denied_as("zed", user_made_by("dora", "zed", world), "zed", GRANTED_BY_RELATED_LOGIN);
+    denied_as("zed", user_created_by("dora", "zed", world), "zed", GRANTED_BY_RELATED_LOGIN);
 }
 
 #[test]
 fn a_machine_cannot_write_a_policy_held_by_the_owner_of_its_secret_id() {
-    denied("ci", machine_made_by("bob", 0), "machine/ci");
+    denied("ci", machine_created_by("bob", 0), "machine/ci");
 }
 
 #[test]
-fn a_machine_does_not_write_what_anybody_holds_who_may_have_had_a_secret_id_that_is_used_up() {
-    let world = machine_made_by("bob", 1);
-    assert_eq!(world.state.identity().secret_ids_of(&called("ci")).count(), 0, "nobody knows any more who issued it");
+fn after_a_secret_id_is_used_up_its_machine_cannot_write_a_policy_of_any_possible_issuer() {
+    let world = machine_created_by("bob", 1);
+    assert_eq!(world.state.identity().secret_ids_of(&called("ci")).count(), 0, "its issuer is no longer recorded");
     denied_as("ci", world, "machine/ci", HELD_BY_LOGIN_ADMIN);
 }
 
 #[test]
 fn a_user_created_by_a_deleted_machine_cannot_write_a_policy_of_the_machine_creator() {
-    let world = user_made_by("ci", "zed", machine_made_by("dora", 0));
+    let world = user_created_by("ci", "zed", machine_created_by("dora", 0));
     denied("zed", world.clone(), "zed");
     let world = world.when("dora", asks(IdentityCommand::DeleteMachine { name: called("ci") })).then_is_done();
     denied_as("zed", world, "zed", HELD_BY_LOGIN_ADMIN);

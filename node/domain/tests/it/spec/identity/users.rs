@@ -1,4 +1,4 @@
-//! Users: what they log in with, and when they are locked.
+//! Users: passwords, second factors, grants and lockout.
 
 use super::*;
 use node_domain::identity::{IdentityEvent, LoginFailure, PasswordChange};
@@ -15,7 +15,7 @@ fn cause(asked: &Asked) -> Option<LoginFailure> {
 
 #[track_caller]
 fn fails(asked: Asked, expected: LoginFailure) -> World {
-    assert_eq!(asked.rejection().to_string(), NOT_LOGGED_IN, "the same words whatever it was");
+    assert_eq!(asked.rejection().to_string(), NOT_LOGGED_IN, "the message does not depend on the cause");
     assert_eq!((cause(&asked), asked.decision.actor.as_ref()), (Some(expected), None));
     asked.world
 }
@@ -25,11 +25,11 @@ fn with_second_factor() -> World {
 }
 
 #[test]
-fn a_login_leads_to_a_token_with_what_the_user_is_given() {
+fn a_login_creates_a_token_with_the_grants_of_the_user() {
     let asked = given(a_user()).and(added("a", 1)).when("nobody", with_password("ana"));
     let asked = asked.recording(["login.password - ana done", "token.create - ana done"]).by("ana");
     let accessor = asked.world.accessor("ana");
-    assert_eq!(asked.decision.accessor, Some(accessor), "the record names the token that was made");
+    assert_eq!(asked.decision.accessor, Some(accessor), "the record names the token that was created");
     let token = asked.world.state.token_by_accessor(&accessor).unwrap().clone();
     assert_eq!((token.login, token.mfa, token.terms.parent, token.terms.renewal_ms), (Login::Password, false, None, 60_000));
     assert_eq!(token.expires, Some(asked.decision.stamp.plus_ms(60_000)));
@@ -38,13 +38,13 @@ fn a_login_leads_to_a_token_with_what_the_user_is_given() {
 }
 
 #[test]
-fn an_unknown_user_and_a_wrong_password_are_refused_in_the_same_words() {
+fn an_unknown_user_and_a_wrong_password_get_the_same_error() {
     let world = fails(given(a_user()).when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
     fails(world.when("nobody", with_wrong_password("bob")), LoginFailure::Unknown);
 }
 
 #[test]
-fn five_failures_lock_and_the_right_password_is_refused_until_the_lock_ends() {
+fn five_failures_lock_a_user_until_the_lockout_expires() {
     let mut world = given(a_user());
     for _ in 0..5 {
         world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
@@ -97,7 +97,7 @@ fn a_disabled_or_deleted_user_has_no_tokens_and_gets_none() {
 }
 
 #[test]
-fn a_second_factor_counts_from_its_first_code_on() {
+fn a_second_factor_is_enabled_once_its_first_code_is_confirmed() {
     let world = given(a_user()).and(done(enrol("ana")));
     let world = world.when("nobody", with_password("ana")).then_is_done();
     let asked = world.when("root", confirm("ana", 2)).then_refuses("the code is wrong or has expired: try the next one");
@@ -108,14 +108,14 @@ fn a_second_factor_counts_from_its_first_code_on() {
 }
 
 #[test]
-fn no_code_is_accepted_twice_nor_one_before_it() {
+fn a_used_or_older_totp_code_is_refused() {
     let world = with_second_factor().when("nobody", with_code("ana", 0)).then_is_done();
     let world = fails(world.when("nobody", with_code("ana", 0)), LoginFailure::Code);
     fails(world.when("nobody", with_code("ana", -1)), LoginFailure::Code);
 }
 
 #[test]
-fn a_code_may_be_one_step_early_or_late_by_the_leaders_stamp() {
+fn a_totp_code_may_be_one_step_off_the_leaders_clock() {
     for offset in [-1, 0, 1] {
         with_second_factor().when("nobody", with_code("ana", offset)).by("ana");
     }
@@ -134,7 +134,7 @@ fn a_recovery_code_logs_in_once() {
 }
 
 #[test]
-fn who_must_have_a_second_factor_does_not_log_in_without() {
+fn a_user_who_requires_a_second_factor_cannot_log_in_without_one() {
     let spec = UserSpec { name: called("bob"), password: hashed(1), grants: gives(&["readers"]), requires_totp: true };
     let world = given(a_user()).and(done(asks(IdentityCommand::CreateUser(spec))));
     let world = fails(world.when("nobody", with_password("bob")), LoginFailure::NoCode);
@@ -213,7 +213,7 @@ fn a_password_verified_against_a_stale_credential_is_a_conflict_and_not_a_failed
 }
 
 #[test]
-fn people_change_their_own_password_by_showing_the_one_there_is() {
+fn users_change_their_own_password_by_proving_the_current_one() {
     let change = |proven: bool| -> Request {
         Box::new(move |world| {
             let credential = world.state.identity().user(&called("ana")).unwrap().credential;
@@ -224,9 +224,9 @@ fn people_change_their_own_password_by_showing_the_one_there_is() {
     };
     let world = given(a_user()).and(granted("bob", "read", "*")).when("nobody", with_password("ana")).then_is_done();
     let asked = world.when("bob", change(true));
-    assert!(asked.rejection().is_denial(), "of another");
+    assert!(asked.rejection().is_denial(), "another user cannot change the password");
     let asked = asked.when("ana", change(false));
-    assert!(asked.rejection().is_denial(), "without the old one");
+    assert!(asked.rejection().is_denial(), "the current password is required");
     let world = asked.when("ana", change(true)).recording(["user.password - ana done"]).then_is_done();
     assert_eq!(world.state.identity().user(&called("ana")).unwrap().password, Some(hashed(2)));
     let world = world.when("ana", lookup_self()).then_is_not_authenticated().world;
@@ -247,12 +247,12 @@ fn a_caller_cannot_create_a_user_with_policies_they_do_not_hold() {
 }
 
 #[test]
-fn no_hash_of_a_password_and_no_secret_of_a_second_factor_stands_in_a_leaf() {
+fn journal_records_contain_no_password_hash_or_totp_secret() {
     let asked = given([]).when("root", create_user("ana", gives(&["root"])));
     let Event::Identity(event) = &asked.decision.events[0] else { panic!("{:?}", asked.decision.events) };
     let Some(IdentityEvent::UserCreated { user }) = event.without_payload() else { panic!("it has no payload") };
     assert_eq!(user.password, None);
-    // That of the second factor is marked as a ciphertext, which no leaf may hold: the invariants look.
+    // The TOTP secret is marked as ciphertext, and the invariants check that no journal record contains ciphertext.
     asked.when("root", enrol("ana")).then_is_done();
 }
 
@@ -261,7 +261,7 @@ fn set_grants(name: &str, grants: Grants) -> Request {
 }
 
 #[test]
-fn other_grants_count_from_the_next_login_on_and_the_tokens_that_are_out_end() {
+fn changing_grants_revokes_existing_tokens_and_applies_at_the_next_login() {
     let world = given(a_user()).and(done(put_policy("writers", vec![rule("read create", "*")])));
     let world = world.when("nobody", with_password("ana")).then_is_done();
     let asked = world.when("root", set_grants("ana", gives(&["writers"]))).recording(["user.grant - ana done"]);
@@ -311,7 +311,7 @@ fn a_caller_cannot_grant_a_user_or_machine_policies_they_do_not_hold() {
 }
 
 #[test]
-fn a_machine_with_other_grants_logs_in_again_with_the_secret_id_it_has() {
+fn a_machine_can_log_in_with_its_existing_secret_id_after_its_grants_change() {
     fn log_in() -> Request {
         Box::new(|world| {
             let token = world.next_token_hash();

@@ -1,4 +1,4 @@
-//! Random walks through tokens, uses, families, failures and locks, beside a model that is too simple to be wrong in the same way.
+//! Compares random sequences of token operations and logins with a simple reference model.
 
 use super::*;
 use node_domain::Event;
@@ -9,11 +9,11 @@ const NAMES: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
 
 #[derive(Clone, Debug)]
 enum Step {
-    Make { creator: usize, owner: usize, ttl_s: u64, uses: u32, renewal_s: u64 },
+    Create { creator: usize, owner: usize, ttl_s: u64, uses: u32, renewal_s: u64 },
     Use { owner: usize },
     Renew { owner: usize },
     Revoke { owner: usize },
-    LogIn { fits: bool },
+    LogIn { is_correct: bool },
     Wait { seconds: u64 },
 }
 
@@ -21,57 +21,57 @@ fn step() -> impl Strategy<Value = Step> {
     let who = || 0..NAMES.len();
     prop_oneof![
         3 => (0..=NAMES.len(), who(), 0..120_u64, 0..4_u32, 0..60_u64).prop_map(|(creator, owner, ttl_s, uses, renewal_s)| {
-            Step::Make { creator, owner, ttl_s, uses, renewal_s }
+            Step::Create { creator, owner, ttl_s, uses, renewal_s }
         }),
         4 => who().prop_map(|owner| Step::Use { owner }),
         1 => who().prop_map(|owner| Step::Renew { owner }),
         1 => who().prop_map(|owner| Step::Revoke { owner }),
-        4 => prop::bool::weighted(0.2).prop_map(|fits| Step::LogIn { fits }),
+        4 => prop::bool::weighted(0.2).prop_map(|is_correct| Step::LogIn { is_correct }),
         2 => (1..400_u64).prop_map(|seconds| Step::Wait { seconds }),
     ]
 }
 
-/// A token as the model knows it; times are microseconds.
+/// A token in the model. Times are in microseconds.
 #[derive(Clone, Debug)]
-struct Known {
+struct ModelToken {
     parent: Option<usize>,
     end: Option<u64>,
     uses: Option<u32>,
     renewal: u64,
-    gone: bool,
+    is_revoked: bool,
 }
 
 #[derive(Default)]
 struct Model {
-    tokens: Vec<Known>,
-    shows: BTreeMap<usize, usize>,
+    tokens: Vec<ModelToken>,
+    token_by_owner: BTreeMap<usize, usize>,
     failures: Vec<u64>,
     locked_until: u64,
 }
 
 impl Model {
-    fn counts(&self, at: usize, now: u64) -> bool {
+    fn is_valid(&self, at: usize, now: u64) -> bool {
         let token = &self.tokens[at];
-        let own = !token.gone && token.end.is_none_or(|end| now < end) && token.uses != Some(0);
-        own && token.parent.is_none_or(|parent| self.counts(parent, now))
+        let own = !token.is_revoked && token.end.is_none_or(|end| now < end) && token.uses != Some(0);
+        own && token.parent.is_none_or(|parent| self.is_valid(parent, now))
     }
 
-    fn counts_of(&self, owner: usize, now: u64) -> Option<usize> {
-        self.shows.get(&owner).copied().filter(|at| self.counts(*at, now))
+    fn valid_token_of(&self, owner: usize, now: u64) -> Option<usize> {
+        self.token_by_owner.get(&owner).copied().filter(|at| self.is_valid(*at, now))
     }
 
-    /// Takes one use away.
-    fn used(&mut self, at: usize) {
+    /// Consumes one use.
+    fn consume_use(&mut self, at: usize) {
         if let Some(uses) = &mut self.tokens[at].uses {
             *uses -= 1;
         }
     }
 
-    fn log_in(&mut self, fits: bool, now: u64) -> bool {
+    fn log_in(&mut self, is_correct: bool, now: u64) -> bool {
         if now < self.locked_until {
             return false;
         }
-        if fits {
+        if is_correct {
             self.failures.clear();
             return true;
         }
@@ -95,25 +95,25 @@ impl Walk {
         let Walk { world, mut model } = self;
         let world = match step.clone() {
             Step::Wait { seconds } => world.and(later_ms(seconds * 1000)),
-            Step::LogIn { fits } => {
-                let asked = world.when("nobody", logs_in("ana", fits, |_| SecondFactor::None));
-                // A failure is stamped by its own record, which is the second of its decision.
+            Step::LogIn { is_correct } => {
+                let asked = world.when("nobody", logs_in("ana", is_correct, |_| SecondFactor::None));
+                // A failure has the timestamp of its own record, which is the second one in its decision.
                 let now = asked.decision.stamp.0;
-                let at = if fits { now } else { now + 1 };
+                let at = if is_correct { now } else { now + 1 };
                 let locked = now < model.locked_until;
-                assert_eq!(asked.answer.is_ok(), model.log_in(fits, if locked { now } else { at }), "a login");
+                assert_eq!(asked.answer.is_ok(), model.log_in(is_correct, if locked { now } else { at }), "a login");
                 asked.world
             }
             Step::Use { owner } => Self::ask(world, &mut model, owner, lookup_self()),
             Step::Renew { owner } => Self::renew(world, &mut model, owner),
             Step::Revoke { owner } => {
-                let Some(at) = model.shows.get(&owner).copied() else { return Walk { world, model } };
+                let Some(at) = model.token_by_owner.get(&owner).copied() else { return Walk { world, model } };
                 let asked = world.when("root", revoke(NAMES[owner]));
-                model.tokens[at].gone |= asked.answer.is_ok();
+                model.tokens[at].is_revoked |= asked.answer.is_ok();
                 asked.world
             }
-            Step::Make { creator, owner, ttl_s, uses, renewal_s } => {
-                Self::make(world, &mut model, creator, owner, (ttl_s, uses, renewal_s))
+            Step::Create { creator, owner, ttl_s, uses, renewal_s } => {
+                Self::create(world, &mut model, creator, owner, (ttl_s, uses, renewal_s))
             }
         };
         Walk { world, model }
@@ -121,10 +121,10 @@ impl Walk {
 
     fn ask(world: World, model: &mut Model, owner: usize, request: Request) -> World {
         let asked = world.when(NAMES[owner], request);
-        let counts = model.counts_of(owner, asked.decision.stamp.0);
-        assert_eq!(asked.decision.actor.is_some(), counts.is_some(), "{} at {:?}", NAMES[owner], asked.decision.stamp);
-        if let Some(at) = counts {
-            model.used(at);
+        let valid_token = model.valid_token_of(owner, asked.decision.stamp.0);
+        assert_eq!(asked.decision.actor.is_some(), valid_token.is_some(), "{} at {:?}", NAMES[owner], asked.decision.stamp);
+        if let Some(at) = valid_token {
+            model.consume_use(at);
         }
         asked.world
     }
@@ -132,7 +132,7 @@ impl Walk {
     fn renew(world: World, model: &mut Model, owner: usize) -> World {
         let asked = world.when(NAMES[owner], asks(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 }));
         let now = asked.decision.stamp.0;
-        let Some(at) = model.counts_of(owner, now) else {
+        let Some(at) = model.valid_token_of(owner, now) else {
             assert!(asked.answer.is_err());
             return asked.world;
         };
@@ -142,11 +142,11 @@ impl Walk {
             let parents = token.parent.and_then(|parent| model.tokens[parent].end);
             model.tokens[at].end = [Some(now + token.renewal), parents].into_iter().flatten().min().max(token.end);
         }
-        model.used(at);
+        model.consume_use(at);
         asked.world
     }
 
-    fn make(mut world: World, model: &mut Model, creator: usize, owner: usize, terms: (u64, u32, u64)) -> World {
+    fn create(mut world: World, model: &mut Model, creator: usize, owner: usize, terms: (u64, u32, u64)) -> World {
         let (ttl_s, uses, renewal_s) = terms;
         let hash = world.next_token_hash();
         let plain = TokenSpec::plain(hash, principal(NAMES[owner]), vec![policy("root")], ttl_s * 1000);
@@ -154,23 +154,23 @@ impl Walk {
         let who = NAMES.get(creator).copied().unwrap_or("root");
         let asked = world.when(who, Box::new(move |_| Command::CreateToken(Box::new(spec))));
         let now = asked.decision.stamp.0;
-        let parent = model.counts_of(creator, now);
+        let parent = model.valid_token_of(creator, now);
         let is_root = creator == NAMES.len();
         let depth = std::iter::successors(parent, |at| model.tokens[*at].parent).count() + 1;
-        let may = is_root || parent.is_some_and(|at| model.tokens[at].uses.is_none() && depth < limits::TOKEN_DEPTH_MAX);
-        assert_eq!(asked.answer.is_ok(), may, "{who} makes one: {:?}", asked.answer);
+        let is_allowed = is_root || parent.is_some_and(|at| model.tokens[at].uses.is_none() && depth < limits::TOKEN_DEPTH_MAX);
+        assert_eq!(asked.answer.is_ok(), is_allowed, "{who} creates a token: {:?}", asked.answer);
         let mut world = asked.world;
-        if may {
+        if is_allowed {
             let seconds = if ttl_s > 0 { ttl_s } else { renewal_s };
             let asked_end = (seconds > 0).then(|| now + seconds * 1_000_000);
             let parents = parent.and_then(|at| model.tokens[at].end);
             let end = [asked_end, parents].into_iter().flatten().min();
             let uses = (uses > 0).then_some(uses);
-            model.tokens.push(Known { parent, end, uses, renewal: renewal_s * 1_000_000, gone: false });
-            model.shows.insert(owner, model.tokens.len() - 1);
+            model.tokens.push(ModelToken { parent, end, uses, renewal: renewal_s * 1_000_000, is_revoked: false });
+            model.token_by_owner.insert(owner, model.tokens.len() - 1);
             world.hold(NAMES[owner], hash);
         } else if let Some(at) = parent {
-            model.used(at);
+            model.consume_use(at);
         }
         world
     }
@@ -180,18 +180,18 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 128, max_shrink_iters: 1000, ..ProptestConfig::default() })]
 
     #[test]
-    fn tokens_uses_families_and_locks_are_those_of_the_naive_model(steps in prop::collection::vec(step(), 1..80)) {
+    fn token_validity_and_lockouts_match_the_reference_model(steps in prop::collection::vec(step(), 1..80)) {
         let walk = Walk { world: given(a_user()), model: Model::default() };
         let Walk { world, model } = steps.iter().fold(walk, Walk::step);
         let now = world.now.0 + 1000;
-        let living = (0..model.tokens.len()).filter(|at| model.counts(*at, now)).count();
+        let valid_count = (0..model.tokens.len()).filter(|at| model.is_valid(*at, now)).count();
         let seen = world.state.tokens().filter(|token| token.is_valid_at(Stamp(now)) && NAMES.contains(&token.principal.as_str()));
-        prop_assert_eq!(seen.count(), living);
+        prop_assert_eq!(seen.count(), valid_count);
     }
 }
 
 #[test]
-fn a_walk_can_fail() {
+fn the_model_locks_and_unlocks_a_user() {
     let mut model = Model::default();
     assert!((0..5).all(|at| !model.log_in(false, at)) && !model.log_in(true, 10) && model.log_in(true, 15 * 60 * 1_000_000 + 4));
     let event = Event::Identity(node_domain::identity::IdentityEvent::UserDisabled { name: called("ana") });

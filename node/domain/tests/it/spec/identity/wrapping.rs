@@ -15,7 +15,7 @@ fn unwrap(hash: TokenHash) -> Request {
     Box::new(move |_| Command::Login(Box::new(LoginCommand::Unwrap { hash })))
 }
 
-fn look(hash: TokenHash) -> Request {
+fn lookup(hash: TokenHash) -> Request {
     Box::new(move |_| Command::Login(Box::new(LoginCommand::LookupWrapped { hash })))
 }
 
@@ -26,9 +26,9 @@ fn payload(asked: &Asked) -> Vec<u8> {
 }
 
 #[test]
-fn a_wrapping_opens_once_and_the_second_time_is_the_sign_of_an_interception() {
-    let asked = given([done(wrap([1; 32], 60_000))]).when("nobody", look([1; 32]));
-    assert!(payload(&asked).is_empty(), "a look opens nothing");
+fn a_second_unwrap_fails_and_raises_an_interception_alert() {
+    let asked = given([done(wrap([1; 32], 60_000))]).when("nobody", lookup([1; 32]));
+    assert!(payload(&asked).is_empty(), "a lookup does not return the payload");
     let asked = asked.recording(["wrap.lookup - token of ana done"]).when("nobody", unwrap([1; 32]));
     assert_eq!(payload(&asked), b"<<ciphertext>> of a token");
     let at = asked.decision.stamp;
@@ -36,11 +36,11 @@ fn a_wrapping_opens_once_and_the_second_time_is_the_sign_of_an_interception() {
     assert_eq!(asked.rejection(), Rejection::UnwrappedBefore { at_ms: at.as_ms() });
     let raised = "alert.raise - wrapped by root done".to_owned();
     let asked = asked.recording(["wrap.unwrap - - denied", &raised]);
-    assert_eq!(asked.world.state.identity().counts()[3..5], [1, 0], "remembered, and its contents gone");
+    assert_eq!(asked.world.state.identity().counts()[3..5], [1, 0], "the token is remembered, but its payload is deleted");
 }
 
 #[test]
-fn a_wrapping_waits_until_its_stamp_and_is_swept_by_the_next() {
+fn an_expired_wrapping_token_is_refused_and_removed_by_the_next_wrap() {
     let world = given([done(wrap([1; 32], 60_000)), later_ms(60_000)]);
     let asked = world.when("nobody", unwrap([1; 32]));
     assert!(matches!(asked.rejection(), Rejection::NotLoggedIn(_)));
@@ -50,7 +50,7 @@ fn a_wrapping_waits_until_its_stamp_and_is_swept_by_the_next() {
 }
 
 #[test]
-fn what_is_wrapped_is_bounded() {
+fn the_size_and_ttl_of_wrapped_data_are_limited() {
     let wrap_bytes = |bytes: usize, ttl_ms| {
         let payload = vec![0; bytes].into();
         asks(IdentityCommand::Wrap(WrapSpec { hash: [1; 32], payload, about: String::new(), ttl_ms, of: None }))
@@ -78,14 +78,14 @@ fn wrap_value(hash: TokenHash) -> Request {
 }
 
 #[test]
-fn a_wrapped_value_does_not_open_while_its_environment_is_sealed() {
+fn a_value_cannot_be_unwrapped_while_its_environment_is_sealed() {
     let keys = |command: fn(EnvironmentName) -> KeysCommand| -> Request {
         Box::new(move |_| Command::Keys(Box::new(command(environment("production")))))
     };
     let sealed = "environment production is sealed: run holdfast env unseal production";
     let asked = given([added("db/password", 1), done(wrap_value([1; 32]))])
         .and(done(keys(|environment| KeysCommand::SealEnvironment { environment })))
-        .when("nobody", look([1; 32]))
+        .when("nobody", lookup([1; 32]))
         .then_refuses(sealed)
         .when("nobody", unwrap([1; 32]))
         .then_refuses(sealed)
@@ -94,9 +94,9 @@ fn a_wrapped_value_does_not_open_while_its_environment_is_sealed() {
     assert_eq!(payload(&asked), b"<<ciphertext>> of a value");
 }
 
-/// A key, a user of a database, what was decrypted: all that comes from an environment and is no secret.
+/// Covers data that comes from an environment but is not a secret: keys, database credentials and decrypted plaintext.
 #[test]
-fn whatever_was_wrapped_of_an_environment_waits_while_that_is_sealed() {
+fn other_data_cannot_be_unwrapped_while_its_environment_is_sealed() {
     let wrap = |hash| -> Request {
         let of = Some((environment("production"), WrapSource::NO_SECRET, 0));
         let payload = b"<<ciphertext>> of a key".to_vec().into();
@@ -109,7 +109,7 @@ fn whatever_was_wrapped_of_an_environment_waits_while_that_is_sealed() {
     let asked = world.when("nobody", unwrap([1; 32]));
     let asked = asked.then_refuses("environment production is sealed: run holdfast env unseal production");
     let asked = asked.and(done(keys(KeysCommand::UnsealEnvironment { environment }))).when("nobody", unwrap([1; 32]));
-    assert_eq!(payload(&asked), b"<<ciphertext>> of a key", "it has waited");
+    assert_eq!(payload(&asked), b"<<ciphertext>> of a key", "the payload was kept");
 }
 
 #[test]
@@ -120,14 +120,14 @@ fn a_wrapped_value_does_not_outlive_its_version() {
         .then_refuses(&expected("deleted"))
         .and(done(undelete("db/password")))
         .and(done(rename("db/password", "db/old")))
-        .when("nobody", look([1; 32]))
+        .when("nobody", lookup([1; 32]))
         .and(done(destroy("db/old")))
         .when("nobody", unwrap([1; 32]))
         .then_refuses(&expected("destroyed"));
 }
 
 #[test]
-fn a_wrapped_value_does_not_open_once_it_has_expired() {
+fn an_expired_value_cannot_be_unwrapped() {
     given([done(put_about("db/password", valid_for_ms(30_000))), done(wrap_value([1; 32])), later_ms(30_000)])
         .when("nobody", unwrap([1; 32]))
         .then_refuses("secret production:db/password v1 is expired: wrapped data from it cannot be unwrapped");
@@ -144,20 +144,20 @@ fn repeated_unwraps_of_tokens_from_one_creator_raise_a_single_alert_with_a_count
 }
 
 #[test]
-fn one_principal_does_not_use_up_what_may_be_wrapped() {
+fn one_principal_cannot_exhaust_the_wrapping_quota() {
     let large = |number: u16| -> Request {
         let mut hash = [9; 32];
         hash[..2].copy_from_slice(&number.to_be_bytes());
         let payload = vec![0; limits::WRAPPED_BYTES_MAX].into();
         asks(IdentityCommand::Wrap(WrapSpec { hash, payload, about: "much".into(), ttl_ms: 60_000, of: None }))
     };
-    let most = u16::try_from(limits::OWN_WRAPPED_BYTES_MAX / limits::WRAPPED_BYTES_MAX).unwrap();
+    let max_count = u16::try_from(limits::OWN_WRAPPED_BYTES_MAX / limits::WRAPPED_BYTES_MAX).unwrap();
     let mut world = given([granted("ana", "read", "*")]);
-    for number in 0..most {
+    for number in 0..max_count {
         world = world.when_unchecked("ana", large(number));
     }
     world
-        .when("ana", large(most))
+        .when("ana", large(max_count))
         .then_refuses("ana has too much wrapped data waiting to be unwrapped: unwrap some first")
         .when("root", wrap([1; 32], 60_000))
         .then_is_done();

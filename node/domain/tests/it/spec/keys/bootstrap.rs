@@ -1,4 +1,4 @@
-//! The founding says what holds the root key, and brings the system's key.
+//! Bootstrapping a cluster records the seal that protects the root key, and stores the system key.
 
 use super::super::world::founding_of;
 use super::super::*;
@@ -8,11 +8,11 @@ use node_domain::command::BootstrapSpec;
 use node_domain::keys::{BootstrapKeys, SealMetadata};
 
 #[test]
-fn a_founding_brings_the_system_key_and_names_the_seal() {
+fn bootstrap_stores_the_system_key_and_the_seal_metadata() {
     let seal = SealMetadata { kind: "shamir".into(), shares: 5, threshold: 3, set: "0011".into(), generation: 1 };
     let keys = Some(BootstrapKeys { system_key: wrapped("system"), seal: seal.clone() });
-    let founding = BootstrapSpec { keys, ..founding_of(["production"], [0; 32]) };
-    let asked = newborn().when("nobody", Box::new(|_| Command::Found(Box::new(founding)))).recording([
+    let spec = BootstrapSpec { keys, ..founding_of(["production"], [0; 32]) };
+    let asked = newborn().when("nobody", Box::new(|_| Command::Found(Box::new(spec)))).recording([
         "cluster.found - - done",
         "seal.init - shamir v1 done",
         "key.rotate-system - - v1 done",

@@ -4,7 +4,7 @@ use super::super::world::{HOME, STAGING};
 use super::super::*;
 use super::{rewrap, rotate, seal, unseal};
 
-const WORDS: &str = "environment production is sealed: run holdfast env unseal production";
+const SEALED_ERROR: &str = "environment production is sealed: run holdfast env unseal production";
 
 #[test]
 fn in_a_sealed_environment_nothing_is_read_written_or_listed_not_even_by_root() {
@@ -14,49 +14,49 @@ fn in_a_sealed_environment_nothing_is_read_written_or_listed_not_even_by_root() 
         .then_is_done();
     let asked = world
         .when("root", read("a"))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .recording(["secret.read production a refused"])
         .when("root", put("a"))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", put("new"))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", list(""))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", search(""))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", watch(""))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", history("a"))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", set_metadata("a", described("x")))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", delete("a"))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", destroy("a"))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", rollback("a", 1))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", copy("a", "b"))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", rename("a", "b"))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", transact(vec![putting("a", None)]))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("root", rotate(HOME, 2))
-        .then_refuses(WORDS)
+        .then_refuses(SEALED_ERROR)
         .when("holdfast", rewrap(1, &[("a", 1)]))
-        .then_refuses(WORDS);
+        .then_refuses(SEALED_ERROR);
     asked.when("root", put_in(STAGING, "a")).then_writes(1);
 }
 
 #[test]
-fn many_reads_at_once_are_refused_one_by_one() {
+fn a_batch_read_is_refused_per_item() {
     let asked = given([added("a", 1)]).when("root", seal(HOME)).when("root", read_many(vec![("a", None)]));
-    asked.then_reads([WORDS]);
+    asked.then_reads([SEALED_ERROR]);
 }
 
 #[test]
-fn unsealing_brings_everything_back() {
+fn unsealing_restores_access() {
     given([added("a", 1)])
         .when("root", seal(HOME))
         .when("root", unseal(HOME))
@@ -87,7 +87,7 @@ fn a_caller_without_permission_does_not_learn_that_an_environment_is_sealed() {
         .when("ana", put("db/a"))
         .then_denies("ana may not write db/a in production: no rule allows it")
         .when("eve", put("db/a"))
-        .then_refuses(WORDS);
+        .then_refuses(SEALED_ERROR);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! One of every event about keys, for the golden bytes.
+//! One example of every key event, for the golden files.
 
 use super::super::{environment, path};
 use bytes::Bytes;
@@ -7,7 +7,7 @@ use node_domain::ids::{Accessor, SecretId};
 use node_domain::keys::{KeysEvent, Rewrap, SealMetadata, WrappedKeys, wrapped_keys_digest};
 use node_domain::sealed::{Payload, Sealed};
 
-/// Every kind with an example: a new kind does not compile until it has one.
+/// Returns an example of each variant. A new variant does not compile until it is added to `name`.
 pub(crate) fn examples() -> Vec<(String, Event)> {
     let all = [
         added(),

@@ -1,4 +1,4 @@
-//! Keys: rotated while everything can be read, retired when nothing needs them, and environments that are sealed.
+//! Key rotation, retirement of unused keys, and sealed environments.
 
 mod bootstrap;
 mod environments;
@@ -15,7 +15,7 @@ use node_domain::command::SystemCommand;
 use node_domain::keys::{KeysCommand, KeysSystemCommand, Rewrap};
 use node_domain::sealed::{Payload, Sealed};
 
-/// A key in its wrapping, told from others by its name.
+/// A fake wrapped key that can be identified by its name.
 fn wrapped(name: &str) -> Bytes {
     [WRAPPED_KEY_MARK, name.as_bytes()].concat().into()
 }
@@ -28,7 +28,7 @@ pub(super) fn system_command(command: KeysSystemCommand) -> Request {
     Box::new(|_| Command::System(Box::new(SystemCommand::Keys(command))))
 }
 
-/// The door rotates the key of an environment to `version`.
+/// Rotates the key of an environment to `version`, as the API layer would request it.
 pub(super) fn rotate(name: &'static str, version: u32) -> Request {
     let wrapped_key = wrapped(&format!("{name} v{version}"));
     ask(KeysCommand::RotateEnvironment { environment: environment(name), version, wrapped_key })
@@ -42,14 +42,14 @@ pub(super) fn unseal(name: &str) -> Request {
     ask(KeysCommand::UnsealEnvironment { environment: environment(name) })
 }
 
-/// The same value under version `key` of its environment's key.
+/// The same value, encrypted with version `key` of its environment's key.
 fn under(sealed: &Sealed, key: u32) -> Sealed {
     let old = sealed.payload.as_ref().unwrap();
     let payload = Payload { wrapped_key: wrapped(&format!("a data key under v{key}")), ciphertext: old.ciphertext.clone() };
     Sealed::new(key, sealed.seal.value_id, sealed.seal.size_bytes, sealed.seal.structured, payload)
 }
 
-/// The leader's manager rewraps these versions of secrets in `production` under version `key`, as it finds them.
+/// The leader's background task rewraps these secret versions in `production` with key version `key`.
 pub(super) fn rewrap(key: u32, items: &[(&'static str, u64)]) -> Request {
     let items = items.to_vec();
     Box::new(move |world| {
@@ -65,7 +65,7 @@ pub(super) fn rewrap(key: u32, items: &[(&'static str, u64)]) -> Request {
     })
 }
 
-/// A door that knows of this version of the key seals a value by it.
+/// Writes a value that the API layer has encrypted with this key version.
 fn put_under(at: &'static str, key: u32) -> Request {
     put_sealed(at, move |world| under(&world.seal("x"), key))
 }

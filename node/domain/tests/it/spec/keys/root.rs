@@ -1,4 +1,4 @@
-//! A new root key: everything is wrapped anew by one record, or nothing is.
+//! Root key rotation rewraps all keys atomically, in one record.
 
 use super::super::world::{HOME, STAGING};
 use super::super::*;
@@ -6,7 +6,7 @@ use super::{ask, rotate, seal, system_command, wrapped};
 use node_domain::keys::{KeysCommand, KeysSystemCommand, SealMetadata, WrappedKeys};
 use node_domain::operation::Operation;
 
-/// What the leader wraps anew, as the state has it.
+/// All keys in the state, as the leader would rewrap them.
 fn all_wrapped(world: &World, name: &str) -> WrappedKeys {
     let state = &world.state;
     let environments = state.environments().map(|environment| {
@@ -17,8 +17,8 @@ fn all_wrapped(world: &World, name: &str) -> WrappedKeys {
     WrappedKeys { environments: environments.collect(), system: system.collect() }
 }
 
-/// Whether the newest alert tells people that their copy of the seal is old now: nothing else does before the day they need it.
-fn tells_of_the_copy(world: &World) -> bool {
+/// Whether the newest alert says that backups of the seal are outdated. Without it, operators would find out only during a recovery.
+fn warns_of_outdated_backup(world: &World) -> bool {
     world.state.guard().outbox.alerts().next_back().is_some_and(|alert| alert.text.contains("back up a node's seal.json again"))
 }
 
@@ -39,7 +39,7 @@ fn a_new_root_key_wraps_every_key_of_the_state() {
         .when("holdfast", rotate_root(2, |_| {}))
         .recording(["key.rotate-root - - v2 done", "alert.raise - the root key v2 done"])
         .by("holdfast");
-    assert!(tells_of_the_copy(&asked.world));
+    assert!(warns_of_outdated_backup(&asked.world));
     let state = &asked.world.state;
     assert_eq!(state.keys().root(), 2);
     assert_eq!(all_wrapped(&asked.world, "by root v2"), {
@@ -50,18 +50,18 @@ fn a_new_root_key_wraps_every_key_of_the_state() {
 }
 
 #[test]
-fn a_key_that_is_missing_or_left_over_lets_the_whole_rotation_wait() {
-    let words = "keys were added or retired during the root key rotation: it will be retried";
+fn a_missing_or_extra_key_postpones_the_root_key_rotation() {
+    let message = "keys were added or retired during the root key rotation: it will be retried";
     let world = given([]).when("root", rotate(HOME, 2)).then_is_done();
     world
         .when("holdfast", rotate_root(2, |wrapped| drop(wrapped.environments.pop())))
-        .then_refuses(words)
+        .then_refuses(message)
         .when("holdfast", rotate_root(2, |wrapped| drop(wrapped.environments[0].1.pop())))
-        .then_refuses(words)
+        .then_refuses(message)
         .when("holdfast", rotate_root(2, |all| all.system.push((1, wrapped("more")))))
-        .then_refuses(words)
+        .then_refuses(message)
         .when("holdfast", rotate_root(2, |wrapped| wrapped.environments.reverse()))
-        .then_refuses(words)
+        .then_refuses(message)
         .when("holdfast", rotate_root(2, |_| {}))
         .recording(["key.rotate-root - - v2 done", "alert.raise - the root key v2 done"]);
 }
@@ -79,7 +79,7 @@ fn root_key_versions_are_consecutive_and_a_repeated_rotation_is_idempotent() {
 }
 
 #[test]
-fn questions_about_keys_need_the_capability_and_are_journalled() {
+fn key_queries_need_the_capability_and_are_journalled() {
     let about = |operation| ask(KeysCommand::Ask { operation, subject: "root".into() });
     given([granted("ana", "keys", "root")])
         .when("ana", about(Operation::KeyRotateRoot))
@@ -91,7 +91,7 @@ fn questions_about_keys_need_the_capability_and_are_journalled() {
 }
 
 #[test]
-fn what_leads_to_every_right_needs_the_policy_root_besides_the_capability() {
+fn rekeying_needs_the_root_policy_as_well_as_the_capability() {
     let rekey = || ask(KeysCommand::AskAsRoot { operation: Operation::SealRekey, subject: "seal".into() });
     given([granted("ana", "keys", "*")])
         .when("ana", rekey())
@@ -108,7 +108,7 @@ fn what_leads_to_every_right_needs_the_policy_root_besides_the_capability() {
 }
 
 #[test]
-fn a_changed_seal_is_remembered_by_its_generation() {
+fn seal_changes_are_ordered_by_generation() {
     let changed = |generation, set: &str| {
         let seal = SealMetadata { kind: "shamir".into(), shares: 5, threshold: 3, set: set.into(), generation };
         system_command(KeysSystemCommand::SealChanged(seal))
@@ -119,13 +119,13 @@ fn a_changed_seal_is_remembered_by_its_generation() {
     assert_eq!(asked.world.state.keys().seal().map(|seal| seal.generation), Some(4));
     let refused = asked.when("holdfast", changed(3, "0011")).then_refuses("the seal is at generation 4, not generation 3");
     let same = refused.when("holdfast", changed(5, "0011")).then_is_done();
-    assert!(!tells_of_the_copy(&same));
+    assert!(!warns_of_outdated_backup(&same));
     let other = same.when("holdfast", changed(6, "2233")).then_is_done();
-    assert!(tells_of_the_copy(&other));
+    assert!(warns_of_outdated_backup(&other));
 }
 
 #[test]
-fn nodes_say_that_they_were_unsealed_and_are_about_to_be_sealed() {
+fn sealing_and_unsealing_a_node_are_recorded() {
     given([])
         .when("holdfast", system_command(KeysSystemCommand::NodeUnsealed { node: 2, kind: "shamir".into() }))
         .recording(["seal.unseal - node-2 done", "alert.raise - node-2 unsealed done"])

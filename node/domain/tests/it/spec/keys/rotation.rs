@@ -47,7 +47,7 @@ fn rotating_needs_the_capability_on_the_name_of_the_environment() {
 }
 
 #[test]
-fn of_two_rotations_at_once_one_counts() {
+fn only_one_of_two_concurrent_rotations_succeeds() {
     given([])
         .when("root", rotate(HOME, 2))
         .when("root", rotate(HOME, 2))
@@ -90,7 +90,7 @@ fn a_rewrapped_value_is_the_same_version_of_the_same_value() {
     let after = asked.world.secret("db/password");
     for (old, new) in before.versions.iter().zip(&after.versions) {
         assert_eq!((new.seal.key_version, new.seal.value_id), (2, old.seal.value_id));
-        assert_ne!(new.seal.digest, old.seal.digest, "other bytes fit it now");
+        assert_ne!(new.seal.digest, old.seal.digest, "the digest covers the new bytes");
         let same = node_domain::secret::Version { seal: old.seal.clone(), ..new.clone() };
         assert_eq!(same, *old, "nothing else of the version changed");
     }
@@ -99,7 +99,7 @@ fn a_rewrapped_value_is_the_same_version_of_the_same_value() {
 }
 
 #[test]
-fn what_changed_while_it_was_rewrapped_is_left_out() {
+fn rewrapping_skips_values_that_changed_concurrently() {
     let world = given([added("a", 1), added("b", 1), added("c", 1)]).when("root", rotate(HOME, 2)).then_is_done();
     let world = world.when("root", destroy_those("a", these(&[1]))).then_is_done();
     let asked = world.when("holdfast", rewrap(2, &[("a", 1), ("b", 1), ("never", 1)]));
@@ -112,7 +112,7 @@ fn what_changed_while_it_was_rewrapped_is_left_out() {
 }
 
 #[test]
-fn another_value_is_never_taken_for_a_rewrapped_one() {
+fn rewrapping_cannot_substitute_a_different_value() {
     let world = given([added("a", 1), added("b", 1)]).when("root", rotate(HOME, 2)).then_is_done();
     let swapped: Request = Box::new(|world| {
         let other = super::under(&world.fetch(HOME, "b", Some(1)), 2);
@@ -143,7 +143,7 @@ fn a_key_is_retired_when_no_value_needs_it() {
 }
 
 #[test]
-fn the_newest_key_and_one_that_is_not_there_are_not_retired() {
+fn the_newest_key_and_an_unknown_key_cannot_be_retired() {
     given([])
         .when("holdfast", retire(1))
         .then_refuses("older key of environment production v1 does not exist")
@@ -152,7 +152,7 @@ fn the_newest_key_and_one_that_is_not_there_are_not_retired() {
 }
 
 #[test]
-fn a_copy_and_a_rollback_of_a_value_that_was_rewrapped_meanwhile_still_count() {
+fn a_copy_and_a_rollback_succeed_after_a_concurrent_rewrap() {
     let world = given([added("a", 1), added("a", 2)]).when("root", rotate(HOME, 2)).then_is_done();
     let mut world = world;
     let old = world.fetch(HOME, "a", Some(2));

@@ -1,4 +1,4 @@
-//! People paste tokens where a name belongs. Whatever they ask then, no record holds the token.
+//! Users sometimes paste a token where a name belongs. No record may contain that token, whatever the request.
 
 use super::super::ssh;
 use super::*;
@@ -9,11 +9,11 @@ use node_domain::decide::refusal;
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 
-/// The beginning of a token: a whole one does not fit every name.
+/// The prefix of a token, because a full token is too long for some names.
 const PASTED: &str = "hf_0123456789abcdef";
 const REFUSED: &str = "the name contains what looks like a token: choose another name, and revoke the token if it is real";
 
-/// Operations by which something new gets a name.
+/// Operations that name a new object.
 const NAMING: &[Operation] = &[
     Operation::SecretPut,
     Operation::SecretTransact,
@@ -46,7 +46,7 @@ const NAMING: &[Operation] = &[
 ];
 
 #[test]
-fn a_token_in_the_place_of_a_name_stands_in_no_record_of_any_area() {
+fn a_token_pasted_as_a_name_appears_in_no_record() {
     let world = full_world().uncompared();
     for operation in Operation::ALL {
         let Sample::Asked(request) = sample(*operation) else { continue };
@@ -58,12 +58,12 @@ fn a_token_in_the_place_of_a_name_stands_in_no_record_of_any_area() {
             assert!(!format!("{:?}", asked.decision).contains(PASTED), "{}: {:?}", operation.word(), asked.decision);
             is_refused |= asked.answer.is_err_and(|rejection| rejection.to_string() == REFUSED);
         }
-        assert!(is_refused || !NAMING.contains(operation), "{} takes a token for a name", operation.word());
+        assert!(is_refused || !NAMING.contains(operation), "{} accepts a token as a name", operation.word());
     }
 }
 
 #[test]
-fn what_is_called_so_already_goes_on_working() {
+fn existing_names_that_look_like_tokens_keep_working() {
     let mut world = given([]);
     let command = ssh::put_web()(&mut world);
     let command = with_a_token_as_name(&command).remove(0);
@@ -77,11 +77,11 @@ fn what_is_called_so_already_goes_on_working() {
     world.when("root", put_policy(PASTED, vec![rule("read", "*")])).then_is_done();
 }
 
-/// The same request with a token in the place of one of its texts, for each text by which a record names what it is about.
+/// Variants of the command, each with a token in place of one of the strings that appear in the subject of its record.
 fn with_a_token_as_name(command: &Command) -> Vec<Command> {
     let bytes = codec::encode(Kind::Command, command);
     let pasted = |at: usize| {
-        // A text is encoded as its length and its bytes.
+        // A string is encoded as its length followed by its bytes.
         let end = at + 1 + usize::from(bytes[at]);
         let text = bytes.get(at + 1..end)?;
         if text.is_empty() || !text.iter().all(|byte| (b' '..=b'~').contains(byte)) {

@@ -31,23 +31,23 @@ use node_domain::repair::{RepairPart, RepairStep, RepairSystemCommand};
 use node_domain::rotation::{RotationCommand, RunStep, Schedule, When};
 use std::collections::BTreeMap;
 
-/// What an operation is asked with.
+/// How an operation is triggered.
 pub(crate) enum Sample {
-    /// By whoever has a token.
+    /// Requested by a caller with a token.
     Asked(Request),
-    /// Without one: it is what one gets one by, or shows another thing.
+    /// Requested without a token: a login, or a request that presents another credential.
     Open(Request),
-    /// By the cluster of itself.
+    /// Requested by the cluster itself.
     Itself(Request),
-    /// By nobody: it is the record of something that goes along with this request of `root`.
+    /// Recorded as a side effect of this request by `root`.
     Beside(Box<World>, Request),
-    /// By nobody who asks a cluster: it is the first record of a timeline.
+    /// Written offline, as the first record of a timeline.
     Offline,
 }
 
 use Sample::{Asked as By, Beside, Itself, Offline, Open};
 
-/// An operation that stands nowhere here is asked of its area.
+/// Defines `sample`. Operations that are not listed get their sample from their area.
 macro_rules! samples {
     ($($operation:ident => $sample:expr,)*) => {
         pub(crate) fn sample(operation: Operation) -> Sample {
@@ -307,7 +307,7 @@ samples! {
         Command::Guard(Box::new(GuardCommand::ApplyPromotion { id, sealed }))
     })),
     PromotionCancel => By(Box::new(|world| {
-        // It is for who asked for the plan: here whoever may approve, for the sake of the table.
+        // Only the requester may cancel a plan. The approver requests it here, so that the table has an allowed caller.
         let command = plan()(world);
         world.establish_as("approver", command);
         let id = world.state.guard().promotions.plans().next_back().unwrap().id;
@@ -460,7 +460,7 @@ fn every_day() -> Schedule {
     rotation::schedule(rotation::of("live"), When::Every(DAY_MS))
 }
 
-/// Something is asked about an emergency of `ines`, who has logged in with her own password.
+/// Builds a command for an emergency rotation requested by `ines`, who has logged in with her own password.
 fn of_emergency(ask: impl FnOnce(u64) -> RotationCommand + 'static) -> Request {
     Box::new(|world| {
         world.rule("ines", Some(HOME), "update", "*", false);
@@ -469,7 +469,7 @@ fn of_emergency(ask: impl FnOnce(u64) -> RotationCommand + 'static) -> Request {
     })
 }
 
-/// Root asks for the first, and then the second is asked.
+/// Runs `first` as root, then builds `then`.
 fn with_root(first: Request, then: Request) -> Request {
     Box::new(|world| {
         world.establish_all([first]);
@@ -511,7 +511,7 @@ fn create_user(name: &str) -> IdentityCommand {
     IdentityCommand::CreateUser(UserSpec { name: called(name), password: password(1), grants: grants(), requires_totp: false })
 }
 
-/// Something is asked about the user `ursula`, who is there.
+/// Builds a command for the user `ursula`, creating her first if necessary.
 fn of_user(ask: impl FnOnce(IdentityName) -> IdentityCommand + 'static) -> Request {
     Box::new(|world| {
         if world.state.identity().user(&called("ursula")).is_none() {
@@ -557,7 +557,7 @@ fn create_machine() -> IdentityCommand {
     IdentityCommand::CreateMachine { name, role_id: [5; 16], grants, secret_ttl_ms: 0, secret_uses: 0 }
 }
 
-/// The machine `ci` is there with a secret id of this hash.
+/// Creates the machine `ci` with a secret id, and returns the hash of that id.
 fn with_a_machine(world: &mut World) -> [u8; 32] {
     world.establish(identity(create_machine()));
     world.establish(identity(IdentityCommand::IssueSecretId { machine: called("ci"), hash: [6; 32], ttl_ms: 0, uses: 0 }));
@@ -571,7 +571,7 @@ fn of_machine(ask: impl FnOnce(IdentityName) -> IdentityCommand + 'static) -> Re
     })
 }
 
-/// All members understand cubbyholes, and something is asked of the caller's.
+/// Raises all members to the feature level of cubbyholes, and builds a command for the caller's cubbyhole.
 fn of_cubbyhole(ask: impl FnOnce(SecretPath) -> CubbyholeCommand + 'static) -> Request {
     Box::new(|world| {
         members::all_understand(CUBBYHOLE_LEVEL)(world);
@@ -611,7 +611,7 @@ fn snapshots_as(operation: Operation) -> Request {
     recovery::ask(RecoveryCommand::Ask { operation, subject: "s3://backups".into() })
 }
 
-/// An alert that is owed to `chat`.
+/// Raises an alert that has yet to be delivered to the sink `chat`.
 fn with_an_alert(world: &mut World) -> u64 {
     world.establish_all([sink("chat", Severity::Note), test_alert(Severity::Note)]);
     world.state.guard().outbox.alerts().next_back().unwrap().id
@@ -628,7 +628,7 @@ fn plan() -> Request {
     })
 }
 
-/// A plan that `rita` asked for, and `bob` has approved where it is so.
+/// Creates a promotion plan requested by `rita`. If `approved` is true, `bob` approves it.
 fn with_a_plan(world: &mut World, approved: bool) -> u64 {
     let command = plan()(world);
     world.establish_as("rita", command);

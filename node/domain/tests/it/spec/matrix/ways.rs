@@ -16,22 +16,22 @@ use node_domain::guard::{GuardCommand, PromotionItem};
 use node_domain::identity::LoginCommand;
 use node_domain::policy::AccessContext;
 
-/// One way.
+/// One way in which an operation discloses information.
 pub(crate) struct Way {
-    /// What reaches whoever asks, or whom he chooses.
+    /// What is disclosed to the caller, or to a recipient that they choose.
     pub(crate) reaches: &'static str,
     pub(crate) takes: Takes,
 }
 
-/// What it takes.
+/// What a disclosure requires.
 pub(crate) enum Takes {
-    /// One of these capabilities there, or in the system; without them the sample of the operation is denied.
+    /// One of these capabilities, in that environment or in the system. Without them, the operation's sample is denied.
     Right(Place, &'static str),
-    /// As `Right`, for what is asked here.
+    /// Like `Right`, but for this request instead of the sample.
     RightFor(Place, &'static str, fn() -> Request),
-    /// As `Right`: without them it is done, and less is told.
+    /// Like `Right`, but without the capabilities the request succeeds and reveals less.
     RightToKnow(Place, &'static str, fn(&Asked, &str) -> bool),
-    /// No token, but something that its holder was given by somebody who had the right; without it this is denied.
+    /// No token, but a credential handed over by an authorized caller. This request lacks it and is denied.
     Gift(&'static str, fn() -> Request),
 }
 
@@ -43,7 +43,7 @@ const HOME: Place = Some("production");
 const SOURCE: Place = Some("staging");
 const SYSTEM: Place = None;
 
-/// An operation that stands nowhere here is asked of its area.
+/// Defines `ways`. Operations that are not listed get their ways from their area.
 macro_rules! ways {
     (nothing { $($none:ident)* } $($operation:ident { $($reaches:literal: $takes:expr,)* })*) => {
         fn ways(operation: Operation) -> Vec<Way> {
@@ -59,7 +59,7 @@ macro_rules! ways {
 ways! {
     nothing {
         Found EnvironmentList EnvironmentCreate EnvironmentDelete EnvironmentSet CatchUp
-        // Hiding, bringing back and destroying show numbers of versions.
+        // Deleting, undeleting and destroying reveal only version numbers.
         SecretDelete SecretUndelete SecretDestroy
         TokenCreate TokenLookupSelf TokenList TokenRevoke TokenRenew TokenLookup TokenUse
         PolicyPut PolicyRead PolicyList PolicyDelete RolePut RoleRead RoleList RoleDelete PolicyTest
@@ -69,24 +69,24 @@ ways! {
         ClusterAddStandby ClusterSwitch StandbyMarked StandbyUnmarked MemberAutoPromote
         SnapshotSaved SnapshotFailed SnapshotList SnapshotPrune SnapshotPruned DrillReport ClusterRestored ClusterRecovered
         TimelineForked VersionsReserved StandbyPromote BranchUpload BranchKept BranchClose
-        // Values are wrapped anew within the nodes.
+        // Values are rewrapped inside the nodes.
         SealInit SealUnseal SealSeal SealRekey RootMint KeyRotateRoot KeyRotate KeyRewrap KeyRetire EnvironmentSeal EnvironmentUnseal
         KeyRotateSystem KeyDropRoots
         UserCreate UserList UserRead UserDisable UserEnable UserDelete UserPassword UserTotpEnrol UserTotpConfirm UserTotpRemove
         UserUnlock LoginPassword LoginMachine LoginCertificate LoginJwt LoginFailed MachineCreate MachineList MachineDelete
         MachineSecretId MachineSecretIds MachineRevokeSecretId CertRolePut CertRoleList CertRoleDelete IssuerPut IssuerList IssuerDelete
         UserGrant MachineGrant UserRequireTotp
-        // What is wrapped was read before, or brought.
+        // Wrapped data was either read before or supplied by the caller.
         Wrap WrapEnd
-        // As is what somebody keeps under his own token.
+        // The same applies to the data in a token's cubbyhole.
         CubbyholeWrite CubbyholeRead CubbyholeList CubbyholeDelete
         JournalArchived RepairBegin RepairDone RepairFail StateCheck
         AlertRaise AlertAcknowledge AlertTest AlertDeliver SinkDelete SinkList AddressSeen
-        // Who asked for a plan takes back what he was told.
+        // Cancelling a plan shows its requester nothing new.
         PromotionCancel
         RuleDelete RuleList
-        // Nobody is told new values but readers, and the outside system that a schedule names. A value that names its user itself logs in as
-        // that already, or does not change: node/services/src/rotation/ownership.rs.
+        // New values reach only readers and the rotation target that a schedule names. A value that names its own user must already be able to
+        // log in as that user, or it is not rotated: see node/services/src/rotation/ownership.rs.
         ConnectionList ConnectionDelete ScheduleList ScheduleDelete RotationNow RotationResume RotationCancel
         RotationApprove RotationReject
         RotationBegin RotationFail RotationUndo RotationFinish RotationEnd RotationRead
@@ -94,7 +94,7 @@ ways! {
         CredsRoleList CredsRoleDelete CredsMade LeaseList LeaseRenew LeaseRevoke LeaseForget LeaseExpire LeaseFail LeaseEnd
         TransitCreate TransitRead TransitList TransitConfigure TransitRotate TransitTrim TransitDelete TransitEncrypt TransitRewrap
         TransitDataKey TransitSign TransitVerify TransitHmac
-        // They say who has which policies, and nothing of values.
+        // These reveal who has which policies, but nothing about values.
         EntityPut EntityDelete EntityMerge EntityRead EntityMet GroupPut GroupDelete GroupRead GroupSync
         SshAuthorityPut SshAuthorityRead SshAuthorityDelete SshRolePut SshRoleRead SshRoleList SshRoleDelete SshPasswordList
         SshPasswordRevoke
@@ -165,8 +165,8 @@ ways! {
         }),
     }
     SchedulePut {
-        "new values, at an address that somebody chooses": RightFor(HOME, "read", || sent_somewhere()),
-        "what readers get from now on": RightFor(HOME, "update", || sent_somewhere()),
+        "new values, at an address that somebody chooses": RightFor(HOME, "read", || schedule_webhook()),
+        "what readers get from now on": RightFor(HOME, "update", || schedule_webhook()),
         "the password of whomever the administrator of an outside system may change": RightFor(HOME, "read", || {
             Box::new(|world| {
                 let command = rotation::ask(rotation::put_connection(Some("live")))(world);
@@ -217,7 +217,7 @@ ways! {
 }
 
 /// New values of `live` go to a webhook.
-fn sent_somewhere() -> Request {
+fn schedule_webhook() -> Request {
     Box::new(|world| {
         let command = rotation::ask(rotation::put_connection(None))(world);
         world.establish(command);
@@ -228,13 +228,13 @@ fn sent_somewhere() -> Request {
 /// Changes the address of the webhook that receives new values of `live`.
 fn redirect_webhook() -> Request {
     Box::new(|world| {
-        let command = sent_somewhere()(world);
+        let command = schedule_webhook()(world);
         world.establish(command);
         rotation::ask(rotation::put_connection(None))(world)
     })
 }
 
-/// `app/db` stands in production, and a rule that looks into values is about it.
+/// Creates `app/db` in production, and a rule that inspects its value.
 fn under_a_rule(request: Request) -> Request {
     Box::new(|world| {
         world.establish_all([put("app/db"), put_rule(looking("strong"))]);
@@ -242,7 +242,7 @@ fn under_a_rule(request: Request) -> Request {
     })
 }
 
-/// Whether the plan that was just made says in what the values differ.
+/// Whether the newest plan lists the fields in which the values differ.
 fn knows_fields(asked: &Asked, _who: &str) -> bool {
     !newest_item(asked).difference.changed.is_empty()
 }
@@ -259,11 +259,11 @@ fn sees_changed_fields(asked: &Asked, who: &str) -> bool {
     state.may_see_difference(&AccessContext::at(token, state.stamp()), plan, newest_item(asked))
 }
 
-/// As the sample of the operation, where the door found fields that differ.
+/// The operation's sample. For a promotion plan, the API layer has also found fields that differ.
 fn request_of(operation: Operation) -> Request {
     let request = match sample(operation) {
         Sample::Asked(request) | Sample::Open(request) => request,
-        _ => panic!("{} is asked by nobody", operation.word()),
+        _ => panic!("{} cannot be requested", operation.word()),
     };
     if operation != Operation::PromotionPlan {
         return request;
@@ -279,7 +279,7 @@ fn request_of(operation: Operation) -> Request {
     })
 }
 
-/// Somebody who may everything but this.
+/// Grants `eve` every capability except these.
 fn all_but(world: World, place: Place, words: &str) -> World {
     let mut world = world;
     let every = node_domain::policy::Capability::ALL.map(|(_, word)| word).join(" ");
@@ -287,16 +287,16 @@ fn all_but(world: World, place: Place, words: &str) -> World {
     if let Some(place) = place {
         world.rule("eve", Some(place), words, "*", true);
     } else if !words.is_empty() {
-        // A rule for every environment is one for the system, too: what is asked of the system is not asked of them.
+        // A rule for every environment also applies to the system. System capabilities are not checked in environments.
         world.rule("eve", None, words, "*", true);
     }
     world
 }
 
 #[test]
-fn every_way_to_a_value_is_closed_to_who_has_every_right_but_the_one_that_it_takes() {
+fn every_disclosure_is_denied_to_a_caller_who_lacks_only_its_permission() {
     let world = full_world();
-    let whole = all_but(world.clone(), SYSTEM, "");
+    let unrestricted = all_but(world.clone(), SYSTEM, "");
     let mut lines = Vec::new();
     for operation in Operation::ALL {
         for (at, Way { reaches, takes }) in ways(*operation).into_iter().enumerate() {
@@ -304,27 +304,27 @@ fn every_way_to_a_value_is_closed_to_who_has_every_right_but_the_one_that_it_tak
                 |words: &str, place: Place| format!("{} in {}", words.replace(' ', " or "), place.unwrap_or("the system"));
             let lacks = |place, words| all_but(world.clone(), place, words);
             let what = format!("{}: {reaches}", operation.word());
-            let closed = |asked: Asked| assert!(asked.rejection().is_denial(), "{what}: {}", asked.rejection());
-            let open = |asked: Asked| assert!(asked.answer.is_ok(), "{what}: {:?}", asked.answer);
+            let assert_denied = |asked: Asked| assert!(asked.rejection().is_denial(), "{what}: {}", asked.rejection());
+            let assert_allowed = |asked: Asked| assert!(asked.answer.is_ok(), "{what}: {:?}", asked.answer);
             let right = match takes {
                 Right(place, words) => {
-                    closed(lacks(place, words).when("eve", request_of(*operation)));
-                    open(whole.clone().when("eve", request_of(*operation)));
+                    assert_denied(lacks(place, words).when("eve", request_of(*operation)));
+                    assert_allowed(unrestricted.clone().when("eve", request_of(*operation)));
                     named(words, place)
                 }
                 RightFor(place, words, request) => {
-                    closed(lacks(place, words).when("eve", request()));
-                    open(whole.clone().when("eve", request()));
+                    assert_denied(lacks(place, words).when("eve", request()));
+                    assert_allowed(unrestricted.clone().when("eve", request()));
                     named(words, place)
                 }
                 RightToKnow(place, words, knows) => {
                     assert!(!knows(&lacks(place, words).when("eve", request_of(*operation)), "eve"), "{what}");
-                    assert!(knows(&whole.clone().when("eve", request_of(*operation)), "eve"), "{what}");
+                    assert!(knows(&unrestricted.clone().when("eve", request_of(*operation)), "eve"), "{what}");
                     named(words, place)
                 }
                 Gift(gift, without) => {
-                    closed(whole.clone().when("eve", without()));
-                    open(whole.clone().when("nobody", request_of(*operation)));
+                    assert_denied(unrestricted.clone().when("eve", without()));
+                    assert_allowed(unrestricted.clone().when("nobody", request_of(*operation)));
                     gift.to_owned()
                 }
             };

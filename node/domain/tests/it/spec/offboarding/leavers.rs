@@ -1,4 +1,4 @@
-//! What disabling and deleting end, and what a new user of the same name gets.
+//! What disabling or deleting a user revokes, and what a new user with the same name inherits.
 
 use super::*;
 use node_domain::areas::entities::{Action as EntityAction, AliasRef, EntitiesCommand, EntityId, EntitySettings, NamedCommand};
@@ -55,7 +55,7 @@ fn with_credentials(level: u32) -> World {
 }
 
 #[test]
-fn disabling_and_deleting_end_all_tokens_in_her_name_and_her_wrappings() {
+fn disabling_or_deleting_a_user_revokes_their_tokens_and_wrapping_tokens() {
     with_credentials(CONTROLS_LEVEL).when("ben", unwrap()).then_is_done();
     for leave in [
         disable("ana"),
@@ -87,7 +87,7 @@ fn a_child_token_in_another_name_is_listed_and_loses_its_wrappings() {
 }
 
 #[test]
-fn during_an_upgrade_her_issued_tokens_are_listed_and_cannot_enable_her() {
+fn during_an_upgrade_tokens_of_a_disabled_user_are_listed_and_cannot_enable_the_user() {
     let world = with_credentials(CONTROLS_LEVEL - 1).and(done(disable("ana")));
     assert!(inventory(&world).contains(&"tokens:ana".to_owned()));
     let world = world.when("own", enable()).then_fails_with(SELF_ENABLING);
@@ -96,7 +96,7 @@ fn during_an_upgrade_her_issued_tokens_are_listed_and_cannot_enable_her() {
 }
 
 #[test]
-fn a_token_that_she_made_cannot_enable_her_user_or_her_entity() {
+fn a_token_created_by_a_disabled_user_cannot_enable_that_user_or_their_entity() {
     let mut world = with_credentials(CONTROLS_LEVEL).and(done(disable("ana"))).and(done(put_entity(true)));
     let unlink = entity(EntityAction::Unlink(AliasRef::Principal(principal("ana"))));
     for request in [enable(), put_entity(false), unlink, entity(EntityAction::DeleteEntity)] {

@@ -73,7 +73,7 @@ fn a_transfer_changes_only_the_owner() {
 }
 
 #[test]
-fn an_object_that_she_gave_away_herself_stays_in_her_inventory() {
+fn an_object_transferred_by_the_leaver_stays_in_their_inventory() {
     let world = given([people(), by("ana", put_shop()), by("ana", apply(PIPELINE, to("ben"))), done(disable("ana"))]);
     assert_eq!(owners(&world), ["ben active"]);
     assert_eq!(inventory(&world), [PIPELINE]);

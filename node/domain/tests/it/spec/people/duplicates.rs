@@ -40,14 +40,14 @@ fn colleagues_and_namesakes_at_one_provider_are_no_duplicates() {
 }
 
 #[test]
-fn linking_or_separating_two_logins_settles_it() {
+fn linked_or_separated_logins_are_no_longer_duplicates() {
     assert_eq!(reasons(&with_two_logins()).len(), 1);
     assert!(reasons(&with_two_logins().and(done(on_entity(ANA, Action::Link(principal("ana")))))).is_empty());
     assert!(reasons(&with_two_logins().and(by("ida", distinct("ana", ANA)))).is_empty());
 }
 
 #[test]
-fn changing_an_address_again_and_again_does_not_settle_it() {
+fn changing_an_address_repeatedly_does_not_hide_a_duplicate() {
     let renamed = |world: World, number| world.and(done(sso_as("ana", "people", stated(&format!("other{number}")))));
     assert_eq!(reasons(&(0..12).fold(with_two_logins(), renamed)), ["both have the name ana"]);
 }

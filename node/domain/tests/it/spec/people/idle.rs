@@ -1,4 +1,4 @@
-//! Idle CI identities lapse. People, deny rules and whatever is in use stay.
+//! Idle CI identities are removed. People, deny rules and identities in use are kept.
 
 use super::*;
 use node_domain::areas::AreaSystemCommand;
@@ -67,7 +67,7 @@ fn a_login_after_the_plan_keeps_its_membership() {
 }
 
 #[test]
-fn no_deny_rule_is_shed_by_waiting() {
+fn an_idle_identity_keeps_a_membership_that_has_a_deny_rule() {
     let world = with_ci().and(done(put_policy("db", vec![Rule { deny: true, ..rule("read", "db/*") }])));
     assert_eq!(in_shop(&world.and(member("main", "ci")).and(swept_after(2 * IDENTITY_IDLE_MS))).len(), 1);
 }

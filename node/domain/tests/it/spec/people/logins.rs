@@ -1,4 +1,4 @@
-//! A login through an identity provider is tied to its person in its own decision.
+//! A login through an identity provider is linked to its person in the decision that records the login.
 
 use super::*;
 use node_domain::Event;

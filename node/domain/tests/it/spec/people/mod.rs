@@ -1,4 +1,4 @@
-//! One person, however they log in.
+//! Recognizing one person across their login methods.
 
 mod approvals;
 mod duplicates;

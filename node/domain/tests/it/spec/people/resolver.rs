@@ -71,7 +71,7 @@ fn a_former_address_finds_its_owner_and_is_ambiguous_once_it_is_reused() {
 }
 
 #[test]
-fn nobody_gets_a_right_by_a_name_that_they_chose() {
+fn a_self_asserted_name_cannot_be_used_to_grant_permissions() {
     let unverified = Attributes { email_verified: Some(false), ..stated("ben") };
     let world = with_ana().and(done(sso_as("eve", "people", unverified)));
     for name in ["ben@example.org", "aexample", "Ana Example"] {

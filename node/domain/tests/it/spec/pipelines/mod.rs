@@ -45,7 +45,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
     Some((sample, Vec::new()))
 }
 
-/// The pipeline exists, these facts hold, and then this is asked.
+/// Creates the pipeline and applies these facts, then builds the request.
 fn after<const N: usize>(facts: [Fact; N], request: Request) -> Request {
     Box::new(|world| {
         done(put_pipeline(shop()))(world);
@@ -98,7 +98,7 @@ pub(super) fn delete_pipeline() -> Request {
     ask(PipelinesCommand::Delete { name: name("shop") })
 }
 
-/// A job shows the identity token with this number, which is valid for five minutes.
+/// A job presents the identity token with this number, which is valid for five minutes.
 pub(super) fn begin(identity: u8) -> Request {
     begin_with(identity, |_| {})
 }

@@ -1,4 +1,4 @@
-//! The phases of a PDCA cycle.
+//! The phases of a PDCA (plan, do, check, act) cycle.
 
 use super::*;
 use node_domain::CommandReply;
@@ -41,9 +41,11 @@ fn scheduled_secret() -> World {
 /// The leader could not produce a new value.
 fn failed_to_begin(at: &'static str) -> Fact {
     done(Box::new(move |world| {
-        let Command::System(mut command) = rotation::begin(at, "unused")(world) else { panic!("it is the leader's") };
-        let SystemCommand::Rotation(begin) = &mut *command else { panic!("it is about a rotation") };
-        let RotationSystemCommand::Begin { beginning, failure, .. } = &mut **begin else { panic!("it begins one") };
+        let Command::System(mut command) = rotation::begin(at, "unused")(world) else { panic!("expected a system command") };
+        let SystemCommand::Rotation(begin) = &mut *command else { panic!("expected a rotation command") };
+        let RotationSystemCommand::Begin { beginning, failure, .. } = &mut **begin else {
+            panic!("expected the start of a rotation")
+        };
         beginning.candidate = None;
         *failure = "no password field".into();
         Command::System(command)

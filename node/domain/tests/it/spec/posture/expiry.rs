@@ -1,4 +1,4 @@
-//! What happens before a type's date.
+//! Rotations and notices before a secret reaches the expiry date for its type.
 
 use super::*;
 use node_domain::areas::posture::ExpiryStep::{self, Notify, Rotate};
@@ -10,7 +10,7 @@ fn step(world: &World, at: &str) -> Option<ExpiryStep> {
 }
 
 #[test]
-fn thirty_days_before_its_date_a_generated_value_is_rotated_and_any_other_gets_a_notice() {
+fn thirty_days_before_expiry_a_generated_value_is_rotated_and_any_other_gets_a_notice() {
     let world = given([generated("ours"), written("theirs"), days(59)]);
     assert_eq!((step(&world, "ours"), step(&world, "theirs")), (None, None));
     let world = world.when("root", rotate_expiring("ours")).then_fails_with("expiring secret in production does not exist");
@@ -35,7 +35,7 @@ fn an_owner_is_notified_once_for_each_version_and_stage() {
 }
 
 #[test]
-fn a_notice_waits_until_it_would_be_an_alert_of_its_own() {
+fn a_notice_waits_until_it_would_not_be_merged_into_an_earlier_alert() {
     let world = given([written("a"), written("b"), days(61), done(notify("a", Stage::Expiring))]);
     let world =
         world.when("root", notify("b", Stage::Expiring)).then_fails_with("due expiry notice in production does not exist");
@@ -109,7 +109,7 @@ fn a_lead_time_as_long_as_the_period_starts_halfway() {
 }
 
 #[test]
-fn a_schedule_or_a_ttl_takes_precedence_and_never_means_notices() {
+fn a_schedule_or_a_ttl_takes_precedence_and_a_manual_schedule_gets_notices() {
     let never = done(rotation::ask(rotation::put_schedule(rotation::schedule(rotation::of("manual"), When::Never))));
     let short = done(put_about("short", MetadataPatch { kind: Some(SecretType::Password), ..valid_for_ms(70 * DAY_MS) }));
     let world = given([generated("daily"), rotation::daily("daily"), generated("manual"), never, short, days(61)]);
@@ -130,12 +130,12 @@ fn a_setting_without_effect_or_out_of_range_is_refused() {
     let change = |kind, period_ms| {
         ask(PostureCommand::SetExpiry(ExpiryChange { automatic: None, kind, periods: TypePeriods { period_ms, lead_ms: None } }))
     };
-    for (request, words) in [
+    for (request, message) in [
         (change(None, None), "name at least one setting"),
         (change(None, Some(DAY_MS)), "needs the type"),
         (change(Some(SecretType::Tls), None), "give the period or the lead time"),
         (change(Some(SecretType::Tls), Some(u64::MAX)), "between one second and ten years"),
     ] {
-        given([]).when("root", request).then_fails_with(words);
+        given([]).when("root", request).then_fails_with(message);
     }
 }

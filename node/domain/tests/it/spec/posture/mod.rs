@@ -55,7 +55,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
     Some((sample, Vec::new()))
 }
 
-/// These facts hold, and then this is asked.
+/// Applies these facts, then builds the request.
 fn after<const N: usize>(facts: [Fact; N], request: Request) -> Request {
     Box::new(|world| {
         facts.into_iter().for_each(|fact| fact(world));
@@ -106,12 +106,12 @@ fn rotate_expiring(at: &'static str) -> Request {
     })
 }
 
-/// A password's date comes near, and the leader tries to rotate it.
+/// Advances the clock until a password is about to expire, and lets the leader try to rotate it.
 pub(super) fn expiring(world: World, at: &'static str) -> World {
     world.and(done(set_automatic(true))).and(days(61)).when("root", rotate_expiring(at)).world
 }
 
-/// A cycle has the task to rotate a secret.
+/// Runs the plan and do phases of a cycle that rotates a secret.
 pub(super) fn improving(world: World, at: &'static str) -> World {
     let tasks = cycles::on_secret(Action::RotateExposed, at);
     world.and(done(plan(true, &[Action::RotateExposed], tasks))).and(done(carry_out(&[])))
@@ -147,7 +147,7 @@ fn newest(world: &World) -> &Cycle {
     world.state.areas().posture.cycles().next_back().expect("there is a cycle")
 }
 
-/// The tokens of these holders are still unused.
+/// The do phase, in which the tokens of these holders are still unused.
 fn carry_out(unused: &'static [&'static str]) -> Request {
     Box::new(move |world| {
         let unused = unused.iter().map(|who| world.accessor(who)).collect();

@@ -63,7 +63,7 @@ fn a_proposal_keeps_what_any_holder_used_and_all_denials() {
 }
 
 #[test]
-fn a_policy_that_is_as_small_as_its_use_has_no_proposal_and_neither_has_root() {
+fn a_minimal_policy_and_the_root_policy_get_no_proposal() {
     let history = History(given([added("app/a", 1), granted_in(HOME, "ana", "read", "app/*")]), Vec::new());
     assert_eq!(history.proposal("of-ana"), Some(Vec::new()));
     let history = history.when("ana", read("app/a"));
@@ -71,7 +71,7 @@ fn a_policy_that_is_as_small_as_its_use_has_no_proposal_and_neither_has_root() {
 }
 
 #[test]
-fn requests_of_principals_without_a_token_or_login_are_counted_apart() {
+fn requests_of_principals_without_a_token_or_login_are_counted_separately() {
     let History(world, requests) = wide().when("ana", read("app/a"));
     assert_eq!(History(world.and(done(revoke("ana"))), requests).review().unattributed(), 1);
 }
