@@ -7,9 +7,9 @@ pub(crate) mod entry;
 mod golden;
 pub(crate) mod issuing;
 mod levels;
+mod model_check;
 mod paths;
 mod steps;
-mod walk;
 
 use super::*;
 use node_domain::command::SystemCommand;
