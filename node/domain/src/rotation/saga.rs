@@ -4,7 +4,7 @@
 //! only the new value is set in the target, because it is the same for every leader.
 //!
 //! To bound that time, an effect is sent only within a second of a quorum's answer, and each call has a timeout.
-//! `node/domain/tests/it/spec/rotation/walk.rs` explores every order of two leaders, late effects, refusals and manual changes.
+//! `node/domain/tests/it/spec/rotation/model_check.rs` explores every order of two leaders, late effects, refusals and manual changes.
 
 use super::issued_keys::{self, KeyAction, KeyFacts, ObservedKeys};
 use super::run::{Account, Phase, Run, RunStep};

@@ -1,4 +1,4 @@
-//! Read, read many, list, search, watch, history: each look leaves a record of its own.
+//! Read, batch read, list, search, watch and history. Each access leaves its own audit record.
 
 use super::*;
 use node_domain::Command;
@@ -28,7 +28,7 @@ fn a_read_by_number_gives_that_version() {
 }
 
 #[test]
-fn a_read_of_nothing_says_so() {
+fn reading_a_missing_secret_or_environment_fails() {
     given([])
         .when("root", read("db/password"))
         .then_refuses("secret db/password does not exist")
@@ -48,7 +48,7 @@ fn a_read_without_a_number_never_falls_back_to_an_older_version() {
 }
 
 #[test]
-fn each_of_many_reads_is_answered_and_recorded_by_itself() {
+fn each_item_of_a_batch_read_has_its_own_result_and_record() {
     given([granted("ana", "read", "db/*"), added("db/a", 1), added("db/b", 1), added("web/a", 1)])
         .when("ana", read_many(vec![("db/b", None), ("web/a", None), ("db/none", None), ("db/a", Some(1)), ("db/a", Some(2))]))
         .then_reads([
@@ -179,7 +179,7 @@ fn a_listing_is_denied_where_no_rule_could_show_anything() {
 }
 
 #[test]
-fn what_is_shown_of_a_listing_is_what_may_be_listed_by_itself() {
+fn the_list_filter_agrees_with_authorizing_each_path() {
     let world = given([
         granted("ana", "list", "db/*"),
         granted("ana", "list", "app/+/key"),
@@ -191,19 +191,19 @@ fn what_is_shown_of_a_listing_is_what_may_be_listed_by_itself() {
     let credential = world.credential("ana");
     let token = world.state.authenticate(Some(&credential), None, world.state.stamp()).unwrap();
     let context = AccessContext::at(token, world.state.stamp());
-    for place in ["production", "staging"] {
-        let place = environment(place);
-        let sight = world.state.list_filter(&context, &place);
+    for environment_name in ["production", "staging"] {
+        let environment_name = environment(environment_name);
+        let filter = world.state.list_filter(&context, &environment_name);
         for at in ["db/app", "db/root", "db/root/x", "app/one/key", "app/one", "app/one/two/key", "web/a", "a"] {
-            let alone = world.state.authorize(&context, Capability::List, Some(&place), at);
-            assert_eq!(sight.allows(at), alone.is_ok(), "{at} in {place}");
+            let alone = world.state.authorize(&context, Capability::List, Some(&environment_name), at);
+            assert_eq!(filter.allows(at), alone.is_ok(), "{at} in {environment_name}");
         }
     }
     let production = environment("production");
-    let sight = world.state.list_filter(&context, &production);
-    assert!(sight.allows("db/app") && sight.allows("app/one/key") && !sight.allows("db/root") && !sight.allows("web/a"));
-    assert!(sight.allows_all("db/x/"), "nothing is denied there");
-    assert!(["", "db/", "app/", "web/"].iter().all(|prefix| !sight.allows_all(prefix)));
+    let filter = world.state.list_filter(&context, &production);
+    assert!(filter.allows("db/app") && filter.allows("app/one/key") && !filter.allows("db/root") && !filter.allows("web/a"));
+    assert!(filter.allows_all("db/x/"), "nothing is denied there");
+    assert!(["", "db/", "app/", "web/"].iter().all(|prefix| !filter.allows_all(prefix)));
 }
 
 #[test]
@@ -215,14 +215,14 @@ fn a_prefix_is_bounded() {
 }
 
 #[test]
-fn a_prefix_that_is_cut_in_a_record_is_cut_between_characters() {
+fn a_recorded_prefix_is_truncated_at_a_character_boundary() {
     let prefix: &'static str = "é".repeat(limits::PATH_BYTES_MAX).leak();
     let asked = given([]).when("root", list(prefix)).then_refuses("a prefix is at most 512 bytes");
     assert!(asked.lines()[0].contains(&"é".repeat(limits::PATH_BYTES_MAX / 2)));
 }
 
 #[test]
-fn a_history_is_of_a_secret_that_is_there_deleted_or_not() {
+fn history_is_available_for_existing_and_soft_deleted_secrets() {
     given([added("a", 1), done(delete("a"))])
         .when("root", history("a"))
         .recording(["secret.history production a done"])

@@ -1,4 +1,4 @@
-//! A request asked twice is done once and answered alike.
+//! Idempotency: a retried request is applied once and gets the same response.
 
 use super::*;
 use crate::invariants::receipts_are_bounded;
@@ -7,7 +7,7 @@ use node_domain::ids::{Revision, Stamp};
 use node_domain::state::{Receipt, ReceiptVersions, Receipts, StateRow};
 use node_domain::{CommandReply, Event, limits, testing};
 
-/// Asks under request id 1 with content 1, twice, and compares.
+/// Sends the request twice with the same id and fingerprint, and checks that it is applied once.
 #[track_caller]
 fn assert_done_once<const N: usize>(facts: [Fact; N], request: fn() -> Request) {
     let first = given(facts).when_under(1, 1, "root", request());
@@ -21,15 +21,15 @@ fn assert_done_once<const N: usize>(facts: [Fact; N], request: fn() -> Request) 
     let [Event::AnsweredAgain { operation, first, .. }] = second.decision.events.as_slice() else {
         panic!("{:?}", second.decision.events)
     };
-    assert_eq!(*first, last, "the record points at the first asking");
+    assert_eq!(*first, last, "the record points at the original request");
     assert_eq!(*operation, what);
     let place = |line: &str| line.split(' ').nth(1).unwrap().to_owned();
-    assert_eq!(place(&second.lines()[0]), place(&line), "a search finds the second asking where the first was");
+    assert_eq!(place(&second.lines()[0]), place(&line), "a search finds the retry in the same environment as the original");
     assert_eq!(second.world.state.revision().0, last.0 + 1);
 }
 
 #[test]
-fn each_change_asked_twice_is_done_once_and_answered_alike() {
+fn a_retried_change_is_applied_once_and_gets_the_same_response() {
     assert_done_once([], || put_about("a", valid_for_ms(60_000)));
     assert_done_once([added("a", 1)], || put_if("a", 1));
     assert_done_once([added("a", 1)], || patch("a"));
@@ -49,8 +49,8 @@ fn each_change_asked_twice_is_done_once_and_answered_alike() {
 }
 
 #[test]
-fn the_answer_to_a_change_is_no_answer_to_a_question() {
-    // Questions have no fingerprint; once, some changes had none either.
+fn a_query_cannot_reuse_the_request_id_of_a_change() {
+    // Queries have no fingerprint, and some changes used to have none either.
     let asked = given([added("a", 1), granted("ana", "update", "a")]).when_under(1, 0, "ana", put("a")).then_writes(2);
     let asked = asked.when_under(1, 0, "ana", list_tokens());
     assert!(matches!(asked.answer, Err(node_domain::Rejection::RequestReused(_))), "{:?}", asked.answer);
@@ -65,7 +65,7 @@ fn a_retry_does_not_reveal_the_current_state_after_permission_is_lost() {
 }
 
 #[test]
-fn what_the_node_refuses_that_is_asked_is_not_answered_again() {
+fn a_retry_rejected_by_the_node_does_not_get_the_cached_response() {
     let denied = given([added("a", 1), granted("eve", "list", "*")]).when("eve", read("a")).rejection();
     let throttled = node_domain::Rejection::Throttled { what: "root asks too much".into(), retry_ms: 9 };
     for rejection in [denied, throttled] {
@@ -82,7 +82,7 @@ fn what_the_node_refuses_that_is_asked_is_not_answered_again() {
 }
 
 #[test]
-fn a_transaction_asked_twice_answers_item_by_item_both_times() {
+fn a_retried_transaction_returns_the_same_result_for_each_item() {
     let facts = || [added("a", 1), added("b", 1), added("c", 1), added("c", 2)];
     assert_done_once(facts(), || transact(vec![putting("a", None), putting("new", None)]));
     assert_done_once(facts(), || {
@@ -91,7 +91,7 @@ fn a_transaction_asked_twice_answers_item_by_item_both_times() {
 }
 
 #[test]
-fn the_second_answer_is_the_first_even_when_the_world_went_on() {
+fn a_retry_gets_the_original_response_after_later_writes() {
     given([])
         .when_under(1, 1, "root", put("a"))
         .then_writes(1)
@@ -148,10 +148,10 @@ fn the_request_id_of_another_principal_is_refused() {
 fn another_token_of_the_same_name_cannot_use_a_receipt_to_confirm_a_guessed_value() {
     use super::members::{announce, see};
     let before = given([granted("ana", "create", "*")]).when_under(1, 1, "ana", put("a")).then_writes(1);
-    let risen = before.when("nobody", see(&[(1, "a", true)])).when("nobody", announce(1, 2));
-    assert_eq!(risen.world.state.members().level(), 2);
-    // What was done before the token counted is answered as ever.
-    let asked = risen.when_under(1, 1, "ana", put("a")).then_writes(1).when_under(2, 1, "ana", put("b")).then_writes(1);
+    let upgraded = before.when("nobody", see(&[(1, "a", true)])).when("nobody", announce(1, 2));
+    assert_eq!(upgraded.world.state.members().level(), 2);
+    // A request from before receipts were bound to tokens still gets its cached response.
+    let asked = upgraded.when_under(1, 1, "ana", put("a")).then_writes(1).when_under(2, 1, "ana", put("b")).then_writes(1);
     let at = asked.world.state.revision().0;
     let again = asked.when_under(2, 1, "ana", put("b")).then_writes(1);
     let other = again.and(Box::new(|world| world.token_for("root", "ana", vec![policy("of-ana")], 0)));
@@ -181,7 +181,7 @@ fn a_read_leaves_no_receipt_and_is_decided_anew() {
 }
 
 #[test]
-fn a_receipt_is_forgotten_an_hour_later() {
+fn a_receipt_expires_after_an_hour() {
     let hour_ms = limits::RECEIPT_AGE_US_MAX / 1_000;
     given([])
         .when_under(1, 1, "root", put("a"))
@@ -196,11 +196,11 @@ fn a_receipt_is_forgotten_an_hour_later() {
 }
 
 #[test]
-fn the_oldest_receipts_are_forgotten_beyond_a_hundred_thousand() {
+fn the_oldest_receipts_are_evicted_beyond_a_hundred_thousand() {
     let mut state = given([]).state;
     let start = state.stamp();
     let revision = state.revision();
-    // The founding's receipt has the same id as the first of these: not even that may keep the oldest from going.
+    // The bootstrap receipt has the same id as the first of these. The duplicate must not prevent eviction of the oldest.
     for at in 1..=limits::RECEIPTS_MAX as u64 + 3 {
         let request = u128::from(at).to_be_bytes();
         let actor = principal("root");
@@ -249,7 +249,7 @@ fn the_versions_of_a_receipt_are_stored_as_a_plain_list() {
 }
 
 #[test]
-fn a_head_finds_what_is_remembered_and_nothing_that_was_forgotten() {
+fn the_receipt_index_finds_retained_receipts_and_no_evicted_ones() {
     let receipt = |number: u64, id: u8| Receipt {
         request: [id; 16],
         actor: principal("ana"),
@@ -261,7 +261,7 @@ fn a_head_finds_what_is_remembered_and_nothing_that_was_forgotten() {
     let mut other_receipts = Receipts::default();
     testing::remember(&mut other_receipts, receipt(1, 1));
     let mut head = testing::with_index(other_receipts.clone());
-    // The first id comes again, before and after it was forgotten.
+    // The first id is reused, both before and after its eviction.
     for (number, id) in [(2, 2), (3, 1), (4, 3), (5, 4), (6, 2), (7, 1), (8, 5)] {
         testing::remember(&mut other_receipts, receipt(number, id));
         testing::remember(&mut head, receipt(number, id));

@@ -4,12 +4,12 @@ use super::*;
 use node_domain::redaction::{contains_token, mask_tokens};
 use node_domain::{Event, Rejection, limits};
 
-/// As the door makes them: a prefix, and 64 digits.
+/// A token in the format that the API generates: a prefix and 64 hex digits.
 const PASTED: &str = "hf_000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f";
 const PASTED_FOLDER: &str = "app/hf_000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f/";
 
 #[test]
-fn a_token_that_was_pasted_somewhere_stands_in_no_record() {
+fn a_pasted_token_appears_in_no_record() {
     let mut asked = given([added("app/db", 1)])
         .when("root", read(PASTED))
         .then_refuses("secret [a token] does not exist")
@@ -31,7 +31,7 @@ fn a_token_that_was_pasted_somewhere_stands_in_no_record() {
 }
 
 #[test]
-fn nor_does_one_among_several_or_in_an_alert() {
+fn a_pasted_token_is_redacted_in_batch_reads_and_alerts() {
     let initial = given([added("app/db", 1), granted("ana", "read", "*")]);
     let asked = initial.when("ana", read_many(vec![("app/db", None), (PASTED, None)]));
     assert!(asked.decision.events.len() >= 2, "{:?}", asked.decision.events);
@@ -50,7 +50,7 @@ fn a_refusal_is_short_in_the_journal_however_long_its_cause() {
 }
 
 #[test]
-fn the_size_of_a_refusal_is_guessed_no_smaller_than_it_is() {
+fn the_size_hint_of_a_refusal_is_an_upper_bound() {
     let long = "w".repeat(1 << 20);
     let event = Event::Refused {
         operation: node_domain::operation::Operation::SecretPut,
@@ -62,7 +62,7 @@ fn the_size_of_a_refusal_is_guessed_no_smaller_than_it_is() {
 }
 
 #[test]
-fn a_token_is_blanked_wherever_it_stands_and_a_word_is_not() {
+fn tokens_are_masked_anywhere_in_a_text_and_similar_words_are_not() {
     let digits = "0123456789abcdef".repeat(4);
     for prefix in ["hf_", "hfs_", "hfw_"] {
         let text = format!("app/{prefix}{digits}/x, {prefix}{digits}");

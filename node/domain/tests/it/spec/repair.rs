@@ -1,4 +1,4 @@
-//! What nodes repair by themselves is on the journal and raises an alert; none of it changes the state beyond that.
+//! Automatic repairs are recorded in the journal (audit log) and raise an alert. They change nothing else in the state.
 
 use super::guard::alerts;
 use super::*;
@@ -35,7 +35,7 @@ fn a_repair_that_fails_is_critical() {
 }
 
 #[test]
-fn what_was_found_is_bounded() {
+fn the_damage_description_is_truncated() {
     let asked = given([]).when("nobody", began(&"x".repeat(100_000)));
     let Some(Event::Repair(RepairEvent::Repair { step: RepairStep::Began { found }, .. })) = asked.decision.events.first() else {
         panic!("{:?}", asked.decision.events)
@@ -44,7 +44,7 @@ fn what_was_found_is_bounded() {
 }
 
 #[test]
-fn a_check_of_the_state_names_a_record_that_is_there() {
+fn a_state_check_must_refer_to_an_existing_record() {
     let check = |revision: u64| -> Request {
         let command = RepairSystemCommand::CheckState { revision: Revision(revision), digest: [7; 32] };
         Box::new(move |_| Command::System(Box::new(SystemCommand::Repair(command))))
@@ -58,7 +58,7 @@ fn a_check_of_the_state_names_a_record_that_is_there() {
     world.when("nobody", check(later)).then_refuses(&format!("record {later} does not exist yet"));
 }
 
-/// Names every variant: a new one does not compile until it stands here.
+/// The match is exhaustive, so a new variant does not compile until it is listed here.
 fn name(event: &RepairEvent) -> String {
     match event {
         RepairEvent::Repair { part, step, .. } => {

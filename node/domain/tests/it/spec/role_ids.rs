@@ -1,4 +1,4 @@
-//! No journal record contains a role id, however the request about it ends.
+//! No journal record contains a role id, whatever the outcome of the request.
 
 use super::vault_settings::VAULT;
 use super::*;
@@ -23,7 +23,7 @@ fn assert_masked_at(level: u32) {
     let world = world.uncompared();
     for who in ["dev", "outsider", "root"] {
         let asked = world.clone().when(who, put_in(VAULT, ENTRY));
-        assert!(who == "root" || asked.rejection().to_string().contains(ROLE_ID), "the caller is told the id");
+        assert!(who == "root" || asked.rejection().to_string().contains(ROLE_ID), "the error for the caller contains the id");
         for at in 0..asked.decision.events.len() {
             let leaf = asked.decision.leaf(at, Revision(1), &[0; 16], 1);
             let text = String::from_utf8_lossy(&leaf);

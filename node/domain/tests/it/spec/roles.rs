@@ -1,10 +1,10 @@
-//! Roles: policies under one name, counting at once, and given on by their holders only.
+//! Roles: named sets of policies. Changes apply immediately, and only the holder of a role can grant it.
 
 use super::*;
 use node_domain::limits;
 
 #[test]
-fn a_role_gives_what_its_policies_give() {
+fn a_role_grants_the_permissions_of_its_policies() {
     given([
         done(put_policy("readers", vec![rule("read", "db/*")])),
         done(put_role("dba", &["readers"])),
@@ -19,7 +19,7 @@ fn a_role_gives_what_its_policies_give() {
 }
 
 #[test]
-fn a_changed_role_counts_at_once_for_the_tokens_that_hold_it() {
+fn a_role_change_applies_immediately_to_existing_tokens() {
     given([
         done(put_policy("readers", vec![rule("read", "*")])),
         done(put_policy("listers", vec![rule("list", "*")])),
@@ -42,7 +42,7 @@ fn a_changed_role_counts_at_once_for_the_tokens_that_hold_it() {
 }
 
 #[test]
-fn a_policy_that_changes_counts_at_once_through_a_role() {
+fn a_policy_change_applies_immediately_through_a_role() {
     given([
         done(put_policy("p", vec![rule("read", "*")])),
         done(put_role("dba", &["p"])),
@@ -59,7 +59,7 @@ fn a_policy_that_changes_counts_at_once_through_a_role() {
 }
 
 #[test]
-fn a_denying_rule_wins_whichever_way_it_came() {
+fn a_deny_rule_from_a_role_overrides_a_direct_allow() {
     let mut denying = rule("read", "db/root");
     denying.deny = true;
     given([
@@ -74,7 +74,7 @@ fn a_denying_rule_wins_whichever_way_it_came() {
 }
 
 #[test]
-fn a_role_counts_its_changes_and_names_policies_that_are_there() {
+fn a_role_is_versioned_and_its_policies_must_exist() {
     given([done(put_policy("p", vec![]))])
         .when("root", put_role("r", &["p"]))
         .then_versions([1])
@@ -141,7 +141,7 @@ fn only_root_can_change_a_role_that_it_holds_or_add_the_root_policy_to_a_role() 
 }
 
 #[test]
-fn the_holder_of_a_role_may_read_it_and_give_it_on() {
+fn the_holder_of_a_role_may_read_and_grant_it() {
     given([
         granted("ana", "tokens", "*"),
         done(put_policy("p", vec![rule("read", "*")])),
@@ -184,7 +184,7 @@ fn only_the_holder_of_a_role_can_grant_it_even_if_it_is_empty() {
     .then_is_done();
 }
 
-/// Root gave her the role `clerk` and what it takes to write policies and make tokens.
+/// Ana has the role `clerk`, and permission to write policies and create tokens.
 fn clerk() -> World {
     given([
         granted("ana", "tokens policies", "*"),
@@ -195,13 +195,13 @@ fn clerk() -> World {
 }
 
 #[test]
-fn policies_and_tokens_together_are_not_everything() {
+fn managing_policies_and_tokens_does_not_allow_privilege_escalation() {
     let mut world = clerk().when("ana", put_policy("everything", vec![rule("read", "*")])).then_is_done();
     let first = world.credential("ana");
     let expected = "ana may not grant role mine in the system: only the holder of a role may grant it";
     world = world.when("ana", put_role("mine", &["filing"])).then_is_done();
     world = world.when("ana", create_token_with("eve", &[], &["mine"])).then_denies(expected).world;
-    // What her own tokens hold she does not change by another of them, made in whatever name.
+    // She cannot use one of her tokens to change the policies or roles of another, whatever name it was created under.
     world.token_with_roles("ana", "eve", vec![policy("of-ana")], vec![role("clerk")], 0);
     let why = "it is held by a token with your name, or by a parent or child of your token: another administrator must change it";
     world.token_with_roles("ana", "eve2", vec![policy("of-ana")], vec![], 0);
@@ -213,14 +213,14 @@ fn policies_and_tokens_together_are_not_everything() {
         .when("eve2", delete_role("clerk"))
         .then_denies(&format!("eve2 may not write role clerk in the system: {why}"))
         .world;
-    // Nor by one that root made in her name.
+    // The same applies to a token that root created in her name.
     world = world.and(holds_token("ana", &["of-ana"], 0));
     assert_ne!(world.credential("ana"), first);
     world = world
         .when("ana", put_role("clerk", &["everything"]))
         .then_denies(&format!("ana may not write role clerk in the system: {why}"))
         .world;
-    // Nor does a token change what those hold that it has made.
+    // A child token cannot change a role that it shares with its parent either.
     world.hold("ana", first);
     world = world.and(done(put_role("aside", &[]))).and(holds_roles("ana", &["of-ana"], &["aside"]));
     world.token_with_roles("ana", "carol", vec![policy("of-ana")], vec![role("aside")], 0);
@@ -245,7 +245,7 @@ fn a_policy_or_role_held_only_by_others_can_be_changed() {
 }
 
 #[test]
-fn a_role_that_gives_root_is_root() {
+fn a_role_with_the_root_policy_has_root_privileges() {
     given([done(put_role("admins", &["root"])), holds_roles("ana", &[], &["admins"]), granted("bob", "read", "*")])
         .when("ana", create_token("carol", &["of-bob", "root"]))
         .then_is_done();

@@ -1,4 +1,4 @@
-//! The search for stored values: who exports the index, who consents, and what a leak leaves behind.
+//! Secret scanning: who may export the index, who may consent, and how a leak is recorded.
 
 use super::*;
 use crate::golden::assert_golden;

@@ -3,7 +3,7 @@
 use super::journal::EVERY_COMMAND;
 use super::*;
 
-/// Asks in two worlds, and asserts that answer and record are the same in both.
+/// Sends the request in two worlds, and asserts that the response and the record are the same in both.
 #[track_caller]
 fn assert_alike(one: World, other: World, who: &str, request: fn() -> Request) {
     let one = one.when(who, request());
@@ -14,7 +14,7 @@ fn assert_alike(one: World, other: World, who: &str, request: fn() -> Request) {
     assert_eq!(one.decision.events, other.decision.events);
 }
 
-/// Nothing of what `EVERY_COMMAND` asks for exists in one world, everything in the other.
+/// Returns a world with none of the objects that `EVERY_COMMAND` refers to, and one with all of them.
 fn empty_and_full<const N: usize>(facts: fn() -> [Fact; N]) -> (World, World) {
     let full = given(facts())
         .and(added("a", 1))
@@ -46,7 +46,7 @@ fn a_caller_denied_everything_by_a_rule_learns_nothing() {
 }
 
 #[test]
-fn a_denied_write_does_not_tell_whether_something_stands_there() {
+fn a_denied_write_is_identical_for_existing_and_missing_secrets() {
     for word in ["create", "update"] {
         let facts = || [granted("ana", "list", "zzz"), denied("ana", word, "*")];
         for request in [|| put("a"), || copy("zzz", "a"), || transact(vec![putting("a", None)])] as [fn() -> Request; 3] {
@@ -81,7 +81,7 @@ fn a_denied_revocation_reveals_neither_the_owner_nor_the_existence_of_the_token(
 }
 
 #[test]
-fn a_denied_grant_does_not_tell_whether_the_policy_exists() {
+fn a_denied_grant_does_not_reveal_whether_the_policy_exists() {
     let facts = || [granted("ana", "tokens", "*")];
     let one = given(facts());
     let other = given(facts()).and(done(put_policy("p", vec![])));
@@ -106,5 +106,5 @@ fn a_username_taken_from_a_value_is_shown_only_to_readers_of_that_value() {
     let of_value = named("");
     let of_schedule = named("svc-7f");
     assert_eq!((sees(&of_value, "ana"), sees(&of_value, "bob"), sees(&of_schedule, "ana")), (false, true, true));
-    assert!(!sees_user(&of_value, "ana", ""), "nor what the outside system said before he was known");
+    assert!(!sees_user(&of_value, "ana", ""), "the target's messages are hidden while the user is unknown, too");
 }

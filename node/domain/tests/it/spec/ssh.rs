@@ -22,7 +22,7 @@ use std::sync::Arc;
 use world::HOME;
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
-/// What the node has drawn for the password of the samples.
+/// The hash of the one-time password that the samples use.
 const PASSWORD: [u8; 32] = [7; 32];
 
 pub(crate) fn ask(asked: impl FnOnce(&mut World) -> SshCommand + 'static) -> Request {
@@ -33,7 +33,7 @@ pub(crate) fn ask(asked: impl FnOnce(&mut World) -> SshCommand + 'static) -> Req
     })
 }
 
-/// Asks when all this is there already.
+/// Runs the `before` requests as setup, then builds the request.
 pub(crate) fn after<const N: usize>(before: [Request; N], request: Request) -> Request {
     Box::new(|world| {
         world.establish_all(before);
@@ -61,8 +61,8 @@ fn options(list: &[(&str, &str)]) -> BTreeMap<String, String> {
     list.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-fn signing(terms: CertificateSettings) -> SshRole {
-    let gives = SshRoleKind::Certificates(Box::new(terms));
+fn signing(settings: CertificateSettings) -> SshRole {
+    let gives = SshRoleKind::Certificates(Box::new(settings));
     SshRole { default_user: "deploy".into(), users: texts(&["deploy", "admin"]), gives, version: 0 }
 }
 
@@ -78,7 +78,7 @@ fn for_users() -> CertificateSettings {
     }
 }
 
-/// Keys of people are signed by it.
+/// Creates the role `web`, which signs user keys.
 pub(crate) fn put_web() -> Request {
     put_role("web", signing(for_users()))
 }
@@ -132,7 +132,7 @@ fn password_for(user: &'static str, address: &'static str, hash: [u8; 32]) -> Re
     })
 }
 
-/// A host asks whom the password logs in which somebody has typed there.
+/// A host verifies a one-time password that a user has entered there.
 pub(crate) fn log_in(hash: [u8; 32]) -> Request {
     Box::new(move |world| {
         members::all_understand(SSH_LEVEL)(world);
@@ -150,13 +150,13 @@ pub(crate) fn revoke_passwords() -> Request {
     ask(|_| SshCommand::RevokePasswords { environment: environment(HOME), roles: String::new(), accessor: None })
 }
 
-fn signs() -> World {
+fn with_signing_role() -> World {
     given([done(put_authority("ca")), done(put_web()), granted("ana", "update", "ssh/sign/web")])
 }
 
 #[test]
-fn a_key_is_signed_as_its_role_says_for_who_may_use_the_role() {
-    let asked = signs().when("bob", sign());
+fn a_key_is_signed_with_the_role_settings_for_a_caller_with_permission() {
+    let asked = with_signing_role().when("bob", sign());
     let asked = asked.then_is_not_authenticated().and(granted("bob", "update", "ssh/sign/mail")).when("bob", sign());
     let asked = asked.then_denies("bob may not update ssh/sign/web in production: no rule allows it");
     let asked = asked.when("ana", sign()).recording(["ssh.sign production ssh/sign/web done"]).that_expires_in(Some(HOUR_MS));
@@ -186,7 +186,7 @@ fn nothing_is_signed_that_a_role_does_not_allow() {
             "extensions [permit-x11] are not on allowed list",
         ),
     ];
-    let mut world = signs();
+    let mut world = with_signing_role();
     for (spec, why) in cases {
         world = world.when("ana", sign_as(1, spec)).then_refuses(why).world;
     }
@@ -194,7 +194,7 @@ fn nothing_is_signed_that_a_role_does_not_allow() {
 }
 
 #[test]
-fn who_is_held_by_a_usual_option_neither_leaves_it_out_nor_changes_it() {
+fn a_caller_cannot_omit_or_override_a_default_critical_option() {
     let backup = ("force-command", "/bin/backup");
     let anywhere = ("source-address", "0.0.0.0/0");
     let signed = |allowed: &[&str], asked: &[(&str, &str)]| {
@@ -214,16 +214,16 @@ fn who_is_held_by_a_usual_option_neither_leaves_it_out_nor_changes_it() {
 }
 
 #[test]
-fn hosts_are_signed_by_their_names_and_keys_by_their_types() {
+fn host_certificates_are_restricted_by_domain_and_key_type() {
     let sizes = |kind: &str, bits| vec![KeySize { kind: kind.into(), bits }];
-    let terms = CertificateSettings {
+    let settings = CertificateSettings {
         for_hosts: true,
         domains: texts(&["example.com"]),
         subdomains: true,
         key_sizes: sizes("rsa", 4096),
         ..CertificateSettings::default()
     };
-    let role = signing(terms.clone());
+    let role = signing(settings.clone());
     let key = |algorithm: &str, bits| SignedKey { algorithm: algorithm.into(), bits, digest: [0; 32] };
     let host =
         |name: &str, key| CertificateSpec { whose: CertificateType::Host, principals: texts(&[name]), key, ..default_spec() };
@@ -238,21 +238,21 @@ fn hosts_are_signed_by_their_names_and_keys_by_their_types() {
     assert_eq!(refusal(&role, host("db.example.com", key("ssh-rsa", 2048))).as_deref(), Some(why));
     let why = "public_key failed to meet the key requirements: key of type ssh-ed25519 is not allowed";
     assert_eq!(refusal(&role, host("db.example.com", key("ssh-ed25519", 256))).as_deref(), Some(why));
-    let bare = signing(CertificateSettings { bare_domains: true, key_sizes: sizes("ed25519", 0), ..terms });
+    let bare = signing(CertificateSettings { bare_domains: true, key_sizes: sizes("ed25519", 0), ..settings });
     assert_eq!(refusal(&bare, host("example.com", key("ssh-ed25519", 256))), None);
 }
 
 #[test]
-fn a_certificate_for_everybody_needs_a_role_that_says_so() {
-    let nobody = |terms| SshRole { default_user: String::new(), users: Vec::new(), ..signing(terms) };
-    let why = nobody(for_users()).certificate("web", "ana", &default_spec()).unwrap_err().to_string();
+fn a_certificate_without_principals_must_be_allowed_by_the_role() {
+    let without_users = |settings| SshRole { default_user: String::new(), users: Vec::new(), ..signing(settings) };
+    let why = without_users(for_users()).certificate("web", "ana", &default_spec()).unwrap_err().to_string();
     assert!(why.starts_with("refusing to issue unsafe, globally-valid certificate"), "{why}");
     let settings = CertificateSettings { no_principals: true, ..for_users() };
-    assert!(nobody(settings).certificate("web", "ana", &default_spec()).unwrap().principals.is_empty());
+    assert!(without_users(settings).certificate("web", "ana", &default_spec()).unwrap().principals.is_empty());
 }
 
 #[test]
-fn an_authority_is_not_replaced_by_chance_and_signs_for_the_roles_beside_it() {
+fn a_ca_cannot_be_overwritten_and_signs_only_for_roles_in_its_folder() {
     let world = given([done(put_authority("team/ca")), done(put_web())]);
     let asked = world.when("root", sign()).then_refuses("SSH authority ca in production does not exist");
     let asked = asked.when("root", put_authority("team/ca")).then_refuses("SSH authority team/ca in production exists already");
@@ -265,11 +265,11 @@ fn an_authority_is_not_replaced_by_chance_and_signs_for_the_roles_beside_it() {
 
 #[test]
 fn creating_a_role_requires_governance_of_its_certificate_authority() {
-    let anybody = || put_role("team/eve", SshRole { users: texts(&["*"]), ..signing(for_users()) });
+    let put_wildcard_role = || put_role("team/eve", SshRole { users: texts(&["*"]), ..signing(for_users()) });
     let world = given([done(put_authority("team/ca")), granted("eve", "governance", "ssh/roles/team/*")]);
-    let asked = world.when("eve", anybody());
+    let asked = world.when("eve", put_wildcard_role());
     let asked = asked.then_denies("eve may not governance ssh/config/team/ca in production: no rule allows it");
-    let world = asked.and(granted("eve", "governance", "ssh/config/team/ca")).when("eve", anybody()).then_is_done();
+    let world = asked.and(granted("eve", "governance", "ssh/config/team/ca")).when("eve", put_wildcard_role()).then_is_done();
     let otp_role = SshRole { gives: SshRoleKind::Passwords(OtpSettings::default()), ..signing(for_users()) };
     let world = world.when("eve", put_role("team/door", otp_role.clone())).then_is_done();
     let asked = world.and(granted("eve", "governance", "ssh/roles/door")).when("eve", put_role("door", otp_role));
@@ -277,7 +277,7 @@ fn creating_a_role_requires_governance_of_its_certificate_authority() {
 }
 
 #[test]
-fn a_password_logs_in_once_and_ends_with_the_token_that_asked() {
+fn a_password_works_once_and_is_revoked_with_the_token_that_requested_it() {
     let unknown = "the password is unknown, was used before, or has expired";
     let world = given([done(put_otp_role()), granted("ana", "update", "ssh/creds/door")]);
     let asked = world.when("ana", create_password());
@@ -320,12 +320,13 @@ fn the_requester_of_a_password_can_revoke_it_without_further_permission() {
 }
 
 #[test]
-fn the_key_of_an_authority_follows_the_keys_of_its_environment() {
+fn a_ca_key_is_rewrapped_after_the_environment_key_is_rotated() {
     let mut world = given([done(put_authority("ca")), done(keys::rotate(HOME, 2))]);
     let known = world.state.areas().ssh.authority(&environment(HOME), &path("ca")).unwrap().key.sealed.clone();
-    let anew = Sealed::new(2, known.seal.value_id, known.seal.size_bytes, false, known.payload.unwrap());
+    let rewrapped = Sealed::new(2, known.seal.value_id, known.seal.size_bytes, false, known.payload.unwrap());
     let keep = || {
-        let kept = SshSystemCommand::Keep { environment: environment(HOME), name: path("ca"), sealed: Box::new(anew.clone()) };
+        let kept =
+            SshSystemCommand::Keep { environment: environment(HOME), name: path("ca"), sealed: Box::new(rewrapped.clone()) };
         let request: Request = Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Ssh(kept)))));
         request
     };

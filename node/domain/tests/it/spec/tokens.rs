@@ -10,7 +10,7 @@ use node_domain::{Command, Context, Event, decide, limits};
 use std::sync::Arc;
 
 #[test]
-fn a_token_is_made_for_a_principal_with_policies_that_are_there() {
+fn a_token_is_created_for_a_principal_with_existing_policies() {
     given([done(put_policy("readers", vec![rule("read", "*")])), added("a", 1), holds_token("ana", &["readers"], 0)])
         .when("ana", read("a"))
         .then_reads(["a v1"])
@@ -37,12 +37,12 @@ fn a_token_has_at_most_256_policies() {
 }
 
 #[test]
-fn a_token_is_known_by_its_hash_and_made_once() {
-    let make = || -> Request {
+fn a_token_is_identified_by_its_hash_and_cannot_be_created_twice() {
+    let create = || -> Request {
         Box::new(|_| Command::CreateToken(Box::new(TokenSpec::plain([5; 32], principal("bob"), vec![policy("root")], 0))))
     };
     let accessor = Accessor::from_hash(&[5; 32]);
-    given([]).when("root", make()).when("root", make()).then_refuses(&format!("token {accessor} exists already"));
+    given([]).when("root", create()).when("root", create()).then_refuses(&format!("token {accessor} exists already"));
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn creating_tokens_needs_the_capability_on_the_principal() {
 }
 
 #[test]
-fn a_smaller_right_makes_tokens_in_ones_own_name() {
+fn permission_on_token_create_allows_tokens_only_in_the_callers_own_name() {
     given([members::all_understand(ENTITIES_LEVEL), granted_in("vault", "ana", "tokens", "token/create")])
         .when("ana", create_token("ana", &["of-ana"]))
         .recording(["token.create - ana done"])
@@ -96,17 +96,18 @@ fn a_caller_cannot_grant_access_while_omitting_the_policy_that_denies_it_to_them
 }
 
 #[test]
-fn nobody_leaves_out_a_denial_that_counts_under_another_path() {
+fn a_caller_cannot_omit_a_deny_rule_that_applies_through_another_path() {
     let issuer = "pki/web/issuer/prod*";
-    let asked = |capability: &'static str, allowed: &'static str, taken: &'static str| {
-        let lead = [granted("lead", "tokens", "lea"), granted("lead", capability, allowed), denied("night", capability, taken)];
+    let asked = |capability: &'static str, allowed: &'static str, denied_pattern: &'static str| {
+        let lead =
+            [granted("lead", "tokens", "lea"), granted("lead", capability, allowed), denied("night", capability, denied_pattern)];
         given(lead).and(holds_token("lea", &["of-lead", "of-night"], 0)).when("lea", create_token("lea", &["of-lead"]))
     };
-    for (capability, allowed, taken) in [
+    for (capability, allowed, denied_pattern) in [
         // A connection has a name and a path.
         ("governance", "~databases/config/*", "payroll-db"),
         ("governance", "payroll-*", "~databases/config/payroll-db"),
-        // An issuer signs where none is named. Another one can get its name, and all are deleted together.
+        // The default issuer signs when none is named. Another issuer can be given its name, and all issuers are deleted together.
         ("update", "pki/web/sign-verbatim", issuer),
         ("update", "pki/+/root/*", issuer),
         ("update", "pki/web/sign-verbatim", "pki/web/iss*"),
@@ -115,13 +116,13 @@ fn nobody_leaves_out_a_denial_that_counts_under_another_path() {
         // A caller who creates a token in their own name must not be denied that name.
         ("tokens", "token/create", "ci-*"),
     ] {
-        let message = asked(capability, allowed, taken).rejection().to_string();
+        let message = asked(capability, allowed, denied_pattern).rejection().to_string();
         assert!(
             message.contains("policy of-night denies lea part of what this would grant"),
-            "{allowed} without {taken}: {message}"
+            "{allowed} without {denied_pattern}: {message}"
         );
     }
-    for (capability, allowed, taken) in [
+    for (capability, allowed, denied_pattern) in [
         ("governance", "~databases/config/orders-db", "payroll-db"),
         ("read", "~databases/config/*", "payroll-db"),
         ("update", "pki/web/issue/server", issuer),
@@ -130,7 +131,7 @@ fn nobody_leaves_out_a_denial_that_counts_under_another_path() {
         ("update", "pki/web/sign-verbatim", "pki/web/issue/server"),
         ("read", "pki/web/certs", issuer),
     ] {
-        asked(capability, allowed, taken).then_is_done();
+        asked(capability, allowed, denied_pattern).then_is_done();
     }
 }
 
@@ -142,7 +143,7 @@ fn a_holder_of_root_can_grant_any_policy() {
 }
 
 #[test]
-fn a_token_counts_until_its_last_stamp() {
+fn a_token_is_valid_until_its_expiry_time() {
     let world = given([granted("x", "read", "*"), added("a", 1), holds_token("ana", &["of-x"], 60_000)]);
     let end = world.end_of_token("ana").unwrap();
     let mut world = world;
@@ -153,7 +154,7 @@ fn a_token_counts_until_its_last_stamp() {
 }
 
 #[test]
-fn a_clock_that_goes_back_does_not_wake_a_token_that_has_ended() {
+fn a_clock_that_goes_back_does_not_revive_an_expired_token() {
     given([granted("x", "read", "*"), added("a", 1), holds_token("ana", &["of-x"], 60_000), later_ms(60_000)])
         .when("ana", read("a"))
         .then_is_not_authenticated()
@@ -163,14 +164,14 @@ fn a_clock_that_goes_back_does_not_wake_a_token_that_has_ended() {
 }
 
 #[test]
-fn a_token_never_outlives_the_one_that_made_it() {
+fn a_token_never_outlives_its_parent() {
     let world = given([granted("x", "tokens", "*"), holds_token("ana", &["of-x"], 60_000)]);
     let end = world.end_of_token("ana");
     for ttl_ms in [0, 60_001, u64::MAX] {
         let hash = [9; 32];
-        let made = Command::CreateToken(Box::new(TokenSpec::plain(hash, principal("bob"), vec![policy("of-x")], ttl_ms)));
+        let created = Command::CreateToken(Box::new(TokenSpec::plain(hash, principal("bob"), vec![policy("of-x")], ttl_ms)));
         let world = given([granted("x", "tokens", "*"), holds_token("ana", &["of-x"], 60_000)]);
-        let world = world.when("ana", Box::new(|_| made)).then_is_done();
+        let world = world.when("ana", Box::new(|_| created)).then_is_done();
         assert_eq!(
             world.state.token_by_accessor(&Accessor::from_hash(&hash)).unwrap().expires,
             world.end_of_token("ana"),
@@ -183,13 +184,13 @@ fn a_token_never_outlives_the_one_that_made_it() {
 }
 
 #[test]
-fn a_token_for_ever_is_made_by_a_token_for_ever() {
+fn a_non_expiring_token_can_create_a_non_expiring_token() {
     let world = given([granted("ana", "tokens", "*")]);
     assert_eq!(world.end_of_token("ana"), None);
 }
 
 #[test]
-fn a_revoked_token_counts_no_more() {
+fn a_revoked_token_is_rejected() {
     given([granted("ana", "read", "*"), added("a", 1)])
         .when("root", revoke("ana"))
         .recording(["token.revoke - ana done"])
@@ -214,7 +215,7 @@ fn revoking_another_token_needs_the_capability_on_its_principal() {
 }
 
 #[test]
-fn a_token_that_is_not_there_cannot_be_revoked() {
+fn a_missing_token_cannot_be_revoked() {
     let accessor = Accessor([3; 12]);
     given([])
         .when("root", Box::new(move |_| Command::RevokeToken { accessor }))
@@ -240,7 +241,7 @@ fn listing_tokens_needs_the_capability_on_all_of_them() {
 }
 
 #[test]
-fn nobody_is_called_like_the_cluster_itself() {
+fn the_principal_name_of_the_cluster_is_reserved() {
     given([granted("ana", "tokens", "*")])
         .when("root", create_token("holdfast", &["root"]))
         .then_refuses("the principal holdfast is reserved for the cluster itself: choose another name")
@@ -265,23 +266,23 @@ fn only_a_holder_of_the_root_policy_can_create_a_token_named_root() {
         .by("bob");
 }
 
-/// A world in which `count` tokens for `late` have ended, one after the other, and one has not.
-fn ended(count: usize) -> World {
+/// A world in which `count` tokens for `late` have expired at different times, and the token for `living` has not.
+fn with_expired_tokens(count: usize) -> World {
     let world = given([granted("x", "read", "*"), holds_token("living", &["of-x"], 3_600_000)]);
-    // The last that was made is the first to end.
+    // The token that was created last expires first.
     let world = (0..count).fold(world, |world, at| world.and(holds_token("late", &["of-x"], 600_000 - 10_000 * at as u64)));
     world.and(later_ms(600_000))
 }
 
 #[test]
-fn a_new_token_takes_the_place_of_those_that_have_ended() {
-    let asked = ended(2).when("root", create_token("new", &["of-x"])).recording([
+fn creating_a_token_removes_expired_tokens() {
+    let asked = with_expired_tokens(2).when("root", create_token("new", &["of-x"])).recording([
         "token.revoke - late done",
         "token.revoke - late done",
         "token.create - new done",
     ]);
-    let made = asked.world.state.tokens().find(|token| token.principal.as_str() == "new").unwrap();
-    assert_eq!(made.created, asked.world.state.stamp());
+    let created = asked.world.state.tokens().find(|token| token.principal.as_str() == "new").unwrap();
+    assert_eq!(created.created, asked.world.state.stamp());
     let mut names: Vec<_> = asked.world.state.tokens().map(|token| token.principal.to_string()).collect();
     names.sort();
     assert_eq!(names, ["living", "new", "root", "x"]);
@@ -289,8 +290,8 @@ fn a_new_token_takes_the_place_of_those_that_have_ended() {
 }
 
 #[test]
-fn a_new_token_takes_away_sixteen_at_most_and_those_first_that_ended_first() {
-    let world = ended(limits::TOKENS_SWEPT_MAX + 3);
+fn creating_a_token_removes_at_most_sixteen_expired_tokens_in_order_of_expiry() {
+    let world = with_expired_tokens(limits::TOKENS_SWEPT_MAX + 3);
     let ends: Vec<_> = world.state.expired_tokens(world.now).map(|token| token.accessor).collect();
     assert_eq!(ends.len(), limits::TOKENS_SWEPT_MAX + 3);
     let asked = world.when("root", create_token("new", &["of-x"]));
@@ -306,27 +307,28 @@ fn a_new_token_takes_away_sixteen_at_most_and_those_first_that_ended_first() {
 }
 
 #[test]
-fn a_refused_token_takes_nothing_away() {
-    let asked = ended(2).when("root", create_token("new", &["nowhere"])).then_refuses("policy nowhere does not exist");
+fn a_refused_token_creation_removes_no_expired_tokens() {
+    let asked =
+        with_expired_tokens(2).when("root", create_token("new", &["nowhere"])).then_refuses("policy nowhere does not exist");
     assert_eq!(asked.world.state.tokens().count(), 5);
 }
 
 #[test]
 fn at_the_token_limit_a_new_token_is_refused_unless_some_have_expired() {
-    let founded = given([]).state;
-    let root = Token::clone(founded.authenticate(Some(&[0; 32]), None, founded.stamp()).unwrap());
-    let mut full = founded.clone();
-    for at in founded.tokens().count() as u64..limits::TOKENS_MAX as u64 {
+    let initialized = given([]).state;
+    let root = Token::clone(initialized.authenticate(Some(&[0; 32]), None, initialized.stamp()).unwrap());
+    let mut full = initialized.clone();
+    for at in initialized.tokens().count() as u64..limits::TOKENS_MAX as u64 {
         let mut hash = [7; 32];
         hash[..8].copy_from_slice(&at.to_be_bytes());
-        let expires = (at == 1).then_some(founded.stamp().plus_ms(60_000));
+        let expires = (at == 1).then_some(initialized.stamp().plus_ms(60_000));
         let mut accessor = [7; 12];
         accessor[..8].copy_from_slice(&at.to_be_bytes());
         let token = Token { hash, accessor: Accessor(accessor), expires, ..root.clone() };
         full.load_row(StateRow::Token(Arc::new(token))).unwrap();
     }
-    let make = |after_ms| {
-        let stamp = founded.stamp().plus_ms(after_ms);
+    let create = |after_ms| {
+        let stamp = initialized.stamp().plus_ms(after_ms);
         let context = Context { credential: Some([0; 32]), request: [1; 16], fingerprint: 1, ..Context::at(stamp) };
         let hash = [9; 32];
         let principal = principal("bob");
@@ -334,6 +336,6 @@ fn at_the_token_limit_a_new_token_is_refused_unless_some_have_expired() {
         decide(&full, &context, Command::CreateToken(Box::new(TokenSpec::plain(hash, principal, policies, 0))))
             .map(|(events, _)| events.len())
     };
-    assert_eq!(make(59_999).unwrap_err().to_string(), "the limit of 1000000 active tokens is reached: revoke some");
-    assert_eq!(make(60_000), Ok(2));
+    assert_eq!(create(59_999).unwrap_err().to_string(), "the limit of 1000000 active tokens is reached: revoke some");
+    assert_eq!(create(60_000), Ok(2));
 }

@@ -62,7 +62,7 @@ fn a_transaction_does_nothing_when_one_item_is_denied() {
 }
 
 #[test]
-fn a_transaction_of_checks_alone_is_a_look() {
+fn a_transaction_of_only_checks_returns_the_current_versions() {
     given([added("a", 3 - 2)])
         .when("root", transact(vec![checking("a", Some(Version(1))), checking("none", Some(Absent))]))
         .then_versions([1, 0])
@@ -86,8 +86,8 @@ fn a_transaction_has_1_to_128_items_and_names_no_path_twice() {
 }
 
 #[test]
-fn a_transaction_carries_a_bounded_weight_of_values() {
-    let heavy = |at: &'static str| -> Item {
+fn the_total_size_of_values_in_a_transaction_is_limited() {
+    let large_item = |at: &'static str| -> Item {
         Box::new(move |_| {
             let payload = Payload { wrapped_key: vec![1; 60].into(), ciphertext: vec![2; limits::VALUE_BYTES_MAX].into() };
             let sealed = Sealed::new(1, [1; 16], 1, false, payload);
@@ -96,16 +96,16 @@ fn a_transaction_carries_a_bounded_weight_of_values() {
         })
     };
     let too_many = limits::TRANSACTION_BYTES_MAX / limits::VALUE_BYTES_MAX;
-    let heavies = |count: usize| transact((0..count).map(|at| heavy(format!("a{at}").leak())).collect());
+    let large_transaction = |count: usize| transact((0..count).map(|at| large_item(format!("a{at}").leak())).collect());
     given([])
-        .when("root", heavies(too_many))
+        .when("root", large_transaction(too_many))
         .then_refuses(&format!("a transaction can contain at most {} bytes", limits::TRANSACTION_BYTES_MAX))
-        .when("root", heavies(too_many - 1))
+        .when("root", large_transaction(too_many - 1))
         .then_is_done();
 }
 
 #[test]
-fn a_transaction_in_an_environment_that_is_not_there_says_so() {
+fn a_transaction_in_a_missing_environment_is_refused() {
     given([])
         .when(
             "root",

@@ -19,7 +19,7 @@ use world::HOME;
 
 type CommandBuilder = Box<dyn FnOnce(&mut World) -> TransitCommand>;
 
-/// Every member understands these keys, and then this is asked.
+/// Raises the cluster to the feature level of transit keys before the command.
 pub(crate) fn ask(asked: impl FnOnce(&mut World) -> TransitCommand + 'static) -> Request {
     Box::new(|world| {
         members::all_understand(TRANSIT_LEVEL)(world);
@@ -32,7 +32,7 @@ pub(crate) fn aes() -> KeySettings {
     KeySettings { min_decryption: 1, ..KeySettings::default() }
 }
 
-/// As `aes`, and it can be taken out.
+/// Like `aes`, but the key can be exported and backed up.
 pub(crate) fn open() -> KeySettings {
     KeySettings { exportable: true, plaintext_backup: true, ..aes() }
 }
@@ -69,11 +69,11 @@ fn cards(build: CommandBuilder) -> Request {
     ask(build)
 }
 
-pub(crate) fn uses(deed: KeyOperation) -> CommandBuilder {
+pub(crate) fn uses(operation: KeyOperation) -> CommandBuilder {
     Box::new(move |_| {
         let environment = environment(HOME);
         let key = path("cards");
-        TransitCommand::Use { environment, key, operation: deed, version: 0, texts: 1 }
+        TransitCommand::Use { environment, key, operation, version: 0, texts: 1 }
     })
 }
 
@@ -106,7 +106,7 @@ fn numbers(world: &World) -> Vec<u32> {
 }
 
 #[test]
-fn a_key_is_used_by_who_may_use_it_and_read_by_nobody() {
+fn each_key_operation_needs_its_own_permission_and_export_is_off_by_default() {
     let world = given([
         done(create("cards", aes())),
         granted("shop", "update", "transit/encrypt/cards"),
@@ -194,27 +194,27 @@ fn create_alone_cannot_import_a_key_and_update_alone_cannot_trim_one() {
 }
 
 #[test]
-fn the_leader_rotates_what_is_old_enough_and_seals_it_by_the_newest_key_of_its_environment() {
+fn the_leader_rotates_due_keys_and_rewraps_them_with_the_newest_environment_key() {
     let hourly = KeySettings { rotate_every_ms: 60 * 60 * 1000, ..aes() };
     let mut world = given([done(create("cards", hourly)), done(keys::rotate(HOME, 2))]);
-    let turn = |world: &mut World, number| {
+    let auto_rotate = |world: &mut World, number| {
         let version = Box::new(version(world, number));
         system_command(TransitSystemCommand::Rotate { environment: environment(HOME), key: path("cards"), version })
     };
-    let early = turn(&mut world, 2);
+    let early = auto_rotate(&mut world, 2);
     let mut world = world.when("nobody", early).then_refuses("the key is not due for rotation yet").world;
-    let due = turn(&mut world, 2);
+    let due = auto_rotate(&mut world, 2);
     let asked = world.and(later_ms(DAY_MS)).when("nobody", due).by("holdfast");
     let mut world = asked.recording(["transit.rotate production transit/keys/cards/rotate v2 done"]).then_is_done();
     let sealed_by_first = |world: &World| world.state.areas().sealed_by(&environment(HOME), 1);
     assert_eq!(sealed_by_first(&world), Some("a transit key"));
     let key = world.state.areas().transit.key(&environment(HOME), &path("cards")).unwrap().clone();
-    let anew = |version: &Arc<KeyVersion>| {
+    let rewrap = |version: &Arc<KeyVersion>| {
         let seal = &version.sealed.seal;
         let payload = version.sealed.payload.clone().unwrap();
         (version.number, Sealed::new(2, seal.value_id, seal.size_bytes, false, payload))
     };
-    let versions: Vec<_> = key.versions.values().map(anew).collect();
+    let versions: Vec<_> = key.versions.values().map(rewrap).collect();
     let kept = TransitSystemCommand::Keep { environment: environment(HOME), key: path("cards"), versions };
     world = world
         .when("nobody", system_command(kept.clone()))
@@ -258,7 +258,7 @@ fn bytes_of_every_event_and_row_never_drift() {
     let terms =
         KeySettings { kind: KeyKind::Ed25519, min_decryption: 1, min_encryption: 2, rotate_every_ms: 3_600_000, ..open() };
     let imported = ImportState { may_rotate: true, public_only: vec![2] };
-    let on = |deed| Target::new(&environment(HOME), &path("cards"), deed).unwrap();
+    let on = |operation| Target::new(&environment(HOME), &path("cards"), operation).unwrap();
     let events = [
         (
             "Created",
@@ -290,11 +290,11 @@ fn bytes_of_every_event_and_row_never_drift() {
 }
 
 #[test]
-fn an_operation_has_the_path_of_what_it_does() {
+fn an_operation_maps_to_the_path_of_its_key_operation() {
     use KeyOperation::{Backup, Configure, Create, Decrypt, Delete, Encrypt, Hmac, Read, Rewrap, Rotate, Sign, Trim, Verify};
     let cards = path("cards");
-    for deed in [Create, Read, Configure, Rotate, Trim, Delete, Encrypt, Decrypt, Rewrap, Sign, Verify, Hmac, Backup] {
-        assert_eq!(KeyOperation::path_for(deed.operation(), "cards"), deed.subject(&cards));
+    for operation in [Create, Read, Configure, Rotate, Trim, Delete, Encrypt, Decrypt, Rewrap, Sign, Verify, Hmac, Backup] {
+        assert_eq!(KeyOperation::path_for(operation.operation(), "cards"), operation.subject(&cards));
     }
     assert_eq!(KeyOperation::path_for(Operation::TransitExport, "no name"), "transit/keys/no name");
 }

@@ -25,8 +25,8 @@ fn translated(name: &'static str, words: &str, pattern: &str) -> [Fact; 2] {
     [added_in(VAULT, format!("policies/{name}").leak(), 1), done(put_policy(name, vec![rule]))]
 }
 
-/// Whoever looks after mounts, and reads none of them.
-fn keeper(who: &'static str) -> [Fact; 2] {
+/// Grants permission to manage mounts, but not to read their contents.
+fn mount_manager(who: &'static str) -> [Fact; 2] {
     [granted_in(VAULT, who, "create update metadata", "mounts/*"), granted(who, "environments", "*")]
 }
 
@@ -46,21 +46,22 @@ fn permissions_on_a_removed_mount_do_not_apply_to_a_new_mount() {
     let world = with(world, translated("team", "read", "kv/team/*")).and(done(disable("mounts/team")));
     let world = with(world, translated("admin", "list delete", "kv/*"));
     let folders = ["team", "team/hr", "teams"].map(|mount| of_secrets(&world, mount));
-    assert_eq!(folders, ["kv/team/", "kv/team~2Fhr/", "kv/teams/"], "a mount comes back to where it was");
+    assert_eq!(folders, ["kv/team/", "kv/team~2Fhr/", "kv/teams/"], "a re-enabled mount gets its former folder");
     assert_eq!(folder(&world, "team", ("version", "1")).unwrap(), "kv/team~2/", "paths in policies mean something else there");
 
-    let world = with(world, keeper("eve")).and(added_in(VAULT, "mounts/team/hr", 1));
-    let led = |at| say("mounts/team/hr", [("at", at), ("version", "2")]);
+    let world = with(world, mount_manager("eve")).and(added_in(VAULT, "mounts/team/hr", 1));
+    let point_at = |at| say("mounts/team/hr", [("at", at), ("version", "2")]);
     let expected = format!("eve may not write mount team/hr in the system: {FOLDER_IN_USE}");
-    let world = world.when("eve", led("kv/team/hr/")).then_denies(&expected).when("eve", led("kv/team~2Fhr/")).then_is_done();
+    let world =
+        world.when("eve", point_at("kv/team/hr/")).then_denies(&expected).when("eve", point_at("kv/team~2Fhr/")).then_is_done();
     assert_eq!(folder(&world, "team", ("version", "2")), None, "a mount is below");
     let world = world.and(done(disable("mounts/team/hr")));
-    assert_eq!(of_secrets(&world, "team"), "kv/team~2/", "some of the rights there may be about the mount below");
+    assert_eq!(of_secrets(&world, "team"), "kv/team~2/", "some permissions there may be meant for the nested mount");
 
-    // The policy was written again, and gives nothing there.
+    // The policy has been rewritten, and no longer grants anything there.
     let world = world.and(done(put_policy("team", Vec::new())));
     assert_eq!(["team", "team/it"].map(|mount| of_secrets(&world, mount)), ["kv/team/", "kv/team/it/"]);
-    // In words of Holdfast, a rule is about a folder.
+    // A native Holdfast rule refers to a folder, not to a mount.
     let rule = Rule { environment: Some(environment(VAULT)), ..rule("read", "kv/notes/*") };
     assert_eq!(of_secrets(&world.and(done(put_policy("own", vec![rule]))), "notes"), "kv/notes/");
 }
@@ -76,11 +77,11 @@ fn permissions_on_a_moved_mount_do_not_apply_to_a_new_mount_at_its_former_path()
 }
 
 #[test]
-fn no_mount_gets_a_folder_in_which_secrets_of_another_stand() {
+fn a_mount_never_gets_a_folder_that_contains_secrets_of_another_mount() {
     let world = with(given([done(create_environment(VAULT))]), mounted("mounts/archive", "kv/team/"));
     let world = with(world, [added_in(VAULT, "kv/team/ceo", 1), done(disable("mounts/archive"))]);
     assert_eq!(folder(&world, "team", ("version", "2")).unwrap(), "kv/team~2/");
-    let world = with(world, keeper("eve")).and(added_in(VAULT, "mounts/team", 1));
+    let world = with(world, mount_manager("eve")).and(added_in(VAULT, "mounts/team", 1));
     let expected = format!("eve may not write mount team in the system: {FOLDER_IN_USE}");
     let world = world.when("eve", say("mounts/team", [("at", "kv/team/"), ("version", "2")])).then_denies(&expected);
     let destroy: Request = Box::new(|_| {
@@ -92,7 +93,7 @@ fn no_mount_gets_a_folder_in_which_secrets_of_another_stand() {
 }
 
 #[test]
-fn no_mount_gets_a_folder_in_which_keys_of_another_stand() {
+fn a_mount_never_gets_a_folder_that_contains_keys_of_another_mount() {
     let archive = say("mounts/archive", [("at", "transit/team/"), ("type", "transit")]);
     let world = given([done(create_environment(VAULT)), added_in(VAULT, "mounts/archive", 1), done(archive)]);
     let of_keys = |world: &World, mount: &str| folder(world, mount, ("type", "transit")).unwrap();
@@ -102,7 +103,7 @@ fn no_mount_gets_a_folder_in_which_keys_of_another_stand() {
 }
 
 #[test]
-fn no_mount_of_databases_has_names_that_policies_give_already() {
+fn a_database_mount_cannot_use_names_that_policies_already_grant() {
     let world = with(given([done(create_environment(VAULT))]), translated("reports", "read", "creds/reports.*"));
     let of_databases = |world: &World, mount: &str| folder(world, mount, ("type", "database"));
     assert_eq!(["reports/eu", "reports.eu"].map(|mount| of_databases(&world, mount)), [None, None]);
@@ -125,7 +126,7 @@ fn a_database_mount_cannot_reuse_the_names_of_passwords_left_by_another_mount() 
 fn mounting_over_an_environment_requires_read_and_write_access_to_all_its_secrets() {
     let mut world = given([done(create_environment(VAULT))]);
     for who in ["ana", "bob", "carl", "dora"] {
-        world = with(world, keeper(who));
+        world = with(world, mount_manager(who));
     }
     let entries = ["mounts/secret", "mounts/production", "mounts/staging"].map(|at| added_in(VAULT, at, 1));
     let permissions = [
@@ -135,7 +136,7 @@ fn mounting_over_an_environment_requires_read_and_write_access_to_all_its_secret
         denied("dora", "read", "payroll/*"),
     ];
     world = with(with(world, entries), permissions);
-    for (who, mount, is_free) in [
+    for (who, mount, is_allowed) in [
         ("ana", "secret", false),
         ("ana", "production", false),
         ("carl", "staging", false),
@@ -146,7 +147,7 @@ fn mounting_over_an_environment_requires_read_and_write_access_to_all_its_secret
     ] {
         let [at, folder] = [format!("mounts/{mount}"), format!("kv/{mount}/")].map(|text| &*text.leak());
         let asked = world.when(who, say(at, [("at", folder)]));
-        assert_eq!(asked.answer.is_ok(), is_free, "{who} at {mount}: {:?}", asked.answer);
+        assert_eq!(asked.answer.is_ok(), is_allowed, "{who} at {mount}: {:?}", asked.answer);
         world = asked.world;
     }
     // A manager of mounts can disable it, but cannot enable it again.
@@ -159,7 +160,7 @@ fn mounting_over_an_environment_requires_read_and_write_access_to_all_its_secret
 
 #[test]
 fn mounting_below_an_environment_requires_read_and_write_access_to_that_folder() {
-    let world = with(with(given([done(create_environment(VAULT))]), keeper("eve")), keeper("ana"));
+    let world = with(with(given([done(create_environment(VAULT))]), mount_manager("eve")), mount_manager("ana"));
     let world = world.and(granted_in("staging", "ana", "read create update", "notes/*"));
     let entries = ["mounts/staging/notes", "mounts/staging/payroll", "mounts/secret/notes"];
     let world = with(world, entries.map(|at| added_in(VAULT, at, 1)));
@@ -182,7 +183,7 @@ fn mounting_below_an_environment_requires_read_and_write_access_to_that_folder()
 }
 
 #[test]
-fn no_environment_is_made_where_a_mount_would_take_what_clients_of_vault_write_there() {
+fn an_environment_cannot_be_created_if_a_mount_would_capture_its_vault_writes() {
     let mounts =
         [("mounts/crew/secret", "kv/crew/secret/"), ("mounts/late", "kv/late/"), ("mounts/team/notes", "kv/team/notes/")];
     let world =
@@ -197,30 +198,30 @@ fn no_environment_is_made_where_a_mount_would_take_what_clients_of_vault_write_t
     let world = world.when("root", create_environment("late")).then_refuses(&expected("late", "late"));
     let world = world.when("root", create_environment("team")).then_refuses(&expected("team", "team/notes"));
 
-    let world = with(world.and(done(disable("mounts/crew/secret"))), keeper("eve"));
+    let world = with(world.and(done(disable("mounts/crew/secret"))), mount_manager("eve"));
     let world = world.when("root", create_environment("crew")).then_is_done();
     let expected = format!("eve may not write mount crew/secret in the system: {FOLDER_IN_USE}");
     world.when("eve", put_in(VAULT, "mounts/crew/secret")).then_denies(&expected);
 }
 
 #[test]
-fn secret_leads_to_production_or_to_the_only_environment() {
+fn the_secret_mount_maps_to_production_or_to_the_only_environment() {
     let found: Request = Box::new(|_| Command::Found(Box::new(founding_of(["live"], [0; 32]))));
     let world = newborn().when("root", found).then_is_done().and(done(create_environment(VAULT)));
-    let usual = |world: &World| world.state.default_environment().map(|usual| usual.metadata.name.to_string());
-    assert_eq!(usual(&world).as_deref(), Some("live"));
+    let default_name = |world: &World| world.state.default_environment().map(|found| found.metadata.name.to_string());
+    assert_eq!(default_name(&world).as_deref(), Some("live"));
     let world = world.and(done(create_environment("test")));
-    assert_eq!((usual(&world), world.state.paths_changed().get("secret")), (None, None));
-    // Policies about these paths are older than that, and are looked at again.
+    assert_eq!((default_name(&world), world.state.paths_changed().get("secret")), (None, None));
+    // Policies for these paths predate the change, so they must be translated again.
     let before = world.state.stamp();
     let world = world.and(done(create_environment("production")));
-    assert_eq!(usual(&world).as_deref(), Some("production"));
+    assert_eq!(default_name(&world).as_deref(), Some("production"));
     assert!(["secret", "database"].iter().all(|first| world.state.paths_changed()[*first] > before));
 }
 
 #[test]
 fn pki_settings_in_a_mount_entry_require_permission_on_the_pki_config() {
-    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, "mounts/ca", 1)]), keeper("ana"));
+    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, "mounts/ca", 1)]), mount_manager("ana"));
     let follows = ("default_follows_latest_issuer", "yes");
     let at = ("at", "pki/ca/");
     let kind = ("type", "pki");
@@ -235,11 +236,11 @@ fn pki_settings_in_a_mount_entry_require_permission_on_the_pki_config() {
 #[test]
 fn lowering_the_version_limit_of_a_mount_requires_permission_to_destroy_all_of_it() {
     const SETTINGS: &str = "config/vault/kv/team~7E2Fhr";
-    let may = [
+    let permissions = [
         granted_in(VAULT, "eve", "read create update metadata delete destroy", "*"),
         granted("eve", "identities policies tokens environments", "*"),
     ];
-    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, SETTINGS, 1)]), may);
+    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, SETTINGS, 1)]), permissions);
     let set_max_versions = |versions| say(SETTINGS, [("max_versions", versions)]);
     let filled = || added_in(VAULT, "kv/team~2Fhr/payroll", 1);
     world.clone().and(filled()).when("eve", set_max_versions("1")).then_is_done();
@@ -273,9 +274,9 @@ fn lowering_the_version_limit_of_a_mount_requires_permission_to_destroy_all_of_i
 }
 
 #[test]
-fn nobody_says_in_the_name_of_root_where_this_cluster_signs() {
-    let may = [granted_in(VAULT, "eve", "update metadata", "oidc/*"), granted("eve", "identities", "*")];
-    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, "oidc/config", 1)]), may);
+fn the_oidc_issuer_cannot_be_changed_in_an_entry_written_by_root() {
+    let permissions = [granted_in(VAULT, "eve", "update metadata", "oidc/*"), granted("eve", "identities", "*")];
+    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, "oidc/config", 1)]), permissions);
     let asked = world.when("eve", say("oidc/config", [("issuer", "https://vault.example.org")]));
     asked.then_denies(
         "eve may not write setting oidc/config in the system: this entry is valid only on behalf of its author: write it again \
@@ -283,55 +284,55 @@ fn nobody_says_in_the_name_of_root_where_this_cluster_signs() {
     );
 }
 
-/// Eve looks after ways to log in. The entry at `at` says nothing yet.
-fn beside_logins(at: &'static str) -> World {
-    let may = [granted_in(VAULT, "eve", "update metadata delete", "logins/*"), granted("eve", "identities", "*")];
+/// Eve manages auth methods. The entry at `at` has no settings yet.
+fn with_auth_methods(at: &'static str) -> World {
+    let permissions = [granted_in(VAULT, "eve", "update metadata delete", "logins/*"), granted("eve", "identities", "*")];
     let world =
         given([done(create_environment(VAULT)), added_in(VAULT, "logins/people", 1), added_in(VAULT, "logins/team/ldap", 1)]);
     let world =
         with(world, [done(say("logins/people", [("type", "userpass")])), done(say("logins/team/ldap", [("type", "ldap")]))]);
-    with(world, may).and(done(put_in(VAULT, at)))
+    with(world, permissions).and(done(put_in(VAULT, at)))
 }
 
 #[test]
-fn no_way_to_log_in_gets_the_names_of_another() {
+fn the_user_and_role_names_of_two_auth_methods_cannot_collide() {
     for at in ["logins/team.ldap", "logins/team", "logins/team/ldap/more"] {
         let why = "its user and role names would collide with those of another auth method: choose another path";
         let expected = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
-        beside_logins(at).when("eve", say(at, [("type", "ldap")])).then_denies(&expected);
+        with_auth_methods(at).when("eve", say(at, [("type", "ldap")])).then_denies(&expected);
     }
     let below = [added_in(VAULT, "logins/kubernetes/prod", 1), done(say("logins/kubernetes/prod", [("type", "kubernetes")]))];
-    with(beside_logins("logins/kubernetes"), below)
+    with(with_auth_methods("logins/kubernetes"), below)
         .when("eve", say("logins/kubernetes", [("type", "kubernetes")]))
         .then_is_done();
-    beside_logins("logins/team/other").when("eve", say("logins/team/other", [("type", "ldap")])).then_is_done();
+    with_auth_methods("logins/team/other").when("eve", say("logins/team/other", [("type", "ldap")])).then_is_done();
 }
 
 #[test]
-fn no_directory_is_mounted_where_users_show_their_passwords() {
+fn ldap_cannot_be_mounted_at_a_path_used_for_password_logins() {
     for at in ["logins/userpass", "logins/people", "logins/production/userpass", "logins/production/people"] {
         let why = "that path is used for password logins: choose another path";
         let expected = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
-        let asked = beside_logins(at).when("eve", say(at, [("type", "ldap")])).then_denies(&expected);
+        let asked = with_auth_methods(at).when("eve", say(at, [("type", "ldap")])).then_denies(&expected);
         asked.when("eve", say(at, [("type", "userpass")])).then_is_done();
     }
     let of_namespace =
         [added_in(VAULT, "logins/production/staff", 1), done(say("logins/production/staff", [("type", "userpass")]))];
-    let asked = with(beside_logins("logins/staff"), of_namespace).when("eve", say("logins/staff", [("type", "ldap")]));
+    let asked = with(with_auth_methods("logins/staff"), of_namespace).when("eve", say("logins/staff", [("type", "ldap")]));
     assert!(asked.rejection().to_string().ends_with("that path is used for password logins: choose another path"));
-    let asked = beside_logins("logins/jwt").when("eve", say("logins/jwt", [("type", "kubernetes")]));
+    let asked = with_auth_methods("logins/jwt").when("eve", say("logins/jwt", [("type", "kubernetes")]));
     asked.then_denies(
         "eve may not write auth method jwt in the system: Vault clients expect another type of auth method at that path: \
          choose another path",
     );
-    beside_logins("logins/production/ldap").when("eve", say("logins/production/ldap", [("type", "ldap")])).then_is_done();
+    with_auth_methods("logins/production/ldap").when("eve", say("logins/production/ldap", [("type", "ldap")])).then_is_done();
 }
 
 #[test]
-fn a_way_to_log_in_of_a_namespace_covers_one_of_the_cluster_by_the_right_over_that() {
+fn shadowing_a_cluster_auth_method_in_a_namespace_requires_permission_on_it() {
     const AT: &str = "logins/production/ldap";
-    let may = [granted_in(VAULT, "eve", "metadata", "logins/production/*"), granted("eve", "identities", "production*")];
-    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, AT, 1)]), may);
+    let permissions = [granted_in(VAULT, "eve", "metadata", "logins/production/*"), granted("eve", "identities", "production*")];
+    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, AT, 1)]), permissions);
     let enable = || say(AT, [("type", "ldap")]);
     world.clone().when("eve", enable()).then_is_done();
     let expected =
@@ -348,6 +349,6 @@ fn a_transaction_writes_one_mount() {
         let items = ["logins/a/b", "logins/a.b"].map(|at| putting(at, None)(world)).into();
         Command::Transact { environment: environment(VAULT), items }
     });
-    let asked = beside_logins("logins/other").when("eve", both);
+    let asked = with_auth_methods("logins/other").when("eve", both);
     asked.then_denies("eve may not write setting logins/a.b in the system: a transaction can write at most one mount");
 }

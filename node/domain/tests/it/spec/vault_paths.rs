@@ -42,7 +42,7 @@ fn a_mount_has_a_folder_of_its_own_name() {
 }
 
 #[test]
-fn a_rule_is_about_a_mount_by_its_name_or_that_of_a_folder_around_it() {
+fn a_rule_targets_a_mount_by_its_name_or_by_a_parent_folder() {
     let is_about = |path: &str, (engine, folder): (&str, &str)| {
         let environment = Some(environment(VAULT));
         let path = PathPattern::parse(path).unwrap();
@@ -80,11 +80,11 @@ fn earlier_writers_stay_recorded_when_others_write() {
     };
     assert_eq!(["root", "eve", "machine/ci", "eve"].map(&mut pass), ["", "eve", "eve machine/ci", "eve machine/ci"]);
     (0..100).for_each(|number| drop(pass(&format!("token-{number}"))));
-    assert!(pass("ana").contains('?'), "more than fit are somebody whom nobody knows");
+    assert!(pass("ana").contains('?'), "writers beyond the limit are recorded as unknown");
 }
 
 #[test]
-fn what_is_kept_takes_the_right_over_what_it_is_about() {
+fn writing_a_stored_setting_requires_permission_on_the_object_it_configures() {
     let home = environment(VAULT);
     let found = |path: &str| extra_permission(Update, &home, path).map(|(any_of, subject)| (any_of[0], subject));
     for (path, capability, subject) in [

@@ -46,7 +46,7 @@ pub(super) fn say<const N: usize>(at: &'static str, settings: [(&'static str, &'
 }
 
 #[test]
-fn a_role_of_a_mount_under_the_name_of_another_type_takes_the_right_over_its_own_name() {
+fn a_role_of_a_mount_named_after_another_type_requires_permission_on_its_qualified_name() {
     let role = || put_in(VAULT, "roles-elsewhere/kubernetes/web");
     let world = given([
         done(create_environment(VAULT)),
@@ -61,8 +61,8 @@ fn a_role_of_a_mount_under_the_name_of_another_type_takes_the_right_over_its_own
     world.when("ana", role()).then_denies(expected).when("bob", role()).then_is_done();
 }
 
-/// Certificate roles, a machine and a user whose logins give the policy `payments`. One role is of a mount under the name of another type.
-fn giving_payments() -> [Fact; 7] {
+/// Certificate roles, a machine and a user whose logins grant the policy `payments`. One role's mount is named after another type.
+fn granting_payments() -> [Fact; 7] {
     let grants = || Grants { policies: vec![policy("payments")], ttl_ms: 60_000, ..Grants::default() };
     let ask = |command| -> Fact { done(Box::new(move |_| Command::Identity(Box::new(command)))) };
     let role = |name: &str| {
@@ -83,9 +83,9 @@ fn giving_payments() -> [Fact; 7] {
 }
 
 #[test]
-fn what_comes_into_force_in_the_name_of_others_is_written_by_who_could_give_it_himself() {
+fn writing_a_setting_that_grants_a_policy_requires_holding_that_policy() {
     let ana = granted("ana", "create update policies identities", "*");
-    let world = giving_payments().into_iter().fold(given([done(create_environment(VAULT)), ana]), World::and);
+    let world = granting_payments().into_iter().fold(given([done(create_environment(VAULT)), ana]), World::and);
     let held = "ana may not write policy of-ana in the system: you cannot change a policy that you hold, unless you hold the policy \
          root";
     let asked = world.when("ana", put_in(VAULT, "policies/of-ana")).then_denies(held);
@@ -101,17 +101,17 @@ fn what_comes_into_force_in_the_name_of_others_is_written_by_who_could_give_it_h
 
 #[test]
 fn a_writer_who_now_holds_a_policy_loses_the_authority_to_change_it() {
-    let facts = giving_payments().into_iter().chain([holds_token("eve", &["payments"], 0)]);
+    let facts = granting_payments().into_iter().chain([holds_token("eve", &["payments"], 0)]);
     let world = facts.fold(given([done(create_environment(VAULT))]), World::and);
     let could = |who: &str| world.state.could_change_as(&principal(who), &policy("payments"));
     assert!(["eve", "zed", "machine/ci", "cert/web/x"].iter().all(|who| !could(who)) && could("bob"));
 }
 
 #[test]
-fn nobody_but_root_leads_a_mount_to_what_others_have_in_theirs() {
+fn only_root_can_point_a_mount_at_the_folder_of_another_mount() {
     let mount = |at: &'static str, folder: &'static str| [added_in(VAULT, at, 1), done(say(at, [("at", folder)]))];
     let facts = [mount("mounts/finance", "kv/finance/"), mount("mounts/ops", "kv/ops/"), mount("mounts/new", "kv/old/")];
-    // This was written by other means, and is no mount.
+    // This entry was written by other means, and is not a mount.
     let ana = [added_in(VAULT, "mounts/bare", 1), granted_in(VAULT, "ana", "metadata", "*"), granted("ana", "environments", "*")];
     let world = facts.into_iter().flatten().chain(ana).fold(given([done(create_environment(VAULT))]), World::and);
     let mut world = world.when("ana", say("mounts/ops", [("at", "kv/ops/"), ("version", "2")])).then_is_done();
@@ -125,7 +125,7 @@ fn nobody_but_root_leads_a_mount_to_what_others_have_in_theirs() {
     ] {
         world = world.when("ana", say("mounts/ops", used_folder)).then_denies(expected).world;
     }
-    // Root has moved `old`, and its secrets are there still.
+    // Root has moved the mount `old`, and its secrets are still in its folder.
     let world = world.and(added_in(VAULT, "mounts/old", 1)).and(done(say("mounts/old", [("off", "true")])));
     let expected = expected.replace("mount ops", "mount old");
     let world = world.when("ana", say("mounts/old", [("at", "kv/old/")])).then_denies(&expected).world;
@@ -134,11 +134,11 @@ fn nobody_but_root_leads_a_mount_to_what_others_have_in_theirs() {
 }
 
 #[test]
-fn nobody_but_root_mounts_anything_where_clients_of_vault_know_something_else() {
+fn only_root_can_mount_at_a_path_that_vault_clients_use_for_something_else() {
     let pay = [added_in(VAULT, "mounts/pay", 1), done(say("mounts/pay", [("at", "transit/pay/"), ("type", "transit")]))];
     let ana = [granted_in(VAULT, "ana", "metadata", "*"), granted("ana", "environments", "*")];
     let mut world = pay.into_iter().chain(ana).fold(given([done(create_environment(VAULT))]), World::and);
-    for (at, folder, engine, is_free) in [
+    for (at, folder, engine, is_allowed) in [
         ("mounts/database", "kv/database/", "", false),
         ("mounts/database/config", "kv/database/config/", "", false),
         ("mounts/database/creds", "database/database/creds/", "database", false),
@@ -154,7 +154,7 @@ fn nobody_but_root_mounts_anything_where_clients_of_vault_know_something_else() 
         ("mounts/payments", "kv/payments/", "", true),
     ] {
         let asked = world.and(added_in(VAULT, at, 1)).when("ana", say(at, [("at", folder), ("type", engine)]));
-        assert_eq!(asked.answer.is_ok(), is_free, "{at}: {:?}", asked.answer);
+        assert_eq!(asked.answer.is_ok(), is_allowed, "{at}: {:?}", asked.answer);
         world = asked.world;
     }
     world.when("root", say("mounts/database", [("at", "kv/database/")])).then_is_done();
@@ -181,7 +181,7 @@ fn the_manager_of_a_mount_cannot_choose_its_next_issuer() {
 }
 
 #[test]
-fn nobody_but_root_says_more_of_what_counts_in_the_name_of_another() {
+fn only_root_can_change_the_metadata_of_a_setting_written_by_another_principal() {
     let world = given([
         done(create_environment(VAULT)),
         granted_in(VAULT, "ana", "create update metadata", "*"),
@@ -198,7 +198,7 @@ fn nobody_but_root_says_more_of_what_counts_in_the_name_of_another() {
 }
 
 #[test]
-fn the_type_of_a_disabled_mount_says_nothing_of_the_names_of_its_roles() {
+fn the_type_of_a_disabled_mount_does_not_affect_the_names_of_its_roles() {
     let world = given([
         done(create_environment(VAULT)),
         added_in(VAULT, "logins/jwt", 1),
@@ -220,11 +220,11 @@ fn the_writers_of_a_setting_stay_recorded_after_a_rollback_or_copy() {
     ]);
     let world = ["policies/ops", "kv/ops"].into_iter().fold(world, |world, at| {
         let world = world.when("eve", put_in(VAULT, at)).then_is_done().and(added_in(VAULT, at, 2));
-        let bring_back: Request = Box::new(move |world| {
+        let roll_back: Request = Box::new(move |world| {
             let sealed = world.fetch(VAULT, at, Some(1));
             Command::Rollback { environment: environment(VAULT), path: path(at), to: 1, sealed, expect: None }
         });
-        world.when("ana", bring_back).then_is_done()
+        world.when("ana", roll_back).then_is_done()
     });
     let copy: Request = Box::new(|world| {
         let sealed = world.fetch(VAULT, "kv/ops", None);
@@ -265,11 +265,11 @@ fn a_partial_author_stays_recorded_through_changes_by_others() {
     // A complete text is attributed to its sender alone, until an earlier version is restored.
     let world = world.when("ana", put(None, Some(BTreeMap::new()))).then_is_done();
     assert_eq!(writers(&world), None);
-    let bring_back: Request = Box::new(|world| {
+    let roll_back: Request = Box::new(|world| {
         let sealed = world.fetch(VAULT, "policies/team", Some(2));
         Command::Rollback { environment: environment(VAULT), path: path("policies/team"), to: 2, sealed, expect: None }
     });
-    let world = world.when("ana", bring_back).then_is_done();
+    let world = world.when("ana", roll_back).then_is_done();
     assert_eq!(writers(&world).as_deref(), Some("ana,eve"));
 }
 
@@ -285,21 +285,21 @@ fn the_author_of_a_copied_text_stays_recorded_after_a_rollback_to_the_copy() {
         let sealed = world.fetch(VAULT, "kv/team", None);
         Command::Copy { environment: environment(VAULT), from: path("kv/team"), to: path("policies/team"), sealed, expect: None }
     });
-    let anew: Request = Box::new(|world| {
+    let overwrite: Request = Box::new(|world| {
         let environment = environment(VAULT);
         let path = path("policies/team");
         let sealed = world.seal("another policy");
         let about = MetadataPatch { custom: Some(BTreeMap::new()), ..MetadataPatch::default() };
         Command::Put { environment, path, sealed, expect: None, about, patch: false }
     });
-    let bring_back: Request = Box::new(|world| {
+    let roll_back: Request = Box::new(|world| {
         let sealed = world.fetch(VAULT, "policies/team", Some(1));
         Command::Rollback { environment: environment(VAULT), path: path("policies/team"), to: 1, sealed, expect: None }
     });
     let world = world.when("eve", put_in(VAULT, "kv/team")).then_is_done().when("root", copy).then_is_done();
-    let world = world.when("ana", anew).then_is_done();
+    let world = world.when("ana", overwrite).then_is_done();
     assert_eq!(world.secret_in(VAULT, "policies/team").unwrap().about.custom.get(WRITERS), None);
-    let world = world.when("ana", bring_back).then_is_done();
+    let world = world.when("ana", roll_back).then_is_done();
     assert_eq!(world.secret_in(VAULT, "policies/team").unwrap().about.custom[WRITERS], "ana,eve");
 }
 
@@ -355,11 +355,11 @@ fn only_root_can_restore_or_move_grants_that_others_wrote() {
     world.when("root", undelete("roles-elsewhere/jwt/deploy")).then_is_done();
 }
 
-fn uses_key(key: &'static str, deed: KeyOperation) -> Request {
+fn uses_key(key: &'static str, operation: KeyOperation) -> Request {
     transit::ask(move |_| TransitCommand::Use {
         environment: environment(VAULT),
         key: path(key),
-        operation: deed,
+        operation,
         version: 0,
         texts: 1,
     })
@@ -373,14 +373,14 @@ fn permission_to_write_secrets_does_not_allow_signing_identity_tokens() {
         granted_in(VAULT, "ana", "read update", "*"),
         granted("ana", "identities", "entity/*"),
     ]);
-    for deed in [KeyOperation::Sign, KeyOperation::Backup, KeyOperation::ExportSigningKey] {
-        let asked = world.when("dev", uses_key("identity/default/RS256", deed));
-        let words = asked.rejection().to_string();
-        assert!(words.ends_with("; it takes identities on \"entity/oidc/keys/default/RS256\", too"), "{words}");
+    for operation in [KeyOperation::Sign, KeyOperation::Backup, KeyOperation::ExportSigningKey] {
+        let asked = world.when("dev", uses_key("identity/default/RS256", operation));
+        let message = asked.rejection().to_string();
+        assert!(message.ends_with("; it takes identities on \"entity/oidc/keys/default/RS256\", too"), "{message}");
         // The key does not exist, so the request fails, but it is not denied.
-        let asked = asked.when("ana", uses_key("identity/default/RS256", deed));
+        let asked = asked.when("ana", uses_key("identity/default/RS256", operation));
         assert!(!asked.rejection().is_denial(), "{}", asked.rejection());
-        let asked = asked.when("dev", uses_key("default/RS256", deed));
+        let asked = asked.when("dev", uses_key("default/RS256", operation));
         assert!(!asked.rejection().is_denial(), "{}", asked.rejection());
         world = asked.world;
     }

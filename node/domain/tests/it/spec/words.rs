@@ -1,4 +1,4 @@
-//! The vocabulary of the specifications: facts that build a world, and requests that are asked in it.
+//! Builders for the specifications: facts that set up a world, and requests to send to it.
 
 use super::world::{HOME, World, wrapped_key};
 use node_domain::command::{Expectation, Selection, TokenSpec, TransactChange, TransactItem};
@@ -9,9 +9,9 @@ use node_domain::sealed::Sealed;
 use node_domain::secret::{MetadataPatch, SecretType};
 use node_domain::{Command, CommandReply};
 
-/// Something that is true of a world before anybody asks.
+/// A setup step that runs before the request under test.
 pub(crate) type Fact = Box<dyn FnOnce(&mut World)>;
-/// Something to ask; it may look at the world as a door does, to fetch what it needs.
+/// Builds a command. Like the API layer, it may read the world to fetch what the command needs.
 pub(crate) type Request = Box<dyn FnOnce(&mut World) -> Command>;
 
 pub(crate) const DAY_MS: u64 = 24 * 60 * 60 * 1000;
@@ -32,11 +32,11 @@ pub(crate) fn principal(name: &str) -> PrincipalName {
     PrincipalName::parse(name).unwrap()
 }
 
-pub(crate) fn rule(words: &str, pattern: &str) -> Rule {
+pub(crate) fn rule(capability_names: &str, pattern: &str) -> Rule {
     Rule {
         environment: None,
         path: PathPattern::parse(pattern).unwrap(),
-        capabilities: Capabilities::parse(words.split_whitespace()).unwrap(),
+        capabilities: Capabilities::parse(capability_names.split_whitespace()).unwrap(),
         deny: false,
         conditions: Conditions::default(),
     }
@@ -44,19 +44,19 @@ pub(crate) fn rule(words: &str, pattern: &str) -> Rule {
 
 // Facts.
 
-/// `who` may do what `words` say on what fits the pattern, in every environment and the system.
-pub(crate) fn granted(who: &'static str, words: &'static str, pattern: &'static str) -> Fact {
-    Box::new(move |world| world.rule(who, None, words, pattern, false))
+/// Grants `who` the capabilities on paths that match the pattern, in every environment and in the system scope.
+pub(crate) fn granted(who: &'static str, capability_names: &'static str, pattern: &'static str) -> Fact {
+    Box::new(move |world| world.rule(who, None, capability_names, pattern, false))
 }
 
 /// As `granted`, in one environment only.
-pub(crate) fn granted_in(place: &'static str, who: &'static str, words: &'static str, pattern: &'static str) -> Fact {
-    Box::new(move |world| world.rule(who, Some(place), words, pattern, false))
+pub(crate) fn granted_in(place: &'static str, who: &'static str, capability_names: &'static str, pattern: &'static str) -> Fact {
+    Box::new(move |world| world.rule(who, Some(place), capability_names, pattern, false))
 }
 
-/// A rule denies it to `who`.
-pub(crate) fn denied(who: &'static str, words: &'static str, pattern: &'static str) -> Fact {
-    Box::new(move |world| world.rule(who, None, words, pattern, true))
+/// Adds a rule that denies `who` the capabilities on paths that match the pattern.
+pub(crate) fn denied(who: &'static str, capability_names: &'static str, pattern: &'static str) -> Fact {
+    Box::new(move |world| world.rule(who, None, capability_names, pattern, true))
 }
 
 /// Version `number` of `at` was added, with the value `<at> v<number>`.
@@ -72,7 +72,7 @@ pub(crate) fn added_in(place: &'static str, at: &'static str, number: u64) -> Fa
     })
 }
 
-/// Something that root asked for and got.
+/// Sends the request as root, and requires it to succeed.
 pub(crate) fn done(request: Request) -> Fact {
     Box::new(|world| {
         let command = request(world);
@@ -80,17 +80,17 @@ pub(crate) fn done(request: Request) -> Fact {
     })
 }
 
-/// So much time went by on the leader's clock.
+/// Advances the leader's clock.
 pub(crate) fn later_ms(ms: u64) -> Fact {
     Box::new(move |world| world.now = world.now.plus_ms(ms))
 }
 
-/// The leader's clock went back.
+/// Sets the leader's clock back.
 pub(crate) fn earlier_ms(ms: u64) -> Fact {
     Box::new(move |world| world.now.0 -= ms * 1000)
 }
 
-/// Root made a token for `who` with these policies that lives so long; 0 for ever.
+/// Root creates a token for `who` with these policies. A TTL of 0 never expires.
 pub(crate) fn holds_token(who: &'static str, policies: &'static [&'static str], ttl_ms: u64) -> Fact {
     Box::new(move |world| world.token_for("root", who, policies.iter().map(|name| policy(name)).collect(), ttl_ms))
 }
@@ -101,7 +101,7 @@ fn put_command(place: &str, at: &str, sealed: Sealed, expect: Option<Expectation
     Command::Put { environment: environment(place), path: path(at), sealed, expect, about, patch: false }
 }
 
-/// Puts a value, whatever stands there.
+/// Puts a value unconditionally.
 pub(crate) fn put(at: &'static str) -> Request {
     put_in(HOME, at)
 }
@@ -110,12 +110,12 @@ pub(crate) fn put_in(place: &'static str, at: &'static str) -> Request {
     put_expecting(place, at, None)
 }
 
-/// Puts a value if the newest version is this.
+/// Puts a value if `version` is the newest version.
 pub(crate) fn put_if(at: &'static str, version: u64) -> Request {
     put_expecting(HOME, at, Some(Expectation::Version(version)))
 }
 
-/// Puts a value if nothing live stands there.
+/// Puts a value if the path has no live secret.
 pub(crate) fn put_if_absent(at: &'static str) -> Request {
     put_expecting(HOME, at, Some(Expectation::Absent))
 }
@@ -124,17 +124,17 @@ fn put_expecting(place: &'static str, at: &'static str, expect: Option<Expectati
     Box::new(move |world| put_command(place, at, world.seal("new value"), expect, MetadataPatch::default()))
 }
 
-/// Puts a value and says something about the secret.
+/// Puts a value and sets metadata.
 pub(crate) fn put_about(at: &'static str, about: MetadataPatch) -> Request {
     Box::new(move |world| put_command(HOME, at, world.seal("new value"), None, about))
 }
 
-/// Puts what the specification sealed by itself.
+/// Puts a value that the test has sealed itself.
 pub(crate) fn put_sealed(at: &'static str, seal: impl FnOnce(&mut World) -> Sealed + 'static) -> Request {
     Box::new(move |world| put_command(HOME, at, seal(world), None, MetadataPatch::default()))
 }
 
-/// Patches the newest version, into which the door merged just now.
+/// Patches the newest version, as if the API layer had just merged the patch into it.
 pub(crate) fn patch(at: &'static str) -> Request {
     Box::new(move |world| {
         let newest = world.secret_in(HOME, at).map_or(0, |secret| secret.newest);
@@ -192,7 +192,7 @@ pub(crate) fn history(at: &'static str) -> Request {
     Box::new(move |_| Command::History { environment: environment(HOME), path: path(at) })
 }
 
-/// Rolls back to an older version, whose bytes the door fetched just now.
+/// Rolls back to an older version, with the sealed bytes that the API layer would fetch.
 pub(crate) fn rollback(at: &'static str, to: u64) -> Request {
     rollback_expecting(at, to, None)
 }
@@ -236,7 +236,7 @@ pub(crate) fn these(versions: &[u64]) -> Selection {
     Selection::These(versions.to_vec())
 }
 
-/// Copies to a path where nothing may stand; the door fetched the newest bytes just now.
+/// Copies the newest version to a path that must be free, with the sealed bytes that the API layer would fetch.
 pub(crate) fn copy(from: &'static str, to: &'static str) -> Request {
     copy_expecting(from, to, None)
 }
@@ -292,7 +292,7 @@ pub(crate) fn create_environment(name: &'static str) -> Request {
     })
 }
 
-/// Makes a token for `who`; nobody shows it unless the specification says so.
+/// Creates a token for `who`. Later requests do not use it unless the test arranges that.
 pub(crate) fn create_token(who: &'static str, policies: &'static [&'static str]) -> Request {
     create_token_for_ms(who, policies, 0)
 }
@@ -312,9 +312,9 @@ pub(crate) fn list_tokens() -> Request {
     Box::new(|_| Command::ListTokens)
 }
 
-/// Revokes the token that `whose` shows.
-pub(crate) fn revoke(whose: &'static str) -> Request {
-    Box::new(move |world| Command::RevokeToken { accessor: world.accessor(whose) })
+/// Revokes the token that this caller uses.
+pub(crate) fn revoke(who: &'static str) -> Request {
+    Box::new(move |world| Command::RevokeToken { accessor: world.accessor(who) })
 }
 
 pub(crate) fn put_policy(name: &'static str, rules: Vec<Rule>) -> Request {
@@ -333,12 +333,12 @@ pub(crate) fn delete_policy(name: &'static str) -> Request {
     Box::new(move |_| Command::DeletePolicy { name: policy(name) })
 }
 
-/// A look at the journal, or something else that was sent as one.
+/// An audit command with any operation, including one that is not an audit operation.
 pub(crate) fn audit_as(operation: Operation) -> Request {
     Box::new(move |_| Command::Audit { operation, subject: "x".into() })
 }
 
-/// A question about node 3, or something else that was sent as one.
+/// A cluster command for node 3 with any operation, including one that is not a cluster operation.
 pub(crate) fn cluster_as(operation: Operation) -> Request {
     Box::new(move |_| Command::Cluster { operation, node: 3 })
 }
@@ -351,7 +351,7 @@ pub(crate) fn promote(node: u64) -> Request {
     Box::new(move |_| Command::Cluster { operation: Operation::ClusterPromote, node })
 }
 
-/// What a door makes of a request that does not parse.
+/// The command that the API layer submits for a request that it cannot parse.
 pub(crate) fn malformed(subject: &'static str, why: &'static str) -> Request {
     Box::new(move |_| Command::Malformed {
         operation: Operation::SecretPut,
@@ -361,7 +361,7 @@ pub(crate) fn malformed(subject: &'static str, why: &'static str) -> Request {
     })
 }
 
-// What is said about a secret.
+// Secret metadata.
 
 pub(crate) fn of_type(kind: SecretType) -> MetadataPatch {
     MetadataPatch { kind: Some(kind), ..MetadataPatch::default() }
@@ -386,16 +386,26 @@ pub(crate) fn tagged(tags: &[&str]) -> MetadataPatch {
 // Conditions and roles.
 
 /// As `granted`, under conditions.
-pub(crate) fn granted_when(who: &'static str, words: &'static str, pattern: &'static str, conditions: Conditions) -> Fact {
-    Box::new(move |world| world.rule_of(who, Rule { conditions, ..rule(words, pattern) }))
+pub(crate) fn granted_when(
+    who: &'static str,
+    capability_names: &'static str,
+    pattern: &'static str,
+    conditions: Conditions,
+) -> Fact {
+    Box::new(move |world| world.rule_of(who, Rule { conditions, ..rule(capability_names, pattern) }))
 }
 
 /// As `denied`, under conditions.
-pub(crate) fn denied_when(who: &'static str, words: &'static str, pattern: &'static str, conditions: Conditions) -> Fact {
-    Box::new(move |world| world.rule_of(who, Rule { deny: true, conditions, ..rule(words, pattern) }))
+pub(crate) fn denied_when(
+    who: &'static str,
+    capability_names: &'static str,
+    pattern: &'static str,
+    conditions: Conditions,
+) -> Fact {
+    Box::new(move |world| world.rule_of(who, Rule { deny: true, conditions, ..rule(capability_names, pattern) }))
 }
 
-/// Requests come from there, or from nobody knows where.
+/// Sets the source address of later requests. `None` means that it is unknown.
 pub(crate) fn calling_from(address: Option<&'static str>) -> Fact {
     Box::new(move |world| world.address = address.map(|text| text.parse().unwrap()))
 }
@@ -416,7 +426,7 @@ fn roles(names: &[&str]) -> Vec<RoleName> {
     names.iter().map(|name| role(name)).collect()
 }
 
-/// Root made a token for `who` with these policies and roles.
+/// Root creates a token for `who` with these policies and roles.
 pub(crate) fn holds_roles(who: &'static str, policies: &'static [&'static str], names: &'static [&'static str]) -> Fact {
     Box::new(move |world| {
         let policies = policies.iter().map(|name| policy(name)).collect();
@@ -424,7 +434,7 @@ pub(crate) fn holds_roles(who: &'static str, policies: &'static [&'static str], 
     })
 }
 
-/// Makes a token with roles.
+/// Creates a token with roles.
 pub(crate) fn create_token_with(who: &'static str, policies: &'static [&'static str], names: &'static [&'static str]) -> Request {
     Box::new(move |world| {
         let policies = policies.iter().map(|name| policy(name)).collect();
@@ -453,7 +463,7 @@ pub(crate) fn delete_role(name: &'static str) -> Request {
     Box::new(move |_| Command::DeleteRole { name: role(name) })
 }
 
-/// Whether somebody may read something in production.
+/// A policy test that asks whether a caller may read `at` in production.
 pub(crate) fn question(whom: TestedCaller, at: &str) -> AccessRequest {
     AccessRequest {
         whom,

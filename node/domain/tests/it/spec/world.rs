@@ -15,12 +15,12 @@ use proto_record::leaf::{Leaf, Outcome};
 use std::collections::{BTreeMap, HashMap};
 use std::net::IpAddr;
 
-/// The environment that a specification speaks of where it names none.
+/// The default environment of the specifications.
 pub(crate) const HOME: &str = "production";
 /// The second environment, which every world has.
 pub(crate) const STAGING: &str = "staging";
-/// When every world begins, in microseconds.
-const DAWN_US: u64 = 1_790_000_000_000_000;
+/// The start time of every world, in microseconds.
+const START_TIME_US: u64 = 1_790_000_000_000_000;
 
 /// A head and a replica that applies the same decisions, with the tokens of the callers and the values that were written.
 #[derive(Clone)]
@@ -32,31 +32,31 @@ pub(crate) struct World {
     rules: BTreeMap<String, Vec<Rule>>,
     values: HashMap<[u8; 32], (String, Sealed)>,
     last_id: u64,
-    /// Where requests come from, where that is known.
+    /// The source address of requests, if it is known.
     pub(crate) address: Option<IpAddr>,
-    /// Whether the whole state is compared with what must always be so, after each request. With a full world that takes long.
-    is_compared: bool,
+    /// Whether the invariants are checked on the entire state after each request. That is slow for a large state.
+    checks_invariants: bool,
 }
 
-/// A founded world with `production` and `staging`, a `root`, and these facts.
+/// An initialized cluster with `production`, `staging`, a `root` token, and these facts.
 pub(crate) fn given<const N: usize>(facts: [Fact; N]) -> World {
-    let founding = founding_of([HOME, STAGING], [0; 32]);
-    let mut world = newborn().when("root", Box::new(|_| Command::Found(Box::new(founding)))).then_is_done();
+    let bootstrap = founding_of([HOME, STAGING], [0; 32]);
+    let mut world = newborn().when("root", Box::new(|_| Command::Found(Box::new(bootstrap)))).then_is_done();
     facts.into_iter().for_each(|fact| fact(&mut world));
     world
 }
 
-/// A world before its founding.
+/// A cluster that has not been initialized yet.
 pub(crate) fn newborn() -> World {
     let state = State::empty([7; 16]);
     let tokens = BTreeMap::from([("root".to_owned(), [0; 32])]);
     let rules = BTreeMap::new();
     let values = HashMap::new();
     let head = ComparedHead::new(state.clone());
-    World { head, state, now: Stamp(DAWN_US), tokens, rules, values, last_id: 0, address: None, is_compared: true }
+    World { head, state, now: Stamp(START_TIME_US), tokens, rules, values, last_id: 0, address: None, checks_invariants: true }
 }
 
-/// What a cluster with these environments is founded from.
+/// The bootstrap parameters of a cluster with these environments.
 pub(crate) fn founding_of<const N: usize>(environments: [&str; N], root_token: TokenHash) -> BootstrapSpec {
     let environments = environments
         .into_iter()
@@ -70,7 +70,7 @@ pub(crate) fn wrapped_key(environment: &str) -> bytes::Bytes {
     [WRAPPED_KEY_MARK, environment.as_bytes()].concat().into()
 }
 
-/// What was asked, what came of it, and the world after it.
+/// The outcome of a request: the decision, the response and the resulting world.
 pub(crate) struct Asked {
     pub(crate) world: World,
     pub(crate) decision: Decision,
@@ -84,7 +84,7 @@ impl World {
         self.ask(who, u128::from(last_id).to_be_bytes(), last_id, request)
     }
 
-    /// `who` asks under a request id and with a fingerprint of the content that the specification chooses.
+    /// Like `when`, with a request id and a content fingerprint that the test chooses.
     pub(crate) fn when_under(self, request_id: u8, content: u64, who: &str, request: Request) -> Asked {
         self.ask(who, [request_id; 16], content, request)
     }
@@ -105,26 +105,26 @@ impl World {
     }
 
     fn ask_at(mut self, address: Option<&str>, who: &str, request: [u8; 16], fingerprint: u64, asked: Request) -> Asked {
-        let ask = self.next_ask(address, who, request, fingerprint);
+        let ask = self.next_request_meta(address, who, request, fingerprint);
         let command = asked(&mut self);
         self.decide(ask, command)
     }
 
-    fn next_ask(&mut self, address: Option<&str>, who: &str, request: [u8; 16], fingerprint: u64) -> RequestMeta {
+    fn next_request_meta(&mut self, address: Option<&str>, who: &str, request: [u8; 16], fingerprint: u64) -> RequestMeta {
         let credential = self.tokens.get(who).copied();
         self.now = Stamp(self.now.0 + 1000);
         let address = address.map(|text| text.parse().unwrap()).or(self.address);
         RequestMeta { credential, request, fingerprint, source: "1/127.0.0.1".into(), address }
     }
 
-    /// The same world, whose state is no longer compared after each request. For requests that were compared in the same state already.
+    /// Turns off the invariant checks after each request. Use it for requests that were already checked in the same state.
     pub(crate) fn uncompared(mut self) -> World {
-        self.is_compared = false;
+        self.checks_invariants = false;
         self.head.stop_comparing();
         self
     }
 
-    /// As `when`, for a thousand of them: it is done, and what must always be so is not looked at.
+    /// A fast `when` for bulk setup: the request must succeed, and the invariants are not checked.
     pub(crate) fn when_unchecked(mut self, who: &str, request: Request) -> World {
         self.head.stop_comparing();
         self.succeed_in_place(who, request);
@@ -134,12 +134,12 @@ impl World {
     /// Keeps no copy of the earlier state, so `apply` need not copy what it changes.
     fn succeed_in_place(&mut self, who: &str, request: Request) -> CommandReply {
         let last_id = self.next_id();
-        let ask = self.next_ask(None, who, u128::from(last_id).to_be_bytes(), last_id);
+        let ask = self.next_request_meta(None, who, u128::from(last_id).to_be_bytes(), last_id);
         let command = request(self);
-        let (decision, answer) = self.head.decide(self.now, ask, command).expect("what is decided fits");
-        self.state.apply(&decision).expect("what is decided fits");
+        let (decision, answer) = self.head.decide(self.now, ask, command).expect("the decision applies to the state");
+        self.state.apply(&decision).expect("the decision applies to the state");
         assert_eq!(self.head.revision(), self.state.revision());
-        answer.expect("it should be done")
+        answer.expect("the request should succeed")
     }
 
     /// Applies these events directly, without an actor. This is for worlds that would take ten thousand requests to build.
@@ -154,46 +154,47 @@ impl World {
             source: "1/127.0.0.1".into(),
             events,
         };
-        self.state.apply(&decision).expect("the records fit");
+        self.state.apply(&decision).expect("the records apply to the state");
         self.head = ComparedHead::new(self.state.clone());
         self
     }
 
-    /// Decides, follows, and checks what must always be so.
+    /// Decides the command, applies the decision to the replica, and checks the invariants.
     pub(crate) fn decide(mut self, ask: RequestMeta, command: Command) -> Asked {
-        let (decision, answer) = self.head.decide(self.now, ask, command).expect("what is decided fits");
+        let (decision, answer) = self.head.decide(self.now, ask, command).expect("the decision applies to the state");
         let before = self.state.clone();
-        self.state.apply(&decision).expect("what is decided fits");
-        if self.is_compared {
+        self.state.apply(&decision).expect("the decision applies to the state");
+        if self.checks_invariants {
             invariants::check_step(&Step { before: &before, decision: &decision, after: &self.state });
         }
         assert_eq!(self.head.revision(), self.state.revision());
         if let Err(rejection) = &answer {
-            let [Event::Refused { rejection: recorded, .. }, noticed @ ..] = decision.events.as_slice() else {
+            let [Event::Refused { rejection: recorded, .. }, side_effects @ ..] = decision.events.as_slice() else {
                 panic!("a refusal starts with its record, not {:?}", decision.events)
             };
-            assert_eq!(recorded.unrecorded(), rejection, "the record says something else than the answer");
-            // What a refusal counts: a failed login, a use of a token that has a number of them; and what it raises.
-            let counts = |event: &Event| {
+            assert_eq!(recorded.unrecorded(), rejection, "the record differs from the response");
+            // Besides raising alerts, a refusal may count a failed login or a use of a limited-use token.
+            let is_counter = |event: &Event| {
                 matches!(event, Event::Identity(IdentityEvent::LoginFailed { .. } | IdentityEvent::TokenUsed { .. }))
             };
-            // Where a rule has looked into a value, its refusal is a read.
-            let is_look = |event: &Event| matches!((event, rejection), (Event::SecretRead { .. }, Rejection::AgainstRule { .. }));
-            let aside = |event: &Event| event.is_side_effect() || counts(event) || is_look(event);
-            assert!(noticed.iter().all(aside), "a refusal led to more than counts and alerts: {noticed:?}");
+            // If a rule has inspected a value, its refusal is also recorded as a read.
+            let is_rule_read =
+                |event: &Event| matches!((event, rejection), (Event::SecretRead { .. }, Rejection::AgainstRule { .. }));
+            let is_allowed = |event: &Event| event.is_side_effect() || is_counter(event) || is_rule_read(event);
+            assert!(side_effects.iter().all(is_allowed), "a refusal led to more than counts and alerts: {side_effects:?}");
             let changed = before.digest() != self.state.digest();
-            assert_eq!(changed, noticed.iter().any(Event::is_change), "a refusal changed the state");
+            assert_eq!(changed, side_effects.iter().any(Event::is_change), "a refusal changed the state");
         }
         Asked { world: self, decision, answer }
     }
 
-    /// Makes something true.
+    /// Applies one more fact.
     pub(crate) fn and(mut self, fact: Fact) -> World {
         fact(&mut self);
         self
     }
 
-    /// Asks in the name of root for what must succeed, to build the world.
+    /// Sends a setup command as root. It must succeed.
     pub(crate) fn establish(&mut self, command: Command) -> CommandReply {
         self.establish_as("root", command)
     }
@@ -207,12 +208,12 @@ impl World {
     }
 
     pub(crate) fn establish_as(&mut self, who: &str, command: Command) -> CommandReply {
-        if !self.is_compared {
+        if !self.checks_invariants {
             return self.succeed_in_place(who, Box::new(|_| command));
         }
         let world = std::mem::replace(self, newborn());
         let asked = world.when(who, Box::new(|_| command));
-        let answer = asked.answer.expect("the facts of a world come true");
+        let answer = asked.answer.expect("a setup command should succeed");
         *self = asked.world;
         answer
     }
@@ -235,7 +236,7 @@ impl World {
         sealed
     }
 
-    /// The sealed bytes of a version, as the door fetches them; of anything where there is none.
+    /// The sealed bytes of a version, as the API layer fetches them, or of a placeholder if the version does not exist.
     pub(crate) fn fetch(&mut self, environment: &str, path: &str, version: Option<u64>) -> Sealed {
         let seal = self.secret_in(environment, path).and_then(|secret| {
             let number = version.unwrap_or(secret.newest);
@@ -245,7 +246,7 @@ impl World {
         known.unwrap_or_else(|| self.seal("whatever"))
     }
 
-    /// The same value in another wrapping, as a door would fetch it from now on.
+    /// Registers a rewrapped value, so that `fetch` returns it from now on.
     pub(crate) fn know(&mut self, sealed: &Sealed) {
         let text = self.values.values().find(|(_, known)| known.seal.value_id == sealed.seal.value_id);
         if let Some((text, _)) = text {
@@ -253,8 +254,8 @@ impl World {
         }
     }
 
-    /// What the sealed value says.
-    fn opened(&self, seal: &SealRef) -> &str {
+    /// The plaintext of a sealed value.
+    fn plaintext(&self, seal: &SealRef) -> &str {
         self.values.get(&seal.digest).map_or("a value that nobody put", |(text, _)| text)
     }
 
@@ -281,7 +282,7 @@ impl World {
         );
     }
 
-    /// As `rule`, whole.
+    /// Like `rule`, but takes a complete `Rule`.
     pub(crate) fn rule_of(&mut self, who: &str, rule: Rule) {
         let rules = self.rules.entry(who.to_owned()).or_default();
         rules.push(rule);
@@ -319,7 +320,7 @@ impl World {
         hash
     }
 
-    /// `who` shows this token from now on.
+    /// `who` uses this token from now on.
     pub(crate) fn hold(&mut self, who: &str, hash: TokenHash) {
         self.tokens.insert(who.to_owned(), hash);
     }
@@ -332,14 +333,14 @@ impl World {
         Accessor::from_hash(&self.tokens[who])
     }
 
-    /// When the token that `who` shows ends.
+    /// When the token of `who` expires.
     pub(crate) fn end_of_token(&self, who: &str) -> Option<Stamp> {
         self.state.token_by_accessor(&self.accessor(who)).unwrap().expires
     }
 }
 
 impl Asked {
-    /// It is refused because the state does not allow it, in these words.
+    /// Asserts that the request is refused with exactly this message, for a reason other than permissions.
     #[track_caller]
     pub(crate) fn then_refuses(self, words: &str) -> Asked {
         let rejection = self.rejection();
@@ -348,7 +349,7 @@ impl Asked {
         self
     }
 
-    /// It is refused because the caller may not, in these words.
+    /// Asserts that permission is denied with exactly this message.
     #[track_caller]
     pub(crate) fn then_denies(self, words: &str) -> Asked {
         let rejection = self.rejection();
@@ -357,7 +358,7 @@ impl Asked {
         self
     }
 
-    /// It is refused because no valid token was shown.
+    /// Asserts that the request is denied because it has no valid token.
     #[track_caller]
     pub(crate) fn then_is_not_authenticated(self) -> Asked {
         assert_eq!(self.decision.actor, None, "a caller without a valid token has no name");
@@ -377,7 +378,7 @@ impl Asked {
         self.answer.clone().expect_err("it should be refused")
     }
 
-    /// It is refused with a message that contains these words.
+    /// Asserts that the request fails with a message that contains this text.
     #[track_caller]
     pub(crate) fn then_fails_with(self, words: &str) -> World {
         let message = self.recorded_reason();
@@ -385,10 +386,10 @@ impl Asked {
         self.world
     }
 
-    /// It is done, whatever the answer says.
+    /// Asserts that the request succeeds, with any response.
     #[track_caller]
     pub(crate) fn then_is_done(self) -> World {
-        self.answer.expect("it should be done");
+        self.answer.expect("the request should succeed");
         self.world
     }
 
@@ -398,7 +399,7 @@ impl Asked {
         self
     }
 
-    /// A version of this number was added.
+    /// Asserts that the version with this number was added.
     #[track_caller]
     pub(crate) fn then_writes(self, number: u64) -> Asked {
         let answer = self.answer.as_ref().expect("it should be written");
@@ -406,7 +407,7 @@ impl Asked {
         self
     }
 
-    /// The version that was added ends so many milliseconds after the record that made it, or never.
+    /// Asserts that the new version expires `ms` milliseconds after its record, or never for `None`.
     #[track_caller]
     pub(crate) fn that_expires_in(self, ms: Option<u64>) -> Asked {
         let expected = ms.map(|ms| self.decision.stamp.plus_ms(ms));
@@ -420,12 +421,12 @@ impl Asked {
         self.then_answers(CommandReply::Versions(versions.to_vec()))
     }
 
-    /// These values may be opened, item by item; a refused item is its refusal's words.
+    /// Asserts the result of each item of a read: its plaintext, or its error message.
     #[track_caller]
     pub(crate) fn then_reads<const N: usize>(self, expected: [&str; N]) -> Asked {
         let Ok(CommandReply::Readable(items)) = &self.answer else { panic!("nothing can be read: {:?}", self.answer) };
         let seen = items.iter().map(|item| match item {
-            Ok(readable) => self.world.opened(&readable.version.seal).to_owned(),
+            Ok(readable) => self.world.plaintext(&readable.version.seal).to_owned(),
             Err(rejection) => audit_text(rejection),
         });
         assert_eq!(seen.collect::<Vec<_>>(), expected);
@@ -460,7 +461,7 @@ impl Asked {
         (0..self.decision.events.len()).map(line).collect()
     }
 
-    /// The journal names this actor.
+    /// Asserts that the journal records this actor.
     #[track_caller]
     pub(crate) fn by(self, who: &str) -> Asked {
         assert_eq!(self.decision.actor.as_ref().map_or("-", PrincipalName::as_str), who);

@@ -6,13 +6,13 @@ use node_domain::secret::{MetadataPatch, SecretType};
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
 
-/// Ana may write and read, and is denied what would change more.
+/// Ana may read and write values, but may not change metadata or destroy versions.
 fn writes() -> Fact {
     granted("ana", "update create read list", "*")
 }
 
-/// Every member understands that versions are spared.
-fn spares() -> Fact {
+/// Raises the cluster to the feature level at which recently used versions are protected from pruning.
+fn prune_grace_enabled() -> Fact {
     members::all_understand(PRUNE_GRACE_LEVEL)
 }
 
@@ -47,7 +47,7 @@ fn changing_the_metadata_of_an_existing_secret_requires_the_metadata_capability(
 }
 
 #[test]
-fn a_new_secret_is_described_by_who_creates_it_and_saying_the_same_again_changes_nothing() {
+fn the_creator_of_a_secret_may_set_its_metadata_and_repeating_it_changes_nothing() {
     let about = MetadataPatch { tags: Some(vec!["db".into(), "app".into()]), ..described("the password") };
     let asked = given([writes()]).when("ana", put_about("a", about.clone())).then_writes(1);
     let asked = asked.when("ana", put_about("a", about)).then_writes(2);
@@ -59,7 +59,7 @@ fn a_new_secret_is_described_by_who_creates_it_and_saying_the_same_again_changes
 }
 
 #[test]
-fn a_copy_over_a_secret_describes_it_anew_and_takes_the_right_to() {
+fn a_copy_that_changes_the_metadata_of_its_target_requires_the_metadata_capability() {
     given([done(put_about("a", described("of a"))), added("b", 1), writes()])
         .when("ana", copy_if("a", "b", 1))
         .then_denies("ana may not metadata b in production: no rule allows it; you can still write the value alone")
@@ -70,7 +70,7 @@ fn a_copy_over_a_secret_describes_it_anew_and_takes_the_right_to() {
 }
 
 #[test]
-fn nobody_who_may_not_destroy_has_fewer_versions_kept_than_there_are() {
+fn lowering_max_versions_below_the_version_count_requires_destroy() {
     let expected =
         |versions| format!("ana may not destroy a in production: policy of-ana denies a; keep at least {versions} versions");
     let facts = || {
@@ -90,38 +90,38 @@ fn nobody_who_may_not_destroy_has_fewer_versions_kept_than_there_are() {
     let world =
         facts().and(granted("bob", "update metadata destroy", "a")).when("bob", put_about("a", max_versions(1))).then_is_done();
     assert_eq!(numbers(&world, "a"), [4]);
-    // What was destroyed is nothing to keep.
+    // Destroyed versions do not need to be retained.
     let world =
         facts().and(done(destroy_those("a", these(&[1, 2])))).when("ana", set_metadata("a", max_versions(1))).then_is_done();
     assert_eq!(numbers(&world, "a"), [1, 2, 3]);
 }
 
-fn saying(name: &str, text: &str) -> MetadataPatch {
+fn custom_metadata(name: &str, text: &str) -> MetadataPatch {
     MetadataPatch { custom: Some([(name.to_owned(), text.to_owned())].into()), ..MetadataPatch::default() }
 }
 
 /// A world in which `a` has this many versions and Ana may change its metadata.
-fn describing(versions: u64) -> World {
+fn with_versions(versions: u64) -> World {
     let world = given([granted("ana", "metadata", "*"), done(put_about("a", max_versions(50)))]);
     (2..=versions).fold(world, |world, version| world.and(added("a", version)))
 }
 
 #[test]
-fn versions_between_that_were_destroyed_count_among_those_that_are_kept() {
-    let world = describing(5).and(done(destroy_those("a", these(&[2, 3, 4]))));
+fn destroyed_versions_between_live_ones_count_towards_the_limit() {
+    let world = with_versions(5).and(done(destroy_those("a", these(&[2, 3, 4]))));
     let asked = world.when("ana", set_metadata("a", max_versions(4)));
     let asked = asked.then_denies("ana may not destroy a in production: no rule allows it; keep at least 5 versions");
     asked.when("ana", set_metadata("a", max_versions(5))).then_is_done();
 }
 
 #[test]
-fn nobody_who_may_not_destroy_has_fewer_versions_kept_by_the_next_client_of_vault() {
+fn lowering_the_vault_version_limit_below_the_version_count_requires_destroy() {
     for text in ["own=1/0", "own=0/0", "own=50/0 kept own=+11/0"] {
-        let asked = describing(12).when("ana", set_metadata("a", saying("vault", text)));
+        let asked = with_versions(12).when("ana", set_metadata("a", custom_metadata("vault", text)));
         asked.then_denies("ana may not destroy a in production: no rule allows it; keep at least 12 versions");
     }
-    let world = describing(12).when("ana", set_metadata("a", saying("vault", "own=12/0"))).then_is_done();
-    world.when("root", set_metadata("a", saying("vault", "own=1/0"))).then_is_done();
+    let world = with_versions(12).when("ana", set_metadata("a", custom_metadata("vault", "own=12/0"))).then_is_done();
+    world.when("root", set_metadata("a", custom_metadata("vault", "own=1/0"))).then_is_done();
 }
 
 #[test]
@@ -131,7 +131,7 @@ fn moving_a_secret_cannot_gain_permission_to_destroy_it() {
         format!("ana may not destroy app/db in production: {why}; at own/db it could be destroyed, so copy it there instead")
     };
     let moving = || rename("app/db", "own/db");
-    // Rules that are about both paths alike change nothing.
+    // Rules that apply equally to both paths make no difference.
     world.clone().and(granted_when("ana", "destroy", "*", within(&["192.0.2.0/24"]))).when("ana", moving()).then_is_done();
     world.clone().and(denied_when("ana", "destroy", "*", within(&["0.0.0.0/0"]))).when("ana", moving()).then_is_done();
     let from_other_network = granted_when("ana", "destroy", "own/*", within(&["192.0.2.0/24"]));
@@ -143,7 +143,7 @@ fn moving_a_secret_cannot_gain_permission_to_destroy_it() {
     let asked =
         world.and(denied("ana", "destroy", "app/*")).when("ana", moving()).then_denies(&expected("policy of-ana denies app/*"));
     let world = asked.when("ana", rename("app/db", "app/other")).then_is_done();
-    // A denial at the target that counts only for now is no help.
+    // A conditional deny rule at the destination does not make the move safe, because it may stop applying.
     let for_now = within(&["0.0.0.0/0"]);
     let asked = world.and(denied_when("ana", "destroy", "own/*", for_now)).when("ana", rename("app/other", "own/db"));
     assert!(asked.rejection().is_denial());
@@ -164,16 +164,16 @@ fn moving_a_secret_with_a_weaker_token_cannot_gain_permission_to_destroy_it() {
         })
     };
     let world = given(policies).and(added("app/db", 1)).when("root", holding(&["work", "own"])).then_is_done();
-    // She asks by the token that she has, and holds the new one afterwards.
+    // She sends this request with her current token, and uses the new one afterwards.
     let world = world.when("ana", holding(&["work"])).then_is_done();
     let expected =
         "ana may not destroy app/db in production: no rule allows it; at own/db it could be destroyed, so copy it there instead";
     world.when("ana", rename("app/db", "own/db")).then_denies(expected);
 }
 
-/// `a` was in use for a day; then ana writes, again and again.
+/// `a` has been in use for a day, and then `who` overwrites it `puts` times.
 fn flooded(who: &'static str, puts: u64) -> World {
-    let mut world = given([spares(), added("a", 1), writes(), later_ms(24 * HOUR_MS)]);
+    let mut world = given([prune_grace_enabled(), added("a", 1), writes(), later_ms(24 * HOUR_MS)]);
     for _ in 0..puts {
         world = world.when_unchecked(who, put("a"));
     }
@@ -181,12 +181,12 @@ fn flooded(who: &'static str, puts: u64) -> World {
 }
 
 #[test]
-fn many_writes_push_out_nothing_that_was_in_use_unless_their_writer_may_destroy() {
+fn a_burst_of_writes_prunes_no_recently_used_version_unless_the_writer_may_destroy() {
     let world = flooded("ana", 300);
     assert_eq!(numbers(&world, "a"), [vec![1], (292..=301).collect()].concat());
     crate::invariants::encoded_pieces_round_trip(&world.state);
     let world = world.when("ana", read_version("a", 1)).then_reads(["a v1"]).world;
-    // Whoever may destroy is served as the secret is set up.
+    // For a writer who may destroy, the secret's version limit applies as configured.
     let world = world.when("root", put("a")).then_writes(302).world;
     assert_eq!(numbers(&world, "a"), (293..=302).collect::<Vec<_>>());
     assert_eq!(numbers(&flooded("root", 10), "a"), (2..=11).collect::<Vec<_>>());
@@ -195,7 +195,7 @@ fn many_writes_push_out_nothing_that_was_in_use_unless_their_writer_may_destroy(
 #[test]
 fn a_burst_of_writes_does_not_prune_the_last_version_of_another_writer() {
     // Root has just replaced a password; ana writes over it.
-    let mut world = given([spares(), added("a", 1), writes(), later_ms(24 * HOUR_MS), added("a", 2)]);
+    let mut world = given([prune_grace_enabled(), added("a", 1), writes(), later_ms(24 * HOUR_MS), added("a", 2)]);
     for _ in 0..300 {
         world = world.when_unchecked("ana", put("a"));
     }
@@ -214,11 +214,11 @@ fn one_person_with_two_logins_cannot_prune_the_version_of_another_writer() {
 }
 
 #[test]
-fn what_was_in_use_long_ago_goes_as_everything_does() {
+fn a_version_is_pruned_normally_after_its_grace_period() {
     let world = flooded("ana", 10).and(later_ms(node_domain::limits::PRUNE_GRACE_MS + HOUR_MS));
     assert_eq!(numbers(&world, "a").first(), Some(&1));
     let world = world.when("ana", put("a")).then_writes(12).world;
-    // The newest before it was in use since, and is spared in its turn.
+    // The previous version has been in use since then, so it is now the protected one.
     assert_eq!(numbers(&world, "a"), (3..=12).collect::<Vec<_>>());
     let mut world = world;
     for _ in 0..20 {
@@ -229,7 +229,7 @@ fn what_was_in_use_long_ago_goes_as_everything_does() {
 
 #[test]
 fn recently_current_versions_are_retained_even_at_the_highest_version_limit() {
-    let mut world = given([spares(), done(put_about("a", max_versions(100))), writes()]);
+    let mut world = given([prune_grace_enabled(), done(put_about("a", max_versions(100))), writes()]);
     for _ in 0..80 {
         world = world.and(later_ms(HOUR_MS)).when_unchecked("ana", put("a"));
     }
@@ -244,7 +244,7 @@ fn recently_current_versions_are_retained_even_at_the_highest_version_limit() {
 }
 
 #[test]
-fn nothing_is_spared_while_a_member_would_not_understand_it() {
+fn pruning_has_no_grace_period_below_its_feature_level() {
     let mut world = given([added("a", 1), writes(), later_ms(24 * HOUR_MS)]);
     for _ in 0..10 {
         world = world.when_unchecked("ana", put("a"));

@@ -1,4 +1,4 @@
-//! Put, patch, rollback, metadata: what makes a version, when, and how long it is valid.
+//! Put, patch, rollback and metadata: when a version is created, and how long it is valid.
 
 use super::*;
 use node_domain::Rejection;
@@ -29,14 +29,14 @@ fn a_conditional_write_fails_when_the_version_has_changed() {
 }
 
 #[test]
-fn a_conditional_write_of_nothing_yet_says_that_nothing_is_there() {
+fn a_conditional_write_treats_a_missing_secret_as_version_zero() {
     given([]).when("root", put_if("db/password", 3)).then_refuses("db/password is at absent, not v3");
     given([]).when("root", put_if("db/password", 0)).then_writes(1);
     given([added("db/password", 1)]).when("root", put_if("db/password", 0)).then_refuses("db/password is at v1, not absent");
 }
 
 #[test]
-fn a_write_expecting_nothing_live_loses_to_a_live_secret_and_wins_over_a_deleted_one() {
+fn put_if_absent_fails_on_a_live_secret_and_succeeds_on_a_deleted_one() {
     given([added("db/password", 1)])
         .when("root", put_if_absent("db/password"))
         .then_refuses("db/password is at v1, not absent")
@@ -70,15 +70,15 @@ fn a_patch_adds_a_version_only_where_there_is_a_secret() {
 
 #[test]
 fn a_patch_names_the_version_that_it_was_merged_from() {
-    const WORDS: &str = "a patch must specify the version that it is based on";
+    const MESSAGE: &str = "a patch must specify the version that it is based on";
     given([added("a", 1)])
         .when("root", patch_expecting("a", None))
-        .then_refuses(WORDS)
+        .then_refuses(MESSAGE)
         .recording(["secret.patch production a refused"])
         .when("root", patch_expecting("a", Some(Expectation::Absent)))
-        .then_refuses(WORDS)
+        .then_refuses(MESSAGE)
         .when("root", patch_expecting("none", Some(Expectation::Absent)))
-        .then_refuses(WORDS)
+        .then_refuses(MESSAGE)
         .when("root", patch_if("none", 0))
         .then_refuses("secret none does not exist")
         .and(granted("ana", "read", "*"))
@@ -87,7 +87,7 @@ fn a_patch_names_the_version_that_it_was_merged_from() {
 }
 
 #[test]
-fn what_is_hidden_or_gone_is_not_patched() {
+fn a_soft_deleted_or_destroyed_version_cannot_be_patched() {
     given([added("a", 1), done(delete("a"))])
         .when("root", patch("a"))
         .then_refuses("a v1 is deleted: undelete it, or name another version")
@@ -108,7 +108,7 @@ fn a_put_keeps_the_metadata_that_it_does_not_set() {
 }
 
 #[test]
-fn tags_are_kept_sorted_and_once() {
+fn tags_are_sorted_and_deduplicated() {
     let world = given([]).when("root", put_about("a", tagged(&["web", "db", "web"]))).then_is_done();
     assert_eq!(world.secret("a").about.tags, ["db", "web"]);
 }
@@ -129,7 +129,7 @@ fn the_type_of_a_secret_decides_how_long_a_new_version_is_valid() {
 }
 
 #[test]
-fn a_validity_of_its_own_counts_more_than_the_type_and_zero_is_for_ever() {
+fn an_explicit_ttl_overrides_the_type_and_zero_never_expires() {
     let both = |ttl_ms| MetadataPatch { ttl_ms: Some(ttl_ms), ..of_type(SecretType::Password) };
     given([]).when("root", put_about("a", both(5_000))).then_writes(1).that_expires_in(Some(5_000));
     given([])
@@ -142,14 +142,14 @@ fn a_validity_of_its_own_counts_more_than_the_type_and_zero_is_for_ever() {
 }
 
 #[test]
-fn a_changed_validity_counts_for_new_versions_only() {
+fn a_changed_ttl_applies_only_to_new_versions() {
     let world = given([added("a", 1), done(set_metadata("a", valid_for_ms(1_000)))]);
     assert_eq!(world.secret("a").versions[0].expires.get(), None);
     world.when("root", put("a")).then_writes(2).that_expires_in(Some(1_000));
 }
 
 #[test]
-fn a_version_is_read_until_the_stamp_at_which_it_ends() {
+fn a_version_is_readable_until_it_expires() {
     let world = given([done(put_about("a", valid_for_ms(60_000)))]);
     let end = world.secret("a").versions[0].expires.get().unwrap();
     let mut world = world.and(later_ms(30_000)).when("root", read("a")).then_reads(["new value"]).world;
@@ -180,7 +180,7 @@ fn a_type_says_when_a_rotation_is_due_and_never_makes_a_value_unreadable() {
 }
 
 #[test]
-fn a_date_of_rotation_stays_one_when_a_length_is_chosen_later() {
+fn a_rotation_due_date_does_not_become_an_expiry_when_a_ttl_is_set_later() {
     for chosen in [0, 1_000, 30 * DAY_MS] {
         given([done(put_about("a", of_type(SecretType::Password))), done(set_metadata("a", valid_for_ms(chosen)))])
             .and(done(set_metadata("a", of_type(SecretType::Generic))))
@@ -208,7 +208,7 @@ fn a_ttl_equal_to_the_period_of_the_type_expires_only_later_versions() {
 }
 
 #[test]
-fn an_end_that_was_chosen_stays_one_when_another_is_chosen_later() {
+fn a_version_keeps_its_expiry_when_the_ttl_is_changed_later() {
     for days in [1, 30, 90, 365] {
         let chosen = MetadataPatch { ttl_ms: Some(days * DAY_MS), ..of_type(SecretType::Password) };
         let world = given([done(put_about("a", chosen)), done(put_about("a", valid_for_ms(0)))]);
@@ -321,7 +321,7 @@ fn metadata_changes_without_a_new_version() {
 }
 
 #[test]
-fn metadata_is_set_where_a_secret_stands_and_something_changes() {
+fn setting_metadata_requires_an_existing_secret_and_a_change() {
     given([added("a", 1)])
         .when("root", set_metadata("b", described("x")))
         .then_refuses("secret b does not exist")
@@ -349,24 +349,24 @@ fn secret_metadata_is_bounded() {
         (MetadataPatch { tags: tags(129, 1), ..about() }, "at most 64 tags of 1 to 128 bytes"),
         (MetadataPatch { tags: tags(3, 65), ..about() }, "at most 64 tags of 1 to 128 bytes"),
         (tagged(&[""]), "at most 64 tags of 1 to 128 bytes"),
-        (MetadataPatch { custom: custom(129, 1, 1), ..about() }, CUSTOM),
-        (MetadataPatch { custom: custom(1, 513, 1), ..about() }, CUSTOM),
-        (MetadataPatch { custom: custom(2, 1, 65), ..about() }, CUSTOM),
-        (MetadataPatch { custom: Some(BTreeMap::from([(String::new(), String::new())])), ..about() }, CUSTOM),
+        (MetadataPatch { custom: custom(129, 1, 1), ..about() }, CUSTOM_LIMIT_MESSAGE),
+        (MetadataPatch { custom: custom(1, 513, 1), ..about() }, CUSTOM_LIMIT_MESSAGE),
+        (MetadataPatch { custom: custom(2, 1, 65), ..about() }, CUSTOM_LIMIT_MESSAGE),
+        (MetadataPatch { custom: Some(BTreeMap::from([(String::new(), String::new())])), ..about() }, CUSTOM_LIMIT_MESSAGE),
     ];
     for about in fits {
         given([added("a", 1)]).when("root", set_metadata("a", about)).then_is_done();
     }
-    for (about, words) in exceeds {
+    for (about, message) in exceeds {
         given([added("a", 1)])
             .when("root", set_metadata("a", about.clone()))
-            .then_refuses(words)
+            .then_refuses(message)
             .when("root", put_about("a", about))
-            .then_refuses(words);
+            .then_refuses(message);
     }
 }
 
-const CUSTOM: &str = "at most 64 custom entries, keys of 1 to 128 bytes, values up to 512";
+const CUSTOM_LIMIT_MESSAGE: &str = "at most 64 custom entries, keys of 1 to 128 bytes, values up to 512";
 
 #[test]
 fn a_value_is_at_most_a_mebibyte() {
@@ -384,7 +384,7 @@ fn a_value_is_at_most_a_mebibyte() {
 }
 
 #[test]
-fn a_value_comes_whole_and_sealed_by_a_key_that_the_environment_has() {
+fn a_value_must_be_complete_and_encrypted_with_a_key_of_the_environment() {
     given([])
         .when("root", put_sealed("a", |world| node_domain::sealed::Sealed { payload: None, ..world.seal("x") }))
         .then_refuses("the encrypted value is truncated")

@@ -59,7 +59,7 @@ fn lifting_the_suspension_starts_the_count_again() {
 }
 
 #[test]
-fn a_silence_exempts_from_the_limit_until_it_ends() {
+fn a_silence_exempts_from_the_limit_until_it_expires() {
     let world = at_the_limit().and(done(silence(RuleKind::DistinctSecrets, "m*", "production:app/c")));
     world.clone().when("mal", read("app/bait")).then_fails_with("the limit");
     let world = world.when("mal", read("app/c")).then_is_done().and(done(unsilence()));

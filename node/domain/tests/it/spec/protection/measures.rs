@@ -1,4 +1,4 @@
-//! Canaries, what each action does, and whom none of them may hit.
+//! Canaries, the effect of each protective action, and the principals that are exempt from them.
 
 use super::*;
 use node_domain::guard::{AlertKind, Severity};
@@ -19,7 +19,7 @@ fn a_canary_is_read_like_any_secret_and_raises_a_critical_alert() {
 }
 
 #[test]
-fn a_suspension_denies_every_token_of_the_principal_until_it_ends() {
+fn a_suspension_denies_every_token_of_the_principal_until_it_expires() {
     let world = trapped(&[Action::Suspend]).and(holds_token("mal", &["of-mal"], 0));
     for request in [read("app/a"), list("app/"), put("app/new"), list_environments()] {
         world.clone().when("mal", request).then_fails_with("suspended");
@@ -78,7 +78,7 @@ fn the_last_administrator_is_not_suspended() {
 }
 
 #[test]
-fn a_suspended_administrator_gets_back_in_when_the_last_other_one_has_gone() {
+fn a_suspension_stops_applying_to_the_last_remaining_administrator() {
     let world =
         given([secrets(), trap(&[Action::Suspend]), holds_token("ops", &["root"], MINUTE_MS), by("root", read("app/bait"))]);
     let world = world.when("root", read("app/a")).then_fails_with("suspended");

@@ -68,7 +68,7 @@ fn secrets() -> Fact {
     })
 }
 
-/// `app/bait` is a canary, and reading it has these consequences.
+/// Makes `app/bait` a canary that triggers these actions when it is read.
 pub(super) fn trap(actions: &[Action]) -> Fact {
     let change = acting(actions);
     Box::new(|world| world.establish_all([add_canary("app/bait"), set(RuleKind::Canary, change)]))

@@ -5,7 +5,7 @@ use super::*;
 #[test]
 fn a_setting_without_effect_is_refused() {
     let none = RuleChange::default;
-    for (rule, change, words) in [
+    for (rule, change, message) in [
         (RuleKind::Volume, none(), "at least one setting"),
         (RuleKind::Canary, RuleChange { threshold: Some(3), ..none() }, "has no threshold"),
         (RuleKind::NewNetwork, RuleChange { window_ms: Some(HOUR_MS), ..none() }, "has no window"),
@@ -19,7 +19,7 @@ fn a_setting_without_effect_is_refused() {
         (RuleKind::Volume, RuleChange { duration_ms: Some(8 * DAY_MS), ..acting(&[Action::Seal]) }, "between 1s and 7d"),
         (RuleKind::DistinctSecrets, RuleChange { threshold: Some(0), ..none() }, "between 1 and 100000"),
     ] {
-        given([]).when("root", set(rule, change)).then_fails_with(words);
+        given([]).when("root", set(rule, change)).then_fails_with(message);
     }
 }
 
@@ -50,19 +50,19 @@ fn a_silence_for_all_principals_raises_an_alert() {
 
 #[test]
 fn a_silence_that_could_match_nothing_is_refused() {
-    for (rule, who, secrets, words) in [
+    for (rule, who, secrets, message) in [
         (RuleKind::Volume, "two words", "", "no principal can match"),
         (RuleKind::Volume, "", "production:app/*", "not for secrets"),
         (RuleKind::SecretReads, "", "app/*", "ENVIRONMENT:PATH"),
         (RuleKind::SecretReads, "", "prod:app/*", "environment prod does not exist"),
         (RuleKind::Volume, "hf_0123456789abcdef", "", "looks like a token"),
     ] {
-        given([]).when("root", silence(rule, who, secrets)).then_fails_with(words);
+        given([]).when("root", silence(rule, who, secrets)).then_fails_with(message);
     }
 }
 
 #[test]
-fn a_silence_ends_by_itself() {
+fn a_silence_expires_automatically() {
     let world =
         given([secrets(), trap(&[Action::Suspend]), done(silence(RuleKind::Canary, "mal", "")), by("mal", read("app/bait"))]);
     assert_eq!(active(&world), []);

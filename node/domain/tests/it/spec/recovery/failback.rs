@@ -29,11 +29,11 @@ pub(crate) fn promoted(request: Request) -> Request {
 fn a_branch_is_the_most_advanced_log_and_is_complete_with_a_majority_of_the_old_voters() {
     let mut world = given([]);
     // A repeated upload and a learner add nothing to the majority, and a longer log of an earlier term does not win.
-    for (node, (term, index), ended) in
+    for (node, (term, index), stopped_at) in
         [(1, (3, 30), None), (1, (3, 30), None), (7, (3, 25), None), (2, (2, 50), Some(Stamp(30)))]
     {
         world.establish_all([promoted(system_command(RecoverySystemCommand::KeepBranch(branch(node, term, index))))]);
-        assert_eq!(world.state.recovery().failback_from(1).unwrap().stopped_at(), ended, "after node {node}");
+        assert_eq!(world.state.recovery().failback_from(1).unwrap().stopped_at(), stopped_at, "after node {node}");
     }
     crate::invariants::pieces_round_trip(&world.state);
 }

@@ -1,4 +1,4 @@
-//! The bytes of every event of recovery outlive a release.
+//! The encoding of recovery events must stay the same across releases.
 
 use super::*;
 use crate::golden::assert_golden;
@@ -6,7 +6,7 @@ use node_domain::ids::{EnvironmentName, SecretId, SecretPath};
 use node_domain::recovery::{Fork, ReservedVersions};
 use proto_record::codec::{self, Kind};
 
-/// Names every variant: a new one does not compile until it stands here.
+/// The match is exhaustive, so a new variant does not compile until it is listed here.
 fn name(event: &RecoveryEvent) -> &'static str {
     match event {
         RecoveryEvent::SnapshotSaved(_) => "SnapshotSaved",

@@ -65,7 +65,7 @@ fn recovered(state: &State) -> Recovered {
     }
 }
 
-fn begun(state: &State, event: RecoveryEvent) -> Decision {
+fn timeline_decision(state: &State, event: RecoveryEvent) -> Decision {
     Decision {
         stamp: Stamp(state.stamp().0 + 1),
         actor: Some(words::principal("holdfast")),
@@ -80,11 +80,11 @@ fn begun(state: &State, event: RecoveryEvent) -> Decision {
 
 /// The first record of a timeline that starts from this state.
 pub(crate) fn begun_anew(state: &State) -> Decision {
-    begun(state, RecoveryEvent::Restored(Box::new(restored(state))))
+    timeline_decision(state, RecoveryEvent::Restored(Box::new(restored(state))))
 }
 
-/// A world with every kind of temporary access outstanding.
-fn lending() -> World {
+/// A world with outstanding tokens and a wrapped response.
+fn with_outstanding_credentials() -> World {
     let mut world = given([added("db/password", 1), granted("ana", "read", "*")]);
     let hash = world.next_token_hash();
     let payload = world::wrapped_key("wrapped");
@@ -94,57 +94,59 @@ fn lending() -> World {
 }
 
 #[test]
-fn a_restore_starts_an_epoch_and_ends_all_that_was_lent_before_it() {
-    let world = lending();
+fn a_restore_starts_an_epoch_and_revokes_earlier_tokens_and_wrapped_responses() {
+    let world = with_outstanding_credentials();
     let mut state = world.state.clone();
     let wrappings = |state: &State| state.identity().counts()[3];
     assert_eq!((wrappings(&state), state.token(&world.credential("ana")).is_some()), (1, true));
-    state.apply(&begun(&state, RecoveryEvent::Restored(Box::new(restored(&state))))).unwrap();
+    state.apply(&timeline_decision(&state, RecoveryEvent::Restored(Box::new(restored(&state))))).unwrap();
     assert_eq!(state.epoch(), 2);
     assert_eq!(wrappings(&state), 0);
     for who in ["root", "ana"] {
         assert!(state.token(&world.credential(who)).is_none(), "{who} still holds a token");
     }
-    assert_eq!(state.secret_count(), 1, "what was kept is there");
+    assert_eq!(state.secret_count(), 1, "secrets survive the restore");
     assert_eq!(state.recovery().timelines().len(), 1);
     assert_eq!(state.check_digest(), Ok(()));
     crate::invariants::pieces_round_trip(&state);
 }
 
 #[test]
-fn a_snapshot_that_stands_in_the_new_epoch_already_takes_the_record_as_well() {
-    let old = lending().state;
+fn a_restore_record_applies_to_a_snapshot_already_in_the_new_epoch() {
+    let old = with_outstanding_credentials().state;
     let mut state = old.in_epoch(old.epoch() + 1);
-    state.apply(&begun(&state, RecoveryEvent::Restored(Box::new(restored(&old))))).unwrap();
+    state.apply(&timeline_decision(&state, RecoveryEvent::Restored(Box::new(restored(&old))))).unwrap();
     assert_eq!(state.epoch(), old.epoch() + 1);
 }
 
 #[test]
 fn recovery_after_a_loss_keeps_issued_tokens_valid() {
-    let world = lending();
+    let world = with_outstanding_credentials();
     let mut state = world.state.clone();
-    state.apply(&begun(&state, RecoveryEvent::Recovered(Box::new(recovered(&state))))).unwrap();
+    state.apply(&timeline_decision(&state, RecoveryEvent::Recovered(Box::new(recovered(&state))))).unwrap();
     assert_eq!(state.epoch(), 2);
     assert!(state.token(&world.credential("ana")).is_some());
 }
 
 #[test]
-fn a_timeline_starts_where_the_state_stands_and_at_a_later_epoch() {
-    let state = lending().state.in_epoch(3);
-    // The epochs between belong to timelines that were left for this one.
+fn a_timeline_must_start_at_the_current_revision_and_a_later_epoch() {
+    let state = with_outstanding_credentials().state.in_epoch(3);
+    // The skipped epochs belong to abandoned timelines.
     let mut later = state.clone();
-    later.apply(&begun(&state, RecoveryEvent::Restored(Box::new(Restored { epoch: 6, ..restored(&state) })))).unwrap();
+    later
+        .apply(&timeline_decision(&state, RecoveryEvent::Restored(Box::new(Restored { epoch: 6, ..restored(&state) }))))
+        .unwrap();
     assert_eq!(later.epoch(), 6);
     let wrong =
         [Restored { epoch: 2, ..restored(&state) }, Restored { revision: Revision(state.revision().0 - 1), ..restored(&state) }];
     for wrong in wrong {
-        let decision = begun(&state, RecoveryEvent::Restored(Box::new(wrong)));
+        let decision = timeline_decision(&state, RecoveryEvent::Restored(Box::new(wrong)));
         assert!(state.clone().apply(&decision).is_err());
     }
 }
 
 #[test]
-fn the_newest_snapshot_and_the_newest_whole_one_are_known_until_a_timeline_starts() {
+fn the_latest_snapshot_and_latest_full_snapshot_are_tracked_until_a_new_timeline() {
     let world = given([]);
     let world = world.when("root", system_command(RecoverySystemCommand::Saved(saved(None, 4)))).by("holdfast").then_is_done();
     let world = world.when("root", system_command(RecoverySystemCommand::Saved(saved(Some(4), 6)))).then_is_done();
@@ -152,12 +154,12 @@ fn the_newest_snapshot_and_the_newest_whole_one_are_known_until_a_timeline_start
     assert_eq!(known.last_snapshot().map(|saved| saved.snapshot.revision), Some(Revision(6)));
     assert_eq!(known.last_full_snapshot().map(|saved| saved.snapshot.revision), Some(Revision(4)));
     let mut state = world.state.clone();
-    state.apply(&begun(&state, RecoveryEvent::Restored(Box::new(restored(&state))))).unwrap();
+    state.apply(&timeline_decision(&state, RecoveryEvent::Restored(Box::new(restored(&state))))).unwrap();
     assert_eq!((state.recovery().last_snapshot(), state.recovery().last_full_snapshot()), (None, None));
 }
 
 #[test]
-fn a_snapshot_that_was_due_and_failed_is_an_alert_until_one_is_saved() {
+fn a_failed_scheduled_snapshot_raises_an_alert_and_is_tracked_until_one_succeeds() {
     let failed = RecoverySystemCommand::Failed { to: "s3://backups".into(), why: "no such bucket".into() };
     let world = given([]).when("root", system_command(failed)).then_is_done();
     let alert = world.state.guard().outbox.alerts().next_back().unwrap().clone();
@@ -169,7 +171,7 @@ fn a_snapshot_that_was_due_and_failed_is_an_alert_until_one_is_saved() {
 }
 
 #[test]
-fn a_drill_is_remembered_and_one_that_failed_is_an_alert() {
+fn a_drill_is_recorded_and_a_failed_drill_raises_an_alert() {
     let world = given([]).when("root", ask(RecoveryCommand::ReportDrill(drill(true)))).then_is_done();
     assert_eq!(world.state.guard().outbox.alerts().count(), 0);
     assert!(world.state.recovery().drill().unwrap().drill.passed);
@@ -178,7 +180,7 @@ fn a_drill_is_remembered_and_one_that_failed_is_an_alert() {
 }
 
 #[test]
-fn only_questions_about_snapshots_are_asked_of_them() {
+fn a_recovery_query_accepts_only_snapshot_operations() {
     let wrong = RecoveryCommand::Ask { operation: Operation::SecretRead, subject: String::new() };
     given([]).when("root", ask(wrong)).then_refuses("secret.read is not a snapshot operation");
 }

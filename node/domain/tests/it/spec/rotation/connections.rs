@@ -1,4 +1,4 @@
-//! Which outside systems can be named: a host with its port, or a URL without a password, and who is asked for what they need.
+//! Validation of connections to rotation targets: the address, the admin secret and the CA certificates.
 
 use super::*;
 
@@ -27,7 +27,7 @@ fn an_address_is_a_host_with_its_port_or_a_url_without_a_password() {
 }
 
 #[test]
-fn a_database_has_an_administrator_and_a_key_is_no_authority() {
+fn a_database_needs_an_admin_secret_and_a_ca_bundle_must_not_contain_a_private_key() {
     let nobody = Connection { admin: None, ..system(SystemKind::Redis, "cache:6379", SystemTls::Off) };
     assert!(nobody.check().unwrap_err().to_string().contains("(admin)"));
     let pasted = "-----BEGIN CERTIFICATE-----\n-----BEGIN PRIVATE KEY-----\n";

@@ -1,11 +1,11 @@
-//! Emergencies that others have to approve.
+//! Emergency rotations that require approval by other people.
 
 use super::*;
 use node_domain::CommandReply;
 use node_domain::operation::EMERGENCIES_LEVEL;
 
-/// So many others have to approve an emergency from now on.
-fn wants(approvals: u32) -> Request {
+/// Sets the number of approvals that an emergency rotation requires.
+fn require_approvals(approvals: u32) -> Request {
     Box::new(move |world| {
         members::all_understand(EMERGENCIES_LEVEL)(world);
         command(RotationCommand::SetApprovals { environment: environment(HOME), approvals })
@@ -29,12 +29,12 @@ fn reject(emergency: u64) -> Request {
 
 fn newest(world: &World) -> u64 {
     let home = world.state.rotation().environment(&environment(HOME));
-    home.emergencies.get_max().expect("an emergency waits").0
+    home.emergencies.get_max().expect("an emergency rotation is pending").0
 }
 
-/// `who` has asked for an emergency about the secret `live`, which others have to approve; its id.
+/// `who` requests an emergency rotation of the secret `live`, which needs approval. Returns the id of the request.
 pub(crate) fn asked_for(world: &mut World, who: &str) -> u64 {
-    world.establish_all([wants(1), ask(put_schedule(schedule(of("live"), When::Never)))]);
+    world.establish_all([require_approvals(1), ask(put_schedule(schedule(of("live"), When::Never)))]);
     let asked = emergency("live")(world);
     world.establish_as(who, asked);
     newest(world)
@@ -43,7 +43,7 @@ pub(crate) fn asked_for(world: &mut World, who: &str) -> u64 {
 #[test]
 fn nothing_changes_in_an_emergency_before_another_person_has_approved_it() {
     let world = given([
-        done(wants(1)),
+        done(require_approvals(1)),
         added("db/a", 1),
         daily("db/a"),
         granted("ana", "update approve", "db/*"),
@@ -61,15 +61,15 @@ fn nothing_changes_in_an_emergency_before_another_person_has_approved_it() {
     let asked = asked.when("eve", approve(id)).then_refuses(&format!("emergency {id} does not exist"));
     let asked = asked.when("bob", approve(id)).then_versions([1]);
     let home = home(&asked.world);
-    let spec = home.queued.values().next().expect("it changes now");
+    let spec = home.queued.values().next().expect("the rotation is queued");
     assert!(spec.asked.is_emergency && spec.asked.reason == "requested by ana: a laptop is gone", "{spec:?}");
     assert!(home.emergencies.is_empty());
 }
 
 #[test]
-fn an_emergency_takes_as_many_others_as_its_environment_says() {
+fn an_emergency_needs_the_number_of_approvals_set_for_its_environment() {
     let people = ["ana", "bob", "cleo"].map(|who| granted(who, "update approve", "db/*"));
-    let world = people.into_iter().fold(given([done(wants(2)), added("db/a", 1), daily("db/a")]), World::and);
+    let world = people.into_iter().fold(given([done(require_approvals(2)), added("db/a", 1), daily("db/a")]), World::and);
     let asked = world.when("ana", emergency("db/a"));
     let id = newest(&asked.world);
     let asked = asked.when("bob", approve(id));
@@ -79,23 +79,19 @@ fn an_emergency_takes_as_many_others_as_its_environment_says() {
     asked.world.clone().when("ana", reject(id)).when("cleo", approve(id)).then_refuses(&gone);
     let late = asked.world.clone().and(later_ms(DAY_MS)).when("cleo", approve(id)).then_refuses(&gone);
     let late = late.when("ana", emergency("db/a")).then_is_done();
-    assert_eq!(
-        late.state.rotation().environment(&environment(HOME)).emergencies.len(),
-        1,
-        "nobody waits for the old one any more"
-    );
+    assert_eq!(late.state.rotation().environment(&environment(HOME)).emergencies.len(), 1, "the expired request was removed");
     asked.when("cleo", approve(id)).then_versions([1]);
 }
 
 #[test]
-fn an_approval_of_an_emergency_counts_for_as_long_as_who_gave_it_could_give_it_still() {
+fn an_approval_is_valid_only_while_the_approver_still_has_permission() {
     let people = ["bob", "cleo", "dora"].map(|who| granted(who, "approve", "db/*"));
-    let world = given([done(wants(2)), added("db/a", 1), daily("db/a"), granted("ana", "update", "db/*")]);
+    let world = given([done(require_approvals(2)), added("db/a", 1), daily("db/a"), granted("ana", "update", "db/*")]);
     let asked = people.into_iter().fold(world, World::and).when("ana", emergency("db/a"));
     let id = newest(&asked.world);
     let world = asked.when("bob", approve(id)).then_is_done().and(denied("bob", "approve", "*"));
     let asked = world.when("cleo", approve(id));
-    assert_eq!(asked.answer, Ok(CommandReply::Done), "bob's approval counts no more");
+    assert_eq!(asked.answer, Ok(CommandReply::Done), "bob's approval is no longer valid");
     let mut again = asked.world.clone();
     again.token_for("root", "bob", vec![policy("of-cleo")], 0);
     again.when("bob", approve(id)).then_versions([1]);
@@ -109,7 +105,7 @@ fn an_approval_of_an_emergency_counts_for_as_long_as_who_gave_it_could_give_it_s
 #[test]
 fn an_emergency_cannot_be_approved_twice_with_a_token_created_under_another_name() {
     let people = [granted("ana", "update", "db/*"), granted("bob", "tokens approve", "*")];
-    let world = people.into_iter().fold(given([done(wants(2)), added("db/a", 1), daily("db/a")]), World::and);
+    let world = people.into_iter().fold(given([done(require_approvals(2)), added("db/a", 1), daily("db/a")]), World::and);
     let asked = world.when("ana", emergency("db/a"));
     let id = newest(&asked.world);
     let mut world = asked.when("bob", approve(id)).then_is_done();
@@ -119,7 +115,8 @@ fn an_emergency_cannot_be_approved_twice_with_a_token_created_under_another_name
 
 #[test]
 fn an_emergency_that_one_person_may_have_asked_for_and_approved_raises_an_alert() {
-    let mut world = given([done(wants(1)), added("db/a", 1), daily("db/a"), granted("ana", "tokens update approve", "*")]);
+    let mut world =
+        given([done(require_approvals(1)), added("db/a", 1), daily("db/a"), granted("ana", "tokens update approve", "*")]);
     for who in ["zoe", "yan"] {
         world.token_for("ana", who, vec![policy("of-ana")], 0);
     }
@@ -134,41 +131,41 @@ fn an_emergency_that_one_person_may_have_asked_for_and_approved_raises_an_alert(
 }
 
 #[test]
-fn programs_have_time_to_move_over_unless_it_is_an_emergency() {
+fn only_an_emergency_rotation_is_urgent() {
     let reason = String::new();
     let paths = vec![path("db/a")];
-    let at_leisure = RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: false };
+    let normal_rotation = RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: false };
     let is_urgent = |world: &World| world.state.rotation().environment(&environment(HOME)).is_urgent(world.secret("db/a").id);
-    let world = given([added("db/a", 1), daily("db/a")]).when("root", ask(at_leisure)).then_is_done();
+    let world = given([added("db/a", 1), daily("db/a")]).when("root", ask(normal_rotation)).then_is_done();
     assert!(!is_urgent(&world));
     assert!(is_urgent(&world.when("root", emergency("db/a")).then_is_done()));
 }
 
 #[test]
-fn an_ordinary_change_does_not_take_the_place_of_an_emergency() {
-    let at_leisure = || {
+fn a_normal_rotation_cannot_replace_an_emergency_rotation() {
+    let normal_rotation = || {
         let reason = String::new();
         let paths = vec![path("db/a")];
         ask(RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: false })
     };
-    let words = "db/a is at in an emergency rotation, not done with it first: a normal rotation would keep the old value valid for \
+    let expected_message = "db/a is at in an emergency rotation, not done with it first: a normal rotation would keep the old value valid for \
          longer";
-    let requested = given([added("db/a", 1), daily_outside("db/a")]).when("root", emergency("db/a")).then_is_done();
-    let refused = requested.when("root", at_leisure()).then_refuses(words);
+    let requested = given([added("db/a", 1), daily_with_target("db/a")]).when("root", emergency("db/a")).then_is_done();
+    let refused = requested.when("root", normal_rotation()).then_refuses(expected_message);
     let begun = refused.when("nobody", begin("db/a", "drawn")).then_is_done();
-    begun.when("root", at_leisure()).then_refuses(words);
+    begun.when("root", normal_rotation()).then_refuses(expected_message);
 }
 
 #[test]
-fn an_emergency_is_shown_to_whom_it_concerns_and_not_to_who_knows_the_id_of_a_request() {
+fn knowing_a_request_id_does_not_reveal_an_emergency() {
     let people = [granted("ana", "update", "db/*"), granted("bob", "approve", "db/*"), granted("eve", "update", "db/*")];
-    let world = people.into_iter().fold(given([done(wants(2)), added("db/a", 1), daily("db/a")]), World::and);
+    let world = people.into_iter().fold(given([done(require_approvals(2)), added("db/a", 1), daily("db/a")]), World::and);
     let asked = world.when_under(7, 7, "ana", emergency("db/a"));
     let id = newest(&asked.world);
     let home = environment(HOME);
     let found = |who: &str| asked.world.state.emergency_of(&principal(who), &home, &[7; 16]).map(|known| known.id);
     assert_eq!((found("ana"), found("eve")), (Some(id), None));
-    // Nor to who approved it once, and may not any more.
+    // An approver who has since lost permission cannot see it either.
     let asked = asked.when_under(8, 8, "bob", approve(id)).when_under(8, 8, "bob", approve(id));
     let world = asked.then_answers(CommandReply::Done).world.and(denied("bob", "approve", "*"));
     world.when_under(8, 8, "bob", approve(id)).then_refuses(&format!("emergency {id} does not exist"));
@@ -209,7 +206,7 @@ fn an_emergency_that_ends_without_a_new_value_raises_an_alert_and_an_ordinary_ro
         let critical = world.state.guard().outbox.alerts().filter(|alert| alert.severity == Severity::Critical);
         critical.filter(|alert| alert.text.contains("did not happen (")).count()
     };
-    let ordinary = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
+    let ordinary = given([added("db/a", 1), daily_with_target("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     let urgent = ordinary.clone().when("root", emergency("db/a")).then_is_done();
     for (world, raised) in [(ordinary, 0), (urgent, 1)] {
         for (who, end) in ends() {
@@ -235,7 +232,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
     prepare: |world| {
         added("db/a", 1)(world);
         daily("db/a")(world);
-        world.establish_all([wants(1)]);
+        world.establish_all([require_approvals(1)]);
     },
     create: |world, _| world.establish_all([emergency("db/a")]),
     delete: |world, _| later_ms(DAY_MS)(world),

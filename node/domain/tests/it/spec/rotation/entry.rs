@@ -31,18 +31,18 @@ fn governance_of_a_connection_does_not_extend_to_a_secret_of_the_same_name() {
 }
 
 #[test]
-fn a_denial_of_a_connection_counts_by_either_of_its_names() {
+fn a_deny_rule_applies_to_a_connection_by_name_or_by_path() {
     let name = "orders-db";
     let path = "~databases/config/orders-db";
-    for (allowed, taken) in [(name, path), (path, name)] {
-        let world = given([granted("ana", "governance", allowed), denied("ana", "governance", taken)]);
+    for (allowed, denied_pattern) in [(name, path), (path, name)] {
+        let world = given([granted("ana", "governance", allowed), denied("ana", "governance", denied_pattern)]);
         let asked = world.when("ana", ask(put_connection(None)));
-        asked.then_denies(&format!("ana may not governance orders-db in production: policy of-ana denies {taken}"));
+        asked.then_denies(&format!("ana may not governance orders-db in production: policy of-ana denies {denied_pattern}"));
     }
 }
 
 #[test]
-fn no_schedule_for_many_secrets_reaches_the_administrator_of_a_database() {
+fn a_folder_or_type_schedule_never_applies_to_a_database_admin_secret() {
     const ADMIN: &str = "~connections/orders-db";
     let everything = Target::Kind(SecretType::Generic);
     let world =
@@ -58,7 +58,7 @@ fn no_schedule_for_many_secrets_reaches_the_administrator_of_a_database() {
 
 #[test]
 fn a_refused_rotation_restarts_after_a_new_value_is_written_and_rotation_is_requested() {
-    let world = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
+    let world = given([added("db/a", 1), daily_with_target("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     let refused = RunStep::Refused { why: "no".into() };
     let world = world.when("nobody", step("db/a", refused)).when("nobody", step("db/a", RunStep::Undone)).then_is_done();
     let environment = environment(HOME);
@@ -79,9 +79,9 @@ fn writing_a_value_that_may_reach_a_rotation_target_requires_read_permission() {
         added("eve/x", 1),
         granted("eve", "create update", "db/*"),
         granted("eve", "read delete", "eve/*"),
-        daily_outside("db/a"),
+        daily_with_target("db/a"),
     ]);
-    // Nothing begins with a value that does not log in as the user that it names.
+    // The write is allowed, because a rotation only starts from a value that can log in as the user that it names.
     let world = world.when("eve", put("db/a")).then_writes(2).when("nobody", begin("db/a", "drawn")).then_is_done();
     let onto = || transact(vec![putting("db/a", None)]);
     for asked in [put("db/a"), rollback("db/a", 1), copy_if("eve/x", "db/a", 2), onto()] {
@@ -98,7 +98,7 @@ fn writing_a_value_that_may_reach_a_rotation_target_requires_read_permission() {
 }
 
 #[test]
-fn a_connection_that_nobody_has_checked_is_a_read_of_its_administrator() {
+fn saving_an_unchecked_connection_is_audited_as_a_read_of_its_admin_secret() {
     let unchecked = || {
         let connection = Box::new(Connection { is_paused: true, ..*connection(Some("db/admin")) });
         ask(RotationCommand::PutConnection { environment: environment(HOME), connection })

@@ -1,4 +1,4 @@
-//! Bytes of every event and piece of rotation.
+//! The stored encoding of every rotation event and state row.
 
 use super::*;
 use crate::golden::assert_golden;
@@ -10,7 +10,7 @@ use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 
-/// Names every variant: a new one does not compile until it stands here.
+/// The match is exhaustive, so a new variant does not compile until it is listed here.
 fn name(event: &RotationEvent) -> String {
     let name = match event {
         RotationEvent::ConnectionPut { .. } => "ConnectionPut",
@@ -60,7 +60,7 @@ fn beginning() -> RunStart {
     RunStart {
         from: 12,
         due: Stamp(1_790_000_000_000_000),
-        asked: Some(wanted()),
+        asked: Some(example_cause()),
         grace_ms: (60_000, DAY_MS),
         account: Some(Account { other: "app_next".into(), ..account() }),
         candidate: Some(sealed()),
@@ -80,7 +80,7 @@ fn emergency() -> Emergency {
     }
 }
 
-/// Schedules that hold every variant among them.
+/// Schedules that together cover every variant.
 fn schedules() -> Vec<(&'static str, Schedule)> {
     let full = Schedule {
         time_zone: "Europe/Berlin".into(),
@@ -188,13 +188,13 @@ fn the_bytes_of_every_event_of_rotation_never_drift() {
 }
 
 #[test]
-fn the_bytes_of_every_piece_of_rotation_never_drift() {
+fn the_encoding_of_rotation_rows_never_changes() {
     let place = || environment(HOME);
     let world = given([]).when("root", under_way(read("under-way"))).then_is_done();
     let run = self::run(&world, "under-way");
     let run = Run { beginning: beginning(), ..run };
-    let spec = QueuedRotation { secret: SecretId(70_000), asked: wanted(), since: Stamp(5) };
-    let pieces = [
+    let spec = QueuedRotation { secret: SecretId(70_000), asked: example_cause(), since: Stamp(5) };
+    let rows = [
         ("Connection", RotationRow::Connection(place(), Arc::new(*connection(Some("db/admin"))))),
         ("Schedule", RotationRow::Schedule(place(), Arc::new(schedules().swap_remove(0).1))),
         ("Wish", RotationRow::Wish(place(), Arc::new(spec))),
@@ -208,6 +208,6 @@ fn the_bytes_of_every_piece_of_rotation_never_drift() {
         ("Ledger", RotationRow::Ledger(place(), SecretId(70_000), Arc::new(issuing::ledger()))),
     ];
     let line =
-        |(name, piece): (&str, RotationRow)| (name.to_owned(), hex(&codec::encode(Kind::StateRow, &StateRow::Rotation(piece))));
-    assert_golden("rotation_pieces", &pieces.into_iter().map(line).collect::<Vec<_>>());
+        |(name, row): (&str, RotationRow)| (name.to_owned(), hex(&codec::encode(Kind::StateRow, &StateRow::Rotation(row))));
+    assert_golden("rotation_pieces", &rows.into_iter().map(line).collect::<Vec<_>>());
 }

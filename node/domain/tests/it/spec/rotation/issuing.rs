@@ -1,4 +1,4 @@
-//! What the log accepts for a target that issues keys. The order of the steps is in `walk::issuing`.
+//! What the log accepts for a target that issues keys. The order of the steps is in `model_check::issuing`.
 
 use super::*;
 use node_domain::operation::ISSUED_KEYS_LEVEL;
@@ -42,9 +42,9 @@ pub(crate) fn begun(request: Request) -> Request {
         let connect = ask(put_issuer(SystemKind::KeyWebhook));
         world.establish_all([put("vendor-admin"), put(AT), connect, ask(put_schedule(sending(of(AT))))]);
         let mut command = begin(AT, "unused")(world);
-        let Command::System(system) = &mut command else { panic!("it is the leader's") };
-        let SystemCommand::Rotation(begin) = &mut **system else { panic!("it is of a rotation") };
-        let RotationSystemCommand::Begin { beginning, .. } = &mut **begin else { panic!("it begins one") };
+        let Command::System(system) = &mut command else { panic!("expected a system command") };
+        let SystemCommand::Rotation(begin) = &mut **system else { panic!("expected a rotation command") };
+        let RotationSystemCommand::Begin { beginning, .. } = &mut **begin else { panic!("expected `Begin`") };
         beginning.candidate = None;
         world.establish(command);
         request(world)
@@ -56,7 +56,7 @@ fn stored_ledger(world: &World) -> KeyLedger {
 }
 
 #[test]
-fn a_connection_issues_keys_once_every_member_can_read_that_and_keeps_its_kind() {
+fn a_key_issuing_connection_needs_its_feature_level_and_cannot_change_kind() {
     let put = |kind| ask(put_issuer(kind));
     let early = connected(ISSUED_KEYS_LEVEL - 1).when("root", put(SystemKind::AwsIam));
     assert!(early.rejection().to_string().contains("a connection that issues keys"));
@@ -66,7 +66,7 @@ fn a_connection_issues_keys_once_every_member_can_read_that_and_keeps_its_kind()
 }
 
 #[test]
-fn a_schedule_is_refused_what_an_issuing_target_would_ignore() {
+fn schedule_options_that_an_issuing_target_would_ignore_are_refused() {
     let world = connected(ISSUED_KEYS_LEVEL).when("root", ask(put_issuer(SystemKind::AwsIam))).then_is_done();
     let cases = [
         (sending(of(AT)), "name its IAM user"),
@@ -93,7 +93,7 @@ fn the_ledger_follows_a_key_from_its_request_until_readers_have_it() {
 }
 
 #[test]
-fn the_address_stays_while_a_rotation_has_keys_there_unless_that_fails() {
+fn the_address_cannot_change_during_a_key_rotation_unless_it_is_failing() {
     let moved = || {
         let address = "https://other.example.org".to_owned();
         let database = String::new();

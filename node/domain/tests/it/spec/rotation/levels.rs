@@ -1,14 +1,14 @@
-//! Rotations that are given up, while a member of an earlier release belongs to the cluster, and once none does.
+//! Cancelling rotations, with and without a cluster member that runs an earlier release.
 
 use super::*;
 use node_domain::rotation::RotationEvent;
 
-/// What members of that release understand.
-const BEFORE: u32 = ROTATION_CANCEL_LEVEL - 1;
+/// The feature level of the earlier release.
+const PREVIOUS_LEVEL: u32 = ROTATION_CANCEL_LEVEL - 1;
 
-/// In a cluster of this feature level, an outside system may know a new value of `db/a`.
-fn at_work(level: u32) -> World {
-    let world = given([members::all_understand(level), added("db/a", 1), daily_outside("db/a")]);
+/// A cluster at this feature level in which `db/a` is being rotated, so the target may already have the new value.
+fn rotating_at_level(level: u32) -> World {
+    let world = given([members::all_understand(level), added("db/a", 1), daily_with_target("db/a")]);
     world.when("nobody", begin("db/a", "drawn")).then_is_done()
 }
 
@@ -16,13 +16,13 @@ fn cancel() -> Request {
     ask(RotationCommand::Cancel { environment: environment(HOME), path: path("db/a") })
 }
 
-fn change_now() -> Request {
+fn rotate_now() -> Request {
     let reason = String::new();
     let paths = vec![path("db/a")];
     ask(RotationCommand::Now { environment: environment(HOME), paths, reason, is_emergency: false })
 }
 
-/// How many rotations and wishes are left when the outside system has the current value back.
+/// The numbers of running and queued rotations after the target has been rolled back to the current value.
 fn left_after(world: World) -> (usize, usize) {
     let world = world.when("nobody", step("db/a", RunStep::Undone)).then_is_done();
     let home = world.state.rotation().environment(&environment(HOME));
@@ -30,9 +30,9 @@ fn left_after(world: World) -> (usize, usize) {
 }
 
 #[test]
-fn a_rotation_is_cancelled_in_words_that_every_member_reads() {
-    for (level, is_kept) in [(BEFORE, false), (ROTATION_CANCEL_LEVEL, true)] {
-        let asked = at_work(level).when("root", cancel());
+fn a_cancellation_is_recorded_in_a_format_that_every_member_can_read() {
+    for (level, is_kept) in [(PREVIOUS_LEVEL, false), (ROTATION_CANCEL_LEVEL, true)] {
+        let asked = rotating_at_level(level).when("root", cancel());
         let [Event::Rotation(RotationEvent::RunStepped { step, .. })] = asked.decision.events.as_slice() else {
             panic!("{:?}", asked.decision.events)
         };
@@ -45,19 +45,19 @@ fn a_rotation_is_cancelled_in_words_that_every_member_reads() {
 
 #[test]
 fn a_rotation_request_keeps_the_meaning_it_had_at_the_level_of_its_record() {
-    let world = at_work(BEFORE).when("root", cancel()).when("root", change_now()).then_is_done();
-    assert!(run(&world, "db/a").beginning.asked.is_some(), "it joins the rotation that is given up");
-    let risen = world.clone().and(members::all_understand(ROTATION_CANCEL_LEVEL));
-    assert_eq!([world, risen.clone()].map(left_after), [(0, 0), (0, 0)]);
-    assert_eq!(left_after(risen.when("root", change_now()).then_is_done()), (0, 1));
+    let world = rotating_at_level(PREVIOUS_LEVEL).when("root", cancel()).when("root", rotate_now()).then_is_done();
+    assert!(run(&world, "db/a").beginning.asked.is_some(), "the request is merged into the abandoned rotation");
+    let upgraded = world.clone().and(members::all_understand(ROTATION_CANCEL_LEVEL));
+    assert_eq!([world, upgraded.clone()].map(left_after), [(0, 0), (0, 0)]);
+    assert_eq!(left_after(upgraded.when("root", rotate_now()).then_is_done()), (0, 1));
 }
 
 #[test]
-fn a_value_that_was_put_meanwhile_ends_a_rotation_under_way_once_every_member_knows_what_follows() {
+fn a_concurrent_write_cancels_a_running_rotation_from_the_cancel_level_on() {
     let now = "rotation.now production db/a done";
-    let asked = at_work(BEFORE).when("root", put("db/a")).when("root", change_now()).recording([now]);
+    let asked = rotating_at_level(PREVIOUS_LEVEL).when("root", put("db/a")).when("root", rotate_now()).recording([now]);
     assert!(!run(&asked.world, "db/a").is_given_up);
-    let asked = at_work(ROTATION_CANCEL_LEVEL).when("root", put("db/a")).when("root", change_now());
+    let asked = rotating_at_level(ROTATION_CANCEL_LEVEL).when("root", put("db/a")).when("root", rotate_now());
     let asked = asked.recording(["rotation.cancel production db/a done", now]);
     assert!(run(&asked.world, "db/a").is_given_up);
 }
@@ -75,11 +75,11 @@ fn a_generated_value_rotates_without_a_schedule_once_every_member_can_read_that(
     };
     assert!(written(GENERATORS_LEVEL - 1).when("root", set(1)).answer.is_err());
     let world = written(GENERATORS_LEVEL);
-    for (who, request) in [("root", change_now()), ("root", set(2)), ("ana", set(1))] {
+    for (who, request) in [("root", rotate_now()), ("root", set(2)), ("ana", set(1))] {
         assert!(world.clone().when(who, request).answer.is_err());
     }
     let world = world.when("root", set(1)).then_is_done();
-    assert!(world.clone().when("root", change_now()).answer.is_ok());
-    // Another value may have been issued by somebody else.
-    assert!(world.when("root", put("db/a")).when("root", change_now()).answer.is_err());
+    assert!(world.clone().when("root", rotate_now()).answer.is_ok());
+    // A value written later may have been issued by a third party.
+    assert!(world.when("root", put("db/a")).when("root", rotate_now()).answer.is_err());
 }

@@ -1,4 +1,4 @@
-//! Secrets that change by themselves. What comes next in a rotation is tried in every order of events (`walk`).
+//! Automatic rotation of secrets. `model_check` checks the state machine against every interleaving of events.
 
 mod connections;
 mod custody;
@@ -17,8 +17,8 @@ use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::{ConnectionName, Stamp};
 use node_domain::operation::{ROTATION_CANCEL_LEVEL, ROTATION_LEVEL};
 use node_domain::rotation::{
-    Account, Alphabet, Connection, Generator, GeneratorKind, Phase, RotationCause as Wanted, RotationCommand,
-    RotationSystemCommand, Run, RunStart, RunStep, Schedule, Strategy, SystemKind, SystemTls, Target, TargetBinding, When,
+    Account, Alphabet, Connection, Generator, GeneratorKind, Phase, RotationCause, RotationCommand, RotationSystemCommand, Run,
+    RunStart, RunStep, Schedule, Strategy, SystemKind, SystemTls, Target, TargetBinding, When,
 };
 use node_domain::secret::{MetadataPatch, SecretType, VersionState};
 use node_domain::{Command, Event};
@@ -29,7 +29,7 @@ fn command(command: RotationCommand) -> Command {
     Command::Rotation(Box::new(command))
 }
 
-/// Every member understands rotations, and then this is asked.
+/// Raises the cluster to the feature level of rotation before the request.
 pub(crate) fn understood(request: Request) -> Request {
     Box::new(|world| {
         members::all_understand(ROTATION_LEVEL)(world);
@@ -98,19 +98,19 @@ pub(crate) fn of(at: &str) -> Target {
     Target::Secret(path(at))
 }
 
-/// `at` changes every day.
+/// Schedules a daily rotation of `at`.
 pub(crate) fn daily(at: &'static str) -> Fact {
     done(ask(put_schedule(schedule(of(at), When::Every(DAY_MS)))))
 }
 
-/// Sends the new values of `at` to an outside system.
+/// A daily schedule that sends new values to a rotation target.
 pub(crate) fn sending(target: Target) -> Schedule {
     let outside = TargetBinding { connection: connection_name(), user: String::new(), second_user: String::new() };
     Schedule { outside: Some(outside), ..schedule(target, When::Every(DAY_MS)) }
 }
 
-/// `at` changes every day in an outside system, too.
-fn daily_outside(at: &'static str) -> Fact {
+/// Schedules a daily rotation of `at` that also updates a rotation target.
+fn daily_with_target(at: &'static str) -> Fact {
     Box::new(move |world| {
         world.establish_all([put_connection(None), put_schedule(sending(of(at)))].map(ask));
     })
@@ -125,13 +125,13 @@ fn run(world: &World, at: &str) -> Run {
     Run::clone(world.state.rotation().environment(&environment(HOME)).runs.get(&secret).expect("a rotation is under way"))
 }
 
-/// The leader begins a rotation with this new value, by the schedule that counts.
+/// The leader starts a rotation to this value, under the schedule that applies to the secret.
 pub(crate) fn begin(at: &'static str, value: &'static str) -> Request {
     Box::new(move |world| {
         let secret = world.secret(at);
         let sealed = world.seal(value);
         let home = world.state.rotation().environment(&environment(HOME));
-        let schedule = home.schedule_on_request(&secret).expect("a schedule is about it");
+        let schedule = home.schedule_on_request(&secret).expect("a schedule applies to the secret");
         let beginning = RunStart {
             from: secret.newest,
             due: world.state.stamp(),
@@ -175,7 +175,7 @@ pub(crate) fn failed() -> RunStep {
     RunStep::Failed { why: "the database is away".into() }
 }
 
-/// `app` is in an outside system, and its rotation has just begun.
+/// Starts a rotation of the secret `under-way`, which has a rotation target, before the request.
 pub(crate) fn under_way(request: Request) -> Request {
     Box::new(|world| {
         if world.secret_in(HOME, "under-way").is_none() {
@@ -187,7 +187,7 @@ pub(crate) fn under_way(request: Request) -> Request {
 }
 
 #[test]
-fn nothing_of_it_is_recorded_before_every_member_understands_it() {
+fn rotation_commands_are_refused_below_their_feature_level() {
     let asked = given([added("db/a", 1)]).when("root", Box::new(|_| command(put_schedule(schedule(of("db/a"), When::Never)))));
     let asked = asked.recording(["environment.set production db/a refused"]);
     asked.then_refuses(
@@ -196,7 +196,7 @@ fn nothing_of_it_is_recorded_before_every_member_understands_it() {
 }
 
 #[test]
-fn a_value_that_nobody_outside_knows_changes_at_once_and_the_old_one_ends_after_its_grace() {
+fn a_value_without_a_target_rotates_immediately_and_the_old_one_is_deleted_after_the_grace_period() {
     let world = given([added("db/a", 1), daily("db/a")]);
     let asked = world.when("nobody", begin("db/a", "drawn")).by("holdfast");
     let asked = asked.recording(["rotation.began production db/a v1 done", "rotation.finished production db/a v2 done"]);
@@ -225,7 +225,7 @@ fn a_rotation_leaves_the_same_path_in_another_environment_unchanged() {
 
 #[test]
 fn readers_get_the_new_value_only_after_the_rotation_target_has_it() {
-    let world = given([added("db/a", 1), daily_outside("db/a")]);
+    let world = given([added("db/a", 1), daily_with_target("db/a")]);
     let asked = world.when("nobody", begin("db/a", "drawn")).recording(["rotation.began production db/a v1 done"]);
     let asked = asked.when("root", read("db/a")).then_reads(["db/a v1"]);
     let asked = asked.when("nobody", finish("db/a")).recording(["rotation.finished production db/a v2 done"]);
@@ -236,8 +236,8 @@ fn readers_get_the_new_value_only_after_the_rotation_target_has_it() {
 }
 
 #[test]
-fn a_leader_that_has_not_seen_the_last_step_decides_nothing() {
-    let world = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
+fn a_step_from_a_leader_with_stale_state_is_refused() {
+    let world = given([added("db/a", 1), daily_with_target("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     let late = { finish("db/a")(&mut world.clone()) };
     let asked = world.when("nobody", step("db/a", failed()));
     asked.when("nobody", Box::new(|_| late)).then_refuses("db/a is at step 1 of its rotation, not 0");
@@ -245,40 +245,40 @@ fn a_leader_that_has_not_seen_the_last_step_decides_nothing() {
 
 #[test]
 fn a_value_written_during_a_rotation_is_kept() {
-    let world = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
+    let world = given([added("db/a", 1), daily_with_target("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     let asked = world.when("root", put("db/a")).then_writes(2);
     let asked = asked.when("nobody", finish("db/a")).then_refuses("db/a is at v2, not v1");
     let given_up = RunStep::GivenUp { why: "somebody put v2 meanwhile".into() };
     let asked = asked.when("nobody", step("db/a", given_up));
-    assert_eq!(run(&asked.world, "db/a").phase, Phase::Undoing, "the outside system gets v2");
+    assert_eq!(run(&asked.world, "db/a").phase, Phase::Undoing, "the target gets v2");
     asked.when("nobody", step("db/a", RunStep::Undone)).when("root", read("db/a")).then_reads(["new value"]);
 }
 
 #[test]
-fn a_step_that_rests_on_an_older_value_is_refused() {
+fn a_step_based_on_an_older_value_is_refused() {
     let refused = RunStep::Refused { why: "the server wants longer passwords".into() };
-    let world = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
+    let world = given([added("db/a", 1), daily_with_target("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     let world = world.when("nobody", step("db/a", refused)).then_is_done();
-    // The outside system has just got v1 back when somebody puts v2.
+    // The target has just been rolled back to v1 when a user writes v2.
     let undone = step("db/a", RunStep::Undone)(&mut world.clone());
     let asked = world.when("root", put("db/a")).when("nobody", Box::new(|_| undone));
     asked.then_refuses("db/a is at v2, not v1").when("nobody", step("db/a", RunStep::Undone)).then_is_done();
 }
 
 #[test]
-fn the_most_specific_schedule_counts() {
+fn the_most_specific_schedule_applies() {
     let folder = |name: &str| Target::Folder(name.into());
     let named = |target| done(ask(put_schedule(schedule(target, When::Never))));
     let kind = Target::Kind(node_domain::secret::SecretType::Generic);
     let world = given([named(kind), named(folder("db/")), named(folder("db/eu/")), named(of("db/eu/a"))]);
     let home = world.state.rotation().environment(&environment(HOME)).clone();
-    let counts = |at: &str| home.schedule_for(&path(at), Default::default()).unwrap().target.to_string();
-    let found = ["db/eu/a", "db/eu/b", "db/eu/x/y", "db/a", "dbx", "db"].map(counts);
+    let applicable = |at: &str| home.schedule_for(&path(at), Default::default()).unwrap().target.to_string();
+    let found = ["db/eu/a", "db/eu/b", "db/eu/x/y", "db/a", "dbx", "db"].map(applicable);
     assert_eq!(found, ["db/eu/a", "db/eu/", "db/eu/", "db/", "type generic", "type generic"]);
 }
 
 #[test]
-fn what_would_have_no_effect_on_a_schedule_is_refused() {
+fn schedule_options_without_effect_are_refused() {
     let about = MetadataPatch { kind: Some(SecretType::ApiKey), ..Default::default() };
     let world = given([added("db/a", 1), done(put_about("api/key", about))]);
     let monthly = |target| schedule(target, When::Monthly);
@@ -325,7 +325,7 @@ fn scheduling_rotation_to_a_target_requires_read_and_write_access_to_all_affecte
     world.clone().when("eve", sends(of("db/a"))).then_is_done();
     world.clone().when("bob", sends(folder())).then_is_done();
     let alone = || ask(put_schedule(schedule(of("db/a"), When::Monthly)));
-    assert!(world.clone().when("ana", alone()).rejection().is_denial(), "it would change in her name");
+    assert!(world.clone().when("ana", alone()).rejection().is_denial(), "the schedule would write on her behalf");
     world.when("bob", alone()).then_is_done();
 }
 
@@ -335,12 +335,12 @@ fn redirecting_a_connection_in_use_requires_read_and_write_access_to_its_secrets
     let world = given(all.map(|(who, what, at)| granted(who, what, at)));
     let redirect = || ask(put_connection(None));
     world.clone().when("ana", redirect()).then_is_done();
-    let in_use = world.and(added("db/a", 1)).and(daily_outside("db/a"));
+    let in_use = world.and(added("db/a", 1)).and(daily_with_target("db/a"));
     for who in ["ana", "eve"] {
         assert!(in_use.clone().when(who, redirect()).rejection().is_denial(), "{who}");
     }
     in_use.clone().when("bob", redirect()).then_is_done();
-    // What is under way goes on when its schedule has gone.
+    // A running rotation continues after its schedule is deleted.
     let under_way = in_use.and(done(begin("db/a", "drawn")));
     let of_run = RotationCommand::DeleteSchedule { environment: environment(HOME), target: of("db/a") };
     let under_way = under_way.and(done(ask(of_run)));
@@ -349,7 +349,7 @@ fn redirecting_a_connection_in_use_requires_read_and_write_access_to_its_secrets
 }
 
 #[test]
-fn several_secrets_are_changed_now_and_each_is_answered_by_itself() {
+fn a_request_to_rotate_several_secrets_has_a_result_for_each() {
     let world = given([added("db/a", 1), added("db/b", 1), daily("db/a"), granted("ana", "update", "db/*")]);
     let now = |paths: &[&str], reason: &str, is_emergency| {
         let paths = paths.iter().map(|at| path(at)).collect();
@@ -376,8 +376,8 @@ fn several_secrets_are_changed_now_and_each_is_answered_by_itself() {
 }
 
 #[test]
-fn a_secret_that_does_not_change_for_a_week_stays_readable_and_becomes_more_urgent_each_day() {
-    let mut world = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
+fn a_rotation_that_fails_for_a_week_keeps_the_secret_readable_and_alerts_daily() {
+    let mut world = given([added("db/a", 1), daily_with_target("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     let alert_texts = |world: &World, severity| {
         let alerts = world.state.guard().outbox.alerts().filter(|alert| alert.kind == AlertKind::Rotation);
         alerts.filter(|alert| alert.severity == severity).map(|alert| alert.text.clone()).collect::<Vec<_>>()
@@ -387,7 +387,7 @@ fn a_secret_that_does_not_change_for_a_week_stays_readable_and_becomes_more_urge
         world = world.when("nobody", step("db/a", failed())).then_is_done();
         warnings.push(alert_texts(&world, Severity::Warning).len());
     }
-    assert_eq!(warnings, [0, 1, 1, 1], "the second failure is somebody's business");
+    assert_eq!(warnings, [0, 1, 1, 1], "the second failure raises a warning");
     for hour in 1..=7 * 24 {
         world = world.and(later_ms(DAY_MS / 24)).when("nobody", step("db/a", failed())).then_is_done();
         assert_eq!(alert_texts(&world, Severity::Critical).len(), hour / 24, "after {hour} hours");
@@ -399,7 +399,7 @@ fn a_secret_that_does_not_change_for_a_week_stays_readable_and_becomes_more_urge
 
 #[test]
 fn a_failed_revocation_is_reported_as_such_and_is_late_only_after_the_grace_period() {
-    let world = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
+    let world = given([added("db/a", 1), daily_with_target("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     let world = world.when("nobody", finish("db/a")).then_is_done().and(later_ms(DAY_MS + 1));
     let mut world = world.when("nobody", step("db/a", RunStep::Ending)).then_is_done();
     for alert_texts in [0, 1] {
@@ -415,18 +415,18 @@ fn a_failed_revocation_is_reported_as_such_and_is_late_only_after_the_grace_peri
 }
 
 #[test]
-fn a_value_past_its_end_goes_on_while_its_successor_waits_for_its_turn() {
+fn an_expired_value_stays_readable_while_its_rotation_is_due() {
     let about = || MetadataPatch { ttl_ms: Some(1000), ..Default::default() };
-    let before_its_end = done(ask(put_schedule(schedule(of("db/a"), When::BeforeExpiry(1)))));
-    let world = given([done(put_about("db/a", about())), done(put_about("db/b", about())), before_its_end]).and(later_ms(5000));
+    let before_expiry = done(ask(put_schedule(schedule(of("db/a"), When::BeforeExpiry(1)))));
+    let world = given([done(put_about("db/a", about())), done(put_about("db/b", about())), before_expiry]).and(later_ms(5000));
     let asked = world.when("root", read("db/a")).then_reads(["new value"]).when("root", read("db/b"));
-    assert!(asked.rejection().to_string().contains("expired"), "nothing is to follow it: {}", asked.rejection());
+    assert!(asked.rejection().to_string().contains("expired"), "db/b has no schedule: {}", asked.rejection());
 }
 
 #[test]
-fn a_value_past_its_end_goes_on_while_its_successor_is_under_way() {
+fn an_expired_value_stays_readable_while_its_rotation_is_running() {
     let about = node_domain::secret::MetadataPatch { ttl_ms: Some(1000), ..Default::default() };
-    let world = given([done(put_about("db/a", about)), daily_outside("db/a")]);
+    let world = given([done(put_about("db/a", about)), daily_with_target("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done().and(later_ms(5000));
     let asked = world.when("root", read("db/a")).then_reads(["new value"]);
     let cancelled = asked.when("root", ask(RotationCommand::Cancel { environment: environment(HOME), path: path("db/a") }));
@@ -436,7 +436,7 @@ fn a_value_past_its_end_goes_on_while_its_successor_is_under_way() {
 
 #[test]
 fn the_value_of_a_cancelled_rotation_is_kept_until_the_next_rotation_begins() {
-    let world = given([members::all_understand(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_outside("db/a")]);
+    let world = given([members::all_understand(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_with_target("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done();
     let cancel = ask(RotationCommand::Cancel { environment: environment(HOME), path: path("db/a") });
     let world = world.when("root", cancel).recording(["rotation.cancel production db/a done"]).then_is_done();
@@ -453,7 +453,7 @@ fn the_value_of_a_cancelled_rotation_is_kept_until_the_next_rotation_begins() {
 
 #[test]
 fn a_rotation_requested_during_a_rollback_of_the_target_runs_afterwards() {
-    let world = given([members::all_understand(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_outside("db/a")]);
+    let world = given([members::all_understand(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_with_target("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done();
     let ended = |world: World| {
         let reason = "a laptop is gone".into();
@@ -465,11 +465,11 @@ fn a_rotation_requested_during_a_rollback_of_the_target_runs_afterwards() {
     };
     let cancel = ask(RotationCommand::Cancel { environment: environment(HOME), path: path("db/a") });
     assert_eq!(ended(world.clone().when("root", cancel).then_is_done()), (0, 1));
-    assert_eq!(ended(world.when("root", put("db/a")).then_is_done()), (0, 1), "somebody has put a value");
+    assert_eq!(ended(world.when("root", put("db/a")).then_is_done()), (0, 1), "a user has written a value");
 }
 
 #[test]
-fn the_first_read_of_a_version_is_noted_where_a_schedule_waits_for_it() {
+fn the_first_read_of_a_version_is_recorded_for_an_after_read_schedule() {
     let after_read = |at: &'static str| done(ask(put_schedule(schedule(of(at), When::AfterRead(60_000)))));
     let world = given([added("db/a", 1), added("db/b", 1), after_read("db/a")]);
     let asked = world.when("root", read("db/a"));
@@ -481,8 +481,8 @@ fn the_first_read_of_a_version_is_noted_where_a_schedule_waits_for_it() {
 }
 
 #[test]
-fn a_key_stays_while_a_new_value_waits_that_it_wraps() {
-    let mut world = given([added("db/a", 1), daily_outside("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
+fn a_key_cannot_be_retired_while_it_encrypts_a_pending_value() {
+    let mut world = given([added("db/a", 1), daily_with_target("db/a")]).when("nobody", begin("db/a", "drawn")).then_is_done();
     for asked in [keys::rotate(HOME, 2), keys::rewrap(2, &[("db/a", 1)])] {
         let asked = asked(&mut world);
         world.establish(asked);
@@ -499,7 +499,7 @@ fn a_key_stays_while_a_new_value_waits_that_it_wraps() {
 
 #[test]
 fn after_a_restore_rotation_targets_are_paused_until_an_operator_resumes_them() {
-    let mut world = given([added("db/a", 1), daily_outside("db/a")]);
+    let mut world = given([added("db/a", 1), daily_with_target("db/a")]);
     let mut state = world.state.clone();
     state.apply(&recovery::begun_anew(&state)).unwrap();
     assert_eq!(state.check_digest(), Ok(()));
@@ -515,16 +515,16 @@ fn after_a_restore_rotation_targets_are_paused_until_an_operator_resumes_them() 
 }
 
 #[test]
-fn a_connection_at_work_is_not_deleted() {
+fn a_connection_in_use_cannot_be_deleted() {
     let delete = || ask(RotationCommand::DeleteConnection { environment: environment(HOME), name: connection_name() });
-    let asked = given([added("db/a", 1), daily_outside("db/a")]).when("root", delete());
+    let asked = given([added("db/a", 1), daily_with_target("db/a")]).when("root", delete());
     let asked = asked.then_refuses("connection orders-db is at in use by the rotation schedule for db/a, not unused");
     let gone = ask(RotationCommand::DeleteSchedule { environment: environment(HOME), target: of("db/a") });
     asked.when("root", gone).when("root", delete()).then_is_done();
 }
 
 #[test]
-fn a_reason_with_a_token_in_it_is_recorded_without() {
+fn a_token_in_a_rotation_reason_is_redacted() {
     let world = given([added("db/a", 1), daily("db/a")]);
     let reason = format!("leaked hf_{}", "0123456789abcdef".repeat(4));
     let paths = vec![path("db/a")];
@@ -534,9 +534,9 @@ fn a_reason_with_a_token_in_it_is_recorded_without() {
     assert!(matches!(asked.decision.events[0], Event::Rotation(_)));
 }
 
-/// Who wants it, in examples.
-fn wanted() -> Wanted {
-    Wanted { by: principal("ana"), reason: "a laptop is gone".into(), is_emergency: true }
+/// An example of who requested a rotation, and why.
+fn example_cause() -> RotationCause {
+    RotationCause { by: principal("ana"), reason: "a laptop is gone".into(), is_emergency: true }
 }
 
 pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
@@ -570,7 +570,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         caps: &["failing-rotations"],
         prepare: |world| {
             added("db/a", 1)(world);
-            daily_outside("db/a")(world);
+            daily_with_target("db/a")(world);
         },
         create: |world, number| world.establish_all([begin("db/a", item(number)), step("db/a", failed())]),
         delete: |world, _| world.establish_all([finish("db/a"), step("db/a", RunStep::Ending), step("db/a", RunStep::Ended)]),

@@ -1,4 +1,4 @@
-//! What each step makes of a rotation under way, and how long it waits after a failure.
+//! How each step changes a running rotation, and the backoff after a failure.
 
 use super::*;
 use node_domain::ids::SecretId;
@@ -10,7 +10,7 @@ fn run() -> Run {
 }
 
 #[test]
-fn it_waits_longer_after_each_failure_and_an_hour_at_most() {
+fn the_backoff_doubles_after_each_failure_up_to_an_hour() {
     let mut run = run();
     let mut waits = Vec::new();
     for _ in 0..9 {
@@ -21,11 +21,11 @@ fn it_waits_longer_after_each_failure_and_an_hour_at_most() {
     run.phase = Phase::Setting;
     run.failures = 0;
     testing::apply_step(&mut run, &RunStep::Failed { why: "away".into() }, Stamp(0));
-    assert_eq!(run.next_try, Stamp(0).plus_ms(5_000), "the outside system may have either value");
+    assert_eq!(run.next_try, Stamp(0).plus_ms(5_000), "the target may have either value");
 }
 
 #[test]
-fn halfway_it_is_tried_again_within_a_minute_after_any_number_of_failures() {
+fn a_partly_applied_rotation_is_retried_within_a_minute_after_any_number_of_failures() {
     let waits = |phase| {
         let mut run = Run { phase, ..run() };
         for _ in 0..12 {
@@ -40,7 +40,11 @@ fn halfway_it_is_tried_again_within_a_minute_after_any_number_of_failures() {
 #[test]
 fn an_emergency_is_tried_again_within_a_minute_after_any_number_of_failures() {
     let mut run = run();
-    testing::expedite(&mut run, Wanted { by: principal("ana"), reason: "a laptop is gone".into(), is_emergency: true }, Stamp(0));
+    testing::expedite(
+        &mut run,
+        RotationCause { by: principal("ana"), reason: "a laptop is gone".into(), is_emergency: true },
+        Stamp(0),
+    );
     for _ in 0..12 {
         testing::apply_step(&mut run, &RunStep::Failed { why: "away".into() }, Stamp(0));
     }
@@ -48,7 +52,7 @@ fn an_emergency_is_tried_again_within_a_minute_after_any_number_of_failures() {
 }
 
 #[test]
-fn what_is_given_up_before_anybody_outside_knows_of_it_ends_at_once() {
+fn an_abandoned_rotation_needs_no_rollback_before_the_target_is_contacted() {
     assert!(!testing::apply_step(&mut run(), &RunStep::GivenUp { why: "somebody put a value".into() }, Stamp(1)));
     let mut known = Run { phase: Phase::Setting, ..run() };
     assert!(testing::apply_step(&mut known, &RunStep::GivenUp { why: "cancelled".into() }, Stamp(1)));

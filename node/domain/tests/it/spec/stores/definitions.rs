@@ -22,7 +22,7 @@ fn a_route_needs_read_on_all_that_it_covers_and_governance_on_its_stores() {
 }
 
 #[test]
-fn only_someone_who_could_write_its_routes_redirects_a_store() {
+fn redirecting_a_store_requires_permission_to_write_its_routes() {
     let world = given([routes(), granted("ana", "governance read create update", "stores/*")]);
     denies(&world, "ana", put_store(store("bao", StoreKind::Vault)));
     denies(&world, "ana", put("stores/login"));
@@ -32,7 +32,7 @@ fn only_someone_who_could_write_its_routes_redirects_a_store() {
 }
 
 #[test]
-fn nobody_takes_secrets_from_a_route_that_they_do_not_govern() {
+fn diverting_secrets_from_a_route_requires_governance_of_that_route() {
     let rules =
         [granted("ana", "governance", "routes/mine"), granted("ana", "governance", "stores/*"), granted("ana", "read", "app/*")];
     let world = given(rules).and(routes());

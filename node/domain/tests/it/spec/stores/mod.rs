@@ -79,7 +79,7 @@ fn of_leader(operation: Operation) -> Option<Sample> {
     })
 }
 
-/// These facts hold, and then this is asked.
+/// Establishes the facts before the request.
 fn after<const N: usize>(facts: [Fact; N], request: Request) -> Request {
     Box::new(|world| {
         facts.into_iter().for_each(|fact| fact(world));

@@ -1,4 +1,4 @@
-//! Pulled secrets have one writer, and readers are told how old they may be.
+//! Pulled secrets have a single writer, and readers learn how stale they may be.
 
 use super::*;
 

@@ -39,7 +39,7 @@ fn nothing_is_sent_that_is_paused_drifted_deleted_or_not_routed() {
 }
 
 #[test]
-fn drift_raises_an_alert_and_holds_up_a_grace_period() {
+fn drift_raises_an_alert_and_extends_a_grace_period() {
     let world = given([routes(), synced("app/db"), drifted("app/db")]);
     let alert = world.state.guard().outbox.alerts().find(|alert| alert.kind == AlertKind::Store).unwrap();
     assert!(alert.text.contains("holdfast route resolve app/db -e production"), "{}", alert.text);
@@ -62,7 +62,7 @@ fn the_losing_value_is_kept_even_by_a_secret_that_keeps_one_version() {
 }
 
 #[test]
-fn accepting_a_deletion_needs_delete_and_only_hides_the_value() {
+fn accepting_a_deletion_needs_delete_and_only_soft_deletes_the_value() {
     let rules = [granted("ana", "governance", "routes/apps"), granted("ana", "read update", "app/*")];
     let world = given(rules).and(routes()).and(synced("app/db")).and(drifted_by("app/db", DriftKind::Deleted));
     assert!(world.clone().when("ana", resolve("app/db", Keep::Theirs)).rejection().is_denial());

@@ -44,7 +44,7 @@ fn a_restore_removes_no_copies_from_a_store() {
 }
 
 #[test]
-fn a_pause_brings_no_later_settings_and_a_store_in_use_stays() {
+fn a_reapplied_pause_carries_no_later_settings_and_a_store_in_use_is_kept() {
     let pause = change("apps", RouteAction::Pause);
     let resume = change("apps", RouteAction::Resume);
     let (new, to_review) =

@@ -1,9 +1,9 @@
-//! The same walk for a target that issues keys: every order of two leaders, lost replies, late effects, slow keys and people.
+//! The same model check for a target that issues keys, with two leaders, lost replies, late effects, slow keys and user actions.
 //!
 //! At every moment readers have a key that works, and no foreign key is revoked. In the end no other key of Holdfast is left,
 //! unless the target has no labels and the key's id was reported to an operator.
 
-use super::{LATE, account, explore, sealed};
+use super::{FAR_FUTURE, account, explore, sealed};
 use node_domain::ids::{SecretId, Stamp};
 use node_domain::rotation::{
     Action, KeyAction, KeyFacts, KeyLedger, KeyList, KeyTestResult, KeyValue, ListedKey, ObservedKeys, Phase, Run, RunStart,
@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The key in the secret when the rotation begins.
 const FIRST: &str = "first";
-/// A key that somebody else creates for the same user.
+/// A key that a third party creates for the same user.
 const FOREIGN: &str = "foreign";
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -25,10 +25,10 @@ enum Effect {
     Revoke(String),
 }
 
-/// What the records amount to.
+/// The state that results from applying the log.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Log {
-    /// The phase, whether it is given up, and the version that it made.
+    /// The phase, whether the run was abandoned, and the version that it created.
     run: Option<(Phase, bool, u64)>,
     ledger: KeyLedger,
     /// The key that waits to be published.
@@ -37,7 +37,7 @@ struct Log {
     current: (String, u64),
 }
 
-/// What one leader goes by.
+/// One leader's view of the log and the target.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Leader {
     known: Log,
@@ -51,20 +51,20 @@ struct World {
     log: Log,
     leader: Leader,
     /// A leader that has not heard of its successor. None of its records is accepted.
-    rival: Option<Leader>,
+    deposed: Option<Leader>,
     /// The target's keys, with their labels.
     keys: BTreeMap<String, String>,
-    /// Like IAM, the target has no labels and room for two keys.
+    /// Whether the target behaves like IAM: no labels, and at most two keys.
     is_iam: bool,
     /// A new key that does not work yet.
     slow: Option<String>,
     in_flight: Vec<Effect>,
-    /// Keys that a person was told about.
-    named: BTreeSet<String>,
-    /// How many more of each there may be.
+    /// Keys that were reported to an operator.
+    reported: BTreeSet<String>,
+    /// The remaining budgets of faults, leader changes and user actions.
     faults: u8,
-    leaders: u8,
-    people: u8,
+    leader_changes: u8,
+    user_actions: u8,
 }
 
 impl Log {
@@ -76,8 +76,8 @@ impl Log {
         Some(Run { phase, is_given_up, version, ..testing::start_run(1, SecretId(1), beginning, Stamp(0)) })
     }
 
-    fn follow(&mut self, step: &RunStep) {
-        let mut run = self.run().expect("a step is of a run");
+    fn apply_step(&mut self, step: &RunStep) {
+        let mut run = self.run().expect("a step requires a run");
         assert!(run.allows(step), "{step:?} in {self:?}");
         self.run = testing::apply_step(&mut run, step, Stamp(0)).then_some((run.phase, run.is_given_up, run.version));
         if let Some(ledger) = KeyLedger::after_step(Some(&self.ledger), step) {
@@ -98,7 +98,7 @@ impl Leader {
             &self.known.run()?,
             &SecretFacts { newest: self.known.current.1, keys, ..SecretFacts::default() },
             &self.seen,
-            LATE,
+            FAR_FUTURE,
         ))
     }
 
@@ -112,14 +112,14 @@ impl Leader {
 }
 
 impl World {
-    fn new(is_iam: bool, faults: u8, leaders: u8, people: u8) -> World {
+    fn new(is_iam: bool, faults: u8, leader_changes: u8, user_actions: u8) -> World {
         let ledger = KeyLedger::new(account(false), "address".into(), "tag".into());
         let log = Log { run: Some((Phase::Waiting, false, 0)), ledger, candidate: None, current: (FIRST.into(), 1) };
         let leader = Leader::new(&log, true);
         let keys = BTreeMap::from([(FIRST.to_owned(), String::new())]);
         let in_flight = Vec::new();
-        let named = BTreeSet::new();
-        World { log, leader, rival: None, keys, is_iam, slow: None, in_flight, named, faults, leaders, people }
+        let reported = BTreeSet::new();
+        World { log, leader, deposed: None, keys, is_iam, slow: None, in_flight, reported, faults, leader_changes, user_actions }
     }
 
     fn works(&self, id: &String) -> bool {
@@ -130,8 +130,8 @@ impl World {
         !self.is_iam || self.keys.len() < 2
     }
 
-    /// Whether the target did it.
-    fn land(&mut self, effect: &Effect) -> bool {
+    /// Returns whether the target applied the effect.
+    fn apply_effect(&mut self, effect: &Effect) -> bool {
         match effect {
             Effect::Issue(..) if !self.can_add_key() => return false,
             Effect::Issue(id, label) => assert_eq!(self.keys.insert(id.clone(), label.clone()), None, "it was requested twice"),
@@ -145,7 +145,7 @@ impl World {
 
     /// The leader after the target has answered it.
     fn answer(&mut self, mut leader: Leader, action: &KeyAction) -> Leader {
-        let is_done = leader.effect(action).is_some_and(|effect| self.land(&effect));
+        let is_done = leader.effect(action).is_some_and(|effect| self.apply_effect(&effect));
         match action {
             KeyAction::List => {
                 let listed =
@@ -155,7 +155,7 @@ impl World {
             }
             KeyAction::Test(value) => {
                 let id = match value {
-                    KeyValue::New => leader.known.candidate.clone().expect("a new value is there while it is needed"),
+                    KeyValue::New => leader.known.candidate.clone().expect("the candidate exists while it is needed"),
                     KeyValue::Current => leader.known.current.0.clone(),
                     KeyValue::Replaced => FIRST.to_owned(),
                 };
@@ -176,7 +176,7 @@ impl World {
         leader
     }
 
-    /// A call, in every way that it can go.
+    /// Every outcome of a call: success, refusal, a lost reply, or a key that is slow to become usable.
     fn ask(&self, action: &KeyAction) -> Vec<World> {
         let mut done = self.clone();
         done.leader = done.answer(self.leader.clone(), action);
@@ -197,7 +197,7 @@ impl World {
     }
 
     /// The leader reads the state again.
-    fn look(mut self) -> World {
+    fn refresh(mut self) -> World {
         self.leader = Leader::new(&self.log, self.leader.seen.is_quiet);
         self
     }
@@ -206,15 +206,15 @@ impl World {
     fn record(&self, step: &RunStep) -> World {
         let mut after = self.clone();
         if self.log != self.leader.known {
-            return after.look();
+            return after.refresh();
         }
-        after.log.follow(step);
+        after.log.apply_step(step);
         match step {
-            RunStep::Failed { why } => after.named.extend(self.keys.keys().filter(|id| why.contains(id.as_str())).cloned()),
-            RunStep::KeysLeft { ids } => after.named.extend(ids.iter().cloned()),
+            RunStep::Failed { why } => after.reported.extend(self.keys.keys().filter(|id| why.contains(id.as_str())).cloned()),
+            RunStep::KeysLeft { ids } => after.reported.extend(ids.iter().cloned()),
             _ => {}
         }
-        after = after.look();
+        after = after.refresh();
         after.leader.seen.keys =
             ObservedKeys { may_issue: matches!(step, RunStep::KeyRequested { .. }), ..ObservedKeys::default() };
         after
@@ -224,13 +224,13 @@ impl World {
     fn store(&self, id: &str) -> World {
         let mut after = self.clone();
         if self.log.ledger.issued.is_none() {
-            after.log.follow(&RunStep::KeyIssued { label: self.log.ledger.label(), id: id.to_owned() });
+            after.log.apply_step(&RunStep::KeyIssued { label: self.log.ledger.label(), id: id.to_owned() });
             return after;
         }
         if self.log.run.is_some_and(|(phase, ..)| phase == Phase::Setting) {
-            after.log.follow(&RunStep::Drawn { account: account(false), candidate: sealed() });
+            after.log.apply_step(&RunStep::Drawn { account: account(false), candidate: sealed() });
         }
-        after.look()
+        after.refresh()
     }
 
     fn finish(&self) -> World {
@@ -240,7 +240,7 @@ impl World {
             after.log =
                 Log { run: Some((Phase::Grace, false, 2)), ledger: self.log.ledger.after_publish(2), candidate: None, current };
         }
-        after.look()
+        after.refresh()
     }
 
     fn act(&self) -> Vec<World> {
@@ -251,103 +251,103 @@ impl World {
             Some(Action::Key(action)) => return self.ask(&action),
             Some(Action::Record(step)) => self.record(&step),
             Some(Action::Publish) => self.finish(),
-            Some(Action::Wait) | None => self.clone().look(),
+            Some(Action::Wait) | None => self.clone().refresh(),
             Some(other) => panic!("{other:?} is for passwords"),
         }]
     }
 
-    /// Another node leads, while the one before goes on for a moment.
+    /// Elects a new leader, while the old one keeps acting for a short time.
     fn depose(&self) -> Vec<World> {
-        if self.log.run.is_none() || self.leaders == 0 || self.rival.is_some() {
+        if self.log.run.is_none() || self.leader_changes == 0 || self.deposed.is_some() {
             return Vec::new();
         }
         let leader = Leader::new(&self.log, false);
-        let rival = Some(self.leader.clone());
-        vec![World { leader, rival, leaders: self.leaders - 1, ..self.clone() }]
+        let deposed = Some(self.leader.clone());
+        vec![World { leader, deposed, leader_changes: self.leader_changes - 1, ..self.clone() }]
     }
 
     fn linger(&self) -> Vec<World> {
-        let Some(rival) = &self.rival else { return Vec::new() };
-        let gone = World { rival: None, ..self.clone() };
-        let Some(Action::Key(action)) = rival.next() else { return vec![gone] };
+        let Some(deposed) = &self.deposed else { return Vec::new() };
+        let gone = World { deposed: None, ..self.clone() };
+        let Some(Action::Key(action)) = deposed.next() else { return vec![gone] };
         let mut late = gone.clone();
         let mut on = self.clone();
-        late.in_flight.extend(rival.effect(&action));
-        on.rival = Some(on.answer(rival.clone(), &action));
+        late.in_flight.extend(deposed.effect(&action));
+        on.deposed = Some(on.answer(deposed.clone(), &action));
         vec![gone, late, on]
     }
 
-    /// Somebody creates a key of their own, or cancels the rotation.
+    /// A user creates a key of their own, or cancels the rotation.
     fn interfere(&self) -> Vec<World> {
-        let Some(run) = self.log.run().filter(|_| self.people > 0) else { return Vec::new() };
-        let calm = World { people: self.people - 1, ..self.clone() };
-        let mut foreign = calm.clone();
+        let Some(run) = self.log.run().filter(|_| self.user_actions > 0) else { return Vec::new() };
+        let base = World { user_actions: self.user_actions - 1, ..self.clone() };
+        let mut foreign = base.clone();
         foreign.keys.insert(FOREIGN.to_owned(), "theirs".to_owned());
         let step = RunStep::Cancelled { why: String::new() };
         let cancelled = run.allows(&step).then(|| {
-            let mut cancelled = calm.clone();
-            cancelled.log.follow(&step);
+            let mut cancelled = base.clone();
+            cancelled.log.apply_step(&step);
             cancelled
         });
         self.can_add_key().then_some(foreign).into_iter().chain(cancelled).collect()
     }
 
-    /// What was sent arrives or is lost, a slow key begins to work, and a person deletes a key that was named.
+    /// An in-flight request arrives or is lost, a slow key starts to work, or an operator deletes the reported keys.
     fn wait(&self) -> Vec<World> {
         let mut worlds = Vec::new();
         for at in 0..self.in_flight.len() {
             let mut lost = self.clone();
             let effect = lost.in_flight.remove(at);
-            let mut landed = lost.clone();
-            landed.land(&effect);
-            worlds.extend([lost, landed]);
+            let mut delivered = lost.clone();
+            delivered.apply_effect(&effect);
+            worlds.extend([lost, delivered]);
         }
-        let mut calm = World { slow: None, ..self.clone() };
-        calm.leader.seen.is_quiet |= self.in_flight.is_empty() && self.rival.is_none();
-        let mut tidy = World { named: BTreeSet::new(), ..self.clone() };
-        tidy.keys.retain(|id, _| !self.named.contains(id));
-        worlds.extend([calm, tidy]);
+        let mut base = World { slow: None, ..self.clone() };
+        base.leader.seen.is_quiet |= self.in_flight.is_empty() && self.deposed.is_none();
+        let mut cleaned_up = World { reported: BTreeSet::new(), ..self.clone() };
+        cleaned_up.keys.retain(|id, _| !self.reported.contains(id));
+        worlds.extend([base, cleaned_up]);
         worlds
     }
 
-    /// Returns the worlds that can follow.
+    /// Checks the invariants, and returns the successor states.
     fn checked(&self) -> Vec<World> {
         assert!(self.works(&self.log.current.0), "readers have a key that does not work: {self:?}");
-        assert!(self.is_iam || self.named.is_empty(), "a target with labels needs no person: {self:?}");
+        assert!(self.is_iam || self.reported.is_empty(), "a target with labels needs no operator: {self:?}");
         if self.log.run.is_some() {
             return [self.act(), self.depose(), self.linger(), self.interfere(), self.wait()].concat();
         }
-        let is_known = |id: &String| *id == self.log.current.0 || id == FOREIGN || self.named.contains(id);
+        let is_known = |id: &String| *id == self.log.current.0 || id == FOREIGN || self.reported.contains(id);
         assert!(self.keys.keys().all(is_known), "a key is left over: {self:?}");
-        assert!(self.in_flight.is_empty(), "it has ended, and something may still arrive: {self:?}");
+        assert!(self.in_flight.is_empty(), "the rotation ended with a request in flight: {self:?}");
         [self.linger(), self.wait()].concat()
     }
 }
 
 #[test]
-fn whatever_goes_wrong_readers_have_a_working_key_and_none_is_left_over() {
+fn under_any_faults_readers_have_a_working_key_and_none_is_leaked() {
     for is_iam in [false, true] {
-        // Faults, changes of leader, and people.
-        for (faults, leaders, people) in [(2, 1, 0), (1, 1, 1), (0, 2, 0)] {
-            let rivals = Cell::new(0);
+        // The budgets of faults, leader changes and user actions.
+        for (faults, leader_changes, user_actions) in [(2, 1, 0), (1, 1, 1), (0, 2, 0)] {
+            let overlaps = Cell::new(0);
             let lost = Cell::new(0);
-            let ways = |world: &World| {
+            let successors = |world: &World| {
                 let is_lost = |id: &String| id.starts_with("new") && !world.log.ledger.owned.contains(id);
                 let is_undoing = world.log.run.is_some_and(|(phase, ..)| phase == Phase::Undoing);
-                rivals.set(rivals.get() + usize::from(world.rival.is_some()));
+                overlaps.set(overlaps.get() + usize::from(world.deposed.is_some()));
                 lost.set(lost.get() + usize::from(is_undoing && world.keys.keys().any(is_lost)));
                 world.checked()
             };
-            explore(World::new(is_iam, faults, leaders, people), ways, |world| world.log.run.is_none());
+            explore(World::new(is_iam, faults, leader_changes, user_actions), successors, |world| world.log.run.is_none());
             assert!(
-                rivals.get() > 20 && lost.get() > 2,
-                "({faults}, {leaders}, {people}): {rivals:?} places with two leaders, {lost:?} with a lost key"
+                overlaps.get() > 20 && lost.get() > 2,
+                "({faults}, {leader_changes}, {user_actions}): {overlaps:?} states with two leaders, {lost:?} with a lost key"
             );
         }
     }
 }
 
-/// The world once the leader has done all that it can by itself.
+/// The state after the leader has done all that it can without an operator.
 fn settled(mut world: World) -> World {
     (0..100).for_each(|_| world = world.act().remove(0));
     world
@@ -358,9 +358,9 @@ fn a_full_target_gives_up_an_owned_key_and_never_a_foreign_one() {
     let mut full = World::new(true, 0, 0, 0);
     full.keys.insert("other".to_owned(), String::new());
     let stopped = settled(full.clone());
-    assert_eq!((&stopped.keys, Vec::from_iter(stopped.named.iter().map(String::as_str))), (&full.keys, vec!["other"]));
+    assert_eq!((&stopped.keys, Vec::from_iter(stopped.reported.iter().map(String::as_str))), (&full.keys, vec!["other"]));
     full.log.ledger.owned.push("other".to_owned());
-    assert_eq!(Vec::from_iter(settled(full.look()).keys.into_keys()), ["new1"]);
+    assert_eq!(Vec::from_iter(settled(full.refresh()).keys.into_keys()), ["new1"]);
 }
 
 #[test]
@@ -382,5 +382,5 @@ fn a_key_that_was_not_adopted_is_not_revoked_and_the_rotation_does_not_end_while
         world = world.act().remove(0);
     }
     let stopped = settled(World { slow: None, ..world });
-    assert!(stopped.keys.contains_key(FIRST) && stopped.named.contains(FIRST) && stopped.log.run.is_some(), "{stopped:?}");
+    assert!(stopped.keys.contains_key(FIRST) && stopped.reported.contains(FIRST) && stopped.log.run.is_some(), "{stopped:?}");
 }
