@@ -8,18 +8,18 @@
     reason = "the vocabulary of the tests is no #[test] itself; a server that does not start fails the test"
 )]
 
-mod applications;
-mod authority;
 mod cases;
-mod cut;
 mod end_state;
 mod fake;
+mod manual;
 mod mysql;
 mod mysql_family;
-mod page;
 mod postgres;
+mod proxy;
 mod redis;
 mod servers;
+mod sessions;
 mod stores;
+mod test_ca;
 mod unreachable;
 mod webhook;

@@ -2,12 +2,12 @@
 
 use node_adapters::{Endpoint, Privileges, Tls, connect};
 
-use crate::authority::Authority;
 use crate::cases::{Client, login, refused};
-use crate::cut::{Way, a_late_change_is_none, a_retry_recovers_from_every_disconnect};
+use crate::manual::PASSWORD;
 use crate::mysql_family::server::{Database, Flavor, place};
-use crate::page::PASSWORD;
+use crate::proxy::{Way, a_late_change_is_none, a_retry_recovers_from_every_disconnect};
 use crate::servers::until;
+use crate::test_ca::Authority;
 use crate::unreachable::webhooks;
 
 #[tokio::test]
@@ -128,7 +128,7 @@ async fn wherever_mariadb_breaks_off_one_password_works() {
     let by_ca = |ca_pem| {
         connect(Endpoint { tls: Tls::CaOnly { ca_pem }, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks())
     };
-    assert_eq!(by_ca(crate::authority::AUTHORITY.pem()).exists("app").await, Ok(Some(true)));
+    assert_eq!(by_ca(crate::test_ca::AUTHORITY.pem()).exists("app").await, Ok(Some(true)));
     assert!(refused(by_ca(Authority::new().pem()).exists("app").await).contains("untrusted CA"));
     crate::servers::killed_in_the_middle(&mut server.server, &*whole).await;
     server.wait();

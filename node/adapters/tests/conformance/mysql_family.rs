@@ -5,9 +5,9 @@ pub(crate) mod server;
 use node_adapters::{Endpoint, Privileges, Tls, connect};
 
 use crate::cases::{Client, World, all_hold, login, refused, shows_no_password};
-use crate::cut::{Way, a_retry_recovers_from_every_disconnect};
 use crate::end_state::{a_replica_ends_nothing, a_replica_is_refused, end_state_holds};
-use crate::page::PASSWORD;
+use crate::manual::PASSWORD;
+use crate::proxy::{Way, a_retry_recovers_from_every_disconnect};
 use crate::servers::{free_port, until};
 use crate::unreachable::webhooks;
 use server::{Database, Flavor, place};

@@ -5,13 +5,13 @@ use std::process::Command;
 
 use node_adapters::{Endpoint, Kind, Privileges, RotationTarget, Tls, connect};
 
-use crate::applications::stay;
-use crate::authority::{AUTHORITY, Authority};
 use crate::cases::{Client, Session, World, all_hold, login, refused, shows_no_password};
-use crate::cut::{Way, a_late_change_is_none, a_retry_recovers_from_every_disconnect};
 use crate::end_state::{Owner, a_replica_ends_nothing, a_replica_is_refused, end_state_holds};
-use crate::page::{PASSWORD, commands};
+use crate::manual::{PASSWORD, commands};
+use crate::proxy::{Way, a_late_change_is_none, a_retry_recovers_from_every_disconnect};
 use crate::servers::{Server, as_nobody, folder, free_port, hand_over, install_cached, installed, run, until};
+use crate::sessions::stay;
+use crate::test_ca::{AUTHORITY, Authority};
 use crate::unreachable::webhooks;
 
 /// Who gets in: over TLS by a password, and to two databases in ways that nobody should allow.

@@ -4,13 +4,13 @@ use std::process::Command;
 
 use node_adapters::{Endpoint, Kind, RotationTarget, Tls, connect};
 
-use crate::applications::stay;
-use crate::authority::AUTHORITY;
 use crate::cases::{Client, Session, World, all_hold, login, refused};
-use crate::cut::{Way, a_retry_recovers_from_every_disconnect};
 use crate::end_state::{Owner, a_replica_is_refused, end_state_holds};
-use crate::page::{PASSWORD, commands};
+use crate::manual::{PASSWORD, commands};
+use crate::proxy::{Way, a_retry_recovers_from_every_disconnect};
 use crate::servers::{Server, as_nobody, folder, free_port, hand_over, installed, run, until};
+use crate::sessions::stay;
+use crate::test_ca::AUTHORITY;
 use crate::unreachable::webhooks;
 
 /// The owner, an application, and the user whose rules others get.

@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::authority::AUTHORITY;
+use crate::test_ca::AUTHORITY;
 
 /// Some servers refuse to run as root. In the tests they run as nobody.
 const NOBODY: u32 = 65534;

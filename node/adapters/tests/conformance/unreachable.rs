@@ -8,8 +8,8 @@ use socket2::{Domain, Socket, Type};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
 
-use crate::authority::AUTHORITY;
 use crate::cases::{login, refused};
+use crate::test_ca::AUTHORITY;
 
 /// The time by which webhooks are signed in the tests.
 pub(crate) fn webhooks() -> HttpContext {

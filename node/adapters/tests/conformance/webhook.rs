@@ -6,9 +6,9 @@ use std::sync::Arc;
 
 use node_adapters::{Endpoint, HttpContext, Kind, RotationTarget, Tls, connect};
 
-use crate::authority::AUTHORITY;
 use crate::cases::{Client, Session, World, all_hold, login, refused};
 use crate::servers::{Server, folder, free_port, installed, until};
+use crate::test_ca::AUTHORITY;
 use crate::unreachable::webhooks;
 
 const KEY: &str = "the key of signatures";

@@ -5,12 +5,12 @@ use std::process::Command;
 
 use node_adapters::{Endpoint, Kind, RotationTarget, Tls, connect};
 
-use crate::applications::stay;
-use crate::authority::AUTHORITY;
 use crate::cases::{Client, Session, login};
 use crate::end_state::Owner;
-use crate::page::commands;
+use crate::manual::commands;
 use crate::servers::{Server, as_nobody, folder, free_port, hand_over, install_cached, installed, run, until};
+use crate::sessions::stay;
+use crate::test_ca::AUTHORITY;
 use crate::unreachable::webhooks;
 
 const OWNER: &str = "
