@@ -1,4 +1,4 @@
-//! The contract never loses what a release has promised: `golden/contract.txt` holds every released method, field and enum value.
+//! The API stays backward compatible: `golden/contract.txt` lists every released method, field and enum value.
 //!
 //! `cargo xtask bless` adds what is new. It never drops or changes a line: a client of the release that wrote the
 //! line still sends it. A line that no release has had yet may be deleted by hand.
@@ -26,18 +26,18 @@ fn every_file_for_clients_has_the_options_for_go_and_java() {
 }
 
 #[test]
-fn every_released_method_field_and_enum_value_means_what_it_did() {
+fn every_released_method_field_and_enum_value_is_unchanged() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden/contract.txt");
     let released = read(&std::fs::read_to_string(&path).unwrap_or_default());
-    let today = today();
-    let broken = broken(&released, &today);
+    let current = current();
+    let broken = broken(&released, &current);
     assert!(broken.is_empty(), "clients of an earlier release rely on this:\n{}", broken.join("\n"));
     if std::env::var_os("HOLDFAST_BLESS").is_some_and(|set| set == "1") {
-        let text: String = today.iter().map(|(part, meaning)| format!("{part}: {meaning}\n")).collect();
+        let text: String = current.iter().map(|(part, meaning)| format!("{part}: {meaning}\n")).collect();
         std::fs::write(path, text).expect("the golden file can be written");
         return;
     }
-    let new: Vec<_> = today.iter().filter(|line| !released.contains(line)).map(|(part, _)| part.as_str()).collect();
+    let new: Vec<_> = current.iter().filter(|line| !released.contains(line)).map(|(part, _)| part.as_str()).collect();
     assert!(new.is_empty(), "new in the contract; `cargo xtask bless` adds it to golden/contract.txt:\n{}", new.join("\n"));
 }
 
@@ -54,14 +54,14 @@ fn a_removed_a_renumbered_and_a_retyped_part_are_found() {
 }
 
 /// Released lines that are gone today or mean something else.
-fn broken(released: &[Line], today: &[Line]) -> Vec<String> {
-    let today: HashMap<_, _> = today.iter().map(|(part, meaning)| (part, meaning)).collect();
-    let complaint = |(part, was): &Line| match today.get(part) {
+fn broken(released: &[Line], current: &[Line]) -> Vec<String> {
+    let current: HashMap<_, _> = current.iter().map(|(part, meaning)| (part, meaning)).collect();
+    let describe_break = |(part, was): &Line| match current.get(part) {
         None => Some(format!("{part} is gone; it was: {was}")),
         Some(now) if *now != was => Some(format!("{part} was: {was}; now: {now}")),
         Some(_) => None,
     };
-    released.iter().filter_map(complaint).collect()
+    released.iter().filter_map(describe_break).collect()
 }
 
 fn read(text: &str) -> Vec<Line> {
@@ -70,12 +70,12 @@ fn read(text: &str) -> Vec<Line> {
 }
 
 /// The contract as it is compiled, sorted, so that moving a definition to another file changes nothing.
-fn today() -> Vec<Line> {
+fn current() -> Vec<Line> {
     let files = FileDescriptorSet::decode(proto::DESCRIPTORS).expect("the build script wrote descriptors").file;
     let mut lines = Vec::new();
     for file in files.iter().filter(|file| file.package().starts_with("holdfast.")) {
         file.service.iter().for_each(|service| lines.extend(methods(file.package(), service)));
-        file.enum_type.iter().for_each(|of| lines.extend(enum_values(file.package(), of)));
+        file.enum_type.iter().for_each(|descriptor| lines.extend(enum_values(file.package(), descriptor)));
         file.message_type.iter().for_each(|message| fields(file.package(), message, &mut lines));
     }
     lines.sort_by_key(|(part, _)| match part.split_once(" = ") {
@@ -89,24 +89,28 @@ fn methods(package: &str, service: &ServiceDescriptorProto) -> Vec<Line> {
     let stream = |streams: bool| if streams { "stream " } else { "" };
     let line = |method: &prost_types::MethodDescriptorProto| {
         let request = format!("{}{}", stream(method.client_streaming()), method.input_type().trim_start_matches('.'));
-        let answer = format!("{}{}", stream(method.server_streaming()), method.output_type().trim_start_matches('.'));
-        (format!("{package}.{}.{}", service.name(), method.name()), format!("{request} returns {answer}"))
+        let response = format!("{}{}", stream(method.server_streaming()), method.output_type().trim_start_matches('.'));
+        (format!("{package}.{}.{}", service.name(), method.name()), format!("{request} returns {response}"))
     };
     service.method.iter().map(line).collect()
 }
 
-fn enum_values(scope: &str, of: &EnumDescriptorProto) -> Vec<Line> {
-    of.value.iter().map(|value| (format!("{scope}.{} = {}", of.name(), value.number()), value.name().to_owned())).collect()
+fn enum_values(scope: &str, descriptor: &EnumDescriptorProto) -> Vec<Line> {
+    descriptor
+        .value
+        .iter()
+        .map(|value| (format!("{scope}.{} = {}", descriptor.name(), value.number()), value.name().to_owned()))
+        .collect()
 }
 
-/// A message without fields has a line of its own, so that it is missed as well.
+/// A message without fields has a line of its own, so that its removal is detected too.
 fn fields(scope: &str, message: &DescriptorProto, lines: &mut Vec<Line>) {
     let name = format!("{scope}.{}", message.name());
     if message.field.is_empty() {
         lines.push((name.clone(), "empty message".to_owned()));
     }
     lines.extend(message.field.iter().map(|field| (format!("{name} = {}", field.number()), meaning(message, field))));
-    message.enum_type.iter().for_each(|of| lines.extend(enum_values(&name, of)));
+    message.enum_type.iter().for_each(|descriptor| lines.extend(enum_values(&name, descriptor)));
     message.nested_type.iter().for_each(|nested| fields(&name, nested, lines));
 }
 

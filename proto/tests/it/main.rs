@@ -1,4 +1,4 @@
-//! What the generated messages promise: old clients go on working, and secrets are not printed.
+//! Tests of the generated messages: they stay compatible with old clients, and never print secrets.
 
 mod contract;
 mod redacted;

@@ -3,16 +3,16 @@
 use proto::v1;
 
 #[test]
-fn what_opens_a_seal_or_makes_its_keys_is_not_printed() {
+fn root_token_and_setup_secrets_are_not_printed() {
     let root = v1::RootTokenRequest { current: vec!["hunter2".into()], ttl_ms: 7 };
-    let made = v1::RootTokenResponse { token: "hunter2".into(), ..Default::default() };
+    let response = v1::RootTokenResponse { token: "hunter2".into(), ..Default::default() };
     let adopt = v1::AdoptRequest { setup_code: "hunter2".into(), ..Default::default() };
-    let printed = format!("{root:?} {made:?} {adopt:?}");
+    let printed = format!("{root:?} {response:?} {adopt:?}");
     assert!(printed.contains("ttl_ms: 7") && !printed.contains("hunter2"), "{printed}");
 }
 
 #[test]
-fn what_is_wrapped_and_what_comes_out_is_not_printed() {
+fn wrapped_and_unwrapped_contents_are_not_printed() {
     let wrap = v1::WrapRequest { about: "a letter".into(), contents: "hunter2".into(), ttl_ms: 1 };
     let contents = Some(v1::unwrap_response::Contents::Given("hunter2".into()));
     let printed = format!("{wrap:?} {:?}", v1::UnwrapResponse { contents, ..Default::default() });

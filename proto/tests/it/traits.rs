@@ -13,26 +13,26 @@ const FIELD_DEPENDENT: [&str; 3] = ["Copy", "Eq", "Hash"];
 fn every_released_type_keeps_its_traits() {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/golden/traits.txt");
     let released = std::fs::read_to_string(&path).unwrap();
-    let today = derived(GENERATED);
-    let lost = lost(&released, &today);
+    let current = derived(GENERATED);
+    let lost = lost(&released, &current);
     assert!(lost.is_empty(), "a new field took these away; use a number, a flag or an enum:\n{}", lost.join("\n"));
     if std::env::var_os("HOLDFAST_BLESS").is_some_and(|set| set == "1") {
-        let lines: Vec<String> = today.iter().map(|(name, traits)| format!("{name}: {}\n", traits.join(" "))).collect();
+        let lines: Vec<String> = current.iter().map(|(name, traits)| format!("{name}: {}\n", traits.join(" "))).collect();
         std::fs::write(path, lines.concat()).unwrap();
     }
 }
 
 #[test]
 fn a_lost_trait_is_found() {
-    let today =
+    let current =
         derived("#[derive(Clone, Eq, Hash)]\npub struct A {}\npub mod a {\n    #[derive(Copy)]\n    pub enum Kind {}\n}\n");
-    assert_eq!(lost("A: Copy Eq Hash\na::Kind: Copy\nB: Eq\n", &today), ["A: Copy", "B: Eq"]);
+    assert_eq!(lost("A: Copy Eq Hash\na::Kind: Copy\nB: Eq\n", &current), ["A: Copy", "B: Eq"]);
 }
 
-fn lost(released: &str, today: &BTreeMap<String, Vec<&str>>) -> Vec<String> {
+fn lost(released: &str, current: &BTreeMap<String, Vec<&str>>) -> Vec<String> {
     let lines = released.lines().map(|line| line.split_once(": ").expect("a golden line is `type: traits`"));
     let promised = lines.flat_map(|(name, traits)| traits.split(' ').map(move |one| (name, one)));
-    let lost = promised.filter(|(name, one)| !today.get(*name).is_some_and(|traits| traits.contains(one)));
+    let lost = promised.filter(|(name, one)| !current.get(*name).is_some_and(|traits| traits.contains(one)));
     lost.map(|(name, one)| format!("{name}: {one}")).collect()
 }
 

@@ -3,28 +3,28 @@
 use node_adapters::TargetError;
 use node_adapters::fake::{FakeTarget, InjectedFault};
 
-use crate::cases::{Client, Session, World, all_hold, login};
+use crate::cases::{Client, Fixture, Session, login, run_all};
 
 struct InMemory(FakeTarget);
 
-struct Stayed(FakeTarget, String);
+struct FakeSession(FakeTarget, String);
 
 impl Client for InMemory {
-    fn may_use(&self, user: &str, password: &str, thing: &str) -> bool {
-        self.0.open_session(user, password, thing)
+    fn can_access(&self, user: &str, password: &str, resource: &str) -> bool {
+        self.0.open_session(user, password, resource)
     }
 
     fn allow_invoices(&self) {
         self.0.grant("app", "invoices");
     }
 
-    fn stay(&self, user: &str, password: &str) -> Option<Box<dyn Session>> {
+    fn open_session(&self, user: &str, password: &str) -> Option<Box<dyn Session>> {
         assert!(self.0.open_session(user, password, "orders"));
-        Some(Box::new(Stayed(self.0.clone(), user.to_owned())))
+        Some(Box::new(FakeSession(self.0.clone(), user.to_owned())))
     }
 }
 
-impl Session for Stayed {
+impl Session for FakeSession {
     fn has_ended(&mut self) -> bool {
         self.0.sessions(&self.1) == 0
     }
@@ -42,9 +42,9 @@ fn fake_target() -> FakeTarget {
 async fn the_fake_target_conforms() {
     let target = fake_target();
     let connected = target.clone();
-    all_hold(&World {
-        outside: target.connect(login("holdfast", "of-the-administrator")),
-        again: Box::new(move |password| connected.connect(login("holdfast", password))),
+    run_all(&Fixture {
+        target: target.connect(login("holdfast", "of-the-administrator")),
+        connect_as_admin: Box::new(move |password| connected.connect(login("holdfast", password))),
         administrator: ("holdfast", "of-the-administrator"),
         role: "readers",
         odd_name: "o'brien \"the` app\\",
@@ -56,18 +56,18 @@ async fn the_fake_target_conforms() {
 #[tokio::test]
 async fn the_fake_target_fails_with_the_injected_faults() {
     let target = fake_target();
-    let outside = target.connect(login("holdfast", "of-the-administrator"));
+    let connection = target.connect(login("holdfast", "of-the-administrator"));
     target.inject_faults([InjectedFault::RequestLost, InjectedFault::ResponseLost, InjectedFault::Refused("no".to_owned())]);
     let old = login("app", "of-the-app");
     let new = login("app", "the-next");
-    assert!(matches!(outside.set_password(&new, None).await, Err(TargetError::Unavailable(_))));
+    assert!(matches!(connection.set_password(&new, None).await, Err(TargetError::Unavailable(_))));
     assert!(target.active_logins().contains(&("app".to_owned(), "of-the-app".to_owned())));
-    assert!(matches!(outside.set_password(&new, None).await, Err(TargetError::Unavailable(_))));
+    assert!(matches!(connection.set_password(&new, None).await, Err(TargetError::Unavailable(_))));
     assert!(target.active_logins().contains(&("app".to_owned(), "the-next".to_owned())));
-    assert_eq!(outside.set_password(&old, None).await, Err(TargetError::Refused("no".to_owned())));
+    assert_eq!(connection.set_password(&old, None).await, Err(TargetError::Refused("no".to_owned())));
     target.stop();
-    assert!(matches!(outside.test(&new).await, Err(TargetError::Unavailable(_))));
+    assert!(matches!(connection.test(&new).await, Err(TargetError::Unavailable(_))));
     target.start();
-    assert_eq!(outside.test(&new).await, Ok(true));
+    assert_eq!(connection.test(&new).await, Ok(true));
     assert_eq!(target.calls(), ["set app", "set app", "test app"]);
 }

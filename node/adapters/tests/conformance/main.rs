@@ -1,11 +1,11 @@
-//! What every outside system promises, held against real servers and against the twin in memory.
+//! Conformance tests for rotation targets and secret stores, run against real servers and against fakes.
 //!
 //! The servers come from the distribution's packages. Each test starts its own in a temporary folder, on a free port, with a certificate of its own.
 
 #![allow(
     clippy::unwrap_used,
     clippy::print_stderr,
-    reason = "the vocabulary of the tests is no #[test] itself; a server that does not start fails the test"
+    reason = "clippy does not treat test helpers as tests; a server that does not start fails the test"
 )]
 
 mod cases;

@@ -1,11 +1,11 @@
-//! Commands of the manual, run as they stand there.
+//! Extracts commands from the manual, so that tests run them exactly as documented.
 
 const PAGE: &str = include_str!("../../../../ops/docs/operate/databases.md");
 
 /// The password that the page gives its administrator.
 pub(crate) const PASSWORD: &str = "a-long-password";
 
-/// The commands under a heading, by their place there.
+/// The code block number `index` under a heading.
 pub(crate) fn commands(heading: &str, index: usize) -> String {
     let (_, section) = PAGE.split_once(&format!("\n## {heading}\n")).unwrap_or_else(|| panic!("no heading {heading}"));
     let section = section.split("\n## ").next().unwrap();

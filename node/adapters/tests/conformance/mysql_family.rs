@@ -4,13 +4,13 @@ pub(crate) mod server;
 
 use node_adapters::{Endpoint, Privileges, Tls, connect};
 
-use crate::cases::{Client, World, all_hold, login, refused, shows_no_password};
-use crate::end_state::{a_replica_ends_nothing, a_replica_is_refused, end_state_holds};
+use crate::cases::{Client, Fixture, assert_no_password_logged, expect_refused, login, run_all};
+use crate::end_state::{a_replica_is_refused, a_replica_refuses_to_create_remove_or_lock_users, check_end_state};
 use crate::manual::PASSWORD;
-use crate::proxy::{Way, a_retry_recovers_from_every_disconnect};
-use crate::servers::{free_port, until};
+use crate::proxy::{Proxy, a_retry_recovers_from_every_disconnect};
+use crate::servers::{free_port, wait_until};
 use crate::unreachable::webhooks;
-use server::{Database, Flavor, place};
+use server::{Database, Flavor, endpoint};
 
 macro_rules! on_both {
     ($($case:ident),*) => {
@@ -19,13 +19,13 @@ macro_rules! on_both {
     };
 }
 
-on_both!(conforms_with_default_settings, conforms_with_hardened_settings, works_as_servers_are_really_set_up);
+on_both!(conforms_with_default_settings, conforms_with_hardened_settings, works_with_common_production_setups);
 
 async fn conforms(server: &Database) {
-    let place = place(server.server.port);
-    all_hold(&World {
-        outside: server.outside("holdfast", PASSWORD),
-        again: Box::new(move |password| connect(place.clone(), login("holdfast", password), webhooks())),
+    let endpoint = endpoint(server.server.port);
+    run_all(&Fixture {
+        target: server.target("holdfast", PASSWORD),
+        connect_as_admin: Box::new(move |password| connect(endpoint.clone(), login("holdfast", password), webhooks())),
         administrator: ("holdfast", PASSWORD),
         role: "readers",
         odd_name: "o'brien \"the` app\\",
@@ -34,13 +34,13 @@ async fn conforms(server: &Database) {
     .await;
     let log = server.server.log();
     assert!(log.contains("ALTER USER `app`"), "statements are logged");
-    shows_no_password(&log);
+    assert_no_password_logged(&log);
 }
 
 async fn conforms_with_default_settings(flavor: Flavor) {
     let Some(server) = Database::start(flavor, &[]) else { return };
     conforms(&server).await;
-    end_state_holds(&*server.outside("holdfast", PASSWORD), &server.shell()).await;
+    check_end_state(&*server.target("holdfast", PASSWORD), &server.shell()).await;
 }
 
 async fn conforms_with_hardened_settings(flavor: Flavor) {
@@ -58,73 +58,73 @@ async fn conforms_with_hardened_settings(flavor: Flavor) {
     let Some(server) = Database::start(flavor, &[own, &common].concat()) else { return };
     conforms(&server).await;
     // The cases so far choose their own passwords, which no policy would accept.
-    server.shell().owner(flavor.choose(
+    server.shell().run_as_owner(flavor.choose(
         "INSTALL SONAME 'simple_password_check'; SET GLOBAL simple_password_check_other_characters = 3, simple_password_check_minimal_length = 36",
         "INSTALL COMPONENT 'file://component_validate_password'; SET GLOBAL validate_password.special_char_count = 3; \
          SET GLOBAL validate_password.length = 36",
     ));
-    end_state_holds(&*server.outside("holdfast", PASSWORD), &server.shell()).await;
+    check_end_state(&*server.target("holdfast", PASSWORD), &server.shell()).await;
 }
 
 /// These cases share a server, because one takes seconds to start.
-async fn works_as_servers_are_really_set_up(flavor: Flavor) {
+async fn works_with_common_production_setups(flavor: Flavor) {
     let Some(server) = Database::start(flavor, &[]) else { return };
-    privileges_of_roles_count_and_super_shows_no_sessions(&server, flavor).await;
+    role_privileges_apply_and_super_does_not_list_sessions(&server, flavor).await;
     a_leased_user_stays_while_its_view_needs_it(&server).await;
     a_user_without_privileges_changes_its_own_password(&server, flavor).await;
     replicas_are_refused(&server, flavor).await;
     if flavor == Flavor::Mysql {
-        let way = Way::to(server.server.port).await;
-        let broken = connect(place(way.port), login("holdfast", PASSWORD), webhooks());
-        a_retry_recovers_from_every_disconnect(&way, &*broken, &*server.outside("holdfast", PASSWORD), Some("app")).await;
+        let proxy = Proxy::to(server.server.port).await;
+        let broken = connect(endpoint(proxy.port), login("holdfast", PASSWORD), webhooks());
+        a_retry_recovers_from_every_disconnect(&proxy, &*broken, &*server.target("holdfast", PASSWORD), Some("app")).await;
         a_generated_certificate_is_refused_for_having_no_name(&server).await;
     }
 }
 
-async fn privileges_of_roles_count_and_super_shows_no_sessions(server: &Database, flavor: Flavor) {
+async fn role_privileges_apply_and_super_does_not_list_sessions(server: &Database, flavor: Flavor) {
     let shell = server.shell();
-    shell.owner(&flavor.dialect(
+    shell.run_as_owner(&flavor.dialect(
         "CREATE ROLE dba, watcher; GRANT PROCESS ON *.* TO watcher; GRANT watcher TO dba; GRANT CREATE USER, CONNECTION ADMIN ON *.* TO dba;
          GRANT SELECT ON mysql.* TO dba; CREATE USER managed IDENTIFIED BY 'by-a-role'; GRANT dba TO managed; SET DEFAULT ROLE dba FOR managed;
          FLUSH PRIVILEGES",
     ));
-    let outside = server.outside("managed", "by-a-role");
-    let mut session = shell.stay("app", "set by hand").unwrap();
-    assert_eq!(outside.check(&["app"]).await, Ok(Vec::new()));
-    outside.end_sessions("app").await.unwrap();
-    until("the session ends", || session.has_ended());
-    shell.owner("REVOKE watcher FROM dba; GRANT SUPER ON *.* TO managed; FLUSH PRIVILEGES");
-    let why = refused(outside.end_sessions("app").await);
-    assert!(why.contains("GRANT PROCESS") && why.contains("GRANT EXECUTE ON PROCEDURE mysql.rds_kill"), "{why}");
+    let target = server.target("managed", "by-a-role");
+    let mut session = shell.open_session("app", "set by hand").unwrap();
+    assert_eq!(target.check(&["app"]).await, Ok(Vec::new()));
+    target.end_sessions("app").await.unwrap();
+    wait_until("the session ends", || session.has_ended());
+    shell.run_as_owner("REVOKE watcher FROM dba; GRANT SUPER ON *.* TO managed; FLUSH PRIVILEGES");
+    let message = expect_refused(target.end_sessions("app").await);
+    assert!(message.contains("GRANT PROCESS") && message.contains("GRANT EXECUTE ON PROCEDURE mysql.rds_kill"), "{message}");
 }
 
 async fn a_leased_user_stays_while_its_view_needs_it(server: &Database) {
     let shell = server.shell();
-    let outside = server.outside("holdfast", PASSWORD);
-    shell.owner("CREATE ROLE migrations; GRANT SELECT, CREATE VIEW, TRIGGER ON shop.* TO migrations; GRANT migrations TO holdfast WITH ADMIN OPTION");
-    outside.create(&login("guest", "of-the-guest"), &Privileges { role: "migrations".to_owned() }, 4_000_000_000).await.unwrap();
+    let target = server.target("holdfast", PASSWORD);
+    shell.run_as_owner("CREATE ROLE migrations; GRANT SELECT, CREATE VIEW, TRIGGER ON shop.* TO migrations; GRANT migrations TO holdfast WITH ADMIN OPTION");
+    target.create(&login("guest", "of-the-guest"), &Privileges { role: "migrations".to_owned() }, 4_000_000_000).await.unwrap();
     assert!(shell.runs("guest", "of-the-guest", "CREATE VIEW shop.seen AS SELECT 7 AS id"));
-    assert!(refused(outside.remove("guest").await).contains("view shop.seen"));
-    assert_eq!(outside.test(&login("guest", "of-the-guest")).await, Ok(false));
-    assert_eq!(shell.owner("SELECT count(*) FROM mysql.user WHERE user = 'guest'; DROP VIEW shop.seen"), "1");
-    outside.remove("guest").await.unwrap();
+    assert!(expect_refused(target.remove("guest").await).contains("view shop.seen"));
+    assert_eq!(target.test(&login("guest", "of-the-guest")).await, Ok(false));
+    assert_eq!(shell.run_as_owner("SELECT count(*) FROM mysql.user WHERE user = 'guest'; DROP VIEW shop.seen"), "1");
+    target.remove("guest").await.unwrap();
 }
 
 async fn a_user_without_privileges_changes_its_own_password(server: &Database, flavor: Flavor) {
     let shell = server.shell();
     let current = flavor.choose("", "PASSWORD REQUIRE CURRENT");
-    shell.owner(&format!("CREATE USER alone IDENTIFIED BY 'own-first' {current}"));
-    server.outside("alone", "own-first").set_password(&login("alone", "own-second"), None).await.unwrap();
+    shell.run_as_owner(&format!("CREATE USER alone IDENTIFIED BY 'own-first' {current}"));
+    server.target("alone", "own-first").set_password(&login("alone", "own-second"), None).await.unwrap();
     // Being allowed to look at users does not mean being allowed to change them.
-    shell.owner("GRANT SELECT ON mysql.* TO alone");
-    server.outside("alone", "own-second").set_password(&login("alone", "own-third"), None).await.unwrap();
+    shell.run_as_owner("GRANT SELECT ON mysql.* TO alone");
+    server.target("alone", "own-second").set_password(&login("alone", "own-third"), None).await.unwrap();
     assert_eq!(["own-second", "own-third"].map(|password| shell.runs("alone", password, "SELECT 1")), [false, true]);
     assert!(!server.server.log().contains("own-second"));
 }
 
 async fn replicas_are_refused(server: &Database, flavor: Flavor) {
     let shell = server.shell();
-    let outside = server.outside("holdfast", PASSWORD);
+    let target = server.target("holdfast", PASSWORD);
     let port = free_port();
     let follow = flavor.choose(
         format!("CHANGE MASTER TO MASTER_HOST = '127.0.0.1', MASTER_PORT = {port}, MASTER_USER = 'replica'; START REPLICA"),
@@ -133,11 +133,11 @@ async fn replicas_are_refused(server: &Database, flavor: Flavor) {
         ),
     );
     for (demote, promote) in [("SET GLOBAL read_only = 1", "SET GLOBAL read_only = 0"), (follow.as_str(), "STOP REPLICA")] {
-        shell.owner(demote);
-        a_replica_is_refused(&*outside).await;
-        a_replica_ends_nothing(&*outside).await;
-        shell.owner(promote);
-        assert_eq!(outside.check(&["app"]).await, Ok(Vec::new()));
+        shell.run_as_owner(demote);
+        a_replica_is_refused(&*target).await;
+        a_replica_refuses_to_create_remove_or_lock_users(&*target).await;
+        shell.run_as_owner(promote);
+        assert_eq!(target.check(&["app"]).await, Ok(Vec::new()));
     }
 }
 
@@ -145,11 +145,11 @@ async fn a_generated_certificate_is_refused_for_having_no_name(server: &Database
     let data = server.server.folder.join("data");
     let files = [("ssl_ca", "ca.pem"), ("ssl_cert", "server-cert.pem"), ("ssl_key", "server-key.pem")];
     let settings = files.map(|(setting, file)| format!("SET GLOBAL {setting} = '{}';", data.join(file).display()));
-    server.shell().owner(&format!("{} ALTER INSTANCE RELOAD TLS", settings.concat()));
+    server.shell().run_as_owner(&format!("{} ALTER INSTANCE RELOAD TLS", settings.concat()));
     let tls = Tls::Verified { ca_pem: Some(std::fs::read_to_string(data.join("ca.pem")).unwrap()) };
-    let outside = connect(Endpoint { tls, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks());
-    let why = refused(outside.check(&[]).await);
-    assert!(why.contains("no host name") && why.contains("subjectAltName"), "{why}");
+    let target = connect(Endpoint { tls, ..endpoint(server.server.port) }, login("holdfast", PASSWORD), webhooks());
+    let message = expect_refused(target.check(&[]).await);
+    assert!(message.contains("no host name") && message.contains("subjectAltName"), "{message}");
     let tls = Tls::CaOnly { ca_pem: std::fs::read_to_string(data.join("ca.pem")).unwrap() };
-    connect(Endpoint { tls, ..place(server.server.port) }, login("holdfast", PASSWORD), webhooks()).check(&[]).await.unwrap();
+    connect(Endpoint { tls, ..endpoint(server.server.port) }, login("holdfast", PASSWORD), webhooks()).check(&[]).await.unwrap();
 }

@@ -1,4 +1,4 @@
-//! Servers for a test: each in a folder of its own, which goes with it.
+//! Runs servers for tests. Each has its own temporary folder, which is deleted when the server is dropped.
 
 use std::io::Write as _;
 use std::net::TcpListener;
@@ -8,11 +8,11 @@ use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::test_ca::AUTHORITY;
+use crate::test_ca::TEST_CA;
 
 /// Some servers refuse to run as root. In the tests they run as nobody.
 const NOBODY: u32 = 65534;
-/// Runs a server until its own input ends, which it also does when the test is killed. Then the folder goes, unless the last word was to keep it.
+/// Runs a server until stdin closes, which also happens when the test is killed. Then it deletes the folder, unless it read `keep`.
 const SUPERVISOR: &str = r#"
 folder=$1; signal=$2; shift 2
 "$@" >> "$folder/log" 2>&1 & server=$!
@@ -37,11 +37,11 @@ pub(crate) struct Server {
     pid: String,
 }
 
-/// An empty folder with certificates, for a server to come.
+/// Creates a folder for a new server, containing only certificates.
 pub(crate) fn folder() -> PathBuf {
     let folder = tempfile::Builder::new().prefix("holdfast-adapters-").tempdir().unwrap().keep();
-    AUTHORITY.write(&folder);
-    hand_over(&folder);
+    TEST_CA.write(&folder);
+    chown_to_server_user(&folder);
     folder
 }
 
@@ -66,8 +66,8 @@ pub(crate) fn install_cached(installer: &Path, folder: &Path, install: impl FnOn
     }
 }
 
-/// Gives a folder and what is in it to whom the servers run as.
-pub(crate) fn hand_over(folder: &Path) {
+/// Makes the user that the servers run as the owner of a folder and its files.
+pub(crate) fn chown_to_server_user(folder: &Path) {
     if is_root() {
         let files = std::fs::read_dir(folder).unwrap().map(|file| file.unwrap().path());
         files.chain([folder.to_owned()]).for_each(|path| chown(path, Some(NOBODY), Some(NOBODY)).unwrap());
@@ -78,7 +78,7 @@ fn is_root() -> bool {
     std::fs::metadata("/proc/self").unwrap().uid() == 0
 }
 
-/// A command as whom the servers run as.
+/// A command line that runs `program` as the servers' user.
 pub(crate) fn as_nobody(program: &Path) -> Vec<String> {
     let nobody = NOBODY.to_string();
     let drop = ["setpriv", "--reuid", &nobody, "--regid", &nobody, "--clear-groups"].map(str::to_owned);
@@ -88,11 +88,11 @@ pub(crate) fn as_nobody(program: &Path) -> Vec<String> {
 
 /// A free port. Each call in this process returns another one.
 pub(crate) fn free_port() -> u16 {
-    static GIVEN: AtomicU32 = AtomicU32::new(0);
+    static PORTS_TRIED: AtomicU32 = AtomicU32::new(0);
     // Each process begins at another port, so that two at once rarely choose the same.
     let first = std::process::id().wrapping_mul(101);
     loop {
-        let next = first.wrapping_add(GIVEN.fetch_add(1, Ordering::Relaxed));
+        let next = first.wrapping_add(PORTS_TRIED.fetch_add(1, Ordering::Relaxed));
         let port = u16::try_from(PORTS.start + next % (PORTS.end - PORTS.start)).unwrap();
         // The UDP port of the same number keeps other tests away while the server is down.
         if let Ok(claim) = std::net::UdpSocket::bind(("127.0.0.1", port))
@@ -105,23 +105,23 @@ pub(crate) fn free_port() -> u16 {
 }
 
 impl Server {
-    /// Starts `command`, which is ended with `signal`.
+    /// Starts `command`. It is later stopped with `signal`.
     pub(crate) fn start(folder: PathBuf, port: u16, command: Vec<String>, signal: &'static str) -> Server {
         let (supervisor, pid) = supervise(&folder, &command, signal);
         Server { folder, port, command, signal, supervisor, pid }
     }
 
-    /// Stops it in the middle of whatever it does. Its folder stays.
+    /// Kills the server without a clean shutdown, and keeps its folder.
     pub(crate) fn kill(&mut self) {
         let _ = self.supervisor.stdin.take().unwrap().write_all(b"keep\n");
     }
 
-    pub(crate) fn start_again(&mut self) {
+    pub(crate) fn restart(&mut self) {
         self.supervisor.wait().unwrap();
         (self.supervisor, self.pid) = supervise(&self.folder, &self.command, self.signal);
     }
 
-    /// It takes connections and does nothing any more.
+    /// Suspends the server. Connections are still accepted, but get no response.
     pub(crate) fn freeze(&self) {
         run(Command::new("kill").args(["-s", "STOP", &self.pid]));
     }
@@ -148,31 +148,31 @@ fn supervise(folder: &Path, command: &[String], signal: &str) -> (Child, String)
     (supervisor, pid)
 }
 
-/// The first line that a program says.
+/// The first line of a program's output.
 pub(crate) fn first_line(output: std::process::ChildStdout) -> String {
     let mut line = String::new();
     std::io::BufRead::read_line(&mut std::io::BufReader::new(output), &mut line).unwrap();
     line.trim().to_owned()
 }
 
-/// Waits for something outside that gives no sign when it is there.
-pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !is_so() {
-        assert!(begun.elapsed() < WAIT_TIMEOUT, "waited in vain until {what}");
+/// Polls a condition in another process until it is true.
+pub(crate) fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
+    let started = Instant::now();
+    while !condition() {
+        assert!(started.elapsed() < WAIT_TIMEOUT, "timed out waiting until {what}");
         std::thread::sleep(Duration::from_millis(20));
     }
 }
 
 /// Runs a program that has to succeed.
 pub(crate) fn run(command: &mut Command) -> String {
-    let done = command.output().unwrap();
-    let stderr = String::from_utf8_lossy(&done.stderr).into_owned();
-    assert!(done.status.success(), "{command:?}: {stderr}{}", String::from_utf8_lossy(&done.stdout));
-    String::from_utf8_lossy(&done.stdout).into_owned()
+    let result = command.output().unwrap();
+    let stderr = String::from_utf8_lossy(&result.stderr).into_owned();
+    assert!(result.status.success(), "{command:?}: {stderr}{}", String::from_utf8_lossy(&result.stdout));
+    String::from_utf8_lossy(&result.stdout).into_owned()
 }
 
-/// A program of a package. Without it a test is passed over, and says so; where everything is tested it fails.
+/// Finds an installed program. If it is missing, the test is skipped with a message, or fails in CI.
 pub(crate) fn installed(program: &str, package: &str) -> Option<PathBuf> {
     let path = std::env::var("PATH").unwrap_or_default();
     let folders = path.split(':').chain(["/usr/sbin", "/usr/local/sbin"]).map(PathBuf::from);
@@ -187,18 +187,18 @@ pub(crate) fn installed(program: &str, package: &str) -> Option<PathBuf> {
     found
 }
 
-/// A call that has reached the server, and no answer: the server dies. Then it is started again.
-pub(crate) async fn killed_in_the_middle(server: &mut Server, outside: &dyn node_adapters::RotationTarget) {
+/// Kills the server after it has received a call and before it responds, then restarts it.
+pub(crate) async fn crash_during_call(server: &mut Server, target: &dyn node_adapters::RotationTarget) {
     use crate::cases::login;
     server.freeze();
     let lost = login("app", "set as the server died");
-    let call = outside.set_password(&lost, None);
-    let (done, ()) = tokio::join!(call, async {
-        // The call has been sent once everything else has had its turn.
+    let call = target.set_password(&lost, None);
+    let (result, ()) = tokio::join!(call, async {
+        // The short sleep lets the call be sent first.
         tokio::time::sleep(Duration::from_millis(50)).await;
         server.kill();
     });
-    assert!(matches!(done, Err(node_adapters::TargetError::Unavailable(_))), "{done:?}");
-    assert!(matches!(outside.test(&lost).await, Err(node_adapters::TargetError::Unavailable(_))));
-    server.start_again();
+    assert!(matches!(result, Err(node_adapters::TargetError::Unavailable(_))), "{result:?}");
+    assert!(matches!(target.test(&lost).await, Err(node_adapters::TargetError::Unavailable(_))));
+    server.restart();
 }

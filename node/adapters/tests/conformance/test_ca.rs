@@ -1,21 +1,21 @@
-//! Who signs for the servers under test.
+//! The certificate authority (CA) that signs the test servers' certificates.
 
 use std::path::Path;
 use std::sync::LazyLock;
 
 use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, KeyPair};
 
-/// One authority for all servers of a run.
-pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
+/// One CA is shared by all servers of a test run.
+pub(crate) struct TestCa(CertifiedIssuer<'static, KeyPair>);
 
-pub(crate) static AUTHORITY: LazyLock<Authority> = LazyLock::new(Authority::new);
+pub(crate) static TEST_CA: LazyLock<TestCa> = LazyLock::new(TestCa::new);
 
-impl Authority {
-    pub(crate) fn new() -> Authority {
+impl TestCa {
+    pub(crate) fn new() -> TestCa {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, "databases under test");
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        Authority(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
+        TestCa(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
     }
 
     pub(crate) fn pem(&self) -> String {

@@ -8,16 +8,16 @@ use socket2::{Domain, Socket, Type};
 use tokio::io::AsyncWriteExt as _;
 use tokio::net::TcpListener;
 
-use crate::cases::{login, refused};
-use crate::test_ca::AUTHORITY;
+use crate::cases::{expect_refused, login};
+use crate::test_ca::TEST_CA;
 
-/// The time by which webhooks are signed in the tests.
+/// The HTTP client for webhooks, and the clock for their signatures.
 pub(crate) fn webhooks() -> HttpContext {
     let now = || u64::try_from(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
     HttpContext { http: node_adapters::http_client::builder().no_proxy(), now_ms: Arc::new(now) }
 }
 
-fn at(kind: Kind, port: u16, tls: Tls) -> Box<dyn RotationTarget> {
+fn target_at(kind: Kind, port: u16, tls: Tls) -> Box<dyn RotationTarget> {
     let address = match (kind, &tls) {
         (Kind::Webhook, Tls::Off) => format!("http://127.0.0.1:{port}/secret-path"),
         (Kind::Webhook, _) => format!("https://127.0.0.1:{port}/secret-path"),
@@ -26,32 +26,38 @@ fn at(kind: Kind, port: u16, tls: Tls) -> Box<dyn RotationTarget> {
     connect(Endpoint { kind, address, database: String::new(), tls }, login("holdfast", "of-the-administrator"), webhooks())
 }
 
-fn away<T: std::fmt::Debug>(answer: Result<T, TargetError>) -> String {
-    match answer {
-        Err(TargetError::Unavailable(why)) => why,
-        other => panic!("not away: {other:?}"),
+fn expect_unavailable<T: std::fmt::Debug>(result: Result<T, TargetError>) -> String {
+    match result {
+        Err(TargetError::Unavailable(message)) => message,
+        other => panic!("expected an unavailable target: {other:?}"),
     }
 }
 
 #[tokio::test]
-async fn a_system_that_refuses_connections_is_away() {
+async fn a_target_that_refuses_connections_is_unavailable() {
     // Bound, so that nobody else has the port, and not listening.
     let socket = Socket::new(Domain::IPV4, Type::STREAM, None).unwrap();
     socket.bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into()).unwrap();
     let port = socket.local_addr().unwrap().as_socket_ipv4().unwrap().port();
     for kind in Kind::ALL {
-        let why = away(at(kind, port, Tls::Off).test(&login("app", "of-the-app")).await);
-        assert!(why.contains("127.0.0.1") && why.contains("refused") && !why.contains("secret-path"), "{why}");
+        let message = expect_unavailable(target_at(kind, port, Tls::Off).test(&login("app", "of-the-app")).await);
+        assert!(message.contains("127.0.0.1") && message.contains("refused") && !message.contains("secret-path"), "{message}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_system_that_does_not_answer_is_given_up_after_the_limit() {
+async fn a_target_that_does_not_respond_times_out() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     for kind in Kind::ALL {
-        let begun = tokio::time::Instant::now();
-        away(at(kind, silent.local_addr().unwrap().port(), Tls::Off).set_password(&login("app", "of-the-app"), None).await);
-        assert!(begun.elapsed() <= TargetError::TIMEOUT + std::time::Duration::from_millis(10), "{kind}: {:?}", begun.elapsed());
+        let started = tokio::time::Instant::now();
+        expect_unavailable(
+            target_at(kind, silent.local_addr().unwrap().port(), Tls::Off).set_password(&login("app", "of-the-app"), None).await,
+        );
+        assert!(
+            started.elapsed() <= TargetError::TIMEOUT + std::time::Duration::from_millis(10),
+            "{kind}: {:?}",
+            started.elapsed()
+        );
     }
 }
 
@@ -65,15 +71,15 @@ async fn a_server_with_another_protocol_causes_an_error_and_no_crash() {
         }
     });
     for kind in Kind::ALL {
-        for tls in [Tls::Off, Tls::Verified { ca_pem: Some(AUTHORITY.pem()) }] {
-            at(kind, port, tls).test(&login("app", "of-the-app")).await.unwrap_err();
+        for tls in [Tls::Off, Tls::Verified { ca_pem: Some(TEST_CA.pem()) }] {
+            target_at(kind, port, tls).test(&login("app", "of-the-app")).await.unwrap_err();
         }
     }
 }
 
 #[tokio::test]
-async fn places_that_cannot_be_used_are_refused_with_the_reason() {
-    let place = |kind, address: &str| Endpoint {
+async fn invalid_endpoints_are_refused_with_the_reason() {
+    let endpoint = |kind, address: &str| Endpoint {
         kind,
         address: address.to_owned(),
         database: String::new(),
@@ -86,9 +92,9 @@ async fn places_that_cannot_be_used_are_refused_with_the_reason() {
         (Kind::Webhook, "http://127.0.0.1/"),
         (Kind::Webhook, "rotate"),
     ] {
-        let outside = connect(place(kind, address), login("holdfast", "of-the-administrator"), webhooks());
-        let why = refused(outside.check(&["app"]).await);
-        assert!(why.contains(if kind == Kind::Webhook { "URL" } else { "address" }), "{why}");
+        let target = connect(endpoint(kind, address), login("holdfast", "of-the-administrator"), webhooks());
+        let message = expect_refused(target.check(&["app"]).await);
+        assert!(message.contains(if kind == Kind::Webhook { "URL" } else { "address" }), "{message}");
     }
 }
 
@@ -98,19 +104,19 @@ async fn a_server_without_tls_gets_no_password() {
     let port = plain.local_addr().unwrap().port();
     tokio::spawn(async move {
         while let Ok((mut stream, _)) = plain.accept().await {
-            // What PostgreSQL answers to the question for TLS.
+            // PostgreSQL's response to an SSLRequest when it does not support TLS.
             let _ = stream.write_all(b"N").await;
         }
     });
-    let why = refused(
-        at(Kind::Postgres, port, Tls::Verified { ca_pem: Some(AUTHORITY.pem()) }).test(&login("app", "of-the-app")).await,
+    let message = expect_refused(
+        target_at(Kind::Postgres, port, Tls::Verified { ca_pem: Some(TEST_CA.pem()) }).test(&login("app", "of-the-app")).await,
     );
-    assert!(why.contains("does not support TLS"), "{why}");
+    assert!(message.contains("does not support TLS"), "{message}");
 }
 
 /// A fake, because the plugin came with MariaDB 11.6. The driver panics when it is asked for this login.
 #[tokio::test]
-async fn a_login_by_parsec_is_refused_and_takes_nothing_down() {
+async fn a_parsec_login_is_refused_without_a_crash() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let port = listener.local_addr().unwrap().port();
     // Protocol 10, the version, a connection id, and capabilities between the two parts of the nonce.
@@ -133,8 +139,8 @@ async fn a_login_by_parsec_is_refused_and_takes_nothing_down() {
             let _ = tokio::io::AsyncReadExt::read(&mut stream, &mut [0; 1024]).await;
         }
     };
-    let outside = at(Kind::Mysql, port, Tls::Off);
+    let target = target_at(Kind::Mysql, port, Tls::Off);
     let app = login("app", "of-the-app");
-    let (answer, ()) = tokio::join!(outside.test(&app), serving);
-    assert!(refused(answer).contains("plugin parsec"));
+    let (result, ()) = tokio::join!(target.test(&app), serving);
+    assert!(expect_refused(result).contains("plugin parsec"));
 }

@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use node_adapters::{Endpoint, HttpContext, Kind, RotationTarget, Tls, connect};
 
-use crate::cases::{Client, Session, World, all_hold, login, refused};
-use crate::servers::{Server, folder, free_port, installed, until};
-use crate::test_ca::AUTHORITY;
+use crate::cases::{Client, Fixture, Session, expect_refused, login, run_all};
+use crate::servers::{Server, folder, free_port, installed, wait_until};
+use crate::test_ca::TEST_CA;
 use crate::unreachable::webhooks;
 
 const KEY: &str = "the key of signatures";
 const USERS: &str = r#"{"app": {"rights": ["orders"]}, "readers": {"rights": ["orders"]}, "holdfast": {}}"#;
-/// Asks the example's own class, as its application would.
-const ASK: &str = "
+/// Checks a login with the example's own class, as its application would.
+const CHECK_LOGIN_SCRIPT: &str = "
 import os, sys
 sys.path.insert(0, sys.argv[1])
 sys.dont_write_bytecode = True
@@ -31,9 +31,14 @@ fn examples() -> PathBuf {
 }
 
 impl Client for Application {
-    fn may_use(&self, user: &str, password: &str, thing: &str) -> bool {
+    fn can_access(&self, user: &str, password: &str, resource: &str) -> bool {
         let mut python = Command::new("python3");
-        python.args(["-B", "-c", ASK]).arg(examples()).arg(&self.users).args([user, thing]).env("PASSWORD", password);
+        python
+            .args(["-B", "-c", CHECK_LOGIN_SCRIPT])
+            .arg(examples())
+            .arg(&self.users)
+            .args([user, resource])
+            .env("PASSWORD", password);
         python.output().unwrap().status.success()
     }
 
@@ -42,7 +47,7 @@ impl Client for Application {
         std::fs::write(&self.users, users.replacen("\"orders\"", "\"orders\", \"invoices\"", 1)).unwrap();
     }
 
-    fn stay(&self, _: &str, _: &str) -> Option<Box<dyn Session>> {
+    fn open_session(&self, _: &str, _: &str) -> Option<Box<dyn Session>> {
         None
     }
 }
@@ -63,34 +68,34 @@ fn start() -> Option<Server> {
         program.to_str().unwrap().to_owned(),
     ];
     let server = Server::start(folder.clone(), port, command.into_iter().chain([at("users")]).chain(files).collect(), "KILL");
-    until("the webhook answers", || std::net::TcpStream::connect(("127.0.0.1", port)).is_ok());
+    wait_until("the webhook answers", || std::net::TcpStream::connect(("127.0.0.1", port)).is_ok());
     Some(server)
 }
 
-fn outside(port: u16, key: &str, webhooks: HttpContext) -> Box<dyn RotationTarget> {
-    let tls = Tls::Verified { ca_pem: Some(AUTHORITY.pem()) };
-    let place =
+fn target(port: u16, key: &str, webhooks: HttpContext) -> Box<dyn RotationTarget> {
+    let tls = Tls::Verified { ca_pem: Some(TEST_CA.pem()) };
+    let endpoint =
         Endpoint { kind: Kind::Webhook, address: format!("https://127.0.0.1:{port}/rotate"), database: String::new(), tls };
-    connect(place, login("holdfast", key), webhooks)
+    connect(endpoint, login("holdfast", key), webhooks)
 }
 
 #[tokio::test]
 async fn the_webhook_of_the_manual_conforms() {
     let Some(server) = start() else { return };
-    all_hold(&World {
-        outside: outside(server.port, KEY, webhooks()),
-        again: Box::new(|_| unreachable!("a webhook has no administrator")),
+    run_all(&Fixture {
+        target: target(server.port, KEY, webhooks()),
+        connect_as_admin: Box::new(|_| unreachable!("a webhook has no administrator")),
         administrator: ("", ""),
         role: "readers",
         odd_name: "o'brien \"the` app\\",
         client: Box::new(Application { users: server.folder.join("users") }),
     })
     .await;
-    let why = refused(outside(server.port, "another key", webhooks()).check(&["app"]).await);
-    assert!(why.contains("signature") && !why.contains("rotate"), "{why}");
-    // A request that something on the way has held back.
+    let message = expect_refused(target(server.port, "another key", webhooks()).check(&["app"]).await);
+    assert!(message.contains("signature") && !message.contains("rotate"), "{message}");
+    // A request that was delayed in transit.
     let HttpContext { http, now_ms } = webhooks();
     let late = HttpContext { http, now_ms: Arc::new(move || now_ms() - 16_000) };
-    let why = refused(outside(server.port, KEY, late).check(&["app"]).await);
-    assert!(why.contains("wrong or old"), "{why}");
+    let message = expect_refused(target(server.port, KEY, late).check(&["app"]).await);
+    assert!(message.contains("wrong or old"), "{message}");
 }

@@ -30,45 +30,45 @@ fn settings(key_id: &str, endpoint: &str) -> AwsSettings {
     AwsSettings { key_id: key_id.to_owned(), region: None, endpoint: Some(endpoint.to_owned()), timeouts }
 }
 
-/// An address on this machine where nobody listens any more.
+/// A loopback address with a closed port.
 pub(crate) fn closed_endpoint() -> String {
     let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     format!("http://{}", listener.local_addr().unwrap())
 }
 
 #[tokio::test]
-async fn a_server_that_never_answers_is_given_up_in_time() {
+async fn a_server_that_never_responds_times_out() {
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}", silent.local_addr().unwrap());
     let timeouts = Timeouts { attempt: Duration::from_millis(200), operation: Duration::from_millis(500) };
     let settings = AwsSettings { timeouts, ..settings("alias/holdfast", &endpoint) };
     let kms = AwsKms::connect(&settings, node_without("")).await.unwrap();
-    let refusal = kms.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap_err();
-    assert_eq!(refusal, KmsError::TimedOut { endpoint, after: Duration::from_millis(500) });
-    assert!(refusal.is_transient());
+    let error = kms.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap_err();
+    assert_eq!(error, KmsError::TimedOut { endpoint, after: Duration::from_millis(500) });
+    assert!(error.is_transient());
 }
 
 #[tokio::test]
-async fn an_address_where_nobody_listens_is_named() {
+async fn the_error_for_a_closed_port_names_the_endpoint() {
     let endpoint = closed_endpoint();
     let kms = connect("alias/holdfast", &endpoint.replace("://", "://user:hunter2@")).await;
-    let refusal = kms.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap_err();
-    assert!(matches!(&refusal, KmsError::Unreachable { endpoint: named, .. } if *named == endpoint), "{refusal}");
-    assert!(refusal.is_transient() && !refusal.to_string().contains("hunter2"), "{refusal}");
+    let error = kms.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap_err();
+    assert!(matches!(&error, KmsError::Unreachable { endpoint: named, .. } if *named == endpoint), "{error}");
+    assert!(error.is_transient() && !error.to_string().contains("hunter2"), "{error}");
 }
 
 #[tokio::test]
 async fn missing_credentials_and_a_missing_region_have_clear_errors() {
     let kms = AwsKms::connect(&settings("alias/holdfast", &closed_endpoint()), node_without("AWS_ACCESS_KEY_ID")).await.unwrap();
-    let refusal = kms.encrypt(&Key::generate(&OsEntropy), &Context::for_cluster([1; 16])).await.unwrap_err();
-    assert!(matches!(refusal, KmsError::Credentials(_)), "{refusal}");
-    assert!(refusal.to_string().contains("check the role of this machine") && !refusal.is_transient(), "{refusal}");
-    let refusal = AwsKms::connect(&settings("alias/holdfast", &closed_endpoint()), node_without("AWS_REGION"))
+    let error = kms.encrypt(&Key::generate(&OsEntropy), &Context::for_cluster([1; 16])).await.unwrap_err();
+    assert!(matches!(error, KmsError::Credentials(_)), "{error}");
+    assert!(error.to_string().contains("check the role of this machine") && !error.is_transient(), "{error}");
+    let error = AwsKms::connect(&settings("alias/holdfast", &closed_endpoint()), node_without("AWS_REGION"))
         .await
         .map(|_| ())
         .unwrap_err();
     assert_eq!(
-        refusal.to_string(),
+        error.to_string(),
         "the key management service is not configured: no region: name it in the settings or in AWS_REGION"
     );
 }
@@ -88,52 +88,52 @@ async fn service_errors_are_distinguished_by_their_code() {
         (500, "KMSInternalException", "is busy"),
         (400, "SomethingNew", "refused: SomethingNew: because"),
     ] {
-        let endpoint = answering(status, format!(r#"{{"__type":"{code}","message":"because"}}"#)).await;
+        let endpoint = serve_fixed(status, format!(r#"{{"__type":"{code}","message":"because"}}"#)).await;
         let kms = connect("alias/holdfast", &endpoint).await;
         let key = Key::generate(&OsEntropy);
         let message = kms.encrypt(&key, &Context::for_cluster([1; 16])).await.unwrap_err().to_string();
         assert!(message.contains(expected) && !message.contains(&storage_crypto::hex::encode(key.expose())), "{code}: {message}");
     }
-    let endpoint = answering(200, r#"{"KeyId":"k","Plaintext":"c2hvcnQ="}"#.to_owned()).await;
+    let endpoint = serve_fixed(200, r#"{"KeyId":"k","Plaintext":"c2hvcnQ="}"#.to_owned()).await;
     let kms = connect("alias/holdfast", &endpoint).await;
-    let refusal = kms.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap_err();
-    assert!(matches!(refusal, KmsError::Mismatch { .. }), "five bytes are no seal key: {refusal}");
+    let error = kms.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap_err();
+    assert!(matches!(error, KmsError::Mismatch { .. }), "five bytes are not a valid seal key: {error}");
 }
 
 #[tokio::test]
 async fn an_error_that_quotes_the_request_does_not_show_the_seal_key() {
     let quoting = |request: &str| serde_json::json!({ "__type": "Invalid", "message": request.lines().last() }).to_string();
-    let kms = connect("k", &answering_by(move |request| (400, quoting(request))).await).await;
+    let kms = connect("k", &serve_with(move |request| (400, quoting(request))).await).await;
     let message = kms.encrypt(&Key::generate(&OsEntropy), &Context::for_cluster([1; 16])).await.unwrap_err().to_string();
     assert!(message.contains(r#""Plaintext":"[redacted]""#), "{message}");
 }
 
-/// Rotation by hand, as AWS describes it: a new key is made, and the alias leads to it from then on.
+/// Manual rotation, as AWS documents it: a new key is created, and the alias is pointed at it.
 #[tokio::test]
-async fn what_was_encrypted_under_an_alias_opens_when_the_alias_leads_to_another_key() {
-    let endpoint = answering_by(|request| {
+async fn a_ciphertext_still_decrypts_after_its_alias_moves_to_another_key() {
+    let endpoint = serve_with(|request| {
         if request.contains(r#""KeyId""#) {
             return (400, r#"{"__type":"IncorrectKeyException","message":"because"}"#.to_owned());
         }
         (200, format!(r#"{{"KeyId":"the first key","Plaintext":"{}="}}"#, "A".repeat(43)))
     });
     let endpoint = endpoint.await;
-    let opened = connect("alias/holdfast", &endpoint).await.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap();
-    assert_eq!(opened.expose(), &[0; 32]);
+    let decrypted = connect("alias/holdfast", &endpoint).await.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap();
+    assert_eq!(decrypted.expose(), &[0; 32]);
     assert!(connect("alias/holdfast", &endpoint).await.is_rotated(&[1; 64], &Context::for_cluster([1; 16])).await.unwrap());
-    // A key that was named by itself is the one that is meant.
+    // A key that is configured by its id has no such fallback.
     let refused =
         connect("00000000-0000-0000-0000-000000000000", &endpoint).await.decrypt(&[1; 64], &Context::for_cluster([1; 16])).await;
     assert!(matches!(refused, Err(KmsError::Mismatch { .. })));
 }
 
-/// A server that gives the same answer to everything.
-async fn answering(status: u16, body: String) -> String {
-    answering_by(move |_| (status, body.clone())).await
+/// Starts a server that gives the same response to every request.
+async fn serve_fixed(status: u16, body: String) -> String {
+    serve_with(move |_| (status, body.clone())).await
 }
 
-/// A server whose answer depends on the request.
-async fn answering_by(answer: impl Fn(&str) -> (u16, String) + Send + 'static) -> String {
+/// Starts a server that computes its response from the request.
+async fn serve_with(response: impl Fn(&str) -> (u16, String) + Send + 'static) -> String {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoint = format!("http://{}", listener.local_addr().unwrap());
@@ -141,23 +141,23 @@ async fn answering_by(answer: impl Fn(&str) -> (u16, String) + Send + 'static) -
         while let Ok((mut stream, _)) = listener.accept().await {
             let mut request = Vec::new();
             let mut buffer = [0; 4096];
-            // The whole request first: head, and as many bytes as it announces.
+            // Read the complete request first: the headers, and a body of the announced length.
             while let Ok(read @ 1..) = stream.read(&mut buffer).await {
                 request.extend_from_slice(&buffer[..read]);
-                if is_whole(&request) {
+                if is_complete(&request) {
                     break;
                 }
             }
-            let (status, body) = answer(&String::from_utf8_lossy(&request));
+            let (status, body) = response(&String::from_utf8_lossy(&request));
             let head = "content-type: application/x-amz-json-1.1\r\nconnection: close";
-            let answer = format!("HTTP/1.1 {status} X\r\n{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-            let _ = stream.write_all(answer.as_bytes()).await;
+            let response = format!("HTTP/1.1 {status} X\r\n{head}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+            let _ = stream.write_all(response.as_bytes()).await;
         }
     });
     endpoint
 }
 
-fn is_whole(request: &[u8]) -> bool {
+fn is_complete(request: &[u8]) -> bool {
     let text = String::from_utf8_lossy(request);
     let Some((head, body)) = text.split_once("\r\n\r\n") else { return false };
     let length = head.lines().find_map(|line| line.to_ascii_lowercase().strip_prefix("content-length:")?.trim().parse().ok());
@@ -165,7 +165,7 @@ fn is_whole(request: &[u8]) -> bool {
 }
 
 #[test]
-fn settings_come_from_what_the_seal_file_says() {
+fn settings_come_from_the_seal_file() {
     let reference = KmsReference {
         key_id: "alias/holdfast".to_owned(),
         region: Some("eu-west-1".to_owned()),

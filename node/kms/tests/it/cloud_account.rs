@@ -9,7 +9,7 @@ use node_kms::{AwsSettings, CloudAccess, Kms, Timeouts, aws::AwsKms, azure::Azur
 use serde_json::Value;
 
 use crate::aws::closed_endpoint;
-use crate::conformance::{World, holds};
+use crate::conformance::{Fixture, run_all};
 
 async fn connect(account: &Value, field: &str) -> Box<dyn Kms> {
     let (service, key_id) = account[field].as_str().unwrap().split_once(':').unwrap();
@@ -37,12 +37,12 @@ async fn conforms() {
     };
     let account: Value = serde_json::from_str(&account).unwrap();
     let kms = connect(&account, "key").await;
-    let again = connect(&account, "key").await;
+    let second_client = connect(&account, "key").await;
     let other_key = connect(&account, "other_key").await;
     let unknown = connect(&account, "unknown_key").await;
-    let world = World {
+    let fixture = Fixture {
         kms: &*kms,
-        again: &*again,
+        second_client: &*second_client,
         other_key: &*other_key,
         has_unique_versions: account["key"].as_str().unwrap().starts_with("azure:"),
         disabled: None,
@@ -50,5 +50,5 @@ async fn conforms() {
         // With dummy credentials: the account's go only to its own service.
         unreachable: &crate::aws::connect("alias/holdfast", &closed_endpoint()).await,
     };
-    holds(&world).await;
+    run_all(&fixture).await;
 }

@@ -1,6 +1,6 @@
-//! What every key management service must do, and what ours must say when one does not.
+//! Conformance tests for key management services, and the errors that are reported when one fails.
 
-// Helpers of tests are not tests for clippy, and a test that meets what it did not expect has to fail on the spot.
+// Clippy does not treat test helpers as tests, and they must panic on an unexpected result.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod aws;

@@ -1,29 +1,29 @@
-//! The service in memory keeps what every service promises.
+//! Runs the conformance suite against the in-memory KMS.
 
 use std::sync::Arc;
 
 use node_kms::memory::{KmsMode, MemoryKms};
 use storage_crypto::OsEntropy;
 
-use crate::conformance::{World, holds};
+use crate::conformance::{Fixture, run_all};
 
-fn service(mood: KmsMode) -> MemoryKms {
+fn service(mode: KmsMode) -> MemoryKms {
     let service = MemoryKms::new("alias/test", Arc::new(OsEntropy));
-    service.set_mode(mood);
+    service.set_mode(mode);
     service
 }
 
 #[tokio::test]
 async fn the_in_memory_kms_conforms() {
     let kms = service(KmsMode::Available);
-    let world = World {
+    let fixture = Fixture {
         kms: &kms,
-        again: &kms,
+        second_client: &kms,
         other_key: &service(KmsMode::Available),
         has_unique_versions: false,
         disabled: Some(&service(KmsMode::Disabled)),
         unknown: &service(KmsMode::Deleted),
         unreachable: &service(KmsMode::Unreachable),
     };
-    holds(&world).await;
+    run_all(&fixture).await;
 }

@@ -1,10 +1,10 @@
-//! AWS KMS keeps what every service promises, against moto, which speaks its protocol: `ops/test.sh aws` starts it and names it here.
+//! Runs the conformance suite against moto, an AWS emulator. `ops/test.sh aws` starts it and sets its address in the environment.
 
 use node_adapters::stores::KmsClient;
 use serde_json::json;
 
 use crate::aws::{closed_endpoint, connect, node_without};
-use crate::conformance::{World, holds};
+use crate::conformance::{Fixture, run_all};
 
 const ENDPOINT: &str = "HOLDFAST_TEST_KMS_ENDPOINT";
 
@@ -22,17 +22,17 @@ async fn aws_kms_conforms() {
     let client = KmsClient::connect(None, Some(&endpoint), node_without("")).await.unwrap();
     let key = new_key(&client).await;
     let other = new_key(&client).await;
-    // The answer has no JSON object, which the seal's client takes for an error. `again` fails unless the alias exists.
+    // The response has no JSON object, which the seal's client treats as an error. `second_client` fails unless the alias exists.
     let _ = client.call("CreateAlias", &json!({ "AliasName": "alias/holdfast", "TargetKeyId": key })).await;
-    let world = World {
+    let fixture = Fixture {
         kms: &connect(&key, &endpoint).await,
-        again: &connect("alias/holdfast", &endpoint).await,
+        second_client: &connect("alias/holdfast", &endpoint).await,
         other_key: &connect(&other, &endpoint).await,
         has_unique_versions: false,
-        // moto encrypts with a disabled key as well; `what_the_service_refuses` covers what AWS says.
+        // moto encrypts even with a disabled key. `service_errors_are_distinguished_by_their_code` covers the error from AWS.
         disabled: None,
         unknown: &connect("00000000-0000-0000-0000-000000000000", &endpoint).await,
         unreachable: &connect(&key, &closed_endpoint()).await,
     };
-    holds(&world).await;
+    run_all(&fixture).await;
 }

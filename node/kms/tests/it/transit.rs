@@ -10,7 +10,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use storage_crypto::{Key, OsEntropy};
 
-use crate::conformance::{World, holds};
+use crate::conformance::{Fixture, run_all};
 
 const SERVE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../cluster-tests/drills/stores/serve.py");
 
@@ -84,16 +84,16 @@ async fn the_transit_engine_conforms() {
     let with = |key_id: &str| client(&bao.address, &bao.root_token, key_id);
     let seal = with("transit/seal");
     let derived = with("transit/other");
-    let world = World {
+    let fixture = Fixture {
         kms: &seal,
-        again: &with("transit/seal"),
+        second_client: &with("transit/seal"),
         other_key: &derived,
         has_unique_versions: false,
         disabled: Some(&with("transit/disabled")),
         unknown: &with("transit/misspelled"),
         unreachable: &client(&format!("http://{}", closed.local_addr().unwrap()), "token", "transit/seal"),
     };
-    holds(&world).await;
+    run_all(&fixture).await;
 
     let key = Key::generate(&OsEntropy);
     let context = Context::for_cluster([1; 16]);

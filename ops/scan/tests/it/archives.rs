@@ -5,7 +5,7 @@ use std::io::{Cursor, Write};
 use flate2::{Compression, write::GzEncoder};
 use zip::{ZipWriter, write::SimpleFileOptions};
 
-use crate::fixtures::{Repository, SCANNER, places, scan, token};
+use crate::fixtures::{Repository, SCANNER, locations, scan, token};
 
 pub(crate) fn zip(name: &str, content: &[u8]) -> Vec<u8> {
     let mut writer = ZipWriter::new(Cursor::new(Vec::new()));
@@ -32,19 +32,19 @@ pub(crate) fn gzip(content: &[u8]) -> Vec<u8> {
 fn nested_archives_are_read_whatever_they_are_called() {
     let name = format!("{}a.env", "long/".repeat(30));
     let report = scan("a", gzip(&tar("b", &zip("c", &tar(&name, format!("\n{}", token(1)).as_bytes())))));
-    assert_eq!((places(&report), report.complete), (vec![format!("a!b!c!{name}:2")], true));
+    assert_eq!((locations(&report), report.complete), (vec![format!("a!b!c!{name}:2")], true));
 }
 
 #[test]
 fn a_zip_file_is_read_from_disk_and_from_history() {
     let repository = Repository::new();
     repository.commit("a.jar", zip("app.properties", token(1).as_bytes()));
-    assert_eq!(places(&repository.history()), ["a.jar!app.properties:1"]);
-    assert!(places(&SCANNER.scan(&repository.files()))[0].ends_with("/a.jar!app.properties:1"));
+    assert_eq!(locations(&repository.history()), ["a.jar!app.properties:1"]);
+    assert!(locations(&SCANNER.scan(&repository.files()))[0].ends_with("/a.jar!app.properties:1"));
 }
 
 #[test]
-fn a_bomb_stops_at_the_limit_and_keeps_what_was_found() {
+fn a_decompression_bomb_stops_at_the_limit_and_keeps_earlier_findings() {
     let repository = Repository::new();
     // 20 GiB in two layers.
     repository.write("bomb.gz", gzip(&[gzip(token(1).as_bytes()), gzip(&vec![b' '; 1 << 20]).repeat(1024)].concat()).repeat(20));

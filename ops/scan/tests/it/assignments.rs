@@ -4,7 +4,7 @@ use ops_scan::Source;
 
 use crate::fixtures::{Repository, SCANNER, scan, text};
 
-/// `@@` stands for the value.
+/// `@@` is replaced by the value.
 const FORMS: &[(&str, &str)] = &[
     (".env", "DB_PASSWORD=@@"),
     (".env", "export SMTP_PASS='@@' # mail"),

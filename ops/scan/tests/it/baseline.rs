@@ -4,7 +4,7 @@ use std::fs;
 
 use ops_scan::{BASELINE_FILE, Baseline, Report, Source};
 
-use crate::fixtures::{Repository, SCANNER, places, scan, token};
+use crate::fixtures::{Repository, SCANNER, locations, scan, token};
 
 fn open(repository: &Repository) -> Baseline {
     Baseline::open(&repository.path().join(BASELINE_FILE), &repository.path()).unwrap()
@@ -80,7 +80,10 @@ fn an_unresolved_merge_conflict_in_a_baseline_is_named() {
 fn an_inline_exception_covers_one_line() {
     let [a, b, c, d, e] = [1, 2, 3, 4, 5].map(token);
     let report = scan("a", format!("{a} # holdfast:allow\n{b}\n{c} # holdfast:allow-next-line\n{d}\n{e}\n"));
-    assert_eq!((places(&report), report.summary.allowed_inline), (vec!["a:2".to_owned(), "a:3".to_owned(), "a:5".to_owned()], 2));
+    assert_eq!(
+        (locations(&report), report.summary.allowed_inline),
+        (vec!["a:2".to_owned(), "a:3".to_owned(), "a:5".to_owned()], 2)
+    );
 }
 
 #[test]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use base64::{Engine, engine::general_purpose::STANDARD};
 use ops_scan::{Detector, Hit, RuleSet, Scanner};
 
-use crate::fixtures::{places, scan, text, token, utf16};
+use crate::fixtures::{locations, scan, text, token, utf16};
 
 #[test]
 fn utf16_is_decoded_with_and_without_a_byte_order_mark() {
@@ -13,7 +13,7 @@ fn utf16_is_decoded_with_and_without_a_byte_order_mark() {
     for order in [u16::to_le_bytes, u16::to_be_bytes] {
         for mark in ["", "\u{feff}"] {
             let report = scan("a.ps1", utf16(&format!("{mark}{content}"), order));
-            assert_eq!((places(&report), &report.findings[0].encodings), (vec!["a.ps1:2".to_owned()], &vec!["utf-16"]));
+            assert_eq!((locations(&report), &report.findings[0].encodings), (vec!["a.ps1:2".to_owned()], &vec!["utf-16"]));
         }
     }
 }
@@ -23,7 +23,7 @@ fn a_file_with_both_utf8_and_utf16_is_searched_as_both() {
     let narrow = format!("A={}\n", token(1)).into_bytes();
     let wide = utf16(&format!("B={}\n", token(2)), u16::to_le_bytes);
     for parts in [[narrow.clone(), wide.clone()], [wide, narrow]] {
-        assert_eq!(places(&scan("a", parts.concat())), ["a:1", "a:2"]);
+        assert_eq!(locations(&scan("a", parts.concat())), ["a:1", "a:2"]);
     }
 }
 
@@ -70,7 +70,7 @@ fn a_secret_on_the_edge_of_a_chunk_is_found_once_at_its_position() {
 
 #[test]
 fn a_binary_file_is_scanned() {
-    assert_eq!(places(&scan("a.bin", [b"\x7fELF\0\0\xff\0", token(1).as_bytes(), b"\0\xfe"].concat())), ["a.bin:1"]);
+    assert_eq!(locations(&scan("a.bin", [b"\x7fELF\0\0\xff\0", token(1).as_bytes(), b"\0\xfe"].concat())), ["a.bin:1"]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Secrets that only the type of their file or document announces.
+//! Secrets that can only be recognized from the type of their file or document.
 
 use base64::{Engine, engine::general_purpose::STANDARD};
 use serde_json::json;
@@ -18,7 +18,7 @@ fn rules(path: &str, content: impl AsRef<[u8]>) -> Vec<String> {
     scan(path, content).findings.into_iter().map(|finding| finding.rule).collect()
 }
 
-/// Also as Windows saves the file, and in an archive.
+/// Asserts that `rule` finds the secret, also in Windows encodings and inside an archive.
 fn assert_found(path: &str, template: &str, rule: &str) {
     let content = filled(template);
     let windows = format!("\u{feff}{}\r\n", content.replace('\n', "\r\n"));

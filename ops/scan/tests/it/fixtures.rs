@@ -25,7 +25,7 @@ pub(crate) fn scan(path: &str, content: impl AsRef<[u8]>) -> Report {
 }
 
 /// Each finding as `path:line`.
-pub(crate) fn places(report: &Report) -> Vec<String> {
+pub(crate) fn locations(report: &Report) -> Vec<String> {
     report.findings.iter().map(|finding| format!("{}:{}", finding.path, finding.line)).collect()
 }
 

@@ -4,7 +4,7 @@ use std::fs;
 
 use ops_scan::{RuleSet, Scanner, Source};
 
-use crate::fixtures::{Repository, SCANNER, places, text, token};
+use crate::fixtures::{Repository, SCANNER, locations, text, token};
 
 #[test]
 fn history_includes_merges_deleted_files_other_branches_and_messages() {
@@ -25,7 +25,7 @@ fn history_includes_merges_deleted_files_other_branches_and_messages() {
     repository.commit("unmerged", token(4));
     repository.git("checkout -q main");
     let report = repository.history();
-    assert_eq!(places(&report), ["(commit message):6", "copy ü:1", "deleted.dat:1", "merge:1", "unmerged:1"]);
+    assert_eq!(locations(&report), ["(commit message):6", "copy ü:1", "deleted.dat:1", "merge:1", "unmerged:1"]);
     assert_eq!([&report.findings[2].commit, &report.findings[3].commit], [&Some(first), &Some(merge)]);
     assert!(report.complete);
 }
@@ -37,7 +37,7 @@ fn staged_content_is_read_from_the_index() {
     repository.git("add a");
     repository.write("a", "clean");
     repository.write("unstaged", token(2));
-    assert_eq!(places(&SCANNER.scan(&Source::Staged(repository.path()))), ["a:1"]);
+    assert_eq!(locations(&SCANNER.scan(&Source::Staged(repository.path()))), ["a:1"]);
 }
 
 #[test]
@@ -48,11 +48,11 @@ fn only_added_secrets_block_a_commit_or_a_range() {
     repository.write("a", format!("edited\n{}\n", token(2)));
     repository.git("mv moved renamed");
     repository.git("add -A");
-    assert_eq!(places(&SCANNER.scan(&Source::Staged(repository.path()))), [""; 0]);
+    assert_eq!(locations(&SCANNER.scan(&Source::Staged(repository.path()))), [""; 0]);
     repository.git("commit -q -m edit");
     repository.commit("a", format!("edited\n{}\n{}\n", token(2), token(4)));
     repository.commit("a", "clean");
-    assert_eq!(places(&SCANNER.scan(&Source::Range(repository.path(), "HEAD~3..HEAD".to_owned()))), ["a:3"]);
+    assert_eq!(locations(&SCANNER.scan(&Source::Range(repository.path(), "HEAD~3..HEAD".to_owned()))), ["a:3"]);
 }
 
 #[test]
@@ -100,7 +100,7 @@ fn ignored_files_are_scanned_and_all_that_is_skipped_is_listed() {
     let scanner = Scanner::new(RuleSet::builtin()).excluding("/vendor").unwrap();
     let report = scanner.scan(&repository.files());
     let root = repository.path().display().to_string();
-    assert_eq!(places(&report), [format!("{root}/config/.env:1")]);
+    assert_eq!(locations(&report), [format!("{root}/config/.env:1")]);
     let skipped: Vec<&str> = report.skipped.iter().map(|skipped| &skipped.path[root.len() + 1..]).collect();
     assert_eq!((skipped, report.complete), (vec![".git", "build", "loop", "vendor"], true));
     assert_eq!(scanner.with_ignored_directories(true).scan(&repository.files()).findings.len(), 2);
@@ -148,8 +148,8 @@ fn a_file_moved_out_of_the_tests_is_rated_at_its_new_path() {
             repository.git("rm -q tests/app.env");
         }
         repository.commit("prod.env", &content);
-        assert_eq!(places(&repository.history()), ["prod.env:1"]);
-        assert_eq!(places(&SCANNER.scan(&Source::Range(repository.path(), "HEAD".to_owned()))), ["prod.env:1"]);
+        assert_eq!(locations(&repository.history()), ["prod.env:1"]);
+        assert_eq!(locations(&SCANNER.scan(&Source::Range(repository.path(), "HEAD".to_owned()))), ["prod.env:1"]);
     }
 }
 
@@ -162,7 +162,7 @@ fn history_includes_older_stashes_and_tag_messages() {
         repository.git("stash -q");
     }
     repository.git(&format!("tag -m {} v1", token(2)));
-    assert_eq!(places(&repository.history()), ["(tag message):6", "a:1"]);
+    assert_eq!(locations(&repository.history()), ["(tag message):6", "a:1"]);
 }
 
 #[test]
@@ -172,7 +172,7 @@ fn content_in_git_lfs_is_scanned_or_listed() {
     repository.commit("dump", format!("version https://git-lfs.github.com/spec/v1\noid sha256:{id}\nsize 71\n"));
     assert!(repository.history().skipped[0].reason.contains("git lfs fetch"));
     repository.write(&format!(".git/lfs/objects/ab/ab/{id}"), token(1));
-    assert_eq!(places(&repository.history()), ["dump:1"]);
+    assert_eq!(locations(&repository.history()), ["dump:1"]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! No input makes the scanner panic, or keeps it from what follows.
+//! No input makes the scanner panic or miss a secret that follows it.
 
 use crate::{
     archives::{gzip, tar, zip},

@@ -3,8 +3,8 @@
 use proto_client::{Client, ClientConfig, ConfigError, Identity, Token};
 use zeroize::Zeroizing;
 
-/// What is wrong with a configuration. Nobody is asked yet: connections are made by the first call.
-async fn refused(config: ClientConfig) -> Option<ConfigError> {
+/// The error for a configuration, if any. No node is contacted, because only the first call connects.
+async fn config_error(config: ClientConfig) -> Option<ConfigError> {
     Client::connect(config).await.err()
 }
 
@@ -19,7 +19,7 @@ fn nothing_secret_is_printed() {
 }
 
 #[test]
-fn a_token_loses_the_white_space_around_it_and_nothing_else_is_forgiven() {
+fn a_token_is_trimmed_and_otherwise_parsed_strictly() {
     assert_eq!(Token::parse(" hf_a\n").unwrap().expose(), "hf_a");
     assert_eq!(Token::parse(" \n").unwrap_err(), ConfigError::Token);
     // Docker's --env-file and `set` of Windows keep quotes.
@@ -29,21 +29,21 @@ fn a_token_loses_the_white_space_around_it_and_nothing_else_is_forgiven() {
 }
 
 #[tokio::test]
-async fn a_token_never_travels_unprotected_to_another_machine() {
+async fn a_token_is_never_sent_in_plaintext_to_a_remote_host() {
     let token = Some(Token::parse("hf_a").unwrap());
     let config = |endpoint| ClientConfig { token: token.clone(), ..ClientConfig::new([endpoint]) };
-    assert!(refused(config("http://10.0.0.1:7100")).await.is_some());
-    assert_eq!(refused(config("http://127.0.0.1:7100")).await, None);
-    assert_eq!(refused(config("http://[::1]:7100")).await, None);
+    assert!(config_error(config("http://10.0.0.1:7100")).await.is_some());
+    assert_eq!(config_error(config("http://127.0.0.1:7100")).await, None);
+    assert_eq!(config_error(config("http://[::1]:7100")).await, None);
 }
 
 #[tokio::test]
 async fn an_endpoint_is_needed_and_a_ca_file_is_not() {
     let has_trust_store = !rustls_native_certs::load_native_certs().certs.is_empty();
     let expected = (!has_trust_store).then(|| ConfigError::NoCa("https://a:1".into()));
-    assert_eq!(refused(ClientConfig::new(["https://a:1"])).await, expected);
-    assert_eq!(refused(ClientConfig::new(Vec::<String>::new())).await, Some(ConfigError::NoEndpoint));
-    assert!(refused(ClientConfig::new(["ftp://a:1"])).await.is_some());
+    assert_eq!(config_error(ClientConfig::new(["https://a:1"])).await, expected);
+    assert_eq!(config_error(ClientConfig::new(Vec::<String>::new())).await, Some(ConfigError::NoEndpoint));
+    assert!(config_error(ClientConfig::new(["ftp://a:1"])).await.is_some());
 }
 
 #[tokio::test]
@@ -60,14 +60,16 @@ async fn an_unusable_key_is_reported_without_its_contents() {
         }),
         ..ClientConfig::new(["https://node-1:7100"])
     };
-    assert_eq!(refused(with(&key)).await, None);
+    assert_eq!(config_error(with(&key)).await, None);
     for (key, named) in [
         (key.replace('\n', ""), "line breaks"),
         (key.replace("PRIVATE", "ENCRYPTED PRIVATE"), "password"),
         (certificate.clone(), "the file contains none"),
         (other.signing_key.serialize_pem(), "does not match the client certificate"),
     ] {
-        let Some(ConfigError::Endpoint { reason, .. }) = refused(with(&key)).await else { panic!("it is taken: {named}") };
+        let Some(ConfigError::Endpoint { reason, .. }) = config_error(with(&key)).await else {
+            panic!("the key was accepted: {named}")
+        };
         // The library shows bytes as numbers.
         assert!(reason.contains(named) && !reason.contains(|sign: char| sign.is_ascii_digit()), "{reason}");
     }

@@ -14,7 +14,7 @@ use tonic::{Code, Status, TimeoutExpired};
 use tower::Service;
 
 #[test]
-fn only_what_can_end_differently_is_asked_again() {
+fn only_transient_errors_are_retried() {
     for code in [Code::Unavailable, Code::Unknown] {
         assert!(may_help(&Status::new(code, "")));
     }
@@ -51,7 +51,7 @@ fn a_timeout_is_distinguished_from_a_cancellation() {
 }
 
 #[test]
-fn waits_grow_to_half_a_second_and_differ() {
+fn backoff_grows_to_half_a_second_and_has_jitter() {
     let ms = Duration::from_millis;
     assert!((ms(10)..=ms(20)).contains(&wait(1)));
     for attempt in 6..40 {
@@ -70,7 +70,7 @@ fn connection_errors_are_described_in_plain_language() {
     for (cause, words) in [
         ("tcp connect error: Connection refused (os error 111)", "connection was refused"),
         ("invalid peer certificate: UnknownIssuer", "not signed by the CA in"),
-        // The authority of another kit has the same name.
+        // The CA of another kit (cluster setup bundle) has the same name.
         ("invalid peer certificate: BadSignature", "not signed by the CA in"),
         ("dns error: the lookup of the name got no answer", "check this machine's DNS servers"),
         ("dns error: failed to lookup address information: Name or service not known", "the host name could not be resolved"),
@@ -89,28 +89,28 @@ fn a_plaintext_connection_to_a_tls_port_suggests_https() {
     assert!(description_of("Connection refused (os error 111)", "http://127.0.0.1:7100").contains("refused"));
 }
 
-const AT: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), 0);
-static ASKED: AtomicU32 = AtomicU32::new(0);
+const RESOLVED_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1)), 0);
+static LOOKUP_COUNT: AtomicU32 = AtomicU32::new(0);
 
-/// A DNS server that is slower than anybody waits for it.
-fn slowly(_: Name) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> {
-    ASKED.fetch_add(1, Ordering::SeqCst);
+/// A resolver that takes longer than the lookup timeout.
+fn slow_lookup(_: Name) -> BoxFuture<'static, io::Result<Vec<SocketAddr>>> {
+    LOOKUP_COUNT.fetch_add(1, Ordering::SeqCst);
     let answer = async {
         tokio::time::sleep(Duration::from_millis(150)).await;
-        Ok(vec![AT])
+        Ok(vec![RESOLVED_ADDRESS])
     };
     answer.boxed()
 }
 
 #[tokio::test]
-async fn an_answer_that_comes_late_serves_the_next_attempt() {
-    let mut names = Names::found_by(slowly, Duration::from_millis(100));
+async fn a_late_dns_response_is_used_by_the_next_attempt() {
+    let mut names = Names::found_by(slow_lookup, Duration::from_millis(100));
     let mut connect = || names.call("node.invalid".parse().unwrap());
     assert_eq!(connect().await.unwrap_err().to_string(), "the lookup of the name got no answer");
-    assert_eq!(connect().await.unwrap().collect::<Vec<_>>(), [AT]);
-    assert_eq!(ASKED.load(Ordering::SeqCst), 1);
+    assert_eq!(connect().await.unwrap().collect::<Vec<_>>(), [RESOLVED_ADDRESS]);
+    assert_eq!(LOOKUP_COUNT.load(Ordering::SeqCst), 1);
     drop(connect());
-    assert_eq!(ASKED.load(Ordering::SeqCst), 2, "who connects later asks again");
+    assert_eq!(LOOKUP_COUNT.load(Ordering::SeqCst), 2, "a later connection does a new lookup");
 }
 
 #[test]

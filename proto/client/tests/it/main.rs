@@ -1,4 +1,4 @@
-//! The client: what it is told, whom it asks, and what it says where no answer comes.
+//! Tests of the client: configuration, node selection, retries and error messages.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

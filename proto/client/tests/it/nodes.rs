@@ -1,4 +1,4 @@
-//! The client against nodes that fail in the ways nodes fail, over real sockets.
+//! The client against fake nodes with scripted failures, over real sockets.
 
 mod leader_hints;
 mod reasons;
@@ -23,45 +23,45 @@ use tonic::{
     transport::{Identity, Server, ServerTlsConfig},
 };
 
-/// A node that answers what its script says, then success, and remembers who asked.
+/// A fake node that returns its scripted errors, then succeeds, and records every request.
 #[derive(Clone, Default)]
 struct Node {
     script: Arc<Mutex<VecDeque<Status>>>,
-    asked: Arc<Mutex<Vec<Asked>>>,
-    /// From where it was asked, each time.
+    requests: Arc<Mutex<Vec<RecordedRequest>>>,
+    /// The remote address of each request.
     callers: Arc<Mutex<Vec<SocketAddr>>>,
-    /// What it says about the leader.
+    /// The leader hint that it adds to responses.
     hint: Arc<Mutex<Option<String>>>,
     /// How long it takes to create an environment.
     delay: Duration,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-struct Asked {
+struct RecordedRequest {
     request_id: String,
     authorization: String,
-    limited: bool,
+    has_timeout: bool,
     timelines: String,
 }
 
 impl Node {
-    fn answering(script: impl IntoIterator<Item = Status>) -> Node {
+    fn with_errors(script: impl IntoIterator<Item = Status>) -> Node {
         Node { script: Arc::new(Mutex::new(script.into_iter().collect())), ..Node::default() }
     }
 
-    fn asked(&self) -> Vec<Asked> {
-        self.asked.lock().unwrap().clone()
+    fn requests(&self) -> Vec<RecordedRequest> {
+        self.requests.lock().unwrap().clone()
     }
 
     fn answer<T>(&self, request: &Request<impl Sized>, answer: T) -> Result<Response<T>, Status> {
         let text = |name: &str| request.metadata().get(name).map(|value| value.to_str().unwrap().to_owned()).unwrap_or_default();
-        let asked = Asked {
+        let recorded = RecordedRequest {
             request_id: text("x-request-id"),
             authorization: text("authorization"),
             timelines: text("holdfast-timeline"),
-            limited: request.metadata().contains_key("grpc-timeout"),
+            has_timeout: request.metadata().contains_key("grpc-timeout"),
         };
-        self.asked.lock().unwrap().push(asked);
+        self.requests.lock().unwrap().push(recorded);
         self.callers.lock().unwrap().extend(request.remote_addr());
         let mut response = Response::new(answer);
         if let Some(hint) = &*self.hint.lock().unwrap() {
@@ -113,7 +113,7 @@ impl Environments for Node {
     }
 }
 
-fn again() -> Status {
+fn retryable_error() -> Status {
     let mut status = Status::aborted("the leader changed before the batch was committed");
     status.metadata_mut().insert("holdfast-retry", "same-request-id".parse().unwrap());
     status
@@ -128,8 +128,8 @@ async fn client(nodes: &[SocketAddr]) -> Client {
     Client::connect(config).await.unwrap()
 }
 
-/// An address at which nobody listens.
-async fn nobody() -> SocketAddr {
+/// An address with a closed port.
+async fn closed_address() -> SocketAddr {
     tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap()
 }
 
@@ -138,43 +138,43 @@ fn create(name: &str) -> v1::CreateEnvironmentRequest {
 }
 
 #[tokio::test]
-async fn a_call_goes_on_to_the_next_node_with_the_same_request_id() {
-    let first = Node::answering([Status::unavailable("no leader"), again()]);
-    let second = Node::answering([again()]);
-    let client = client(&[nobody().await, first.start().await, second.start().await]).await;
+async fn a_call_fails_over_to_the_next_node_with_the_same_request_id() {
+    let first = Node::with_errors([Status::unavailable("no leader"), retryable_error()]);
+    let second = Node::with_errors([retryable_error()]);
+    let client = client(&[closed_address().await, first.start().await, second.start().await]).await;
     let answer = client.environments().create(create("production")).await.unwrap();
     assert_eq!(answer.name, "production");
-    let asked: Vec<_> = first.asked().into_iter().chain(second.asked()).collect();
-    assert_eq!(asked.len(), 4);
-    assert!(asked.iter().all(|one| *one == asked[0]), "{asked:?}");
-    assert_eq!(asked[0].authorization, "Bearer hf_test");
-    assert!(asked[0].limited && asked[0].request_id.len() == 36);
+    let requests: Vec<_> = first.requests().into_iter().chain(second.requests()).collect();
+    assert_eq!(requests.len(), 4);
+    assert!(requests.iter().all(|one| *one == requests[0]), "{requests:?}");
+    assert_eq!(requests[0].authorization, "Bearer hf_test");
+    assert!(requests[0].has_timeout && requests[0].request_id.len() == 36);
 }
 
 #[tokio::test]
-async fn the_node_that_answered_is_asked_first_the_next_time() {
-    let first = Node::answering([Status::unavailable("sealed")]);
+async fn the_node_that_responded_is_tried_first_next_time() {
+    let first = Node::with_errors([Status::unavailable("sealed")]);
     let second = Node::default();
     let client = client(&[first.start().await, second.start().await]).await;
     for _ in 0..3 {
         client.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap();
     }
-    assert_eq!((first.asked().len(), second.asked().len()), (1, 3));
-    let ids: std::collections::HashSet<_> = second.asked().into_iter().map(|one| one.request_id).collect();
+    assert_eq!((first.requests().len(), second.requests().len()), (1, 3));
+    let ids: std::collections::HashSet<_> = second.requests().into_iter().map(|one| one.request_id).collect();
     assert_eq!(ids.len(), 3, "each call has its own id");
 }
 
 #[tokio::test]
-async fn a_refusal_is_an_answer_and_is_not_asked_for_twice() {
+async fn a_definite_error_is_not_retried() {
     for status in
         [Status::permission_denied("ana may not"), Status::aborted("db is at v2, not v1"), Status::not_found("nothing there")]
     {
-        let node = Node::answering([status.clone()]);
-        let client = client(&[node.start().await, nobody().await]).await;
+        let node = Node::with_errors([status.clone()]);
+        let client = client(&[node.start().await, closed_address().await]).await;
         let error = client.environments().create(create("a")).await.unwrap_err();
         assert_eq!((error.code, error.message.as_str(), error.attempts), (status.code(), status.message(), 1));
         assert!(!error.outcome_unknown);
-        assert_eq!(error.request_id.to_string(), node.asked()[0].request_id);
+        assert_eq!(error.request_id.to_string(), node.requests()[0].request_id);
     }
 }
 
@@ -182,7 +182,7 @@ async fn a_refusal_is_an_answer_and_is_not_asked_for_twice() {
 async fn the_hint_of_the_cluster_is_kept() {
     let mut status = Status::permission_denied("ana may not read db/password");
     status.metadata_mut().insert("holdfast-hint", "ask for the policy readers".parse().unwrap());
-    let client = client(&[Node::answering([status]).start().await]).await;
+    let client = client(&[Node::with_errors([status]).start().await]).await;
     let error = client.environments().create(create("a")).await.unwrap_err();
     assert_eq!(error.to_string(), "ana may not read db/password");
     assert_eq!(error.hint.as_deref(), Some("ask for the policy readers"));
@@ -190,8 +190,8 @@ async fn the_hint_of_the_cluster_is_kept() {
 }
 
 #[tokio::test]
-async fn when_nobody_answers_the_error_says_why_and_that_nothing_was_done() {
-    let client = client(&[nobody().await, nobody().await]).await.with_timeout(Duration::from_millis(200));
+async fn when_no_node_is_reachable_the_error_has_the_cause_and_a_known_outcome() {
+    let client = client(&[closed_address().await, closed_address().await]).await.with_timeout(Duration::from_millis(200));
     let error = client.environments().create(create("a")).await.unwrap_err();
     assert_eq!(error.code, Code::Unavailable);
     assert!(error.message.contains("refused"), "{error}");
@@ -207,15 +207,17 @@ async fn an_attempt_timeout_waits_for_slow_work_but_not_for_a_cluster_that_is_do
     assert!(to_slow.environments().create(create("a")).await.is_err());
     assert_eq!(to_slow.with_attempt_timeout(long).environments().create(create("a")).await.unwrap().name, "a");
 
-    let to_nobody = client(&[nobody().await]).await.with_timeout(usual).with_attempt_timeout(long);
-    let failed = tokio::time::timeout(Duration::from_secs(30), to_nobody.environments().create(create("a"))).await;
+    let to_closed_port = client(&[closed_address().await]).await.with_timeout(usual).with_attempt_timeout(long);
+    let failed = tokio::time::timeout(Duration::from_secs(30), to_closed_port.environments().create(create("a"))).await;
     assert_eq!(failed.expect("retries end with the usual timeout").unwrap_err().code, Code::Unavailable);
 }
 
 #[tokio::test]
-async fn the_words_of_a_node_count_more_than_that_others_are_not_there() {
-    let node = Node::answering((0..1000).map(|_| Status::unavailable("this node reaches no majority")));
-    let client = client(&[nobody().await, node.start().await, nobody().await]).await.with_timeout(Duration::from_millis(400));
+async fn an_error_from_a_node_takes_precedence_over_connection_errors() {
+    let node = Node::with_errors((0..1000).map(|_| Status::unavailable("this node reaches no majority")));
+    let client = client(&[closed_address().await, node.start().await, closed_address().await])
+        .await
+        .with_timeout(Duration::from_millis(400));
     let error = client.environments().create(create("a")).await.unwrap_err();
     assert_eq!((error.code, error.message.as_str()), (Code::Unavailable, "this node reaches no majority"));
 }
@@ -224,8 +226,8 @@ async fn the_words_of_a_node_count_more_than_that_others_are_not_there() {
 async fn a_redirecting_node_is_retried_over_a_new_connection() {
     let mut drained = Status::unavailable("node 2 takes no calls");
     drained.metadata_mut().insert("holdfast-elsewhere", "true".parse().unwrap());
-    // Behind the address of a balancer another connection leads to another node.
-    let node = Node::answering([Status::unavailable("no leader"), drained]);
+    // Behind a load balancer, a new connection can reach another node.
+    let node = Node::with_errors([Status::unavailable("no leader"), drained]);
     let client = client(&[node.start().await]).await;
     client.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap();
     let callers = node.callers.lock().unwrap().clone();
@@ -233,10 +235,10 @@ async fn a_redirecting_node_is_retried_over_a_new_connection() {
 }
 
 #[tokio::test]
-async fn what_one_attempt_leaves_open_stays_open() {
+async fn an_unknown_outcome_stays_unknown_after_a_later_error() {
     let mut unknown = Status::unavailable("the leader changed");
     unknown.metadata_mut().insert("holdfast-outcome", "unknown".parse().unwrap());
-    let node = Node::answering([unknown, Status::permission_denied("the token was revoked")]);
+    let node = Node::with_errors([unknown, Status::permission_denied("the token was revoked")]);
     let client = client(&[node.start().await]).await;
     let error = client.environments().create(create("a")).await.unwrap_err();
     assert_eq!((error.code, error.attempts, error.outcome_unknown), (Code::PermissionDenied, 2, true));
@@ -250,37 +252,37 @@ async fn only_a_final_refusal_of_the_same_request_settles_an_unknown_outcome() {
         let mut refused = Status::already_exists("a exists");
         unknown.metadata_mut().insert("holdfast-outcome", "unknown".parse().unwrap());
         refused.metadata_mut().insert("holdfast-final", final_for.to_string().parse().unwrap());
-        let node = Node::answering([unknown, refused]);
+        let node = Node::with_errors([unknown, refused]);
         let client = client(&[node.start().await]).await.with_request_id(id);
         assert_eq!(client.environments().create(create("a")).await.unwrap_err().outcome_unknown, is_unknown);
     }
 }
 
 #[tokio::test]
-async fn an_unknown_outcome_can_be_asked_again_under_its_id() {
+async fn a_request_can_be_retried_with_an_explicit_id() {
     let node = Node::default();
     let client = client(&[node.start().await]).await;
     let id = uuid::Uuid::now_v7();
     let same = client.with_request_id(id);
     same.environments().create(create("a")).await.unwrap();
     same.environments().create(create("a")).await.unwrap();
-    assert!(node.asked().iter().all(|one| one.request_id == id.to_string()));
+    assert!(node.requests().iter().all(|one| one.request_id == id.to_string()));
 }
 
 #[tokio::test]
-async fn each_node_can_be_asked_alone() {
+async fn each_node_can_be_called_individually() {
     let first = Node::default();
     let second = Node::default();
     let client = client(&[first.start().await, second.start().await]).await;
     for (_, one) in client.each_node() {
         one.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap();
     }
-    assert_eq!((first.asked().len(), second.asked().len()), (1, 1));
+    assert_eq!((first.requests().len(), second.requests().len()), (1, 1));
 }
 
 #[tokio::test]
 async fn a_node_is_trusted_only_with_a_certificate_from_the_ca() {
-    let (ca, leaf, key) = authority_and_node("node.test");
+    let (ca, leaf, key) = ca_and_node_certificate("node.test");
     let node = Node::default();
     let tls = ServerTlsConfig::new().identity(Identity::from_pem(leaf, key));
     let address = node.start_with(Server::builder().tls_config(tls).unwrap()).await;
@@ -293,19 +295,19 @@ async fn a_node_is_trusted_only_with_a_certificate_from_the_ca() {
     let good = Client::connect(config(ca.clone(), "node.test")).await.unwrap();
     assert_eq!(good.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap().index, 7);
 
-    let other_ca = authority_and_node("node.test").0;
+    let other_ca = ca_and_node_certificate("node.test").0;
     for bad in [config(other_ca, "node.test"), config(ca, "other.test")] {
         // The certificate error is more useful than a refused connection, whichever node was tried last.
-        let endpoints = [address, nobody().await].map(|address| format!("https://{address}")).into();
+        let endpoints = [address, closed_address().await].map(|address| format!("https://{address}")).into();
         let client = Client::connect(ClientConfig { endpoints, ..bad }).await.unwrap().with_timeout(Duration::from_millis(300));
         let error = client.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap_err();
         assert!(error.message.contains("certificate"), "{error}");
     }
-    assert_eq!(node.asked().len(), 1);
+    assert_eq!(node.requests().len(), 1);
 }
 
-/// The PEM of an authority, and of a certificate with its key that it gave to `name`.
-fn authority_and_node(name: &str) -> (String, String, String) {
+/// Returns, as PEM, a CA certificate, a certificate that it issued for `name`, and that certificate's key.
+fn ca_and_node_certificate(name: &str) -> (String, String, String) {
     let ca_key = rcgen::KeyPair::generate().unwrap();
     let mut ca = rcgen::CertificateParams::new(Vec::<String>::new()).unwrap();
     ca.is_ca = rcgen::IsCa::Ca(rcgen::BasicConstraints::Unconstrained);
@@ -320,12 +322,12 @@ mod timed {
     use super::*;
 
     #[tokio::test]
-    async fn a_node_that_takes_connections_and_hangs_is_passed_over() {
-        let (ca, leaf, key) = authority_and_node("node.test");
+    async fn a_node_that_accepts_connections_and_hangs_is_skipped() {
+        let (ca, leaf, key) = ca_and_node_certificate("node.test");
         let node = Node::default();
         let tls = ServerTlsConfig::new().identity(Identity::from_pem(leaf, key));
         let address = node.start_with(Server::builder().tls_config(tls).unwrap()).await;
-        // The system takes connections for it, and nobody reads them.
+        // The kernel accepts connections on this socket, but nothing reads from them.
         let hung = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         let client = Client::connect(ClientConfig {
             ca_pem: Some(ca.into_bytes()),
@@ -338,7 +340,7 @@ mod timed {
         client.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap();
         assert!(
             began.elapsed() < Duration::from_secs(2),
-            "{:?}: another node is asked before the limit of the first",
+            "{:?}: another node is tried before the first one times out",
             began.elapsed()
         );
         client.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap();

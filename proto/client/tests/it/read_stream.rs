@@ -13,7 +13,7 @@ use tonic::{Code, Request, Response, Status, Streaming, transport::Server};
 
 /// Answers reads in pairs, the second first. `missing` is refused, and `cut` ends the stream.
 #[derive(Default)]
-pub(crate) struct Backwards {
+pub(crate) struct ReorderingNode {
     /// The error for a `GetMany` of several secrets.
     pub(crate) batch_error: Option<Status>,
 }
@@ -23,7 +23,7 @@ type Outbound<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 macro_rules! refused {
     ($($method:ident($request:ident) -> $answer:ident),* $(,)?) => {
         #[tonic::async_trait]
-        impl Secrets for Backwards {
+        impl Secrets for ReorderingNode {
             type GetStreamStream = Outbound<v1::GetStreamResponse>;
             type WatchStream = Outbound<v1::WatchEvent>;
             type WatchPathsStream = Outbound<v1::WatchEvent>;
@@ -32,7 +32,7 @@ macro_rules! refused {
                 &self,
                 request: Request<Streaming<v1::GetStreamRequest>>,
             ) -> Result<Response<Self::GetStreamStream>, Status> {
-                Ok(Response::new(backwards(request.into_inner())))
+                Ok(Response::new(respond_in_reverse(request.into_inner())))
             }
 
             async fn get_many(&self, request: Request<v1::GetManyRequest>) -> Result<Response<v1::GetManyResponse>, Status> {
@@ -70,7 +70,7 @@ refused! {
     transact_many(TransactManyRequest) -> TransactManyResponse,
 }
 
-fn backwards(mut reads: Streaming<v1::GetStreamRequest>) -> Outbound<v1::GetStreamResponse> {
+fn respond_in_reverse(mut reads: Streaming<v1::GetStreamRequest>) -> Outbound<v1::GetStreamResponse> {
     let (sender, receiver) = tokio::sync::mpsc::channel(4);
     tokio::spawn(async move {
         while let Some(Ok(first)) = reads.next().await {
@@ -104,10 +104,10 @@ fn answer(read: v1::GetStreamRequest) -> v1::GetStreamResponse {
 async fn reads(window: usize) -> ReadStream {
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let router = Server::builder().add_service(SecretsServer::new(Backwards::default()));
+    let router = Server::builder().add_service(SecretsServer::new(ReorderingNode::default()));
     tokio::spawn(router.serve_with_incoming(TcpListenerStream::new(listener)));
-    let nobody = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
-    let endpoints = [format!("http://{nobody}"), format!("http://{address}")];
+    let closed_port = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr().unwrap();
+    let endpoints = [format!("http://{closed_port}"), format!("http://{address}")];
     let config = ClientConfig { timeout: Duration::from_secs(5), ..ClientConfig::new(endpoints) };
     Client::connect(config).await.unwrap().secrets().get_stream(window).await.unwrap()
 }
@@ -124,7 +124,7 @@ fn bytes(answer: v1::GetResponse) -> Vec<u8> {
 }
 
 #[tokio::test]
-async fn every_read_gets_its_own_answer_whatever_the_order() {
+async fn responses_are_matched_to_reads_in_any_order() {
     let stream = reads(8).await;
     let paths: Vec<_> = (0..64).map(|number| format!("db/{number}")).collect();
     let answers = futures::future::join_all(paths.iter().map(|path| stream.read(get(path)))).await;
@@ -134,7 +134,7 @@ async fn every_read_gets_its_own_answer_whatever_the_order() {
 }
 
 #[tokio::test]
-async fn a_refusal_concerns_one_read_alone() {
+async fn an_error_affects_only_its_own_read() {
     let stream = reads(2).await;
     let (refused, found) = tokio::join!(stream.read(get("missing")), stream.read(get("db")));
     let refused = refused.unwrap_err();
@@ -143,7 +143,7 @@ async fn a_refusal_concerns_one_read_alone() {
 }
 
 #[tokio::test]
-async fn when_the_stream_ends_nobody_waits_for_ever() {
+async fn reads_fail_instead_of_hanging_when_the_stream_ends() {
     let stream = reads(2).await;
     assert_eq!(stream.read(get("cut")).await.unwrap_err().code, Code::Unavailable);
     assert_eq!(stream.read(get("db")).await.unwrap_err().code, Code::Unavailable);

@@ -13,7 +13,7 @@ fn a_link_depends_on_every_leaf_and_on_their_order() {
 }
 
 #[test]
-fn the_chain_of_a_known_journal_never_drifts() {
+fn the_chain_of_a_known_journal_has_a_fixed_hash() {
     let link = next(&next(&genesis(&[1; 16]), b"first"), b"second");
     let hex: String = link.iter().map(|byte| format!("{byte:02x}")).collect();
     assert_eq!(hex, "721327f0f65b5af8b5460d7515491b2bf109dd674dc18e559e1ade95a7db5ab7");

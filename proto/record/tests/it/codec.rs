@@ -3,14 +3,14 @@
 use proto_record::codec::{CodecError, Kind, VERSION, decode, encode, encoded_bytes};
 
 #[test]
-fn a_record_of_one_kind_never_opens_as_another() {
+fn a_record_of_one_kind_never_decodes_as_another() {
     let bytes = encode(Kind::Row, &("a", 1u64));
     assert!(matches!(decode::<(String, u64)>(Kind::Event, &bytes), Err(CodecError::Kind { .. })));
     assert_eq!(decode::<(String, u64)>(Kind::Row, &bytes).unwrap(), ("a".into(), 1));
 }
 
 #[test]
-fn bytes_are_counted_as_they_are_written() {
+fn the_computed_size_matches_the_encoding() {
     for value in [("a".to_owned(), 1u64), ("a longer text".repeat(100), u64::MAX)] {
         assert_eq!(encoded_bytes(&value) + 2, encode(Kind::Row, &value).len());
     }
@@ -26,11 +26,13 @@ fn a_newer_version_and_left_over_bytes_are_refused() {
 }
 
 #[test]
-fn a_length_asks_for_no_more_memory_than_the_record_can_hold() {
+fn a_length_prefix_cannot_allocate_more_than_the_record_can_hold() {
     // A kind, a version, and a text that claims a megabyte.
     let mut short = vec![Kind::Row as u8, VERSION, 252];
     short.extend_from_slice(&(1u32 << 20).to_le_bytes());
-    let CodecError::Body(why) = decode::<String>(Kind::Row, &short).unwrap_err() else { panic!("it is cut short") };
+    let CodecError::Body(why) = decode::<String>(Kind::Row, &short).unwrap_err() else {
+        panic!("expected an error for the truncated body")
+    };
     assert!(why.contains("LimitExceeded"), "{why}");
     for len in [0, 0x1000, 0x1001, 0x1_0001, 1 << 20] {
         let text = "x".repeat(len);

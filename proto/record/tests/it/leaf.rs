@@ -31,7 +31,7 @@ fn a_leaf_reads_back_as_it_was_written() {
 }
 
 #[test]
-fn every_cut_of_a_leaf_is_refused() {
+fn every_truncation_of_a_leaf_is_refused() {
     let bytes = example().encode();
     for end in 0..bytes.len() {
         assert!(Leaf::decode(&bytes[..end]).is_err(), "cut at {end}");

@@ -1,4 +1,4 @@
-//! Forms that outlive a release: what was written reads back, and damaged or foreign bytes are refused.
+//! Tests of the persistent formats: values survive a round trip, and corrupt or foreign bytes are rejected.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

@@ -1,10 +1,10 @@
-//! One text in every encoding, and the places in it.
+//! Decoding of every supported encoding, and line and column numbers.
 
 use proptest::prelude::*;
 use proto_text::{decode, line_column, samples::encodings};
 
 #[test]
-fn utf_16_without_a_mark_is_known_by_its_zero_bytes() {
+fn utf_16_without_a_bom_is_detected_by_its_zero_bytes() {
     let units: Vec<u8> = "A=ü\r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
     assert_eq!(*decode(&units).unwrap(), "A=ü\r\n");
     let units: Vec<u8> = "A=ü\r\n".encode_utf16().flat_map(u16::to_be_bytes).collect();
@@ -12,7 +12,7 @@ fn utf_16_without_a_mark_is_known_by_its_zero_bytes() {
 }
 
 #[test]
-fn what_is_no_text_is_refused_with_its_place() {
+fn invalid_text_is_refused_with_its_position() {
     let cases: [(&[u8], usize, usize, &str); 6] = [
         (b"A=1\r\nNAME=caf\xe9\r\n", 2, 9, "Windows-1252"),
         (b"0\x82\x01\x0a", 1, 2, "openssl x509 -inform der"),
@@ -29,7 +29,7 @@ fn what_is_no_text_is_refused_with_its_place() {
 }
 
 #[test]
-fn places_are_those_of_an_editor_whatever_the_line_ends() {
+fn positions_match_an_editor_for_all_line_endings() {
     for text in ["a\nbc\nd", "a\r\nbc\r\nd", "a\rbc\rd"] {
         assert_eq!(line_column(text, text.find('c').unwrap()), (2, 2), "{text:?}");
         assert_eq!(line_column(text, text.len() - 1), (3, 1), "{text:?}");

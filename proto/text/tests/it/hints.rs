@@ -5,7 +5,7 @@ use rustls_pki_types::{PrivateKeyDer, pem::PemObject};
 use std::path::Path;
 
 #[test]
-fn a_misspelt_name_leads_to_the_known_one() {
+fn a_misspelled_name_suggests_the_known_one() {
     let known = ["environment", "path", "capabilities", "deny", "when"];
     for (written, meant) in [("enviroment", "environment"), ("Path", "path"), ("capabilites", "capabilities"), ("denied", "deny")]
     {
@@ -26,7 +26,7 @@ fn a_tilde_is_the_home_directory() {
 }
 
 #[test]
-fn signs_that_nobody_sees_are_found() {
+fn invisible_characters_are_found() {
     for text in ["a\u{200b}", "a\u{a0}", "\u{feff}a", "a\u{2060}b", "\u{1b}[32ma", "a\0", "a\r", "a\rb", "a ", "\ta", " "] {
         assert!(find_invisible(text).is_some(), "{text:?}");
     }
@@ -48,7 +48,7 @@ fn typographic_quotes_and_invisible_characters_get_a_hint() {
 }
 
 #[test]
-fn no_word_of_the_library_is_repeated() {
+fn toml_hints_do_not_repeat_the_parser_message() {
     for (parser_message, here, ours) in [
         ("duplicate key", "a", "twice"),
         ("unexpected leading zero, expected nothing", "01", "begin with 0"),
@@ -65,16 +65,16 @@ fn no_word_of_the_library_is_repeated() {
 
 #[test]
 fn pem_errors_name_the_problem_without_quoting_the_key() {
-    let whole = "-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEIA==\n-----END PRIVATE KEY-----\n";
+    let valid = "-----BEGIN PRIVATE KEY-----\nMC4CAQAwBQYDK2VwBCIEIA==\n-----END PRIVATE KEY-----\n";
     for (text, named) in [
-        (whole.replace('\n', ""), "line breaks"),
-        (whole.replacen("KEY-----\n", "KEY-----", 1), "line breaks"),
-        (whole.replace("MC4C", "M!4C"), "damaged"),
-        (whole.replace("PRIVATE", "ENCRYPTED PRIVATE"), "password"),
+        (valid.replace('\n', ""), "line breaks"),
+        (valid.replacen("KEY-----\n", "KEY-----", 1), "line breaks"),
+        (valid.replace("MC4C", "M!4C"), "damaged"),
+        (valid.replace("PRIVATE", "ENCRYPTED PRIVATE"), "password"),
         (String::new(), "the file contains none"),
     ] {
         let error = PrivateKeyDer::from_pem_slice(text.as_bytes()).unwrap_err();
         assert!(describe_error(&error).contains(named), "{text}: {}", describe_error(&error));
     }
-    assert!(PrivateKeyDer::from_pem_slice(whole.as_bytes()).is_ok());
+    assert!(PrivateKeyDer::from_pem_slice(valid.as_bytes()).is_ok());
 }

@@ -1,4 +1,4 @@
-//! Text as people and programs save it, and what is said of what cannot be read.
+//! Tests of text decoding, and of the error messages for input that cannot be read.
 
 #![allow(clippy::unwrap_used, reason = "a test fails by panicking")]
 

@@ -1,4 +1,4 @@
-//! A server of MariaDB or MySQL for one test, and its own client.
+//! A MariaDB or MySQL server for one test, and its command-line client.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,18 +8,18 @@ use node_adapters::{Endpoint, Kind, RotationTarget, Tls, connect};
 use crate::cases::{Client, Session, login};
 use crate::end_state::Owner;
 use crate::manual::commands;
-use crate::servers::{Server, as_nobody, folder, free_port, hand_over, install_cached, installed, run, until};
-use crate::sessions::stay;
-use crate::test_ca::AUTHORITY;
+use crate::servers::{Server, as_nobody, chown_to_server_user, folder, free_port, install_cached, installed, run, wait_until};
+use crate::sessions::open_session;
+use crate::test_ca::TEST_CA;
 use crate::unreachable::webhooks;
 
-const OWNER: &str = "
+const SETUP_SQL: &str = "
     CREATE DATABASE shop; CREATE TABLE shop.orders (id INT); CREATE TABLE shop.invoices (id INT);
     CREATE USER app IDENTIFIED BY 'set by hand';
     CREATE ROLE readers; GRANT SELECT ON shop.orders TO readers;";
 
 /// Passes every password policy of these tests.
-const STRONG: &str = "A-Password-For-Every-Policy-2468-+-+-+-+";
+const STRONG_PASSWORD: &str = "A-Password-For-Every-Policy-2468-+-+-+-+";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Flavor {
@@ -75,14 +75,14 @@ impl Flavor {
 }
 
 impl Database {
-    /// A server with the administrator of the manual and a user `app`, which has its privileges by the role of the manual.
+    /// Starts a server with the administrator from the manual, and a user `app` that gets its privileges from the manual's role.
     pub(crate) fn start(flavor: Flavor, settings: &[&str]) -> Option<Database> {
         let [installer, program, client] = flavor.programs()?;
         let folder = folder();
         let port = free_port();
         let at = |name: &str| folder.join(name).to_str().unwrap().to_owned();
         install_cached(&installer, &folder, || flavor.install(&installer, &folder));
-        hand_over(&folder);
+        chown_to_server_user(&folder);
         let mut command = as_nobody(&program);
         command.extend(storage_options(&folder));
         command.extend([
@@ -104,26 +104,32 @@ impl Database {
         let server = Database { server: Server::start(folder, port, command, "KILL"), flavor, client };
         server.wait();
         let shell = server.shell();
-        assert_eq!(Path::new(&shell.owner("SELECT @@tmpdir")), server.server.folder, "servers must not share temporary tables");
-        shell.owner(OWNER);
-        shell.owner(&flavor.dialect(&commands("MySQL and MariaDB", 0)));
-        shell.owner(&flavor.dialect(&commands("MySQL and MariaDB", 1)));
-        shell.owner("REVOKE SELECT, INSERT, UPDATE, DELETE ON shop.* FROM shop_app; GRANT SELECT ON shop.orders TO shop_app");
-        shell.owner("GRANT readers TO holdfast WITH ADMIN OPTION");
+        assert_eq!(
+            Path::new(&shell.run_as_owner("SELECT @@tmpdir")),
+            server.server.folder,
+            "servers must not share temporary tables"
+        );
+        shell.run_as_owner(SETUP_SQL);
+        shell.run_as_owner(&flavor.dialect(&commands("MySQL and MariaDB", 0)));
+        shell.run_as_owner(&flavor.dialect(&commands("MySQL and MariaDB", 1)));
+        shell.run_as_owner(
+            "REVOKE SELECT, INSERT, UPDATE, DELETE ON shop.* FROM shop_app; GRANT SELECT ON shop.orders TO shop_app",
+        );
+        shell.run_as_owner("GRANT readers TO holdfast WITH ADMIN OPTION");
         Some(server)
     }
 
     pub(crate) fn wait(&self) {
         let shell = self.shell();
-        until("the server answers", || shell.command().args(["-e", "SELECT 1"]).output().unwrap().status.success());
+        wait_until("the server answers", || shell.command().args(["-e", "SELECT 1"]).output().unwrap().status.success());
     }
 
     pub(crate) fn shell(&self) -> Shell {
         Shell { folder: self.server.folder.clone(), port: self.server.port, flavor: self.flavor, client: self.client.clone() }
     }
 
-    pub(crate) fn outside(&self, user: &str, password: &str) -> Box<dyn RotationTarget> {
-        connect(place(self.server.port), login(user, password), webhooks())
+    pub(crate) fn target(&self, user: &str, password: &str) -> Box<dyn RotationTarget> {
+        connect(endpoint(self.server.port), login(user, password), webhooks())
     }
 }
 
@@ -134,8 +140,8 @@ fn storage_options(folder: &Path) -> [String; 3] {
     ["--no-defaults".to_owned(), format!("--datadir={folder}/data"), format!("--tmpdir={folder}")]
 }
 
-pub(crate) fn place(port: u16) -> Endpoint {
-    let tls = Tls::Verified { ca_pem: Some(AUTHORITY.pem()) };
+pub(crate) fn endpoint(port: u16) -> Endpoint {
+    let tls = Tls::Verified { ca_pem: Some(TEST_CA.pem()) };
     Endpoint { kind: Kind::Mysql, address: format!("127.0.0.1:{port}"), database: String::new(), tls }
 }
 
@@ -146,18 +152,18 @@ impl Shell {
         shell
     }
 
-    /// As the owner of the server, by its socket.
+    /// A client that connects as the server's owner, over the Unix socket.
     fn command(&self) -> Command {
         let mut shell = self.client();
         shell.arg("-uroot").arg(format!("--socket={}", self.folder.join("socket").display()));
         shell
     }
 
-    pub(crate) fn owner(&self, sql: &str) -> String {
+    pub(crate) fn run_as_owner(&self, sql: &str) -> String {
         run(self.command().args(["-e", sql])).trim().to_owned()
     }
 
-    /// As an application, by the network.
+    /// A client that connects as an application, over TCP.
     fn application(&self, user: &str, password: &str) -> Command {
         let mut shell = self.client();
         shell.args(["-n", "-h127.0.0.1", &format!("-P{}", self.port), &format!("-u{user}")]);
@@ -171,18 +177,18 @@ impl Shell {
 }
 
 impl Client for Shell {
-    fn may_use(&self, user: &str, password: &str, thing: &str) -> bool {
-        self.runs(user, password, &format!("SELECT count(*) FROM shop.{thing}"))
+    fn can_access(&self, user: &str, password: &str, resource: &str) -> bool {
+        self.runs(user, password, &format!("SELECT count(*) FROM shop.{resource}"))
     }
 
     fn allow_invoices(&self) {
-        self.owner("GRANT SELECT ON shop.invoices TO shop_app");
+        self.run_as_owner("GRANT SELECT ON shop.invoices TO shop_app");
     }
 
-    fn stay(&self, user: &str, password: &str) -> Option<Box<dyn Session>> {
+    fn open_session(&self, user: &str, password: &str) -> Option<Box<dyn Session>> {
         let mut shell = self.application(user, password);
         shell.args(["-e", "SELECT 'here'; SELECT SLEEP(600)"]);
-        stay(&mut shell, "here")
+        open_session(&mut shell, "here")
     }
 }
 
@@ -196,9 +202,9 @@ impl Owner for Shell {
             ),
         );
         if round == 0 {
-            self.owner(&format!(
+            self.run_as_owner(&format!(
                 "CREATE ROLE earlier, later; GRANT earlier TO holdfast WITH ADMIN OPTION; GRANT later TO holdfast WITH ADMIN OPTION;
-                 GRANT earlier TO app; GRANT readers TO app WITH ADMIN OPTION; CREATE USER app@'10.%' IDENTIFIED BY '{STRONG}';
+                 GRANT earlier TO app; GRANT readers TO app WITH ADMIN OPTION; CREATE USER app@'10.%' IDENTIFIED BY '{STRONG_PASSWORD}';
                  ALTER USER app REQUIRE SSL WITH MAX_USER_CONNECTIONS 7{limits} PASSWORD EXPIRE INTERVAL 90 DAY{policy}"
             ));
             return;
@@ -207,18 +213,18 @@ impl Owner for Shell {
             (" MAX_STATEMENT_TIME 0", ""),
             ("", " PASSWORD HISTORY DEFAULT FAILED_LOGIN_ATTEMPTS 0 PASSWORD_LOCK_TIME 0"),
         );
-        self.owner(&format!(
+        self.run_as_owner(&format!(
             "REVOKE earlier FROM app; GRANT later TO app; REVOKE readers FROM app; GRANT readers TO app; DROP USER app@'10.%';
              ALTER USER app REQUIRE NONE WITH MAX_USER_CONNECTIONS 0 MAX_QUERIES_PER_HOUR 5000{limits} PASSWORD EXPIRE DEFAULT{policy}"
         ));
     }
 
     fn profile(&self, user: &str) -> String {
-        let hosts = self.owner(&format!("SELECT host FROM mysql.user WHERE user = '{user}' ORDER BY 1"));
+        let hosts = self.run_as_owner(&format!("SELECT host FROM mysql.user WHERE user = '{user}' ORDER BY 1"));
         let hex = self.flavor.choose("", "SET print_identified_with_as_hex = 1;");
         let shown = hosts
             .lines()
-            .map(|host| self.owner(&format!("{hex} SHOW CREATE USER {user}@'{host}'; SHOW GRANTS FOR {user}@'{host}'")));
+            .map(|host| self.run_as_owner(&format!("{hex} SHOW CREATE USER {user}@'{host}'; SHOW GRANTS FOR {user}@'{host}'")));
         let is_hash = |word: &&str| word.starts_with("0x") || word.starts_with("'*");
         let without_hash = |line: &str| match line.split_once(" '$A$") {
             // MySQL prints a hash as text if its random salt happens to be printable. It may then contain spaces and quotes.
@@ -235,13 +241,13 @@ impl Owner for Shell {
 
     fn add_password(&self, user: &str, password: &str) -> bool {
         let current = format!("SELECT authentication_string FROM mysql.user WHERE user = '{user}'");
-        self.owner(&match self.flavor {
+        self.run_as_owner(&match self.flavor {
             Flavor::Mysql => format!("ALTER USER {user} IDENTIFIED BY '{password}' RETAIN CURRENT PASSWORD"),
             Flavor::Mariadb => format!(
                 "SET @strict = @@strict_password_validation; SET GLOBAL strict_password_validation = 0; ALTER USER {user} IDENTIFIED VIA \
                  mysql_native_password USING '{}' OR mysql_native_password USING PASSWORD('{password}'); \
                  SET GLOBAL strict_password_validation = @strict",
-                self.owner(&current)
+                self.run_as_owner(&current)
             ),
         });
         true

@@ -12,8 +12,8 @@ use super::server::{Pairs, Server, file};
 async fn aws_conforms() {
     let server = Server::start(StoreKind::Aws, &[]).unwrap();
     let store = server.client();
-    cases::all_hold(server.kind, &store).await;
-    faults::all_hold(&server, &store).await;
+    cases::run_all(server.kind, &store).await;
+    faults::run_all(&server, &store).await;
     let actions = [
         "ListSecrets",
         "DescribeSecret",
@@ -35,29 +35,28 @@ async fn aws_conforms() {
 
 async fn a_role_is_assumed_across_accounts(server: &Server) {
     // As `aws iam create-access-key` names them.
-    let keys =
-        json!({ "AccessKeyId": server.fact("other_access_key_id"), "SecretAccessKey": server.fact("other_secret_access_key") });
-    let role = ("role", server.fact("role_arn"));
+    let keys = json!({ "AccessKeyId": server.property("other_access_key_id"), "SecretAccessKey": server.property("other_secret_access_key") });
+    let role = ("role", server.property("role_arn"));
     assert_eq!(server.client_with(&[], keys.clone()).describe("x").await.unwrap_err().kind, ErrorKind::Denied);
     assert_eq!(server.client_with(&[role], keys.clone()).describe("x").await.unwrap_err().kind, ErrorKind::Unauthenticated);
-    let store = server.client_with(&[role, ("external-id", server.fact("external_id"))], keys);
+    let store = server.client_with(&[role, ("external-id", server.property("external_id"))], keys);
     faults::calls_share_one_login_and_repeat_it_once(server, &store, 1).await;
     round_trip(&store, "assumed").await;
 }
 
 async fn each_source_of_the_credential_chain_works(server: &Server) {
-    let id = server.fact("access_key_id");
-    let secret = server.fact("secret_access_key");
-    let (_jwt, jwt) = file(&format!("{}\n", server.fact("web_identity_token")));
-    let (_authorization, authorization) = file(server.fact("container_authorization_token"));
+    let id = server.property("access_key_id");
+    let secret = server.property("secret_access_key");
+    let (_jwt, jwt) = file(&format!("{}\n", server.property("web_identity_token")));
+    let (_authorization, authorization) = file(server.property("container_authorization_token"));
     let (_profiles, profiles) = file(&format!(
         "\u{feff}[default]\r\naws_access_key_id = wrong\r\n\r\n[ sync ]\r\n# aws_access_key_id = old\r\n\
          aws_access_key_id={id}\r\naws_secret_access_key = {secret}\r\n[sso]\r\nsso_session = x\r\n"
     ));
-    let container = ("AWS_CONTAINER_CREDENTIALS_FULL_URI", server.fact("container_credentials_uri"));
+    let container = ("AWS_CONTAINER_CREDENTIALS_FULL_URI", server.property("container_credentials_uri"));
     let sources: [(Pairs<'_>, usize); 5] = [
         (&[("AWS_ACCESS_KEY_ID", id), ("AWS_SECRET_ACCESS_KEY", secret)], 0),
-        (&[("AWS_WEB_IDENTITY_TOKEN_FILE", &jwt), ("AWS_ROLE_ARN", server.fact("role_arn"))], 1),
+        (&[("AWS_WEB_IDENTITY_TOKEN_FILE", &jwt), ("AWS_ROLE_ARN", server.property("role_arn"))], 1),
         (&[("AWS_SHARED_CREDENTIALS_FILE", &profiles), ("AWS_PROFILE", "sync")], 0),
         (&[container, ("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", &authorization)], 1),
         (&[], 3),

@@ -11,8 +11,8 @@ use super::server::{Pairs, Server, file};
 async fn azure_conforms() {
     let server = Server::start(StoreKind::Azure, &[]).unwrap();
     let store = server.client();
-    cases::all_hold(server.kind, &store).await;
-    faults::all_hold(&server, &store).await;
+    cases::run_all(server.kind, &store).await;
+    faults::run_all(&server, &store).await;
     let operations = [
         ("GetSecrets", "readMetadata/action"),
         ("GetSecret", "getSecret/action"),
@@ -38,19 +38,19 @@ async fn a_private_ca_is_trusted_only_when_it_is_named() {
     let server = Server::start(StoreKind::Azure, &["--tls"]).unwrap();
     let error = server.client().describe("x").await.unwrap_err();
     assert!(error.kind == ErrorKind::Unavailable && error.message.contains("--ca-cert"), "{error}");
-    let ca = std::fs::read_to_string(server.fact("ca_file")).unwrap();
+    let ca = std::fs::read_to_string(server.property("ca_file")).unwrap();
     round_trip(&server.client_with(&[("ca-cert", &ca)], server.credential()), "over-tls").await;
 }
 
 async fn each_login_method_works(server: &Server) {
     // As `az ad sp create-for-rbac` prints it.
-    let principal = json!({ "appId": server.fact("client_id"), "password": server.fact("client_secret"), "tenant": server.fact("tenant_id") });
+    let principal = json!({ "appId": server.property("client_id"), "password": server.property("client_secret"), "tenant": server.property("tenant_id") });
     round_trip(&server.client_with(&[], principal), "principal").await;
-    let (_jwt, jwt) = file(server.fact("federated_token"));
-    let tenant = ("AZURE_TENANT_ID", server.fact("tenant_id"));
-    let client = ("AZURE_CLIENT_ID", server.fact("client_id"));
+    let (_jwt, jwt) = file(server.property("federated_token"));
+    let tenant = ("AZURE_TENANT_ID", server.property("tenant_id"));
+    let client = ("AZURE_CLIENT_ID", server.property("client_id"));
     let app_service =
-        [("IDENTITY_ENDPOINT", server.fact("identity_endpoint")), ("IDENTITY_HEADER", server.fact("identity_header"))];
+        [("IDENTITY_ENDPOINT", server.property("identity_endpoint")), ("IDENTITY_HEADER", server.property("identity_header"))];
     let methods: [(&str, Pairs<'_>); 3] = [
         ("Token", &[("AZURE_FEDERATED_TOKEN_FILE", &jwt), tenant, client]),
         ("AppServiceIdentity", &app_service),
@@ -67,7 +67,7 @@ async fn a_link_to_another_address_is_not_followed(server: &Server) {
     let other = Server::start(StoreKind::Azure, &[]).unwrap();
     let all = names(&server.client(), "").await;
     assert!(all.len() > 25, "the list has several pages");
-    server.inject(json!({ "kind": "foreign_link", "value": other.fact("endpoint") })).await;
+    server.inject(json!({ "kind": "foreign_link", "value": other.property("endpoint") })).await;
     assert_eq!(names(&server.client(), "").await, all);
     assert!(other.reset().await.is_empty());
     server.reset().await;

@@ -1,11 +1,11 @@
-//! What every store promises while nothing fails.
+//! Conformance cases for every store, without faults.
 
 use node_adapters::stores::{Access, ErrorKind, Origin, StoreError, StoreKind, Write, WriteResult, list_all};
 
 use super::server::Store;
 
 pub(super) const OWNER: &str = "holdfast/0123/production/apps";
-pub(super) const EVERYTHING: Access = Access { write: true, delete: true, rotate: false };
+pub(super) const WRITE_AND_DELETE: Access = Access { write: true, delete: true, rotate: false };
 
 /// One attempt. The value is also the token, so a test that repeats a value repeats the write.
 pub(super) async fn attempt(store: &Store, name: &str, value: &[u8], expected: Option<&str>) -> Result<WriteResult, StoreError> {
@@ -54,7 +54,7 @@ pub(super) async fn round_trip(store: &Store, name: &str) {
     assert_eq!(text(store, name, None).await.unwrap(), "a value");
 }
 
-pub(super) async fn all_hold(kind: StoreKind, store: &Store) {
+pub(super) async fn run_all(kind: StoreKind, store: &Store) {
     values_come_back_unchanged(kind, store).await;
     a_write_needs_the_current_version(store).await;
     a_repeated_write_adds_no_version(store).await;
@@ -166,6 +166,6 @@ async fn an_invalid_secret_fails_by_name(kind: StoreKind, store: &Store) {
 
 async fn a_check_finds_nothing_missing_and_changes_nothing(store: &Store) {
     let before = names(store, "").await;
-    assert_eq!(store.check(EVERYTHING, "app").await.unwrap().missing, Vec::<String>::new());
+    assert_eq!(store.check(WRITE_AND_DELETE, "app").await.unwrap().missing, Vec::<String>::new());
     assert_eq!(names(store, "").await, before);
 }

@@ -30,7 +30,7 @@ async fn conforms() {
     let own = Arc::new(Prefixed::new(whole, account["prefix"].as_str().unwrap()));
     let store: Store = own.clone();
     assert!(cases::names(&store, "").await.is_empty(), "the prefix is in use");
-    let outcome = AssertUnwindSafe(cases::all_hold(kind, &store)).catch_unwind().await;
+    let outcome = AssertUnwindSafe(cases::run_all(kind, &store)).catch_unwind().await;
     let left = own.clean_up().await;
     assert!(left.is_empty(), "delete these secrets by hand: {left:#?}");
     assert!(outcome.is_ok(), "a case failed, as shown above");

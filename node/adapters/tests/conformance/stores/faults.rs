@@ -1,4 +1,4 @@
-//! What every store promises while requests fail and other clients write.
+//! Conformance cases for every store, with failing requests and concurrent writers.
 
 use node_adapters::stores::{ErrorKind, StoreKind, list_all};
 use reqwest::Method;
@@ -9,7 +9,7 @@ use super::server::{Server, Store, connect, settings};
 
 const NOT_LOGIN: [&str; 4] = ["list", "metadata", "read", "write"];
 
-pub(super) async fn all_hold(server: &Server, store: &Store) {
+pub(super) async fn run_all(server: &Server, store: &Store) {
     super::states::each_secret_state_is_distinguished(server, store).await;
     a_write_survives_a_fault_at_each_request(server, store).await;
     a_foreign_write_at_each_request_is_never_lost(server, store).await;
@@ -108,7 +108,7 @@ async fn empty_pages_do_not_end_a_list(server: &Server, store: &Store) {
 }
 
 async fn failures_are_classified(server: &Server, store: &Store) {
-    let target = format!("{}/redirected", server.fact("endpoint"));
+    let target = format!("{}/redirected", server.property("endpoint"));
     let expectations = [
         ("throttle", ErrorKind::Throttled),
         ("error", ErrorKind::Unavailable),
@@ -167,10 +167,10 @@ pub(super) async fn calls_share_one_login_and_repeat_it_once(server: &Server, st
 /// Denies each operation in turn. The check must name its permission, and no other.
 pub(super) async fn a_check_names_each_denied_permission(server: &Server, operations: &[(&str, &str)]) {
     let store = server.client();
-    let policy = server.settings(&[]).policy(super::cases::EVERYTHING, "app");
+    let policy = server.settings(&[]).policy(super::cases::WRITE_AND_DELETE, "app");
     for (operation, permission) in operations {
         server.inject(json!({ "kind": "deny", "operations": [operation] })).await;
-        let missing = store.check(super::cases::EVERYTHING, "app").await.unwrap().missing;
+        let missing = store.check(super::cases::WRITE_AND_DELETE, "app").await.unwrap().missing;
         assert!(missing.len() == 1 && missing[0].ends_with(permission), "{operation}: {missing:?}");
         assert!(policy.contains(&format!("{:?}", missing[0])), "{policy}");
         server.reset().await;

@@ -11,8 +11,8 @@ use super::server::{Server, Store, connect, file};
 async fn gcp_conforms() {
     let server = Server::start(StoreKind::Gcp, &[]).unwrap();
     let store = server.client();
-    cases::all_hold(server.kind, &store).await;
-    faults::all_hold(&server, &store).await;
+    cases::run_all(server.kind, &store).await;
+    faults::run_all(&server, &store).await;
     let operations = [
         ("ListSecrets", "secrets.list"),
         ("GetSecret", "secrets.get"),
@@ -30,19 +30,19 @@ async fn gcp_conforms() {
     a_stored_credential_names_no_file_and_no_other_address(&server);
     a_lagging_alias_and_a_damaged_value_are_noticed(&server, &store).await;
 
-    let regional = server.client_with(&[("region", server.fact("location"))], server.credential());
+    let regional = server.client_with(&[("region", server.property("location"))], server.credential());
     round_trip(&regional, "regional").await;
     assert_eq!((names(&regional, "").await, current(&store, "regional").await), (vec!["regional".to_owned()], None));
 }
 
 async fn each_login_method_works(server: &Server) {
-    let project = [("project", server.fact("project"))];
-    let mut federation = server.facts["external_account"].clone();
+    let project = [("project", server.property("project"))];
+    let mut federation = server.properties["external_account"].clone();
     let (_direct, direct) = file(&federation.to_string());
-    federation["service_account_impersonation_url"] = server.fact("impersonation_url").into();
+    federation["service_account_impersonation_url"] = server.property("impersonation_url").into();
     let (_impersonating, impersonating) = file(&federation.to_string());
     let (_key, key) = file(&server.credential().to_string());
-    let stored = json!({ "audience": federation["audience"], "subject_token": server.fact("subject_token") });
+    let stored = json!({ "audience": federation["audience"], "subject_token": server.property("subject_token") });
     let from_file = |path: &str| server.node_client(&project, &[("GOOGLE_APPLICATION_CREDENTIALS", path)]);
     let methods = [
         (from_file(&direct), 1),
@@ -62,9 +62,11 @@ async fn each_login_method_works(server: &Server) {
 fn a_stored_credential_names_no_file_and_no_other_address(server: &Server) {
     let mut redirected = server.credential();
     redirected["token_uri"] = "https://oauth2.googleapis.com.invalid/token".into();
-    for (credential, words) in [(server.facts["external_account"].clone(), "credential_source"), (redirected, "token_uri")] {
+    for (credential, expected_text) in
+        [(server.properties["external_account"].clone(), "credential_source"), (redirected, "token_uri")]
+    {
         let error = connect(&server.settings(&[("project", "p")]), Some(credential), &[]).err().unwrap();
-        assert!(error.kind == ErrorKind::Misconfigured && error.message.contains(words), "{error}");
+        assert!(error.kind == ErrorKind::Misconfigured && error.message.contains(expected_text), "{error}");
     }
 }
 

@@ -35,9 +35,9 @@ fn node(variables: Pairs<'_>, now_ms: impl Fn() -> u64 + Send + Sync + 'static) 
 async fn the_seal_uses_each_kind_of_aws_profile() {
     let server = Server::start(StoreKind::Aws, &[]).unwrap();
     let (kms, requests) = recorder(200, "", "{}");
-    let (_jwt, jwt) = file(server.fact("web_identity_token"));
+    let (_jwt, jwt) = file(server.property("web_identity_token"));
     let [aws, arn, external, id, secret] =
-        ["endpoint", "role_arn", "external_id", "access_key_id", "secret_access_key"].map(|name| server.fact(name));
+        ["endpoint", "role_arn", "external_id", "access_key_id", "secret_access_key"].map(|name| server.property(name));
     let role = format!("role_arn = {arn} # a comment\nexternal_id = {external}\n");
     let keys = format!("aws_access_key_id = {id}\naws_secret_access_key = {secret}\n");
     let (_shared, shared) = file(&format!("[base]\n{keys}"));
@@ -62,15 +62,15 @@ async fn the_seal_uses_each_kind_of_aws_profile() {
             ("AWS_SHARED_CREDENTIALS_FILE", &shared),
             ("AWS_ENDPOINT_URL_STS", aws),
             ("AWS_EC2_METADATA_SERVICE_ENDPOINT", aws),
-            ("AWS_CONTAINER_CREDENTIALS_FULL_URI", server.fact("container_credentials_uri")),
-            ("AWS_CONTAINER_AUTHORIZATION_TOKEN", server.fact("container_authorization_token")),
+            ("AWS_CONTAINER_CREDENTIALS_FULL_URI", server.property("container_credentials_uri")),
+            ("AWS_CONTAINER_AUTHORIZATION_TOKEN", server.property("container_authorization_token")),
         ];
         let node = node(&variables, || jiff::Timestamp::now().as_millisecond().unsigned_abs());
         let result = KmsClient::connect(None, Some(&kms), node).await.unwrap().call("Decrypt", &json!({})).await;
         assert_eq!(server.reset().await.len(), expected.unwrap_or(0), "{profile}: {result:?}");
         match expected {
             Ok(logins) => assert_eq!(requests.try_recv().unwrap().contains("x-amz-security-token"), logins > 0, "{profile}"),
-            Err(words) => assert!(result.unwrap_err().message.contains(words), "{profile}"),
+            Err(expected_text) => assert!(result.unwrap_err().message.contains(expected_text), "{profile}"),
         }
         server.node_client(&[], &variables).describe("x").await.expect("a store ignores the config file");
         server.reset().await;
@@ -141,15 +141,15 @@ async fn a_vault_in_another_domain_names_its_scope_but_not_that_of_another_servi
 #[tokio::test]
 async fn google_accepts_users_impersonation_quota_projects_and_other_universes() {
     let server = Server::start(StoreKind::Gcp, &[]).unwrap();
-    let options = [("project", server.fact("project")), ("auth-endpoint", server.fact("endpoint"))];
-    let impersonating = |source: &Value| json!({ "source_credentials": source, "service_account_impersonation_url": server.fact("impersonation_url") });
-    let mut user = server.facts["authorized_user"].clone();
+    let options = [("project", server.property("project")), ("auth-endpoint", server.property("endpoint"))];
+    let impersonating = |source: &Value| json!({ "source_credentials": source, "service_account_impersonation_url": server.property("impersonation_url") });
+    let mut user = server.properties["authorized_user"].clone();
     let mut key = server.credential();
     for (name, credential, logins) in [("a", user.clone(), 1), ("b", impersonating(&user), 2), ("c", impersonating(&key), 2)] {
         round_trip(&server.client_with(&options, credential), name).await;
         assert_eq!(server.reset().await.iter().filter(|request| request["access"] == "login").count(), logins, "{name}");
     }
-    let refused = connect(&server.settings(&options), Some(impersonating(&server.facts["external_account"])), &[]);
+    let refused = connect(&server.settings(&options), Some(impersonating(&server.properties["external_account"])), &[]);
     assert!(refused.err().unwrap().message.contains("credential_source"));
 
     let (address, requests) = recorder(403, "", "{}");

@@ -19,5 +19,5 @@ async fn aws_conforms() {
     let role = format!("arn:aws:iam::{:012}:role/holdfast", std::process::id());
     let settings = settings(StoreKind::Aws, &[("endpoint", &endpoint), ("region", "eu-west-1"), ("role", &role)]).unwrap();
     let keys = json!({ "access_key_id": "AKIDTEST", "secret_access_key": "not-a-secret" });
-    cases::all_hold(StoreKind::Aws, &connect(&settings, Some(keys), &[]).unwrap()).await;
+    cases::run_all(StoreKind::Aws, &connect(&settings, Some(keys), &[]).unwrap()).await;
 }

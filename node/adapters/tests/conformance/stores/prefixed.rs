@@ -13,7 +13,7 @@ use super::server::Store;
 
 /// How long a real service may take to list a new name, or to finish a deletion.
 const LAG_MAX: Duration = Duration::from_secs(300);
-const PAUSE: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 pub(super) struct Prefixed {
     store: Store,
@@ -66,7 +66,7 @@ impl SecretStore for Prefixed {
             let begun = Instant::now();
             let mut page = list_all(&*self.store, &prefix).await?;
             while !self.is_complete(&page, &prefix) && begun.elapsed() < LAG_MAX {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
                 page = list_all(&*self.store, &prefix).await?;
             }
             for entry in &mut page.entries {
@@ -83,7 +83,7 @@ impl SecretStore for Prefixed {
             let write = Write { name: &name, ..*write };
             let mut written = self.store.write(&write).await;
             while written.as_ref().is_err_and(|error| error.kind == ErrorKind::Throttled) && begun.elapsed() < LAG_MAX {
-                tokio::time::sleep(PAUSE).await;
+                tokio::time::sleep(POLL_INTERVAL).await;
                 written = self.store.write(&write).await;
             }
             *self.names.lock().entry(name.clone()).or_default() |= written.is_ok();

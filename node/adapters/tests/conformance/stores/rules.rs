@@ -28,9 +28,9 @@ fn an_option_that_is_wrong_or_has_no_effect_is_refused() {
         (Gcp, &[("replica-locations", "us-east1"), ("region", "us-east1")], "global secrets"),
         (Gcp, &[("replica-locations", "us-east1"), ("kms-key", "projects/p/locations/global/keyRings/r")], "one key in each"),
     ];
-    for (kind, options, words) in cases {
+    for (kind, options, expected_text) in cases {
         let message = settings(kind, options).unwrap_err().message;
-        assert!(message.contains(words) && !message.contains("hunter2"), "{message}");
+        assert!(message.contains(expected_text) && !message.contains("hunter2"), "{message}");
     }
 }
 

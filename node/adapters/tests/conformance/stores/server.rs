@@ -18,7 +18,7 @@ pub(super) type Store = Arc<dyn SecretStore>;
 pub(super) struct Server {
     pub(super) kind: StoreKind,
     /// Addresses and dummy credentials.
-    pub(super) facts: Value,
+    pub(super) properties: Value,
     http: Client,
     process: Child,
 }
@@ -28,17 +28,17 @@ impl Server {
         let mut command = Command::new("python3");
         command.args(["-B", SERVE, kind.as_str()]).args(flags).stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = command.spawn().unwrap();
-        let Ok(facts) = serde_json::from_str(&first_line(process.stdout.take().unwrap())) else {
+        let Ok(properties) = serde_json::from_str(&first_line(process.stdout.take().unwrap())) else {
             process.wait().unwrap();
             assert!(kind == StoreKind::Vault && std::env::var("CI").is_err(), "the server for {kind} did not start");
             eprintln!("NOT CHECKED: OpenBao did not start; put bao into PATH");
             return None;
         };
-        Some(Server { kind, facts, http: node_adapters::http_client::builder().no_proxy().build().unwrap(), process })
+        Some(Server { kind, properties, http: node_adapters::http_client::builder().no_proxy().build().unwrap(), process })
     }
 
-    pub(super) fn fact(&self, name: &str) -> &str {
-        self.facts[name].as_str().unwrap()
+    pub(super) fn property(&self, name: &str) -> &str {
+        self.properties[name].as_str().unwrap()
     }
 
     /// A client with the simplest login.
@@ -51,14 +51,14 @@ impl Server {
             StoreKind::Vault => &["token"],
             StoreKind::Aws => &["access_key_id", "secret_access_key"],
             StoreKind::Azure => &["tenant_id", "client_id", "client_secret"],
-            StoreKind::Gcp => return self.facts["service_account"].clone(),
+            StoreKind::Gcp => return self.properties["service_account"].clone(),
         };
-        fields.iter().map(|field| ((*field).to_owned(), self.facts[field].clone())).collect()
+        fields.iter().map(|field| ((*field).to_owned(), self.properties[field].clone())).collect()
     }
 
     pub(super) fn settings(&self, more: Pairs<'_>) -> StoreSettings {
-        let mut options = vec![("endpoint", self.fact("endpoint"))];
-        options.extend(self.facts["region"].as_str().map(|region| ("region", region)));
+        let mut options = vec![("endpoint", self.property("endpoint"))];
+        options.extend(self.properties["region"].as_str().map(|region| ("region", region)));
         options.extend(more);
         settings(self.kind, &options).unwrap()
     }
@@ -69,7 +69,7 @@ impl Server {
 
     /// A client with the node's identity. Every metadata address is this server.
     pub(super) fn node_client(&self, options: Pairs<'_>, variables: Pairs<'_>) -> Store {
-        let endpoint = self.fact("endpoint");
+        let endpoint = self.property("endpoint");
         let mut all = vec![("AWS_EC2_METADATA_SERVICE_ENDPOINT", endpoint), ("AZURE_POD_IDENTITY_AUTHORITY_HOST", endpoint)];
         all.push(("GCE_METADATA_HOST", endpoint.trim_start_matches("http://")));
         all.extend(variables);
@@ -86,7 +86,7 @@ impl Server {
     }
 
     pub(super) async fn control(&self, method: Method, path: &str, body: Value) -> Value {
-        self.send(method, &format!("{}/{path}", self.fact("control")), &[], body).await
+        self.send(method, &format!("{}/{path}", self.property("control")), &[], body).await
     }
 
     pub(super) async fn inject(&self, fault: Value) {

@@ -1,6 +1,6 @@
 //! Each state that someone else can leave a name in, as a client describes it and writes to it.
 //!
-//! `cluster-tests/drills/stores/tests/test_conformance.py` crosses the same states with routes.
+//! `cluster-tests/drills/stores/tests/test_conformance.py` tests the same states with sync routes.
 
 use node_adapters::stores::{ErrorKind, Origin, RemoteState};
 use reqwest::Method;

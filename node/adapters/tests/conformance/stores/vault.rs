@@ -9,7 +9,7 @@ use node_adapters::stores::{Access, ErrorKind, StoreKind};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::cases::{self, EVERYTHING, current, names, put, round_trip, text, write};
+use super::cases::{self, WRITE_AND_DELETE, current, names, put, round_trip, text, write};
 use super::faults;
 use super::server::{Server, file};
 
@@ -17,19 +17,21 @@ use super::server::{Server, file};
 async fn vault_conforms() {
     let Some(server) = Server::start(StoreKind::Vault, &[]) else { return };
     let store = server.client();
-    cases::all_hold(server.kind, &store).await;
-    faults::all_hold(&server, &store).await;
+    cases::run_all(server.kind, &store).await;
+    faults::run_all(&server, &store).await;
     a_purged_secret_with_the_same_version_number_is_a_conflict(&server).await;
     the_printed_policy_is_enough_and_each_capability_is_checked(&server).await;
     approle_logs_in_again_when_its_token_is_revoked(&server).await;
     the_service_account_token_is_read_for_each_login(&server).await;
-    namespaces_and_mounts_are_kept_apart(&server).await;
+    namespaces_and_mounts_are_isolated(&server).await;
     a_static_role_is_rotated_once_per_request(&server).await;
 }
 
 /// A request with the root token, past the proxy.
 async fn root(server: &Server, method: Method, path: &str, body: Value) -> Value {
-    server.send(method, &format!("{}/v1/{path}", server.fact("upstream")), &[("x-vault-token", server.fact("token"))], body).await
+    server
+        .send(method, &format!("{}/v1/{path}", server.property("upstream")), &[("x-vault-token", server.property("token"))], body)
+        .await
 }
 
 async fn post(server: &Server, path: &str, body: Value) -> Value {
@@ -60,8 +62,8 @@ async fn a_purged_secret_with_the_same_version_number_is_a_conflict(server: &Ser
 async fn the_printed_policy_is_enough_and_each_capability_is_checked(server: &Server) {
     let settings = server.settings(&[]);
     for (index, prefix) in ["team/", "team/x-"].into_iter().enumerate() {
-        let store = server.client_with(&[], token_with(server, "sync", &settings.policy(EVERYTHING, prefix)).await);
-        assert_eq!(store.check(EVERYTHING, prefix).await.unwrap().missing, Vec::<String>::new());
+        let store = server.client_with(&[], token_with(server, "sync", &settings.policy(WRITE_AND_DELETE, prefix)).await);
+        assert_eq!(store.check(WRITE_AND_DELETE, prefix).await.unwrap().missing, Vec::<String>::new());
         let name = format!("{prefix}{index}/db");
         let first = put(&store, &name, "one", None).await;
         let second = put(&store, &name, "two", Some(&first)).await;
@@ -70,13 +72,13 @@ async fn the_printed_policy_is_enough_and_each_capability_is_checked(server: &Se
         assert_eq!(write(&store, "outside", b"x", None).await.unwrap_err().kind, ErrorKind::Denied);
     }
     let reader = server.client_with(&[], token_with(server, "reader", &settings.policy(Access::default(), "team/")).await);
-    let missing = reader.check(EVERYTHING, "team/").await.unwrap().missing;
+    let missing = reader.check(WRITE_AND_DELETE, "team/").await.unwrap().missing;
     let expected = [("create", "data"), ("update", "data"), ("patch", "metadata"), ("update", "delete")];
     assert_eq!(missing, expected.map(|(capability, section)| format!("{capability} on secret/{section}/team/*")));
 }
 
 async fn approle_logs_in_again_when_its_token_is_revoked(server: &Server) {
-    post(server, "sys/policies/acl/all", json!({ "policy": server.settings(&[]).policy(EVERYTHING, "") })).await;
+    post(server, "sys/policies/acl/all", json!({ "policy": server.settings(&[]).policy(WRITE_AND_DELETE, "") })).await;
     post(server, "sys/auth/machines", json!({ "type": "approle" })).await;
     post(server, "auth/machines/role/sync", json!({ "token_policies": ["all"] })).await;
     let role = root(server, Method::GET, "auth/machines/role/sync/role-id", json!({})).await;
@@ -113,7 +115,7 @@ async fn the_service_account_token_is_read_for_each_login(server: &Server) {
     round_trip(&server.client_with(&[("role", "sync")], json!({ "jwt": jwt })), "stored-jwt").await;
 }
 
-async fn namespaces_and_mounts_are_kept_apart(server: &Server) {
+async fn namespaces_and_mounts_are_isolated(server: &Server) {
     post(server, "sys/namespaces/team", json!({})).await;
     post(server, "team/sys/mounts/kv/apps", json!({ "type": "kv", "options": { "version": "2" } })).await;
     let store = server.client_with(&[("namespace", "team/"), ("mount", "kv/apps")], server.credential());
@@ -128,13 +130,17 @@ async fn namespaces_and_mounts_are_kept_apart(server: &Server) {
     assert_eq!(names(&store, "").await, ["namespaced"]);
 
     post(server, "sys/mounts/old", json!({ "type": "kv" })).await;
-    for (mount, words) in [("old", "version 1"), ("kv/apps", "no matching secrets engine"), ("cubbyhole", "not a kv engine")] {
+    for (mount, expected_text) in
+        [("old", "version 1"), ("kv/apps", "no matching secrets engine"), ("cubbyhole", "not a kv engine")]
+    {
         let store = server.client_with(&[("mount", mount)], server.credential());
-        for error in
-            [write(&store, "x", b"x", None).await.err(), store.describe("x").await.err(), store.check(EVERYTHING, "").await.err()]
-        {
+        for error in [
+            write(&store, "x", b"x", None).await.err(),
+            store.describe("x").await.err(),
+            store.check(WRITE_AND_DELETE, "").await.err(),
+        ] {
             let error = error.unwrap();
-            assert!(error.kind == ErrorKind::Misconfigured && error.message.contains(words), "{mount}: {error}");
+            assert!(error.kind == ErrorKind::Misconfigured && error.message.contains(expected_text), "{mount}: {error}");
         }
     }
 }

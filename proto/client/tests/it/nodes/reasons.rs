@@ -4,7 +4,7 @@ use proto::v1::secrets_server::SecretsServer;
 use proto_client::Reason;
 
 use super::*;
-use crate::read_stream::Backwards;
+use crate::read_stream::ReorderingNode;
 
 /// Three errors, each with whether it means `reason`: its code with another message, the message of 0.5.0 with another code, and that
 /// message without a code.
@@ -18,7 +18,7 @@ fn variants(code: Code, reason: &Reason, old_message: &str) -> [(Status, bool); 
 }
 
 async fn is_retried(status: Status) -> bool {
-    let client = client(&[Node::answering([status]).start().await]).await;
+    let client = client(&[Node::with_errors([status]).start().await]).await;
     let client = client.with_rate_limit_timeout(std::time::Duration::from_secs(30));
     client.environments().list(v1::ListEnvironmentsRequest {}).await.is_ok()
 }
@@ -30,9 +30,9 @@ async fn overload_and_rate_limits_are_retried() {
         (Reason::UnauthenticatedOverload {}, "too many unauthenticated requests are in progress, so this one was dropped"),
         (Reason::RateLimit { detail: "x".to_owned(), retry_ms: 1 }, "ana exceeded the rate limit: try again in 1 ms"),
     ] {
-        for (mut status, is_meant) in variants(Code::ResourceExhausted, &reason, old_message) {
+        for (mut status, is_expected) in variants(Code::ResourceExhausted, &reason, old_message) {
             status.metadata_mut().insert("retry-after-ms", "1".parse().unwrap());
-            assert_eq!(is_retried(status.clone()).await, is_meant, "{status:?}");
+            assert_eq!(is_retried(status.clone()).await, is_expected, "{status:?}");
         }
     }
 }
@@ -40,14 +40,14 @@ async fn overload_and_rate_limits_are_retried() {
 #[tokio::test]
 async fn a_batch_that_is_too_large_is_split() {
     let old_message = "the requested values exceed 9 bytes in total: request fewer at once";
-    for (status, is_meant) in variants(Code::ResourceExhausted, &Reason::ResponseTooLarge { bytes_max: 9 }, old_message) {
+    for (status, is_expected) in variants(Code::ResourceExhausted, &Reason::ResponseTooLarge { bytes_max: 9 }, old_message) {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let router = Server::builder().add_service(SecretsServer::new(Backwards { batch_error: Some(status.clone()) }));
+        let router = Server::builder().add_service(SecretsServer::new(ReorderingNode { batch_error: Some(status.clone()) }));
         tokio::spawn(router.serve_with_incoming(TcpListenerStream::new(listener)));
         let items = vec![v1::GetManyItem::default(); 2];
         let client = client(&[address]).await;
-        assert_eq!(client.secrets().read_all("a", &items, |_| ()).await.is_ok(), is_meant, "{status:?}");
+        assert_eq!(client.secrets().read_all("a", &items, |_| ()).await.is_ok(), is_expected, "{status:?}");
     }
 }
 
@@ -59,11 +59,11 @@ async fn a_denial_through_a_proxy_is_final_only_if_a_node_sent_it() {
     };
     let reason = Reason::UnauthenticatedTooLarge { bytes_max: 1024, values_max: 9 };
     let old_message = "no valid token was given: an unauthenticated request can have at most 1 KiB and 9 values";
-    for (status, is_meant) in variants(Code::Unauthenticated, &reason, old_message) {
-        let client = client(&[Node::answering([through_proxy(status)]).start().await]).await;
+    for (status, is_expected) in variants(Code::Unauthenticated, &reason, old_message) {
+        let client = client(&[Node::with_errors([through_proxy(status)]).start().await]).await;
         let error = client.environments().list(v1::ListEnvironmentsRequest {}).await.unwrap_err();
         assert_eq!(error.code, Code::Unauthenticated);
-        assert_eq!(error.reason(), is_meant.then(|| reason.clone()));
+        assert_eq!(error.reason(), is_expected.then(|| reason.clone()));
     }
     assert!(is_retried(through_proxy(Status::unauthenticated("lorem ipsum"))).await);
 }

@@ -25,7 +25,7 @@ struct Relay {
 
 impl Relay {
     async fn client(self: Arc<Self>) -> Client {
-        let (ca, leaf, key) = authority_and_node("node.test");
+        let (ca, leaf, key) = ca_and_node_certificate("node.test");
         let tls = ServerTlsConfig::new().identity(Identity::from_pem(leaf, key));
         let node = Node::default().start_with(Server::builder().tls_config(tls).unwrap()).await;
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -35,8 +35,8 @@ impl Relay {
                 let is_first = self.connections.fetch_add(1, Ordering::SeqCst) == 0;
                 let near = near.into_split();
                 let far = TcpStream::connect(node).await.unwrap().into_split();
-                tokio::spawn(self.clone().carry(near.0, far.1, is_first));
-                tokio::spawn(self.clone().carry(far.0, near.1, is_first));
+                tokio::spawn(self.clone().forward(near.0, far.1, is_first));
+                tokio::spawn(self.clone().forward(far.0, near.1, is_first));
             }
         });
         Client::connect(ClientConfig { ca_pem: Some(ca.into_bytes()), server_name: Some("node.test".into()), ..config })
@@ -44,7 +44,7 @@ impl Relay {
             .unwrap()
     }
 
-    async fn carry(self: Arc<Self>, mut from: OwnedReadHalf, mut to: OwnedWriteHalf, is_first: bool) {
+    async fn forward(self: Arc<Self>, mut from: OwnedReadHalf, mut to: OwnedWriteHalf, is_first: bool) {
         let (queue, mut queued) = tokio::sync::mpsc::unbounded_channel::<(Instant, Vec<u8>)>();
         tokio::spawn(async move {
             while let Some((due, bytes)) = queued.recv().await {
@@ -80,7 +80,7 @@ mod timed {
     use super::*;
 
     #[tokio::test]
-    async fn a_distant_link_and_a_narrow_one_keep_their_first_connection() {
+    async fn high_latency_and_low_bandwidth_links_keep_their_first_connection() {
         let distant = Arc::new(Relay { round_trip: Duration::from_millis(900), ..Relay::default() });
         // 2 Mbit/s.
         let narrow = Arc::new(Relay { time_per_byte: Duration::from_micros(4), ..Relay::default() });

@@ -11,8 +11,8 @@ fn timeline(cluster: u8, epoch: u32) -> Timeline {
 #[tokio::test]
 async fn requests_name_the_newest_timeline_of_each_cluster() {
     let seen = [timeline(1, 9).to_string(), timeline(1, 7).to_string(), "junk".to_owned(), timeline(2, 3).to_string()];
-    let node = Node::answering(seen.iter().map(|header| {
-        let mut status = again();
+    let node = Node::with_errors(seen.iter().map(|header| {
+        let mut status = retryable_error();
         status.metadata_mut().insert("holdfast-timeline", header.parse().unwrap());
         status
     }));
@@ -22,9 +22,9 @@ async fn requests_name_the_newest_timeline_of_each_cluster() {
         client(&[node.start().await]).await.with_timelines(known).with_token(&Token::parse("hf_other").unwrap()).unwrap();
     client.environments().create(create("production")).await.unwrap();
 
-    let asked = node.asked();
-    assert_eq!(asked[0].timelines, timeline(1, 5).to_string());
-    assert_eq!(asked[4].timelines, format!("{},{}", timeline(1, 9), timeline(2, 3)));
+    let requests = node.requests();
+    assert_eq!(requests[0].timelines, timeline(1, 5).to_string());
+    assert_eq!(requests[4].timelines, format!("{},{}", timeline(1, 9), timeline(2, 3)));
     assert_eq!(saved.try_iter().collect::<Vec<_>>(), [timeline(1, 9), timeline(2, 3)]);
 }
 
