@@ -158,9 +158,7 @@ struct RunArguments {
 
 fn main() -> ExitCode {
     let arguments = Arguments::parse();
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let runtime = runtime.map_err(RunError::io("start the runtime of", Path::new("this program")));
-    let done = runtime.and_then(|runtime| match arguments.command {
+    let done = start_runtime(&arguments.command).and_then(|runtime| match arguments.command {
         Subcommands::Run(arguments) => runtime.block_on(run(arguments)),
         Subcommands::Plans => {
             show(&plans());
@@ -180,6 +178,15 @@ fn main() -> ExitCode {
             ExitCode::from(if matches!(error, RunError::Invalid { .. }) { EXIT_USAGE } else { EXIT_NO_RESULT })
         }
     }
+}
+
+fn start_runtime(command: &Subcommands) -> Result<tokio::runtime::Runtime, RunError> {
+    if matches!(command, Subcommands::Run(RunArguments { attach: None, .. })) {
+        cluster::host::enter_private_mount_namespace()?;
+    }
+    // No thread may exit early, because that would kill the nodes that it started: see `kill_with_runner`.
+    let runtime = tokio::runtime::Builder::new_multi_thread().thread_keep_alive(std::time::Duration::MAX).enable_all().build();
+    runtime.map_err(RunError::io("start the runtime of", Path::new("this program")))
 }
 
 async fn run(arguments: RunArguments) -> Result<bool, RunError> {

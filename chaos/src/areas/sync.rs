@@ -17,7 +17,10 @@ use super::{
     calls::{Cluster, call},
     require,
 };
-use crate::{cluster::LocalCluster, error::RunError};
+use crate::{
+    cluster::{LocalCluster, host},
+    error::RunError,
+};
 
 /// The name of the store and of its route.
 const NAME: &str = "chaos-store";
@@ -118,6 +121,7 @@ async fn start_store(local_cluster: &LocalCluster, kit: &Path, address: &str) ->
     kit::create(&local_cluster.binary, kit, &[], [(1, (address.to_owned(), peer))]).await?;
     let mut command = Command::new(&local_cluster.binary);
     command.arg("server").args(node_arguments(&kit::home(kit, 1), ["log.level=warn"]));
+    host::kill_with_runner(&mut command);
     Ok(Server::start("the store", command, &local_cluster.scratch_path("store.log"))?)
 }
 

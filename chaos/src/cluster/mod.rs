@@ -3,6 +3,7 @@
 pub(crate) mod capabilities;
 pub(crate) mod cpu;
 pub(crate) mod disk;
+pub(crate) mod host;
 pub(crate) mod network;
 pub(crate) mod node;
 pub(crate) mod throttle;

@@ -8,7 +8,7 @@ use std::{
 
 use chaos_rig::{Server, Signal, last_lines, node_arguments};
 
-use super::{cpu::CpuMeter, disk::LoopDisk, throttle::Throttle};
+use super::{cpu::CpuMeter, disk::LoopDisk, host, throttle::Throttle};
 use crate::error::RunError;
 
 /// A node's identity, addresses and files.
@@ -69,6 +69,7 @@ impl Node {
         };
         command.arg("server").args(node_arguments(&spec.home, &self.settings)).current_dir(&spec.home);
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
+        host::kill_with_runner(&mut command);
         let log_offset_at_start = self.log_bytes();
         let server = Server::start(format!("node {}", spec.id), command, &spec.log)?;
         if let Some(throttle) = &self.throttle {
