@@ -10,7 +10,7 @@ use chaos_history::CheckResult;
 use tokio::{sync::oneshot, task::JoinHandle};
 
 use crate::{
-    cluster::{self, LocalCluster, node::Node},
+    cluster::{LocalCluster, host, node::Node},
     error::RunError,
     logs, progress,
     recorder::Recorder,
@@ -38,7 +38,7 @@ impl Supervisor {
                     _ = &mut shutdown_requested => break,
                     () = tokio::time::sleep(POLL_INTERVAL) => {}
                 }
-                if let Err(error) = watcher.restart_exited_nodes().await {
+                if let Err(error) = watcher.restart_exited_nodes() {
                     watcher.stop.harness_failure(&error);
                 }
             }
@@ -64,27 +64,25 @@ struct NodeWatcher {
 
 impl NodeWatcher {
     /// Skips locked nodes, because the fault that holds a node is responsible for it.
-    async fn restart_exited_nodes(&mut self) -> Result<(), RunError> {
+    fn restart_exited_nodes(&mut self) -> Result<(), RunError> {
+        host::require_free_space(self.cluster.directory())?;
         for (id, node) in self.cluster.nodes() {
             let Ok(mut node) = node.try_lock() else { continue };
             let backoff_elapsed = self.restarted_at.get(&id).is_none_or(|at| at.elapsed() > RESTART_BACKOFF);
-            if node.should_run && !node.is_running() && backoff_elapsed {
-                self.restart(&mut node).await?;
+            if node.should_run && !node.is_leaving && !node.is_running() && backoff_elapsed {
+                self.restart(&mut node)?;
             }
         }
         Ok(())
     }
 
-    async fn restart(&mut self, node: &mut Node) -> Result<(), RunError> {
+    fn restart(&mut self, node: &mut Node) -> Result<(), RunError> {
+        node.rule_out_harness_failure()?;
         let id = node.spec.id;
         let seconds = self.recorder.now_ms() as f64 / 1e3;
         let message = format!("node {id} exited unexpectedly at {seconds:.1} s: {}", node.log_tail(2).replace('\n', " / "));
         progress(&message);
         self.results.add(CheckResult::new(logs::NO_CRASH, 0, logs::UNIT).with_violations([message]));
-        // A fault that failed halfway may not have healed the disk.
-        if let Some(disk) = node.disk.clone() {
-            cluster::heal_disk(node, &disk).await?;
-        }
         self.restarted_at.insert(id, Instant::now());
         node.start()
     }

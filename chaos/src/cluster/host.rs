@@ -1,13 +1,20 @@
-//! The machine that the runner runs on: isolation from its other processes.
+//! The machine that the runner runs on: isolation from its other processes, and checks of its resources.
 
-use std::{ffi::CStr, io, os::unix::process::CommandExt, process::Command, ptr};
+use std::{ffi::CStr, io, net::TcpListener, os::unix::process::CommandExt, path::Path, process::Command, ptr};
 
 use rustix::process::{Signal, set_parent_process_death_signal};
 
-use crate::error::RunError;
+use crate::{error::RunError, shell};
 
 /// Where `ip netns` keeps a bind mount for each network namespace.
 const NETNS_DIRECTORY: &CStr = c"/var/run/netns";
+/// Disk images are sparse, so a node gets I/O errors when the host's file system fills up. Below this, that is imminent.
+const FREE_KIB_MIN: u64 = 64 << 10;
+
+pub(super) const SPACE_REMEDY: &str = "Free some space, or choose a writable directory on another file system with --out.";
+pub(super) const NETWORK_REMEDY: &str =
+    "Check that this machine allows network namespaces and tap devices, or use a plan without network faults.";
+const PORT_REMEDY: &str = "Stop the other programs that use loopback ports from 12000 to 32000, and run again.";
 
 /// Moves the runner into a private mount namespace. Call this before any thread starts, because it affects only the calling thread
 /// and its future children.
@@ -46,4 +53,46 @@ fn mount(target: &CStr, file_system: Option<&CStr>, flags: libc::c_ulong) -> io:
 pub(crate) fn kill_with_runner(command: &mut Command) {
     // SAFETY: the closure makes one system call and allocates nothing, which is safe between fork and exec.
     unsafe { command.pre_exec(|| Ok(set_parent_process_death_signal(Some(Signal::KILL))?)) };
+}
+
+/// Runs `ip` with arguments that contain no spaces.
+pub(super) async fn ip(arguments: &str) -> Result<(), RunError> {
+    shell::words(&format!("ip {arguments}")).await.map(drop).map_err(RunError::harness(NETWORK_REMEDY))
+}
+
+/// The free space of the file system that contains `path`.
+pub(super) fn free_kib(path: &Path) -> Result<u64, RunError> {
+    let statistics = rustix::fs::statvfs(path).map_err(|error| RunError::io("measure the free space of", path)(error.into()))?;
+    Ok(statistics.f_bavail * statistics.f_frsize / 1024)
+}
+
+/// Fails if the file system that contains `directory` is almost full.
+pub(crate) fn require_free_space(directory: &Path) -> Result<(), RunError> {
+    match free_kib(directory).map_err(RunError::harness(SPACE_REMEDY))? {
+        FREE_KIB_MIN.. => Ok(()),
+        free => Err(RunError::harness(SPACE_REMEDY)(format!("only {free} KiB are free in {}", directory.display()))),
+    }
+}
+
+/// A free `address:port` on the loopback interface.
+pub(crate) fn free_address() -> Result<String, RunError> {
+    Ok(format!("127.0.0.1:{}", chaos_rig::ports::free().map_err(RunError::harness(PORT_REMEDY))?))
+}
+
+/// Fails if another program has taken the loopback address of a stopped node.
+pub(super) fn require_unused(address: &str) -> Result<(), RunError> {
+    TcpListener::bind(address).map(drop).map_err(|error| RunError::harness(PORT_REMEDY)(format!("listen on {address}: {error}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_port_that_another_program_took_is_a_harness_failure() {
+        let address = free_address().unwrap();
+        require_unused(&address).unwrap();
+        let _other_program = TcpListener::bind(&address).unwrap();
+        assert!(require_unused(&address).unwrap_err().is_harness_failure());
+    }
 }

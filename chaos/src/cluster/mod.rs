@@ -15,7 +15,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chaos_rig::{Signal, kit, ports};
+use chaos_rig::{Signal, kit};
 use proto_client::{Client, ClientConfig, v1};
 
 use crate::{
@@ -93,14 +93,15 @@ impl LocalCluster {
 
     /// Creates the network, the kit (certificates and configuration) and `count` nodes, without starting them.
     pub(crate) async fn set_up(&self, count: u64, seed: u64) -> Result<(), RunError> {
+        host::require_free_space(&self.directory)?;
         if self.capabilities.meets(Requirement::Network) {
             let network = self.network.get_or_init(|| Network::new(seed));
             let tap = format!("{}h", self.name);
             network.plug(HOST_PORT, &tap)?;
             let address = self.address(HOST_ADDRESS);
-            shell::words(&format!("ip link set {tap} address {} mtu {}", network::mac(HOST_PORT), network::MTU)).await?;
-            shell::words(&format!("ip addr add {address}/24 dev {tap}")).await?;
-            shell::words(&format!("ip link set {tap} up")).await?;
+            host::ip(&format!("link set {tap} address {} mtu {}", network::mac(HOST_PORT), network::MTU)).await?;
+            host::ip(&format!("addr add {address}/24 dev {tap}")).await?;
+            host::ip(&format!("link set {tap} up")).await?;
         }
         let mut specs = Vec::new();
         for id in 1..=count {
@@ -136,7 +137,7 @@ impl LocalCluster {
                 let namespace = self.create_namespace(network, port, &address).await?;
                 (Some(namespace), format!("{address}:{CLIENT_PORT}"), format!("{address}:{PEER_PORT}"))
             }
-            None => (None, free_address()?, free_address()?),
+            None => (None, host::free_address()?, host::free_address()?),
         };
         Ok(NodeSpec {
             id,
@@ -155,13 +156,12 @@ impl LocalCluster {
         let tap = format!("{}n{port}", self.name);
         network.plug(port, &tap)?;
         self.resources().namespaces.push(namespace.clone());
-        shell::words(&format!("ip netns add {namespace}")).await?;
-        shell::words(&format!("ip link set {tap} netns {namespace}")).await?;
-        let ip = format!("ip -n {namespace}");
-        shell::words(&format!("{ip} link set {tap} address {} mtu {}", network::mac(port), network::MTU)).await?;
-        shell::words(&format!("{ip} addr add {address}/24 dev {tap}")).await?;
-        shell::words(&format!("{ip} link set {tap} up")).await?;
-        shell::words(&format!("{ip} link set lo up")).await?;
+        host::ip(&format!("netns add {namespace}")).await?;
+        host::ip(&format!("link set {tap} netns {namespace}")).await?;
+        host::ip(&format!("-n {namespace} link set {tap} address {} mtu {}", network::mac(port), network::MTU)).await?;
+        host::ip(&format!("-n {namespace} addr add {address}/24 dev {tap}")).await?;
+        host::ip(&format!("-n {namespace} link set {tap} up")).await?;
+        host::ip(&format!("-n {namespace} link set lo up")).await?;
         Ok(namespace)
     }
 
@@ -180,9 +180,11 @@ impl LocalCluster {
             self.resources().disks.push(new_disk.clone());
             new_disk.create(DISK_MEBIBYTES).await?;
             let data = new_disk.path().join("data");
-            shell::run("cp", ["-a".as_ref(), spec.home.join("data").as_os_str(), data.as_os_str()]).await?;
+            shell::run("cp", ["-a".as_ref(), spec.home.join("data").as_os_str(), data.as_os_str()])
+                .await
+                .map_err(RunError::harness(host::SPACE_REMEDY))?;
             // The initial data must survive the first power cut.
-            shell::run("sync", ["-f".as_ref(), data.as_os_str()]).await?;
+            shell::run("sync", ["-f".as_ref(), data.as_os_str()]).await.map_err(RunError::harness(host::SPACE_REMEDY))?;
             settings.push(format!("node.data={}", data.display()));
             disk = Some(new_disk);
         }
@@ -208,11 +210,11 @@ impl LocalCluster {
         Ok((node, spec))
     }
 
-    /// Tells the supervisor that the node may exit, because it is about to be removed from the membership.
+    /// Tells the supervisor and the faults that the node may exit, because it is about to be removed from the membership.
     pub(crate) async fn expect_exit(&self, id: u64) {
         let node = self.nodes().into_iter().find(|(known, _)| *known == id);
         if let Some((_, node)) = node {
-            node.lock().await.should_run = false;
+            node.lock().await.is_leaving = true;
         }
     }
 
@@ -221,6 +223,7 @@ impl LocalCluster {
         let node = self.nodes.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
         let Some(node) = node else { return Ok(()) };
         let mut node = node.lock().await;
+        node.is_leaving = true;
         node.kill().await?;
         *self.removed_nodes_cpu.lock().unwrap_or_else(PoisonError::into_inner) += node.cpu();
         if let Some(disk) = &node.disk {
@@ -228,7 +231,7 @@ impl LocalCluster {
             self.resources().disks.retain(|other| other.path() != disk.path());
         }
         if let Some(namespace) = &node.spec.namespace {
-            shell::words(&format!("ip netns del {namespace}")).await?;
+            host::ip(&format!("netns del {namespace}")).await?;
             self.resources().namespaces.retain(|other| other != namespace);
         }
         Ok(())
@@ -335,6 +338,9 @@ impl LocalCluster {
             let mut node = node.lock().await;
             let running = node.is_running();
             if !running || Instant::now() > deadline {
+                if !running {
+                    node.rule_out_harness_failure()?;
+                }
                 let state = if running { "does not respond" } else { "has exited" };
                 let reason = format!("node {id} {state}: {error}\n{}", node.log_tail(8));
                 return Err(RunError::Cluster { action: "wait for the cluster", reason });
@@ -361,12 +367,12 @@ impl LocalCluster {
         }
         let resources = std::mem::take(&mut *self.resources());
         for disk in resources.disks {
-            if disk.device().await.is_ok() {
+            if disk.is_mounted() {
                 failures.extend(disk.unmount().await.err().map(|error| error.to_string()));
             }
         }
         for namespace in resources.namespaces.iter().filter(|name| Path::new("/var/run/netns").join(name).exists()) {
-            failures.extend(shell::words(&format!("ip netns del {namespace}")).await.err().map(|error| error.to_string()));
+            failures.extend(host::ip(&format!("netns del {namespace}")).await.err().map(|error| error.to_string()));
         }
         self.network = OnceLock::new();
         self.nodes = Mutex::default();
@@ -378,12 +384,14 @@ impl LocalCluster {
 }
 
 /// Undoes what a fault may have done to a disk.
-pub(crate) async fn heal_disk(node: &mut Node, disk: &LoopDisk) -> Result<(), RunError> {
+async fn heal_disk(node: &mut Node, disk: &LoopDisk) -> Result<(), RunError> {
     // Thawing fails harmlessly if the disk is not frozen.
     let _ = disk.thaw().await;
-    match disk.device().await {
-        Ok(device) => node.throttle.iter().try_for_each(|throttle| throttle.limit_writes_per_second(&device, 0))?,
-        Err(_) => disk.mount().await?,
+    if disk.is_mounted() {
+        let device = disk.device().await?;
+        node.throttle.iter().try_for_each(|throttle| throttle.limit_writes_per_second(&device, 0))?;
+    } else {
+        disk.mount().await?;
     }
     disk.remove_filler()?;
     if disk.rejects_writes() {
@@ -392,11 +400,4 @@ pub(crate) async fn heal_disk(node: &mut Node, disk: &LoopDisk) -> Result<(), Ru
         disk.mount().await?;
     }
     Ok(())
-}
-
-fn free_address() -> Result<String, RunError> {
-    Ok(format!(
-        "127.0.0.1:{}",
-        ports::free().map_err(RunError::harness("Stop other programs that listen on many loopback ports."))?
-    ))
 }

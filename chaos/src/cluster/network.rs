@@ -23,6 +23,7 @@ use rand::{RngExt, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 
+use super::host::NETWORK_REMEDY;
 use crate::error::RunError;
 
 /// `TUNSETIFF`, which is `_IOW('T', 202, int)`.
@@ -118,9 +119,11 @@ impl Network {
 
     /// Creates the tap device `name` and connects it to `port`. The device exists as long as the switch does.
     pub(crate) fn plug(&self, port: Port, name: &str) -> Result<(), RunError> {
-        let tap = tap(name).map_err(RunError::io("create a tap with", Path::new("/dev/net/tun")))?;
-        let sender = self.taps.as_ref().ok_or_else(|| RunError::invalid("the switch", "it has stopped"))?;
-        sender.send((port, tap)).map_err(|_| RunError::invalid("the switch", "it has stopped"))
+        let tap = tap(name)
+            .map_err(RunError::io("create a tap with", Path::new("/dev/net/tun")))
+            .map_err(RunError::harness(NETWORK_REMEDY))?;
+        let sent = self.taps.as_ref().and_then(|sender| sender.send((port, tap)).ok());
+        sent.ok_or("the virtual switch has stopped").map_err(RunError::harness("Please report this bug in holdfast-chaos."))
     }
 
     /// Changes the link from one port to another, in this direction.

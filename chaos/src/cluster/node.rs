@@ -11,6 +11,8 @@ use chaos_rig::{Server, Signal, last_lines, node_arguments};
 use super::{cpu::CpuMeter, disk::LoopDisk, host, throttle::Throttle};
 use crate::error::RunError;
 
+const SPAWN_REMEDY: &str = "Check the server's path, the free memory, and the limits on processes and open files.";
+
 /// A node's identity, addresses and files.
 #[derive(Clone, Debug)]
 pub(crate) struct NodeSpec {
@@ -45,6 +47,8 @@ pub(crate) struct Node {
     cpu: CpuMeter,
     /// False once the node was stopped on purpose, so that the supervisor does not report its exit.
     pub(crate) should_run: bool,
+    /// True once the node is being removed from the cluster. It may then exit at any time, and no fault targets it.
+    pub(crate) is_leaving: bool,
 }
 
 impl Node {
@@ -53,7 +57,19 @@ impl Node {
         let server = None;
         let started_at = Instant::now();
         let cpu = CpuMeter::default();
-        Node { spec, disk, throttle, settings, variables, server, started_at, log_offset_at_start: 0, cpu, should_run: false }
+        Node {
+            spec,
+            disk,
+            throttle,
+            settings,
+            variables,
+            server,
+            started_at,
+            log_offset_at_start: 0,
+            cpu,
+            should_run: false,
+            is_leaving: false,
+        }
     }
 
     pub(crate) fn start(&mut self) -> Result<(), RunError> {
@@ -71,7 +87,7 @@ impl Node {
         command.envs(self.variables.iter().map(|(name, value)| (name, value)));
         host::kill_with_runner(&mut command);
         let log_offset_at_start = self.log_bytes();
-        let server = Server::start(format!("node {}", spec.id), command, &spec.log)?;
+        let server = Server::start(format!("node {}", spec.id), command, &spec.log).map_err(RunError::harness(SPAWN_REMEDY))?;
         if let Some(throttle) = &self.throttle {
             throttle.add_process(server.id())?;
         }
@@ -79,6 +95,18 @@ impl Node {
         self.started_at = Instant::now();
         self.log_offset_at_start = log_offset_at_start;
         self.should_run = true;
+        Ok(())
+    }
+
+    /// Call this before blaming Holdfast for the node's exit. Fails if the host is full, the node's disk is broken, or another
+    /// program has taken its port. No fault may be active on the node.
+    pub(crate) fn rule_out_harness_failure(&self) -> Result<(), RunError> {
+        host::require_free_space(&self.spec.home)?;
+        self.disk.iter().try_for_each(LoopDisk::self_test)?;
+        if self.spec.namespace.is_none() {
+            host::require_unused(&self.spec.client)?;
+            host::require_unused(&self.spec.peer)?;
+        }
         Ok(())
     }
 

@@ -7,6 +7,7 @@ use crate::error::RunError;
 const BLKIO_ROOT: &str = "/sys/fs/cgroup/blkio";
 const RATE_LIMIT_FILE: &str = "blkio.throttle.write_iops_device";
 const STATISTICS_FILE: &str = "blkio.throttle.io_serviced";
+const REMEDY: &str = "Check that /sys/fs/cgroup/blkio is writable, or use a plan without slow-disk.";
 
 /// A cgroup of the v1 blkio controller. Dropping it removes the cgroup if its processes have exited.
 #[derive(Debug)]
@@ -22,7 +23,7 @@ impl Throttle {
 
     pub(crate) fn create(name: &str) -> Result<Throttle, RunError> {
         let path = Path::new(BLKIO_ROOT).join(name);
-        std::fs::create_dir_all(&path).map_err(RunError::io("create", &path))?;
+        std::fs::create_dir_all(&path).map_err(RunError::io("create", &path)).map_err(RunError::harness(REMEDY))?;
         Ok(Throttle(path))
     }
 
@@ -45,7 +46,7 @@ impl Throttle {
 
     fn write(&self, file: &str, text: &str) -> Result<(), RunError> {
         let path = self.0.join(file);
-        std::fs::write(&path, text).map_err(RunError::io("write", &path))
+        std::fs::write(&path, text).map_err(RunError::io("write", &path)).map_err(RunError::harness(REMEDY))
     }
 }
 

@@ -86,6 +86,7 @@ pub(super) async fn add_and_remove_member(
     let cluster = context.cluster()?;
     let mut remaining = Vec::new();
     for id in std::mem::take(&mut members.extra) {
+        cluster.expect_exit(id).await;
         if remove(context, id).await.is_ok() {
             cluster.remove_node(id).await?;
         } else {

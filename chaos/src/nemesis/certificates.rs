@@ -47,8 +47,8 @@ pub(super) async fn certificates(
 
 /// The caller holds the node's lock, so no other fault affects the process. A network fault may still be active.
 async fn renew(context: &FaultContext, node: &mut Node) -> Result<String, RunError> {
-    if !node.is_running() || !node.log_since_start().contains(STARTED_LOG_LINE) {
-        return Err(RunError::invalid(name(node), "it is still starting"));
+    if node.is_leaving || !node.is_running() || !node.log_since_start().contains(STARTED_LOG_LINE) {
+        return Err(RunError::invalid(name(node), "it is starting or leaving the cluster"));
     }
     let before = node.log_bytes();
     let began = Instant::now();

@@ -21,6 +21,7 @@ use crate::{
     workload::KeySpace,
 };
 
+const RESTART_INVARIANT: &str = "a node restarts on a healthy disk";
 /// The timeout of an administrative request while faults are active.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
 const PROBE_TIMEOUT: Duration = Duration::from_millis(800);
@@ -89,6 +90,13 @@ impl FaultContext {
         self.results.add_one(invariant, "cases", violation);
     }
 
+    /// Records an error as a violation of `invariant`, unless it is a failure of the harness.
+    pub(crate) fn record_outcome<T>(&self, invariant: &'static str, outcome: &Result<T, RunError>) {
+        if !outcome.as_ref().is_err_and(RunError::is_harness_failure) {
+            self.record_assertion(invariant, outcome.as_ref().err().map(RunError::to_string));
+        }
+    }
+
     /// A client with a short timeout.
     pub(crate) fn admin_client(&self) -> Client {
         self.client.with_timeout(REQUEST_TIMEOUT)
@@ -118,6 +126,7 @@ impl FaultContext {
         }
         for (_, node) in nodes {
             if let Ok(mut node) = node.try_lock_owned()
+                && !node.is_leaving
                 && node.is_running()
             {
                 return Ok(node);
@@ -126,11 +135,11 @@ impl FaultContext {
         Err(RunError::invalid("a target", "other faults hold every node"))
     }
 
-    /// Locks all nodes in the order of their ids, waiting for other faults to release them.
+    /// Locks all nodes that are not leaving, in the order of their ids, waiting for other faults to release them.
     pub(crate) async fn lock_all_nodes(&self) -> Result<Vec<OwnedMutexGuard<Node>>, RunError> {
         let mut locked = Vec::new();
         for (_, node) in self.cluster()?.nodes() {
-            locked.push(node.lock_owned().await);
+            locked.extend(Some(node.lock_owned().await).filter(|node| !node.is_leaving));
         }
         Ok(locked)
     }
@@ -141,19 +150,23 @@ impl FaultContext {
         self.wait_until_responding(node).await
     }
 
+    /// Waits for a node that was just started. If it exits although the harness works, that is a violation.
     pub(crate) async fn wait_until_responding(&self, node: &mut Node) -> Result<RestartOutcome, RunError> {
         let client = self.client_of(node).await?;
         let deadline = Instant::now() + RESTART_TIMEOUT;
         while Instant::now() < deadline {
             if client.tokens().lookup_self(v1::LookupSelfRequest {}).await.is_ok() {
+                self.record_assertion(RESTART_INVARIANT, None);
                 return Ok(RestartOutcome::Responding);
             }
             if !node.is_running() {
-                let log_tail = node.log_tail(3);
-                return Err(RunError::invalid(
-                    format!("node {}", node.spec.id),
-                    format!("it exited after its restart: {log_tail}"),
-                ));
+                node.rule_out_harness_failure()?;
+                // This exit is reported here, so the supervisor must not report it again.
+                node.should_run = false;
+                let reason = format!("it exited after its restart: {}", node.log_tail(3));
+                let outcome = Err(RunError::invalid(format!("node {}", node.spec.id), reason));
+                self.record_outcome(RESTART_INVARIANT, &outcome);
+                return outcome;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }

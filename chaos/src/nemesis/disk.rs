@@ -151,10 +151,10 @@ pub(super) async fn full(context: &FaultContext, duration: Duration, rng: &mut C
 async fn fill(disk: &LoopDisk, spare_kib: u64, duration: Duration) -> Result<(u64, u64), RunError> {
     let filled_kib = disk.fill(spare_kib).await?;
     let deadline = Instant::now() + duration;
-    let mut min_free_kib = disk.free_kib().await?;
+    let mut min_free_kib = disk.free_kib()?;
     while Instant::now() < deadline {
         tokio::time::sleep(FREE_SPACE_POLL_INTERVAL).await;
-        min_free_kib = min_free_kib.min(disk.free_kib().await?);
+        min_free_kib = min_free_kib.min(disk.free_kib()?);
     }
     Ok((filled_kib, min_free_kib))
 }
@@ -223,7 +223,9 @@ fn fail_syncs(node: &Node, trace: &Path) -> Result<Child, RunError> {
     strace.args(["-f", "-qq", "-y", "-p", &process, "-e", &format!("trace={calls}"), "-e"]);
     strace.arg(format!("inject={calls}:error=EIO")).arg("-o").arg(trace);
     strace.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-    strace.spawn().map_err(|error| RunError::Program { command: "strace".into(), reason: error.to_string() })
+    strace.spawn().map_err(|error| {
+        RunError::harness("Install strace, or use a plan without failing-disk.")(format!("start strace: {error}"))
+    })
 }
 
 fn calls(trace: &Path) -> String {

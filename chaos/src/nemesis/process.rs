@@ -111,7 +111,7 @@ pub(super) async fn rolling_restart(context: &FaultContext, duration: Duration) 
     let mut outcomes = Vec::new();
     for (id, node) in context.cluster()?.nodes() {
         let mut node = node.lock_owned().await;
-        if !node.is_running() {
+        if node.is_leaving || !node.is_running() {
             continue;
         }
         let description = stop(context, &mut node).await?;

@@ -29,7 +29,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
 type Region = Vec<OwnedMutexGuard<Node>>;
 
-/// Starts a new standby, and waits until it answers. It can take over the `client` address of a lost node.
+/// Starts a new standby, and waits until it responds. It can take over the `client` address of a lost node.
 pub(crate) async fn add_standby(cluster: &LocalCluster, id: u64, client: Option<String>) -> Result<(), RunError> {
     let operator = Operator { cluster, addresses: cluster.client_config(None).await?.endpoints.join(",") };
     let (_, spec) = cluster.add_node(id, client).await?;
@@ -49,7 +49,7 @@ pub(super) async fn switch(context: &FaultContext, within: Duration, rng: &mut C
         expect_voters(context, &to).await.map(|()| evidence)
     };
     let switched = switched.await;
-    context.record_assertion(SWITCH_INVARIANT, switched.as_ref().err().map(RunError::to_string));
+    context.record_outcome(SWITCH_INVARIANT, &switched);
     Ok(Injection::of(format!("to nodes {to}"), switched?))
 }
 
@@ -60,7 +60,7 @@ pub(super) async fn lose(context: &FaultContext, duration: Duration, rng: &mut C
     let mut members = context.members.lock().await;
     let (mut voters, standbys) = lock_regions(context).await?;
     let promoted = fail_over(context, &mut voters, standbys, duration, rng).await;
-    context.record_assertion(PROMOTION_INVARIANT, promoted.as_ref().err().map(RunError::to_string));
+    context.record_outcome(PROMOTION_INVARIANT, &promoted);
     let injection = Injection::of(format!("nodes {}", ids(&voters)), promoted?);
     let lost: Vec<_> = voters.into_iter().map(|node| node.spec.clone()).collect();
     for spec in &lost {
