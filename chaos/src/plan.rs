@@ -126,7 +126,7 @@ impl Plan {
         if plan.standbys > 9 || (has(FaultKind::needs_standbys) && (plan.standbys == 0 || plan.concurrency > 1)) {
             return Err(invalid("use at most 9 standbys; region faults need at least one standby, and `hands = 1`".into()));
         }
-        // The checks of `areas` allow no lost change, and a replacement cannot take over an address in another network namespace.
+        // The checks of `areas` allow no lost change, and promotions are not tested on the virtual network.
         if has(|kind| kind == FaultKind::RegionLoss)
             && (workload.areas || has(|kind| kind.requirements().contains(&Requirement::Network)))
         {

@@ -83,6 +83,7 @@ impl NodeWatcher {
         let message = format!("node {id} exited unexpectedly at {seconds:.1} s: {}", node.log_tail(2).replace('\n', " / "));
         progress(&message);
         self.results.add(CheckResult::new(logs::NO_CRASH, 0, logs::UNIT).with_violations([message]));
+        self.restarted_at.retain(|_, at| at.elapsed() <= RESTART_BACKOFF);
         self.restarted_at.insert(id, Instant::now());
         node.start()
     }

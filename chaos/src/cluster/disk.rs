@@ -98,6 +98,13 @@ impl LoopDisk {
         run_tool("umount", &[self.mount.as_os_str()]).await.map(drop)
     }
 
+    /// Unmounts the disk, and deletes its image and mount point.
+    pub(crate) async fn delete(&self) -> Result<(), RunError> {
+        self.unmount().await?;
+        let deleted = std::fs::remove_file(&self.image).and_then(|()| std::fs::remove_dir(&self.mount));
+        deleted.map_err(RunError::io("delete", &self.image)).map_err(RunError::harness(REMEDY))
+    }
+
     /// Simulates a power cut: every operation fails until the disk is mounted again, and unsynced data is lost.
     #[allow(unsafe_code)]
     pub(crate) fn cut_power(&self) -> Result<(), RunError> {

@@ -10,6 +10,7 @@ pub(crate) mod throttle;
 
 use std::{
     collections::BTreeMap,
+    io,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError},
     time::{Duration, Instant},
@@ -52,7 +53,7 @@ pub(crate) struct LocalCluster {
     directory: PathBuf,
     kit: PathBuf,
     pub(crate) binary: PathBuf,
-    nodes: Mutex<BTreeMap<u64, SharedNode>>,
+    nodes: Mutex<BTreeMap<u64, RegisteredNode>>,
     removed_nodes_cpu: Mutex<Duration>,
     /// Set if the nodes run in their own network namespaces.
     pub(crate) network: OnceLock<Network>,
@@ -63,6 +64,13 @@ pub(crate) struct LocalCluster {
     name: String,
     /// The third byte of the addresses.
     subnet: u8,
+}
+
+#[derive(Debug)]
+struct RegisteredNode {
+    node: SharedNode,
+    /// A copy that can be read while a fault holds the node.
+    client_address: String,
 }
 
 /// What the run has created that would outlive the process. Teardown removes it, however far the run got.
@@ -97,7 +105,7 @@ impl LocalCluster {
         if self.capabilities.meets(Requirement::Network) {
             let network = self.network.get_or_init(|| Network::new(seed));
             let tap = format!("{}h", self.name);
-            network.plug(HOST_PORT, &tap)?;
+            network.plug(network::CLIENTS, HOST_PORT, &tap)?;
             let address = self.address(HOST_ADDRESS);
             host::ip(&format!("link set {tap} address {} mtu {}", network::mac(HOST_PORT), network::MTU)).await?;
             host::ip(&format!("addr add {address}/24 dev {tap}")).await?;
@@ -105,7 +113,7 @@ impl LocalCluster {
         }
         let mut specs = Vec::new();
         for id in 1..=count {
-            specs.push(self.allocate_node(id).await?);
+            specs.push(self.allocate_node(id, None).await?);
         }
         self.create_kit(&specs, &[]).await?;
         for spec in specs {
@@ -127,39 +135,44 @@ impl LocalCluster {
         if self.network.get().is_some() { self.address(HOST_ADDRESS) } else { "127.0.0.1".to_owned() }
     }
 
-    /// Allocates a node's addresses and, with a virtual network, its namespace.
-    async fn allocate_node(&self, id: u64) -> Result<NodeSpec, RunError> {
-        let port = Port::try_from(id).ok().filter(|port| *port < HOST_ADDRESS);
-        let port = port.ok_or_else(|| RunError::invalid("a node", "this network is full"))?;
-        let (namespace, client, peer) = match self.network.get() {
-            Some(network) => {
-                let address = self.address(port);
-                let namespace = self.create_namespace(network, port, &address).await?;
-                (Some(namespace), format!("{address}:{CLIENT_PORT}"), format!("{address}:{PEER_PORT}"))
-            }
-            None => (None, host::free_address()?, host::free_address()?),
-        };
-        Ok(NodeSpec {
+    /// Allocates a node's addresses and, with a virtual network, its namespace. It takes over the client address of a removed
+    /// `predecessor`.
+    async fn allocate_node(&self, id: u64, predecessor: Option<&NodeSpec>) -> Result<NodeSpec, RunError> {
+        let mut spec = NodeSpec {
             id,
             zone: kit::zone(id),
-            client,
-            peer,
+            client: String::new(),
+            peer: String::new(),
             home: kit::home(&self.kit, id),
             log: self.directory.join(format!("node{id}.log")),
-            namespace,
+            switch_port: None,
+            namespace: None,
             binary: self.binary.clone(),
-        })
+        };
+        let Some(network) = self.network.get() else {
+            spec.client = predecessor.map_or_else(host::free_address, |predecessor| Ok(predecessor.client.clone()))?;
+            spec.peer = host::free_address()?;
+            return Ok(spec);
+        };
+        let port = predecessor.and_then(|predecessor| predecessor.switch_port).or_else(|| network.free_port());
+        let port =
+            port.ok_or("the virtual switch has no free port").map_err(RunError::harness("Use a plan with fewer nodes."))?;
+        spec.switch_port = Some(port);
+        spec.namespace = Some(self.create_namespace(network, id, port).await?);
+        spec.client = format!("{}:{CLIENT_PORT}", self.address(port));
+        spec.peer = format!("{}:{PEER_PORT}", self.address(port));
+        Ok(spec)
     }
 
-    async fn create_namespace(&self, network: &Network, port: Port, address: &str) -> Result<String, RunError> {
-        let namespace = format!("{}-n{port}", self.name);
+    async fn create_namespace(&self, network: &Network, id: u64, port: Port) -> Result<String, RunError> {
+        let namespace = format!("{}-n{id}", self.name);
         let tap = format!("{}n{port}", self.name);
-        network.plug(port, &tap)?;
+        network.plug(id, port, &tap)?;
         self.resources().namespaces.push(namespace.clone());
         host::ip(&format!("netns add {namespace}")).await?;
         host::ip(&format!("link set {tap} netns {namespace}")).await?;
         host::ip(&format!("-n {namespace} link set {tap} address {} mtu {}", network::mac(port), network::MTU)).await?;
-        host::ip(&format!("-n {namespace} addr add {address}/24 dev {tap}")).await?;
+        host::ip(&format!("-n {namespace} addr add {}/24 dev {tap}", self.address(port))).await?;
         host::ip(&format!("-n {namespace} link set {tap} up")).await?;
         host::ip(&format!("-n {namespace} link set lo up")).await?;
         Ok(namespace)
@@ -193,20 +206,24 @@ impl LocalCluster {
             false => None,
         };
         let id = spec.id;
+        let client_address = spec.client.clone();
         let node = Arc::new(tokio::sync::Mutex::new(Node::new(spec, disk, throttle, settings)));
-        self.nodes.lock().unwrap_or_else(PoisonError::into_inner).insert(id, node.clone());
+        self.registry().insert(id, RegisteredNode { node: node.clone(), client_address });
         Ok(node)
     }
 
-    /// Creates and starts a node; the caller adds it to the membership. Ids are never reused. The node can take over the `client`
-    /// address of a removed node.
-    pub(crate) async fn add_node(&self, id: u64, client: Option<String>) -> Result<(SharedNode, NodeSpec), RunError> {
-        let mut spec = self.allocate_node(id).await?;
+    /// Creates and starts a node; the caller adds it to the membership. Ids are never reused. The node takes over the client address
+    /// of a removed `predecessor`, so that the workload's clients reach it.
+    pub(crate) async fn add_node(&self, id: u64, predecessor: Option<&NodeSpec>) -> Result<(SharedNode, NodeSpec), RunError> {
+        let spec = self.allocate_node(id, predecessor).await?;
         self.create_kit(std::slice::from_ref(&spec), &["--add"]).await?;
-        spec.client = client.unwrap_or(spec.client);
         let node = self.create_node(spec.clone()).await?;
-        node.lock().await.settings.push(format!("listen.client={}", spec.client));
-        node.lock().await.start()?;
+        let mut locked = node.lock().await;
+        // A fault that restarts all nodes may have started it already.
+        if !locked.is_running() {
+            locked.start()?;
+        }
+        drop(locked);
         Ok((node, spec))
     }
 
@@ -218,29 +235,56 @@ impl LocalCluster {
         }
     }
 
-    /// Kills a node that is no longer a member, and releases its disk and namespace.
+    /// Kills a node that is no longer a member, and deletes everything of it but its log.
     pub(crate) async fn remove_node(&self, id: u64) -> Result<(), RunError> {
-        let node = self.nodes.lock().unwrap_or_else(PoisonError::into_inner).remove(&id);
-        let Some(node) = node else { return Ok(()) };
+        let Some(RegisteredNode { node, .. }) = self.registry().remove(&id) else { return Ok(()) };
         let mut node = node.lock().await;
         node.is_leaving = true;
         node.kill().await?;
         *self.removed_nodes_cpu.lock().unwrap_or_else(PoisonError::into_inner) += node.cpu();
         if let Some(disk) = &node.disk {
-            disk.unmount().await?;
+            disk.delete().await?;
             self.resources().disks.retain(|other| other.path() != disk.path());
         }
-        if let Some(namespace) = &node.spec.namespace {
+        if let (Some(namespace), Some(network)) = (&node.spec.namespace, self.network.get()) {
             host::ip(&format!("netns del {namespace}")).await?;
             self.resources().namespaces.retain(|other| other != namespace);
+            network.unplug(id);
         }
-        Ok(())
+        self.remove_from_kit(&node.spec)
+            .map_err(RunError::io("remove", &node.spec.home))
+            .map_err(RunError::harness(host::SPACE_REMEDY))
+    }
+
+    /// Deletes a node's directory, and removes its address from the CLI's configuration.
+    fn remove_from_kit(&self, spec: &NodeSpec) -> io::Result<()> {
+        if spec.home == self.seal() {
+            // The seal and the cluster's identity are still needed. The bulk of the data is in subdirectories.
+            for entry in std::fs::read_dir(spec.home.join("data"))? {
+                let path = entry?.path();
+                if path.is_dir() {
+                    std::fs::remove_dir_all(path)?;
+                }
+            }
+        } else {
+            std::fs::remove_dir_all(&spec.home)?;
+        }
+        let mut config: toml::Table = std::fs::read_to_string(self.client_toml())?.parse().map_err(io::Error::other)?;
+        let addresses: Vec<String> = self.registry().values().map(|node| format!("https://{}", node.client_address)).collect();
+        config.insert("addr".to_owned(), addresses.into());
+        // Another fault may be running the CLI, so the file is replaced atomically.
+        let temporary = self.scratch_path("client.toml.new");
+        std::fs::write(&temporary, config.to_string())?;
+        std::fs::rename(temporary, self.client_toml())
+    }
+
+    fn registry(&self) -> MutexGuard<'_, BTreeMap<u64, RegisteredNode>> {
+        self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// All nodes, by id.
     pub(crate) fn nodes(&self) -> Vec<(u64, SharedNode)> {
-        let nodes = self.nodes.lock().unwrap_or_else(PoisonError::into_inner);
-        nodes.iter().map(|(id, node)| (*id, node.clone())).collect()
+        self.registry().iter().map(|(id, registered)| (*id, registered.node.clone())).collect()
     }
 
     /// Replaces a node's certificate files with new ones from the kit's certificate authority.
@@ -274,15 +318,11 @@ impl LocalCluster {
         total
     }
 
-    /// The client configuration for all nodes, or `only` for one.
+    /// The client configuration for all nodes, or `only` for one. It does not wait for the nodes' locks.
     pub(crate) async fn client_config(&self, only: Option<u64>) -> Result<ClientConfig, RunError> {
-        let mut addresses = Vec::new();
-        for (id, node) in self.nodes() {
-            if only.is_none_or(|only| only == id) {
-                addresses.push(node.lock().await.spec.client.clone());
-            }
-        }
-        self.client_config_for(addresses)
+        let registry = self.registry();
+        let selected = registry.iter().filter(|(id, _)| only.is_none_or(|only| only == **id));
+        self.client_config_for(selected.map(|(_, node)| node.client_address.clone()))
     }
 
     pub(crate) fn client_config_for(&self, addresses: impl IntoIterator<Item = String>) -> Result<ClientConfig, RunError> {

@@ -11,7 +11,7 @@ use std::{
     os::{fd::AsRawFd, unix::fs::OpenOptionsExt},
     path::Path,
     sync::{
-        Arc, Mutex, PoisonError,
+        Arc, Mutex, MutexGuard, PoisonError,
         atomic::{AtomicBool, AtomicU64, Ordering},
         mpsc,
     },
@@ -40,8 +40,13 @@ const POLL_TIMEOUT: Duration = Duration::from_millis(10);
 /// How many frames are read from one tap before the next tap is served.
 const FRAMES_PER_TURN: usize = 64;
 
-/// A port of the switch: 0 is the clients' side, and the others are node ids.
+/// A port of the switch. Port 0 is the clients' side. The port of a removed node is used again, because node ids are unbounded.
 pub(crate) type Port = u8;
+
+/// Stands for the clients' side wherever a node id is expected.
+pub(crate) const CLIENTS: u64 = 0;
+/// The highest port for a node. The upper half of the subnet is reserved.
+pub(super) const PORT_MAX: Port = 126;
 
 /// What happens to frames from one port to another.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -90,6 +95,8 @@ type Links = BTreeMap<(Port, Port), Link>;
 /// A handle to the switch thread. Dropping it stops the thread and removes the taps.
 #[derive(Debug)]
 pub(crate) struct Network {
+    /// The port of each connected node, by id.
+    ports: Mutex<BTreeMap<u64, Port>>,
     links: Arc<Mutex<Links>>,
     counts: Arc<AtomicFrameCounts>,
     taps: Option<mpsc::Sender<(Port, File)>>,
@@ -114,21 +121,42 @@ impl Network {
         };
         let stopped = stop.clone();
         let thread = std::thread::spawn(move || switch.run(&plugged, &stopped));
-        Network { links, counts, taps: Some(taps), stop, thread: Some(thread) }
+        Network { ports: Mutex::default(), links, counts, taps: Some(taps), stop, thread: Some(thread) }
     }
 
-    /// Creates the tap device `name` and connects it to `port`. The device exists as long as the switch does.
-    pub(crate) fn plug(&self, port: Port, name: &str) -> Result<(), RunError> {
+    /// Creates the tap device `name` and connects it to `port`, for the node `id`. It replaces an earlier tap on that port.
+    pub(crate) fn plug(&self, id: u64, port: Port, name: &str) -> Result<(), RunError> {
         let tap = tap(name)
             .map_err(RunError::io("create a tap with", Path::new("/dev/net/tun")))
             .map_err(RunError::harness(NETWORK_REMEDY))?;
+        self.ports().insert(id, port);
         let sent = self.taps.as_ref().and_then(|sender| sender.send((port, tap)).ok());
         sent.ok_or("the virtual switch has stopped").map_err(RunError::harness("Please report this bug in holdfast-chaos."))
     }
 
-    /// Changes the link from one port to another, in this direction.
-    pub(crate) fn set(&self, from: Port, to: Port, link: Link) {
-        self.links.lock().unwrap_or_else(PoisonError::into_inner).insert((from, to), link);
+    /// Frees the port of a removed node, and restores its links for the next node on that port.
+    pub(crate) fn unplug(&self, id: u64) {
+        if let Some(port) = self.ports().remove(&id) {
+            self.links.lock().unwrap_or_else(PoisonError::into_inner).retain(|(from, to), _| *from != port && *to != port);
+        }
+    }
+
+    /// The lowest port that no node uses.
+    pub(crate) fn free_port(&self) -> Option<Port> {
+        let ports = self.ports();
+        (1..=PORT_MAX).find(|port| !ports.values().any(|used| used == port))
+    }
+
+    fn ports(&self) -> MutexGuard<'_, BTreeMap<u64, Port>> {
+        self.ports.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Changes the link from one node to another, in this direction. Does nothing if either has been removed.
+    pub(crate) fn set(&self, from: u64, to: u64, link: Link) {
+        let ports = self.ports();
+        if let (Some(from), Some(to)) = (ports.get(&from), ports.get(&to)) {
+            self.links.lock().unwrap_or_else(PoisonError::into_inner).insert((*from, *to), link);
+        }
     }
 
     /// Restores every link.

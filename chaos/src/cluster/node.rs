@@ -1,6 +1,8 @@
 //! One local node: a `holdfastd server` process, with its own disk and network namespace if the plan needs them.
 
 use std::{
+    fs::File,
+    io::{Read, Seek, SeekFrom},
     path::PathBuf,
     process::{Command, ExitStatus},
     time::{Duration, Instant},
@@ -8,7 +10,7 @@ use std::{
 
 use chaos_rig::{Server, Signal, last_lines, node_arguments};
 
-use super::{cpu::CpuMeter, disk::LoopDisk, host, throttle::Throttle};
+use super::{cpu::CpuMeter, disk::LoopDisk, host, network::Port, throttle::Throttle};
 use crate::error::RunError;
 
 const SPAWN_REMEDY: &str = "Check the server's path, the free memory, and the limits on processes and open files.";
@@ -25,6 +27,8 @@ pub(crate) struct NodeSpec {
     pub(crate) home: PathBuf,
     /// The file that collects its standard error, across restarts.
     pub(crate) log: PathBuf,
+    /// Its port on the virtual switch, which is also the last byte of its address.
+    pub(crate) switch_port: Option<Port>,
     /// The network namespace that it runs in.
     pub(crate) namespace: Option<String>,
     /// The path of `holdfastd`.
@@ -188,7 +192,14 @@ impl Node {
 
     /// The log from the offset `bytes` to its end.
     pub(crate) fn log_after(&self, bytes: u64) -> String {
-        let text = std::fs::read(&self.spec.log).unwrap_or_default();
-        String::from_utf8_lossy(text.get(usize::try_from(bytes).unwrap_or(0)..).unwrap_or_default()).into_owned()
+        let mut text = Vec::new();
+        // A node that never started has no log.
+        let _ = File::open(&self.spec.log)
+            .and_then(|mut log| log.seek(SeekFrom::Start(bytes)).and_then(|_| log.read_to_end(&mut text)));
+        String::from_utf8_lossy(&text).into_owned()
+    }
+
+    pub(crate) fn data_directory(&self) -> PathBuf {
+        self.disk.as_ref().map_or(self.spec.home.as_path(), LoopDisk::path).join("data")
     }
 }

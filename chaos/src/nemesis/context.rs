@@ -152,7 +152,7 @@ impl FaultContext {
 
     /// Waits for a node that was just started. If it exits although the harness works, that is a violation.
     pub(crate) async fn wait_until_responding(&self, node: &mut Node) -> Result<RestartOutcome, RunError> {
-        let client = self.client_of(node).await?;
+        let client = self.client_of(node.spec.id).await?;
         let deadline = Instant::now() + RESTART_TIMEOUT;
         while Instant::now() < deadline {
             if client.tokens().lookup_self(v1::LookupSelfRequest {}).await.is_ok() {
@@ -173,17 +173,8 @@ impl FaultContext {
         Ok(RestartOutcome::Unresponsive)
     }
 
-    async fn client_of(&self, node: &Node) -> Result<Client, RunError> {
-        let address = format!("https://{}", node.spec.client);
-        let known = self.client.each_node().into_iter().find(|(known, _)| *known == address);
-        match known {
-            Some((_, client)) => Ok(client.with_timeout(PROBE_TIMEOUT)),
-            // The node joined after the run began. The caller holds its lock, so `LocalCluster::client` would deadlock.
-            None => {
-                let config = self.cluster()?.client_config_for([node.spec.client.clone()])?;
-                let client = Client::connect(config).await.map_err(RunError::cluster("connect to a node"))?;
-                Ok(client.with_timeout(PROBE_TIMEOUT))
-            }
-        }
+    /// A client of only this node, with a short timeout.
+    pub(crate) async fn client_of(&self, id: u64) -> Result<Client, RunError> {
+        Ok(self.cluster()?.client(Some(id)).await?.with_timeout(PROBE_TIMEOUT))
     }
 }

@@ -11,7 +11,7 @@ use uuid::Uuid;
 
 use super::{FaultContext, Injection, network};
 use crate::{
-    cluster::network::{Link, Port},
+    cluster::network::Link,
     error::RunError,
     workload::{CHECKER_CLIENT, Window, change, outcome},
 };
@@ -98,12 +98,11 @@ pub(super) async fn late_forward(
 ) -> Result<Injection, RunError> {
     let _exclusive = context.network_lock.lock().await;
     let network = network::virtual_network(context)?;
-    let ports = network::ports(context, rng).await?;
-    let leader = context.leader().await.and_then(|id| Port::try_from(id).ok());
-    let leader = leader.ok_or_else(|| RunError::invalid("a target", "there is no leader"))?;
-    let follower = if ports[0] == leader { ports[1] } else { ports[0] };
-    let slow = context.cluster()?.client(Some(follower.into())).await?;
-    let fast = context.cluster()?.client(Some(leader.into())).await?;
+    let nodes = network::shuffled_nodes(context, rng).await?;
+    let leader = context.leader().await.ok_or_else(|| RunError::invalid("a target", "there is no leader"))?;
+    let follower = if nodes[0] == leader { nodes[1] } else { nodes[0] };
+    let slow = context.cluster()?.client(Some(follower)).await?;
+    let fast = context.cluster()?.client(Some(leader)).await?;
     let request = Request::new(context, rng);
     let began = Instant::now();
     network.set(follower, leader, Link { delay: duration, ..Link::default() });

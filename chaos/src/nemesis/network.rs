@@ -8,12 +8,10 @@ use tokio::time::Instant;
 
 use super::{FaultContext, Injection};
 use crate::{
-    cluster::network::{FrameCounts, Link, Network, Port},
+    cluster::network::{CLIENTS, FrameCounts, Link, Network},
     error::RunError,
 };
 
-/// The clients' side of the switch.
-const CLIENTS: Port = 0;
 const CUT: Link = Link { cut: true, delay: Duration::ZERO, jitter: Duration::ZERO, loss_percent: 0, duplicate_percent: 0 };
 
 pub(super) fn virtual_network(context: &FaultContext) -> Result<&Network, RunError> {
@@ -21,17 +19,17 @@ pub(super) fn virtual_network(context: &FaultContext) -> Result<&Network, RunErr
     cluster.network.get().ok_or_else(|| RunError::invalid("this fault", "the nodes have no network of their own"))
 }
 
-/// The nodes' switch ports in random order. Half of the time, the leader's is moved to the front.
-pub(super) async fn ports(context: &FaultContext, rng: &mut ChaCha8Rng) -> Result<Vec<Port>, RunError> {
-    let mut ports: Vec<Port> = context.cluster()?.nodes().into_iter().filter_map(|(id, _)| Port::try_from(id).ok()).collect();
-    ports.shuffle(rng);
+/// The nodes' ids in random order. Half of the time, the leader's is moved to the front.
+pub(super) async fn shuffled_nodes(context: &FaultContext, rng: &mut ChaCha8Rng) -> Result<Vec<u64>, RunError> {
+    let mut nodes: Vec<u64> = context.cluster()?.nodes().into_iter().map(|(id, _)| id).collect();
+    nodes.shuffle(rng);
     if rng.random_bool(0.5)
         && let Some(leader) = context.leader().await
-        && let Some(index) = ports.iter().position(|port| u64::from(*port) == leader)
+        && let Some(index) = nodes.iter().position(|id| *id == leader)
     {
-        ports.swap(0, index);
+        nodes.swap(0, index);
     }
-    if ports.len() < 2 { Err(RunError::invalid("the network", "there is one node only")) } else { Ok(ports) }
+    if nodes.len() < 2 { Err(RunError::invalid("the network", "there is one node only")) } else { Ok(nodes) }
 }
 
 /// Waits, heals the network, and describes how many frames the fault affected. Fails if there were none.
@@ -55,12 +53,12 @@ async fn wait_and_heal(
 pub(super) async fn isolate(context: &FaultContext, duration: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
     let _exclusive = context.network_lock.lock().await;
     let network = virtual_network(context)?;
-    let ports = ports(context, rng).await?;
+    let nodes = shuffled_nodes(context, rng).await?;
     let before = network.frame_counts();
-    let isolated = ports[0];
+    let isolated = nodes[0];
     // Usually clients can still reach the isolated node, which tests that it serves no stale data.
     let clients_too = rng.random_bool(0.3);
-    for other in ports[1..].iter().copied().chain(clients_too.then_some(CLIENTS)) {
+    for other in nodes[1..].iter().copied().chain(clients_too.then_some(CLIENTS)) {
         network.set(isolated, other, CUT);
         network.set(other, isolated, CUT);
     }
@@ -76,11 +74,11 @@ pub(super) async fn isolate_one_way(
 ) -> Result<Injection, RunError> {
     let _exclusive = context.network_lock.lock().await;
     let network = virtual_network(context)?;
-    let ports = ports(context, rng).await?;
+    let nodes = shuffled_nodes(context, rng).await?;
     let before = network.frame_counts();
-    let isolated = ports[0];
+    let isolated = nodes[0];
     let drops_outgoing = rng.random_bool(0.5);
-    for other in &ports[1..] {
+    for other in &nodes[1..] {
         let (from, to) = if drops_outgoing { (isolated, *other) } else { (*other, isolated) };
         network.set(from, to, CUT);
     }
@@ -94,11 +92,11 @@ pub(super) async fn isolate_one_way(
 pub(super) async fn ring(context: &FaultContext, duration: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
     let _exclusive = context.network_lock.lock().await;
     let network = virtual_network(context)?;
-    let ports = ports(context, rng).await?;
+    let nodes = shuffled_nodes(context, rng).await?;
     let before = network.frame_counts();
-    let count = ports.len();
-    for (index, from) in ports.iter().enumerate() {
-        for (other, to) in ports.iter().enumerate() {
+    let count = nodes.len();
+    for (index, from) in nodes.iter().enumerate() {
+        for (other, to) in nodes.iter().enumerate() {
             let distance = index.abs_diff(other);
             // Five or more nodes form a ring, in which each node reaches a different majority. Fewer nodes form a line.
             let neighbours = distance == 1 || (count > 4 && distance == count - 1);
@@ -108,20 +106,20 @@ pub(super) async fn ring(context: &FaultContext, duration: Duration, rng: &mut C
         }
     }
     let evidence = wait_and_heal(network, duration, before, |frame_counts| frame_counts.lost, "lost").await?;
-    let order: Vec<String> = ports.iter().map(ToString::to_string).collect();
+    let order: Vec<String> = nodes.iter().map(ToString::to_string).collect();
     Ok(Injection::of(format!("nodes {}", order.join("–")), evidence))
 }
 
 pub(super) async fn flap(context: &FaultContext, duration: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
     let _exclusive = context.network_lock.lock().await;
     let network = virtual_network(context)?;
-    let ports = ports(context, rng).await?;
+    let nodes = shuffled_nodes(context, rng).await?;
     let before = network.frame_counts();
-    let isolated = ports[0];
+    let isolated = nodes[0];
     let end = Instant::now() + duration;
     let mut partitions = 0;
     while Instant::now() < end {
-        for other in &ports[1..] {
+        for other in &nodes[1..] {
             network.set(isolated, *other, CUT);
             network.set(*other, isolated, CUT);
         }
@@ -137,7 +135,7 @@ pub(super) async fn flap(context: &FaultContext, duration: Duration, rng: &mut C
 pub(super) async fn delay(context: &FaultContext, duration: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
     let _exclusive = context.network_lock.lock().await;
     let network = virtual_network(context)?;
-    let ports = ports(context, rng).await?;
+    let nodes = shuffled_nodes(context, rng).await?;
     let before = network.frame_counts();
     let delay_ms = rng.random_range(3..60);
     let link = Link {
@@ -145,7 +143,7 @@ pub(super) async fn delay(context: &FaultContext, duration: Duration, rng: &mut 
         jitter: Duration::from_millis(rng.random_range(0..40)),
         ..Link::default()
     };
-    set_all_links(network, &ports, link);
+    set_all_links(network, &nodes, link);
     let evidence = wait_and_heal(network, duration, before, |frame_counts| frame_counts.delayed, "delayed").await?;
     Ok(Injection::of(format!("all links, {delay_ms} ms and up to {} more", link.jitter.as_millis()), evidence))
 }
@@ -153,7 +151,7 @@ pub(super) async fn delay(context: &FaultContext, duration: Duration, rng: &mut 
 pub(super) async fn loss(context: &FaultContext, duration: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
     let _exclusive = context.network_lock.lock().await;
     let network = virtual_network(context)?;
-    let ports = ports(context, rng).await?;
+    let nodes = shuffled_nodes(context, rng).await?;
     let before = network.frame_counts();
     let link = Link {
         loss_percent: rng.random_range(3..25),
@@ -161,7 +159,7 @@ pub(super) async fn loss(context: &FaultContext, duration: Duration, rng: &mut C
         jitter: Duration::from_millis(rng.random_range(1..8)),
         ..Link::default()
     };
-    set_all_links(network, &ports, link);
+    set_all_links(network, &nodes, link);
     let evidence = wait_and_heal(network, duration, before, lost_and_duplicated, "lost, and at least as many duplicated").await?;
     Ok(Injection::of(format!("all links, {} % lost, {} % duplicated", link.loss_percent, link.duplicate_percent), evidence))
 }
@@ -171,9 +169,9 @@ fn lost_and_duplicated(frame_counts: FrameCounts) -> u64 {
     frame_counts.lost.min(frame_counts.duplicated)
 }
 
-fn set_all_links(network: &Network, ports: &[Port], link: Link) {
-    for from in ports {
-        for to in ports.iter().filter(|to| *to != from) {
+fn set_all_links(network: &Network, nodes: &[u64], link: Link) {
+    for from in nodes {
+        for to in nodes.iter().filter(|to| *to != from) {
             network.set(*from, *to, link);
         }
     }

@@ -17,7 +17,11 @@ use tokio::{
 
 use super::{FaultContext, Injection};
 use crate::{
-    cluster::{LocalCluster, READY_TIMEOUT, capabilities::cli_path, node::Node},
+    cluster::{
+        LocalCluster, READY_TIMEOUT,
+        capabilities::cli_path,
+        node::{Node, NodeSpec},
+    },
     error::RunError,
     fork::Fork,
     shell,
@@ -29,10 +33,10 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
 type Region = Vec<OwnedMutexGuard<Node>>;
 
-/// Starts a new standby, and waits until it responds. It can take over the `client` address of a lost node.
-pub(crate) async fn add_standby(cluster: &LocalCluster, id: u64, client: Option<String>) -> Result<(), RunError> {
+/// Starts a new standby, and waits until it responds. It takes over the client address of a lost `predecessor`.
+pub(crate) async fn add_standby(cluster: &LocalCluster, id: u64, predecessor: Option<&NodeSpec>) -> Result<(), RunError> {
     let operator = Operator { cluster, addresses: cluster.client_config(None).await?.endpoints.join(",") };
-    let (_, spec) = cluster.add_node(id, client).await?;
+    let (_, spec) = cluster.add_node(id, predecessor).await?;
     let add = format!("add {id} --zone {} --peer-address {} --client-address {}", spec.zone, spec.peer, spec.client);
     operator.run_with_retries(&add).await?;
     cluster.wait_until_ready().await
@@ -62,13 +66,14 @@ pub(super) async fn lose(context: &FaultContext, duration: Duration, rng: &mut C
     let promoted = fail_over(context, &mut voters, standbys, duration, rng).await;
     context.record_outcome(PROMOTION_INVARIANT, &promoted);
     let injection = Injection::of(format!("nodes {}", ids(&voters)), promoted?);
+    voters.iter_mut().for_each(|node| node.is_leaving = true);
     let lost: Vec<_> = voters.into_iter().map(|node| node.spec.clone()).collect();
     for spec in &lost {
         cluster.remove_node(spec.id).await?;
     }
     for spec in lost {
         members.next_id += 1;
-        add_standby(cluster, members.next_id - 1, Some(spec.client)).await?;
+        add_standby(cluster, members.next_id - 1, Some(&spec)).await?;
     }
     Ok(injection)
 }
