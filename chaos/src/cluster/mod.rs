@@ -339,6 +339,14 @@ impl LocalCluster {
         self.kit.join("client.toml")
     }
 
+    /// The `holdfast` command, configured for the cluster's current nodes.
+    pub(crate) async fn cli(&self) -> Result<tokio::process::Command, RunError> {
+        let mut command = tokio::process::Command::new(capabilities::cli_path(&self.binary));
+        command.env("HOLDFAST_CONFIG", self.client_toml()).env("XDG_STATE_HOME", self.scratch_path("state"));
+        command.env("HOLDFAST_ADDR", self.client_config(None).await?.endpoints.join(",")).stdin(std::process::Stdio::null());
+        Ok(command)
+    }
+
     /// Undoes whatever faults left behind: heals the network and the disks, resumes paused nodes, and starts stopped ones.
     pub(crate) async fn heal(&self) -> Result<(), RunError> {
         if let Some(network) = self.network.get() {

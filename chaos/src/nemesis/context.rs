@@ -97,6 +97,15 @@ impl FaultContext {
         }
     }
 
+    /// Sleeps between two polls of a long wait. Fails if the harness has failed meanwhile, because the wait would then blame Holdfast.
+    pub(crate) async fn pause(&self, duration: Duration) -> Result<(), RunError> {
+        tokio::time::sleep(duration).await;
+        match self.stop.first_harness_failure() {
+            Some(_) => Err(RunError::harness("See the first failure.")("this fault was abandoned")),
+            None => Ok(()),
+        }
+    }
+
     /// A client with a short timeout.
     pub(crate) fn admin_client(&self) -> Client {
         self.client.with_timeout(REQUEST_TIMEOUT)

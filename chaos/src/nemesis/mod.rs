@@ -13,7 +13,7 @@
 //! | leadership transfer, snapshot, membership change, key rotation, sealed environment | the API |
 //! | certificate renewal | `holdfastd kit --renew` over the running nodes' files. Each node must load them and serve a new connection |
 //! | backup and restore | `holdfast snapshot save`, `snapshot verify`, and `holdfastd restore` into a node that is never started |
-//! | switch or loss of a region | `holdfast cluster standby switch`, or `promote` after all voters were killed. The command and one node are killed at a random moment. New standbys replace the lost voters. The plan needs `standbys` |
+//! | switch or loss of a region | `holdfast cluster standby switch`, or `promote` after the standbys have the whole audit log and all voters were killed. The command and one node are killed at a random moment. New standbys replace the lost voters. The plan needs `standbys` |
 //!
 //! Each fault must have an observable effect, such as dropped frames, rejected writes or a leader with a skewed clock. Otherwise
 //! it is reported as missed.
@@ -21,6 +21,7 @@
 mod administration;
 mod attached;
 mod backup;
+mod catch_up;
 mod certificates;
 mod cleanup;
 mod clock;
@@ -28,6 +29,7 @@ mod context;
 mod disk;
 mod hooks;
 mod late_attempts;
+mod loss_report;
 mod network;
 mod process;
 mod regions;

@@ -10,16 +10,14 @@ use proto_client::v1;
 use rand::RngExt;
 use rand_chacha::ChaCha8Rng;
 use tokio::{
-    process::Command,
     sync::OwnedMutexGuard,
     time::{sleep, timeout},
 };
 
-use super::{FaultContext, Injection};
+use super::{FaultContext, Injection, catch_up::wait_until_caught_up, loss_report};
 use crate::{
     cluster::{
         LocalCluster, READY_TIMEOUT,
-        capabilities::cli_path,
         node::{Node, NodeSpec},
     },
     error::RunError,
@@ -29,6 +27,7 @@ use crate::{
 
 const SWITCH_INVARIANT: &str = "an interrupted switchover can be run again, and makes the standbys the voters";
 const PROMOTION_INVARIANT: &str = "an interrupted promotion can be run again, and the old voters stop when they return";
+const SYNC_INVARIANT: &str = "in a healthy cluster, the standbys copy the whole audit log and are reported as in sync";
 const RETRY_INTERVAL: Duration = Duration::from_millis(300);
 
 type Region = Vec<OwnedMutexGuard<Node>>;
@@ -62,7 +61,10 @@ pub(super) async fn switch(context: &FaultContext, within: Duration, rng: &mut C
 pub(super) async fn lose(context: &FaultContext, duration: Duration, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
     let cluster = context.cluster()?;
     let mut members = context.members.lock().await;
-    let (mut voters, standbys) = lock_regions(context).await?;
+    let (mut voters, mut standbys) = lock_regions(context).await?;
+    let in_sync = wait_until_in_sync(context, &voters, &mut standbys).await;
+    context.record_outcome(SYNC_INVARIANT, &in_sync);
+    in_sync?;
     let promoted = fail_over(context, &mut voters, standbys, duration, rng).await;
     context.record_outcome(PROMOTION_INVARIANT, &promoted);
     let injection = Injection::of(format!("nodes {}", ids(&voters)), promoted?);
@@ -76,6 +78,15 @@ pub(super) async fn lose(context: &FaultContext, duration: Duration, rng: &mut C
         add_standby(cluster, members.next_id - 1, Some(&spec)).await?;
     }
     Ok(injection)
+}
+
+/// The manual allows a promotion to lose audit records that no standby has copied yet, and tells operators to wait until
+/// `cluster standby status` succeeds. Each standby's own status is checked too, so that the wait does not rely on that command alone.
+async fn wait_until_in_sync(context: &FaultContext, voters: &Region, standbys: &mut Region) -> Result<(), RunError> {
+    for standby in standbys {
+        wait_until_caught_up(context, standby).await?;
+    }
+    Operator::of(context.cluster()?, voters).run_with_retries("status").await
 }
 
 async fn fail_over(
@@ -98,10 +109,12 @@ async fn fail_over(
 
     let stream = context.client.with_timeout(READY_TIMEOUT).audit().tail(v1::TailRequest::default()).await;
     let timeline = stream.map_err(RunError::call("get the new timeline"))?.timeline();
-    let record = timeline.ok_or_else(|| RunError::invalid("the promoted cluster", "it reports no timeline"))?.fork_record;
+    let timeline = timeline.ok_or_else(|| RunError::invalid("the promoted cluster", "it reports no timeline"))?;
+    let record = timeline.fork_record;
     context.forks.lock().await.push(Fork { record, lost_ns, promoted_ns });
     drop(region_loss);
     expect_voters(context, &ids(&standbys)).await?;
+    context.record_outcome(loss_report::INVARIANT, &loss_report::check(context, timeline.epoch, record).await);
 
     voters.iter_mut().try_for_each(|node| node.start())?;
     for node in voters.iter_mut() {
@@ -153,10 +166,9 @@ impl<'a> Operator<'a> {
     }
 
     async fn run(&self, arguments: &str) -> Result<(), RunError> {
-        let mut command = Command::new(cli_path(&self.cluster.binary));
+        let mut command = self.cluster.cli().await?;
         let key = self.cluster.seal().join("seal.key");
         command.args(["--yes", "--addr", self.addresses.as_str(), "cluster", "standby"]).args(arguments.split(' '));
-        command.env("HOLDFAST_CONFIG", self.cluster.client_toml()).env("XDG_STATE_HOME", self.cluster.scratch_path("state"));
         command.stdin(File::open(&key).map_err(RunError::io("read", &key))?);
         shell::output(command).await.map(drop)
     }
