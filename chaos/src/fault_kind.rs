@@ -66,6 +66,10 @@ pub(crate) enum FaultKind {
     RegionSwitch,
     /// All voters are killed, and the standbys are promoted.
     RegionLoss,
+    /// A member is stopped, and restarted at another peer address.
+    NewAddress,
+    /// Bits are flipped in a file of a stopped node.
+    CorruptFile,
 }
 
 impl FaultKind {
@@ -99,6 +103,8 @@ impl FaultKind {
         FaultKind::Clock,
         FaultKind::RegionSwitch,
         FaultKind::RegionLoss,
+        FaultKind::NewAddress,
+        FaultKind::CorruptFile,
     ];
 
     /// The name in plans and reports.
@@ -133,6 +139,8 @@ impl FaultKind {
             FaultKind::Clock => "clock",
             FaultKind::RegionSwitch => "region-switch",
             FaultKind::RegionLoss => "region-loss",
+            FaultKind::NewAddress => "new-address",
+            FaultKind::CorruptFile => "corrupt-file",
         }
     }
 
@@ -168,13 +176,17 @@ impl FaultKind {
             FaultKind::Clock => "one node's clock is skewed by minutes (debug builds of the server)",
             FaultKind::RegionSwitch => "a switchover makes the standbys the voters; a node is killed during it",
             FaultKind::RegionLoss => "all voters are lost, and the standbys are promoted; one is killed meanwhile",
+            FaultKind::NewAddress => "a member is stopped, and restarted at another peer address",
+            FaultKind::CorruptFile => "bits are flipped in a file of a stopped node",
         }
     }
 
     pub(crate) fn requirements(self) -> &'static [Requirement] {
         match self {
             FaultKind::Kill | FaultKind::KillAll | FaultKind::RollingRestart | FaultKind::Restart => &[Requirement::Processes],
-            FaultKind::Pause | FaultKind::Member | FaultKind::Certificates => &[Requirement::OwnProcesses],
+            FaultKind::Pause | FaultKind::Member | FaultKind::Certificates | FaultKind::NewAddress | FaultKind::CorruptFile => {
+                &[Requirement::OwnProcesses]
+            }
             FaultKind::SaveAndRestore | FaultKind::RegionSwitch | FaultKind::RegionLoss => {
                 &[Requirement::OwnProcesses, Requirement::Cli]
             }

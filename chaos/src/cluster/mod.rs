@@ -130,6 +130,18 @@ impl LocalCluster {
         format!("10.213.{}.{host}", self.subnet)
     }
 
+    /// Each node on the virtual network has a second address, to which `new-address` moves it.
+    fn second_address(&self, port: Port) -> String {
+        self.address(port + network::PORT_MAX)
+    }
+
+    /// A peer address to which the node can move: its other IP address on the virtual network, or else a new loopback port.
+    pub(crate) fn other_peer_address(&self, spec: &NodeSpec) -> Result<String, RunError> {
+        let Some(port) = spec.switch_port else { return host::free_address() };
+        let first = format!("{}:{PEER_PORT}", self.address(port));
+        Ok(if spec.peer == first { format!("{}:{PEER_PORT}", self.second_address(port)) } else { first })
+    }
+
     /// The address of this machine at which the nodes reach it.
     pub(crate) fn host(&self) -> String {
         if self.network.get().is_some() { self.address(HOST_ADDRESS) } else { "127.0.0.1".to_owned() }
@@ -173,6 +185,7 @@ impl LocalCluster {
         host::ip(&format!("link set {tap} netns {namespace}")).await?;
         host::ip(&format!("-n {namespace} link set {tap} address {} mtu {}", network::mac(port), network::MTU)).await?;
         host::ip(&format!("-n {namespace} addr add {}/24 dev {tap}", self.address(port))).await?;
+        host::ip(&format!("-n {namespace} addr add {}/24 dev {tap}", self.second_address(port))).await?;
         host::ip(&format!("-n {namespace} link set {tap} up")).await?;
         host::ip(&format!("-n {namespace} link set lo up")).await?;
         Ok(namespace)

@@ -45,7 +45,7 @@ pub(crate) type Port = u8;
 
 /// Stands for the clients' side wherever a node id is expected.
 pub(crate) const CLIENTS: u64 = 0;
-/// The highest port for a node. The upper half of the subnet is reserved.
+/// The highest port for a node. The upper half of the subnet has their second addresses.
 pub(super) const PORT_MAX: Port = 126;
 
 /// What happens to frames from one port to another.

@@ -53,6 +53,8 @@ pub(crate) struct Node {
     pub(crate) should_run: bool,
     /// True once the node is being removed from the cluster. It may then exit at any time, and no fault targets it.
     pub(crate) is_leaving: bool,
+    /// The last snapshot file that the `corrupt-file` fault damaged.
+    pub(crate) corrupted_snapshot: Option<PathBuf>,
 }
 
 impl Node {
@@ -73,6 +75,7 @@ impl Node {
             cpu,
             should_run: false,
             is_leaving: false,
+            corrupted_snapshot: None,
         }
     }
 
@@ -100,6 +103,13 @@ impl Node {
         self.log_offset_at_start = log_offset_at_start;
         self.should_run = true;
         Ok(())
+    }
+
+    /// Takes effect at the next start.
+    pub(crate) fn set_peer_address(&mut self, address: String) {
+        self.settings.retain(|setting| !setting.starts_with("listen.peer="));
+        self.settings.push(format!("listen.peer={address}"));
+        self.spec.peer = address;
     }
 
     /// Call this before blaming Holdfast for the node's exit. Fails if the host is full, the node's disk is broken, or another

@@ -102,7 +102,7 @@ pub(super) async fn add_and_remove_member(
     let (_, spec) = cluster.add_node(id, None).await?;
     members.extra.push(id);
     let began = Instant::now();
-    add(context, &spec).await?;
+    add_learner(context, &spec, MEMBERSHIP_CHANGE_TIMEOUT).await?;
     let promoted = set_voter(context, id, true).await;
     let took = began.elapsed();
     tokio::time::sleep(duration.mul_f64(rng.random_range(0.2..1.0))).await;
@@ -119,7 +119,7 @@ pub(super) async fn add_and_remove_member(
     Ok(Injection::of(format!("node {id}"), format!("it became a voter after {} ms, and was then {removal}", took.as_millis())))
 }
 
-async fn add(context: &FaultContext, spec: &NodeSpec) -> Result<(), RunError> {
+pub(super) async fn add_learner(context: &FaultContext, spec: &NodeSpec, timeout: Duration) -> Result<(), RunError> {
     let request = v1::AddLearnerRequest {
         node_id: spec.id,
         zone: spec.zone.clone(),
@@ -127,7 +127,7 @@ async fn add(context: &FaultContext, spec: &NodeSpec) -> Result<(), RunError> {
         client_address: spec.client.clone(),
         auto_promote: false,
     };
-    retry_until_timeout("add a learner", || async {
+    retry_until_timeout("add a learner", timeout, || async {
         match context.admin_client().cluster().add_learner(request.clone()).await {
             Err(error) if error.code != tonic::Code::AlreadyExists => Err(error),
             _ => Ok(()),
@@ -138,7 +138,7 @@ async fn add(context: &FaultContext, spec: &NodeSpec) -> Result<(), RunError> {
 
 /// Promotes the member to a voter, or demotes it to a learner.
 async fn set_voter(context: &FaultContext, id: u64, votes: bool) -> Result<(), RunError> {
-    retry_until_timeout(if votes { "promote a learner" } else { "demote a voter" }, || async {
+    retry_until_timeout(if votes { "promote a learner" } else { "demote a voter" }, MEMBERSHIP_CHANGE_TIMEOUT, || async {
         let client = context.admin_client();
         let request = v1::MemberRequest { node_id: id, even_so: false };
         let done = if votes { client.cluster().promote(request).await } else { client.cluster().demote(request).await };
@@ -163,7 +163,7 @@ async fn is_voter(context: &FaultContext, id: u64) -> Option<bool> {
 }
 
 async fn remove(context: &FaultContext, id: u64) -> Result<(), RunError> {
-    retry_until_timeout("remove a member", || async {
+    retry_until_timeout("remove a member", MEMBERSHIP_CHANGE_TIMEOUT, || async {
         match context.admin_client().cluster().remove(v1::MemberRequest { node_id: id, even_so: false }).await {
             Err(error) if error.code != tonic::Code::NotFound => Err(error),
             _ => Ok(()),
@@ -175,9 +175,10 @@ async fn remove(context: &FaultContext, id: u64) -> Result<(), RunError> {
 /// Membership changes are refused while there is no leader or while a learner lags, so they are retried.
 async fn retry_until_timeout<F: Future<Output = Result<(), proto_client::ClientError>>>(
     action: &'static str,
+    timeout: Duration,
     attempt: impl Fn() -> F,
 ) -> Result<(), RunError> {
-    let deadline = Instant::now() + MEMBERSHIP_CHANGE_TIMEOUT;
+    let deadline = Instant::now() + timeout;
     loop {
         match attempt().await {
             Ok(()) => return Ok(()),

@@ -9,6 +9,8 @@
 //! | slow, hung, full or failing disk | cgroup I/O throttling, `fsfreeze`, a filler file, and `strace` fault injection on syncs |
 //! | partition, flapping, delay, loss, duplication | a software switch connected to a tap device in each node's network namespace. It drops (also in one direction), duplicates, delays and reorders frames under real TCP |
 //! | late request, late forward | the first attempt of a change waits in the client, or on a follower's delayed link, until its retry is refused and another client has written. The plan `retries` adds elections and restarts |
+//! | new address | a member is stopped, and started with another `listen.peer`. The others must follow it |
+//! | corrupt file | bits are flipped in a stopped node's newest Raft log segment, journal segment or snapshot, or in a database. A node that refuses to start is replaced |
 //! | clock skew | debug builds of the server read `HOLDFAST_CLOCK_OFFSET_MS`; the machine's clock is never changed |
 //! | leadership transfer, snapshot, membership change, key rotation, sealed environment | the API |
 //! | certificate renewal | `holdfastd kit --renew` over the running nodes' files. Each node must load them and serve a new connection |
@@ -26,11 +28,13 @@ mod certificates;
 mod cleanup;
 mod clock;
 mod context;
+mod corruption;
 mod disk;
 mod hooks;
 mod late_attempts;
 mod loss_report;
 mod network;
+mod new_address;
 mod process;
 mod regions;
 mod scheduler;

@@ -124,7 +124,7 @@ pub(super) async fn rolling_restart(context: &FaultContext, duration: Duration) 
 }
 
 /// Sends SIGTERM and waits for the exit. A timeout or an unclean exit is recorded as a violation.
-async fn stop(context: &FaultContext, node: &mut Node) -> Result<String, RunError> {
+pub(super) async fn stop(context: &FaultContext, node: &mut Node) -> Result<String, RunError> {
     let age = node.age();
     let signalled = Instant::now();
     node.should_run = false;

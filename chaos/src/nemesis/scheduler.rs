@@ -11,8 +11,8 @@ use rand_chacha::ChaCha8Rng;
 use tokio::{task::JoinSet, time::Instant};
 
 use super::{
-    FaultContext, FaultEvent, FaultKind, Injection, administration, backup, certificates, clock, disk, late_attempts, network,
-    process, regions,
+    FaultContext, FaultEvent, FaultKind, Injection, administration, backup, certificates, clock, corruption, disk, late_attempts,
+    network, new_address, process, regions,
 };
 use crate::{error::RunError, plan::FaultPlan};
 
@@ -186,6 +186,8 @@ async fn inject(
         FaultKind::SaveAndRestore => backup::save_and_restore(context).await,
         FaultKind::RegionSwitch => regions::switch(context, duration, rng).await,
         FaultKind::RegionLoss => regions::lose(context, duration, rng).await,
+        FaultKind::NewAddress => new_address::new_address(context, duration, rng).await,
+        FaultKind::CorruptFile => corruption::corrupt_file(context, duration, rng).await,
         FaultKind::Clock => clock::clock(context, duration, rng).await,
     }
 }
