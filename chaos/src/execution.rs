@@ -143,4 +143,7 @@ async fn check_final_state(context: &FaultContext, areas: Option<Areas>, checker
         progress("checking the final state");
         checker.finish().await;
     }
+    if should_continue(context) {
+        nemesis::check_snapshots(context).await;
+    }
 }

@@ -300,6 +300,11 @@ impl LocalCluster {
         self.registry().iter().map(|(id, registered)| (*id, registered.node.clone())).collect()
     }
 
+    /// The id of the node with this `address:port` for clients.
+    pub(crate) fn node_at(&self, client_address: &str) -> Option<u64> {
+        self.registry().iter().find(|(_, node)| node.client_address == client_address).map(|(id, _)| *id)
+    }
+
     /// Replaces a node's certificate files with new ones from the kit's certificate authority.
     pub(crate) async fn renew_certificates(&self, id: u64) -> Result<(), RunError> {
         let kit = self.kit.display().to_string();

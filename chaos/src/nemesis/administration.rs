@@ -6,7 +6,11 @@ use proto_client::v1;
 use rand::{RngExt, seq::IndexedRandom};
 use rand_chacha::ChaCha8Rng;
 
-use super::{FaultContext, Injection, process::wait_for_leader};
+use super::{
+    FaultContext, Injection,
+    process::wait_for_leader,
+    snapshots::{self, MarkerWrite},
+};
 use crate::{cluster::node::NodeSpec, error::RunError};
 
 /// How long a membership change may take while other faults are active.
@@ -27,13 +31,24 @@ pub(super) async fn transfer_leadership(context: &FaultContext) -> Result<Inject
     Ok(Injection::of(format!("{} to {}", describe(before), describe(after)), format!("done in {} ms", took.as_millis())))
 }
 
+/// Makes a node write a snapshot. In a local cluster, also checks that the file loads.
 pub(super) async fn snapshot(context: &FaultContext, rng: &mut ChaCha8Rng) -> Result<Injection, RunError> {
     let nodes = context.client.each_node();
     let (address, client) = nodes.choose(rng).ok_or_else(|| RunError::invalid("a snapshot", "there is no node"))?;
     let client = client.with_timeout(Duration::from_secs(20));
+    let marker = if context.cluster.is_some() { MarkerWrite::send(context).await } else { None };
     let response = client.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await;
     let index = response.map_err(RunError::call("take a snapshot"))?.index;
-    Ok(Injection::of(address.trim_start_matches("https://"), format!("a snapshot at log index {index}")))
+    let address = address.trim_start_matches("https://");
+    let mut evidence = format!("a snapshot at log index {index}");
+    if let Some(id) = context.cluster.as_ref().and_then(|cluster| cluster.node_at(address)) {
+        match snapshots::check_newest(context, id, marker.as_ref()).await {
+            Ok(result) => evidence = format!("{evidence}; {result}"),
+            Err(error) if error.is_harness_failure() => return Err(error),
+            Err(error) => evidence = format!("{evidence}; it could not be checked: {error}"),
+        }
+    }
+    Ok(Injection::of(address, evidence))
 }
 
 pub(super) async fn rotate_key(context: &FaultContext) -> Result<Injection, RunError> {

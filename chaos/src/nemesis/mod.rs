@@ -12,7 +12,7 @@
 //! | new address | a member is stopped, and started with another `listen.peer`. The others must follow it |
 //! | corrupt file | bits are flipped in a stopped node's newest Raft log segment, journal segment or snapshot, or in a database. A node that refuses to start is replaced |
 //! | clock skew | debug builds of the server read `HOLDFAST_CLOCK_OFFSET_MS`; the machine's clock is never changed |
-//! | leadership transfer, snapshot, membership change, key rotation, sealed environment | the API |
+//! | leadership transfer, snapshot, membership change, key rotation, sealed environment | the API. After a snapshot, the real programs must load the file |
 //! | certificate renewal | `holdfastd kit --renew` over the running nodes' files. Each node must load them and serve a new connection |
 //! | backup and restore | `holdfast snapshot save`, `snapshot verify`, and `holdfastd restore` into a node that is never started |
 //! | switch or loss of a region | `holdfast cluster standby switch`, or `promote` after the standbys have the whole audit log and all voters were killed. The command and one node are killed at a random moment. New standbys replace the lost voters. The plan needs `standbys` |
@@ -38,6 +38,7 @@ mod new_address;
 mod process;
 mod regions;
 mod scheduler;
+mod snapshots;
 
 use serde::{Deserialize, Serialize};
 
@@ -47,6 +48,7 @@ pub(crate) use self::{
     hooks::{Hooks, START, STOP},
     regions::add_standby,
     scheduler::run_schedule,
+    snapshots::check_snapshots,
 };
 use crate::fault_kind::FaultKind;
 
