@@ -80,7 +80,7 @@ impl NodeWatcher {
         node.rule_out_harness_failure()?;
         let id = node.spec.id;
         let seconds = self.recorder.now_ms() as f64 / 1e3;
-        let message = format!("node {id} exited unexpectedly at {seconds:.1} s: {}", node.log_tail(2).replace('\n', " / "));
+        let message = format!("node {id} exited unexpectedly at {seconds:.1} s: {}", node.describe_exit());
         progress(&message);
         self.results.add(CheckResult::new(logs::NO_CRASH, 0, logs::UNIT).with_violations([message]));
         self.restarted_at.retain(|_, at| at.elapsed() <= RESTART_BACKOFF);

@@ -46,6 +46,7 @@ pub(crate) struct Node {
     /// Environment variables for the next start.
     pub(crate) variables: Vec<(String, String)>,
     server: Option<Server>,
+    last_exit: Option<ExitStatus>,
     started_at: Instant,
     log_offset_at_start: u64,
     cpu: CpuMeter,
@@ -70,6 +71,7 @@ impl Node {
             settings,
             variables,
             server,
+            last_exit: None,
             started_at,
             log_offset_at_start: 0,
             cpu,
@@ -146,7 +148,7 @@ impl Node {
     }
 
     fn record_exit(&mut self) {
-        self.server = None;
+        self.last_exit = self.server.take().and_then(|mut server| server.exit_status()).or(self.last_exit);
         self.cpu.record_exit();
     }
 
@@ -185,6 +187,12 @@ impl Node {
         let status = server.wait_for_exit(timeout).await?;
         self.record_exit();
         Ok(Some(status))
+    }
+
+    /// The last exit status and the last lines of the log. A process that a signal killed has logged nothing about it.
+    pub(crate) fn describe_exit(&self) -> String {
+        let status = self.last_exit.map_or("no exit status".to_owned(), |status| status.to_string());
+        format!("{status}; its log ends with: {}", self.log_tail(3).replace('\n', " / "))
     }
 
     pub(crate) fn log_tail(&self, lines: usize) -> String {

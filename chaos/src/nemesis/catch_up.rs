@@ -36,7 +36,7 @@ pub(super) async fn wait_until_caught_up(context: &FaultContext, node: &mut Node
             node.rule_out_harness_failure()?;
             // The caller reports this exit, so the supervisor must not report it again.
             node.should_run = false;
-            return Err(RunError::invalid(name(node), format!("it exited: {}", node.log_tail(3))));
+            return Err(RunError::invalid(name(node), format!("it exited: {}", node.describe_exit())));
         }
         if Instant::now() > deadline {
             return Err(RunError::invalid(name(node), format!("it has not caught up after {CATCH_UP_TIMEOUT:?}: {reason}")));

@@ -172,7 +172,7 @@ impl FaultContext {
                 node.rule_out_harness_failure()?;
                 // This exit is reported here, so the supervisor must not report it again.
                 node.should_run = false;
-                let reason = format!("it exited after its restart: {}", node.log_tail(3));
+                let reason = format!("it exited after its restart: {}", node.describe_exit());
                 let outcome = Err(RunError::invalid(format!("node {}", node.spec.id), reason));
                 self.record_outcome(RESTART_INVARIANT, &outcome);
                 return outcome;
