@@ -149,7 +149,8 @@ async fn start_cluster(
     }
     progress(&format!("starting {} nodes in {}", options.plan.nodes, directory.display()));
     let plan = &options.plan;
-    let cluster = Arc::new(LocalCluster::new(&directory, &options.binary, &capabilities, &plan.settings));
+    let requests_max = options.duration.as_secs().saturating_mul(plan.workload.rate.into());
+    let cluster = Arc::new(LocalCluster::new(&directory, &options.binary, &capabilities, &plan.settings, requests_max));
     // From here on the cluster is torn down, even if its setup fails.
     *teardown_slot = Some(cluster.clone());
     cluster.set_up(plan.nodes, options.seed).await?;

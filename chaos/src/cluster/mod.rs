@@ -35,8 +35,12 @@ use crate::{
 pub(crate) const READY_TIMEOUT: Duration = Duration::from_secs(90);
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Size of a node's disk.
-const DISK_MEBIBYTES: u64 = 2_048;
+/// The size of a node's disk, before the space for the audit log is added.
+const DISK_BASE_MEBIBYTES: u64 = 2_048;
+/// A generous estimate of how much one request adds to the audit log and its index. Disk images are sparse.
+const DISK_BYTES_PER_REQUEST: u64 = 512;
+/// Keeps the images within what common file systems allow.
+const DISK_MEBIBYTES_MAX: u64 = 1 << 20;
 /// The ports of a node that has its own network namespace.
 const CLIENT_PORT: u16 = 7100;
 const PEER_PORT: u16 = 7200;
@@ -60,6 +64,7 @@ pub(crate) struct LocalCluster {
     resources: Mutex<SystemResources>,
     capabilities: Capabilities,
     settings: Vec<String>,
+    disk_mebibytes: u64,
     /// The prefix of the names of this run's namespaces, taps and cgroups.
     name: String,
     /// The third byte of the addresses.
@@ -81,8 +86,14 @@ struct SystemResources {
 }
 
 impl LocalCluster {
-    /// A cluster in `directory` that has no nodes yet.
-    pub(crate) fn new(directory: &Path, binary: &Path, capabilities: &Capabilities, settings: &[String]) -> LocalCluster {
+    /// A cluster in `directory` that has no nodes yet. Its disks will be large enough for `requests_max` requests.
+    pub(crate) fn new(
+        directory: &Path,
+        binary: &Path,
+        capabilities: &Capabilities,
+        settings: &[String],
+        requests_max: u64,
+    ) -> LocalCluster {
         let process = std::process::id();
         LocalCluster {
             directory: directory.to_owned(),
@@ -94,6 +105,8 @@ impl LocalCluster {
             resources: Mutex::default(),
             capabilities: capabilities.clone(),
             settings: settings.to_vec(),
+            disk_mebibytes: (DISK_BASE_MEBIBYTES + (requests_max.saturating_mul(DISK_BYTES_PER_REQUEST) >> 20))
+                .min(DISK_MEBIBYTES_MAX),
             name: format!("hfc{process}"),
             subnet: u8::try_from(process % 250).unwrap_or(0) + 1,
         }
@@ -204,7 +217,7 @@ impl LocalCluster {
         if self.capabilities.meets(Requirement::Disks) {
             let new_disk = LoopDisk::new(&self.directory, &format!("disk{}", spec.id));
             self.resources().disks.push(new_disk.clone());
-            new_disk.create(DISK_MEBIBYTES).await?;
+            new_disk.create(self.disk_mebibytes).await?;
             let data = new_disk.path().join("data");
             shell::run("cp", ["-a".as_ref(), spec.home.join("data").as_os_str(), data.as_os_str()])
                 .await
