@@ -7,8 +7,8 @@ use futures::future::join_all;
 use raft::{MembershipError, ProposeError, ReadError, ReplicaConfig, Reply, Role};
 
 use crate::support::{
+    cluster::{Net, World, patient},
     soon,
-    world::{Net, World, patient},
 };
 
 /// Runs each scenario over both transports.

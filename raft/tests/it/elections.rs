@@ -13,9 +13,9 @@ use raft::{
 };
 
 use crate::support::{
+    cluster::{Net, World, patient},
     proxy::Links,
     soon,
-    world::{Net, World, patient},
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -9,9 +9,9 @@ use storage::disk::memory::Faults;
 use storage_crypto::SeededEntropy;
 
 use crate::support::{
+    cluster::{Net, World, patient},
     machine::UNFIT,
     soon,
-    world::{Net, World, patient},
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

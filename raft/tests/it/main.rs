@@ -6,9 +6,9 @@
 mod conformance;
 mod elections;
 mod faults;
-mod figures;
-mod held_log;
+mod log_retention;
 mod log_store;
+mod performance;
 mod proof;
 mod restart;
 mod slow_link;

@@ -33,8 +33,8 @@ use tonic::{Status, service::Routes};
 
 use crate::support::{
     certificates::Authority,
+    cluster::{Net, World, patient},
     soon,
-    world::{Net, World, patient},
 };
 
 const CLUSTER: [u8; 16] = [7; 16];

@@ -2,7 +2,7 @@
 
 use raft::ReplicaConfig;
 
-use crate::support::world::{Net, World, patient};
+use crate::support::cluster::{Net, World, patient};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_restarts_from_its_log_alone() {

@@ -6,9 +6,9 @@ use bytes::Bytes;
 use raft::{Machine, timeline};
 
 use crate::support::{
+    cluster::{Net, World, patient},
     log::TestLog,
     machine::Memory,
-    world::{Net, World, patient},
 };
 
 /// Writes the data directory of node 1 as a restore does, with nodes 1 to 3 as members. Returns the index of its snapshot.

@@ -15,7 +15,7 @@ use std::time::Duration;
 
 use crate::support::{
     certificates::Authority,
-    world::{Net, World, patient},
+    cluster::{Net, World, patient},
 };
 
 /// A network as node `id` with these credentials would have it.

@@ -4,8 +4,8 @@
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod journal;
+mod journal_archive;
 mod journal_index;
-mod journal_leaving;
 mod journal_repair;
 mod materialized;
 mod page_cache;

@@ -1,10 +1,10 @@
 //! The test cluster and its helpers.
 
 pub(crate) mod certificates;
+pub(crate) mod cluster;
 pub(crate) mod log;
 pub(crate) mod machine;
 pub(crate) mod proxy;
-pub(crate) mod world;
 
 use std::{future::Future, time::Duration};
 

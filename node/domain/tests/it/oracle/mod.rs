@@ -3,15 +3,15 @@
 //! Everything is text here. A pattern is the set of all paths of a small universe that it stands for; a network is a list of bits; an
 //! hour is a minute of the week. 500 random worlds are asked 200 random questions each; `HOLDFAST_ORACLE_WORLDS=5000` for more.
 
-mod book;
 pub(crate) mod dice;
+mod reference;
 
-use book::{Book, CAPABILITIES, PLACES, Question, universe};
 use dice::Dice;
 use node_domain::ids::{Accessor, ClockTime, EnvironmentName, PolicyName, RoleName, Stamp};
 use node_domain::policy::{AccessContext, Capabilities, Capability, Conditions, Grants, Hours, PathPattern, Policy, Rule};
 use node_domain::token::{Token, TokenLimits};
 use node_domain::{Event, State};
+use reference::{Book, CAPABILITIES, PLACES, Question, universe};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -22,7 +22,7 @@ fn worlds() -> usize {
 }
 
 /// A rule of the book as the engine knows it.
-fn rule(rule: &book::Rule) -> Rule {
+fn rule(rule: &reference::Rule) -> Rule {
     let when = &rule.when;
     Rule {
         environment: (rule.place != "*").then(|| EnvironmentName::parse(&rule.place).unwrap()),
@@ -68,7 +68,7 @@ fn state(book: &Book) -> State {
     state
 }
 
-fn token(holder: &book::Holder, at: usize) -> Token {
+fn token(holder: &reference::Holder, at: usize) -> Token {
     Token {
         hash: [at as u8; 32],
         accessor: Accessor([at as u8; 12]),

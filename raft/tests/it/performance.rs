@@ -1,6 +1,6 @@
 //! Throughput and outages, with bounds that hold on any machine; the figures themselves are printed.
 //!
-//! `HOLDFAST_FIGURES=20 cargo test -p raft --release --test it figures -- --nocapture --test-threads 1` measures twenty times as long.
+//! `HOLDFAST_FIGURES=20 cargo test -p raft --release --test it performance -- --nocapture --test-threads 1` measures twenty times as long.
 
 use std::time::{Duration, Instant};
 
@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::stream::{FuturesUnordered, StreamExt};
 use raft::{ProposeError, Replica, ReplicaConfig};
 
-use crate::support::world::{Net, World, patient};
+use crate::support::cluster::{Net, World, patient};
 
 const PAYLOAD_BYTES: usize = 256;
 /// No outage may last longer, on the busiest machine.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use raft::ReplicaConfig;
 
-use crate::support::world::{Net, World, patient};
+use crate::support::cluster::{Net, World, patient};
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn held_entries_are_not_purged_even_if_a_snapshot_contains_them() {
