@@ -1,4 +1,4 @@
-//! The log store where openraft's suite does not look.
+//! Log store behaviour that openraft's test suite does not cover.
 
 use std::io;
 
@@ -14,7 +14,7 @@ use openraft::{
 use raft::{Payload, TypeConfig, log_store::LogStore};
 use tempfile::TempDir;
 
-use crate::support::{log::TestLog, soon};
+use crate::support::{log::TestLog, wait_for};
 
 fn proposed(index: u64, bytes: usize) -> EntryOf<TypeConfig> {
     EntryOf::<TypeConfig> {
@@ -26,7 +26,7 @@ fn proposed(index: u64, bytes: usize) -> EntryOf<TypeConfig> {
 async fn append(log: &mut LogStore, entries: Vec<EntryOf<TypeConfig>>) -> io::Result<()> {
     let (sender, flushed) = TypeConfig::oneshot();
     log.append(entries, IOFlushed::signal(sender)).await?;
-    soon("the append to be answered", flushed).await.map_err(io::Error::other)?
+    wait_for("the append to be answered", flushed).await.map_err(io::Error::other)?
 }
 
 #[tokio::test]

@@ -1,6 +1,6 @@
-//! Replication from the outside: real logs, real snapshot files, both transports.
+//! Integration tests of replication, with real logs, real snapshot files and both transports.
 
-// Helpers of tests are not tests for clippy, and a test that meets what it did not expect has to fail on the spot.
+// Clippy does not treat helpers as test code, but they too should panic on unexpected results.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]
 
 mod conformance;

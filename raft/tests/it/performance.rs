@@ -1,4 +1,4 @@
-//! Throughput and outages, with bounds that hold on any machine; the figures themselves are printed.
+//! Measures and prints throughput and failover times. The asserted bounds are loose enough for any machine.
 //!
 //! `HOLDFAST_FIGURES=20 cargo test -p raft --release --test it performance -- --nocapture --test-threads 1` measures twenty times as long.
 
@@ -8,34 +8,34 @@ use bytes::Bytes;
 use futures::stream::{FuturesUnordered, StreamExt};
 use raft::{ProposeError, Replica, ReplicaConfig};
 
-use crate::support::cluster::{Net, World, patient};
+use crate::support::cluster::{Net, TestCluster, relaxed_config};
 
 const PAYLOAD_BYTES: usize = 256;
 /// No outage may last longer, on the busiest machine.
 const OUTAGE_MAX: Duration = Duration::from_secs(10);
 
-/// How many times longer than a quick look.
-fn length() -> u32 {
+/// The factor by which to lengthen the measurements.
+fn duration_factor() -> u32 {
     std::env::var("HOLDFAST_FIGURES").ok().and_then(|length| length.parse().ok()).unwrap_or(1)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn throughput_and_latency_by_proposals_in_flight() {
     for (name, net) in [("channels", Net::channel()), ("grpc", Net::grpc())] {
-        // Other tests run beside this one: a leader that is kept from the processor for a moment must not count as one without a quorum.
-        let world = World::cluster(net, patient(), 3).await;
-        let leader = world.leader().await;
-        world.write_at(leader, "the first connects").await;
+        // Relaxed timeouts keep the leader from losing its quorum when parallel tests starve it of CPU time.
+        let cluster = TestCluster::with_nodes(net, relaxed_config(), 3).await;
+        let leader = cluster.leader().await;
+        cluster.write_at(leader, "the first connects").await;
         for in_flight in [1, 16, 128, 512] {
-            let (rate, p50, p99) = load(world.replica(leader), in_flight, Duration::from_millis(200) * length()).await;
+            let (rate, p50, p99) = load(cluster.replica(leader), in_flight, Duration::from_millis(200) * duration_factor()).await;
             assert!(rate > 1.0, "{name}: {rate} proposals a second");
             println!("{name}: {in_flight} in flight: {rate:.0}/s, p50 {p50:?}, p99 {p99:?}");
         }
-        world.finish().await;
+        cluster.finish().await;
     }
 }
 
-/// Keeps `in_flight` proposals on their way for `time`.
+/// Keeps `in_flight` proposals pending for `time`. Returns the rate per second, and the p50 and p99 latencies.
 async fn load(replica: &Replica, in_flight: usize, time: Duration) -> (f64, Duration, Duration) {
     let payload = Bytes::from(vec![1; PAYLOAD_BYTES]);
     let timed = || {
@@ -57,50 +57,50 @@ async fn load(replica: &Replica, in_flight: usize, time: Duration) -> (f64, Dura
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn time_without_a_leader() {
-    let mut world = World::cluster(Net::grpc(), ReplicaConfig::default(), 3).await;
+    let mut cluster = TestCluster::with_nodes(Net::grpc(), ReplicaConfig::default(), 3).await;
     let mut outages = Vec::new();
-    for _ in 0..length() {
-        let leader = world.leader().await;
-        let others = world.others(leader);
-        world.net.isolate(leader, &others);
-        outages.push(next_write(&world, &others).await);
-        world.net.heal();
-        let last = world.write("settled").await;
-        world.applied(leader, last).await;
+    for _ in 0..duration_factor() {
+        let leader = cluster.leader().await;
+        let others = cluster.others(leader);
+        cluster.net.isolate(leader, &others);
+        outages.push(next_write(&cluster, &others).await);
+        cluster.net.heal();
+        let last = cluster.write("settled").await;
+        cluster.wait_applied(leader, last).await;
     }
     outages.sort();
     assert!(outages.iter().all(|outage| *outage < OUTAGE_MAX), "{outages:?}");
     println!("isolated leader: p50 {:?}, max {:?}", outages[outages.len() / 2], outages.last().unwrap());
 
-    let mut hand_overs = Vec::new();
-    for _ in 0..length() {
-        let leader = world.leader().await;
-        let to = world.others(leader)[0];
+    let mut transfers = Vec::new();
+    for _ in 0..duration_factor() {
+        let leader = cluster.leader().await;
+        let to = cluster.others(leader)[0];
         let started = Instant::now();
-        world.replica(leader).transfer_leader(to).await.unwrap();
-        next_write(&world, &[to]).await;
-        hand_overs.push(started.elapsed());
+        cluster.replica(leader).transfer_leader(to).await.unwrap();
+        next_write(&cluster, &[to]).await;
+        transfers.push(started.elapsed());
     }
-    hand_overs.sort();
-    assert!(hand_overs.iter().all(|outage| *outage < OUTAGE_MAX), "{hand_overs:?}");
-    println!("handed over: p50 {:?}, max {:?}", hand_overs[hand_overs.len() / 2], hand_overs.last().unwrap());
+    transfers.sort();
+    assert!(transfers.iter().all(|outage| *outage < OUTAGE_MAX), "{transfers:?}");
+    println!("handed over: p50 {:?}, max {:?}", transfers[transfers.len() / 2], transfers.last().unwrap());
 
-    let leader = world.leader().await;
+    let leader = cluster.leader().await;
     let started = Instant::now();
-    let others = world.others(leader);
-    world.stop(leader).await;
+    let others = cluster.others(leader);
+    cluster.stop(leader).await;
     let stopped = started.elapsed();
-    next_write(&world, &others).await;
+    next_write(&cluster, &others).await;
     println!("stopped leader: stopping {stopped:?}, next write {:?} after the start of it", started.elapsed());
-    world.finish().await;
+    cluster.finish().await;
 }
 
 /// How long until one of `ids` acknowledges a write.
-async fn next_write(world: &World, ids: &[u64]) -> Duration {
+async fn next_write(cluster: &TestCluster, ids: &[u64]) -> Duration {
     let started = Instant::now();
     loop {
         for id in ids {
-            match world.replica(*id).propose(Bytes::from_static(b"next")).await {
+            match cluster.replica(*id).propose(Bytes::from_static(b"next")).await {
                 Ok(_) => return started.elapsed(),
                 Err(ProposeError::NotLeader { .. } | ProposeError::NoQuorum) => {}
                 Err(other) => panic!("{other}"),

@@ -1,4 +1,4 @@
-//! What a node shows beside its certificate: the ring of the cluster, as the server uses it.
+//! Proof of membership: besides its certificate, a peer must prove that it has the cluster's keyring.
 
 use std::{
     io,
@@ -32,20 +32,20 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 use tonic::{Status, service::Routes};
 
 use crate::support::{
-    certificates::Authority,
-    cluster::{Net, World, patient},
-    soon,
+    certificates::TestCa,
+    cluster::{Net, TestCluster, relaxed_config},
+    wait_for,
 };
 
 const CLUSTER: [u8; 16] = [7; 16];
 
-/// A node's ring, and whether others must prove theirs.
-pub(crate) struct Rings {
+/// A node's keyring, and whether it requires a proof from its peers.
+pub(crate) struct KeyringProof {
     ring: Keyring,
     required: AtomicBool,
 }
 
-impl Proof for Rings {
+impl Proof for KeyringProof {
     fn prove(&self, challenge: &Challenge) -> Vec<u8> {
         self.ring.prove_membership(&CLUSTER, challenge)
     }
@@ -59,8 +59,8 @@ impl Proof for Rings {
     }
 }
 
-fn holder(ring: Keyring, required: bool) -> Arc<Rings> {
-    Arc::new(Rings { ring, required: AtomicBool::new(required) })
+fn keyring_proof(ring: Keyring, required: bool) -> Arc<KeyringProof> {
+    Arc::new(KeyringProof { ring, required: AtomicBool::new(required) })
 }
 
 fn ring() -> Keyring {
@@ -76,52 +76,52 @@ fn rotated() -> Keyring {
     ring
 }
 
-/// The peer port of node 1, whose replica is a lone node of a world.
-pub(crate) struct Port {
-    pub(crate) authority: Authority,
+/// The peer port of node 1, which has a single uninitialized replica behind it.
+pub(crate) struct PeerPort {
+    pub(crate) authority: TestCa,
     pub(crate) address: String,
     stop: oneshot::Sender<()>,
-    world: World,
+    cluster: TestCluster,
 }
 
-impl Port {
-    /// Opens it with a proof, or as older releases do.
-    pub(crate) async fn open(proof: Option<Arc<Rings>>) -> Port {
-        Port::open_beside(None, proof).await
+impl PeerPort {
+    /// Opens the port. Without a proof, it behaves like an older release.
+    pub(crate) async fn open(proof: Option<Arc<KeyringProof>>) -> PeerPort {
+        PeerPort::open_with_runtime(None, proof).await
     }
 
     /// Like `open`, but the handshakes of unknown peers run on `handshake_runtime`.
-    async fn open_beside(handshake_runtime: Option<Handle>, proof: Option<Arc<Rings>>) -> Port {
-        let mut world = World::empty(Net::channel(), patient());
-        world.start(1).await;
-        let authority = Authority::new();
+    async fn open_with_runtime(handshake_runtime: Option<Handle>, proof: Option<Arc<KeyringProof>>) -> PeerPort {
+        let mut cluster = TestCluster::empty(Net::channel(), relaxed_config());
+        cluster.start(1).await;
+        let authority = TestCa::new();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
-        let routes = Routes::new(raft_service(world.replica(1).inbox(), Epoch::default()));
+        let routes = Routes::new(raft_service(cluster.replica(1).inbox(), Epoch::default()));
         let (stop, stopped) = oneshot::channel::<()>();
         let trust = trust(&authority, 1, proof);
         tokio::spawn(serve_peer(listener, trust, routes, handshake_runtime, async { drop(stopped.await) }));
-        Port { authority, address, stop, world }
+        PeerPort { authority, address, stop, cluster }
     }
 
-    /// A client of node 1 as node 2 has it, with its certificate.
-    fn client(&self, proof: Option<Arc<Rings>>) -> RaftClient<tonic::transport::Channel> {
+    /// A client that connects to node 1 with the certificate of node 2.
+    fn client(&self, proof: Option<Arc<KeyringProof>>) -> RaftClient<tonic::transport::Channel> {
         let channels = PeerChannels::new(trust(&self.authority, 2, proof), Arc::new(TcpDial::default()));
         RaftClient::new(channels.connect(1, &self.address))
     }
 
-    /// What comes of a message that does not read: a node that is listened to is told so.
-    async fn ask(&self, proof: Option<Arc<Rings>>) -> Result<(), Status> {
-        heard(&mut self.client(proof)).await
+    /// Sends a malformed message. Succeeds if the server reports it as invalid, which shows that the connection was accepted.
+    async fn probe(&self, proof: Option<Arc<KeyringProof>>) -> Result<(), Status> {
+        probe_vote(&mut self.client(proof)).await
     }
 
     pub(crate) async fn close(self) {
         drop(self.stop);
-        self.world.finish().await;
+        self.cluster.finish().await;
     }
 }
 
-pub(crate) fn trust(authority: &Authority, id: u64, proof: Option<Arc<Rings>>) -> PeerTrust {
+pub(crate) fn trust(authority: &TestCa, id: u64, proof: Option<Arc<KeyringProof>>) -> PeerTrust {
     let tls = Arc::new(PeerTls::new(id, &authority.credentials(id)).unwrap());
     match proof {
         Some(proof) => PeerTrust::with_proof(tls, proof),
@@ -129,56 +129,56 @@ pub(crate) fn trust(authority: &Authority, id: u64, proof: Option<Arc<Rings>>) -
     }
 }
 
-async fn heard(client: &mut RaftClient<tonic::transport::Channel>) -> Result<(), Status> {
-    let refusal = soon("an answer", client.vote(RaftMessage::default())).await.unwrap_err();
+async fn probe_vote(client: &mut RaftClient<tonic::transport::Channel>) -> Result<(), Status> {
+    let refusal = wait_for("an answer", client.vote(RaftMessage::default())).await.unwrap_err();
     if refusal.code() == tonic::Code::InvalidArgument { Ok(()) } else { Err(refusal) }
 }
 
 fn reason(status: &Status) -> String {
-    let mut words = status.to_string();
+    let mut message = status.to_string();
     let mut source = std::error::Error::source(status);
     while let Some(error) = source {
-        words = format!("{words}: {error}");
+        message = format!("{message}: {error}");
         source = error.source();
     }
-    words
+    message
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_certificate_without_the_ring_is_worth_nothing() {
-    let port = Port::open(Some(holder(rotated(), true))).await;
-    port.ask(Some(holder(rotated(), true))).await.expect("a member is heard");
-    let none = port.ask(None).await.unwrap_err();
+async fn a_valid_certificate_without_the_keyring_is_rejected() {
+    let port = PeerPort::open(Some(keyring_proof(rotated(), true))).await;
+    port.probe(Some(keyring_proof(rotated(), true))).await.expect("a member is accepted");
+    let none = port.probe(None).await.unwrap_err();
     assert!(!is_not_accepted(&none), "an older release is not told why: {none:?}");
     let other = Keyring::generate(&SeededEntropy::new(9));
     for foreign_ring in [other, ring()] {
-        let refused = port.ask(Some(holder(foreign_ring, false))).await.unwrap_err();
+        let refused = port.probe(Some(keyring_proof(foreign_ring, false))).await.unwrap_err();
         assert!(is_not_accepted(&refused), "{refused:?}");
         assert!(reason(&refused).contains("node 1 rejected this node's proof of membership: see"), "{}", reason(&refused));
     }
-    assert_eq!(port.world.replica(1).status().term, 0);
+    assert_eq!(port.cluster.replica(1).status().term, 0);
     port.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_says_nothing_to_a_server_without_the_ring() {
+async fn a_node_refuses_a_server_without_the_keyring() {
     // It has the certificate of node 1 and accepts everybody.
-    let older = Port::open(None).await;
-    let refused = older.ask(Some(holder(ring(), true))).await.unwrap_err();
+    let older = PeerPort::open(None).await;
+    let refused = older.probe(Some(keyring_proof(ring(), true))).await.unwrap_err();
     assert!(is_not_accepted(&refused), "{refused:?}");
-    let words = reason(&refused);
+    let message = reason(&refused);
     assert!(
-        words.contains("node 1 is not accepted: it runs an older release") && words.contains("all members prove it"),
-        "{words}"
+        message.contains("node 1 is not accepted: it runs an older release") && message.contains("all members prove it"),
+        "{message}"
     );
-    older.ask(Some(holder(ring(), false))).await.expect("while an upgrade is under way it is spoken to");
+    older.probe(Some(keyring_proof(ring(), false))).await.expect("an older release is accepted during an upgrade");
     older.close().await;
 }
 
-/// Knows no ring, and says that everybody else holds it.
-struct Gullible;
+/// Has no keyring, and accepts every proof.
+struct AcceptAnyProof;
 
-impl Proof for Gullible {
+impl Proof for AcceptAnyProof {
     fn prove(&self, challenge: &Challenge) -> Vec<u8> {
         challenge.to_vec()
     }
@@ -194,14 +194,14 @@ impl Proof for Gullible {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_server_that_accepts_a_proof_has_to_show_its_own() {
-    let authority = Authority::new();
+    let authority = TestCa::new();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let tls = Arc::new(PeerTls::new(1, &authority.credentials(1)).unwrap());
-    let server = PeerTrust::with_proof(tls, Arc::new(Gullible));
+    let server = PeerTrust::with_proof(tls, Arc::new(AcceptAnyProof));
     let serving = tokio::spawn(serve_peer(listener, server, Routes::default(), None, std::future::pending()));
-    let channels = PeerChannels::new(trust(&authority, 2, Some(holder(ring(), true))), Arc::new(TcpDial::default()));
-    let refused = heard(&mut RaftClient::new(channels.connect(1, &address))).await.unwrap_err();
+    let channels = PeerChannels::new(trust(&authority, 2, Some(keyring_proof(ring(), true))), Arc::new(TcpDial::default()));
+    let refused = probe_vote(&mut RaftClient::new(channels.connect(1, &address))).await.unwrap_err();
     assert!(
         is_not_accepted(&refused) && reason(&refused).contains("its proof of membership is malformed"),
         "{}",
@@ -211,19 +211,19 @@ async fn a_server_that_accepts_a_proof_has_to_show_its_own() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn what_was_connected_before_proofs_were_required_does_not_stay() {
-    let server = holder(ring(), false);
-    let port = Port::open(Some(server.clone())).await;
+async fn existing_connections_without_a_proof_are_closed_once_proofs_are_required() {
+    let server = keyring_proof(ring(), false);
+    let port = PeerPort::open(Some(server.clone())).await;
     let mut older = port.client(None);
-    heard(&mut older).await.expect("proofs are not required yet");
+    probe_vote(&mut older).await.expect("proofs are not required yet");
     server.required.store(true, Ordering::Relaxed);
-    let closed = async { while heard(&mut older).await.is_ok() {} };
-    soon("its connection to be closed", closed).await;
+    let closed = async { while probe_vote(&mut older).await.is_ok() {} };
+    wait_for("its connection to be closed", closed).await;
     port.close().await;
 }
 
-/// A connection of node 2 on which the proof is due.
-async fn proof_is_due(port: &Port) -> TlsStream<TcpStream> {
+/// Completes the TLS handshake as node 2, and stops before sending the proof.
+async fn connect_without_proof(port: &PeerPort) -> TlsStream<TcpStream> {
     let tls = PeerTls::new(2, &port.authority.credentials(2)).unwrap();
     let connector = TlsConnector::from(tls.client_config());
     let stream = TcpStream::connect(&port.address).await.unwrap();
@@ -232,16 +232,19 @@ async fn proof_is_due(port: &Port) -> TlsStream<TcpStream> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_proof_that_does_not_come_is_not_waited_for_and_holds_nobody_up() {
-    let port = Port::open(Some(holder(ring(), true))).await;
-    let mut slow = proof_is_due(&port).await;
+async fn a_stalled_or_oversized_proof_is_disconnected_without_blocking_other_peers() {
+    let port = PeerPort::open(Some(keyring_proof(ring(), true))).await;
+    let mut slow = connect_without_proof(&port).await;
     slow.write_all(&[0]).await.unwrap();
-    let mut long = proof_is_due(&port).await;
+    let mut long = connect_without_proof(&port).await;
     long.write_all(&u16::MAX.to_be_bytes()).await.unwrap();
-    let ends = async |stream: &mut TlsStream<TcpStream>| -> io::Result<usize> { stream.read(&mut [0; 64]).await };
-    assert!(matches!(soon("it to be cut off", ends(&mut long)).await, Ok(0) | Err(_)), "it says more than a proof has");
-    port.ask(Some(holder(ring(), true))).await.expect("others are heard meanwhile");
-    assert!(matches!(soon("it to be cut off", ends(&mut slow)).await, Ok(0) | Err(_)));
+    let read_next = async |stream: &mut TlsStream<TcpStream>| -> io::Result<usize> { stream.read(&mut [0; 64]).await };
+    assert!(
+        matches!(wait_for("it to be cut off", read_next(&mut long)).await, Ok(0) | Err(_)),
+        "an oversized proof must close the connection"
+    );
+    port.probe(Some(keyring_proof(ring(), true))).await.expect("other peers are accepted meanwhile");
+    assert!(matches!(wait_for("it to be cut off", read_next(&mut slow)).await, Ok(0) | Err(_)));
     port.close().await;
 }
 
@@ -261,17 +264,18 @@ impl Dial for OtherHostDial {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn unknown_peers_wait_for_a_busy_handshake_thread_and_known_nodes_do_not() {
-    // This thread runs tasks only while somebody calls `block_on`.
+    // This thread runs tasks only during a call to `block_on`.
     let thread = Builder::new_current_thread().enable_all().build().unwrap();
-    let port = Port::open_beside(Some(thread.handle().clone()), Some(holder(ring(), true))).await;
-    let from = |dial: Arc<dyn Dial>| PeerChannels::new(trust(&port.authority, 2, Some(holder(ring(), true))), dial);
+    let port = PeerPort::open_with_runtime(Some(thread.handle().clone()), Some(keyring_proof(ring(), true))).await;
+    let from = |dial: Arc<dyn Dial>| PeerChannels::new(trust(&port.authority, 2, Some(keyring_proof(ring(), true))), dial);
     let node = from(Arc::new(TcpDial::default()));
-    block_in_place(|| thread.block_on(node.probe(1, &port.address))).expect("whoever comes first may be a stranger");
+    block_in_place(|| thread.block_on(node.probe(1, &port.address)))
+        .expect("the first handshake completes on the handshake thread");
     let moment = Duration::from_millis(300);
     let again = async { while !matches!(timeout(moment, node.probe(1, &port.address)).await, Ok(Ok(()))) {} };
-    soon("a node to be let in where one was met", again).await;
+    wait_for("a connection from a known address to be accepted", again).await;
     let unknown_peer = timeout(moment, from(Arc::new(OtherHostDial)).probe(1, &port.address)).await;
-    assert!(unknown_peer.is_err(), "nobody was there to shake hands: {unknown_peer:?}");
+    assert!(unknown_peer.is_err(), "the handshake must wait for the handshake thread: {unknown_peer:?}");
     thread.shutdown_background();
     port.close().await;
 }
@@ -280,15 +284,15 @@ mod timed {
     use super::*;
 
     #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn a_host_that_holds_connections_without_a_proof_keeps_no_node_out() {
-        let port = Port::open(Some(holder(ring(), true))).await;
+    async fn idle_unauthenticated_connections_do_not_block_members() {
+        let port = PeerPort::open(Some(keyring_proof(ring(), true))).await;
         let mut held = Vec::new();
         for _ in 0..300 {
             held.push(OtherHostDial.dial(1, &port.address).await.unwrap());
         }
         let began = Instant::now();
-        port.ask(Some(holder(ring(), true))).await.expect("a member is heard");
-        assert!(began.elapsed() < Duration::from_secs(1), "it was not served in between those that are cut off after 2 s");
+        port.probe(Some(keyring_proof(ring(), true))).await.expect("a member is accepted");
+        assert!(began.elapsed() < Duration::from_secs(1), "the member had to wait for the idle connections to time out");
         drop(held);
         port.close().await;
     }

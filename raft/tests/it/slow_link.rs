@@ -1,4 +1,4 @@
-//! A link that carries much is busy, not dead.
+//! A saturated link must not be mistaken for a dead one.
 
 use std::{io, sync::Arc, time::Duration};
 
@@ -12,13 +12,13 @@ use tokio::{
 use tonic::{Code, transport::Channel};
 
 use crate::{
-    proof::{Port, trust},
-    support::soon,
+    proof::{PeerPort, trust},
+    support::wait_for,
 };
 
 const BYTES_PER_SECOND: usize = 1 << 20;
 
-/// A link at whose near end 16 MiB wait, as in buffers and routers, while the far end takes a megabyte a second.
+/// A link that buffers 16 MiB at the sender and delivers 1 MiB per second.
 struct SlowDial;
 
 impl Dial for SlowDial {
@@ -27,13 +27,13 @@ impl Dial for SlowDial {
         Box::pin(async move {
             let far = TcpStream::connect(address).await?;
             let (near, queue) = tokio::io::duplex(16 << 20);
-            tokio::spawn(carry(queue, far));
+            tokio::spawn(forward(queue, far));
             Ok(PeerStream::Simulated(Box::new(near)))
         })
     }
 }
 
-async fn carry(queue: DuplexStream, far: TcpStream) {
+async fn forward(queue: DuplexStream, far: TcpStream) {
     let (mut from_near, mut to_near) = tokio::io::split(queue);
     let (mut from_far, mut to_far) = far.into_split();
     let there = async {
@@ -55,13 +55,13 @@ async fn carry(queue: DuplexStream, far: TcpStream) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_link_that_is_busy_with_much_is_not_taken_for_dead() {
-    let port = Port::open(None).await;
+async fn a_saturated_bulk_connection_is_not_closed_as_dead() {
+    let port = PeerPort::open(None).await;
     let channels = PeerChannels::new(trust(&port.authority, 2, None), Arc::new(SlowDial));
     let send = async |channel: Channel| {
-        // It does not read, and a node that got all of it says so.
+        // The message is malformed, so `InvalidArgument` shows that all of it arrived.
         let message = RaftMessage { body: vec![0; 2 * BYTES_PER_SECOND].into() };
-        soon("an answer", RaftClient::new(channel).vote(message)).await.unwrap_err().code()
+        wait_for("an answer", RaftClient::new(channel).vote(message)).await.unwrap_err().code()
     };
     assert_eq!(send(channels.connect_bulk(1, &port.address)).await, Code::InvalidArgument);
     assert_ne!(send(channels.connect(1, &port.address)).await, Code::InvalidArgument, "short calls notice a dead link soon");

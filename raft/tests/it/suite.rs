@@ -9,7 +9,7 @@ use openraft::{
 use raft::{Machine, TypeConfig, log_store::LogStore, state_machine::StateMachine};
 use tempfile::TempDir;
 
-use crate::support::{log::TestLog, machine::Memory};
+use crate::support::{log::TestLog, machine::MemoryMachine};
 
 struct Stores;
 
@@ -17,13 +17,13 @@ impl StoreBuilder<TypeConfig, LogStore, StateMachine, (TestLog, TempDir)> for St
     async fn build(&self) -> Result<((TestLog, TempDir), LogStore, StateMachine), StorageError<TypeConfig>> {
         let dir = TempDir::new().unwrap();
         let log = TestLog::open(&dir.path().join("wal"), 1);
-        let machine: Arc<dyn Machine> = Memory::open(&dir.path().join("state"));
+        let machine: Arc<dyn Machine> = MemoryMachine::open(&dir.path().join("state"));
         let stores = (LogStore::new(log.wal()), StateMachine::new(machine).unwrap());
         Ok(((log, dir), stores.0, stores.1))
     }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn log_and_state_machine_keep_what_openraft_asks_of_them() {
+async fn the_log_store_and_state_machine_pass_the_openraft_suite() {
     Suite::test_all(Stores).await.unwrap();
 }

@@ -14,13 +14,13 @@ use raft::{
 use std::time::Duration;
 
 use crate::support::{
-    certificates::Authority,
-    cluster::{Net, World, patient},
+    certificates::TestCa,
+    cluster::{Net, TestCluster, relaxed_config},
 };
 
-/// A network as node `id` with these credentials would have it.
+/// A client for `target` that connects as node `id` with these credentials.
 async fn link_to(
-    world: &World,
+    cluster: &TestCluster,
     target: u64,
     id: u64,
     credentials: &PeerCredentials,
@@ -28,15 +28,15 @@ async fn link_to(
     let tls = Arc::new(PeerTls::new(id, credentials).unwrap());
     let mut transport =
         GrpcTransport::new(PeerChannels::new(PeerTrust::certificates_only(tls), Arc::new(TcpDial::default())), Epoch::default());
-    transport.new_client(target, &world.member(target)).await
+    transport.new_client(target, &cluster.member(target)).await
 }
 
-fn soon() -> RPCOption {
+fn rpc_option() -> RPCOption {
     RPCOption::new(Duration::from_secs(10))
 }
 
-fn authority(world: &World) -> &Authority {
-    let Net::Grpc { authority, .. } = &world.net else { panic!("this world has no certificates") };
+fn authority(cluster: &TestCluster) -> &TestCa {
+    let Net::Grpc { authority, .. } = &cluster.net else { panic!("this world has no certificates") };
     authority
 }
 
@@ -45,92 +45,92 @@ fn vote_of(term: u64, id: u64) -> VoteRequest<TypeConfig> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn a_node_is_heard_when_it_speaks_for_itself() {
-    let mut world = World::empty(Net::grpc(), patient());
-    world.start(1).await;
-    let mut link = link_to(&world, 1, 2, &authority(&world).credentials(2)).await;
-    let answer = link.vote(vote_of(1, 2), soon()).await.unwrap();
+async fn a_message_is_accepted_when_its_sender_matches_the_certificate() {
+    let mut cluster = TestCluster::empty(Net::grpc(), relaxed_config());
+    cluster.start(1).await;
+    let mut link = link_to(&cluster, 1, 2, &authority(&cluster).credentials(2)).await;
+    let answer = link.vote(vote_of(1, 2), rpc_option()).await.unwrap();
     assert!(answer.vote_granted);
-    world.finish().await;
+    cluster.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn the_certificate_of_node_2_cannot_speak_as_node_3() {
-    let mut world = World::empty(Net::grpc(), patient());
-    world.start(1).await;
-    let mut link = link_to(&world, 1, 2, &authority(&world).credentials(2)).await;
+    let mut cluster = TestCluster::empty(Net::grpc(), relaxed_config());
+    cluster.start(1).await;
+    let mut link = link_to(&cluster, 1, 2, &authority(&cluster).credentials(2)).await;
     let append =
         AppendEntriesRequest { vote: Vote::new_committed(9, 3), prev_log_id: None, entries: vec![], leader_commit: None };
     let refusals = [
-        link.vote(vote_of(9, 3), soon()).await.unwrap_err().to_string(),
-        link.pre_vote(vote_of(9, 3), soon()).await.unwrap_err().to_string(),
-        link.append_entries(append.clone(), soon()).await.unwrap_err().to_string(),
+        link.vote(vote_of(9, 3), rpc_option()).await.unwrap_err().to_string(),
+        link.pre_vote(vote_of(9, 3), rpc_option()).await.unwrap_err().to_string(),
+        link.append_entries(append.clone(), rpc_option()).await.unwrap_err().to_string(),
         streamed(&mut link, append).await,
     ];
     for refusal in refusals {
         assert!(refusal.contains("node 2 cannot send messages as node 3"), "{refusal}");
     }
-    assert_eq!(world.replica(1).status().term, 0);
-    world.finish().await;
+    assert_eq!(cluster.replica(1).status().term, 0);
+    cluster.finish().await;
 }
 
 async fn streamed(link: &mut impl RaftNetworkV2<TypeConfig>, append: AppendEntriesRequest<TypeConfig>) -> String {
     use futures::StreamExt;
     let requests = futures::stream::iter([append]);
-    let mut answers = link.stream_append(requests, soon()).await.unwrap();
+    let mut answers = link.stream_append(requests, rpc_option()).await.unwrap();
     answers.next().await.unwrap().unwrap_err().to_string()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_certificate_of_another_authority_is_refused() {
-    let mut world = World::empty(Net::grpc(), patient());
-    world.start(1).await;
-    let other_ca = Authority::new();
+    let mut cluster = TestCluster::empty(Net::grpc(), relaxed_config());
+    cluster.start(1).await;
+    let other_ca = TestCa::new();
     // It trusts the cluster, so that it is the cluster that has to refuse.
     let mut credentials = other_ca.credentials(2);
-    credentials.ca_pem = authority(&world).credentials(2).ca_pem;
-    let mut link = link_to(&world, 1, 2, &credentials).await;
-    assert!(link.vote(vote_of(9, 2), soon()).await.is_err());
-    assert_eq!(world.replica(1).status().term, 0);
-    world.finish().await;
+    credentials.ca_pem = authority(&cluster).credentials(2).ca_pem;
+    let mut link = link_to(&cluster, 1, 2, &credentials).await;
+    assert!(link.vote(vote_of(9, 2), rpc_option()).await.is_err());
+    assert_eq!(cluster.replica(1).status().term, 0);
+    cluster.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_node_does_not_talk_to_a_server_that_is_another_node() {
-    let mut world = World::empty(Net::grpc(), patient());
-    world.start(1).await;
-    let credentials = authority(&world).credentials(2);
+    let mut cluster = TestCluster::empty(Net::grpc(), relaxed_config());
+    cluster.start(1).await;
+    let credentials = authority(&cluster).credentials(2);
     let tls = Arc::new(PeerTls::new(2, &credentials).unwrap());
     let mut transport =
         GrpcTransport::new(PeerChannels::new(PeerTrust::certificates_only(tls), Arc::new(TcpDial::default())), Epoch::default());
     // Node 3 is said to be where node 1 is.
-    let misled = Member { peer_address: world.member(1).peer_address, ..Member::default() };
+    let misled = Member { peer_address: cluster.member(1).peer_address, ..Member::default() };
     let mut link = transport.new_client(3, &misled).await;
-    let refusal = link.vote(vote_of(9, 2), soon()).await.unwrap_err().to_string();
+    let refusal = link.vote(vote_of(9, 2), rpc_option()).await.unwrap_err().to_string();
     assert!(refusal.contains("connect to node 3") && refusal.contains("certificate"), "{refusal}");
-    assert_eq!(world.replica(1).status().term, 0);
-    world.finish().await;
+    assert_eq!(cluster.replica(1).status().term, 0);
+    cluster.finish().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_caller_without_a_certificate_is_refused() {
-    let mut world = World::empty(Net::grpc(), patient());
-    world.start(1).await;
-    let address: SocketAddr = world.member(1).peer_address.parse().unwrap();
+    let mut cluster = TestCluster::empty(Net::grpc(), relaxed_config());
+    cluster.start(1).await;
+    let address: SocketAddr = cluster.member(1).peer_address.parse().unwrap();
     let endpoint = tonic::transport::Endpoint::from_shared(format!("http://{address}")).unwrap();
     assert!(endpoint.connect().await.is_err() || unauthenticated(&endpoint).await);
-    world.finish().await;
+    cluster.finish().await;
 }
 
-/// Whether a call in the clear fails.
+/// Whether a plaintext call fails.
 async fn unauthenticated(endpoint: &tonic::transport::Endpoint) -> bool {
     let mut client = proto::peer::v1::raft_client::RaftClient::new(endpoint.connect_lazy());
     client.vote(proto::peer::v1::RaftMessage::default()).await.is_err()
 }
 
 #[test]
-fn credentials_that_do_not_fit_are_refused_with_the_reason() {
-    let authority = Authority::new();
+fn invalid_credentials_are_refused_with_the_reason() {
+    let authority = TestCa::new();
     let other = PeerTls::new(1, &authority.credentials(2)).unwrap_err();
     assert_eq!(other.to_string(), "certificate is for node 2, this is node 1");
     let anonymous = PeerTls::new(1, &authority.credentials_naming(&["localhost"])).unwrap_err();
@@ -147,20 +147,20 @@ fn credentials_that_do_not_fit_are_refused_with_the_reason() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn replaced_credentials_reach_new_connections_and_bad_ones_change_nothing() {
-    let mut world = World::empty(Net::grpc(), patient());
-    world.start(1).await;
-    let old = Authority::new();
-    let new = authority(&world);
+    let mut cluster = TestCluster::empty(Net::grpc(), relaxed_config());
+    cluster.start(1).await;
+    let old = TestCa::new();
+    let new = authority(&cluster);
     let tls = Arc::new(PeerTls::new(2, &old.credentials(2)).unwrap());
     let mut transport = GrpcTransport::new(
         PeerChannels::new(PeerTrust::certificates_only(tls.clone()), Arc::new(TcpDial::default())),
         Epoch::default(),
     );
-    let mut link = transport.new_client(1, &world.member(1)).await;
-    assert!(link.vote(vote_of(1, 2), soon()).await.is_err());
+    let mut link = transport.new_client(1, &cluster.member(1)).await;
+    assert!(link.vote(vote_of(1, 2), rpc_option()).await.is_err());
 
     tls.replace(&new.credentials(2)).unwrap();
     assert!(tls.replace(&new.credentials(3)).is_err());
-    assert!(link.vote(vote_of(1, 2), soon()).await.unwrap().vote_granted);
-    world.finish().await;
+    assert!(link.vote(vote_of(1, 2), rpc_option()).await.unwrap().vote_granted);
+    cluster.finish().await;
 }

@@ -19,13 +19,16 @@ use crate::support::{OWNER, disk_of, files, frames, key, payload};
 const DIR: &str = "/journal";
 
 fn open_with(disk: &MemoryDisk, segment_bytes: u64) -> Result<(Journal, JournalHead), JournalError> {
-    open_gathering(disk, segment_bytes, Duration::ZERO)
+    open_with_batch_delay(disk, segment_bytes, Duration::ZERO)
 }
 
-fn open_gathering(disk: &MemoryDisk, segment_bytes: u64, gathering: Duration) -> Result<(Journal, JournalHead), JournalError> {
+fn open_with_batch_delay(
+    disk: &MemoryDisk,
+    segment_bytes: u64,
+    batch_delay: Duration,
+) -> Result<(Journal, JournalHead), JournalError> {
     let entropy = Arc::new(SeededEntropy::new(1));
-    let options =
-        JournalOptions { segment_bytes, cache_bytes: 500, batch_delay: gathering, entropy, ..JournalOptions::default() };
+    let options = JournalOptions { segment_bytes, cache_bytes: 500, batch_delay, entropy, ..JournalOptions::default() };
     Journal::open(Arc::new(disk.boot()), Path::new(DIR), key(), OWNER, options)
 }
 
@@ -45,17 +48,17 @@ fn leaf(seq: u64) -> Bytes {
 fn append_until(journal: &Journal, until: u64) {
     loop {
         let head = journal.head();
-        let (first, link) = if head.next_seq == 0 { (1, genesis()) } else { (head.next_seq, head.chain) };
+        let (first, chain_hash) = if head.next_seq == 0 { (1, genesis()) } else { (head.next_seq, head.chain) };
         if first > until {
             return;
         }
-        journal.append(Block::new(first, link, (first..=first + first % 4).map(leaf).collect())).unwrap();
+        journal.append(Block::new(first, chain_hash, (first..=first + first % 4).map(leaf).collect())).unwrap();
     }
 }
 
 fn read_all(journal: &Journal) -> Result<u64, JournalError> {
     let mut next = journal.first_seq();
-    let mut link = genesis();
+    let mut chain_hash = genesis();
     loop {
         let records = journal.read(next, 7, 1000)?;
         if records.is_empty() {
@@ -63,15 +66,15 @@ fn read_all(journal: &Journal) -> Result<u64, JournalError> {
         }
         for record in records {
             assert_eq!((record.seq, &record.leaf), (next, &leaf(next)));
-            link = chain::next(&link, &record.leaf);
-            assert_eq!(record.chain, link, "record {next} has another link");
+            chain_hash = chain::next(&chain_hash, &record.leaf);
+            assert_eq!(record.chain, chain_hash, "record {next} has the wrong chain hash");
             next += 1;
         }
     }
 }
 
 #[test]
-fn records_are_read_back_with_their_links_before_and_after_reopening() {
+fn records_and_chain_hashes_read_back_before_and_after_reopening() {
     let disk = MemoryDisk::new();
     let (journal, head) = open(&disk);
     assert_eq!(head, JournalHead::default());
@@ -96,7 +99,7 @@ fn records_are_read_back_with_their_links_before_and_after_reopening() {
 
 #[test]
 fn shrinking_the_cache_loses_no_record_whether_it_is_written_or_not() {
-    let (journal, _) = open_gathering(&MemoryDisk::new(), 16 * 1024, Duration::from_millis(20)).unwrap();
+    let (journal, _) = open_with_batch_delay(&MemoryDisk::new(), 16 * 1024, Duration::from_millis(20)).unwrap();
     append_until(&journal, 2);
     journal.shrink_cache(0);
     assert_eq!(read_all(&journal).unwrap(), journal.head().next_seq);
@@ -109,17 +112,17 @@ fn shrinking_the_cache_loses_no_record_whether_it_is_written_or_not() {
 fn blocks_that_come_close_together_are_written_as_one_and_read_back_from_memory_and_disk() {
     let disk = MemoryDisk::new();
     let segment_bytes = 16 * 1024;
-    let gathering = Duration::from_millis(20);
-    let (journal, _) = open_gathering(&disk, segment_bytes, gathering).unwrap();
+    let batch_delay = Duration::from_millis(20);
+    let (journal, _) = open_with_batch_delay(&disk, segment_bytes, batch_delay).unwrap();
     let mut appended = 0;
     let mut until = 0;
-    // Each round reads all that there is: no more of it than it takes for several blocks on disk, on any machine.
+    // Each round reads the whole journal, so stop as soon as several blocks are on disk.
     while until < 400 || journal.stats().blocks < 5 {
         until += 20;
         let before = journal.head().next_seq;
         append_until(&journal, until);
         appended += (journal.head().next_seq - before) / 3;
-        // Readers find every record while blocks go from memory to disk, where they start elsewhere.
+        // Readers find every record while blocks move from memory to disk, where their boundaries differ.
         assert_eq!(read_all(&journal).unwrap(), journal.head().next_seq);
     }
     let before = journal.head();
@@ -130,7 +133,7 @@ fn blocks_that_come_close_together_are_written_as_one_and_read_back_from_memory_
     assert!(stats.segments > 1, "{stats:?}");
     assert_eq!(stats.records, before.next_seq - 1);
     journal.close();
-    let (journal, head) = open_gathering(&disk, segment_bytes, gathering).unwrap();
+    let (journal, head) = open_with_batch_delay(&disk, segment_bytes, batch_delay).unwrap();
     assert_eq!(head, before);
     assert_eq!(read_all(&journal).unwrap(), before.next_seq);
 }
@@ -150,7 +153,7 @@ fn a_block_that_does_not_follow_is_refused() {
 }
 
 #[test]
-fn a_journal_may_start_anywhere_and_says_what_it_does_not_keep() {
+fn a_journal_can_start_at_any_record_and_reports_earlier_ones_as_missing() {
     let (journal, _) = open(&MemoryDisk::new());
     journal.append(Block::new(1000, [7; 32], vec![leaf(1000)])).unwrap();
     assert_eq!(journal.first_seq(), 1000);
@@ -159,7 +162,7 @@ fn a_journal_may_start_anywhere_and_says_what_it_does_not_keep() {
 }
 
 #[test]
-fn a_block_with_wrong_links_never_becomes_durable() {
+fn a_block_with_wrong_chain_hashes_never_becomes_durable() {
     let disk = MemoryDisk::new();
     let (journal, _) = open(&disk);
     let mut block = Block::new(1, genesis(), vec![leaf(1)]);
@@ -199,19 +202,19 @@ fn every_flipped_byte_is_refused_when_opened_or_read_or_is_harmless() {
     append_until(&journal, 120);
     journal.sync_blocking().unwrap();
     let head = journal.head();
-    // Copied before the journal is closed: what was synced is all that counts.
-    let whole: Vec<(PathBuf, Vec<u8>)> =
+    // Copy the files before closing the journal, so that only synced data is included.
+    let original: Vec<(PathBuf, Vec<u8>)> =
         files(&disk, DIR).into_iter().filter(|(path, _)| path.extension().is_some_and(|e| e == "seg")).collect();
     drop(journal);
     let mut refused = 0;
     let mut harmless = 0;
-    for (file, (_, bytes)) in whole.iter().enumerate() {
+    for (file, (_, bytes)) in original.iter().enumerate() {
         let (starts, end) = frames(bytes);
-        let worth = |at: usize| {
+        let should_flip = |at: usize| {
             at.is_multiple_of(37) || starts.iter().any(|start| (*start..start + 48).step_by(3).any(|byte| byte == at))
         };
-        for at in (0..end).filter(|at| worth(*at)) {
-            let mut damaged = whole.clone();
+        for at in (0..end).filter(|at| should_flip(*at)) {
+            let mut damaged = original.clone();
             damaged[file].1[at] ^= 1 << (at % 8);
             let opened = open_with(&disk_of(&damaged), 4096);
             match opened.and_then(|(journal, found)| read_all(&journal).map(|_| found)) {
@@ -229,14 +232,14 @@ fn every_flipped_byte_is_refused_when_opened_or_read_or_is_harmless() {
 }
 
 #[test]
-fn a_reset_keeps_the_old_records_aside_and_starts_anew() {
+fn a_reset_quarantines_the_old_records_and_starts_an_empty_journal() {
     let disk = MemoryDisk::new();
     let (journal, _) = open(&disk);
     append_until(&journal, 100);
     journal.sync_blocking().unwrap();
     journal.reset(5000, [9; 32]).unwrap();
     assert_eq!(journal.head(), JournalHead { first_seq: 5000, next_seq: 5000, chain: [9; 32] });
-    assert_eq!(journal.verify().unwrap(), journal.head(), "what holds nothing ends where it starts");
+    assert_eq!(journal.verify().unwrap(), journal.head(), "an empty journal verifies");
     assert!(matches!(journal.read(50, 1, 1), Err(JournalError::NotKept { .. })));
     journal.append(Block::new(5000, [9; 32], vec![leaf(5000)])).unwrap();
     journal.close();
@@ -244,40 +247,40 @@ fn a_reset_keeps_the_old_records_aside_and_starts_anew() {
     let (journal, head) = open(&disk);
     assert_eq!((head.first_seq, head.next_seq), (5000, 5001));
     assert_eq!(journal.read(5000, 10, 1000).unwrap().len(), 1);
-    let aside = disk.list(Path::new(DIR)).unwrap().into_iter().filter(|name| name.ends_with(".superseded")).count();
-    assert!(aside >= 2, "{aside} segments were kept aside");
+    let quarantined = disk.list(Path::new(DIR)).unwrap().into_iter().filter(|name| name.ends_with(".superseded")).count();
+    assert!(quarantined >= 2, "{quarantined} segments were quarantined");
 }
 
-/// A journal of records until about 100 that was reset to begin behind record `behind`, with the link that this record has.
-fn reset_behind(disk: &MemoryDisk, behind: u64) -> (Journal, Vec<Bytes>) {
-    let leaves: Vec<Bytes> = (1..=behind).map(leaf).collect();
+/// A journal of about 100 records that was then reset to start after record `last_seq`, with that record's chain hash.
+fn reset_after(disk: &MemoryDisk, last_seq: u64) -> (Journal, Vec<Bytes>) {
+    let leaves: Vec<Bytes> = (1..=last_seq).map(leaf).collect();
     let (journal, _) = open(disk);
     append_until(&journal, 100);
     journal.sync_blocking().unwrap();
-    journal.reset(behind + 1, Block::new(1, genesis(), leaves.clone()).chain_after).unwrap();
+    journal.reset(last_seq + 1, Block::new(1, genesis(), leaves.clone()).chain_after).unwrap();
     (journal, leaves)
 }
 
 #[test]
-fn records_that_a_reset_set_aside_come_back_in_front_once_they_lead_to_the_first() {
+fn quarantined_records_are_restored_once_they_connect_to_the_first_record() {
     let disk = MemoryDisk::new();
-    let (journal, leaves) = reset_behind(&disk, 130);
+    let (journal, leaves) = reset_after(&disk, 130);
     assert_eq!(journal.restore_quarantined(1000).unwrap(), 0, "records 104 to 130 are missing in between");
-    let link = Block::new(1, genesis(), leaves[..80].to_vec()).chain_after;
-    journal.prepend(&Block::new(81, link, leaves[80..].to_vec())).unwrap();
+    let chain_hash = Block::new(1, genesis(), leaves[..80].to_vec()).chain_after;
+    journal.prepend(&Block::new(81, chain_hash, leaves[80..].to_vec())).unwrap();
     journal.close();
     disk.cut_power(&SeededEntropy::new(1));
 
     let (journal, head) = open(&disk);
     assert_eq!((head.first_seq, head.next_seq), (81, 131));
-    let mut pieces = Vec::new();
+    let mut counts = Vec::new();
     while journal.first_seq() > 1 {
         let first = journal.first_seq();
-        let put = journal.restore_quarantined(30).unwrap();
-        assert!(put > 0 && journal.first_seq() == first - put, "{put} before {first}");
-        pieces.push(put);
+        let restored = journal.restore_quarantined(30).unwrap();
+        assert!(restored > 0 && journal.first_seq() == first - restored, "{restored} before {first}");
+        counts.push(restored);
     }
-    assert!(pieces.iter().all(|put| *put <= 30) && pieces.len() >= 3, "{pieces:?}");
+    assert!(counts.iter().all(|restored| *restored <= 30) && counts.len() >= 3, "{counts:?}");
     assert_eq!(journal.restore_quarantined(30).unwrap(), 0, "there is nothing before the first");
     assert_eq!(read_all(&journal).unwrap(), 131);
     journal.prune_quarantine().unwrap();
@@ -289,44 +292,44 @@ fn records_that_a_reset_set_aside_come_back_in_front_once_they_lead_to_the_first
 }
 
 #[test]
-fn what_two_resets_set_aside_does_not_take_the_place_of_one_another() {
+fn a_second_reset_does_not_overwrite_quarantined_segments() {
     let disk = MemoryDisk::new();
-    let (journal, leaves) = reset_behind(&disk, 100);
-    // Put back, the segments have numbers that were set aside already.
+    let (journal, leaves) = reset_after(&disk, 100);
+    // The restored segments reuse numbers that are already in quarantine.
     while journal.restore_quarantined(20).unwrap() > 0 {}
     assert_eq!(journal.first_seq(), 1);
-    let aside = || disk.list(Path::new(DIR)).unwrap().iter().filter(|name| name.ends_with(".superseded")).count();
-    let before = aside();
+    let quarantined = || disk.list(Path::new(DIR)).unwrap().iter().filter(|name| name.ends_with(".superseded")).count();
+    let before = quarantined();
     let segments = journal.spans().len();
     let leaves = leaves.into_iter().chain((101..=200).map(leaf)).collect();
     journal.reset(201, Block::new(1, genesis(), leaves).chain_after).unwrap();
-    assert_eq!(aside(), before + segments);
+    assert_eq!(quarantined(), before + segments);
 }
 
 #[test]
-fn records_of_another_way_and_damaged_ones_are_not_put_back() {
+fn diverged_or_damaged_records_are_not_restored() {
     let disk = MemoryDisk::new();
-    let (journal, _) = reset_behind(&disk, 100);
+    let (journal, _) = reset_after(&disk, 100);
     journal.reset(101, [9; 32]).unwrap();
-    assert_eq!(journal.restore_quarantined(1000).unwrap(), 0, "they do not lead to this link");
+    assert_eq!(journal.restore_quarantined(1000).unwrap(), 0, "the records belong to another hash chain");
     journal.close();
 
     let disk = MemoryDisk::new();
-    let (journal, _) = reset_behind(&disk, 60);
+    let (journal, _) = reset_after(&disk, 60);
     journal.close();
-    let mut whole = files(&disk, DIR);
-    for (_, bytes) in whole.iter_mut().filter(|(path, _)| path.to_string_lossy().ends_with(".superseded")) {
+    let mut original = files(&disk, DIR);
+    for (_, bytes) in original.iter_mut().filter(|(path, _)| path.to_string_lossy().ends_with(".superseded")) {
         for at in (500..bytes.len()).step_by(97) {
             bytes[at] ^= 1;
         }
     }
-    let (journal, _) = open(&disk_of(&whole));
+    let (journal, _) = open(&disk_of(&original));
     assert_eq!(journal.restore_quarantined(1000).unwrap(), 0);
     assert_eq!(journal.first_seq(), 61);
 }
 
 #[test]
-fn intact_segments_that_were_set_aside_with_a_damaged_one_come_back() {
+fn intact_segments_quarantined_with_a_damaged_one_are_restored() {
     let disk = MemoryDisk::new();
     let (journal, _) = open(&disk);
     append_until(&journal, 300);
@@ -335,7 +338,7 @@ fn intact_segments_that_were_set_aside_with_a_damaged_one_come_back() {
     assert!(spans.len() > 4, "{}", spans.len());
     let block = journal.read(spans[2].first_seq, 10_000, usize::MAX).unwrap();
     journal.close();
-    // Twice, as where one after the other turns out to be damaged.
+    // Two segments turn out to be damaged, one after the other.
     for damaged in [1, 2] {
         quarantine_damaged(&disk.boot(), Path::new(DIR), &spans[damaged].path).unwrap();
     }
@@ -383,7 +386,7 @@ fn a_power_cut_during_the_first_reset_leaves_an_empty_journal_or_the_new_one() {
 }
 
 #[test]
-fn no_segment_is_let_go_of_while_a_reset_is_under_way() {
+fn no_segment_is_removed_during_a_reset() {
     let disk = MemoryDisk::new();
     let (journal, _) = open(&disk);
     append_until(&journal, 100);

@@ -13,10 +13,10 @@ const DIR: &str = "/journal";
 pub(crate) const LAST: u64 = 300;
 
 pub(crate) fn open(disk: &MemoryDisk) -> Result<Journal, JournalError> {
-    open_by(disk, key())
+    open_with_key(disk, key())
 }
 
-pub(crate) fn open_by(disk: &MemoryDisk, key: Key) -> Result<Journal, JournalError> {
+pub(crate) fn open_with_key(disk: &MemoryDisk, key: Key) -> Result<Journal, JournalError> {
     let entropy = Arc::new(SeededEntropy::new(1));
     let options =
         JournalOptions { segment_bytes: 4096, cache_bytes: 0, batch_delay: Duration::ZERO, entropy, ..JournalOptions::default() };
@@ -31,16 +31,16 @@ fn leaves(from: u64, to_exclusive: u64) -> Vec<Bytes> {
     (from..to_exclusive).map(leaf).collect()
 }
 
-/// The link before a record.
-pub(crate) fn link(seq: u64) -> [u8; 32] {
-    (1..seq).fold(chain::genesis(&OWNER.cluster), |link, seq| chain::next(&link, &leaf(seq)))
+/// The chain hash before record `seq`.
+pub(crate) fn chain_hash_before(seq: u64) -> [u8; 32] {
+    (1..seq).fold(chain::genesis(&OWNER.cluster), |chain_hash, seq| chain::next(&chain_hash, &leaf(seq)))
 }
 
 pub(crate) fn append(journal: &Journal, from: u64, to: u64) {
     for seq in from..=to {
         let first = seq;
         let before = journal.head().chain;
-        let before = if journal.head().next_seq == 0 { link(1) } else { before };
+        let before = if journal.head().next_seq == 0 { chain_hash_before(1) } else { before };
         journal.append(Block::new(first, before, vec![leaf(seq)])).unwrap();
     }
     journal.sync_blocking().unwrap();
@@ -49,17 +49,17 @@ pub(crate) fn append(journal: &Journal, from: u64, to: u64) {
 /// A journal that starts at a later record, as after a leader's snapshot.
 fn started_at(disk: &MemoryDisk, seq: u64) -> Journal {
     let journal = open(disk).unwrap();
-    journal.reset(seq, link(seq)).unwrap();
+    journal.reset(seq, chain_hash_before(seq)).unwrap();
     append(&journal, seq, LAST);
     journal
 }
 
-pub(crate) fn assert_whole(journal: &Journal, from: u64) {
+pub(crate) fn assert_intact(journal: &Journal, from: u64) {
     assert_eq!(journal.first_seq(), from);
     let mut next = from;
     while let Some(record) = journal.read(next, 1, usize::MAX).unwrap().pop() {
         assert_eq!((record.seq, &record.leaf), (next, &leaf(next)));
-        assert_eq!(record.chain, link(next + 1), "record {next}");
+        assert_eq!(record.chain, chain_hash_before(next + 1), "record {next}");
         next += 1;
     }
     assert_eq!(next, LAST + 1);
@@ -70,69 +70,69 @@ pub(crate) fn assert_whole(journal: &Journal, from: u64) {
 }
 
 #[test]
-fn records_are_put_back_in_front_of_the_first_and_stay_there() {
+fn prepended_records_are_durable() {
     let disk = MemoryDisk::new();
     let journal = started_at(&disk, 201);
     for from in [151, 40, 1] {
         let to = journal.first_seq();
-        journal.prepend(&Block::new(from, link(from), leaves(from, to))).unwrap();
-        assert_eq!(journal.chain_before(from).unwrap(), link(from));
+        journal.prepend(&Block::new(from, chain_hash_before(from), leaves(from, to))).unwrap();
+        assert_eq!(journal.chain_before(from).unwrap(), chain_hash_before(from));
     }
-    assert_whole(&journal, 1);
+    assert_intact(&journal, 1);
     journal.close();
     let journal = open(&disk).unwrap();
-    assert_whole(&journal, 1);
-    assert_eq!(journal.chain_before(120).unwrap(), link(120));
+    assert_intact(&journal, 1);
+    assert_eq!(journal.chain_before(120).unwrap(), chain_hash_before(120));
     drop(journal);
     disk.cut_power(&SeededEntropy::new(3));
-    assert_whole(&open(&disk).unwrap(), 1);
+    assert_intact(&open(&disk).unwrap(), 1);
 }
 
 #[test]
-fn what_does_not_lead_to_the_first_record_is_not_put_before_it() {
+fn a_block_that_does_not_connect_to_the_first_record_is_not_prepended() {
     let journal = started_at(&MemoryDisk::new(), 201);
     let mut changed = leaves(151, 201);
     changed[7] = Bytes::from_static(b"another record");
     let refusals = [
-        journal.prepend(&Block::new(151, link(151), changed)),
+        journal.prepend(&Block::new(151, chain_hash_before(151), changed)),
         journal.prepend(&Block::new(151, [9; 32], leaves(151, 201))),
-        journal.prepend(&Block::new(151, link(151), leaves(151, 200))),
-        journal.prepend(&Block::new(201, link(201), vec![])),
+        journal.prepend(&Block::new(151, chain_hash_before(151), leaves(151, 200))),
+        journal.prepend(&Block::new(201, chain_hash_before(201), vec![])),
     ];
     for refusal in refusals {
         assert!(matches!(refusal, Err(JournalError::NotNext { .. })), "{refusal:?}");
     }
-    assert_whole(&journal, 201);
+    assert_intact(&journal, 201);
 }
 
 #[test]
-fn a_second_reset_sets_aside_what_was_put_back_before_the_first() {
+fn a_second_reset_also_quarantines_prepended_records() {
     let disk = MemoryDisk::new();
     let journal = started_at(&disk, 201);
-    journal.prepend(&Block::new(150, link(150), leaves(150, 201))).unwrap();
-    journal.reset(290, link(290)).unwrap();
+    journal.prepend(&Block::new(150, chain_hash_before(150), leaves(150, 201))).unwrap();
+    journal.reset(290, chain_hash_before(290)).unwrap();
     append(&journal, 290, LAST);
-    assert_whole(&journal, 290);
+    assert_intact(&journal, 290);
     journal.close();
     let journal = open(&disk).unwrap();
-    assert_whole(&journal, 290);
-    journal.prepend(&Block::new(1, link(1), leaves(1, 290))).unwrap();
-    assert_whole(&journal, 1);
+    assert_intact(&journal, 290);
+    journal.prepend(&Block::new(1, chain_hash_before(1), leaves(1, 290))).unwrap();
+    assert_intact(&journal, 1);
 }
 
 #[test]
-fn a_power_cut_while_records_are_put_back_leaves_them_there_or_not() {
+fn prepending_is_atomic_across_a_power_cut() {
     for seed in 0..40 {
         let disk = MemoryDisk::new();
         let journal = started_at(&disk, 201);
         disk.set_faults(Faults { fail_sync_from: Some(disk.syncs() + 1 + seed % 4), ..Faults::default() });
-        let put = journal.prepend(&Block::new(100, link(100), leaves(100, 201)));
+        let prepended = journal.prepend(&Block::new(100, chain_hash_before(100), leaves(100, 201)));
         disk.cut_power(&SeededEntropy::new(seed));
         disk.set_faults(Faults::default());
         let journal = open(&disk).unwrap();
         let first = journal.first_seq();
-        assert!(first == 100 || (first == 201 && put.is_err()), "seed {seed}: {first} after {put:?}");
-        assert_whole(&journal, first);
+        assert!(first == 100 || (first == 201 && prepended.is_err()), "seed {seed}: {first} after {prepended:?}");
+        assert_intact(&journal, first);
     }
 }
 
@@ -162,7 +162,7 @@ fn every_damaged_segment_is_found_and_replaced() {
             journal.check(span.segment).unwrap();
         }
     }
-    assert_whole(&journal, 1);
+    assert_intact(&journal, 1);
     journal.close();
-    assert_whole(&open(&disk).unwrap(), 1);
+    assert_intact(&open(&disk).unwrap(), 1);
 }

@@ -1,4 +1,4 @@
-//! What must hold on disk, whatever happens to it: crashes, power cuts, damage, full disks, failed syncs.
+//! Durability tests: crashes, power cuts, corruption, full disks and failed syncs.
 
 // The helpers of tests are tests too: clippy only knows functions marked `#[test]`.
 #![allow(clippy::unwrap_used, clippy::print_stdout)]

@@ -1,4 +1,4 @@
-//! Rows in sled: sealed, all or nothing, rebuildable.
+//! The sled database of materialized rows: encryption, atomic writes and detection of corruption.
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -11,7 +11,7 @@ use storage_crypto::{SeededEntropy, entropy::random};
 
 use crate::support::{LoopFs, OWNER, key};
 
-/// Where the child below finds its small disk.
+/// The environment variable that gives the child process its mount point.
 const FULL_DISK: &str = "HOLDFAST_FULL_DISK";
 
 fn open(dir: &Path) -> Result<Database, MaterializedError> {
@@ -51,16 +51,16 @@ fn rows_and_their_marker_are_read_back_after_reopening() {
 }
 
 #[test]
-fn a_file_that_cannot_be_opened_for_a_moment_makes_no_database_unusable() {
+fn a_transient_open_error_does_not_make_the_database_unusable() {
     let dir = tempfile::tempdir().unwrap();
     let db = open(dir.path()).unwrap();
     db.apply(vec![put("sdb/password", "one")], 5).unwrap();
-    // Nobody can open a link to itself, as nobody can open anything once a process has all the files that it may.
-    let knot = dir.path().join("snap.knot");
-    std::os::unix::fs::symlink(&knot, &knot).unwrap();
+    // Opening a symlink loop fails. This simulates running out of file descriptors.
+    let symlink_loop = dir.path().join("snap.knot");
+    std::os::unix::fs::symlink(&symlink_loop, &symlink_loop).unwrap();
     let refused = db.make_durable().unwrap_err();
     assert!(matches!(refused, MaterializedError::Io { .. }), "{refused}");
-    std::fs::remove_file(&knot).unwrap();
+    std::fs::remove_file(&symlink_loop).unwrap();
     assert_eq!(db.make_durable().unwrap(), Some(5));
 }
 
@@ -69,10 +69,9 @@ fn bulk_loaded_rows_read_back_and_the_database_is_incomplete_until_it_is_marked(
     let directory = tempfile::tempdir().unwrap();
     let database = Arc::new(open(&directory.path().join("db")).unwrap());
     let keys: Vec<String> = (0..5000).map(|number| format!("row/{number}")).collect();
-    let mut filling = BulkLoader::new(directory.path()).unwrap();
-    keys.iter()
-        .for_each(|key| filling.push(&database, key.clone().into_bytes(), format!("value of {key}").into_bytes()).unwrap());
-    filling.finish().unwrap();
+    let mut loader = BulkLoader::new(directory.path()).unwrap();
+    keys.iter().for_each(|key| loader.push(&database, key.clone().into_bytes(), format!("value of {key}").into_bytes()).unwrap());
+    loader.finish().unwrap();
     assert_eq!(database.make_durable().unwrap(), None);
     database.apply(Vec::new(), 7).unwrap();
     assert_eq!(database.make_durable().unwrap(), Some(7));
@@ -86,7 +85,7 @@ fn bulk_loaded_rows_read_back_and_the_database_is_incomplete_until_it_is_marked(
 }
 
 #[test]
-fn a_process_ends_though_the_disk_of_its_database_is_full() {
+fn a_process_exits_although_the_disk_of_its_database_is_full() {
     // Only root can make a small disk.
     let Some(disk) = LoopFs::create(24) else { return };
     let child = Command::new(std::env::current_exe().unwrap())
@@ -102,7 +101,7 @@ fn a_process_ends_though_the_disk_of_its_database_is_full() {
             None if started.elapsed() > Duration::from_secs(30) => {
                 child.kill().unwrap();
                 child.wait().unwrap();
-                panic!("it waits for its database for ever");
+                panic!("the child hangs while closing its database");
             }
             None => std::thread::sleep(Duration::from_millis(10)),
         }
@@ -160,20 +159,20 @@ fn another_key_name_or_node_opens_no_row() {
 
 type Rows = Vec<(Vec<u8>, Vec<u8>)>;
 
-/// The marker, all rows, and those of each of two tables, as a database gives them.
-fn held(db: &Database) -> (Option<u64>, Rows, [Rows; 2]) {
+/// The marker, all rows, and the rows of two tables.
+fn contents(db: &Database) -> (Option<u64>, Rows, [Rows; 2]) {
     let mut all: Rows = db.iter().map(Result::unwrap).collect();
     all.sort();
     (db.marker(), all, [b's', b'v'].map(|table| db.iter_table(table).map(Result::unwrap).collect()))
 }
 
 #[test]
-fn a_database_in_memory_holds_what_one_on_a_disk_holds_whatever_is_done_to_both() {
+fn an_in_memory_database_matches_sled_under_random_operations() {
     let dir = tempfile::tempdir().unwrap();
     let memory = in_memory(dir.path());
     let both = [open(dir.path()).unwrap(), memory];
-    let chance = SeededEntropy::new(31);
-    let below = |bound: u16| u16::from_be_bytes(random(&chance)) % bound;
+    let rng = SeededEntropy::new(31);
+    let below = |bound: u16| u16::from_be_bytes(random(&rng)) % bound;
     for step in 0..300u64 {
         let names: Vec<String> = (0..below(12)).map(|_| format!("{}{}", ["s", "v"][usize::from(below(2))], below(60))).collect();
         let ops = names.iter().map(|name| if below(3) == 0 { remove(name) } else { put(name, &format!("{step} of {name}")) });
@@ -183,7 +182,7 @@ fn a_database_in_memory_holds_what_one_on_a_disk_holds_whatever_is_done_to_both(
             apply(db, ops.clone(), step).unwrap();
         }
         let [disk, memory] = &both;
-        assert_eq!(held(disk), held(memory), "after step {step}");
+        assert_eq!(contents(disk), contents(memory), "after step {step}");
         assert_eq!(disk.get(b"s7").unwrap(), memory.get(b"s7").unwrap(), "after step {step}");
         if step % 20 == 0 {
             assert_eq!(disk.make_durable().unwrap(), memory.make_durable().unwrap());
@@ -193,22 +192,22 @@ fn a_database_in_memory_holds_what_one_on_a_disk_holds_whatever_is_done_to_both(
 }
 
 #[test]
-fn who_walks_all_rows_meets_each_that_stays_whatever_is_written_meanwhile() {
+fn a_scan_returns_each_unchanged_row_once_despite_concurrent_writes() {
     let dir = tempfile::tempdir().unwrap();
     let memory = in_memory(dir.path());
     for db in [open(dir.path()).unwrap(), memory] {
         db.apply((0..500).map(|number| put(&format!("s{number}"), "stays")).collect(), 1).unwrap();
-        let mut met = std::collections::BTreeSet::new();
+        let mut visited = std::collections::BTreeSet::new();
         for (count, row) in db.iter().enumerate() {
             let (key, value) = row.unwrap();
             if value == b"stays" {
-                assert!(met.insert(key), "none twice");
+                assert!(visited.insert(key), "a row was returned twice");
             }
             if count < 400 {
                 db.apply(vec![put(&format!("v{count}"), "comes"), remove(&format!("v{}", count / 2))], 2).unwrap();
             }
         }
-        assert_eq!(met.len(), 500);
+        assert_eq!(visited.len(), 500);
     }
 }
 
@@ -234,7 +233,7 @@ fn a_flipped_bit_is_noticed_or_harmless_and_never_a_wrong_value() {
     }
     db.make_durable().unwrap();
     drop(db);
-    let whole = std::fs::read(origin.path().join("db")).unwrap();
+    let original = std::fs::read(origin.path().join("db")).unwrap();
     let mut noticed = 0;
     let mut harmless = 0;
     // A panic inside sled is caught; its report would only drown the others.
@@ -243,7 +242,7 @@ fn a_flipped_bit_is_noticed_or_harmless_and_never_a_wrong_value() {
     for trial in 0..30 {
         let dir = tempfile::tempdir().unwrap();
         std::fs::copy(origin.path().join("conf"), dir.path().join("conf")).unwrap();
-        let mut bytes = whole.clone();
+        let mut bytes = original.clone();
         let at = trial * 4099 % bytes.len();
         bytes[at] ^= 1 << (trial % 8);
         std::fs::write(dir.path().join("db"), bytes).unwrap();
@@ -261,18 +260,18 @@ fn a_flipped_bit_is_noticed_or_harmless_and_never_a_wrong_value() {
 }
 
 #[test]
-fn what_is_left_of_the_database_before_is_waited_for() {
+fn opening_waits_for_the_previous_file_lock() {
     let dir = tempfile::tempdir().unwrap();
     drop(open(dir.path()).unwrap());
     let held = std::fs::File::open(dir.path().join("db")).unwrap();
     held.lock().unwrap();
-    let letting_go = std::thread::spawn(move || {
+    let unlocker = std::thread::spawn(move || {
         std::thread::sleep(std::time::Duration::from_millis(300));
         drop(held);
     });
     let opened = open(dir.path());
     assert!(opened.is_ok(), "{:?}", opened.err());
-    letting_go.join().unwrap();
+    unlocker.join().unwrap();
 }
 
 #[test]
@@ -285,7 +284,7 @@ fn a_database_that_sled_does_not_open_is_unusable() {
     assert!(refusal.to_string().contains("move it aside and rebuild it from the log"), "{refusal}");
 }
 
-/// sled itself, once nobody has the database any more: its threads hold it for a moment longer than its owner.
+/// Opens sled directly. Waits for the file lock first, because sled's threads keep it briefly after the database is dropped.
 fn raw(dir: &Path) -> sled::Db {
     let held = std::fs::File::open(dir.join("db")).unwrap();
     held.lock().unwrap();
@@ -293,14 +292,14 @@ fn raw(dir: &Path) -> sled::Db {
     sled::open(dir).unwrap()
 }
 
-/// The rows of a database as they lie on the disk, without the reserved ones.
+/// The encrypted rows as stored on disk, without the reserved ones.
 fn raw_rows(dir: &Path) -> Vec<(sled::IVec, sled::IVec)> {
-    raw(dir).iter().map(Result::unwrap).filter(|(place, _)| place.len() > 1).collect()
+    raw(dir).iter().map(Result::unwrap).filter(|(raw_key, _)| raw_key.len() > 1).collect()
 }
 
-fn write_raw(dir: &Path, place: &[u8], blob: &[u8]) {
+fn write_raw(dir: &Path, raw_key: &[u8], blob: &[u8]) {
     let db = raw(dir);
-    db.insert(place, blob).unwrap();
+    db.insert(raw_key, blob).unwrap();
     db.flush().unwrap();
 }
 
@@ -318,7 +317,7 @@ fn rows_swapped_in_a_stopped_database_are_found_and_never_read_as_each_other() {
     for (read, right) in read.into_iter().zip(["of a", "of b", "of c"]) {
         assert!(read.is_err() || read.unwrap().unwrap() == right.as_bytes());
     }
-    assert!(db.iter().any(|row| row.is_err()), "whoever walks all rows finds it, too");
+    assert!(db.iter().any(|row| row.is_err()), "a full scan also detects the damage");
 }
 
 #[test]
@@ -326,7 +325,7 @@ fn a_row_of_another_database_or_another_node_does_not_open() {
     let here = tempfile::tempdir().unwrap();
     let there = tempfile::tempdir().unwrap();
     open(here.path()).unwrap().apply(vec![put("sa", "here")], 1).unwrap();
-    let place = raw_rows(here.path())[0].0.clone();
+    let raw_key = raw_rows(here.path())[0].0.clone();
     let others = [("staging", OWNER), ("production", storage::Owner { node: 8, ..OWNER })];
     for (name, owner) in others {
         let other = there.path().join(format!("{name}-{}", owner.node));
@@ -334,36 +333,36 @@ fn a_row_of_another_database_or_another_node_does_not_open() {
         db.apply(vec![put("sa", "there")], 1).unwrap();
         drop(db);
         let (_, blob) = raw_rows(&other)[0].clone();
-        write_raw(here.path(), &place, &blob);
+        write_raw(here.path(), &raw_key, &blob);
         let read = open(here.path()).unwrap().get(b"sa");
         assert!(matches!(read, Err(MaterializedError::Damaged { .. })), "{name}: {read:?}");
     }
 }
 
 /// sled writes in segments of this length.
-const SEGMENT: usize = 512 * 1024;
+const SLED_SEGMENT_BYTES: usize = 512 * 1024;
 
 #[test]
-fn a_database_that_opens_well_and_is_damaged_deeper_down_says_so_when_it_is_used() {
+fn corruption_that_is_missed_on_open_is_reported_on_use() {
     let dir = tempfile::tempdir().unwrap();
     let rows = |round: u32| (0..6000).map(move |number| put(&format!("s{number}"), &format!("{round} {}", "x".repeat(300))));
     let db = open(dir.path()).unwrap();
     db.apply(rows(1).collect(), 1).unwrap();
     db.make_durable().unwrap();
     drop(db);
-    // Opened once more, it knows where everything lies, and looks at little the next time.
+    // After one more open, sled has a snapshot of its page table, and reads little on the next open.
     drop(open(dir.path()).unwrap());
     let file = dir.path().join("db");
-    let whole = std::fs::read(&file).unwrap();
+    let original = std::fs::read(&file).unwrap();
     let mut refused_in_use = 0;
-    for segment in (0..whole.len()).step_by(SEGMENT) {
+    for segment in (0..original.len()).step_by(SLED_SEGMENT_BYTES) {
         let damaged = tempfile::tempdir().unwrap();
         for entry in std::fs::read_dir(dir.path()).unwrap().map(Result::unwrap).filter(|entry| entry.path().is_file()) {
             std::fs::copy(entry.path(), damaged.path().join(entry.file_name())).unwrap();
         }
-        let mut bytes = whole.clone();
-        for page in (segment..whole.len().min(segment + SEGMENT)).step_by(4096).skip(2) {
-            bytes[page + 2048.min(whole.len() - page - 1)] ^= 1;
+        let mut bytes = original.clone();
+        for page in (segment..original.len().min(segment + SLED_SEGMENT_BYTES)).step_by(4096).skip(2) {
+            bytes[page + 2048.min(original.len() - page - 1)] ^= 1;
         }
         std::fs::write(damaged.path().join("db"), bytes).unwrap();
         let Ok(db) = open(damaged.path()) else { continue };
@@ -375,5 +374,5 @@ fn a_database_that_opens_well_and_is_damaged_deeper_down_says_so_when_it_is_used
             refused_in_use += 1;
         }
     }
-    assert!(refused_in_use > 0, "damage shows when a database is opened, everywhere");
+    assert!(refused_in_use > 0, "no corruption was first detected by a write");
 }

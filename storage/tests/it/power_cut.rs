@@ -1,4 +1,4 @@
-//! Power cuts on a real file system: what was acknowledged is there afterwards.
+//! Power cuts on a real file system must not lose acknowledged writes.
 //!
 //! A child process writes to the log, the journal and a database on a loop-mounted ext4, and notes every acknowledgement in a file on another
 //! file system. At a random instant `EXT4_IOC_SHUTDOWN` drops everything that was not synced. Six cuts in an ordinary run;
@@ -33,7 +33,7 @@ const CHILD_IN_FLIGHT: &str = "HOLDFAST_POWER_CUT_IN_FLIGHT";
 const CUTS_PER_STORE: u64 = 4;
 const ENTRY_BYTES: usize = 300;
 
-/// One acknowledgement: what, and two numbers. Written with one call each, so that none is ever torn.
+/// The kind of an acknowledgement. Each is written with two numbers in a single call, so that none is torn.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 enum Ack {
@@ -53,9 +53,9 @@ enum Ack {
 
 fn acks(path: &Path, len: usize) -> Vec<(u8, u64, u64)> {
     let bytes = std::fs::read(path).unwrap();
-    let whole = bytes[..len].chunks_exact(17);
+    let complete = bytes[..len].chunks_exact(17);
     let number = |bytes: &[u8]| u64::from_be_bytes(bytes.try_into().unwrap());
-    whole.map(|ack| (ack[0], number(&ack[1..9]), number(&ack[9..17]))).collect()
+    complete.map(|ack| (ack[0], number(&ack[1..9]), number(&ack[9..17]))).collect()
 }
 
 #[derive(Clone)]
@@ -94,7 +94,7 @@ fn leaf(seq: u64) -> Bytes {
 }
 
 fn chain_at(next_seq: u64) -> [u8; 32] {
-    (1..next_seq).fold(chain::genesis(&OWNER.cluster), |link, seq| chain::next(&link, &leaf(seq)))
+    (1..next_seq).fold(chain::genesis(&OWNER.cluster), |chain_hash, seq| chain::next(&chain_hash, &leaf(seq)))
 }
 
 /// The child's part of the test below; does nothing in an ordinary run.
@@ -109,7 +109,7 @@ fn child_writes_until_the_power_is_cut() {
     let Stores { wal, recovered, journal, rows, .. } = open(Path::new(&dir));
     let rows = rows.unwrap_or_else(|_| {
         std::fs::remove_dir_all(Path::new(&dir).join("rows")).unwrap();
-        open_rows_anew(Path::new(&dir))
+        recreate_database(Path::new(&dir))
     });
     // Each part writes until its store fails, which the cut makes it do.
     let threads = [
@@ -124,11 +124,11 @@ fn child_writes_until_the_power_is_cut() {
     ];
     write_log(&wal, &recovered, round, in_flight_max, &acks);
     threads.into_iter().for_each(|thread| drop(thread.join()));
-    // The parent kills; the stores must not be closed in the meantime.
+    // Keep the stores open until the parent kills this process.
     std::thread::sleep(Duration::from_secs(60));
 }
 
-fn open_rows_anew(dir: &Path) -> Database {
+fn recreate_database(dir: &Path) -> Database {
     Database::open(&dir.join("rows"), &key(), OWNER, "rows", DatabaseOptions::default()).unwrap()
 }
 
@@ -185,9 +185,9 @@ fn write_journal(journal: &Journal, acks: &Acks) {
     loop {
         for _ in 0..20 {
             let head = journal.head();
-            let (first, link) =
+            let (first, chain_hash) =
                 if head.next_seq == 0 { (1, chain::genesis(&OWNER.cluster)) } else { (head.next_seq, head.chain) };
-            if journal.append(Block::new(first, link, (first..first + 8).map(leaf).collect())).is_err() {
+            if journal.append(Block::new(first, chain_hash, (first..first + 8).map(leaf).collect())).is_err() {
                 return;
             }
         }
@@ -230,7 +230,7 @@ fn cut_power(mount: &Path) {
 }
 
 #[derive(Debug, Default)]
-struct Figures {
+struct Stats {
     cuts: u64,
     entries: usize,
     votes: usize,
@@ -245,8 +245,8 @@ fn nothing_acknowledged_is_lost_when_the_power_is_cut_at_any_instant() {
     let number = |name: &str, otherwise: u64| std::env::var(name).ok().map_or(otherwise, |text| text.parse().unwrap());
     let cuts = number("HOLDFAST_POWER_CUTS", 6);
     let seed = number("HOLDFAST_POWER_CUT_SEED", 20_261_122);
-    let chance = SeededEntropy::new(seed);
-    let mut figures = Figures::default();
+    let rng = SeededEntropy::new(seed);
+    let mut stats = Stats::default();
     let mut store: Option<LoopFs> = None;
     for cut in 0..cuts {
         if cut % CUTS_PER_STORE == 0 {
@@ -260,25 +260,25 @@ fn nothing_acknowledged_is_lost_when_the_power_is_cut_at_any_instant() {
             },
         };
         let in_flight = [1, 16, 128][(cut % 3) as usize];
-        let run_for = Duration::from_millis(50 + u64::from(u16::from_be_bytes(random(&chance))) % 900);
+        let run_for = Duration::from_millis(50 + u64::from(u16::from_be_bytes(random(&rng))) % 900);
         println!("cut {cut}: {in_flight} in flight, after {run_for:?}");
-        run_and_cut(&fs, cut, in_flight, run_for, &mut figures);
+        run_and_cut(&fs, cut, in_flight, run_for, &mut stats);
         store = Some(fs);
     }
-    println!("power cuts, seed {seed}: {figures:?}; acknowledged and lost: 0");
-    assert!(figures.entries > 50 && figures.votes > 0 && figures.journal_syncs > 0 && figures.row_syncs > 0, "{figures:?}");
+    println!("power cuts, seed {seed}: {stats:?}; acknowledged and lost: 0");
+    assert!(stats.entries > 50 && stats.votes > 0 && stats.journal_syncs > 0 && stats.row_syncs > 0, "{stats:?}");
 }
 
-struct Killed(Child);
+struct KillOnDrop(Child);
 
-impl Drop for Killed {
+impl Drop for KillOnDrop {
     fn drop(&mut self) {
         let _ = self.0.kill();
         let _ = self.0.wait();
     }
 }
 
-fn run_and_cut(fs: &LoopFs, cut: u64, in_flight: u64, run_for: Duration, figures: &mut Figures) {
+fn run_and_cut(fs: &LoopFs, cut: u64, in_flight: u64, run_for: Duration, stats: &mut Stats) {
     let ack_directory = tempfile::tempdir().unwrap();
     let ack_file: PathBuf = ack_directory.path().join("acks");
     File::create(&ack_file).unwrap();
@@ -291,11 +291,11 @@ fn run_and_cut(fs: &LoopFs, cut: u64, in_flight: u64, run_for: Duration, figures
         .stdout(Stdio::null())
         .stderr(Stdio::null())
         .spawn();
-    let mut child = Killed(child.unwrap());
+    let mut child = KillOnDrop(child.unwrap());
     let started = Instant::now();
     while std::fs::metadata(&ack_file).unwrap().len() == 0 {
         assert!(started.elapsed() < Duration::from_secs(30), "the child never acknowledged anything");
-        assert!(child.0.try_wait().unwrap().is_none(), "the child ended by itself");
+        assert!(child.0.try_wait().unwrap().is_none(), "the child exited early");
         std::thread::sleep(Duration::from_millis(2));
     }
     std::thread::sleep(run_for);
@@ -305,24 +305,24 @@ fn run_and_cut(fs: &LoopFs, cut: u64, in_flight: u64, run_for: Duration, figures
     drop(child);
     fs.unmount().unwrap();
     fs.mount().unwrap();
-    check(&fs.mount.join("data"), &acks(&ack_file, noted), figures);
+    check(&fs.mount.join("data"), &acks(&ack_file, noted), stats);
 }
 
-fn check(dir: &Path, acks: &[(u8, u64, u64)], figures: &mut Figures) {
+fn check(dir: &Path, acks: &[(u8, u64, u64)], stats: &mut Stats) {
     let Stores { wal, recovered, journal, head, rows } = open(dir);
-    figures.cuts += 1;
+    stats.cuts += 1;
     let newest = |ack: Ack| acks.iter().filter(|(kind, ..)| *kind == ack as u8).map(|(_, a, _)| *a).max();
-    check_log(&wal, &recovered, acks, figures);
+    check_log(&wal, &recovered, acks, stats);
     if let Some(acknowledged) = newest(Ack::Vote) {
         let vote = u64::from_be_bytes(recovered.vote.expect("a vote was acknowledged").as_ref().try_into().unwrap());
-        assert!(vote >= acknowledged, "vote {acknowledged} was acknowledged, {vote} is there");
+        assert!(vote >= acknowledged, "vote {acknowledged} was acknowledged, {vote} was recovered");
     }
     if let Some(acknowledged) = newest(Ack::Purged) {
         let purged = recovered.purged.map_or(0, |(purged, _)| purged);
-        assert!(purged >= acknowledged, "a purge through {acknowledged} was acknowledged, {purged} is there");
+        assert!(purged >= acknowledged, "a purge through {acknowledged} was acknowledged, {purged} was recovered");
     }
     if let Some(acknowledged) = newest(Ack::Journal) {
-        assert!(head.next_seq >= acknowledged, "journal: {acknowledged} was acknowledged, {} is there", head.next_seq);
+        assert!(head.next_seq >= acknowledged, "journal: {acknowledged} was acknowledged, {} was recovered", head.next_seq);
     }
     assert_eq!(journal.verify().expect("the journal verifies"), head);
     assert!(head.is_empty() || head.chain == chain_at(head.next_seq));
@@ -330,18 +330,18 @@ fn check(dir: &Path, acks: &[(u8, u64, u64)], figures: &mut Figures) {
         Ok(rows) => {
             let marker = rows.marker().unwrap_or(0);
             let acknowledged = newest(Ack::Rows).unwrap_or(0);
-            assert!(marker >= acknowledged, "rows: {acknowledged} was acknowledged, {marker} is there");
+            assert!(marker >= acknowledged, "rows: {acknowledged} was acknowledged, {marker} was recovered");
         }
-        Err(MaterializedError::Unusable { .. }) => figures.databases_to_rebuild += 1,
+        Err(MaterializedError::Unusable { .. }) => stats.databases_to_rebuild += 1,
         Err(other) => panic!("{other}"),
     }
     let count = |ack: Ack| acks.iter().filter(|(kind, ..)| *kind == ack as u8).count();
-    figures.votes += count(Ack::Vote);
-    figures.journal_syncs += count(Ack::Journal);
-    figures.row_syncs += count(Ack::Rows);
+    stats.votes += count(Ack::Vote);
+    stats.journal_syncs += count(Ack::Journal);
+    stats.row_syncs += count(Ack::Rows);
 }
 
-fn check_log(wal: &Wal, recovered: &storage::Recovered, acks: &[(u8, u64, u64)], figures: &mut Figures) {
+fn check_log(wal: &Wal, recovered: &storage::Recovered, acks: &[(u8, u64, u64)], stats: &mut Stats) {
     let mut expected = BTreeMap::new();
     for (kind, a, b) in acks {
         match *kind {
@@ -362,7 +362,7 @@ fn check_log(wal: &Wal, recovered: &storage::Recovered, acks: &[(u8, u64, u64)],
     }
     let purged = recovered.purged.as_ref().map_or(0, |(purged, _)| *purged);
     assert!(first == purged + 1, "the log starts at {first}, though it was purged only through {purged}");
-    figures.entries += expected.len();
-    figures.logs_ahead_of_the_acknowledged +=
+    stats.entries += expected.len();
+    stats.logs_ahead_of_the_acknowledged +=
         usize::from(expected.last_key_value().is_some_and(|(acknowledged, _)| last > *acknowledged));
 }

@@ -1,4 +1,4 @@
-//! Segments that were made ahead, and that a crash left unused.
+//! Preallocated segments that a crash left unused.
 
 use std::{
     io,
@@ -46,7 +46,7 @@ impl Disk for SlowToRemove {
     }
 }
 
-/// What a power cut leaves while a segment is begun and the next one is made already: two that are unused, or more.
+/// Adds two unused segments, as a power cut leaves when one segment is being started and the next is already preallocated.
 fn add_unused_segments(disk: &MemoryDisk, dir: &str) {
     let number = |path: PathBuf| u64::from_str_radix(path.file_stem()?.to_str()?, 16).ok();
     let newest = files(disk, dir).into_iter().filter_map(|(path, _)| number(path)).max().unwrap();

@@ -1,4 +1,4 @@
-//! Snapshots: what is not whole is refused, and nothing of a damaged chunk is returned.
+//! An incomplete or damaged snapshot is refused, and no data from a damaged chunk is returned.
 
 use std::{
     path::Path,
@@ -55,9 +55,9 @@ fn open(disk: &MemoryDisk) -> Result<SnapshotReader, SnapshotError> {
     SnapshotReader::open(disk, Path::new(PATH), &key())
 }
 
-/// Refused as a whole, with its key and without, and whatever is read before is what was written.
-fn refused(disk: &MemoryDisk) {
-    assert!(check(disk, Path::new(PATH), |_| ()).is_err(), "a damaged snapshot was found whole without its key");
+/// Asserts that verification fails with and without the key, and that records read before the error are correct.
+fn assert_refused(disk: &MemoryDisk) {
+    assert!(check(disk, Path::new(PATH), |_| ()).is_err(), "a damaged snapshot passed the check without a key");
     let Ok(reader) = open(disk) else { return };
     let mut ended_with_error = false;
     for (number, read) in (0..).zip(reader.records()) {
@@ -70,9 +70,9 @@ fn refused(disk: &MemoryDisk) {
     assert!(reader.verify().is_err(), "a damaged snapshot verified");
 }
 
-fn damaged(whole: &[u8], damage: impl FnOnce(&mut Vec<u8>)) -> MemoryDisk {
+fn damaged(original: &[u8], damage: impl FnOnce(&mut Vec<u8>)) -> MemoryDisk {
     let disk = MemoryDisk::new();
-    let mut bytes = whole.to_vec();
+    let mut bytes = original.to_vec();
     damage(&mut bytes);
     disk.create_new(Path::new(PATH)).unwrap().write_all_at(&bytes, 0).unwrap();
     disk
@@ -133,57 +133,57 @@ fn the_longest_record_fits_and_a_longer_one_is_refused() {
 }
 
 #[test]
-fn a_snapshot_cut_anywhere_is_refused() {
-    let whole = written(600);
-    let cuts = (0..whole.len()).step_by(4096).chain((whole.len() - 200..whole.len()).step_by(9));
-    let count = cuts.inspect(|len| refused(&damaged(&whole, |bytes| bytes.truncate(*len)))).count();
-    println!("snapshot: {count} cuts of {} bytes refused", whole.len());
+fn a_snapshot_truncated_anywhere_is_refused() {
+    let original = written(600);
+    let cuts = (0..original.len()).step_by(4096).chain((original.len() - 200..original.len()).step_by(9));
+    let count = cuts.inspect(|len| assert_refused(&damaged(&original, |bytes| bytes.truncate(*len)))).count();
+    println!("snapshot: {count} cuts of {} bytes refused", original.len());
 }
 
 #[test]
 fn a_snapshot_with_one_flipped_bit_is_refused() {
-    let whole = written(600);
-    let everywhere = (0..whole.len()).step_by(4096).map(|page| (page + (page / 4096 * 97) % 4096).min(whole.len() - 1));
-    let flips = everywhere.chain((0..200).step_by(5)).chain((whole.len() - 150..whole.len()).step_by(7));
-    let count = flips.inspect(|at| refused(&damaged(&whole, |bytes| bytes[*at] ^= 1 << (at % 8)))).count();
+    let original = written(600);
+    let everywhere = (0..original.len()).step_by(4096).map(|page| (page + (page / 4096 * 97) % 4096).min(original.len() - 1));
+    let flips = everywhere.chain((0..200).step_by(5)).chain((original.len() - 150..original.len()).step_by(7));
+    let count = flips.inspect(|at| assert_refused(&damaged(&original, |bytes| bytes[*at] ^= 1 << (at % 8)))).count();
     println!("snapshot: {count} flipped bits refused");
 }
 
 #[test]
 fn exchanged_repeated_and_added_chunks_are_refused() {
-    let whole = written(600);
+    let original = written(600);
     let mut chunks = Vec::new();
-    let mut at = 12 + u32::from_be_bytes(whole[8..12].try_into().unwrap()) as usize;
-    while at < whole.len() {
-        let len = 9 + u32::from_be_bytes(whole[at + 1..at + 5].try_into().unwrap()) as usize;
+    let mut at = 12 + u32::from_be_bytes(original[8..12].try_into().unwrap()) as usize;
+    while at < original.len() {
+        let len = 9 + u32::from_be_bytes(original[at + 1..at + 5].try_into().unwrap()) as usize;
         chunks.push(at..at + len);
         at += len;
     }
     assert!(chunks.len() >= 4);
-    let part = |chunk: usize| whole[chunks[chunk].clone()].to_vec();
-    let head = whole[..chunks[0].start].to_vec();
+    let part = |chunk: usize| original[chunks[chunk].clone()].to_vec();
+    let head = original[..chunks[0].start].to_vec();
     let end = [part(chunks.len() - 2), part(chunks.len() - 1)].concat();
     for order in [vec![1, 0], vec![0, 0], vec![0], vec![1], vec![]] {
         let body: Vec<u8> = order.iter().flat_map(|chunk| part(*chunk)).collect();
-        refused(&damaged(&[head.clone(), body, end.clone()].concat(), |_| ()));
+        assert_refused(&damaged(&[head.clone(), body, end.clone()].concat(), |_| ()));
     }
     let all_chunks: Vec<u8> = (0..chunks.len() - 2).flat_map(part).collect();
-    refused(&damaged(&[&head[..], &all_chunks, &part(chunks.len() - 2)].concat(), |_| ()));
-    refused(&damaged(&[&head[..], &all_chunks, &part(chunks.len() - 1)].concat(), |_| ()));
-    refused(&damaged(&whole, |bytes| bytes.push(0)));
-    refused(&damaged(&whole, |bytes| bytes.extend(part(0))));
+    assert_refused(&damaged(&[&head[..], &all_chunks, &part(chunks.len() - 2)].concat(), |_| ()));
+    assert_refused(&damaged(&[&head[..], &all_chunks, &part(chunks.len() - 1)].concat(), |_| ()));
+    assert_refused(&damaged(&original, |bytes| bytes.push(0)));
+    assert_refused(&damaged(&original, |bytes| bytes.extend(part(0))));
 }
 
 #[test]
 fn snapshot_errors_describe_the_problem() {
-    let whole = written(10);
-    let disk = damaged(&whole, |_| ());
+    let original = written(10);
+    let disk = damaged(&original, |_| ());
     let other = SnapshotReader::open(&disk, Path::new(PATH), &Key::from_bytes([9; 32])).unwrap();
     let wrong_key = other.verify().unwrap_err().to_string();
     assert!(wrong_key.contains("was sealed with another key"), "{wrong_key}");
     let not_one = open(&damaged(b"something else entirely", |_| ())).err().unwrap().to_string();
     assert_eq!(not_one, "/snapshots/1.snap is not a holdfast snapshot");
-    let newer = damaged(&whole, |bytes| {
+    let newer = damaged(&original, |bytes| {
         bytes[15] = 99;
         let end = 12 + u32::from_be_bytes(bytes[8..12].try_into().unwrap()) as usize;
         let crc = crc32fast::hash(&bytes[..end - 4]);
@@ -194,7 +194,7 @@ fn snapshot_errors_describe_the_problem() {
 }
 
 #[test]
-fn a_snapshot_is_there_whole_or_not_at_all() {
+fn writing_a_snapshot_is_atomic() {
     let disk = MemoryDisk::new();
     let mut unfinished = writer(&disk).unwrap();
     unfinished.push(record(0)).unwrap();
@@ -218,15 +218,15 @@ fn a_snapshot_is_there_whole_or_not_at_all() {
 
 #[test]
 fn a_changed_file_with_recomputed_checksums_fails_the_signature_check() {
-    let whole = written(10);
-    let start = 12 + u32::from_be_bytes(whole[8..12].try_into().unwrap()) as usize;
-    let len = 9 + u32::from_be_bytes(whole[start + 1..start + 5].try_into().unwrap()) as usize;
-    let forged = damaged(&whole, |bytes| {
+    let original = written(10);
+    let start = 12 + u32::from_be_bytes(original[8..12].try_into().unwrap()) as usize;
+    let len = 9 + u32::from_be_bytes(original[start + 1..start + 5].try_into().unwrap()) as usize;
+    let forged = damaged(&original, |bytes| {
         bytes[start + 20] ^= 1;
         let crc = crc32fast::hash(&bytes[start..start + len - 4]);
         bytes[start + len - 4..start + len].copy_from_slice(&crc.to_be_bytes());
     });
     let refusal = check(&forged, Path::new(PATH), |_| ()).unwrap_err().to_string();
     assert!(refusal.contains("its signature is wrong"), "{refusal}");
-    refused(&forged);
+    assert_refused(&forged);
 }

@@ -1,4 +1,4 @@
-//! Words that the tests share.
+//! Shared test helpers.
 
 use std::{
     io,
@@ -40,7 +40,7 @@ pub(crate) struct LoopFs {
 }
 
 impl LoopFs {
-    /// Nothing, with the reason printed, where file systems cannot be mounted.
+    /// Returns `None` and prints the reason if file systems cannot be mounted here.
     pub(crate) fn create(mebibytes: u64) -> Option<LoopFs> {
         let dir = tempfile::tempdir().unwrap();
         let image = dir.path().join("image");
@@ -85,7 +85,7 @@ fn run(program: &str, arguments: &[&str]) -> Result<(), String> {
     if output.status.success() { Ok(()) } else { Err(format!("{program}: {}", String::from_utf8_lossy(&output.stderr).trim())) }
 }
 
-/// The files in a directory of a disk in memory, by name. Whoever uses it may be renaming some: all are of one moment at which none was.
+/// Reads all files in a directory of an in-memory disk, sorted by name. Retries if a file is renamed meanwhile.
 pub(crate) fn files(disk: &MemoryDisk, dir: &str) -> Vec<(PathBuf, Vec<u8>)> {
     let dir = Path::new(dir);
     loop {

@@ -1,4 +1,4 @@
-//! Older segments of a log at work, read again: as they were written, or damage that is found.
+//! Verification of closed segments while the log is running.
 
 use bytes::Bytes;
 use storage::{Completion, MemoryDisk, Wal, WalDriver, WalError};
@@ -7,8 +7,8 @@ use crate::support::{WAL_DIR, files, frames, open_manual, payload};
 
 const ENTRIES: u64 = 60;
 
-/// A log of several segments that goes on being written.
-fn at_work(disk: &MemoryDisk) -> (Wal, WalDriver) {
+/// An open log with several segments.
+fn running_log(disk: &MemoryDisk) -> (Wal, WalDriver) {
     let (wal, mut driver, _) = open_manual(disk, 4096).unwrap();
     for index in 1..=ENTRIES {
         wal.append(vec![(index, payload(index, 0, 300))], Completion::new(|result| result.unwrap()));
@@ -18,9 +18,9 @@ fn at_work(disk: &MemoryDisk) -> (Wal, WalDriver) {
 }
 
 #[test]
-fn older_segments_read_as_they_were_written_and_not_once_they_have_gone() {
+fn closed_segments_verify_and_purged_ones_are_skipped() {
     let disk = MemoryDisk::new();
-    let (wal, mut driver) = at_work(&disk);
+    let (wal, mut driver) = running_log(&disk);
     let older = wal.closed_segments();
     assert!(older.len() > 3, "{older:?}");
     for segment in &older {
@@ -35,9 +35,9 @@ fn older_segments_read_as_they_were_written_and_not_once_they_have_gone() {
 }
 
 #[test]
-fn damage_to_any_frame_of_an_older_segment_is_found_while_the_log_is_at_work() {
+fn damage_to_any_frame_of_a_closed_segment_is_found_while_the_log_is_running() {
     let disk = MemoryDisk::new();
-    let (wal, _driver) = at_work(&disk);
+    let (wal, _driver) = running_log(&disk);
     let all = files(&disk, WAL_DIR);
     for (segment, (path, bytes)) in wal.closed_segments().into_iter().zip(&all) {
         let (starts, _) = frames(bytes);

@@ -24,11 +24,11 @@ fn append(wal: &Wal, index: u64) -> std::io::Result<()> {
     answer.recv().unwrap()
 }
 
-const MANY: u64 = 64;
+const BATCH_ENTRIES: u64 = 64;
 
 fn append_many(wal: &Wal, first: u64) -> std::io::Result<()> {
     let (done, answer) = Completion::channel();
-    wal.append((first..first + MANY).map(|index| (index, payload(index, 0, 300))).collect(), done);
+    wal.append((first..first + BATCH_ENTRIES).map(|index| (index, payload(index, 0, 300))).collect(), done);
     answer.recv().unwrap()
 }
 
@@ -58,7 +58,7 @@ fn the_first_failed_sync_is_final_and_nothing_after_it_is_acknowledged() {
 }
 
 #[test]
-fn what_a_failed_sync_left_in_memory_is_durable_once_the_next_process_has_read_it() {
+fn data_left_in_the_page_cache_by_a_failed_sync_is_durable_after_recovery() {
     for seed in 0..20 {
         let disk = MemoryDisk::new();
         let (wal, mut driver, _) = open_manual(&disk, 16 * 1024).unwrap();
@@ -73,10 +73,10 @@ fn what_a_failed_sync_left_in_memory_is_durable_once_the_next_process_has_read_i
         disk.set_faults(Faults::default());
         let (_, _, recovered) = open_manual(&disk, 16 * 1024).unwrap();
         let found = recovered.last.unwrap().0;
-        assert_eq!(found, 6, "its bytes are in the memory of the system");
+        assert_eq!(found, 6, "the entry is still in the page cache");
         disk.cut_power(&SeededEntropy::new(seed));
         let (_, _, recovered) = open_manual(&disk, 16 * 1024).unwrap();
-        assert_eq!(recovered.last.unwrap().0, found, "what a process was given is gone (seed {seed})");
+        assert_eq!(recovered.last.unwrap().0, found, "a recovered entry was lost (seed {seed})");
     }
 }
 
@@ -109,7 +109,7 @@ fn a_dropped_request_is_answered_with_an_error() {
 }
 
 #[test]
-fn a_hole_an_overlap_and_a_purged_entry_are_refused_in_words() {
+fn a_gap_an_overlap_and_a_purged_entry_have_clear_errors() {
     let disk = MemoryDisk::new();
     let wal = open(&disk);
     append(&wal, 5).unwrap();
@@ -129,7 +129,7 @@ fn a_hole_an_overlap_and_a_purged_entry_are_refused_in_words() {
 }
 
 #[test]
-fn purging_gives_the_disk_back_and_keeps_the_vote() {
+fn purging_frees_disk_space_and_keeps_the_vote() {
     let disk = MemoryDisk::new();
     let wal = open(&disk);
     wal.save_vote(Bytes::from_static(b"vote"), Completion::ignore());
@@ -195,7 +195,11 @@ fn reading_goes_on_while_others_append_and_purge() {
                 let (Some(first), Some((last, _))) = (wal.first_index(), wal.last()) else { continue };
                 // The log may be purged past `first` in between.
                 let Ok(entries) = wal.read(first, last + 1, 4000) else { continue };
-                assert_eq!(entries.first().map(|(index, _)| *index), Some(first), "nothing was read where there is something");
+                assert_eq!(
+                    entries.first().map(|(index, _)| *index),
+                    Some(first),
+                    "the read returned none of the existing entries"
+                );
                 for (index, bytes) in &entries {
                     assert_eq!(*bytes, payload(*index, 0, 300));
                 }
@@ -224,7 +228,7 @@ fn a_full_disk_refuses_writes_loses_nothing_and_recovers_when_space_is_freed() {
     let (wal, _) = open().unwrap();
     let mut acknowledged = 0;
     while append_many(&wal, acknowledged + 1).is_ok() {
-        acknowledged += MANY;
+        acknowledged += BATCH_ENTRIES;
         assert!(acknowledged < 200_000, "the disk never filled");
     }
     assert!(acknowledged > 1000 && wal.failure().unwrap().contains("No space left"), "{:?}", wal.failure());
@@ -238,8 +242,8 @@ fn a_full_disk_refuses_writes_loses_nothing_and_recovers_when_space_is_freed() {
     let (wal, recovered) = open().unwrap();
     let next = recovered.last.unwrap().0 + 1;
     for batch in 0..100 {
-        append_many(&wal, next + batch * MANY).unwrap();
+        append_many(&wal, next + batch * BATCH_ENTRIES).unwrap();
     }
-    assert_eq!(wal.read(1, u64::MAX, usize::MAX).unwrap().len() as u64, next - 1 + 100 * MANY);
+    assert_eq!(wal.read(1, u64::MAX, usize::MAX).unwrap().len() as u64, next - 1 + 100 * BATCH_ENTRIES);
     println!("full disk: {acknowledged} acknowledged before ENOSPC, 0 lost");
 }

@@ -1,4 +1,4 @@
-//! A random walk over the log, with reopening, kills and power cuts, against a model that is obviously right.
+//! Compares the write-ahead log with a simple model under random operations, kills and power cuts.
 
 use std::{
     collections::BTreeMap,
@@ -44,7 +44,7 @@ fn op() -> impl Strategy<Value = Op> {
     ]
 }
 
-/// What the log should hold: nothing clever.
+/// The expected contents of the log.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct Model {
     entries: BTreeMap<u64, Bytes>,
@@ -74,9 +74,9 @@ struct World {
     disk: MemoryDisk,
     wal: Wal,
     driver: WalDriver,
-    /// The model before anything was asked for and after each request since the last reopening.
+    /// The model at the last reopening, and after each request since.
     history: Vec<Model>,
-    /// How many of those requests were given to the disk, and how many the log has called durable.
+    /// How many of those requests were written to the disk, and how many were acknowledged as durable.
     stepped: usize,
     acknowledged: Arc<Mutex<usize>>,
     salt: u64,
@@ -193,10 +193,10 @@ impl World {
         assert_eq!(read, expected[..read.len()], "entries differ");
         let bytes: usize = read.iter().map(|(_, payload)| payload.len()).sum();
         assert!(read.len() <= 1 || bytes <= max_bytes, "{bytes} bytes were read where {max_bytes} were asked for");
-        assert!(!read.is_empty() || expected.is_empty(), "nothing was read where there is something");
+        assert!(!read.is_empty() || expected.is_empty(), "the read returned none of the existing entries");
     }
 
-    /// Whatever is there now must be the model after some request, none older than the last acknowledged, none never written.
+    /// Reopens the log. It must equal the model after some request between the last acknowledged one and the last written one.
     fn reopen(&mut self) {
         let acknowledged = *self.acknowledged.lock().unwrap();
         let (wal, driver, recovered) = open_manual(&self.disk, SEGMENT_BYTES).expect("nothing but a crash has happened");
@@ -211,7 +211,7 @@ impl World {
         };
         let mut model = self.history[found].clone();
         if model.entries.is_empty() && model.purged.is_none() {
-            // Several states may look like this one; where numbering goes on is what the log says it is.
+            // Several models match an empty log, so take the next index from the log itself.
             model.next = wal.next_index();
         }
         self.wal = wal;
@@ -226,7 +226,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: cases(), ..ProptestConfig::default() })]
 
     #[test]
-    fn the_log_is_what_the_model_is_whatever_happens(ops in prop::collection::vec(op(), 1..120)) {
+    fn the_log_matches_the_model_under_random_operations_and_crashes(ops in prop::collection::vec(op(), 1..120)) {
         let mut world = World::new();
         for op in &ops {
             world.run(op);

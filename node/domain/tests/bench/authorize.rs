@@ -36,14 +36,14 @@ fn main() -> std::io::Result<()> {
 }
 
 fn measure(state: &State, token: &Token, count: usize) -> (f64, f64, f64) {
-    let production = EnvironmentName::parse("production").expect("it is a name");
-    let address = Some("10.1.2.3".parse().expect("it is an address"));
+    let production = EnvironmentName::parse("production").expect("valid name");
+    let address = Some("10.1.2.3".parse().expect("valid address"));
     let context = AccessContext { address, ..AccessContext::at(token, Stamp(1_795_000_000_000_000)) };
     // Paths of all teams. Half of them match no policy.
     let paths: Vec<String> = (0..1024).map(|at| format!("team-{}/service-{}/db/password", at % (2 * POLICIES), at % 7)).collect();
     let prefixes: Vec<String> = (0..1024).map(|at| format!("team-{}/service-{}/", at % (2 * POLICIES), at % 7)).collect();
     let policies: Vec<&Policy> = (0..count).filter_map(|at| state.policy(&policy_name(at))?.native()).collect();
-    let circumstances = context.condition_context();
+    let condition_context = context.condition_context();
     let mut rounds = [Vec::new(), Vec::new(), Vec::new()];
     for _ in 0..ROUNDS {
         rounds[0].push(timed(CALLS, |at| {
@@ -53,8 +53,8 @@ fn measure(state: &State, token: &Token, count: usize) -> (f64, f64, f64) {
         rounds[2].push(timed(CALLS / 100, |at| {
             let mut allowed = false;
             for rule in policies.iter().flat_map(|policy| &policy.rules) {
-                let about = rule.matches(Capability::Read, Some(&production), &paths[at % 1024]);
-                if about && rule.conditions.unmet(rule.deny, &circumstances).is_none() {
+                let is_match = rule.matches(Capability::Read, Some(&production), &paths[at % 1024]);
+                if is_match && rule.conditions.unmet(rule.deny, &condition_context).is_none() {
                     if rule.deny {
                         return false;
                     }
@@ -71,7 +71,7 @@ fn measure(state: &State, token: &Token, count: usize) -> (f64, f64, f64) {
     (read, list, linear)
 }
 
-/// Nanoseconds a call.
+/// Returns the mean time per call, in nanoseconds.
 fn timed(calls: usize, mut call: impl FnMut(usize) -> bool) -> f64 {
     let start = Instant::now();
     let mut allowed = 0;
@@ -83,14 +83,14 @@ fn timed(calls: usize, mut call: impl FnMut(usize) -> bool) -> f64 {
 }
 
 fn policy_name(at: usize) -> PolicyName {
-    PolicyName::parse(&format!("team-{at}")).expect("it is a name")
+    PolicyName::parse(&format!("team-{at}")).expect("valid name")
 }
 
-fn rule(place: Option<&str>, pattern: &str, words: &[&str], deny: bool, conditions: Conditions) -> Rule {
+fn rule(environment: Option<&str>, pattern: &str, capabilities: &[&str], deny: bool, conditions: Conditions) -> Rule {
     Rule {
-        environment: place.map(|name| EnvironmentName::parse(name).expect("it is a name")),
-        path: PathPattern::parse(pattern).expect("it is a pattern"),
-        capabilities: Capabilities::parse(words.iter().copied()).expect("they are capabilities"),
+        environment: environment.map(|name| EnvironmentName::parse(name).expect("valid name")),
+        path: PathPattern::parse(pattern).expect("valid pattern"),
+        capabilities: Capabilities::parse(capabilities.iter().copied()).expect("valid capabilities"),
         deny,
         conditions,
     }
@@ -98,19 +98,19 @@ fn rule(place: Option<&str>, pattern: &str, words: &[&str], deny: bool, conditio
 
 /// The rules of a team: its services by name, some shared paths, some under conditions, some that deny.
 fn rules(team: usize) -> Vec<Rule> {
-    let office = Conditions { addresses: vec!["10.0.0.0/8".parse().expect("it is a network")], ..Conditions::default() };
-    let words = ["read", "list"];
+    let office = Conditions { addresses: vec!["10.0.0.0/8".parse().expect("valid network")], ..Conditions::default() };
+    let capabilities = ["read", "list"];
     let mut rules = vec![
         rule(None, &format!("team-{team}/*"), &["list"], false, Conditions::default()),
-        rule(Some("production"), &format!("team-{team}/+/db/*"), &words, false, office.clone()),
+        rule(Some("production"), &format!("team-{team}/+/db/*"), &capabilities, false, office.clone()),
         rule(Some("staging"), &format!("team-{team}/*"), &["read", "create", "update", "list"], false, Conditions::default()),
         rule(Some("production"), &format!("team-{team}/+/root"), &["read"], true, Conditions::default()),
-        rule(None, "shared/*", &words, false, Conditions::default()),
+        rule(None, "shared/*", &capabilities, false, Conditions::default()),
         rule(Some("production"), "shared/root/*", &["read"], true, office),
     ];
     while rules.len() < RULES {
         let path = format!("team-{team}/service-{}/{}*", rules.len(), if rules.len() % 2 == 0 { "" } else { "db/" });
-        rules.push(rule(Some("production"), &path, &words, false, Conditions::default()));
+        rules.push(rule(Some("production"), &path, &capabilities, false, Conditions::default()));
     }
     rules
 }
@@ -125,7 +125,7 @@ fn state() -> State {
         version: 1,
     });
     let few = Event::RolePut {
-        name: RoleName::parse("few").expect("it is a name"),
+        name: RoleName::parse("few").expect("valid name"),
         description: String::new(),
         policies: (0..10).map(policy_name).collect(),
         version: 1,
@@ -146,16 +146,16 @@ fn state() -> State {
 }
 
 fn role_name(at: usize) -> RoleName {
-    RoleName::parse(&format!("role-{at}")).expect("it is a name")
+    RoleName::parse(&format!("role-{at}")).expect("valid name")
 }
 
 fn token(count: usize, through_roles: bool) -> Token {
     let roles = match (through_roles, count) {
         (false, _) => Vec::new(),
-        (true, 10) => vec![RoleName::parse("few").expect("it is a name")],
+        (true, 10) => vec![RoleName::parse("few").expect("valid name")],
         (true, _) => (0..10).map(role_name).collect(),
     };
-    let principal = PrincipalName::parse("ana").expect("it is a name");
+    let principal = PrincipalName::parse("ana").expect("valid name");
     Token {
         hash: [count as u8; 32],
         accessor: Accessor([count as u8 + u8::from(through_roles); 12]),

@@ -8,7 +8,7 @@ use node_domain::operation::Operation;
 use node_domain::record::{AuditTarget, Digest, DigestBuilder, RecordContext, Schema, Set};
 use serde::{Deserialize, Serialize};
 
-/// Words that somebody wants to be remembered.
+/// A minimal area that stores a set of words.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Words<const KIND: u8>(Set<WordRows<KIND>>);
 
@@ -100,12 +100,12 @@ fn listing_an_area_routes_its_commands_events_and_stored_rows() {
     let home = EnvironmentName::parse("production").unwrap();
     assert_eq!([1, 2].map(|version| areas.sealed_by(&home, version)), [Some("a word"), None]);
 
-    let mut again = Areas::default();
-    areas.rows().for_each(|row| again.load_row(row));
-    assert_eq!((&again.others, again.words.clone()), (&areas.others, Words::default()));
-    let mut anew = DigestBuilder::default();
-    again.add_rows(&mut anew);
-    assert_eq!(anew.finish(), digest, "the digest follows every change");
+    let mut reloaded = Areas::default();
+    areas.rows().for_each(|row| reloaded.load_row(row));
+    assert_eq!((&reloaded.others, reloaded.words.clone()), (&areas.others, Words::default()));
+    let mut recomputed = DigestBuilder::default();
+    reloaded.add_rows(&mut recomputed);
+    assert_eq!(recomputed.finish(), digest, "the digest follows every change");
 }
 
 #[test]

@@ -17,7 +17,7 @@ schemas! {
 }
 
 #[test]
-fn what_a_row_adds_never_drifts_and_an_idle_digest_stays_as_it_is() {
+fn the_hash_of_a_row_is_stable_and_a_disabled_digest_never_changes() {
     let mut digest = Digest::default();
     SEVENS.add(&("a row", 300_u64), &mut digest);
     let mut hasher = blake3::Hasher::new_derive_key("holdfast/v1/state-row");
@@ -26,13 +26,17 @@ fn what_a_row_adds_never_drifts_and_an_idle_digest_stays_as_it_is() {
     let lanes: Vec<u64> =
         digest.bytes().chunks(8).map(|lane| lane.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte))).collect();
     let [one, two, three, four] = lanes[..] else { panic!("{lanes:?}") };
-    assert_eq!(codec::encode(Kind::Row, &digest), codec::encode(Kind::Row, &[one, two, three, four]), "as snapshots have it");
+    assert_eq!(
+        codec::encode(Kind::Row, &digest),
+        codec::encode(Kind::Row, &[one, two, three, four]),
+        "snapshots store the digest as four u64 values"
+    );
     EIGHTS.add(&"another", &mut digest);
     EIGHTS.subtract(&"another", &mut digest);
     assert_eq!(digest.bytes(), *hasher.finalize().as_bytes());
-    let mut idle = Digest::disabled();
-    SEVENS.add(&"a row", &mut idle);
-    assert_eq!(idle.bytes(), [0; 32]);
+    let mut disabled = Digest::disabled();
+    SEVENS.add(&"a row", &mut disabled);
+    assert_eq!(disabled.bytes(), [0; 32]);
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Bytes that outlive a release: every event, a batch, a leaf of every event, the pieces of a state.
+//! Golden tests for encodings that must stay stable across releases: events, batches, audit records (leaves) and state rows.
 //!
 //! Each file in `tests/golden` holds lines `name: text`. A line that was ever released may not change, or journals and logs of that
 //! release would no longer open. To bless new lines: `cargo xtask bless`.
@@ -34,7 +34,7 @@ fn read_golden(name: &str) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Compares with the golden file, line by line; blesses instead where `HOLDFAST_BLESS` is set.
+/// Compares the lines with the golden file, or rewrites the file if `HOLDFAST_BLESS` is set.
 pub(crate) fn assert_golden(name: &str, lines: &[(String, String)]) {
     if std::env::var_os("HOLDFAST_BLESS").is_some_and(|set| set == "1") {
         let text: String = lines.iter().map(|(name, text)| format!("{name}: {text}\n")).collect();
@@ -52,7 +52,7 @@ pub(crate) fn assert_golden(name: &str, lines: &[(String, String)]) {
         assert_eq!(released, text, "{line} has drifted from what was released ({name}.txt)");
     }
     let gone = golden.iter().find(|(known, _)| !lines.iter().any(|(line, _)| line == known));
-    assert_eq!(gone, None, "{name}.txt has a line that nothing stands for any more");
+    assert_eq!(gone, None, "{name}.txt has a line that no example produces any more");
 }
 
 pub(crate) fn hex(bytes: &[u8]) -> String {
@@ -63,7 +63,7 @@ fn unhex(text: &str) -> Vec<u8> {
     data_encoding::HEXLOWER.decode(text.as_bytes()).expect("golden bytes are hexadecimal")
 }
 
-/// Names every variant: a new one does not compile until it stands here, and has no golden until it is blessed.
+/// Lists every variant, so that a new one fails to compile until it is added here. Its golden line must then be blessed.
 macro_rules! variants {
     ($of:ident: $($name:ident)*) => {
         const NAMES: &[&str] = &[$(stringify!($name)),*];
@@ -131,7 +131,7 @@ fn sealed() -> Sealed {
     Sealed::new(3, [0xCC; 16], 300, true, payload)
 }
 
-fn about() -> MetadataPatch {
+fn metadata_patch() -> MetadataPatch {
     MetadataPatch {
         description: Some("the password".into()),
         owner: Some("team-db".into()),
@@ -246,7 +246,7 @@ fn events() -> Vec<(String, Event)> {
     for cause in causes() {
         add(kinds::cause::name(&cause), added(cause, MetadataPatch::default()));
     }
-    add("about", added(Cause::Put, about()));
+    add("about", added(Cause::Put, metadata_patch()));
     for kind in SecretType::ALL {
         let about = MetadataPatch { kind: Some(kind), ..MetadataPatch::default() };
         add(kind.word(), Event::SecretMetadataChanged { environment: environment(), path: path("db/password"), secret, about });
@@ -268,13 +268,13 @@ fn events() -> Vec<(String, Event)> {
     let path = self::path("db/password");
     let destination = "store/aws".to_owned();
     add("", Event::SecretForwarded { environment, path, secret, version: 12, destination, unlisted: 3 });
-    examples.extend(events_of_access());
-    examples.extend(events_of_looking());
+    examples.extend(access_control_events());
+    examples.extend(read_only_and_refusal_events());
     examples.extend(crate::spec::keys::examples::examples());
     examples
 }
 
-fn events_of_access() -> Vec<(String, Event)> {
+fn access_control_events() -> Vec<(String, Event)> {
     let hash = [0x77; 32];
     let created = |expires| {
         let token = Token {
@@ -321,7 +321,7 @@ fn events_of_access() -> Vec<(String, Event)> {
     ]
 }
 
-fn events_of_looking() -> Vec<(String, Event)> {
+fn read_only_and_refusal_events() -> Vec<(String, Event)> {
     let mut examples: Vec<(String, Event)> = Vec::new();
     for operation in Operation::ALL {
         let event = Event::Observed { operation: *operation, environment: None, subject: "x".into() };
@@ -364,7 +364,7 @@ fn batch() -> Batch {
         rejection: Rejection::NotAuthenticated,
     };
     let decisions = vec![
-        decision(vec![added(Cause::Put, about()), read]),
+        decision(vec![added(Cause::Put, metadata_patch()), read]),
         Decision { actor: None, stamp: Stamp(1_790_000_000_000_002), ..decision(vec![denied]) },
     ];
     Batch { based_on: Revision(41), decisions }
@@ -377,7 +377,7 @@ fn small_state() -> State {
     let environments = vec![(environment(), [0xE1; 16], vec![0xDD; 6].into())];
     let put = TransactChange::Put {
         sealed: Box::new(Sealed::new(1, [0xCC; 16], 3, false, sealed().payload.unwrap())),
-        about: Box::new(about()),
+        about: Box::new(metadata_patch()),
     };
     let items = vec![TransactItem { path: path("db/password"), expect: Some(Expectation::Absent), change: put }];
     let commands = [
@@ -386,15 +386,15 @@ fn small_state() -> State {
         Command::Transact { environment: environment(), items },
     ];
     for (at, command) in commands.into_iter().enumerate() {
-        let ask = RequestMeta {
+        let meta = RequestMeta {
             credential: Some([1; 32]),
             request: [at as u8; 16],
             fingerprint: at as u64,
             source: "1/::1".into(),
             address: None,
         };
-        let (decision, answer) = head.decide(Stamp(1_790_000_000_000_000), ask, command).unwrap();
-        answer.unwrap();
+        let (decision, reply) = head.decide(Stamp(1_790_000_000_000_000), meta, command).unwrap();
+        reply.unwrap();
         state.apply(&decision).unwrap();
     }
     state
@@ -404,7 +404,7 @@ fn small_state() -> State {
 fn every_variant_has_an_example() {
     let examples = events();
     for name in kinds::event::ALL {
-        // These hold kinds of their own, each with examples beside its specification.
+        // These variants wrap their own enums, whose examples are in `spec`.
         let nested = ["Keys", "Identity", "Guard", "Recovery", "Repair", "Members", "Rotation", "Area"].contains(name);
         assert!(nested || examples.iter().any(|(_, event)| kinds::event::name(event) == *name), "{name} has no example");
     }
@@ -467,42 +467,42 @@ fn every_golden_leaf_still_decodes_to_what_it_was() {
 }
 
 #[test]
-fn the_pieces_of_a_state_never_drift() {
+fn the_encoding_of_state_rows_is_stable() {
     let state = small_state();
     let lines: Vec<_> = state
         .rows()
         .enumerate()
-        .map(|(at, piece)| (format!("{at} {}", piece_name(&piece)), hex(&codec::encode(Kind::StateRow, &piece))))
+        .map(|(at, row)| (format!("{at} {}", row_name(&row)), hex(&codec::encode(Kind::StateRow, &row))))
         .collect();
     assert_golden("pieces", &lines);
 }
 
 #[test]
-fn the_piece_of_a_path_that_was_left_never_drifts() {
-    let piece = StateRow::Left(environment(), path("db/old"), PathTombstone { secret: SecretId(70_000), newest: 300 });
-    assert_golden("left_pieces", &[(piece_name(&piece).to_owned(), hex(&codec::encode(Kind::StateRow, &piece)))]);
+fn the_encoding_of_a_path_tombstone_is_stable() {
+    let row = StateRow::Left(environment(), path("db/old"), PathTombstone { secret: SecretId(70_000), newest: 300 });
+    assert_golden("left_pieces", &[(row_name(&row).to_owned(), hex(&codec::encode(Kind::StateRow, &row)))]);
 }
 
 #[test]
-fn the_piece_of_a_final_answer_never_drifts() {
+fn the_encoding_of_a_final_answer_row_is_stable() {
     let refusal = Some(Rejection::not_found("secret", "db/old"));
     let answer = node_domain::state::FinalAnswer { key: 70_001, index: Revision(300), stamp: Stamp(9), refusal };
-    let piece = StateRow::FinalAnswer(Box::new(answer));
-    assert_golden("final_answer_pieces", &[(piece_name(&piece).to_owned(), hex(&codec::encode(Kind::StateRow, &piece)))]);
+    let row = StateRow::FinalAnswer(Box::new(answer));
+    assert_golden("final_answer_pieces", &[(row_name(&row).to_owned(), hex(&codec::encode(Kind::StateRow, &row)))]);
 }
 
 #[test]
-fn the_golden_pieces_still_make_a_state() {
-    let mut pieces =
+fn the_golden_rows_still_load_into_the_same_state() {
+    let mut rows =
         read_golden("pieces").into_iter().map(|(_, text)| codec::decode::<StateRow>(Kind::StateRow, &unhex(&text)).unwrap());
-    let mut state = State::from_header(pieces.next().unwrap()).unwrap();
-    pieces.for_each(|piece| state.load_row(piece).unwrap());
+    let mut state = State::from_header(rows.next().unwrap()).unwrap();
+    rows.for_each(|row| state.load_row(row).unwrap());
     assert_eq!(state.check_digest(), Ok(()));
     crate::invariants::assert_same_state(&state, &small_state());
 }
 
-fn piece_name(piece: &StateRow) -> &'static str {
-    match piece {
+fn row_name(row: &StateRow) -> &'static str {
+    match row {
         StateRow::Head { .. } => "Head",
         StateRow::Environment(_) => "Environment",
         StateRow::Secret(..) => "Secret",

@@ -1,4 +1,4 @@
-//! What holds after every decision, whoever asked for whatever. Checked after each step of every specification and random walk.
+//! Invariants that must hold after every decision. They are checked after each step of every specification and random walk.
 
 mod identities;
 
@@ -12,9 +12,9 @@ use node_domain::{Batch, Decision, Event, State};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
 
-/// Stands in every ciphertext that tests make up.
+/// A marker contained in every ciphertext that the tests generate.
 pub(crate) const CIPHERTEXT_MARK: &[u8] = b"<<ciphertext>>";
-/// Stands in every wrapped key that tests make up, of a value and of an environment.
+/// A marker contained in every wrapped key that the tests generate, for values and for environments.
 pub(crate) const WRAPPED_KEY_MARK: &[u8] = b"<<wrapped key>>";
 
 /// One decision and the states on both sides of it.
@@ -24,68 +24,79 @@ pub(crate) struct Step<'a> {
     pub(crate) after: &'a State,
 }
 
-/// A state with its pieces. Listing them is slow without optimization, so the checks of one step share the list.
-struct Listed<'a> {
+/// A state with its rows. Listing them is slow in debug builds, so the checks of one step share the list.
+struct StateWithRows<'a> {
     state: &'a State,
-    pieces: Vec<StateRow>,
+    rows: Vec<StateRow>,
 }
 
-impl<'a> Listed<'a> {
-    fn of(state: &'a State) -> Listed<'a> {
-        Listed { state, pieces: state.rows().collect() }
+impl<'a> StateWithRows<'a> {
+    fn of(state: &'a State) -> StateWithRows<'a> {
+        StateWithRows { state, rows: state.rows().collect() }
     }
 }
 
-/// All that one step must keep true.
+/// Checks all invariants for one step.
 pub(crate) fn check_step(step: &Step<'_>) {
     stamps_strictly_increase(step);
     revision_counts_records(step);
     versions_ascend_and_never_exceed_newest(step.after);
     carried_digest_equals_recomputed(step.after);
     no_payload_in_any_leaf(step);
-    leaves_say_what_was_decided(step);
-    what_changes_nothing_leaves_the_digest(step);
+    audit_leaves_match_the_decision(step);
+    read_only_decisions_keep_the_digest(step);
     environments_do_not_touch_each_other(step);
-    let after = Listed::of(step.after);
-    a_batch_on_moved_ground_changes_nothing(step, &after);
+    let after = StateWithRows::of(step.after);
+    a_batch_based_on_a_stale_revision_changes_nothing(step, &after);
     listed_receipts_are_bounded(&after);
-    listed_pieces_round_trip(&after);
-    tokens_end_in_order(step.after);
+    listed_rows_round_trip(&after);
+    token_expiry_index_is_complete(step.after);
     identities::check(step);
     uses_of_keys_are_counted(step.after);
     secrets_are_found_by_their_ids(step.after);
-    the_outbox_is_bounded_and_owes_only_to_sinks(step.after);
+    outbox_is_bounded_and_consistent(step.after);
     rotations_are_counted(step.after);
 }
 
-/// Wherever a secret was moved to.
+/// Lookup by id works even after a secret has been moved.
 fn secrets_are_found_by_their_ids(state: &State) {
-    for secret in state.environments().flat_map(|home| home.secrets.values().map(move |secret| (home, secret))) {
-        let (home, secret) = secret;
-        assert_eq!(home.secret_by_id(secret.id).map(|found| &found.path), Some(&secret.path));
+    for secret in
+        state.environments().flat_map(|environment| environment.secrets.values().map(move |secret| (environment, secret)))
+    {
+        let (environment, secret) = secret;
+        assert_eq!(environment.secret_by_id(secret.id).map(|found| &found.path), Some(&secret.path));
     }
 }
 
-/// What is carried along is what counting says, and no value is sealed by a key that is not there.
+/// The cached usage count of each key equals a recount, and no value is encrypted with a missing key.
 pub(crate) fn uses_of_keys_are_counted(state: &State) {
-    for home in state.environments() {
+    for environment in state.environments() {
         let mut counted = std::collections::BTreeMap::<u32, u64>::new();
-        let versions = home.secrets.values().flat_map(|secret| &secret.versions);
+        let versions = environment.secrets.values().flat_map(|secret| &secret.versions);
         for version in versions.filter(|version| version.state != VersionState::Destroyed) {
             *counted.entry(version.seal.key_version).or_default() += 1;
         }
         for (version, count) in &counted {
-            assert_eq!(state.keys().uses(&home.metadata.name, *version), *count, "{} k{version}", home.metadata.name);
-            assert!(home.metadata.keys.iter().any(|(known, _)| known == version), "{} has lost k{version}", home.metadata.name);
+            assert_eq!(
+                state.keys().uses(&environment.metadata.name, *version),
+                *count,
+                "{} k{version}",
+                environment.metadata.name
+            );
+            assert!(
+                environment.metadata.keys.iter().any(|(known, _)| known == version),
+                "{} has lost k{version}",
+                environment.metadata.name
+            );
         }
-        for (version, _) in home.metadata.keys.iter().filter(|(version, _)| !counted.contains_key(version)) {
-            assert_eq!(state.keys().uses(&home.metadata.name, *version), 0, "{} k{version}", home.metadata.name);
+        for (version, _) in environment.metadata.keys.iter().filter(|(version, _)| !counted.contains_key(version)) {
+            assert_eq!(state.keys().uses(&environment.metadata.name, *version), 0, "{} k{version}", environment.metadata.name);
         }
     }
 }
 
 pub(crate) fn stamps_strictly_increase(step: &Step<'_>) {
-    assert!(step.decision.stamp > step.before.stamp(), "a stamp went back");
+    assert!(step.decision.stamp > step.before.stamp(), "the timestamp did not increase");
     let last = step.decision.stamp.0 + step.decision.events.len() as u64 - 1;
     assert_eq!(step.after.stamp(), Stamp(last), "the i-th record's stamp is the decision's plus i");
 }
@@ -108,50 +119,50 @@ pub(crate) fn carried_digest_equals_recomputed(state: &State) {
     assert_eq!(state.check_digest(), Ok(()));
 }
 
-/// `replayed` is what all decisions so far fold to from the empty state.
+/// `replayed` is the result of applying all decisions so far to the empty state.
 pub(crate) fn head_equals_replay(head: &State, replayed: &State) {
     assert_same_state(head, replayed);
 }
 
 pub(crate) fn pieces_round_trip(state: &State) {
-    listed_pieces_round_trip(&Listed::of(state));
+    listed_rows_round_trip(&StateWithRows::of(state));
 }
 
-fn listed_pieces_round_trip(listed: &Listed<'_>) {
-    let restored = rebuilt(listed.pieces.iter().cloned());
+fn listed_rows_round_trip(listed: &StateWithRows<'_>) {
+    let restored = rebuilt(listed.rows.iter().cloned());
     assert_same_as_listed(listed, &restored);
-    tokens_end_in_order(&restored);
+    token_expiry_index_is_complete(&restored);
 }
 
-/// The state as a node has it that was handed its pieces.
+/// Rebuilds the state from its rows, as a node does when it loads a snapshot.
 pub(crate) fn restored(state: &State) -> State {
     rebuilt(state.rows())
 }
 
-/// As `pieces_round_trip`, through the bytes that a snapshot holds.
+/// Checks that the state survives encoding and decoding its rows, as in a snapshot.
 pub(crate) fn encoded_pieces_round_trip(state: &State) {
-    let bytes: Vec<Vec<u8>> = state.rows().map(|piece| codec::encode(Kind::StateRow, &piece)).collect();
-    let pieces =
-        bytes.iter().map(|bytes| codec::decode::<StateRow>(Kind::StateRow, bytes).expect("a piece that was encoded decodes"));
-    assert_same_state(state, &rebuilt(pieces));
+    let bytes: Vec<Vec<u8>> = state.rows().map(|row| codec::encode(Kind::StateRow, &row)).collect();
+    let rows = bytes.iter().map(|bytes| codec::decode::<StateRow>(Kind::StateRow, bytes).expect("an encoded row decodes"));
+    assert_same_state(state, &rebuilt(rows));
     assert_eq!(state.check_round_trip(), Ok(()));
 }
 
-/// As `encoded_pieces_round_trip`, of a state that was not reached by records: its digest is not looked at.
+/// The same round trip for a state that was not built from records, so its digest is not recomputed.
 pub(crate) fn encoded_pieces_round_trip_of(state: &State) {
-    let bytes: Vec<Vec<u8>> = state.rows().map(|piece| codec::encode(Kind::StateRow, &piece)).collect();
-    let mut pieces = bytes.iter().map(|bytes| codec::decode::<StateRow>(Kind::StateRow, bytes).expect("a piece decodes"));
-    let mut again = State::from_header(pieces.next().expect("pieces start with a head")).expect("the first piece is the head");
-    pieces.for_each(|piece| again.load_row(piece).expect("every other piece finds its place"));
-    assert_same_state(state, &again);
-    assert_eq!(state.identity().counts(), again.identity().counts());
+    let bytes: Vec<Vec<u8>> = state.rows().map(|row| codec::encode(Kind::StateRow, &row)).collect();
+    let mut rows = bytes.iter().map(|bytes| codec::decode::<StateRow>(Kind::StateRow, bytes).expect("an encoded row decodes"));
+    let mut reloaded =
+        State::from_header(rows.next().expect("a state has at least one row")).expect("the first row is the header");
+    rows.for_each(|row| reloaded.load_row(row).expect("the row loads"));
+    assert_same_state(state, &reloaded);
+    assert_eq!(state.identity().counts(), reloaded.identity().counts());
 }
 
-fn rebuilt(mut pieces: impl Iterator<Item = StateRow>) -> State {
-    let head = pieces.next().expect("pieces start with a head");
-    let mut loader = StateLoader::start(head).expect("the first piece is the head");
-    for piece in pieces {
-        loader.load_row(piece).expect("every other piece finds its place");
+fn rebuilt(mut rows: impl Iterator<Item = StateRow>) -> State {
+    let head = rows.next().expect("a state has at least one row");
+    let mut loader = StateLoader::start(head).expect("the first row is the header");
+    for row in rows {
+        loader.load_row(row).expect("the row loads");
     }
     let state = loader.finish();
     for environment in state.environments() {
@@ -174,12 +185,12 @@ pub(crate) fn no_payload_in_any_leaf(step: &Step<'_>) {
     }
 }
 
-/// Whether `bytes` holds `mark`.
+/// Whether `bytes` contains `mark`.
 pub(crate) fn holds(bytes: &[u8], mark: &[u8]) -> bool {
     bytes.iter().enumerate().any(|(at, first)| *first == mark[0] && bytes[at..].starts_with(mark))
 }
 
-pub(crate) fn leaves_say_what_was_decided(step: &Step<'_>) {
+pub(crate) fn audit_leaves_match_the_decision(step: &Step<'_>) {
     for (at, (bytes, event)) in leaves(step).zip(&step.decision.events).enumerate() {
         let leaf = Leaf::decode(&bytes).expect("a leaf reads back");
         assert_eq!(leaf.seq, step.before.revision().0 + 1 + at as u64);
@@ -205,13 +216,13 @@ fn leaves<'a>(step: &Step<'a>) -> impl Iterator<Item = Vec<u8>> + use<'a> {
     (0..decision.events.len()).map(move |at| decision.leaf(at, Revision(first + at as u64), &cluster, 1))
 }
 
-pub(crate) fn what_changes_nothing_leaves_the_digest(step: &Step<'_>) {
+pub(crate) fn read_only_decisions_keep_the_digest(step: &Step<'_>) {
     if !step.decision.events.iter().any(Event::is_change) {
         assert_eq!(step.before.digest(), step.after.digest(), "{:?} changed the state", step.decision.events);
     }
 }
 
-/// A decision concerns one environment at most, apart from the founding.
+/// A decision affects at most one environment, except when it bootstraps the cluster.
 pub(crate) fn environments_do_not_touch_each_other(step: &Step<'_>) {
     let touched: Vec<&EnvironmentName> = step.decision.events.iter().filter_map(environment_of).collect();
     for environment in step.before.environments() {
@@ -248,7 +259,7 @@ fn environment_of(event: &Event) -> Option<&EnvironmentName> {
     }
 }
 
-fn a_batch_on_moved_ground_changes_nothing(step: &Step<'_>, after: &Listed<'_>) {
+fn a_batch_based_on_a_stale_revision_changes_nothing(step: &Step<'_>, after: &StateWithRows<'_>) {
     let batch = Batch { based_on: step.before.revision(), decisions: vec![step.decision.clone()] };
     let mut applied = step.before.clone();
     assert_eq!(applied.apply_batch(&batch), Ok(true));
@@ -259,15 +270,12 @@ fn a_batch_on_moved_ground_changes_nothing(step: &Step<'_>, after: &Listed<'_>) 
 }
 
 pub(crate) fn receipts_are_bounded(state: &State) {
-    listed_receipts_are_bounded(&Listed::of(state));
+    listed_receipts_are_bounded(&StateWithRows::of(state));
 }
 
-fn listed_receipts_are_bounded(listed: &Listed<'_>) {
-    let receipts: Vec<_> = listed
-        .pieces
-        .iter()
-        .filter_map(|piece| if let StateRow::Receipt(receipt) = piece { Some(receipt) } else { None })
-        .collect();
+fn listed_receipts_are_bounded(listed: &StateWithRows<'_>) {
+    let receipts: Vec<_> =
+        listed.rows.iter().filter_map(|row| if let StateRow::Receipt(receipt) = row { Some(receipt) } else { None }).collect();
     assert!(receipts.len() <= limits::RECEIPTS_MAX);
     let newest = receipts.last().map_or(0, |receipt| receipt.stamp.0);
     for receipt in &receipts {
@@ -276,8 +284,8 @@ fn listed_receipts_are_bounded(listed: &Listed<'_>) {
     assert!(receipts.windows(2).all(|pair| pair[0].stamp < pair[1].stamp), "receipts are out of order");
 }
 
-/// The tokens that end are found in the order in which they do, and none is forgotten.
-pub(crate) fn tokens_end_in_order(state: &State) {
+/// The expiry index lists every expiring token, in order of expiry.
+pub(crate) fn token_expiry_index_is_complete(state: &State) {
     let found: Vec<_> = state.expired_tokens(Stamp(u64::MAX)).map(|token| (token.expires, token.accessor)).collect();
     let mut expected: Vec<_> =
         state.tokens().filter(|token| token.expires.is_some()).map(|token| (token.expires, token.accessor)).collect();
@@ -285,16 +293,16 @@ pub(crate) fn tokens_end_in_order(state: &State) {
     assert_eq!(found, expected);
 }
 
-/// Compares every piece, and the digest that is carried along.
+/// Compares every row and the incrementally maintained digest.
 pub(crate) fn assert_same_state(one: &State, other: &State) {
-    assert_same_as_listed(&Listed::of(one), other);
+    assert_same_as_listed(&StateWithRows::of(one), other);
 }
 
-fn assert_same_as_listed(one: &Listed<'_>, other: &State) {
+fn assert_same_as_listed(one: &StateWithRows<'_>, other: &State) {
     assert_eq!(one.state.digest(), other.digest());
-    let other = Listed::of(other);
-    assert_eq!(one.pieces.len(), other.pieces.len());
-    for pair in one.pieces.iter().zip(&other.pieces) {
+    let other = StateWithRows::of(other);
+    assert_eq!(one.rows.len(), other.rows.len());
+    for pair in one.rows.iter().zip(&other.rows) {
         let same = match pair {
             (
                 StateRow::Head { cluster, epoch, revision, stamp, digest, policies_changed: _ },
@@ -327,28 +335,28 @@ fn assert_same_as_listed(one: &Listed<'_>, other: &State) {
             (StateRow::Rotation(one), StateRow::Rotation(other)) => one == other,
             _ => false,
         };
-        assert!(same, "pieces differ: {pair:?}");
+        assert!(same, "rows differ: {pair:?}");
     }
 }
 
-/// What is carried along of rotations is what counting says, and nobody wants what is being done.
+/// The index of unfinished rotations equals a full scan, and no running rotation is also queued.
 fn rotations_are_counted(state: &State) {
-    for (name, home) in state.rotation().environments() {
-        assert!(home.unfinished().eq(home.runs.values().filter(|run| !run.is_published())), "{name}");
-        let is_under_way = |secret| home.runs.get(secret).is_some_and(|run| !run.is_published() && !run.is_given_up);
-        assert!(!home.queued.keys().any(is_under_way), "{name} wants what is under way");
+    for (name, environment) in state.rotation().environments() {
+        assert!(environment.unfinished().eq(environment.runs.values().filter(|run| !run.is_published())), "{name}");
+        let is_running = |secret| environment.runs.get(secret).is_some_and(|run| !run.is_published() && !run.is_given_up);
+        assert!(!environment.queued.keys().any(is_running), "{name} has queued a rotation that is already running");
     }
 }
 
-/// Alerts are bounded, what was recorded of each adds up, and nothing is owed to a sink that does not exist.
-pub(crate) fn the_outbox_is_bounded_and_owes_only_to_sinks(state: &State) {
+/// The number of alerts is bounded, each alert is consistent, and no delivery is pending for a missing sink.
+pub(crate) fn outbox_is_bounded_and_consistent(state: &State) {
     let outbox = &state.guard().outbox;
     let alerts: Vec<_> = outbox.alerts().collect();
     assert!(alerts.len() <= limits::ALERTS_MAX, "{} alerts are kept", alerts.len());
     assert!(alerts.windows(2).all(|pair| pair[0].id < pair[1].id), "alerts are out of order");
     for alert in alerts {
         assert!(alert.count >= 1 && alert.first <= alert.last && alert.id <= state.revision().0, "{alert:?}");
-        assert!(alert.owed.iter().all(|owed| outbox.sink(owed).is_some()), "{alert:?} is owed to nobody");
-        assert!(alert.owed.windows(2).all(|pair| pair[0] < pair[1]), "{alert:?} is owed twice");
+        assert!(alert.owed.iter().all(|owed| outbox.sink(owed).is_some()), "{alert:?} is pending for a sink that does not exist");
+        assert!(alert.owed.windows(2).all(|pair| pair[0] < pair[1]), "{alert:?} lists a sink twice");
     }
 }

@@ -1,8 +1,8 @@
-//! What the domain promises: rules as sentences (`spec`), the same rules found again by a naive model on random walks (`model`),
-//! the invariants that hold after every step of either, and what may not drift (`golden`, `digest`, `operations`, `refusals`). `names` and
-//! `areas` need no world.
+//! Tests of the domain crate: its rules as examples (`spec`), a comparison with a reference model on random request sequences
+//! (`model`), the invariants checked after every step of both, and formats that must stay stable (`golden`, `digest`,
+//! `operations`, `refusals`). The other modules test single components.
 
-#![allow(clippy::unwrap_used, reason = "the vocabulary of the tests is no #[test] itself; what it parses is written here")]
+#![allow(clippy::unwrap_used, reason = "test helpers unwrap only fixed inputs")]
 
 mod areas;
 mod capacity;

@@ -1,4 +1,4 @@
-//! Names, folders and patterns by themselves: which texts are accepted, and what fits them.
+//! Parsing and matching of names, folders and patterns.
 
 use node_domain::folder::Folder;
 use node_domain::glob;
@@ -53,7 +53,7 @@ fn an_accessor_reads_back() {
 }
 
 #[test]
-fn nobody_takes_the_name_that_another_is_cut_to_by_writing_it_down() {
+fn a_subject_cannot_impersonate_another_by_spelling_out_its_shortened_name() {
     let issuer = IdentityName::parse("k8s").unwrap();
     let name = |subject: &str| jwt_principal(&issuer, subject).unwrap();
     let victim = name("system:serviceaccount:payments:payments-api-worker-eu-central");
@@ -61,7 +61,7 @@ fn nobody_takes_the_name_that_another_is_cut_to_by_writing_it_down() {
     for victim in [victim, name("auth0|5f7c"), name("team|5f7c-11ec-9a3b")] {
         assert_ne!(name(victim.as_str().strip_prefix("jwt/k8s/").unwrap()), victim);
     }
-    // As long as there is room, and ending in twelve digits of the same kind.
+    // A name of the maximum length that ends in twelve hex digits, like a truncated one, stays unchanged.
     let uuid = "people-of-the-hall/6f9619ff-8b86-d011-b42d-00c04fc964f";
     assert_eq!(name(&format!("{uuid}f")).as_str(), format!("jwt/k8s/{uuid}f"));
 }
@@ -89,8 +89,8 @@ fn a_folder_is_the_same_with_and_without_its_slash_and_never_its_neighbour() {
 }
 
 #[test]
-fn what_is_no_folder_is_refused_with_the_way_on() {
-    for (text, way) in [
+fn an_invalid_folder_is_refused_with_a_hint() {
+    for (text, hint) in [
         ("/", "omit the folder"),
         ("app/*", "leave the * out"),
         ("app/*/", "leave the * out"),
@@ -98,13 +98,13 @@ fn what_is_no_folder_is_refused_with_the_way_on() {
         ("a//b", "segment"),
     ] {
         let refused = Folder::parse(text).unwrap_err().to_string();
-        assert!(refused.starts_with("folder ") && refused.contains(way), "{refused}");
+        assert!(refused.starts_with("folder ") && refused.contains(hint), "{refused}");
     }
 }
 
 #[test]
-fn a_star_stands_for_any_text() {
-    for (pattern, text, does_fit) in [
+fn a_star_matches_any_text() {
+    for (pattern, text, expected) in [
         ("spiffe://prod/*", "spiffe://prod/a/b", true),
         ("spiffe://prod/*", "spiffe://other/a", false),
         ("*", "", true),
@@ -118,28 +118,28 @@ fn a_star_stands_for_any_text() {
         ("a*c*e", "abde", false),
         ("ab*b", "ab", false),
     ] {
-        assert_eq!(glob::is_match(pattern, text), does_fit, "{pattern} {text}");
+        assert_eq!(glob::is_match(pattern, text), expected, "{pattern} {text}");
     }
 }
 
 #[test]
-fn in_names_of_certificates_a_star_stands_for_a_label_and_never_for_a_dot() {
-    let fits = |glob: &str, name: &str| NameGlob::parse(glob).unwrap().matches(name);
-    assert!(fits("ci.example.org", "CI.example.org"));
-    assert!(fits("*.example.org", "ci.example.org"));
-    assert!(!fits("*.example.org", "example.org"));
-    assert!(!fits("*.example.org", "a.b.example.org"));
-    assert!(!fits("*.example.org", ".example.org"));
-    assert!(fits("ci-*-x.org", "ci-7-x.org"));
-    assert!(!fits("ci-*-x.org", "ci-x.org"));
-    assert!(fits("a*b*c", "a1b2c"));
-    assert!(!fits("a*b*c", "ac"));
-    assert!(!fits("ci.example.org", "ci.example.org.evil.com"));
-    assert!(!fits("*.example.org", "spiffe://evil/.example.org"), "a name of another kind");
-    assert!(!fits("*.example.org", "ana@.example.org") && fits("*@example.org", "ana@example.org"));
-    assert!(fits("spiffe://cluster/*", "spiffe://cluster/db") && !fits("spiffe://cluster/*", "cluster"));
-    assert!(fits("SPIFFE://Cluster/sa/Deploy", "spiffe://cluster/sa/Deploy") && fits("URN:Host:App", "urn:Host:App"));
-    assert!(!fits("spiffe://cluster/sa/deploy", "spiffe://cluster/sa/Deploy") && !fits("urn:host:App", "urn:host:app"));
+fn a_star_in_a_certificate_name_matches_within_one_label() {
+    let is_match = |glob: &str, name: &str| NameGlob::parse(glob).unwrap().matches(name);
+    assert!(is_match("ci.example.org", "CI.example.org"));
+    assert!(is_match("*.example.org", "ci.example.org"));
+    assert!(!is_match("*.example.org", "example.org"));
+    assert!(!is_match("*.example.org", "a.b.example.org"));
+    assert!(!is_match("*.example.org", ".example.org"));
+    assert!(is_match("ci-*-x.org", "ci-7-x.org"));
+    assert!(!is_match("ci-*-x.org", "ci-x.org"));
+    assert!(is_match("a*b*c", "a1b2c"));
+    assert!(!is_match("a*b*c", "ac"));
+    assert!(!is_match("ci.example.org", "ci.example.org.evil.com"));
+    assert!(!is_match("*.example.org", "spiffe://evil/.example.org"), "a name of another kind");
+    assert!(!is_match("*.example.org", "ana@.example.org") && is_match("*@example.org", "ana@example.org"));
+    assert!(is_match("spiffe://cluster/*", "spiffe://cluster/db") && !is_match("spiffe://cluster/*", "cluster"));
+    assert!(is_match("SPIFFE://Cluster/sa/Deploy", "spiffe://cluster/sa/Deploy") && is_match("URN:Host:App", "urn:Host:App"));
+    assert!(!is_match("spiffe://cluster/sa/deploy", "spiffe://cluster/sa/Deploy") && !is_match("urn:host:App", "urn:host:app"));
     for bad in ["", "*", "*.*", "a b", "ä"] {
         assert!(NameGlob::parse(bad).is_err(), "{bad}");
     }
@@ -168,7 +168,7 @@ fn a_pattern_matches_exactly_by_segment_or_by_start() {
 }
 
 #[test]
-fn patterns_meet_where_one_path_fits_both() {
+fn patterns_overlap_if_some_path_matches_both() {
     let patterns =
         ["*", "a", "ab", "a*", "ab*", "a/*", "a/+", "+", "+/b", "a/b", "a/b*", "a/+/c", "+/b/*", "a/b/c", "b/*", "+/*"];
     // With every path of up to three short segments to try, the answer is exact.

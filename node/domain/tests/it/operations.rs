@@ -1,4 +1,4 @@
-//! Numbers and words of operations stand in journals for ever.
+//! The numbers and names of operations are stored in journals, so they must never change.
 
 use crate::golden::assert_golden;
 use node_domain::operation::Operation;

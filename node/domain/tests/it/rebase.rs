@@ -31,16 +31,16 @@ impl ComparedHead {
     pub(crate) fn decide(
         &mut self,
         now: Stamp,
-        ask: RequestMeta,
+        meta: RequestMeta,
         command: Command,
     ) -> Result<(Decision, Result<CommandReply, Rejection>), ApplyError> {
-        let Some(rebased) = &mut self.rebased else { return self.plain.decide(now, ask, command) };
+        let Some(rebased) = &mut self.rebased else { return self.plain.decide(now, meta, command) };
         // Zero to two decisions stay pending.
         let commits = self.pending.len().saturating_sub(self.plain.revision().0 as usize % 3);
         self.pending.drain(..commits).try_for_each(|decision| self.committed.apply(&decision))?;
         assert!(rebased.rebase(&self.committed, &self.pending));
-        let decided = self.plain.decide(now, ask.clone(), command.clone())?;
-        assert_eq!(rebased.decide(now, ask, command)?, decided, "the rebased head has decided otherwise");
+        let decided = self.plain.decide(now, meta.clone(), command.clone())?;
+        assert_eq!(rebased.decide(now, meta, command)?, decided, "the rebased head made a different decision");
         self.pending.push(decided.0.clone());
         Ok(decided)
     }
@@ -51,8 +51,9 @@ fn a_rebase_with_missing_repeated_or_reordered_decisions_changes_nothing() {
     let committed = State::empty([7; 16]);
     let mut head = Head::new(committed.clone());
     let [first, second] = [1, 2].map(|number| {
-        let ask = RequestMeta { credential: None, request: [number; 16], fingerprint: 0, source: "1/test".into(), address: None };
-        head.decide(Stamp(1), ask, Command::LookupSelf).unwrap().0
+        let meta =
+            RequestMeta { credential: None, request: [number; 16], fingerprint: 0, source: "1/test".into(), address: None };
+        head.decide(Stamp(1), meta, Command::LookupSelf).unwrap().0
     });
     let revision = head.revision();
     for pending in [vec![], vec![&first], vec![&second], vec![&second, &first], vec![&first, &first]] {

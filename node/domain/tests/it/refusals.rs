@@ -1,9 +1,9 @@
-//! Texts of refusals stand in journals for ever.
+//! Rejection messages are stored in journals, so they must never change.
 
 use node_domain::ids::Revision;
 use node_domain::{Reason, Rejection};
 
-/// Nodes of two releases write the same record of one refusal, or their journals come apart.
+/// Nodes of different releases must write identical records for a rejection, or their journals diverge.
 #[test]
 fn the_text_of_every_refusal_is_what_it_was_when_it_was_released() {
     let text = |text: &str| text.to_owned();

@@ -4,7 +4,7 @@ use node_domain::ids::SecretPath;
 use node_domain::vault_paths::*;
 
 #[test]
-fn every_path_of_vault_has_its_own_in_holdfast_and_comes_back() {
+fn every_vault_path_maps_to_a_unique_native_path_and_back() {
     let paths = [
         "db/password",
         "http://test.com",
@@ -29,6 +29,6 @@ fn every_path_of_vault_has_its_own_in_holdfast_and_comes_back() {
         assert_eq!(to_vault_strict(&written).as_deref(), Some(path));
         assert!(seen.insert(written));
     }
-    assert_eq!(to_holdfast("db/a~b/x:1"), "db/a~b/x:1", "what fits stays as it is");
+    assert_eq!(to_holdfast("db/a~b/x:1"), "db/a~b/x:1", "a valid native path is unchanged");
     assert_eq!((to_vault("~74eam").as_str(), to_vault_strict("~74eam")), ("team", None), "a name has one path");
 }

@@ -3,21 +3,21 @@
 use raft::transport::grpc::{PeerCredentials, peer_name};
 use rcgen::{BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair};
 
-pub(crate) struct Authority {
+pub(crate) struct TestCa {
     pem: String,
     issuer: Issuer<'static, KeyPair>,
 }
 
-impl Authority {
-    pub(crate) fn new() -> Authority {
+impl TestCa {
+    pub(crate) fn new() -> TestCa {
         let key = KeyPair::generate().unwrap();
         let mut params = CertificateParams::new(Vec::<String>::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let pem = params.self_signed(&key).unwrap().pem();
-        Authority { pem, issuer: Issuer::new(params, key) }
+        TestCa { pem, issuer: Issuer::new(params, key) }
     }
 
-    /// What node `id` should have.
+    /// Valid credentials for node `id`.
     pub(crate) fn credentials(&self, id: u64) -> PeerCredentials {
         self.credentials_naming(&[&peer_name(id)])
     }

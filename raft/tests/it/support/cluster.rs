@@ -21,12 +21,12 @@ use tempfile::TempDir;
 use tokio::{net::TcpListener, sync::oneshot, task::JoinHandle};
 use tonic::service::Routes;
 
-use super::{certificates::Authority, log::TestLog, machine::Memory, proxy::Links, soon};
+use super::{certificates::TestCa, log::TestLog, machine::MemoryMachine, proxy::Links, wait_for};
 
-/// Which transport a world stands on.
+/// The transport of a test cluster.
 pub(crate) enum Net {
     Channel(Hub),
-    Grpc { authority: Box<Authority>, links: Links, listeners: Mutex<BTreeMap<u64, std::net::TcpListener>> },
+    Grpc { authority: Box<TestCa>, links: Links, listeners: Mutex<BTreeMap<u64, std::net::TcpListener>> },
 }
 
 impl Net {
@@ -39,10 +39,10 @@ impl Net {
     }
 
     pub(crate) fn grpc_over(links: Links) -> Net {
-        Net::Grpc { authority: Box::new(Authority::new()), links, listeners: Mutex::default() }
+        Net::Grpc { authority: Box::new(TestCa::new()), links, listeners: Mutex::default() }
     }
 
-    /// Nothing that `from` asks of `to` arrives.
+    /// Drops all requests from `from` to `to`.
     pub(crate) fn cut_one_way(&self, from: u64, to: u64) {
         match self {
             Net::Channel(hub) => hub.cut_one_way(from, to),
@@ -64,7 +64,7 @@ impl Net {
         }
     }
 
-    /// Where node `id` will be reached: it is bound from now on.
+    /// The address of node `id`. The first call binds its listener.
     fn member(&self, id: u64) -> Member {
         let peer_address = match self {
             Net::Channel(_) => format!("node-{id}"),
@@ -85,22 +85,22 @@ impl Net {
 /// One running node.
 pub(crate) struct Node {
     pub(crate) replica: Replica,
-    pub(crate) memory: Arc<Memory>,
+    pub(crate) memory: Arc<MemoryMachine>,
     server: Option<(oneshot::Sender<()>, JoinHandle<()>)>,
     wal: TestLog,
 }
 
-pub(crate) struct World {
+pub(crate) struct TestCluster {
     pub(crate) net: Net,
     pub(crate) nodes: BTreeMap<u64, Node>,
     config: ReplicaConfig,
     dir: TempDir,
-    /// Where the logs are; on the real disk without it.
+    /// The in-memory disks of the logs, or `None` to use the real disk.
     disks: Option<BTreeMap<u64, MemoryDisk>>,
 }
 
-/// Slower than the defaults, for machines that build something else meanwhile.
-pub(crate) fn patient() -> ReplicaConfig {
+/// Longer timeouts than the defaults, so that tests pass on a busy machine.
+pub(crate) fn relaxed_config() -> ReplicaConfig {
     ReplicaConfig {
         heartbeat: Duration::from_millis(100),
         election_min: Duration::from_millis(500),
@@ -110,17 +110,17 @@ pub(crate) fn patient() -> ReplicaConfig {
     }
 }
 
-impl World {
-    pub(crate) fn empty(net: Net, config: ReplicaConfig) -> World {
-        World { net, nodes: BTreeMap::new(), config, dir: TempDir::new().unwrap(), disks: None }
+impl TestCluster {
+    pub(crate) fn empty(net: Net, config: ReplicaConfig) -> TestCluster {
+        TestCluster { net, nodes: BTreeMap::new(), config, dir: TempDir::new().unwrap(), disks: None }
     }
 
-    /// As [`cluster`](World::cluster), with logs on disks whose faults are the test's.
-    pub(crate) async fn cluster_on_memory_disks(net: Net, config: ReplicaConfig, count: u64) -> World {
-        let mut world = World::empty(net, config);
-        world.disks = Some((1..=count).map(|id| (id, MemoryDisk::new())).collect());
-        world.found(count).await;
-        world
+    /// Like `with_nodes`, but the logs are on in-memory disks that support fault injection.
+    pub(crate) async fn with_memory_disks(net: Net, config: ReplicaConfig, count: u64) -> TestCluster {
+        let mut cluster = TestCluster::empty(net, config);
+        cluster.disks = Some((1..=count).map(|id| (id, MemoryDisk::new())).collect());
+        cluster.bootstrap(count).await;
+        cluster
     }
 
     /// The disk that the log of node `id` is on.
@@ -129,13 +129,13 @@ impl World {
     }
 
     /// A cluster of nodes 1 to `count` that has elected a leader.
-    pub(crate) async fn cluster(net: Net, config: ReplicaConfig, count: u64) -> World {
-        let mut world = World::empty(net, config);
-        world.found(count).await;
-        world
+    pub(crate) async fn with_nodes(net: Net, config: ReplicaConfig, count: u64) -> TestCluster {
+        let mut cluster = TestCluster::empty(net, config);
+        cluster.bootstrap(count).await;
+        cluster
     }
 
-    async fn found(&mut self, count: u64) {
+    async fn bootstrap(&mut self, count: u64) {
         for id in 1..=count {
             self.start(id).await;
         }
@@ -147,7 +147,7 @@ impl World {
     /// Starts node `id` on whatever its directory holds.
     pub(crate) async fn start(&mut self, id: u64) {
         let dir = self.node_dir(id);
-        let memory = Memory::open(&dir.join("state"));
+        let memory = MemoryMachine::open(&dir.join("state"));
         let wal = match &self.disks {
             Some(disks) => TestLog::open_on(Arc::new(disks[&id].clone()), &dir.join("wal"), id),
             None => TestLog::open(&dir.join("wal"), id),
@@ -188,9 +188,9 @@ impl World {
         }
         if let Some((stop, serving)) = node.server {
             drop(stop);
-            soon("the peer port to close", serving).await.unwrap();
+            wait_for("the peer port to close", serving).await.unwrap();
         }
-        soon("the replica to stop", node.replica.shutdown()).await;
+        wait_for("the replica to stop", node.replica.shutdown()).await;
         drop(node.replica);
         node.wal.close();
     }
@@ -207,7 +207,7 @@ impl World {
         &self.nodes[&id].replica
     }
 
-    pub(crate) fn memory(&self, id: u64) -> &Memory {
+    pub(crate) fn memory(&self, id: u64) -> &MemoryMachine {
         &self.nodes[&id].memory
     }
 
@@ -215,12 +215,12 @@ impl World {
         self.nodes.keys().copied().collect()
     }
 
-    /// The node that leads, once one does.
+    /// Waits for a leader and returns its id.
     pub(crate) async fn leader(&self) -> u64 {
         self.leader_among(&self.ids()).await
     }
 
-    /// The one of `ids` that leads with a quorum behind it, once one does.
+    /// Waits until one of `ids` is a leader with a quorum, and returns its id.
     pub(crate) async fn leader_among(&self, ids: &[u64]) -> u64 {
         let led = async {
             loop {
@@ -230,7 +230,7 @@ impl World {
                 }
             }
         };
-        soon("a leader with a quorum", led).await
+        wait_for("a leader with a quorum", led).await
     }
 
     async fn elected_among(&self, ids: &[u64]) -> u64 {
@@ -264,27 +264,27 @@ impl World {
                 }
             }
         };
-        let (index, reply) = soon(&format!("{payload} to commit"), written).await;
+        let (index, reply) = wait_for(&format!("{payload} to commit"), written).await;
         assert!(matches!(reply, Reply::Accepted { .. }), "{reply:?}");
         index
     }
 
     /// Waits until node `id` has applied `index`.
-    pub(crate) async fn applied(&self, id: u64, index: u64) {
+    pub(crate) async fn wait_applied(&self, id: u64, index: u64) {
         let mut applied = self.replica(id).watch_applied();
         let event = applied.wait_for(|applied| *applied >= Some(index));
-        soon(&format!("node {id} to apply {index}"), event).await.unwrap();
+        wait_for(&format!("node {id} to apply {index}"), event).await.unwrap();
     }
 
     /// Waits until the status of node `id` is as wanted.
-    pub(crate) async fn status(&self, id: u64, what: &str, wanted: impl Fn(&ReplicaStatus) -> bool + Send) {
-        soon(what, self.replica(id).wait_for_status(wanted)).await.unwrap();
+    pub(crate) async fn wait_status(&self, id: u64, what: &str, wanted: impl Fn(&ReplicaStatus) -> bool + Send) {
+        wait_for(what, self.replica(id).wait_for_status(wanted)).await.unwrap();
     }
 
     /// Every node has applied `index`, and all hold exactly `payloads`.
-    pub(crate) async fn all_hold(&self, index: u64, payloads: &[&str]) {
+    pub(crate) async fn assert_all_applied(&self, index: u64, payloads: &[&str]) {
         for id in self.ids() {
-            self.applied(id, index).await;
+            self.wait_applied(id, index).await;
             assert_eq!(self.memory(id).payloads(), payloads, "node {id}");
         }
     }

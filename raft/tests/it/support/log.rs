@@ -29,7 +29,7 @@ impl TestLog {
         self.wal.clone()
     }
 
-    /// Ends the log's threads; whoever still asks it gets an error.
+    /// Stops the log's threads. Later requests fail.
     pub(crate) fn close(self) {
         self.wal.close();
     }

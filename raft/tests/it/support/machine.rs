@@ -1,4 +1,4 @@
-//! A machine that remembers every payload, with real snapshot files.
+//! A state machine that records every payload and writes real snapshot files.
 
 use std::{
     fs, io,
@@ -13,10 +13,10 @@ use bytes::Bytes;
 use raft::{ApplyError, Machine, Reply, SnapshotWrite, StoredSnapshot};
 use storage::disk::{Disk, RealDisk};
 
-/// A payload that fits no state.
-pub(crate) const UNFIT: &[u8] = b"unfit";
+/// A payload that always fails to apply.
+pub(crate) const POISON_PAYLOAD: &[u8] = b"unfit";
 
-pub(crate) struct Memory {
+pub(crate) struct MemoryMachine {
     dir: PathBuf,
     payloads: Mutex<Vec<Bytes>>,
     /// How many transfers began.
@@ -33,11 +33,11 @@ pub(crate) struct Memory {
     pub(crate) install_gate: tokio::sync::Mutex<()>,
 }
 
-impl Memory {
-    /// Stands where the newest snapshot in `dir` says.
-    pub(crate) fn open(dir: &Path) -> Arc<Memory> {
+impl MemoryMachine {
+    /// Restores the state from the newest snapshot in `dir`.
+    pub(crate) fn open(dir: &Path) -> Arc<MemoryMachine> {
         fs::create_dir_all(dir).unwrap();
-        let memory = Memory {
+        let memory = MemoryMachine {
             dir: dir.to_owned(),
             payloads: Mutex::default(),
             received: AtomicU64::new(0),
@@ -57,7 +57,7 @@ impl Memory {
         self.payloads.lock().unwrap().clone()
     }
 
-    /// Whether something that was being received is still there.
+    /// Whether a partly received snapshot file remains.
     pub(crate) fn has_incoming_files(&self) -> bool {
         let mut files = fs::read_dir(&self.dir).unwrap().map(|file| file.unwrap().path());
         files.any(|path| path.extension().is_some_and(|extension| extension == "incoming"))
@@ -79,9 +79,9 @@ impl Memory {
     }
 }
 
-impl Machine for Memory {
+impl Machine for MemoryMachine {
     fn apply(&self, _index: u64, payload: &Bytes) -> Result<Reply, ApplyError> {
-        if payload == UNFIT {
+        if payload == POISON_PAYLOAD {
             return Err(ApplyError("the test says so".to_owned()));
         }
         let mut payloads = self.payloads.lock().unwrap();

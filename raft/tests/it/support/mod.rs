@@ -12,7 +12,7 @@ use std::{future::Future, time::Duration};
 const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Waits for `event`, and fails with `what` when it does not come.
-pub(crate) async fn soon<T>(what: &str, event: impl Future<Output = T>) -> T {
+pub(crate) async fn wait_for<T>(what: &str, event: impl Future<Output = T>) -> T {
     match tokio::time::timeout(WAIT_TIMEOUT, event).await {
         Ok(value) => value,
         Err(_) => panic!("waited {} s for: {what}", WAIT_TIMEOUT.as_secs()),

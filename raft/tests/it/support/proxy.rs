@@ -1,5 +1,5 @@
-//! A network for gRPC that can go silent: every connection runs through a relay that stops carrying bytes when its link is cut,
-//! as a firewall that drops packets does. Nobody is told. It can also be slow, as between continents.
+//! A fault-injecting TCP proxy for gRPC. When a link is cut, its connections silently stop forwarding, as behind a firewall that
+//! drops packets. The proxy can also add latency.
 
 use std::{
     collections::HashSet,
@@ -20,19 +20,19 @@ use tokio::{
     time::{self, Instant},
 };
 
-/// Parts of a connection's bytes that may be under way at a time.
-const UNDER_WAY_MAX: usize = 1024;
+/// The number of chunks that a connection buffers in each direction.
+const IN_FLIGHT_CHUNKS_MAX: usize = 1024;
 
 #[derive(Clone, Default)]
 pub(crate) struct Links {
     state: watch::Sender<State>,
     dials: Arc<AtomicUsize>,
-    away: Arc<Mutex<HashSet<u64>>>,
-    /// How long each byte is under way.
+    refused: Arc<Mutex<HashSet<u64>>>,
+    /// The one-way latency.
     delay: Duration,
 }
 
-/// What is not carried.
+/// The links and connections that are blocked.
 #[derive(Default)]
 struct State {
     cut: HashSet<(u64, u64)>,
@@ -40,7 +40,7 @@ struct State {
     lost_below: usize,
 }
 
-/// Who opened a connection to whom, and how many there were before it.
+/// A connection's source and target nodes, and its sequence number.
 #[derive(Clone, Copy)]
 struct Connection {
     link: (u64, u64),
@@ -48,7 +48,7 @@ struct Connection {
 }
 
 impl State {
-    fn carries(&self, connection: Connection) -> bool {
+    fn is_open(&self, connection: Connection) -> bool {
         !self.cut.contains(&connection.link) && connection.number >= self.lost_below
     }
 }
@@ -67,32 +67,32 @@ impl Links {
         });
     }
 
-    /// Links carry again; what was lost with a connection stays lost.
+    /// Restores all links. Connections that were lost stay lost.
     pub(crate) fn heal(&self) {
         self.state.send_modify(|state| state.cut.clear());
     }
 
-    /// Connections that were opened until now stay silent for ever, as when a firewall has forgotten them. New ones are carried.
+    /// Silently blocks all existing connections for good, as when a firewall loses its state. New connections work.
     pub(crate) fn lose_connections(&self) {
         let dials = self.dials();
         self.state.send_modify(|state| state.lost_below = dials);
     }
 
-    /// Nothing listens at `to` any more: whoever connects is told at once.
-    pub(crate) fn leave(&self, to: u64) {
-        self.away.lock().unwrap().insert(to);
+    /// New connections to `to` are refused immediately.
+    pub(crate) fn refuse_connections(&self, to: u64) {
+        self.refused.lock().unwrap().insert(to);
     }
 
-    pub(crate) fn come_back(&self, to: u64) {
-        self.away.lock().unwrap().remove(&to);
+    pub(crate) fn accept_connections(&self, to: u64) {
+        self.refused.lock().unwrap().remove(&to);
     }
 
-    /// How often anybody tried to connect.
+    /// The total number of connection attempts.
     pub(crate) fn dials(&self) -> usize {
         self.dials.load(Ordering::Relaxed)
     }
 
-    /// The network as node `from` has it.
+    /// A dialer for the outgoing connections of node `from`.
     pub(crate) fn dial_from(&self, from: u64) -> Dialer {
         Dialer { links: self.clone(), from }
     }
@@ -106,7 +106,7 @@ pub(crate) struct Dialer {
 impl Dial for Dialer {
     fn dial(&self, target: u64, address: &str) -> BoxFuture<'static, io::Result<PeerStream>> {
         let number = self.links.dials.fetch_add(1, Ordering::Relaxed);
-        if self.links.away.lock().unwrap().contains(&target) {
+        if self.links.refused.lock().unwrap().contains(&target) {
             return Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) });
         }
         let mut state = self.links.state.subscribe();
@@ -114,9 +114,9 @@ impl Dial for Dialer {
         let address = address.to_owned();
         let connection = Connection { link: (self.from, target), number };
         Box::pin(async move {
-            drop(state.wait_for(|state| state.carries(connection)).await);
+            drop(state.wait_for(|state| state.is_open(connection)).await);
             // A TCP connection takes a round trip.
-            pass(delay * 2).await;
+            sleep_unless_zero(delay * 2).await;
             let server = TcpStream::connect(address).await?;
             let listener = TcpListener::bind("127.0.0.1:0").await?;
             let (client, accepted) = tokio::join!(TcpStream::connect(listener.local_addr()?), listener.accept());
@@ -126,28 +126,28 @@ impl Dial for Dialer {
             }
             let (client_read, client_write) = relay.into_split();
             let (server_read, server_write) = server.into_split();
-            tokio::spawn(carry(client_read, server_write, state.clone(), connection, delay));
-            tokio::spawn(carry(server_read, client_write, state, connection, delay));
+            tokio::spawn(forward(client_read, server_write, state.clone(), connection, delay));
+            tokio::spawn(forward(server_read, client_write, state, connection, delay));
             client.map(PeerStream::Tcp)
         })
     }
 }
 
-async fn pass(time: Duration) {
+async fn sleep_unless_zero(time: Duration) {
     // The shortest sleep takes a millisecond.
     if !time.is_zero() {
         time::sleep(time).await;
     }
 }
 
-async fn carry(
+async fn forward(
     mut from: impl AsyncReadExt + Unpin + Send + 'static,
     mut to: impl AsyncWriteExt + Unpin,
     mut state: watch::Receiver<State>,
     connection: Connection,
     delay: Duration,
 ) {
-    let (sender, mut under_way) = mpsc::channel(UNDER_WAY_MAX);
+    let (sender, mut in_flight) = mpsc::channel(IN_FLIGHT_CHUNKS_MAX);
     tokio::spawn(async move {
         let mut bytes = vec![0; 64 << 10];
         while let Ok(count @ 1..) = from.read(&mut bytes).await {
@@ -156,9 +156,9 @@ async fn carry(
             }
         }
     });
-    while let Some((due, bytes)) = under_way.recv().await {
-        pass(due.saturating_duration_since(Instant::now())).await;
-        if state.wait_for(|state| state.carries(connection)).await.is_err() || to.write_all(&bytes).await.is_err() {
+    while let Some((due, bytes)) = in_flight.recv().await {
+        sleep_unless_zero(due.saturating_duration_since(Instant::now())).await;
+        if state.wait_for(|state| state.is_open(connection)).await.is_err() || to.write_all(&bytes).await.is_err() {
             return;
         }
     }

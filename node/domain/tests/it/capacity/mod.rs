@@ -6,8 +6,8 @@ use std::path::Path;
 #[test]
 fn every_limit_is_registered() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../src");
-    let source = text_below(&folder);
-    let caps = text_below(&folder.join("capacity"));
+    let source = read_recursively(&folder);
+    let caps = read_recursively(&folder.join("capacity"));
     let declared = declared_in(&source);
     let listed = named_in(include_str!("limits.txt"));
     let registered = &listed | &named_in(&caps);
@@ -33,9 +33,9 @@ fn named_in(text: &str) -> BTreeSet<&str> {
     words.filter(|name| has(name, "MAX") && !has(name, "MS") && !has(name, "US")).collect()
 }
 
-fn text_below(path: &Path) -> String {
+fn read_recursively(path: &Path) -> String {
     if path.is_file() {
         return std::fs::read_to_string(path).unwrap();
     }
-    std::fs::read_dir(path).unwrap().map(|entry| text_below(&entry.unwrap().path())).collect()
+    std::fs::read_dir(path).unwrap().map(|entry| read_recursively(&entry.unwrap().path())).collect()
 }

@@ -1,4 +1,4 @@
-//! The detector, on records that are made up here.
+//! Tests of the anomaly detector with synthetic audit records.
 
 mod month;
 mod rules;
@@ -28,7 +28,7 @@ struct Journal {
     denial: Vec<u8>,
 }
 
-/// Who asks, and from where: `1/10.0.0.1`.
+/// The principal and the source of a request, such as `1/10.0.0.1`.
 type Client<'a> = (&'a str, &'a str);
 
 impl Journal {
@@ -112,8 +112,8 @@ impl Journal {
         );
     }
 
-    /// The findings since the last look, as `rule subject`.
-    fn news(&mut self) -> Vec<String> {
+    /// Removes and returns the findings so far, formatted as `rule subject`.
+    fn take_findings(&mut self) -> Vec<String> {
         self.findings.drain(..).map(|finding| format!("{} {}", finding.rule.word(), finding.subject)).collect()
     }
 }

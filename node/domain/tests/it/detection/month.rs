@@ -9,27 +9,27 @@ use node_domain::areas::protection::RuleKind;
 use proto_record::source::Source;
 
 const FALSE_ALERTS_MAX: usize = 5;
-/// The leader looks at the journal once a second.
+/// The leader polls the journal once a second.
 const POLLING_MS: u64 = 1_000;
 /// A token with a name that has never been used.
 const INTRUDER: usize = PEOPLE.end;
 const FOREIGN_NETWORK: usize = 60_000;
 
 struct Incident {
-    story: &'static str,
+    description: &'static str,
     rule: RuleKind,
     /// A principal, or a secret.
     subject: String,
-    /// Its first record.
+    /// The time of the incident's first record.
     begins_ms: u64,
 }
 
 /// Adds the records of the incident with this number, on this day.
 fn plant(number: u64, day: u64, workload: &mut Workload) -> Incident {
     use RuleKind as K;
-    let person = workload.among(PEOPLE);
-    let service = workload.among(1..SERVICES.end);
-    let pipeline = workload.among(PIPELINES);
+    let person = workload.random_in(PEOPLE);
+    let service = workload.random_in(1..SERVICES.end);
+    let pipeline = workload.random_in(PIPELINES);
     let who = [person, service, service, person, person, pipeline, INTRUDER, service, service, person][number as usize];
     let known = &workload.principals[who.min(INTRUDER - 1)];
     let network = known.networks[0];
@@ -41,7 +41,7 @@ fn plant(number: u64, day: u64, workload: &mut Workload) -> Incident {
         |(principal, network), pause_ms, secrets: Vec<usize>| workload.add_reads(second, pause_ms, principal, network, &secrets);
     let unread = |count| UNREAD.take(count).collect();
     let repeated = |count| own.iter().copied().cycle().take(count).collect();
-    let (story, rule, secret) = match number {
+    let (description, rule, secret) = match number {
         0 => ("a person tries 20 paths, one every 2 s", K::Denials, None),
         1 => ("a service's token is used from another network", K::NewNetwork, None),
         2 => ("a service reads its secrets 25 times a second", K::Volume, None),
@@ -67,7 +67,7 @@ fn plant(number: u64, day: u64, workload: &mut Workload) -> Incident {
     }
     workload.requests[first_new..].iter_mut().for_each(|request| request.is_denied = matches!(number, 0 | 7));
     let subject = secret.map_or_else(|| format!("p{who}"), |secret| format!("production:s{secret}"));
-    Incident { story, rule, subject, begins_ms: second * 1000 }
+    Incident { description, rule, subject, begins_ms: second * 1000 }
 }
 
 fn simulate(seed: u64, rules: &[Rule]) -> (Journal, Vec<Incident>) {
@@ -83,7 +83,7 @@ fn simulate(seed: u64, rules: &[Rule]) -> (Journal, Vec<Incident>) {
     let mut journal = Journal::new(rules);
     let mut incidents = Vec::new();
     let mut order: Vec<u64> = (0..10).collect();
-    workload.dice.shuffle(&mut order);
+    workload.rng.shuffle(&mut order);
     for day in 0..30 {
         workload.add_day(day);
         if day >= 10 && day % 2 == 0 {
@@ -119,9 +119,9 @@ fn report(seed: u64, rules: &[Rule]) -> bool {
             Some(ms) => {
                 found += 1;
                 slowest_ms = slowest_ms.max(ms);
-                println!("  found after {:.1} s by {}: {}", ms as f64 / 1000.0, incident.rule.word(), incident.story);
+                println!("  found after {:.1} s by {}: {}", ms as f64 / 1000.0, incident.rule.word(), incident.description);
             }
-            None => println!("  MISSED: {} ({})", incident.story, incident.subject),
+            None => println!("  MISSED: {} ({})", incident.description, incident.subject),
         }
     }
     for finding in &false_alerts {

@@ -1,35 +1,36 @@
-//! What may happen on a random walk: few names, so that people meet; all commands, fitting ones more often than others.
+//! Strategies that generate the steps of a random walk. There are few names, so that requests collide, and valid commands are
+//! more likely than invalid ones.
 
-use super::request::{Allow, Expect, MetadataChange, Which};
+use super::request::{Expect, MetadataChange, ModelRule, Versions};
 use node_domain::operation::Operation;
 use node_domain::secret::SecretType;
 use proptest::prelude::*;
 use proptest::sample::select;
 
-/// One step of a walk, before it is known what stands where.
+/// One step of a walk, before it is resolved against the current state.
 #[derive(Clone, Debug)]
 pub(super) struct Draft {
-    /// How the clock moves before it, in microseconds; back where it is negative.
+    /// The clock change before the step, in microseconds. A negative value moves the clock back.
     pub(super) tick_us: i64,
-    /// The number of the token that is shown; some belong to nobody.
+    /// The number of the caller's token. Some numbers belong to no token.
     pub(super) token: u8,
-    pub(super) ticket: Ticket,
-    pub(super) ask: DraftAsk,
+    pub(super) request_id: RequestId,
+    pub(super) request: DraftRequest,
 }
 
-/// Under which request id it is asked.
+/// How the request id is chosen.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Ticket {
+pub(super) enum RequestId {
     Fresh,
-    /// The request so many steps ago, once more, by the same caller.
+    /// The same caller repeats the request from this many steps ago.
     Repeat(usize),
-    /// Another request under the id of the one so many steps ago.
+    /// A different request reuses the id from this many steps ago.
     Reuse(usize),
-    /// The request so many steps ago, once more, by whoever this step names.
+    /// This step's caller repeats the request from this many steps ago.
     Steal(usize),
 }
 
-/// An expectation, relative to what stands there.
+/// A precondition, relative to the secret's current version.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum DraftExpect {
     Anything,
@@ -41,10 +42,10 @@ pub(super) enum DraftExpect {
 /// The value that comes with a change.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) enum DraftValue {
-    Honest,
-    /// Of another version, where it matters.
+    Valid,
+    /// For a rollback or copy, a value that differs from the source version.
     Other,
-    NotWhole,
+    MissingPayload,
 }
 
 #[derive(Clone, Debug)]
@@ -55,36 +56,36 @@ pub(super) enum DraftChange {
 }
 
 #[derive(Clone, Debug)]
-pub(super) enum DraftAsk {
+pub(super) enum DraftRequest {
     Put(&'static str, &'static str, DraftValue, DraftExpect, MetadataChange, bool),
     Read(&'static str, &'static str, Option<u64>),
     ReadMany(&'static str, Vec<(&'static str, Option<u64>)>),
     SetMetadata(&'static str, &'static str, MetadataChange),
-    Look(&'static str, &'static str, Operation),
+    Browse(&'static str, &'static str, Operation),
     History(&'static str, &'static str),
     Rollback(&'static str, &'static str, u64, DraftValue, DraftExpect),
-    Delete(&'static str, &'static str, Which),
-    Undelete(&'static str, &'static str, Which),
-    Destroy(&'static str, &'static str, Which),
+    Delete(&'static str, &'static str, Versions),
+    Undelete(&'static str, &'static str, Versions),
+    Destroy(&'static str, &'static str, Versions),
     Copy(&'static str, &'static str, &'static str, DraftValue, DraftExpect),
     Move(&'static str, &'static str, &'static str),
     Transact(&'static str, Vec<(&'static str, DraftExpect, DraftChange)>),
     CreateEnvironment(&'static str),
     CreateToken(u8, &'static str, Vec<&'static str>, u64),
     Revoke(u8),
-    PutPolicy(&'static str, Vec<Allow>),
+    PutPolicy(&'static str, Vec<ModelRule>),
     ReadPolicy(&'static str),
     DeletePolicy(&'static str),
     Cluster(u64),
-    Plain(u8),
+    Parameterless(u8),
 }
 
-pub(super) const PLACES: [&str; 2] = ["one", "two"];
+pub(super) const ENVIRONMENTS: [&str; 2] = ["one", "two"];
 const PATHS: [&str; 7] = ["a", "db/a", "db/b", "db/x/a", "db/x/b", "web/a", "web"];
 const PATTERNS: [&str; 10] = ["*", "a", "db/*", "db/+", "db/+/a", "+/a", "d*", "web/a", "db/x*", "+/x/*"];
 const SYSTEM_PATTERNS: [&str; 6] = ["*", "ana", "team-*", "node-1", "all", "th*"];
 const PRINCIPALS: [&str; 5] = ["ana", "bob", "carol", "root", "holdfast"];
-const WORDS: [&str; 12] = [
+const CAPABILITIES: [&str; 12] = [
     "read",
     "create",
     "update",
@@ -99,7 +100,7 @@ const WORDS: [&str; 12] = [
     "cluster",
 ];
 
-fn place() -> impl Strategy<Value = &'static str> {
+fn env() -> impl Strategy<Value = &'static str> {
     prop_oneof![30 => Just("one"), 8 => Just("two"), 2 => Just("three"), 1 => Just("nowhere")]
 }
 
@@ -107,13 +108,13 @@ fn path() -> impl Strategy<Value = &'static str> {
     prop_oneof![8 => Just("a"), 4 => Just("db/a"), 5 => select(&PATHS[..])]
 }
 
-/// A version, or how far behind the newest it is: 1 is the newest, 0 the one after it.
+/// An optional version, counted backwards: 1 is the newest, and 0 is the next one, which does not exist yet.
 fn version() -> impl Strategy<Value = Option<u64>> {
     prop_oneof![3 => Just(None), 2 => (0..5u64).prop_map(Some)]
 }
 
 fn value() -> impl Strategy<Value = DraftValue> {
-    prop_oneof![12 => Just(DraftValue::Honest), 1 => Just(DraftValue::Other), 1 => Just(DraftValue::NotWhole)]
+    prop_oneof![12 => Just(DraftValue::Valid), 1 => Just(DraftValue::Other), 1 => Just(DraftValue::MissingPayload)]
 }
 
 fn expect() -> impl Strategy<Value = DraftExpect> {
@@ -121,11 +122,11 @@ fn expect() -> impl Strategy<Value = DraftExpect> {
     prop_oneof![3 => Just(DraftExpect::Anything), 3 => select(choices.to_vec())]
 }
 
-fn which() -> impl Strategy<Value = Which> {
+fn which() -> impl Strategy<Value = Versions> {
     prop_oneof![
-        4 => Just(Which::Newest),
-        2 => Just(Which::All),
-        2 => prop::collection::vec(prop_oneof![1 => Just(0), 8 => 1..4u64], 0..3).prop_map(Which::These),
+        4 => Just(Versions::Newest),
+        2 => Just(Versions::All),
+        2 => prop::collection::vec(prop_oneof![1 => Just(0), 8 => 1..4u64], 0..3).prop_map(Versions::These),
     ]
 }
 
@@ -142,18 +143,19 @@ fn metadata() -> impl Strategy<Value = MetadataChange> {
     })
 }
 
-fn rules() -> impl Strategy<Value = Vec<Allow>> {
-    let rule = |patterns: &'static [&'static str], words: &'static [&'static str]| {
-        let places = select(vec![None, None, Some("one".to_owned()), Some("two".to_owned())]);
-        let words = prop::sample::subsequence(words, 1..=words.len());
-        (places, select(patterns), words, prop::bool::weighted(0.15)).prop_map(|(environment, pattern, words, deny)| Allow {
-            environment,
-            pattern: pattern.to_owned(),
-            words,
-            deny,
-        })
-    };
-    prop::collection::vec(prop_oneof![3 => rule(&PATTERNS, &WORDS[..7]), 1 => rule(&SYSTEM_PATTERNS, &WORDS[7..])], 0..5)
+fn rules() -> impl Strategy<Value = Vec<ModelRule>> {
+    let rule =
+        |patterns: &'static [&'static str], words: &'static [&'static str]| {
+            let envs = select(vec![None, None, Some("one".to_owned()), Some("two".to_owned())]);
+            let words = prop::sample::subsequence(words, 1..=words.len());
+            (envs, select(patterns), words, prop::bool::weighted(0.15)).prop_map(|(environment, pattern, words, deny)| {
+                ModelRule { environment, pattern: pattern.to_owned(), words, deny }
+            })
+        };
+    prop::collection::vec(
+        prop_oneof![3 => rule(&PATTERNS, &CAPABILITIES[..7]), 1 => rule(&SYSTEM_PATTERNS, &CAPABILITIES[7..])],
+        0..5,
+    )
 }
 
 fn change() -> impl Strategy<Value = DraftChange> {
@@ -164,46 +166,46 @@ fn change() -> impl Strategy<Value = DraftChange> {
     ]
 }
 
-fn about_secrets() -> BoxedStrategy<DraftAsk> {
+fn secret_requests() -> BoxedStrategy<DraftRequest> {
     let look = select(vec![Operation::SecretList, Operation::SecretSearch, Operation::SecretWatch]);
     let prefix = select(vec!["", "a", "db/", "db/b", "db/x/", "db/x/q", "w", "web/", "none/"]);
     let items = prop::collection::vec((path(), version()), 0..5);
     let changes = prop_oneof![1 => 0..4usize, 4 => 1..3usize]
         .prop_flat_map(|count| prop::collection::vec((path(), expect(), change()), count));
     prop_oneof![
-        10 => (place(), path(), value(), expect(), metadata(), prop::bool::weighted(0.2))
-            .prop_map(|(place, path, value, expect, metadata, patch)| DraftAsk::Put(place, path, value, expect, metadata, patch)),
-        6 => (place(), path(), version()).prop_map(|(place, path, version)| DraftAsk::Read(place, path, version)),
-        2 => (place(), items).prop_map(|(place, items)| DraftAsk::ReadMany(place, items)),
-        2 => (place(), path(), metadata()).prop_map(|(place, path, metadata)| DraftAsk::SetMetadata(place, path, metadata)),
-        4 => (place(), prefix, look).prop_map(|(place, prefix, look)| DraftAsk::Look(place, prefix, look)),
-        1 => (place(), path()).prop_map(|(place, path)| DraftAsk::History(place, path)),
-        3 => (place(), path(), 0..5u64, value(), expect())
-            .prop_map(|(place, path, to, value, expect)| DraftAsk::Rollback(place, path, to, value, expect)),
-        3 => (place(), path(), which()).prop_map(|(place, path, which)| DraftAsk::Delete(place, path, which)),
-        4 => (place(), path(), which()).prop_map(|(place, path, which)| DraftAsk::Undelete(place, path, which)),
-        1 => (place(), path(), which()).prop_map(|(place, path, which)| DraftAsk::Destroy(place, path, which)),
-        3 => (place(), path(), path(), value(), expect())
-            .prop_map(|(place, from, to, value, expect)| DraftAsk::Copy(place, from, to, value, expect)),
-        2 => (place(), path(), path()).prop_map(|(place, from, to)| DraftAsk::Move(place, from, to)),
-        4 => (place(), changes).prop_map(|(place, changes)| DraftAsk::Transact(place, changes)),
+        10 => (env(), path(), value(), expect(), metadata(), prop::bool::weighted(0.2))
+            .prop_map(|(env, path, value, expect, metadata, patch)| DraftRequest::Put(env, path, value, expect, metadata, patch)),
+        6 => (env(), path(), version()).prop_map(|(env, path, version)| DraftRequest::Read(env, path, version)),
+        2 => (env(), items).prop_map(|(env, items)| DraftRequest::ReadMany(env, items)),
+        2 => (env(), path(), metadata()).prop_map(|(env, path, metadata)| DraftRequest::SetMetadata(env, path, metadata)),
+        4 => (env(), prefix, look).prop_map(|(env, prefix, look)| DraftRequest::Browse(env, prefix, look)),
+        1 => (env(), path()).prop_map(|(env, path)| DraftRequest::History(env, path)),
+        3 => (env(), path(), 0..5u64, value(), expect())
+            .prop_map(|(env, path, to, value, expect)| DraftRequest::Rollback(env, path, to, value, expect)),
+        3 => (env(), path(), which()).prop_map(|(env, path, which)| DraftRequest::Delete(env, path, which)),
+        4 => (env(), path(), which()).prop_map(|(env, path, which)| DraftRequest::Undelete(env, path, which)),
+        1 => (env(), path(), which()).prop_map(|(env, path, which)| DraftRequest::Destroy(env, path, which)),
+        3 => (env(), path(), path(), value(), expect())
+            .prop_map(|(env, from, to, value, expect)| DraftRequest::Copy(env, from, to, value, expect)),
+        2 => (env(), path(), path()).prop_map(|(env, from, to)| DraftRequest::Move(env, from, to)),
+        4 => (env(), changes).prop_map(|(env, changes)| DraftRequest::Transact(env, changes)),
     ]
     .boxed()
 }
 
-fn about_the_system() -> BoxedStrategy<DraftAsk> {
+fn system_requests() -> BoxedStrategy<DraftRequest> {
     let policy = || prop_oneof![1 => Just("team-a"), 8 => select(vec!["team-b", "team-c", "team-d", "deny", "root", "none"])];
     let ttl_ms = select(vec![0, 0, 1, 60_000, 3_600_000]);
     prop_oneof![
-        1 => select(vec!["one", "three"]).prop_map(DraftAsk::CreateEnvironment),
+        1 => select(vec!["one", "three"]).prop_map(DraftRequest::CreateEnvironment),
         3 => (1..9u8, select(&PRINCIPALS[..]), prop::collection::vec(policy(), 0..3), ttl_ms)
-            .prop_map(|(number, principal, policies, ttl_ms)| DraftAsk::CreateToken(number, principal, policies, ttl_ms)),
-        1 => (1..9u8).prop_map(DraftAsk::Revoke),
-        4 => (policy(), rules()).prop_map(|(name, rules)| DraftAsk::PutPolicy(name, rules)),
-        1 => policy().prop_map(DraftAsk::ReadPolicy),
-        1 => policy().prop_map(DraftAsk::DeletePolicy),
-        1 => (0..3u64).prop_map(DraftAsk::Cluster),
-        2 => (0..8u8).prop_map(DraftAsk::Plain),
+            .prop_map(|(number, principal, policies, ttl_ms)| DraftRequest::CreateToken(number, principal, policies, ttl_ms)),
+        1 => (1..9u8).prop_map(DraftRequest::Revoke),
+        4 => (policy(), rules()).prop_map(|(name, rules)| DraftRequest::PutPolicy(name, rules)),
+        1 => policy().prop_map(DraftRequest::ReadPolicy),
+        1 => policy().prop_map(DraftRequest::DeletePolicy),
+        1 => (0..3u64).prop_map(DraftRequest::Cluster),
+        2 => (0..8u8).prop_map(DraftRequest::Parameterless),
     ]
     .boxed()
 }
@@ -219,14 +221,19 @@ pub(super) fn draft() -> impl Strategy<Value = Draft> {
         1 => Just(40 * 86_400 * SECOND),
     ];
     let token = prop_oneof![8 => Just(0u8), 8 => Just(1), 5 => 2..9u8];
-    let ticket = prop_oneof![
-        20 => Just(Ticket::Fresh),
-        3 => (1..6usize).prop_map(Ticket::Repeat),
-        1 => (1..6usize).prop_map(Ticket::Reuse),
-        1 => (1..6usize).prop_map(Ticket::Steal),
+    let request_id = prop_oneof![
+        20 => Just(RequestId::Fresh),
+        3 => (1..6usize).prop_map(RequestId::Repeat),
+        1 => (1..6usize).prop_map(RequestId::Reuse),
+        1 => (1..6usize).prop_map(RequestId::Steal),
     ];
-    let ask = prop_oneof![5 => about_secrets(), 1 => about_the_system()];
-    (tick, token, ticket, ask).prop_map(|(tick_us, token, ticket, ask)| Draft { tick_us, token, ticket, ask })
+    let request = prop_oneof![5 => secret_requests(), 1 => system_requests()];
+    (tick, token, request_id, request).prop_map(|(tick_us, token, request_id, request)| Draft {
+        tick_us,
+        token,
+        request_id,
+        request,
+    })
 }
 
 /// The expectation that the API sends with a patch: it always names the version that the patch was merged into.
@@ -234,7 +241,7 @@ pub(super) fn patch_expectation(expect: DraftExpect) -> DraftExpect {
     if matches!(expect, DraftExpect::Anything) { DraftExpect::Newest } else { expect }
 }
 
-/// The expectation that is meant where the newest version is this.
+/// Resolves a relative precondition, given the newest version.
 pub(super) fn expectation(expect: DraftExpect, newest: u64) -> Expect {
     match expect {
         DraftExpect::Anything => Expect::Anything,

@@ -1,7 +1,8 @@
-//! Random walks of several people through the domain, beside a model that is too simple to be wrong in the same way.
+//! Model-based tests: random request sequences (walks) from several users run against both the domain and a simple reference
+//! model.
 //!
-//! 256 walks of 60 steps; `HOLDFAST_WALKS=10000` for more. A walk that fails is made shorter and printed, and stays in
-//! `proptest-regressions`, which is committed.
+//! The default is 256 walks of 60 steps on average; set `HOLDFAST_WALKS=10000` for more. A failing walk is shrunk, printed and
+//! saved in `proptest-regressions`, which is committed.
 
 mod draft;
 mod naive;
@@ -35,7 +36,7 @@ mod repeated {
     }
 }
 
-/// What walks must come to, or they prove little.
+/// The outcomes that the walks must cover for the comparison to be meaningful.
 const OUTCOMES: &[&str] = &[
     "audit.query: Denied done",
     "cluster.found: Invalid done",
@@ -72,22 +73,22 @@ mod slow {
     use super::*;
 
     #[test]
-    fn walks_come_to_every_outcome() {
+    fn walks_cover_every_outcome() {
         let mut runner = TestRunner::deterministic();
         let mut seen: BTreeMap<String, u32> = BTreeMap::new();
         for _ in 0..100 {
             let steps =
-                prop::collection::vec(draft::draft(), STEPS).new_tree(&mut runner).expect("a walk can be drawn").current();
+                prop::collection::vec(draft::draft(), STEPS).new_tree(&mut runner).expect("a walk can be generated").current();
             let mut walk = Walk::begin();
             steps.iter().for_each(|step| walk.step(step));
-            for (sight, count) in walk.seen() {
-                *seen.entry(sight.clone()).or_default() += count;
+            for (outcome_label, count) in walk.seen() {
+                *seen.entry(outcome_label.clone()).or_default() += count;
             }
         }
         for line in OUTCOMES {
             let (operation, outcomes) = line.split_once(": ").expect("a line names its operation");
             for outcome in outcomes.split(' ') {
-                assert!(seen.contains_key(&format!("{operation} {outcome}")), "no walk came to {operation} {outcome}: {seen:#?}");
+                assert!(seen.contains_key(&format!("{operation} {outcome}")), "no walk reached {operation} {outcome}: {seen:#?}");
             }
         }
     }

@@ -1,11 +1,11 @@
 //! A reference model of the domain, as simple as possible: it searches lists linearly and shares no code with the crate.
 
-use super::request::{Allow, Change, Expect, MetadataChange, Request, Value, Which};
+use super::request::{Change, Expect, MetadataChange, ModelRule, Request, Value, Versions};
 use node_domain::secret::SecretType;
 
-/// Why the model refuses; the words are the domain's own affair.
+/// The kind of a rejection. Error messages are not modelled.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum No {
+pub(super) enum ModelError {
     Unauthenticated,
     Denied,
     Invalid,
@@ -16,8 +16,8 @@ pub(super) enum No {
     Reused(u64),
 }
 
-/// Secret, version, digest and record of what may be opened.
-pub(super) type Found = (u64, u64, [u8; 32], u64);
+/// The secret id, version, value digest and audit record number of a successful read.
+pub(super) type ReadResult = (u64, u64, [u8; 32], u64);
 
 /// The model's reply to a successful request.
 #[derive(Clone, Debug, PartialEq)]
@@ -25,11 +25,11 @@ pub(super) enum Reply {
     Done,
     Wrote(u64, Option<u64>),
     Versions(Vec<u64>),
-    Readable(Vec<Result<Found, No>>),
+    Readable(Vec<Result<ReadResult, ModelError>>),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Life {
+pub(super) enum Status {
     Live,
     Deleted,
     Destroyed,
@@ -38,7 +38,7 @@ pub(super) enum Life {
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Version {
     pub(super) number: u64,
-    pub(super) life: Life,
+    pub(super) status: Status,
     pub(super) created: u64,
     pub(super) by: String,
     pub(super) expires: Option<u64>,
@@ -48,7 +48,7 @@ pub(super) struct Version {
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Secret {
-    pub(super) place: String,
+    pub(super) env: String,
     pub(super) path: String,
     pub(super) id: u64,
     pub(super) created: u64,
@@ -76,7 +76,7 @@ pub(super) struct Token {
 pub(super) struct Policy {
     pub(super) name: String,
     pub(super) version: u64,
-    pub(super) rules: Vec<Allow>,
+    pub(super) rules: Vec<ModelRule>,
 }
 
 struct Receipt {
@@ -97,29 +97,29 @@ pub(super) struct RequestContext {
     pub(super) content: u64,
 }
 
-/// All that the model knows.
+/// The model's complete state.
 pub(super) struct Model {
     pub(super) records: u64,
     pub(super) stamp: u64,
-    pub(super) places: Vec<String>,
+    pub(super) envs: Vec<String>,
     pub(super) secrets: Vec<Secret>,
     pub(super) tokens: Vec<Token>,
     pub(super) policies: Vec<Policy>,
-    /// Which token made which: child, parent.
-    made: Vec<(u8, u8)>,
-    /// Where secrets were moved away from: place, path, which one, and its newest version then.
-    left: Vec<(String, String, u64, u64)>,
+    /// Pairs of child token and parent token.
+    parents: Vec<(u8, u8)>,
+    /// The old locations of moved secrets: environment, path, secret id, and the newest version at the time of the move.
+    tombstones: Vec<(String, String, u64, u64)>,
     receipts: Vec<Receipt>,
-    /// Records and stamp of the request in hand.
+    /// The first record number, timestamp and principal of the current request.
     first: u64,
     at: u64,
-    who: String,
+    principal_name: String,
 }
 
 /// The reply, the number of records written, and whether the state changed.
-type Outcome = Result<(Reply, u64, bool), No>;
+type Outcome = Result<(Reply, u64, bool), ModelError>;
 
-const EVERYTHING: [&str; 18] = [
+const ALL_CAPABILITIES: [&str; 18] = [
     "read",
     "create",
     "update",
@@ -152,10 +152,10 @@ struct Write<'a> {
 }
 
 impl Model {
-    /// A founded cluster: the founding left a record for itself, for each environment, and for the token of root.
-    pub(super) fn founded(places: &[&str], now: u64) -> Model {
-        let records = places.len() as u64 + 2;
-        let everything = Allow { environment: None, pattern: "*".into(), words: EVERYTHING.to_vec(), deny: false };
+    /// A bootstrapped cluster. Bootstrapping writes one record for the cluster, one per environment and one for the root token.
+    pub(super) fn bootstrapped(envs: &[&str], now: u64) -> Model {
+        let records = envs.len() as u64 + 2;
+        let everything = ModelRule { environment: None, pattern: "*".into(), words: ALL_CAPABILITIES.to_vec(), deny: false };
         let root = Token {
             number: 0,
             principal: "root".into(),
@@ -167,21 +167,21 @@ impl Model {
         Model {
             records,
             stamp: now + records - 1,
-            places: places.iter().map(|name| (*name).to_owned()).collect(),
+            envs: envs.iter().map(|name| (*name).to_owned()).collect(),
             secrets: Vec::new(),
             tokens: vec![root],
             policies: vec![Policy { name: "root".into(), version: 1, rules: vec![everything] }],
-            made: Vec::new(),
-            left: Vec::new(),
+            parents: Vec::new(),
+            tombstones: Vec::new(),
             receipts: Vec::new(),
             first: 0,
             at: 0,
-            who: String::new(),
+            principal_name: String::new(),
         }
     }
 
     /// Executes a request, and stores a receipt if it changed the state.
-    pub(super) fn ask(&mut self, context: &RequestContext, request: &Request) -> Result<Reply, No> {
+    pub(super) fn submit(&mut self, context: &RequestContext, request: &Request) -> Result<Reply, ModelError> {
         self.first = self.records + 1;
         self.at = if context.now > self.stamp { context.now } else { self.stamp + 1 };
         let outcome = self.outcome(context, request);
@@ -195,7 +195,7 @@ impl Model {
             self.receipts.push(Receipt {
                 request: context.request,
                 token: context.token,
-                principal: self.who.clone(),
+                principal: self.principal_name.clone(),
                 content: context.content,
                 record,
                 stamp,
@@ -207,175 +207,178 @@ impl Model {
     }
 
     fn outcome(&mut self, context: &RequestContext, request: &Request) -> Outcome {
-        if matches!(request, Request::FoundAgain) {
-            return Err(No::Invalid);
+        if matches!(request, Request::BootstrapAgain) {
+            return Err(ModelError::Invalid);
         }
-        let token = self.tokens.iter().find(|token| Some(token.number) == context.token).ok_or(No::Unauthenticated)?.clone();
+        let token =
+            self.tokens.iter().find(|token| Some(token.number) == context.token).ok_or(ModelError::Unauthenticated)?.clone();
         if token.expires.is_some_and(|end| self.at >= end) {
-            return Err(No::Unauthenticated);
+            return Err(ModelError::Unauthenticated);
         }
-        self.who.clone_from(&token.principal);
+        self.principal_name.clone_from(&token.principal);
         if let Some(receipt) = self.receipts.iter().find(|receipt| receipt.request == context.request) {
             // Another token of the same name is another caller.
             if receipt.content != context.content || receipt.token != context.token || receipt.principal != token.principal {
-                return Err(No::Reused(receipt.record));
+                return Err(ModelError::Reused(receipt.record));
             }
             return Ok((receipt.reply.clone(), 1, false));
         }
         self.execute(&token, request)
     }
 
-    fn execute(&mut self, me: &Token, request: &Request) -> Outcome {
+    fn execute(&mut self, caller: &Token, request: &Request) -> Outcome {
         match request {
-            Request::Put { place, path, value, expect, metadata, patch } => {
-                self.put(me, place, path, Write { value, expect: *expect, metadata, patch: *patch })
+            Request::Put { env, path, value, expect, metadata, patch } => {
+                self.put(caller, env, path, Write { value, expect: *expect, metadata, patch: *patch })
             }
-            Request::Read { place, path, version } => {
-                let found = self.read(me, place, path, *version, 0)?;
+            Request::Read { env, path, version } => {
+                let found = self.read(caller, env, path, *version, 0)?;
                 Ok((Reply::Readable(vec![Ok(found)]), 1, false))
             }
-            Request::ReadMany { place, items } => {
+            Request::ReadMany { env, items } => {
                 let read =
-                    |(at, (path, version)): (usize, &(String, Option<u64>))| self.read(me, place, path, *version, at as u64);
+                    |(at, (path, version)): (usize, &(String, Option<u64>))| self.read(caller, env, path, *version, at as u64);
                 let answers: Vec<_> = items.iter().enumerate().map(read).collect();
                 let count = answers.len() as u64;
-                if answers.is_empty() { Err(No::Invalid) } else { Ok((Reply::Readable(answers), count, false)) }
+                if answers.is_empty() { Err(ModelError::Invalid) } else { Ok((Reply::Readable(answers), count, false)) }
             }
-            Request::SetMetadata { place, path, metadata } => self.set_metadata(me, place, path, metadata),
-            Request::Look { place, prefix, .. } => {
-                self.may_look(me, place, prefix)?;
-                self.place(place)?;
+            Request::SetMetadata { env, path, metadata } => self.set_metadata(caller, env, path, metadata),
+            Request::Browse { env, prefix, .. } => {
+                self.authorize_listing(caller, env, prefix)?;
+                self.require_environment(env)?;
                 Ok((Reply::Done, 1, false))
             }
-            Request::History { place, path } => {
-                self.may(me, "list", Some(place), path)?;
-                self.stands(place, path)?;
+            Request::History { env, path } => {
+                self.authorize(caller, "list", Some(env), path)?;
+                self.existing_secret(env, path)?;
                 Ok((Reply::Done, 1, false))
             }
-            Request::Rollback { place, path, to, value, expect } => self.rollback(me, place, path, *to, value, *expect),
-            Request::Delete { place, path, which } => {
-                self.may(me, "delete", Some(place), path)?;
-                self.hide(place, path, which, Life::Live, Life::Deleted)
+            Request::Rollback { env, path, to, value, expect } => self.rollback(caller, env, path, *to, value, *expect),
+            Request::Delete { env, path, which } => {
+                self.authorize(caller, "delete", Some(env), path)?;
+                self.change_status(env, path, which, Status::Live, Status::Deleted)
             }
-            Request::Undelete { place, path, which } => {
-                self.may(me, "delete", Some(place), path)?;
-                self.hide(place, path, which, Life::Deleted, Life::Live)
+            Request::Undelete { env, path, which } => {
+                self.authorize(caller, "delete", Some(env), path)?;
+                self.change_status(env, path, which, Status::Deleted, Status::Live)
             }
-            Request::Destroy { place, path, which } => self.destroy(me, place, path, which),
-            Request::Copy { place, from, to, value, expect } => self.copy(me, place, from, to, value, *expect),
-            Request::Move { place, from, to } => self.rename(me, place, from, to),
-            Request::Transact { place, items } => self.transact(me, place, items),
-            system => self.system(me, system),
+            Request::Destroy { env, path, which } => self.destroy(caller, env, path, which),
+            Request::Copy { env, from, to, value, expect } => self.copy(caller, env, from, to, value, *expect),
+            Request::Move { env, from, to } => self.rename(caller, env, from, to),
+            Request::Transact { env, items } => self.transact(caller, env, items),
+            system => self.system(caller, system),
         }
     }
 
-    fn system(&mut self, me: &Token, request: &Request) -> Outcome {
-        let looked = Ok((Reply::Done, 1, false));
+    fn system(&mut self, caller: &Token, request: &Request) -> Outcome {
+        let read_only = Ok((Reply::Done, 1, false));
         match request {
-            Request::ListEnvironments | Request::LookupSelf => looked,
-            Request::ListTokens => self.may(me, "tokens", None, "").and(looked),
-            Request::ListPolicies => self.may(me, "policies", None, "").and(looked),
-            // The journal is no path.
-            Request::Audit => self.may(me, "audit", None, "").and(looked),
-            Request::Cluster { node } => self.may(me, "cluster", None, &format!("node-{node}")).and(looked),
+            Request::ListEnvironments | Request::LookupSelf => read_only,
+            Request::ListTokens => self.authorize(caller, "tokens", None, "").and(read_only),
+            Request::ListPolicies => self.authorize(caller, "policies", None, "").and(read_only),
+            // The audit permission is not scoped to a path.
+            Request::Audit => self.authorize(caller, "audit", None, "").and(read_only),
+            Request::Cluster { node } => self.authorize(caller, "cluster", None, &format!("node-{node}")).and(read_only),
             Request::CreateEnvironment { name } => {
-                self.may(me, "environments", None, name)?;
-                if self.places.contains(name) {
-                    return Err(No::Exists);
+                self.authorize(caller, "environments", None, name)?;
+                if self.envs.contains(name) {
+                    return Err(ModelError::Exists);
                 }
-                self.places.push(name.clone());
-                self.places.sort();
+                self.envs.push(name.clone());
+                self.envs.sort();
                 Ok((Reply::Done, 1, true))
             }
             Request::CreateToken { number, principal, policies, ttl_ms } => {
-                self.create_token(me, *number, principal, policies, *ttl_ms)
+                self.create_token(caller, *number, principal, policies, *ttl_ms)
             }
             Request::Revoke { number } => {
                 let whose = self.tokens.iter().find(|token| token.number == *number).map(|token| token.principal.clone());
-                if me.number != *number {
-                    self.may(me, "tokens", None, whose.as_deref().unwrap_or(""))?;
+                if caller.number != *number {
+                    self.authorize(caller, "tokens", None, whose.as_deref().unwrap_or(""))?;
                 }
-                whose.ok_or(No::NotFound)?;
-                self.end(*number);
+                whose.ok_or(ModelError::NotFound)?;
+                self.revoke(*number);
                 Ok((Reply::Done, 1, true))
             }
-            Request::PutPolicy { name, rules } => self.put_policy(me, name, rules),
+            Request::PutPolicy { name, rules } => self.put_policy(caller, name, rules),
             Request::ReadPolicy { name } => {
-                if !me.policies.contains(name) {
-                    self.may(me, "policies", None, name)?;
+                if !caller.policies.contains(name) {
+                    self.authorize(caller, "policies", None, name)?;
                 }
-                if self.policies.iter().any(|policy| policy.name == *name) { looked } else { Err(No::NotFound) }
+                if self.policies.iter().any(|policy| policy.name == *name) { read_only } else { Err(ModelError::NotFound) }
             }
             Request::DeletePolicy { name } => {
-                self.may(me, "policies", None, name)?;
-                self.may_change(me, name)?;
+                self.authorize(caller, "policies", None, name)?;
+                self.authorize_policy_change(caller, name)?;
                 let before = self.policies.len();
                 self.policies.retain(|policy| policy.name != *name);
-                if self.policies.len() == before { Err(No::NotFound) } else { Ok((Reply::Done, 1, true)) }
+                if self.policies.len() == before { Err(ModelError::NotFound) } else { Ok((Reply::Done, 1, true)) }
             }
-            _ => Err(No::Invalid),
+            _ => Err(ModelError::Invalid),
         }
     }
 
     // Access.
 
-    fn may(&self, me: &Token, word: &str, place: Option<&str>, subject: &str) -> Result<(), No> {
+    fn authorize(&self, caller: &Token, word: &str, env: Option<&str>, subject: &str) -> Result<(), ModelError> {
         let mut allowed = false;
-        for rule in self.policies.iter().filter(|policy| me.policies.contains(&policy.name)).flat_map(|policy| &policy.rules) {
-            let here = rule.environment.is_none() || rule.environment.as_deref() == place;
-            if here && rule.words.contains(&word) && fits(&rule.pattern, subject) {
+        for rule in self.policies.iter().filter(|policy| caller.policies.contains(&policy.name)).flat_map(|policy| &policy.rules)
+        {
+            let here = rule.environment.is_none() || rule.environment.as_deref() == env;
+            if here && rule.words.contains(&word) && matches_pattern(&rule.pattern, subject) {
                 if rule.deny {
-                    return Err(No::Denied);
+                    return Err(ModelError::Denied);
                 }
                 allowed = true;
             }
         }
-        if allowed { Ok(()) } else { Err(No::Denied) }
+        if allowed { Ok(()) } else { Err(ModelError::Denied) }
     }
 
-    /// Whether a rule leaves anything to be listed under a prefix, wherever secrets stand.
-    fn may_look(&self, me: &Token, place: &str, prefix: &str) -> Result<(), No> {
-        let held = self.policies.iter().filter(|policy| me.policies.contains(&policy.name)).flat_map(|policy| &policy.rules);
-        let mine: Vec<&Allow> = held
+    /// Checks that the rules allow listing some path under the prefix, whether or not a secret exists there.
+    fn authorize_listing(&self, caller: &Token, env: &str, prefix: &str) -> Result<(), ModelError> {
+        let held = self.policies.iter().filter(|policy| caller.policies.contains(&policy.name)).flat_map(|policy| &policy.rules);
+        let mine: Vec<&ModelRule> = held
             .filter(|rule| rule.words.contains(&"list"))
-            .filter(|rule| rule.environment.is_none() || rule.environment.as_deref() == Some(place))
+            .filter(|rule| rule.environment.is_none() || rule.environment.as_deref() == Some(env))
             .collect();
-        let all_denied = mine.iter().any(|rule| rule.deny && rule.pattern.ends_with('*') && fits(&rule.pattern, prefix));
-        let some_allowed = mine.iter().any(|rule| !rule.deny && could_fit(&rule.pattern, prefix));
-        if some_allowed && !all_denied { Ok(()) } else { Err(No::Denied) }
+        let all_denied =
+            mine.iter().any(|rule| rule.deny && rule.pattern.ends_with('*') && matches_pattern(&rule.pattern, prefix));
+        let some_allowed = mine.iter().any(|rule| !rule.deny && could_match(&rule.pattern, prefix));
+        if some_allowed && !all_denied { Ok(()) } else { Err(ModelError::Denied) }
     }
 
-    fn may_write(&self, me: &Token, place: &str, path: &str) -> Result<(), No> {
-        let word = if self.find(place, path).is_some() { "update" } else { "create" };
-        self.may(me, word, Some(place), path)
+    fn authorize_write(&self, caller: &Token, env: &str, path: &str) -> Result<(), ModelError> {
+        let word = if self.find(env, path).is_some() { "update" } else { "create" };
+        self.authorize(caller, word, Some(env), path)
     }
 
-    fn create_token(&mut self, me: &Token, number: u8, principal: &str, policies: &[String], ttl_ms: u64) -> Outcome {
-        self.may(me, "tokens", None, principal)?;
+    fn create_token(&mut self, caller: &Token, number: u8, principal: &str, policies: &[String], ttl_ms: u64) -> Outcome {
+        self.authorize(caller, "tokens", None, principal)?;
         if principal == "holdfast" {
-            return Err(No::Invalid);
+            return Err(ModelError::Invalid);
         }
-        if principal == "root" && !me.policies.contains(&"root".to_owned()) {
-            return Err(No::Denied);
+        if principal == "root" && !caller.policies.contains(&"root".to_owned()) {
+            return Err(ModelError::Denied);
         }
         if principal == "root" && !policies.contains(&"root".to_owned()) {
-            return Err(No::Invalid);
+            return Err(ModelError::Invalid);
         }
         for name in policies {
-            if !me.policies.contains(&"root".to_owned()) && !me.policies.contains(name) {
-                return Err(No::Denied);
+            if !caller.policies.contains(&"root".to_owned()) && !caller.policies.contains(name) {
+                return Err(ModelError::Denied);
             }
             if !self.policies.iter().any(|policy| policy.name == *name) {
-                return Err(No::NotFound);
+                return Err(ModelError::NotFound);
             }
         }
         if policies.is_empty() {
-            return Err(No::Invalid);
+            return Err(ModelError::Invalid);
         }
         if self.tokens.iter().any(|token| token.number == number) {
-            return Err(No::Exists);
+            return Err(ModelError::Exists);
         }
-        let mut ends: Vec<u64> = me.expires.into_iter().collect();
+        let mut ends: Vec<u64> = caller.expires.into_iter().collect();
         if ttl_ms > 0 {
             ends.push(self.at + ttl_ms * 1000);
         }
@@ -383,51 +386,51 @@ impl Model {
         // No walk has enough tokens for expired ones to be left to a later cleanup. Removing an expired token also removes its children.
         let ended: Vec<u8> =
             self.tokens.iter().filter(|token| token.expires.is_some_and(|end| end <= now)).map(|token| token.number).collect();
-        let with_another = |number: &u8| self.made.iter().any(|(child, parent)| child == number && ended.contains(parent));
+        let with_another = |number: &u8| self.parents.iter().any(|(child, parent)| child == number && ended.contains(parent));
         let swept: Vec<u8> = ended.iter().copied().filter(|number| !with_another(number)).collect();
-        swept.iter().for_each(|number| self.end(*number));
+        swept.iter().for_each(|number| self.revoke(*number));
         let swept = swept.len() as u64;
-        self.made.push((number, me.number));
+        self.parents.push((number, caller.number));
         self.tokens.push(Token {
             number,
             principal: principal.to_owned(),
             policies: policies.to_vec(),
             created: now + swept,
-            by: me.principal.clone(),
+            by: caller.principal.clone(),
             expires: ends.into_iter().min(),
         });
         Ok((Reply::Done, 1 + swept, true))
     }
 
-    /// A token ends with all that it made.
-    fn end(&mut self, number: u8) {
+    /// Revokes a token and all of its descendants.
+    fn revoke(&mut self, number: u8) {
         self.tokens.retain(|token| token.number != number);
-        let (theirs, others) = std::mem::take(&mut self.made).into_iter().partition(|(_, parent)| *parent == number);
-        self.made = others;
-        self.made.retain(|(child, _)| *child != number);
+        let (theirs, others) = std::mem::take(&mut self.parents).into_iter().partition(|(_, parent)| *parent == number);
+        self.parents = others;
+        self.parents.retain(|(child, _)| *child != number);
         let theirs: Vec<(u8, u8)> = theirs;
-        theirs.iter().for_each(|(child, _)| self.end(*child));
+        theirs.iter().for_each(|(child, _)| self.revoke(*child));
     }
 
     /// The policy root cannot be changed. Only root may change a policy that the caller holds, directly or through another live token.
     /// That token is an ancestor or descendant of the caller's, or one of the two belongs to a principal that controls the other.
-    fn may_change(&self, me: &Token, name: &str) -> Result<(), No> {
+    fn authorize_policy_change(&self, caller: &Token, name: &str) -> Result<(), ModelError> {
         if name == "root" {
-            return Err(No::Invalid);
+            return Err(ModelError::Invalid);
         }
-        if me.policies.contains(&"root".to_owned()) {
+        if caller.policies.contains(&"root".to_owned()) {
             return Ok(());
         }
         let lives = |token: &&Token| token.expires.is_none_or(|end| end > self.at);
         let is_related = |token: &Token| {
-            self.controlling_principals(me).contains(&token.principal)
-                || self.controlling_principals(token).contains(&me.principal)
-                || self.descends(token.number, me.number)
-                || self.descends(me.number, token.number)
+            self.controlling_principals(caller).contains(&token.principal)
+                || self.controlling_principals(token).contains(&caller.principal)
+                || self.descends(token.number, caller.number)
+                || self.descends(caller.number, token.number)
         };
         let held =
             self.tokens.iter().filter(lives).any(|token| token.policies.iter().any(|held| held == name) && is_related(token));
-        if held { Err(No::Denied) } else { Ok(()) }
+        if held { Err(ModelError::Denied) } else { Ok(()) }
     }
 
     /// The principals and creators of a token and of its ancestors. No walk has users or machines.
@@ -436,15 +439,15 @@ impl Model {
         line.flat_map(|token| [token.principal.clone(), token.by.clone()]).collect()
     }
 
-    /// Whether a token was made by another one, or by one that it made.
+    /// Whether `child` is a descendant of the token `from`.
     fn descends(&self, child: u8, from: u8) -> bool {
-        let parent = self.made.iter().find(|(known, _)| *known == child).map(|(_, parent)| *parent);
+        let parent = self.parents.iter().find(|(known, _)| *known == child).map(|(_, parent)| *parent);
         parent.is_some_and(|parent| parent == from || self.descends(parent, from))
     }
 
-    fn put_policy(&mut self, me: &Token, name: &str, rules: &[Allow]) -> Outcome {
-        self.may(me, "policies", None, name)?;
-        self.may_change(me, name)?;
+    fn put_policy(&mut self, caller: &Token, name: &str, rules: &[ModelRule]) -> Outcome {
+        self.authorize(caller, "policies", None, name)?;
+        self.authorize_policy_change(caller, name)?;
         let version = self.policies.iter().find(|policy| policy.name == name).map_or(1, |policy| policy.version + 1);
         self.policies.retain(|policy| policy.name != name);
         self.policies.push(Policy { name: name.to_owned(), version, rules: rules.to_vec() });
@@ -454,85 +457,85 @@ impl Model {
 
     // Secrets.
 
-    fn place(&self, place: &str) -> Result<(), No> {
-        if self.places.iter().any(|known| known == place) { Ok(()) } else { Err(No::NotFound) }
+    fn require_environment(&self, env: &str) -> Result<(), ModelError> {
+        if self.envs.iter().any(|known| known == env) { Ok(()) } else { Err(ModelError::NotFound) }
     }
 
-    pub(super) fn find(&self, place: &str, path: &str) -> Option<&Secret> {
-        self.secrets.iter().find(|secret| secret.place == place && secret.path == path)
+    pub(super) fn find(&self, env: &str, path: &str) -> Option<&Secret> {
+        self.secrets.iter().find(|secret| secret.env == env && secret.path == path)
     }
 
-    fn stands(&self, place: &str, path: &str) -> Result<Secret, No> {
-        self.place(place)?;
-        self.find(place, path).cloned().ok_or(No::NotFound)
+    fn existing_secret(&self, env: &str, path: &str) -> Result<Secret, ModelError> {
+        self.require_environment(env)?;
+        self.find(env, path).cloned().ok_or(ModelError::NotFound)
     }
 
-    fn meets(&self, place: &str, path: &str, expect: Expect) -> Result<(), No> {
-        let found = self.find(place, path);
+    fn check_precondition(&self, env: &str, path: &str, expect: Expect) -> Result<(), ModelError> {
+        let found = self.find(env, path);
         let met = match expect {
             Expect::Anything => true,
             Expect::At(version) => found.map_or(0, |secret| secret.newest) == version,
             Expect::Absent => {
-                found.is_none_or(|secret| secret.versions.iter().all(|v| v.number != secret.newest || v.life != Life::Live))
+                found.is_none_or(|secret| secret.versions.iter().all(|v| v.number != secret.newest || v.status != Status::Live))
             }
         };
-        if met { Ok(()) } else { Err(No::Conflict) }
+        if met { Ok(()) } else { Err(ModelError::Conflict) }
     }
 
-    fn readable(secret: &Secret, version: Option<u64>) -> Result<Version, No> {
+    fn readable(secret: &Secret, version: Option<u64>) -> Result<Version, ModelError> {
         let number = version.unwrap_or(secret.newest);
-        let found = secret.versions.iter().find(|version| version.number == number).ok_or(No::NotFound)?;
-        if found.life == Life::Live { Ok(found.clone()) } else { Err(No::NotReadable) }
+        let found = secret.versions.iter().find(|version| version.number == number).ok_or(ModelError::NotFound)?;
+        if found.status == Status::Live { Ok(found.clone()) } else { Err(ModelError::NotReadable) }
     }
 
-    fn read(&self, me: &Token, place: &str, path: &str, version: Option<u64>, nth: u64) -> Result<Found, No> {
-        self.may(me, "read", Some(place), path)?;
-        let secret = self.stands(place, path)?;
+    fn read(&self, caller: &Token, env: &str, path: &str, version: Option<u64>, nth: u64) -> Result<ReadResult, ModelError> {
+        self.authorize(caller, "read", Some(env), path)?;
+        let secret = self.existing_secret(env, path)?;
         let found = Model::readable(&secret, version)?;
-        if has_ended(&secret, &found, self.at) {
-            return Err(No::NotReadable);
+        if has_expired(&secret, &found, self.at) {
+            return Err(ModelError::NotReadable);
         }
         Ok((secret.id, found.number, found.digest, self.first + nth))
     }
 
-    fn put(&mut self, me: &Token, place: &str, path: &str, write: Write<'_>) -> Outcome {
+    fn put(&mut self, caller: &Token, env: &str, path: &str, write: Write<'_>) -> Outcome {
         let Write { value, expect, metadata, patch } = write;
         if patch {
-            self.may(me, "update", Some(place), path)?;
+            self.authorize(caller, "update", Some(env), path)?;
             if !matches!(expect, Expect::At(_)) {
-                return Err(No::Invalid);
+                return Err(ModelError::Invalid);
             }
         } else {
-            self.may_write(me, place, path)?;
+            self.authorize_write(caller, env, path)?;
         }
-        self.place(place)?;
-        self.meets(place, path, expect)?;
+        self.require_environment(env)?;
+        self.check_precondition(env, path, expect)?;
         if patch {
-            Model::readable(&self.stands(place, path)?, None)?;
+            Model::readable(&self.existing_secret(env, path)?, None)?;
         }
-        check(metadata)?;
-        whole(value)?;
-        self.may_say(me, place, path, metadata)?;
-        let (version, expires) = self.add(me, place, path, value.digest(), metadata, 0);
+        validate_metadata(metadata)?;
+        require_payload(value)?;
+        self.authorize_metadata(caller, env, path, metadata)?;
+        let (version, expires) = self.add(caller, env, path, value.digest(), metadata, 0);
         Ok((Reply::Wrote(version, expires), 1, true))
     }
 
     /// Changing the metadata of an existing secret needs its own permission, and another one if the change would prune versions.
-    fn may_say(&self, me: &Token, place: &str, path: &str, metadata: &MetadataChange) -> Result<(), No> {
-        let Some(secret) = self.find(place, path) else { return Ok(()) };
+    fn authorize_metadata(&self, caller: &Token, env: &str, path: &str, metadata: &MetadataChange) -> Result<(), ModelError> {
+        let Some(secret) = self.find(env, path) else { return Ok(()) };
         let mut after = secret.clone();
-        tell(&mut after, metadata);
+        apply_metadata(&mut after, metadata);
         if after == *secret {
             return Ok(());
         }
-        self.may(me, "metadata", Some(place), path)?;
-        self.may_keep(me, secret, &after, 1)
+        self.authorize(caller, "metadata", Some(env), path)?;
+        self.authorize_pruning(caller, secret, &after, 1)
     }
 
-    fn may_keep(&self, me: &Token, before: &Secret, after: &Secret, coming: usize) -> Result<(), No> {
-        let held = before.versions.iter().filter(|version| version.life != Life::Destroyed).count() + coming;
-        if kept(after) < kept(before) && kept(after) < held {
-            return self.may(me, "destroy", Some(&before.place), &before.path);
+    fn authorize_pruning(&self, caller: &Token, before: &Secret, after: &Secret, coming: usize) -> Result<(), ModelError> {
+        let held = before.versions.iter().filter(|version| version.status != Status::Destroyed).count() + coming;
+        if retained_versions(after) < retained_versions(before) && retained_versions(after) < held {
+            return self.authorize(caller, "destroy", Some(&before.env), &before.path);
         }
         Ok(())
     }
@@ -540,22 +543,22 @@ impl Model {
     /// Adds a version, by the `nth` record of this request.
     fn add(
         &mut self,
-        me: &Token,
-        place: &str,
+        caller: &Token,
+        env: &str,
         path: &str,
         digest: [u8; 32],
         metadata: &MetadataChange,
         nth: u64,
     ) -> (u64, Option<u64>) {
-        let may_destroy = self.may(me, "destroy", Some(place), path).is_ok();
+        let may_destroy = self.authorize(caller, "destroy", Some(env), path).is_ok();
         let now = self.at + nth;
         let record = self.first + nth;
-        if self.find(place, path).is_none() {
-            let at_path = |left: &(String, String, u64, u64)| (left.0.as_str(), left.1.as_str()) == (place, path);
-            let newest = self.left.iter().find(|left| at_path(left)).map_or(0, |left| left.3);
-            self.left.retain(|left| !at_path(left));
+        if self.find(env, path).is_none() {
+            let at_path = |tombstone: &(String, String, u64, u64)| (tombstone.0.as_str(), tombstone.1.as_str()) == (env, path);
+            let newest = self.tombstones.iter().find(|tombstone| at_path(tombstone)).map_or(0, |tombstone| tombstone.3);
+            self.tombstones.retain(|tombstone| !at_path(tombstone));
             self.secrets.push(Secret {
-                place: place.to_owned(),
+                env: env.to_owned(),
                 path: path.to_owned(),
                 id: record,
                 created: now,
@@ -570,10 +573,10 @@ impl Model {
             });
         }
         let at = self.at;
-        let by = self.who.clone();
-        let self_who = self.who.clone();
-        let secret = self.find_mut(place, path);
-        tell(secret, metadata);
+        let by = self.principal_name.clone();
+        let author = self.principal_name.clone();
+        let secret = self.find_mut(env, path);
+        apply_metadata(secret, metadata);
         secret.newest += 1;
         secret.updated = now;
         let days = match secret.kind {
@@ -588,16 +591,16 @@ impl Model {
             None => days.map(|days| at + days * DAY_US),
         };
         let number = secret.newest;
-        secret.versions.push(Version { number, life: Life::Live, created: now, by, expires, digest, record });
+        secret.versions.push(Version { number, status: Status::Live, created: now, by, expires, digest, record });
         // The versions that only a caller with permission to destroy may prune.
         let ends = secret.versions.iter().skip(1).map(|next| next.created).chain([now]);
-        let of_another = secret.versions.iter().rev().find(|version| version.by != self_who).map(|version| version.number);
+        let of_another = secret.versions.iter().rev().find(|version| version.by != author).map(|version| version.number);
         let stays = |(version, end): (&Version, u64)| {
             let lasted = end - version.created >= HOUR_US || of_another == Some(version.number);
-            (lasted && version.life != Life::Destroyed && now - end < 3 * DAY_US && !may_destroy).then_some(version.number)
+            (lasted && version.status != Status::Destroyed && now - end < 3 * DAY_US && !may_destroy).then_some(version.number)
         };
         let spared: Vec<u64> = secret.versions.iter().zip(ends).filter_map(stays).collect();
-        let newest = number + 1 - number.min(kept(secret) as u64);
+        let newest = number + 1 - number.min(retained_versions(secret) as u64);
         secret.versions.retain(|version| version.number >= newest || spared.contains(&version.number));
         while secret.versions.len() > 100 {
             let at = secret.versions.iter().position(|version| !spared.contains(&version.number));
@@ -606,54 +609,54 @@ impl Model {
         (number, expires)
     }
 
-    fn find_mut(&mut self, place: &str, path: &str) -> &mut Secret {
-        self.secrets.iter_mut().find(|secret| secret.place == place && secret.path == path).expect("it was found before")
+    fn find_mut(&mut self, env: &str, path: &str) -> &mut Secret {
+        self.secrets.iter_mut().find(|secret| secret.env == env && secret.path == path).expect("it was found before")
     }
 
-    fn set_metadata(&mut self, me: &Token, place: &str, path: &str, metadata: &MetadataChange) -> Outcome {
-        self.may(me, "metadata", Some(place), path)?;
-        self.stands(place, path)?;
+    fn set_metadata(&mut self, caller: &Token, env: &str, path: &str, metadata: &MetadataChange) -> Outcome {
+        self.authorize(caller, "metadata", Some(env), path)?;
+        self.existing_secret(env, path)?;
         if *metadata == MetadataChange::default() {
-            return Err(No::Invalid);
+            return Err(ModelError::Invalid);
         }
-        check(metadata)?;
-        let before = self.stands(place, path)?;
+        validate_metadata(metadata)?;
+        let before = self.existing_secret(env, path)?;
         let mut after = before.clone();
-        tell(&mut after, metadata);
-        self.may_keep(me, &before, &after, 0)?;
+        apply_metadata(&mut after, metadata);
+        self.authorize_pruning(caller, &before, &after, 0)?;
         let now = self.at;
-        let secret = self.find_mut(place, path);
-        tell(secret, metadata);
+        let secret = self.find_mut(env, path);
+        apply_metadata(secret, metadata);
         secret.updated = now;
         Ok((Reply::Done, 1, true))
     }
 
-    fn rollback(&mut self, me: &Token, place: &str, path: &str, to: u64, value: &Value, expect: Expect) -> Outcome {
-        self.may(me, "update", Some(place), path)?;
-        let secret = self.stands(place, path)?;
-        self.meets(place, path, expect)?;
+    fn rollback(&mut self, caller: &Token, env: &str, path: &str, to: u64, value: &Value, expect: Expect) -> Outcome {
+        self.authorize(caller, "update", Some(env), path)?;
+        let secret = self.existing_secret(env, path)?;
+        self.check_precondition(env, path, expect)?;
         let source = Model::readable(&secret, Some(to))?;
         if source.digest != value.digest() {
-            return Err(No::Conflict);
+            return Err(ModelError::Conflict);
         }
-        whole(value)?;
-        let (version, expires) = self.add(me, place, path, value.digest(), &MetadataChange::default(), 0);
+        require_payload(value)?;
+        let (version, expires) = self.add(caller, env, path, value.digest(), &MetadataChange::default(), 0);
         Ok((Reply::Wrote(version, expires), 1, true))
     }
 
-    fn copy(&mut self, me: &Token, place: &str, from: &str, to: &str, value: &Value, expect: Expect) -> Outcome {
-        self.may(me, "read", Some(place), from)?;
-        self.may_write(me, place, to)?;
-        let source = self.stands(place, from)?;
+    fn copy(&mut self, caller: &Token, env: &str, from: &str, to: &str, value: &Value, expect: Expect) -> Outcome {
+        self.authorize(caller, "read", Some(env), from)?;
+        self.authorize_write(caller, env, to)?;
+        let source = self.existing_secret(env, from)?;
         let newest = Model::readable(&source, None)?;
-        if has_ended(&source, &newest, self.at) {
-            return Err(No::NotReadable);
+        if has_expired(&source, &newest, self.at) {
+            return Err(ModelError::NotReadable);
         }
         if newest.digest != value.digest() {
-            return Err(No::Conflict);
+            return Err(ModelError::Conflict);
         }
-        self.meets(place, to, if expect == Expect::Anything { Expect::Absent } else { expect })?;
-        whole(value)?;
+        self.check_precondition(env, to, if expect == Expect::Anything { Expect::Absent } else { expect })?;
+        require_payload(value)?;
         let metadata = MetadataChange {
             owner: Some(source.owner),
             kind: Some(source.kind),
@@ -661,118 +664,122 @@ impl Model {
             max_versions: None,
             ttl_ms: source.ttl_ms,
         };
-        self.may_say(me, place, to, &metadata)?;
+        self.authorize_metadata(caller, env, to, &metadata)?;
         // The first record is that of the read.
-        let (version, expires) = self.add(me, place, to, value.digest(), &metadata, 1);
+        let (version, expires) = self.add(caller, env, to, value.digest(), &metadata, 1);
         Ok((Reply::Wrote(version, expires), 2, true))
     }
 
-    fn rename(&mut self, me: &Token, place: &str, from: &str, to: &str) -> Outcome {
-        self.may(me, "delete", Some(place), from)?;
-        self.may(me, "read", Some(place), from)?;
-        self.may(me, "create", Some(place), to)?;
-        let is_own = |token: &&Token| token.number == me.number || self.descends(me.number, token.number);
-        for token in self.tokens.iter().filter(is_own).filter(|token| token.principal == me.principal) {
-            if self.is_easier_to_destroy(token, place, from, to) {
-                self.may(token, "destroy", Some(place), from)?;
+    fn rename(&mut self, caller: &Token, env: &str, from: &str, to: &str) -> Outcome {
+        self.authorize(caller, "delete", Some(env), from)?;
+        self.authorize(caller, "read", Some(env), from)?;
+        self.authorize(caller, "create", Some(env), to)?;
+        let is_own = |token: &&Token| token.number == caller.number || self.descends(caller.number, token.number);
+        for token in self.tokens.iter().filter(is_own).filter(|token| token.principal == caller.principal) {
+            if self.is_easier_to_destroy(token, env, from, to) {
+                self.authorize(token, "destroy", Some(env), from)?;
             }
         }
-        let secret = self.stands(place, from)?;
-        if self.find(place, to).is_some() {
-            return Err(No::Exists);
+        let secret = self.existing_secret(env, from)?;
+        if self.find(env, to).is_some() {
+            return Err(ModelError::Exists);
         }
-        let before = self.left.iter().find(|left| (left.0.as_str(), left.1.as_str()) == (place, to));
+        let before = self.tombstones.iter().find(|tombstone| (tombstone.0.as_str(), tombstone.1.as_str()) == (env, to));
         if before.is_some_and(|(_, _, id, newest)| *id != secret.id && *newest >= secret.newest) {
-            return Err(No::Conflict);
+            return Err(ModelError::Conflict);
         }
-        self.left.retain(|left| (left.0.as_str(), left.1.as_str()) != (place, to));
-        self.left.push((place.to_owned(), from.to_owned(), secret.id, secret.newest));
+        self.tombstones.retain(|tombstone| (tombstone.0.as_str(), tombstone.1.as_str()) != (env, to));
+        self.tombstones.push((env.to_owned(), from.to_owned(), secret.id, secret.newest));
         let now = self.at;
-        let moved = self.find_mut(place, from);
+        let moved = self.find_mut(env, from);
         moved.path = to.to_owned();
         moved.updated = now;
         Ok((Reply::Versions(vec![secret.newest]), 1, true))
     }
 
     /// Whether the move takes a secret under a rule that allows `destroy`, or out of one that denies it, and none denies it there.
-    fn is_easier_to_destroy(&self, token: &Token, place: &str, from: &str, to: &str) -> bool {
+    fn is_easier_to_destroy(&self, token: &Token, env: &str, from: &str, to: &str) -> bool {
         let held = self.policies.iter().filter(|policy| token.policies.contains(&policy.name)).flat_map(|policy| &policy.rules);
-        let rules: Vec<&Allow> = held
-            .filter(|rule| rule.words.contains(&"destroy") && rule.environment.as_deref().is_none_or(|only| only == place))
+        let rules: Vec<&ModelRule> = held
+            .filter(|rule| rule.words.contains(&"destroy") && rule.environment.as_deref().is_none_or(|only| only == env))
             .collect();
-        let is_gain = |rule: &&Allow| match rule.deny {
-            true => fits(&rule.pattern, from),
-            false => fits(&rule.pattern, to) && !fits(&rule.pattern, from),
+        let is_gain = |rule: &&ModelRule| match rule.deny {
+            true => matches_pattern(&rule.pattern, from),
+            false => matches_pattern(&rule.pattern, to) && !matches_pattern(&rule.pattern, from),
         };
-        !rules.iter().any(|rule| rule.deny && fits(&rule.pattern, to)) && rules.iter().any(is_gain)
+        !rules.iter().any(|rule| rule.deny && matches_pattern(&rule.pattern, to)) && rules.iter().any(is_gain)
     }
 
-    /// The versions that are meant, in order, each once; all of them must be there.
-    fn meant(secret: &Secret, which: &Which) -> Result<Vec<Version>, No> {
+    /// The selected versions, sorted and without duplicates. All of them must exist.
+    fn selected(secret: &Secret, which: &Versions) -> Result<Vec<Version>, ModelError> {
         let wanted: Vec<u64> = match which {
-            Which::Newest => vec![secret.newest],
-            Which::All => secret.versions.iter().map(|version| version.number).collect(),
-            Which::These(numbers) => numbers.clone(),
+            Versions::Newest => vec![secret.newest],
+            Versions::All => secret.versions.iter().map(|version| version.number).collect(),
+            Versions::These(numbers) => numbers.clone(),
         };
         if wanted.is_empty() {
-            return Err(No::Invalid);
+            return Err(ModelError::Invalid);
         }
         if wanted.iter().any(|number| secret.versions.iter().all(|version| version.number != *number)) {
-            return Err(No::NotFound);
+            return Err(ModelError::NotFound);
         }
         Ok(secret.versions.iter().filter(|version| wanted.contains(&version.number)).cloned().collect())
     }
 
-    fn hide(&mut self, place: &str, path: &str, which: &Which, from: Life, to: Life) -> Outcome {
-        let secret = self.stands(place, path)?;
-        let meant = Model::meant(&secret, which)?;
-        let fitting: Vec<u64> = meant.iter().filter(|version| version.life == from).map(|version| version.number).collect();
-        if fitting.is_empty() || (*which != Which::All && fitting.len() < meant.len()) {
-            return Err(No::Conflict);
+    fn change_status(&mut self, env: &str, path: &str, which: &Versions, from: Status, to: Status) -> Outcome {
+        let secret = self.existing_secret(env, path)?;
+        let selected = Model::selected(&secret, which)?;
+        let affected: Vec<u64> = selected.iter().filter(|version| version.status == from).map(|version| version.number).collect();
+        if affected.is_empty() || (*which != Versions::All && affected.len() < selected.len()) {
+            return Err(ModelError::Conflict);
         }
-        self.live_on(place, path, &fitting, to, 0);
-        let count = Reply::Versions(fitting);
+        self.set_status(env, path, &affected, to, 0);
+        let count = Reply::Versions(affected);
         Ok((count, 1, true))
     }
 
-    fn destroy(&mut self, me: &Token, place: &str, path: &str, which: &Which) -> Outcome {
-        self.may(me, "destroy", Some(place), path)?;
-        let secret = self.stands(place, path)?;
-        let meant = Model::meant(&secret, which)?;
-        let fitting: Vec<u64> =
-            meant.iter().filter(|version| version.life != Life::Destroyed).map(|version| version.number).collect();
-        if fitting.is_empty() {
-            return Err(No::Conflict);
+    fn destroy(&mut self, caller: &Token, env: &str, path: &str, which: &Versions) -> Outcome {
+        self.authorize(caller, "destroy", Some(env), path)?;
+        let secret = self.existing_secret(env, path)?;
+        let selected = Model::selected(&secret, which)?;
+        let affected: Vec<u64> =
+            selected.iter().filter(|version| version.status != Status::Destroyed).map(|version| version.number).collect();
+        if affected.is_empty() {
+            return Err(ModelError::Conflict);
         }
-        self.live_on(place, path, &fitting, Life::Destroyed, 0);
-        Ok((Reply::Versions(fitting), 1, true))
+        self.set_status(env, path, &affected, Status::Destroyed, 0);
+        Ok((Reply::Versions(affected), 1, true))
     }
 
-    fn live_on(&mut self, place: &str, path: &str, numbers: &[u64], life: Life, nth: u64) {
+    fn set_status(&mut self, env: &str, path: &str, numbers: &[u64], status: Status, nth: u64) {
         let now = self.at + nth;
-        let secret = self.find_mut(place, path);
+        let secret = self.find_mut(env, path);
         secret.updated = now;
-        secret.versions.iter_mut().filter(|version| numbers.contains(&version.number)).for_each(|version| version.life = life);
+        secret
+            .versions
+            .iter_mut()
+            .filter(|version| numbers.contains(&version.number))
+            .for_each(|version| version.status = status);
     }
 
-    fn transact(&mut self, me: &Token, place: &str, items: &[(String, Expect, Change)]) -> Outcome {
+    fn transact(&mut self, caller: &Token, env: &str, items: &[(String, Expect, Change)]) -> Outcome {
         let twice = |at: usize| items[..at].iter().any(|(path, ..)| *path == items[at].0);
         if items.is_empty() || (0..items.len()).any(twice) {
-            return Err(No::Invalid);
+            return Err(ModelError::Invalid);
         }
         for (path, expect, change) in items {
-            self.allows(me, place, path, *expect, change)?;
+            self.check_transaction_item(caller, env, path, *expect, change)?;
         }
         let mut versions = Vec::new();
         let mut changed = false;
         for (nth, (path, _, change)) in items.iter().enumerate() {
-            let newest = self.find(place, path).map_or(0, |secret| secret.newest);
+            let newest = self.find(env, path).map_or(0, |secret| secret.newest);
             changed = changed || !matches!(change, Change::Check);
             versions.push(match change {
-                Change::Put(value, metadata) => self.add(me, place, path, value.digest(), metadata, nth as u64).0,
+                Change::Put(value, metadata) => self.add(caller, env, path, value.digest(), metadata, nth as u64).0,
                 Change::Check => newest,
                 Change::Delete => {
-                    self.live_on(place, path, &[newest], Life::Deleted, nth as u64);
+                    self.set_status(env, path, &[newest], Status::Deleted, nth as u64);
                     newest
                 }
             });
@@ -780,41 +787,48 @@ impl Model {
         Ok((Reply::Versions(versions), items.len() as u64, changed))
     }
 
-    fn allows(&self, me: &Token, place: &str, path: &str, expect: Expect, change: &Change) -> Result<(), No> {
+    fn check_transaction_item(
+        &self,
+        caller: &Token,
+        env: &str,
+        path: &str,
+        expect: Expect,
+        change: &Change,
+    ) -> Result<(), ModelError> {
         match change {
-            Change::Put(..) => self.may_write(me, place, path)?,
-            Change::Delete => self.may(me, "delete", Some(place), path)?,
-            Change::Check => self.may(me, "list", Some(place), path)?,
+            Change::Put(..) => self.authorize_write(caller, env, path)?,
+            Change::Delete => self.authorize(caller, "delete", Some(env), path)?,
+            Change::Check => self.authorize(caller, "list", Some(env), path)?,
         }
-        self.place(place)?;
-        self.meets(place, path, expect)?;
+        self.require_environment(env)?;
+        self.check_precondition(env, path, expect)?;
         match change {
             Change::Put(value, metadata) => {
-                check(metadata)?;
-                whole(value)?;
-                self.may_say(me, place, path, metadata)
+                validate_metadata(metadata)?;
+                require_payload(value)?;
+                self.authorize_metadata(caller, env, path, metadata)
             }
-            Change::Delete => Model::readable(&self.stands(place, path)?, None).map(|_| ()),
+            Change::Delete => Model::readable(&self.existing_secret(env, path)?, None).map(|_| ()),
             Change::Check => Ok(()),
         }
     }
 }
 
-fn check(metadata: &MetadataChange) -> Result<(), No> {
+fn validate_metadata(metadata: &MetadataChange) -> Result<(), ModelError> {
     let tags = metadata.tags.iter().flatten().all(|tag| !tag.is_empty());
-    if tags && metadata.max_versions.unwrap_or(0) <= 100 { Ok(()) } else { Err(No::Invalid) }
+    if tags && metadata.max_versions.unwrap_or(0) <= 100 { Ok(()) } else { Err(ModelError::Invalid) }
 }
 
-fn whole(value: &Value) -> Result<(), No> {
-    if value.whole { Ok(()) } else { Err(No::Invalid) }
+fn require_payload(value: &Value) -> Result<(), ModelError> {
+    if value.has_payload { Ok(()) } else { Err(ModelError::Invalid) }
 }
 
 /// How many versions are to be kept.
-fn kept(secret: &Secret) -> usize {
+fn retained_versions(secret: &Secret) -> usize {
     if secret.max_versions == 0 { 10 } else { secret.max_versions as usize }
 }
 
-fn tell(secret: &mut Secret, metadata: &MetadataChange) {
+fn apply_metadata(secret: &mut Secret, metadata: &MetadataChange) {
     if let Some(owner) = &metadata.owner {
         secret.owner.clone_from(owner);
     }
@@ -838,8 +852,8 @@ fn tell(secret: &mut Secret, metadata: &MetadataChange) {
     }
 }
 
-/// Whether `subject` fits a pattern: some start of it does where the pattern ends in `*`, all of it otherwise; `+` is one segment.
-fn fits(pattern: &str, subject: &str) -> bool {
+/// Whether `subject` matches the pattern. A trailing `*` matches any suffix, and `+` matches one segment.
+fn matches_pattern(pattern: &str, subject: &str) -> bool {
     let same = |pattern: &str, subject: &str| {
         let wanted: Vec<_> = pattern.split('/').collect();
         let found: Vec<_> = subject.split('/').collect();
@@ -851,20 +865,20 @@ fn fits(pattern: &str, subject: &str) -> bool {
     }
 }
 
-/// Whether something that starts with `prefix` could fit the pattern, letter by letter.
-fn could_fit(pattern: &str, prefix: &str) -> bool {
+/// Whether some path that starts with `prefix` could match the pattern.
+fn could_match(pattern: &str, prefix: &str) -> bool {
     let Some(wanted) = pattern.chars().next() else { return prefix.is_empty() };
     let Some(found) = prefix.chars().next() else { return true };
     match wanted {
         '*' => true,
-        // A + is a whole segment, or the name of one only begins here.
-        '+' => prefix.find('/').is_none_or(|end| could_fit(&pattern[1..], &prefix[end..])),
-        _ => wanted == found && could_fit(&pattern[1..], &prefix[1..]),
+        // `+` matches a complete segment, or the prefix ends inside that segment.
+        '+' => prefix.find('/').is_none_or(|end| could_match(&pattern[1..], &prefix[end..])),
+        _ => wanted == found && could_match(&pattern[1..], &prefix[1..]),
     }
 }
 
-/// Only a length that somebody chose ends a value. What a type says is when another one is due.
-fn has_ended(secret: &Secret, version: &Version, now: u64) -> bool {
+/// Only an explicit TTL makes a value expire. The default of a secret type only says when rotation is due.
+fn has_expired(secret: &Secret, version: &Version, now: u64) -> bool {
     let Some(end) = version.expires.filter(|end| *end <= now) else { return false };
     let is_of_type = [30, 90, 365].iter().any(|days| (version.created + days * DAY_US).abs_diff(end) < 1000);
     secret.ttl_ms.is_some() && !is_of_type

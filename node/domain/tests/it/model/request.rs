@@ -9,11 +9,11 @@ use node_domain::policy::{Capabilities, Conditions, PathPattern, Rule};
 use node_domain::sealed::Sealed;
 use node_domain::secret::{MetadataPatch, SecretType};
 
-/// A value as its digest, and whether it came whole.
+/// A sealed value, and whether its payload is present.
 #[derive(Clone, Debug)]
 pub(super) struct Value {
     pub(super) sealed: Sealed,
-    pub(super) whole: bool,
+    pub(super) has_payload: bool,
 }
 
 impl Value {
@@ -40,7 +40,7 @@ pub(super) enum Expect {
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Which {
+pub(super) enum Versions {
     Newest,
     All,
     These(Vec<u64>),
@@ -53,9 +53,9 @@ pub(super) enum Change {
     Check,
 }
 
-/// A rule in words.
+/// A policy rule as plain strings.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) struct Allow {
+pub(super) struct ModelRule {
     pub(super) environment: Option<String>,
     pub(super) pattern: String,
     pub(super) words: Vec<&'static str>,
@@ -64,34 +64,34 @@ pub(super) struct Allow {
 
 #[derive(Clone, Debug)]
 pub(super) enum Request {
-    Put { place: String, path: String, value: Value, expect: Expect, metadata: MetadataChange, patch: bool },
-    Read { place: String, path: String, version: Option<u64> },
-    ReadMany { place: String, items: Vec<(String, Option<u64>)> },
-    SetMetadata { place: String, path: String, metadata: MetadataChange },
-    Look { place: String, prefix: String, operation: Operation },
-    History { place: String, path: String },
-    Rollback { place: String, path: String, to: u64, value: Value, expect: Expect },
-    Delete { place: String, path: String, which: Which },
-    Undelete { place: String, path: String, which: Which },
-    Destroy { place: String, path: String, which: Which },
-    Copy { place: String, from: String, to: String, value: Value, expect: Expect },
-    Move { place: String, from: String, to: String },
-    Transact { place: String, items: Vec<(String, Expect, Change)> },
+    Put { env: String, path: String, value: Value, expect: Expect, metadata: MetadataChange, patch: bool },
+    Read { env: String, path: String, version: Option<u64> },
+    ReadMany { env: String, items: Vec<(String, Option<u64>)> },
+    SetMetadata { env: String, path: String, metadata: MetadataChange },
+    Browse { env: String, prefix: String, operation: Operation },
+    History { env: String, path: String },
+    Rollback { env: String, path: String, to: u64, value: Value, expect: Expect },
+    Delete { env: String, path: String, which: Versions },
+    Undelete { env: String, path: String, which: Versions },
+    Destroy { env: String, path: String, which: Versions },
+    Copy { env: String, from: String, to: String, value: Value, expect: Expect },
+    Move { env: String, from: String, to: String },
+    Transact { env: String, items: Vec<(String, Expect, Change)> },
     ListEnvironments,
     CreateEnvironment { name: String },
     CreateToken { number: u8, principal: String, policies: Vec<String>, ttl_ms: u64 },
     LookupSelf,
     ListTokens,
     Revoke { number: u8 },
-    PutPolicy { name: String, rules: Vec<Allow> },
+    PutPolicy { name: String, rules: Vec<ModelRule> },
     ReadPolicy { name: String },
     ListPolicies,
     DeletePolicy { name: String },
     Audit,
-    Stray,
+    MislabeledAudit,
     Cluster { node: u64 },
     Malformed,
-    FoundAgain,
+    BootstrapAgain,
 }
 
 /// The hash of the token that the walk calls by this number.
@@ -99,11 +99,11 @@ pub(super) fn token_hash(number: u8) -> [u8; 32] {
     [number; 32]
 }
 
-fn place(name: &str) -> EnvironmentName {
+fn env(name: &str) -> EnvironmentName {
     EnvironmentName::parse(name).unwrap()
 }
 
-fn at(path: &str) -> SecretPath {
+fn secret_path(path: &str) -> SecretPath {
     SecretPath::parse(path).unwrap()
 }
 
@@ -111,7 +111,7 @@ fn policy(name: &str) -> PolicyName {
     PolicyName::parse(name).unwrap()
 }
 
-fn about(metadata: &MetadataChange) -> MetadataPatch {
+fn metadata_patch(metadata: &MetadataChange) -> MetadataPatch {
     MetadataPatch {
         owner: metadata.owner.clone(),
         kind: metadata.kind,
@@ -130,28 +130,28 @@ fn expectation(expect: Expect) -> Option<Expectation> {
     }
 }
 
-fn selection(which: &Which) -> Selection {
+fn selection(which: &Versions) -> Selection {
     match which {
-        Which::Newest => Selection::Newest,
-        Which::All => Selection::All,
-        Which::These(versions) => Selection::These(versions.clone()),
+        Versions::Newest => Selection::Newest,
+        Versions::All => Selection::All,
+        Versions::These(versions) => Selection::These(versions.clone()),
     }
 }
 
 fn item(path: &str, expect: Expect, change: &Change) -> TransactItem {
     let change = match change {
         Change::Put(value, metadata) => {
-            TransactChange::Put { sealed: Box::new(value.sealed.clone()), about: Box::new(about(metadata)) }
+            TransactChange::Put { sealed: Box::new(value.sealed.clone()), about: Box::new(metadata_patch(metadata)) }
         }
         Change::Delete => TransactChange::Delete,
         Change::Check => TransactChange::Check,
     };
-    TransactItem { path: at(path), expect: expectation(expect), change }
+    TransactItem { path: secret_path(path), expect: expectation(expect), change }
 }
 
-fn rule(allow: &Allow) -> Rule {
+fn rule(allow: &ModelRule) -> Rule {
     Rule {
-        environment: allow.environment.as_deref().map(place),
+        environment: allow.environment.as_deref().map(env),
         path: PathPattern::parse(&allow.pattern).unwrap(),
         capabilities: Capabilities::parse(allow.words.iter().copied()).unwrap(),
         deny: allow.deny,
@@ -163,26 +163,29 @@ impl Request {
     /// Converts the request to a command of the domain.
     pub(super) fn command(&self) -> Command {
         match self {
-            Request::Put { place: home, path, value, expect, metadata, patch } => Command::Put {
-                environment: place(home),
-                path: at(path),
+            Request::Put { env: home, path, value, expect, metadata, patch } => Command::Put {
+                environment: env(home),
+                path: secret_path(path),
                 sealed: value.sealed.clone(),
                 expect: expectation(*expect),
-                about: about(metadata),
+                about: metadata_patch(metadata),
                 patch: *patch,
             },
-            Request::Read { place: home, path, version } => {
-                Command::Read { environment: place(home), path: at(path), version: *version }
+            Request::Read { env: home, path, version } => {
+                Command::Read { environment: env(home), path: secret_path(path), version: *version }
             }
-            Request::ReadMany { place: home, items } => {
-                let items = items.iter().map(|(path, version)| (at(path), *version)).collect();
-                Command::ReadMany { environment: place(home), items }
+            Request::ReadMany { env: home, items } => {
+                let items = items.iter().map(|(path, version)| (secret_path(path), *version)).collect();
+                Command::ReadMany { environment: env(home), items }
             }
-            Request::SetMetadata { place: home, path, metadata } => {
-                Command::SetMetadata { environment: place(home), path: at(path), about: about(metadata), held: None }
-            }
-            Request::Look { place: home, prefix, operation } => {
-                let environment = place(home);
+            Request::SetMetadata { env: home, path, metadata } => Command::SetMetadata {
+                environment: env(home),
+                path: secret_path(path),
+                about: metadata_patch(metadata),
+                held: None,
+            },
+            Request::Browse { env: home, prefix, operation } => {
+                let environment = env(home);
                 let prefix = prefix.clone();
                 match operation {
                     Operation::SecretSearch => Command::Search { environment, prefix },
@@ -190,35 +193,35 @@ impl Request {
                     _ => Command::List { environment, prefix },
                 }
             }
-            Request::History { place: home, path } => Command::History { environment: place(home), path: at(path) },
-            Request::Rollback { place: home, path, to, value, expect } => Command::Rollback {
-                environment: place(home),
-                path: at(path),
+            Request::History { env: home, path } => Command::History { environment: env(home), path: secret_path(path) },
+            Request::Rollback { env: home, path, to, value, expect } => Command::Rollback {
+                environment: env(home),
+                path: secret_path(path),
                 to: *to,
                 sealed: value.sealed.clone(),
                 expect: expectation(*expect),
             },
-            Request::Delete { place: home, path, which } => {
-                Command::Delete { environment: place(home), path: at(path), versions: selection(which) }
+            Request::Delete { env: home, path, which } => {
+                Command::Delete { environment: env(home), path: secret_path(path), versions: selection(which) }
             }
-            Request::Undelete { place: home, path, which } => {
-                Command::Undelete { environment: place(home), path: at(path), versions: selection(which) }
+            Request::Undelete { env: home, path, which } => {
+                Command::Undelete { environment: env(home), path: secret_path(path), versions: selection(which) }
             }
-            Request::Destroy { place: home, path, which } => {
-                Command::Destroy { environment: place(home), path: at(path), versions: selection(which) }
+            Request::Destroy { env: home, path, which } => {
+                Command::Destroy { environment: env(home), path: secret_path(path), versions: selection(which) }
             }
-            Request::Copy { place: home, from, to, value, expect } => Command::Copy {
-                environment: place(home),
-                from: at(from),
-                to: at(to),
+            Request::Copy { env: home, from, to, value, expect } => Command::Copy {
+                environment: env(home),
+                from: secret_path(from),
+                to: secret_path(to),
                 sealed: value.sealed.clone(),
                 expect: expectation(*expect),
             },
-            Request::Move { place: home, from, to } => {
-                Command::Move { environment: place(home), from: at(from), to: at(to), held: None }
+            Request::Move { env: home, from, to } => {
+                Command::Move { environment: env(home), from: secret_path(from), to: secret_path(to), held: None }
             }
-            Request::Transact { place: home, items } => Command::Transact {
-                environment: place(home),
+            Request::Transact { env: home, items } => Command::Transact {
+                environment: env(home),
                 items: items.iter().map(|(path, expect, change)| item(path, *expect, change)).collect(),
             },
             system => system.system_command(),
@@ -231,7 +234,7 @@ impl Request {
                 let mut id = [0; 16];
                 id[..name.len()].copy_from_slice(name.as_bytes());
                 Command::CreateEnvironment {
-                    name: place(name),
+                    name: env(name),
                     id,
                     description: String::new(),
                     wrapped_key: WRAPPED_KEY_MARK.into(),
@@ -253,8 +256,8 @@ impl Request {
             Request::ListPolicies => Command::ListPolicies,
             Request::DeletePolicy { name } => Command::DeletePolicy { name: policy(name) },
             Request::Audit => Command::Audit { operation: Operation::AuditQuery, subject: "all".into() },
-            // Sent as a look at the journal, which it is not.
-            Request::Stray => Command::Audit { operation: Operation::ClusterStatus, subject: "all".into() },
+            // An audit command that names an operation unrelated to the audit log.
+            Request::MislabeledAudit => Command::Audit { operation: Operation::ClusterStatus, subject: "all".into() },
             Request::Cluster { node } => Command::Cluster { operation: Operation::ClusterPromote, node: *node },
             Request::Malformed => Command::Malformed {
                 operation: Operation::SecretPut,
@@ -262,7 +265,7 @@ impl Request {
                 subject: "x//y".into(),
                 rejection: node_domain::Rejection::invalid("it does not parse"),
             },
-            Request::FoundAgain => {
+            Request::BootstrapAgain => {
                 Command::Found(Box::new(BootstrapSpec { environments: Vec::new(), root_token: [99; 32], keys: None }))
             }
             _ => Command::ListEnvironments,

@@ -1,8 +1,8 @@
-//! One walk: each step is asked of the domain and of the model, and everything that can be seen is compared.
+//! Runs one walk: each request goes to both the domain and the model, and all observable state is compared.
 
-use super::draft::{self, Draft, DraftAsk, DraftChange, DraftValue, PLACES, Ticket};
-use super::naive::{Life, Model, No, Policy, Reply, RequestContext, Secret, Token, Version};
-use super::request::{Allow, Change, Expect, MetadataChange, Request, Value, Which, token_hash};
+use super::draft::{self, Draft, DraftChange, DraftRequest, DraftValue, ENVIRONMENTS, RequestId};
+use super::naive::{Model, ModelError, Policy, Reply, RequestContext, Secret, Status, Token, Version};
+use super::request::{Change, Expect, MetadataChange, ModelRule, Request, Value, Versions, token_hash};
 use crate::invariants::{self, CIPHERTEXT_MARK, Step, WRAPPED_KEY_MARK};
 use node_domain::command::{BootstrapSpec, SystemCommand};
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
@@ -14,13 +14,12 @@ use node_domain::{Batch, Command, CommandReply, Decision, Event, Head, Rejection
 use proto_record::codec::{self, Kind};
 use std::collections::{BTreeMap, HashMap};
 
-const DAWN_US: u64 = 1_790_000_000_000_000;
-/// Requests between two leaders.
-const RESTORED_EVERY: usize = 5;
+const START_US: u64 = 1_790_000_000_000_000;
+const DECISIONS_PER_LEADER: usize = 5;
 
-/// A request that was asked, to ask it again.
+/// A request that was sent, kept so that it can be repeated.
 #[derive(Clone)]
-struct Past {
+struct SentRequest {
     token: u8,
     request: u64,
     content: u64,
@@ -29,29 +28,29 @@ struct Past {
 
 pub(super) struct Walk {
     head: Head,
-    /// Folds every decision from the empty state on.
+    /// The result of applying every decision to the empty state.
     replayed: State,
     decisions: Vec<Decision>,
     model: Model,
     now: u64,
-    past: Vec<Past>,
+    past: Vec<SentRequest>,
     /// Every sealed value generated so far.
     values: HashMap<[u8; 32], Sealed>,
     last_id: u64,
-    /// Operation and outcome of every record, to know what walks come to.
+    /// Counts records by operation and outcome, to measure coverage.
     seen: BTreeMap<String, u32>,
 }
 
 impl Walk {
-    /// A founded cluster with some people in it, not all of whom may the same.
+    /// Bootstraps a cluster with several users who have different permissions.
     pub(super) fn begin() -> Walk {
         let state = State::empty([7; 16]);
         let mut walk = Walk {
             head: Head::new(state.clone()),
             replayed: state,
             decisions: Vec::new(),
-            model: Model::founded(&PLACES, DAWN_US),
-            now: DAWN_US,
+            model: Model::bootstrapped(&ENVIRONMENTS, START_US),
+            now: START_US,
             past: Vec::new(),
             values: HashMap::new(),
             last_id: 0,
@@ -59,27 +58,27 @@ impl Walk {
         };
         let name = |name: &str| EnvironmentName::parse(name).unwrap();
         let environments =
-            PLACES.iter().enumerate().map(|(at, place)| (name(place), [at as u8; 16], WRAPPED_KEY_MARK.into())).collect();
+            ENVIRONMENTS.iter().enumerate().map(|(at, env)| (name(env), [at as u8; 16], WRAPPED_KEY_MARK.into())).collect();
         let founding = Command::Found(Box::new(BootstrapSpec { environments, root_token: token_hash(0), keys: None }));
         let context = RequestContext { now: walk.now, token: None, request: u64::MAX, content: 0 };
         walk.decide(&context, founding).expect("a new cluster can be founded");
-        // Its only member understands all that there is.
+        // The only member announces its feature level.
         let member = (1, Placement { zone: String::new(), voter: true });
         let build = Build { level: 2, version: String::new() };
         for command in [MembersSystemCommand::See { members: vec![member] }, MembersSystemCommand::Announce { node: 1, build }] {
             let context = RequestContext { now: walk.now, token: None, request: walk.next_id(), content: 0 };
             walk.decide(&context, Command::System(Box::new(SystemCommand::Members(command))))
-                .expect("members are taken as they are");
+                .expect("the membership command is accepted");
         }
         walk.model.records = walk.replayed.revision().0;
         walk.model.stamp = walk.replayed.stamp().0;
-        walk.people();
+        walk.populate();
         walk
     }
 
     /// Policies, tokens and some secrets.
-    fn people(&mut self) {
-        let allow = |pattern: &str, words: &[&'static str], deny: bool, environment: Option<&str>| Allow {
+    fn populate(&mut self) {
+        let allow = |pattern: &str, words: &[&'static str], deny: bool, environment: Option<&str>| ModelRule {
             environment: environment.map(str::to_owned),
             pattern: pattern.to_owned(),
             words: words.to_vec(),
@@ -110,10 +109,10 @@ impl Walk {
             self.run_as_root(Request::CreateToken { number, principal: principal.into(), policies, ttl_ms });
         }
         for path in ["a", "a", "a", "db/a", "db/a", "db/x/a", "web"] {
-            let value = self.seal(DraftValue::Honest);
+            let value = self.seal(DraftValue::Valid);
             let expect = Expect::Anything;
             let metadata = MetadataChange::default();
-            self.run_as_root(Request::Put { place: "one".into(), path: path.into(), value, expect, metadata, patch: false });
+            self.run_as_root(Request::Put { env: "one".into(), path: path.into(), value, expect, metadata, patch: false });
         }
     }
 
@@ -121,119 +120,124 @@ impl Walk {
         self.now += 1000;
         let request = self.next_id();
         let content = self.next_id();
-        self.ask(Past { token: 0, request, content, body });
+        self.submit(SentRequest { token: 0, request, content, body });
     }
 
     pub(super) fn step(&mut self, draft: &Draft) {
         self.now = self.now.saturating_add_signed(draft.tick_us);
         let request = self.next_id();
         let content = self.next_id();
-        let fresh =
-            |walk: &mut Walk, request| Past { token: draft.token, request, content, body: walk.build_request(&draft.ask) };
-        let asked = match draft.ticket {
-            Ticket::Fresh => fresh(self, request),
-            Ticket::Repeat(back) => self.before(back),
-            Ticket::Steal(back) => Past { token: draft.token, ..self.before(back) },
-            Ticket::Reuse(back) => {
+        let fresh = |walk: &mut Walk, request| SentRequest {
+            token: draft.token,
+            request,
+            content,
+            body: walk.build_request(&draft.request),
+        };
+        let sent = match draft.request_id {
+            RequestId::Fresh => fresh(self, request),
+            RequestId::Repeat(back) => self.before(back),
+            RequestId::Steal(back) => SentRequest { token: draft.token, ..self.before(back) },
+            RequestId::Reuse(back) => {
                 let used = self.before(back).request;
                 fresh(self, used)
             }
         };
-        self.ask(asked);
+        self.submit(sent);
     }
 
-    /// Operations with how they ended, and how often, in this walk.
+    /// How often each operation had each outcome in this walk.
     pub(super) fn seen(&self) -> &BTreeMap<String, u32> {
         &self.seen
     }
 
-    /// What holds of a whole walk.
+    /// Checks that replaying the walk, decision by decision or as one batch, gives the same state.
     pub(super) fn end(&self) {
         let mut fold = State::empty([7; 16]);
         for decision in &self.decisions {
             let batch = Batch { based_on: fold.revision(), decisions: vec![decision.clone()] };
-            let travelled: Batch = codec::decode(Kind::Batch, &codec::encode(Kind::Batch, &batch)).expect("a batch decodes");
-            assert_eq!(travelled, batch);
-            assert_eq!(fold.apply_batch(&travelled), Ok(true));
+            let decoded: Batch = codec::decode(Kind::Batch, &codec::encode(Kind::Batch, &batch)).expect("a batch decodes");
+            assert_eq!(decoded, batch);
+            assert_eq!(fold.apply_batch(&decoded), Ok(true));
         }
         invariants::head_equals_replay(&self.replayed, &fold);
         invariants::encoded_pieces_round_trip(&self.replayed);
-        let whole = Batch { based_on: State::empty([7; 16]).revision(), decisions: self.decisions.clone() };
-        assert_eq!(whole.record_count(), self.replayed.revision().0);
+        let combined = Batch { based_on: State::empty([7; 16]).revision(), decisions: self.decisions.clone() };
+        assert_eq!(combined.record_count(), self.replayed.revision().0);
         let mut at_once = State::empty([7; 16]);
-        assert_eq!(at_once.apply_batch(&whole), Ok(true));
+        assert_eq!(at_once.apply_batch(&combined), Ok(true));
         invariants::head_equals_replay(&self.replayed, &at_once);
     }
 
-    fn before(&self, back: usize) -> Past {
+    fn before(&self, back: usize) -> SentRequest {
         self.past[self.past.len().saturating_sub(back)].clone()
     }
 
-    fn ask(&mut self, asked: Past) {
+    fn submit(&mut self, sent: SentRequest) {
         // Periodically a new leader takes over with a state restored from rows. This must have no visible effect.
-        if self.decisions.len().is_multiple_of(RESTORED_EVERY) {
+        if self.decisions.len().is_multiple_of(DECISIONS_PER_LEADER) {
             self.head = Head::new(invariants::restored(&self.replayed));
         }
-        let context = RequestContext { now: self.now, token: Some(asked.token), request: asked.request, content: asked.content };
-        let expected = self.model.ask(&context, &asked.body);
-        let answer = self.decide(&context, asked.body.command());
-        assert_eq!(to_model_reply(&answer), expected, "{:?} by token {} was answered {answer:?}", asked.body, asked.token);
+        let context = RequestContext { now: self.now, token: Some(sent.token), request: sent.request, content: sent.content };
+        let expected = self.model.submit(&context, &sent.body);
+        let answer = self.decide(&context, sent.body.command());
+        assert_eq!(to_model_reply(&answer), expected, "{:?} by token {} was answered {answer:?}", sent.body, sent.token);
         self.compare();
-        self.past.push(asked);
+        self.past.push(sent);
     }
 
-    /// Decides on the head, folds into the replay, and checks every invariant.
+    /// Decides the command, applies the decision to the replayed state, and checks every invariant.
     fn decide(&mut self, context: &RequestContext, command: Command) -> Result<CommandReply, Rejection> {
-        let ask = RequestMeta {
+        let meta = RequestMeta {
             credential: context.token.map(token_hash),
             request: u128::from(context.request).to_be_bytes(),
             fingerprint: context.content,
             source: "1/127.0.0.1".into(),
             address: None,
         };
-        let (decision, answer) = self.head.decide(Stamp(context.now), ask, command).expect("what is decided fits");
+        let (decision, answer) =
+            self.head.decide(Stamp(context.now), meta, command).expect("a decision applies to the state it was made on");
         let before = self.replayed.clone();
-        self.replayed.apply(&decision).expect("what is decided fits");
+        self.replayed.apply(&decision).expect("a decision applies to the state it was made on");
         invariants::check_step(&Step { before: &before, decision: &decision, after: &self.replayed });
         assert_eq!(self.head.revision(), self.replayed.revision());
         if let Err(rejection) = &answer {
-            assert!(matches!(&decision.events[..], [Event::Refused { rejection: recorded, .. }, noticed @ ..]
-                if recorded.unrecorded() == rejection && noticed.iter().all(Event::is_side_effect)));
+            assert!(matches!(&decision.events[..], [Event::Refused { rejection: recorded, .. }, side_effects @ ..]
+                if recorded.unrecorded() == rejection && side_effects.iter().all(Event::is_side_effect)));
         }
         // Alerts are side effects of the request. The model only counts their records.
-        let noticed = decision.events.iter().filter(|event| event.is_side_effect()).count() as u64;
-        self.model.records += noticed;
-        self.model.stamp += noticed;
+        let side_effects = decision.events.iter().filter(|event| event.is_side_effect()).count() as u64;
+        self.model.records += side_effects;
+        self.model.stamp += side_effects;
         for event in &decision.events {
-            *self.seen.entry(sight(event)).or_default() += 1;
+            *self.seen.entry(outcome_label(event)).or_default() += 1;
         }
         self.decisions.push(decision);
         answer
     }
 
-    /// Compares all that can be seen of the state with the model.
+    /// Compares all observable state with the model.
     fn compare(&self) {
         let state = &self.replayed;
         let model = &self.model;
         assert_eq!((state.revision().0, state.stamp().0), (model.records, model.stamp));
-        let places: Vec<_> = state.environments().map(|environment| environment.metadata.name.to_string()).collect();
-        assert_eq!(places, model.places);
+        let envs: Vec<_> = state.environments().map(|environment| environment.metadata.name.to_string()).collect();
+        assert_eq!(envs, model.envs);
         let mut secrets: Vec<Secret> = state
             .environments()
             .flat_map(|environment| {
-                environment.secrets.values().map(|secret| seen_secret(environment.metadata.name.as_str(), secret))
+                environment.secrets.values().map(|secret| to_model_secret(environment.metadata.name.as_str(), secret))
             })
             .collect();
         secrets.sort_by_key(|secret| secret.id);
         let mut expected: Vec<&Secret> = model.secrets.iter().collect();
         expected.sort_by_key(|secret| secret.id);
         assert_eq!(secrets.iter().collect::<Vec<_>>(), expected);
-        let mut tokens: Vec<Token> = state.tokens().map(seen_token).collect();
+        let mut tokens: Vec<Token> = state.tokens().map(to_model_token).collect();
         tokens.sort_by_key(|token| token.number);
         let mut expected: Vec<&Token> = model.tokens.iter().collect();
         expected.sort_by_key(|token| token.number);
         assert_eq!(tokens.iter().collect::<Vec<_>>(), expected);
-        let policies: Vec<Policy> = state.policies().map(|policy| seen_policy(policy.native().unwrap())).collect();
+        let policies: Vec<Policy> = state.policies().map(|policy| to_model_policy(policy.native().unwrap())).collect();
         assert_eq!(policies, model.policies);
     }
 
@@ -250,86 +254,86 @@ impl Walk {
         };
         let sealed = Sealed::new(1, u128::from(id).to_be_bytes(), 8, false, payload);
         self.values.insert(sealed.seal.digest, sealed.clone());
-        whole_or_not(sealed, quality)
+        to_value(sealed, quality)
     }
 
-    /// What a door fetches for a change that starts from a stored version.
-    fn fetch(&mut self, place: &str, path: &str, version: Option<u64>, quality: DraftValue) -> Value {
-        let secret = self.model.find(place, path);
+    /// The value that the API layer would load for a rollback or copy.
+    fn fetch(&mut self, env: &str, path: &str, version: Option<u64>, quality: DraftValue) -> Value {
+        let secret = self.model.find(env, path);
         let number = version.or(secret.map(|secret| secret.newest));
         let stored = secret.and_then(|secret| secret.versions.iter().find(|version| Some(version.number) == number));
         let known = stored.and_then(|version| self.values.get(&version.digest)).cloned();
         match known {
-            Some(sealed) if quality != DraftValue::Other => whole_or_not(sealed, quality),
+            Some(sealed) if quality != DraftValue::Other => to_value(sealed, quality),
             _ => self.seal(quality),
         }
     }
 
-    fn newest(&self, place: &str, path: &str) -> u64 {
-        self.model.find(place, path).map_or(0, |secret| secret.newest)
+    fn newest(&self, env: &str, path: &str) -> u64 {
+        self.model.find(env, path).map_or(0, |secret| secret.newest)
     }
 
-    fn version(&self, place: &str, path: &str, back: u64) -> u64 {
-        (self.newest(place, path) + 1).saturating_sub(back)
+    fn version(&self, env: &str, path: &str, back: u64) -> u64 {
+        (self.newest(env, path) + 1).saturating_sub(back)
     }
 
-    fn which(&self, place: &str, path: &str, which: &Which) -> Which {
+    fn which(&self, env: &str, path: &str, which: &Versions) -> Versions {
         match which {
-            Which::These(back) => Which::These(back.iter().map(|back| self.version(place, path, *back)).collect()),
+            Versions::These(back) => Versions::These(back.iter().map(|back| self.version(env, path, *back)).collect()),
             which => which.clone(),
         }
     }
 
     /// Resolves a draft to a request against the current state.
-    fn build_request(&mut self, ask: &DraftAsk) -> Request {
+    fn build_request(&mut self, meta: &DraftRequest) -> Request {
         let text = |text: &&'static str| (*text).to_owned();
-        match ask {
-            DraftAsk::Put(place, path, value, expect, metadata, patch) => {
+        match meta {
+            DraftRequest::Put(env, path, value, expect, metadata, patch) => {
                 let expect = if *patch { draft::patch_expectation(*expect) } else { *expect };
-                let expect = draft::expectation(expect, self.newest(place, path));
+                let expect = draft::expectation(expect, self.newest(env, path));
                 let value = self.seal(*value);
-                Request::Put { place: text(place), path: text(path), value, expect, metadata: metadata.clone(), patch: *patch }
+                Request::Put { env: text(env), path: text(path), value, expect, metadata: metadata.clone(), patch: *patch }
             }
-            DraftAsk::Read(place, path, version) => {
-                let version = version.map(|back| self.version(place, path, back));
-                Request::Read { place: text(place), path: text(path), version }
+            DraftRequest::Read(env, path, version) => {
+                let version = version.map(|back| self.version(env, path, back));
+                Request::Read { env: text(env), path: text(path), version }
             }
-            DraftAsk::ReadMany(place, items) => {
+            DraftRequest::ReadMany(env, items) => {
                 let item =
-                    |(path, back): &(&'static str, Option<u64>)| (text(path), back.map(|back| self.version(place, path, back)));
-                Request::ReadMany { place: text(place), items: items.iter().map(item).collect() }
+                    |(path, back): &(&'static str, Option<u64>)| (text(path), back.map(|back| self.version(env, path, back)));
+                Request::ReadMany { env: text(env), items: items.iter().map(item).collect() }
             }
-            DraftAsk::SetMetadata(place, path, metadata) => {
-                Request::SetMetadata { place: text(place), path: text(path), metadata: metadata.clone() }
+            DraftRequest::SetMetadata(env, path, metadata) => {
+                Request::SetMetadata { env: text(env), path: text(path), metadata: metadata.clone() }
             }
-            DraftAsk::Look(place, prefix, operation) => {
-                Request::Look { place: text(place), prefix: text(prefix), operation: *operation }
+            DraftRequest::Browse(env, prefix, operation) => {
+                Request::Browse { env: text(env), prefix: text(prefix), operation: *operation }
             }
-            DraftAsk::History(place, path) => Request::History { place: text(place), path: text(path) },
-            DraftAsk::Rollback(place, path, back, value, expect) => {
-                let to = self.version(place, path, *back);
-                let expect = draft::expectation(*expect, self.newest(place, path));
-                let value = self.fetch(place, path, Some(to), *value);
-                Request::Rollback { place: text(place), path: text(path), to, value, expect }
+            DraftRequest::History(env, path) => Request::History { env: text(env), path: text(path) },
+            DraftRequest::Rollback(env, path, back, value, expect) => {
+                let to = self.version(env, path, *back);
+                let expect = draft::expectation(*expect, self.newest(env, path));
+                let value = self.fetch(env, path, Some(to), *value);
+                Request::Rollback { env: text(env), path: text(path), to, value, expect }
             }
-            DraftAsk::Delete(place, path, which) => {
-                Request::Delete { place: text(place), path: text(path), which: self.which(place, path, which) }
+            DraftRequest::Delete(env, path, which) => {
+                Request::Delete { env: text(env), path: text(path), which: self.which(env, path, which) }
             }
-            DraftAsk::Undelete(place, path, which) => {
-                Request::Undelete { place: text(place), path: text(path), which: self.which(place, path, which) }
+            DraftRequest::Undelete(env, path, which) => {
+                Request::Undelete { env: text(env), path: text(path), which: self.which(env, path, which) }
             }
-            DraftAsk::Destroy(place, path, which) => {
-                Request::Destroy { place: text(place), path: text(path), which: self.which(place, path, which) }
+            DraftRequest::Destroy(env, path, which) => {
+                Request::Destroy { env: text(env), path: text(path), which: self.which(env, path, which) }
             }
-            DraftAsk::Copy(place, from, to, value, expect) => {
-                let expect = draft::expectation(*expect, self.newest(place, to));
-                let value = self.fetch(place, from, None, *value);
-                Request::Copy { place: text(place), from: text(from), to: text(to), value, expect }
+            DraftRequest::Copy(env, from, to, value, expect) => {
+                let expect = draft::expectation(*expect, self.newest(env, to));
+                let value = self.fetch(env, from, None, *value);
+                Request::Copy { env: text(env), from: text(from), to: text(to), value, expect }
             }
-            DraftAsk::Move(place, from, to) => Request::Move { place: text(place), from: text(from), to: text(to) },
-            DraftAsk::Transact(place, items) => {
+            DraftRequest::Move(env, from, to) => Request::Move { env: text(env), from: text(from), to: text(to) },
+            DraftRequest::Transact(env, items) => {
                 let item = |(path, expect, change): &(&'static str, _, DraftChange)| {
-                    let expect = draft::expectation(*expect, self.newest(place, path));
+                    let expect = draft::expectation(*expect, self.newest(env, path));
                     let change = match change {
                         DraftChange::Put(value, metadata) => {
                             Change::Put(Box::new(self.seal(*value)), MetadataChange::clone(metadata))
@@ -339,37 +343,37 @@ impl Walk {
                     };
                     (text(path), expect, change)
                 };
-                Request::Transact { place: text(place), items: items.iter().map(item).collect() }
+                Request::Transact { env: text(env), items: items.iter().map(item).collect() }
             }
-            DraftAsk::CreateEnvironment(name) => Request::CreateEnvironment { name: text(name) },
-            DraftAsk::CreateToken(number, principal, policies, ttl_ms) => Request::CreateToken {
+            DraftRequest::CreateEnvironment(name) => Request::CreateEnvironment { name: text(name) },
+            DraftRequest::CreateToken(number, principal, policies, ttl_ms) => Request::CreateToken {
                 number: *number,
                 principal: text(principal),
                 policies: policies.iter().map(text).collect(),
                 ttl_ms: *ttl_ms,
             },
-            DraftAsk::Revoke(number) => Request::Revoke { number: *number },
-            DraftAsk::PutPolicy(name, rules) => Request::PutPolicy { name: text(name), rules: rules.clone() },
-            DraftAsk::ReadPolicy(name) => Request::ReadPolicy { name: text(name) },
-            DraftAsk::DeletePolicy(name) => Request::DeletePolicy { name: text(name) },
-            DraftAsk::Cluster(node) => Request::Cluster { node: *node },
-            DraftAsk::Plain(which) => plain(*which),
+            DraftRequest::Revoke(number) => Request::Revoke { number: *number },
+            DraftRequest::PutPolicy(name, rules) => Request::PutPolicy { name: text(name), rules: rules.clone() },
+            DraftRequest::ReadPolicy(name) => Request::ReadPolicy { name: text(name) },
+            DraftRequest::DeletePolicy(name) => Request::DeletePolicy { name: text(name) },
+            DraftRequest::Cluster(node) => Request::Cluster { node: *node },
+            DraftRequest::Parameterless(which) => parameterless_request(*which),
         }
     }
 }
 
-/// What a record shows of itself: `secret.put done`, `secret.put again`, `secret.put Conflict`.
-fn sight(event: &Event) -> String {
+/// Labels a record for coverage: `secret.put done`, `secret.put again` or `secret.put Conflict`.
+fn outcome_label(event: &Event) -> String {
     let how = match event {
         Event::Refused { rejection: Rejection::RequestReused(_), .. } => "Reused".to_owned(),
-        Event::Refused { rejection, .. } => format!("{:?}", no(rejection)),
+        Event::Refused { rejection, .. } => format!("{:?}", to_model_error(rejection)),
         Event::AnsweredAgain { .. } => "again".to_owned(),
         _ => "done".to_owned(),
     };
     format!("{} {how}", event.operation().word())
 }
 
-fn plain(which: u8) -> Request {
+fn parameterless_request(which: u8) -> Request {
     match which {
         0 => Request::ListEnvironments,
         1 => Request::LookupSelf,
@@ -377,18 +381,18 @@ fn plain(which: u8) -> Request {
         3 => Request::ListPolicies,
         4 => Request::Audit,
         5 => Request::Malformed,
-        6 => Request::Stray,
-        _ => Request::FoundAgain,
+        6 => Request::MislabeledAudit,
+        _ => Request::BootstrapAgain,
     }
 }
 
-fn whole_or_not(sealed: Sealed, quality: DraftValue) -> Value {
-    let whole = quality != DraftValue::NotWhole;
-    Value { sealed: if whole { sealed } else { Sealed { payload: None, ..sealed } }, whole }
+fn to_value(sealed: Sealed, quality: DraftValue) -> Value {
+    let has_payload = quality != DraftValue::MissingPayload;
+    Value { sealed: if has_payload { sealed } else { Sealed { payload: None, ..sealed } }, has_payload }
 }
 
 /// Converts the domain's reply to the model's types.
-fn to_model_reply(answer: &Result<CommandReply, Rejection>) -> Result<Reply, No> {
+fn to_model_reply(answer: &Result<CommandReply, Rejection>) -> Result<Reply, ModelError> {
     match answer {
         Ok(CommandReply::Done) => Ok(Reply::Done),
         Ok(CommandReply::Written { version, expires }) => Ok(Reply::Wrote(*version, expires.map(|end| end.0))),
@@ -396,37 +400,37 @@ fn to_model_reply(answer: &Result<CommandReply, Rejection>) -> Result<Reply, No>
         Ok(CommandReply::Readable(items)) => {
             let item = |item: &Result<node_domain::decide::Readable, Rejection>| match item {
                 Ok(found) => Ok((found.secret.0, found.version.number, found.version.seal.digest, found.index.0)),
-                Err(rejection) => Err(no(rejection)),
+                Err(rejection) => Err(to_model_error(rejection)),
             };
             Ok(Reply::Readable(items.iter().map(item).collect()))
         }
-        Ok(other) => panic!("no walk is answered so: {other:?}"),
-        Err(rejection) => Err(no(rejection)),
+        Ok(other) => panic!("unexpected reply: {other:?}"),
+        Err(rejection) => Err(to_model_error(rejection)),
     }
 }
 
-fn no(rejection: &Rejection) -> No {
+fn to_model_error(rejection: &Rejection) -> ModelError {
     match rejection {
-        Rejection::NotAuthenticated => No::Unauthenticated,
-        // Which denials are violations has specifications of its own.
-        Rejection::Denied { .. } | Rejection::Violation { .. } => No::Denied,
-        Rejection::Invalid(_) => No::Invalid,
-        Rejection::NotFound { .. } => No::NotFound,
-        Rejection::NotReadable { .. } => No::NotReadable,
-        Rejection::Conflict { .. } => No::Conflict,
-        Rejection::Exists { .. } => No::Exists,
-        Rejection::RequestReused(at) => No::Reused(at.0),
-        other => panic!("no walk comes to this: {other}"),
+        Rejection::NotAuthenticated => ModelError::Unauthenticated,
+        // Separate specifications cover which denials are violations.
+        Rejection::Denied { .. } | Rejection::Violation { .. } => ModelError::Denied,
+        Rejection::Invalid(_) => ModelError::Invalid,
+        Rejection::NotFound { .. } => ModelError::NotFound,
+        Rejection::NotReadable { .. } => ModelError::NotReadable,
+        Rejection::Conflict { .. } => ModelError::Conflict,
+        Rejection::Exists { .. } => ModelError::Exists,
+        Rejection::RequestReused(at) => ModelError::Reused(at.0),
+        other => panic!("unexpected rejection: {other}"),
     }
 }
 
-fn seen_secret(place: &str, secret: &node_domain::secret::Secret) -> Secret {
+fn to_model_secret(env: &str, secret: &node_domain::secret::Secret) -> Secret {
     let version = |version: &node_domain::secret::Version| Version {
         number: version.number,
-        life: match version.state {
-            VersionState::Live => Life::Live,
-            VersionState::Deleted => Life::Deleted,
-            VersionState::Destroyed => Life::Destroyed,
+        status: match version.state {
+            VersionState::Live => Status::Live,
+            VersionState::Deleted => Status::Deleted,
+            VersionState::Destroyed => Status::Destroyed,
         },
         created: version.created.0,
         by: version.created_by.to_string(),
@@ -435,7 +439,7 @@ fn seen_secret(place: &str, secret: &node_domain::secret::Secret) -> Secret {
         record: version.index.0,
     };
     Secret {
-        place: place.to_owned(),
+        env: env.to_owned(),
         path: SecretPath::as_str(&secret.path).to_owned(),
         id: secret.id.0,
         created: secret.created.0,
@@ -450,7 +454,7 @@ fn seen_secret(place: &str, secret: &node_domain::secret::Secret) -> Secret {
     }
 }
 
-fn seen_token(token: &node_domain::token::Token) -> Token {
+fn to_model_token(token: &node_domain::token::Token) -> Token {
     Token {
         number: token.hash[0],
         principal: token.principal.to_string(),
@@ -461,8 +465,8 @@ fn seen_token(token: &node_domain::token::Token) -> Token {
     }
 }
 
-fn seen_policy(policy: &node_domain::policy::Policy) -> Policy {
-    let rule = |rule: &Rule| Allow {
+fn to_model_policy(policy: &node_domain::policy::Policy) -> Policy {
+    let rule = |rule: &Rule| ModelRule {
         environment: rule.environment.as_ref().map(ToString::to_string),
         pattern: rule.path.to_string(),
         words: rule.capabilities.words().collect(),

@@ -1,4 +1,4 @@
-//! Chance that is the same in every run.
+//! A seeded random number generator, so that every run is the same.
 
 /// SplitMix64.
 pub(crate) struct Dice(u64);
@@ -8,7 +8,7 @@ impl Dice {
         Dice(seed)
     }
 
-    fn roll(&mut self) -> u64 {
+    fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9E37_79B9_7F4A_7C15);
         let mut mixed = self.0;
         mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
@@ -18,10 +18,10 @@ impl Dice {
 
     /// A number below `end`.
     pub(crate) fn below(&mut self, end: usize) -> usize {
-        (self.roll() % end as u64) as usize
+        (self.next_u64() % end as u64) as usize
     }
 
-    /// Yes, once in so many times.
+    /// Returns true with probability `1 / times`.
     pub(crate) fn once_in(&mut self, times: usize) -> bool {
         self.below(times) == 0
     }

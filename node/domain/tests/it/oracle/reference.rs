@@ -1,15 +1,15 @@
-//! Policies and roles as text, and what the documentation says about them.
+//! The reference implementation of policy evaluation, written from the documentation, and generators for its inputs.
 
 use super::dice::Dice;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-/// What paths are made of. One segment is the start of another.
+/// The segments of generated paths. Some are prefixes of others.
 const SEGMENTS: [&str; 4] = ["a", "b", "ab", "abc"];
-/// Stands in no rule: whatever is not named by one.
-const STRANGE: &str = "abcz";
+/// A segment that no rule contains. It represents all other segments.
+const UNKNOWN_SEGMENT: &str = "abcz";
 pub(super) const CAPABILITIES: [&str; 3] = ["read", "list", "policies"];
-pub(super) const PLACES: [&str; 3] = ["production", "staging", "development"];
+pub(super) const ENVIRONMENTS: [&str; 3] = ["production", "staging", "development"];
 const POLICIES: [&str; 6] = ["p1", "p2", "p3", "p4", "p5", "gone"];
 const ROLES: [&str; 3] = ["r1", "r2", "gone"];
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
@@ -35,7 +35,7 @@ pub(super) struct Hours {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct When {
+pub(super) struct RuleConditions {
     pub(super) networks: Vec<Network>,
     pub(super) hours: Option<Hours>,
     pub(super) mfa: bool,
@@ -44,32 +44,32 @@ pub(super) struct When {
 
 #[derive(Clone, Debug)]
 pub(super) struct Rule {
-    pub(super) place: String,
+    pub(super) environment: String,
     pub(super) pattern: String,
     pub(super) words: Vec<&'static str>,
     pub(super) deny: bool,
-    pub(super) when: When,
+    pub(super) when: RuleConditions,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Holder {
+pub(super) struct TokenGrants {
     pub(super) policies: Vec<String>,
     pub(super) roles: Vec<String>,
     pub(super) bound_to: Vec<String>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Book {
+pub(super) struct Reference {
     pub(super) policies: BTreeMap<String, Vec<Rule>>,
     pub(super) roles: BTreeMap<String, Vec<String>>,
-    pub(super) holders: Vec<Holder>,
+    pub(super) holders: Vec<TokenGrants>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Question {
+pub(super) struct Query {
     pub(super) word: &'static str,
     /// `None` is the system.
-    pub(super) place: Option<String>,
+    pub(super) environment: Option<String>,
     pub(super) subject: String,
     /// Whether the subject is a prefix, and the question whether anything may be listed under it.
     pub(super) listing: bool,
@@ -79,16 +79,16 @@ pub(super) struct Question {
     pub(super) mfa: bool,
 }
 
-pub(super) struct Says {
+pub(super) struct Verdict {
     pub(super) allowed: bool,
     pub(super) denied_by_rule: bool,
 }
 
-/// Every path that a question could be about: up to four segments of those above, and the empty name.
+/// Every path that a query can name: up to four of the segments above, or the empty path.
 pub(super) fn universe() -> &'static BTreeSet<String> {
     static UNIVERSE: OnceLock<BTreeSet<String>> = OnceLock::new();
     UNIVERSE.get_or_init(|| {
-        let segments: Vec<&str> = SEGMENTS.into_iter().chain([STRANGE]).collect();
+        let segments: Vec<&str> = SEGMENTS.into_iter().chain([UNKNOWN_SEGMENT]).collect();
         let mut all = BTreeSet::from([String::new()]);
         let mut longest: Vec<String> = segments.iter().map(|segment| (*segment).to_owned()).collect();
         for _ in 0..4 {
@@ -99,7 +99,7 @@ pub(super) fn universe() -> &'static BTreeSet<String> {
     })
 }
 
-/// All paths of the universe that a pattern stands for: each `+` is replaced by every segment, and a final `*` by everything.
+/// All paths of the universe that match a pattern: each `+` is replaced by every segment, and a final `*` by every suffix.
 fn expanded(pattern: &str) -> BTreeSet<String> {
     let (stem, open) = match pattern.strip_suffix('*') {
         Some(stem) => (stem, true),
@@ -107,89 +107,95 @@ fn expanded(pattern: &str) -> BTreeSet<String> {
     };
     let mut stems = vec![String::new()];
     for (at, segment) in stem.split('/').enumerate() {
-        let choices: Vec<&str> = if segment == "+" { SEGMENTS.into_iter().chain([STRANGE, ""]).collect() } else { vec![segment] };
+        let choices: Vec<&str> =
+            if segment == "+" { SEGMENTS.into_iter().chain([UNKNOWN_SEGMENT, ""]).collect() } else { vec![segment] };
         let slash = if at == 0 { "" } else { "/" };
         stems = stems.iter().flat_map(|stem| choices.iter().map(move |choice| format!("{stem}{slash}{choice}"))).collect();
     }
-    let fits = |path: &&String| stems.iter().any(|stem| if open { path.starts_with(stem) } else { path == &stem });
-    universe().iter().filter(fits).cloned().collect()
+    let matches = |path: &&String| stems.iter().any(|stem| if open { path.starts_with(stem) } else { path == &stem });
+    universe().iter().filter(matches).cloned().collect()
 }
 
-/// The same, worked out once for each pattern.
-fn stands_for(pattern: &str, use_set: impl FnOnce(&BTreeSet<String>) -> bool) -> bool {
+/// Calls `use_set` with the expansion of the pattern, which is cached.
+fn with_matching_paths(pattern: &str, use_set: impl FnOnce(&BTreeSet<String>) -> bool) -> bool {
     thread_local! {
         static KNOWN: std::cell::RefCell<BTreeMap<String, BTreeSet<String>>> = const { std::cell::RefCell::new(BTreeMap::new()) };
     }
     KNOWN.with_borrow_mut(|known| use_set(known.entry(pattern.to_owned()).or_insert_with(|| expanded(pattern))))
 }
 
-impl Book {
-    /// What the documentation says.
-    pub(super) fn says(&self, holder: &Holder, question: &Question) -> Says {
-        let never = Says { allowed: false, denied_by_rule: false };
-        if !holder.bound_to.is_empty() && !question.place.as_ref().is_some_and(|place| holder.bound_to.contains(place)) {
+impl Reference {
+    /// Evaluates a query as the documentation specifies.
+    pub(super) fn evaluate(&self, holder: &TokenGrants, query: &Query) -> Verdict {
+        let never = Verdict { allowed: false, denied_by_rule: false };
+        if !holder.bound_to.is_empty()
+            && !query.environment.as_ref().is_some_and(|environment| holder.bound_to.contains(environment))
+        {
             return never;
         }
-        let counting: Vec<&Rule> =
-            self.rules_about(holder, question).filter(|rule| rule.when.holds(rule.deny, question)).collect();
-        let denied_by_rule = counting.iter().any(|rule| rule.deny);
-        Says { allowed: !denied_by_rule && counting.iter().any(|rule| !rule.deny), denied_by_rule }
+        let applicable: Vec<&Rule> =
+            self.matching_rules(holder, query).filter(|rule| rule.when.holds(rule.deny, query)).collect();
+        let denied_by_rule = applicable.iter().any(|rule| rule.deny);
+        Verdict { allowed: !denied_by_rule && applicable.iter().any(|rule| !rule.deny), denied_by_rule }
     }
 
-    fn rules_about<'a>(&'a self, holder: &'a Holder, question: &'a Question) -> impl Iterator<Item = &'a Rule> {
+    fn matching_rules<'a>(&'a self, holder: &'a TokenGrants, query: &'a Query) -> impl Iterator<Item = &'a Rule> {
         let of_roles = holder.roles.iter().filter_map(|role| self.roles.get(role)).flatten();
         let names: BTreeSet<&String> = holder.policies.iter().chain(of_roles).collect();
-        names.into_iter().filter_map(|name| self.policies.get(name)).flatten().filter(|rule| rule.is_about(question))
+        names.into_iter().filter_map(|name| self.policies.get(name)).flatten().filter(|rule| rule.applies_to(query))
     }
 
-    /// Whether an approval of this holder counts still: his rules would allow it in some circumstances, and none denies it in all.
-    pub(super) fn counts_still(&self, holder: &Holder, question: &Question) -> bool {
-        let always = |when: &When| when.networks.is_empty() && when.hours.is_none() && !when.mfa && when.age_s.is_none();
-        let denied = self.rules_about(holder, question).any(|rule| rule.deny && always(&rule.when));
-        !denied && self.rules_about(holder, question).any(|rule| !rule.deny)
+    /// Whether this holder's approval is still valid: a rule allows the request under some conditions, and none denies it
+    /// unconditionally.
+    pub(super) fn could_allow(&self, holder: &TokenGrants, query: &Query) -> bool {
+        let always =
+            |when: &RuleConditions| when.networks.is_empty() && when.hours.is_none() && !when.mfa && when.age_s.is_none();
+        let denied = self.matching_rules(holder, query).any(|rule| rule.deny && always(&rule.when));
+        !denied && self.matching_rules(holder, query).any(|rule| !rule.deny)
     }
 
-    pub(super) fn random(dice: &mut Dice) -> Book {
+    pub(super) fn random(rng: &mut Dice) -> Reference {
         let mut policies = BTreeMap::new();
         for name in POLICIES.iter().filter(|name| **name != "gone") {
-            let count = dice.below(6);
-            policies.insert((*name).to_owned(), (0..count).map(|_| Rule::random(dice)).collect());
+            let count = rng.below(6);
+            policies.insert((*name).to_owned(), (0..count).map(|_| Rule::random(rng)).collect());
         }
-        let names = |dice: &mut Dice, from: &[&str], most: usize| -> Vec<String> {
-            let count = dice.below(most + 1);
-            (0..count).map(|_| (*dice.pick(from)).to_owned()).collect()
+        let names = |rng: &mut Dice, from: &[&str], most: usize| -> Vec<String> {
+            let count = rng.below(most + 1);
+            (0..count).map(|_| (*rng.pick(from)).to_owned()).collect()
         };
         let mut roles = BTreeMap::new();
         for name in ROLES.iter().filter(|name| **name != "gone") {
-            roles.insert((*name).to_owned(), names(dice, &POLICIES, 2));
+            roles.insert((*name).to_owned(), names(rng, &POLICIES, 2));
         }
         let mut holder = |_| {
-            let bound = dice.once_in(8);
-            Holder {
-                policies: names(dice, &POLICIES, 3),
-                roles: names(dice, &ROLES, 2),
-                bound_to: if bound { vec![(*dice.pick(&PLACES)).to_owned()] } else { Vec::new() },
+            let bound = rng.once_in(8);
+            TokenGrants {
+                policies: names(rng, &POLICIES, 3),
+                roles: names(rng, &ROLES, 2),
+                bound_to: if bound { vec![(*rng.pick(&ENVIRONMENTS)).to_owned()] } else { Vec::new() },
             }
         };
         let holders = (0..4).map(&mut holder).collect();
-        Book { policies, roles, holders }
+        Reference { policies, roles, holders }
     }
 }
 
 impl Rule {
-    fn is_about(&self, question: &Question) -> bool {
-        let here = self.place == "*" || question.place.as_ref() == Some(&self.place);
-        here && self.words.contains(&question.word) && stands_for(&self.pattern, |paths| self.fits(paths, question))
+    fn applies_to(&self, query: &Query) -> bool {
+        let here = self.environment == "*" || query.environment.as_ref() == Some(&self.environment);
+        here && self.words.contains(&query.word) && with_matching_paths(&self.pattern, |paths| self.matches(paths, query))
     }
 
-    fn fits(&self, paths: &BTreeSet<String>, question: &Question) -> bool {
-        if !question.listing {
-            // A request that names nothing is none of the segments that + stands for: it is denied with them, and not allowed.
-            let is_named = !question.subject.is_empty() || self.pattern.ends_with('*');
-            return paths.contains(&question.subject) && (self.deny || is_named);
+    fn matches(&self, paths: &BTreeSet<String>, query: &Query) -> bool {
+        if !query.listing {
+            // `+` matches an empty subject in a deny rule, but not in an allow rule.
+            let is_named = !query.subject.is_empty() || self.pattern.ends_with('*');
+            return paths.contains(&query.subject) && (self.deny || is_named);
         }
-        let mut under = universe().iter().filter(|path| path.starts_with(&question.subject));
-        // Denied is a listing only by a rule that covers whatever could stand there, however deep; allowed by one that fits something.
+        let mut under = universe().iter().filter(|path| path.starts_with(&query.subject));
+        // A rule denies a listing only if it matches every possible path under the prefix. It allows one if it matches any such
+        // path.
         if self.deny {
             self.pattern.ends_with('*') && under.all(|path| paths.contains(path))
         } else {
@@ -197,42 +203,43 @@ impl Rule {
         }
     }
 
-    fn random(dice: &mut Dice) -> Rule {
+    fn random(rng: &mut Dice) -> Rule {
         let mut segments: Vec<&str> =
-            (0..dice.below(3)).map(|_| if dice.once_in(4) { "+" } else { *dice.pick(&SEGMENTS) }).collect();
-        let star = segments.is_empty() || dice.once_in(2);
-        if star && dice.once_in(2) {
+            (0..rng.below(3)).map(|_| if rng.once_in(4) { "+" } else { *rng.pick(&SEGMENTS) }).collect();
+        let star = segments.is_empty() || rng.once_in(2);
+        if star && rng.once_in(2) {
             segments.push("");
         }
         let stem = segments.join("/");
-        let words: Vec<&'static str> = CAPABILITIES.into_iter().filter(|_| !dice.once_in(3)).collect();
+        let words: Vec<&'static str> = CAPABILITIES.into_iter().filter(|_| !rng.once_in(3)).collect();
         Rule {
-            place: if dice.once_in(2) { "*".to_owned() } else { (*dice.pick(&PLACES)).to_owned() },
+            environment: if rng.once_in(2) { "*".to_owned() } else { (*rng.pick(&ENVIRONMENTS)).to_owned() },
             pattern: if star { format!("{stem}*") } else { stem },
             words: if words.is_empty() { vec!["read"] } else { words },
-            deny: dice.once_in(4),
-            when: if dice.once_in(2) { When::default() } else { When::random(dice) },
+            deny: rng.once_in(4),
+            when: if rng.once_in(2) { RuleConditions::default() } else { RuleConditions::random(rng) },
         }
     }
 }
 
-impl When {
-    fn holds(&self, deny: bool, question: &Question) -> bool {
-        let near = match &question.address {
+impl RuleConditions {
+    fn holds(&self, deny: bool, query: &Query) -> bool {
+        let address_matches = match &query.address {
             None => self.networks.is_empty() || deny,
             Some(address) => self.networks.is_empty() || self.networks.iter().any(|network| network.holds(address)),
         };
-        near && self.hours.as_ref().is_none_or(|hours| hours.hold(question.now_s))
-            && (!self.mfa || question.mfa)
-            && self.age_s.is_none_or(|most| question.age_s <= most)
+        address_matches
+            && self.hours.as_ref().is_none_or(|hours| hours.contains(query.now_s))
+            && (!self.mfa || query.mfa)
+            && self.age_s.is_none_or(|most| query.age_s <= most)
     }
 
-    fn random(dice: &mut Dice) -> When {
-        When {
-            networks: (0..dice.below(3)).map(|_| Network::random(dice)).collect(),
-            hours: dice.once_in(3).then(|| Hours::random(dice)),
-            mfa: dice.once_in(4),
-            age_s: dice.once_in(4).then(|| [1, 60, 3600][dice.below(3)]),
+    fn random(rng: &mut Dice) -> RuleConditions {
+        RuleConditions {
+            networks: (0..rng.below(3)).map(|_| Network::random(rng)).collect(),
+            hours: rng.once_in(3).then(|| Hours::random(rng)),
+            mfa: rng.once_in(4),
+            age_s: rng.once_in(4).then(|| [1, 60, 3600][rng.below(3)]),
         }
     }
 }
@@ -244,8 +251,8 @@ fn dotted(bits: &[bool; 32]) -> String {
 
 impl Address {
     /// An address 10.x.y.z with few values of x, so that it often falls into a generated network.
-    fn random(dice: &mut Dice) -> Address {
-        let octets = [10, dice.below(4), 0, dice.below(4)];
+    fn random(rng: &mut Dice) -> Address {
+        let octets = [10, rng.below(4), 0, rng.below(4)];
         let mut bits = [false; 32];
         for (at, bit) in bits.iter_mut().enumerate() {
             *bit = octets[at / 8] >> (7 - at % 8) & 1 == 1;
@@ -259,9 +266,9 @@ impl Address {
 }
 
 impl Network {
-    fn random(dice: &mut Dice) -> Network {
-        let Address(mut bits) = Address::random(dice);
-        let length = *dice.pick(&[8, 15, 16, 31, 32]);
+    fn random(rng: &mut Dice) -> Network {
+        let Address(mut bits) = Address::random(rng);
+        let length = *rng.pick(&[8, 15, 16, 31, 32]);
         bits[length..].fill(false);
         Network { bits, length }
     }
@@ -276,15 +283,15 @@ impl Network {
 }
 
 impl Hours {
-    fn random(dice: &mut Dice) -> Hours {
+    fn random(rng: &mut Dice) -> Hours {
         let times = [0, 1, 8 * 60, 18 * 60, 23 * 60 + 59];
-        let mut days: BTreeSet<usize> = (0..7).filter(|_| dice.once_in(2)).collect();
-        days.insert(dice.below(7));
-        Hours { days, from: *dice.pick(&times), to: if dice.once_in(6) { 24 * 60 } else { *dice.pick(&times) } }
+        let mut days: BTreeSet<usize> = (0..7).filter(|_| rng.once_in(2)).collect();
+        days.insert(rng.below(7));
+        Hours { days, from: *rng.pick(&times), to: if rng.once_in(6) { 24 * 60 } else { *rng.pick(&times) } }
     }
 
-    /// Walks through every minute of the window on each of its days, until it meets this one.
-    fn hold(&self, now_s: u64) -> bool {
+    /// Whether the time falls into the window on one of its days.
+    fn contains(&self, now_s: u64) -> bool {
         let minute_of_week = ((now_s - MONDAY_S) / 60 % (7 * 24 * 60)) as usize;
         let length = if self.from < self.to { self.to - self.from } else { 24 * 60 - self.from + self.to };
         let starts = self.days.iter().map(|day| day * 24 * 60 + self.from);
@@ -298,23 +305,25 @@ impl Hours {
     }
 }
 
-impl Question {
-    pub(super) fn random(dice: &mut Dice) -> Question {
-        let count = dice.below(4);
-        let subject =
-            (0..count).map(|_| if dice.once_in(10) { STRANGE } else { *dice.pick(&SEGMENTS) }).collect::<Vec<_>>().join("/");
-        let system = dice.once_in(5);
-        let listing = !system && dice.once_in(4);
-        let word = *dice.pick(&CAPABILITIES);
-        Question {
+impl Query {
+    pub(super) fn random(rng: &mut Dice) -> Query {
+        let count = rng.below(4);
+        let subject = (0..count)
+            .map(|_| if rng.once_in(10) { UNKNOWN_SEGMENT } else { *rng.pick(&SEGMENTS) })
+            .collect::<Vec<_>>()
+            .join("/");
+        let system = rng.once_in(5);
+        let listing = !system && rng.once_in(4);
+        let word = *rng.pick(&CAPABILITIES);
+        Query {
             word: if listing { "list" } else { word },
-            place: (!system).then(|| (*dice.pick(&PLACES)).to_owned()),
-            subject: if listing && count > 0 && dice.once_in(2) { format!("{subject}/") } else { subject },
+            environment: (!system).then(|| (*rng.pick(&ENVIRONMENTS)).to_owned()),
+            subject: if listing && count > 0 && rng.once_in(2) { format!("{subject}/") } else { subject },
             listing,
-            address: (!dice.once_in(4)).then(|| Address::random(dice)),
-            now_s: MONDAY_S + 60 * dice.below(14 * 24 * 60) as u64,
-            age_s: [0, 1, 2, 60, 61, 3600, 3601][dice.below(7)],
-            mfa: dice.once_in(2),
+            address: (!rng.once_in(4)).then(|| Address::random(rng)),
+            now_s: MONDAY_S + 60 * rng.below(14 * 24 * 60) as u64,
+            age_s: [0, 1, 2, 60, 61, 3600, 3601][rng.below(7)],
+            mfa: rng.once_in(2),
         }
     }
 }
