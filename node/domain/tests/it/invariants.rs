@@ -41,7 +41,7 @@ pub(crate) fn check_step(step: &Step<'_>) {
     stamps_strictly_increase(step);
     revision_counts_records(step);
     versions_ascend_and_never_exceed_newest(step.after);
-    carried_digest_equals_recomputed(step.after);
+    incremental_digest_equals_recomputed(step.after);
     no_payload_in_any_leaf(step);
     audit_leaves_match_the_decision(step);
     read_only_decisions_keep_the_digest(step);
@@ -115,7 +115,7 @@ pub(crate) fn versions_ascend_and_never_exceed_newest(state: &State) {
     }
 }
 
-pub(crate) fn carried_digest_equals_recomputed(state: &State) {
+pub(crate) fn incremental_digest_equals_recomputed(state: &State) {
     assert_eq!(state.check_digest(), Ok(()));
 }
 
@@ -124,7 +124,7 @@ pub(crate) fn head_equals_replay(head: &State, replayed: &State) {
     assert_same_state(head, replayed);
 }
 
-pub(crate) fn pieces_round_trip(state: &State) {
+pub(crate) fn rows_round_trip(state: &State) {
     listed_rows_round_trip(&StateWithRows::of(state));
 }
 
@@ -140,7 +140,7 @@ pub(crate) fn restored(state: &State) -> State {
 }
 
 /// Checks that the state survives encoding and decoding its rows, as in a snapshot.
-pub(crate) fn encoded_pieces_round_trip(state: &State) {
+pub(crate) fn encoded_rows_round_trip(state: &State) {
     let bytes: Vec<Vec<u8>> = state.rows().map(|row| codec::encode(Kind::StateRow, &row)).collect();
     let rows = bytes.iter().map(|bytes| codec::decode::<StateRow>(Kind::StateRow, bytes).expect("an encoded row decodes"));
     assert_same_state(state, &rebuilt(rows));
@@ -148,7 +148,7 @@ pub(crate) fn encoded_pieces_round_trip(state: &State) {
 }
 
 /// The same round trip for a state that was not built from records, so its digest is not recomputed.
-pub(crate) fn encoded_pieces_round_trip_of(state: &State) {
+pub(crate) fn encoded_rows_round_trip_without_digest(state: &State) {
     let bytes: Vec<Vec<u8>> = state.rows().map(|row| codec::encode(Kind::StateRow, &row)).collect();
     let mut rows = bytes.iter().map(|bytes| codec::decode::<StateRow>(Kind::StateRow, bytes).expect("an encoded row decodes"));
     let mut reloaded =
@@ -180,13 +180,13 @@ fn rebuilt(mut rows: impl Iterator<Item = StateRow>) -> State {
 pub(crate) fn no_payload_in_any_leaf(step: &Step<'_>) {
     for leaf in leaves(step) {
         for mark in [CIPHERTEXT_MARK, WRAPPED_KEY_MARK] {
-            assert!(!holds(&leaf, mark), "a leaf holds {}", String::from_utf8_lossy(mark));
+            assert!(!contains_bytes(&leaf, mark), "a leaf holds {}", String::from_utf8_lossy(mark));
         }
     }
 }
 
 /// Whether `bytes` contains `mark`.
-pub(crate) fn holds(bytes: &[u8], mark: &[u8]) -> bool {
+pub(crate) fn contains_bytes(bytes: &[u8], mark: &[u8]) -> bool {
     bytes.iter().enumerate().any(|(at, first)| *first == mark[0] && bytes[at..].starts_with(mark))
 }
 

@@ -1,7 +1,7 @@
 //! A model of ordinary work: 120 services, 20 CI pipelines and 60 people. It is made up, and not measured on a real cluster.
 
 use super::{DAY, HOUR, MINUTE};
-use crate::oracle::dice::Dice;
+use crate::oracle::rng::Rng;
 use std::ops::Range;
 
 pub(super) const SERVICES: Range<usize> = 0..120;
@@ -37,14 +37,14 @@ pub(super) struct Principal {
 }
 
 pub(super) struct Workload {
-    pub(super) rng: Dice,
+    pub(super) rng: Rng,
     pub(super) principals: Vec<Principal>,
     pub(super) requests: Vec<Request>,
 }
 
 impl Workload {
     pub(super) fn new(seed: u64) -> Workload {
-        let mut workload = Workload { rng: Dice::new(seed), principals: Vec::new(), requests: Vec::new() };
+        let mut workload = Workload { rng: Rng::new(seed), principals: Vec::new(), requests: Vec::new() };
         for index in 0..PEOPLE.end {
             let principal = if SERVICES.contains(&index) {
                 let secrets = workload.folder(index, 3..15).chain([workload.random_in(SHARED)]).collect();

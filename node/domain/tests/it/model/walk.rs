@@ -160,7 +160,7 @@ impl Walk {
             assert_eq!(fold.apply_batch(&decoded), Ok(true));
         }
         invariants::head_equals_replay(&self.replayed, &fold);
-        invariants::encoded_pieces_round_trip(&self.replayed);
+        invariants::encoded_rows_round_trip(&self.replayed);
         let combined = Batch { based_on: State::empty([7; 16]).revision(), decisions: self.decisions.clone() };
         assert_eq!(combined.record_count(), self.replayed.revision().0);
         let mut at_once = State::empty([7; 16]);

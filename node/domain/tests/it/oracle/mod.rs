@@ -4,15 +4,15 @@
 //! The oracle represents a pattern as the set of matching paths in a small universe, a network as a list of bits, and a time as a
 //! minute of the week. Each of 500 random configurations gets 200 random queries; set `HOLDFAST_ORACLE_WORLDS=5000` for more.
 
-pub(crate) mod dice;
 mod reference;
+pub(crate) mod rng;
 
-use dice::Dice;
 use node_domain::ids::{Accessor, ClockTime, EnvironmentName, PolicyName, RoleName, Stamp};
 use node_domain::policy::{AccessContext, Capabilities, Capability, Conditions, Grants, Hours, PathPattern, Policy, Rule};
 use node_domain::token::{Token, TokenLimits};
 use node_domain::{Event, State};
 use reference::{CAPABILITIES, ENVIRONMENTS, Query, Reference, universe};
+use rng::Rng;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -118,7 +118,7 @@ fn engine(state: &State, token: &Token, query: &Query) -> bool {
 
 #[test]
 fn random_queries_are_evaluated_as_documented() {
-    let mut rng = Dice::new(0x5EED_0F04);
+    let mut rng = Rng::new(0x5EED_0F04);
     let mut total = 0;
     let mut allowed = 0;
     let mut denied_by_rule = 0;
@@ -156,7 +156,7 @@ fn random_queries_are_evaluated_as_documented() {
 
 #[test]
 fn the_order_of_policies_roles_and_rules_makes_no_difference() {
-    let mut rng = Dice::new(0x5EED_0F05);
+    let mut rng = Rng::new(0x5EED_0F05);
     for _ in 0..100 {
         let mut reference = Reference::random(&mut rng);
         let first = state(&reference);
@@ -178,7 +178,7 @@ fn the_order_of_policies_roles_and_rules_makes_no_difference() {
 
 #[test]
 fn a_policy_without_a_matching_pattern_never_changes_a_result() {
-    let mut rng = Dice::new(0x5EED_0F06);
+    let mut rng = Rng::new(0x5EED_0F06);
     for _ in 0..100 {
         let mut reference = Reference::random(&mut rng);
         let queries: Vec<(usize, Query)> =
@@ -206,7 +206,7 @@ fn a_policy_without_a_matching_pattern_never_changes_a_result() {
 
 #[test]
 fn linear_evaluation_of_large_rule_sets_agrees_with_the_index() {
-    let mut rng = Dice::new(0x5EED_0F07);
+    let mut rng = Rng::new(0x5EED_0F07);
     // Enough irrelevant rules that the engine stops using its index trees.
     let filler = Rule {
         environment: None,
@@ -257,7 +257,7 @@ fn linear_evaluation_of_large_rule_sets_agrees_with_the_index() {
 
 #[test]
 fn the_deciding_rule_is_the_first_by_policy_name_and_position() {
-    let mut rng = Dice::new(0x5EED_0F08);
+    let mut rng = Rng::new(0x5EED_0F08);
     let mut named = 0;
     for _ in 0..100 {
         let reference = Reference::random(&mut rng);

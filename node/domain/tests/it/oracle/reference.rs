@@ -1,6 +1,6 @@
 //! The reference implementation of policy evaluation, written from the documentation, and generators for its inputs.
 
-use super::dice::Dice;
+use super::rng::Rng;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
@@ -154,13 +154,13 @@ impl Reference {
         !denied && self.matching_rules(holder, query).any(|rule| !rule.deny)
     }
 
-    pub(super) fn random(rng: &mut Dice) -> Reference {
+    pub(super) fn random(rng: &mut Rng) -> Reference {
         let mut policies = BTreeMap::new();
         for name in POLICIES.iter().filter(|name| **name != "gone") {
             let count = rng.below(6);
             policies.insert((*name).to_owned(), (0..count).map(|_| Rule::random(rng)).collect());
         }
-        let names = |rng: &mut Dice, from: &[&str], most: usize| -> Vec<String> {
+        let names = |rng: &mut Rng, from: &[&str], most: usize| -> Vec<String> {
             let count = rng.below(most + 1);
             (0..count).map(|_| (*rng.pick(from)).to_owned()).collect()
         };
@@ -203,7 +203,7 @@ impl Rule {
         }
     }
 
-    fn random(rng: &mut Dice) -> Rule {
+    fn random(rng: &mut Rng) -> Rule {
         let mut segments: Vec<&str> =
             (0..rng.below(3)).map(|_| if rng.once_in(4) { "+" } else { *rng.pick(&SEGMENTS) }).collect();
         let star = segments.is_empty() || rng.once_in(2);
@@ -234,7 +234,7 @@ impl RuleConditions {
             && self.age_s.is_none_or(|most| query.age_s <= most)
     }
 
-    fn random(rng: &mut Dice) -> RuleConditions {
+    fn random(rng: &mut Rng) -> RuleConditions {
         RuleConditions {
             networks: (0..rng.below(3)).map(|_| Network::random(rng)).collect(),
             hours: rng.once_in(3).then(|| Hours::random(rng)),
@@ -251,7 +251,7 @@ fn dotted(bits: &[bool; 32]) -> String {
 
 impl Address {
     /// An address 10.x.y.z with few values of x, so that it often falls into a generated network.
-    fn random(rng: &mut Dice) -> Address {
+    fn random(rng: &mut Rng) -> Address {
         let octets = [10, rng.below(4), 0, rng.below(4)];
         let mut bits = [false; 32];
         for (at, bit) in bits.iter_mut().enumerate() {
@@ -266,7 +266,7 @@ impl Address {
 }
 
 impl Network {
-    fn random(rng: &mut Dice) -> Network {
+    fn random(rng: &mut Rng) -> Network {
         let Address(mut bits) = Address::random(rng);
         let length = *rng.pick(&[8, 15, 16, 31, 32]);
         bits[length..].fill(false);
@@ -283,7 +283,7 @@ impl Network {
 }
 
 impl Hours {
-    fn random(rng: &mut Dice) -> Hours {
+    fn random(rng: &mut Rng) -> Hours {
         let times = [0, 1, 8 * 60, 18 * 60, 23 * 60 + 59];
         let mut days: BTreeSet<usize> = (0..7).filter(|_| rng.once_in(2)).collect();
         days.insert(rng.below(7));
@@ -306,7 +306,7 @@ impl Hours {
 }
 
 impl Query {
-    pub(super) fn random(rng: &mut Dice) -> Query {
+    pub(super) fn random(rng: &mut Rng) -> Query {
         let count = rng.below(4);
         let subject = (0..count)
             .map(|_| if rng.once_in(10) { UNKNOWN_SEGMENT } else { *rng.pick(&SEGMENTS) })

@@ -3,7 +3,7 @@
 use super::matrix::samples::{Sample, sample};
 use super::world::{HOME, wrapped_key};
 use super::*;
-use crate::invariants::holds;
+use crate::invariants::contains_bytes;
 use node_domain::areas::{AreaRow, audit_streams::AuditStreamsRow};
 use node_domain::command::Selection;
 use node_domain::guard::{EnvironmentChange, GuardCommand};
@@ -103,7 +103,8 @@ fn no_operation_leaves_something_for_the_next_environment_of_that_name() {
         if asked.answer.is_ok() {
             deletions += 1;
             assert_eq!(asked.world.state.check_digest(), Ok(()), "{operation:?}");
-            let named = asked.world.state.rows().filter(|row| holds(&codec::encode(Kind::StateRow, row), b"\x0aproduction"));
+            let named =
+                asked.world.state.rows().filter(|row| contains_bytes(&codec::encode(Kind::StateRow, row), b"\x0aproduction"));
             leftovers.extend(named.filter(|row| !may_remain(row)).map(|row| format!("{operation:?}: {row:?}")));
         }
     }

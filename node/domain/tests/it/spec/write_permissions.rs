@@ -184,7 +184,7 @@ fn flooded(who: &'static str, puts: u64) -> World {
 fn a_burst_of_writes_prunes_no_recently_used_version_unless_the_writer_may_destroy() {
     let world = flooded("ana", 300);
     assert_eq!(numbers(&world, "a"), [vec![1], (292..=301).collect()].concat());
-    crate::invariants::encoded_pieces_round_trip(&world.state);
+    crate::invariants::encoded_rows_round_trip(&world.state);
     let world = world.when("ana", read_version("a", 1)).then_reads(["a v1"]).world;
     // For a writer who may destroy, the secret's version limit applies as configured.
     let world = world.when("root", put("a")).then_writes(302).world;

@@ -2,7 +2,7 @@
 
 use super::oracle::{Oracle, TEMPLATES};
 use super::*;
-use crate::oracle::dice::Dice;
+use crate::oracle::rng::Rng;
 use node_domain::State;
 use node_domain::areas::entities::{Alias, Change, EntitiesEvent, Entity, EntityId, Entry, EntryBody, Group};
 use node_domain::identity::{IdentityEvent, TokenAttributes};
@@ -22,7 +22,7 @@ fn compiled_rules_agree_with_a_scan_right_after_every_change() {
     let mut found = [0; 3];
     let start = given([]);
     for seed in 0..12 {
-        let mut rng = Dice::new(seed);
+        let mut rng = Rng::new(seed);
         let mut world = with_tokens(start.clone(), &mut rng);
         for step in 0..40 {
             let before = world.state.clone();
@@ -49,7 +49,7 @@ fn a_path_is_compared_with_one_of_a_thousand_rules() {
         ("+/+/+/+/+/+/+/+/N", "+/+/+/+/+/+/+/+/70"),
     ] {
         let rules = (0..1000).map(|number| acl_rule(&pattern.replace('N', &number.to_string()), "read")).collect();
-        let world = with_tokens(given([]), &mut Dice::new(0));
+        let world = with_tokens(given([]), &mut Rng::new(0));
         let entity = Entity { name: "ana".into(), policies: vec![policy("many")], ..Entity::default() };
         let named = put_entry(&world.state, ENTITIES[0], EntryBody::Entity(entity));
         let world = world.recorded(enforced(AclPolicy { rules, ..acl_policy("many", &[]) })).recorded(vec![named]);
@@ -58,7 +58,7 @@ fn a_path_is_compared_with_one_of_a_thousand_rules() {
     }
 }
 
-fn compare(state: &State, token: &Token, rng: &mut Dice, found: &mut [usize; 3], when: &str) {
+fn compare(state: &State, token: &Token, rng: &mut Rng, found: &mut [usize; 3], when: &str) {
     let scope = if rng.once_in(5) { Scope::OwnToken } else { Scope::Other };
     let namespace = rng.pick(&[None, Some("a"), Some("a--b")]).map(environment);
     let request = AclRequest { namespace, scope, ..request_for("read", "") };
@@ -79,7 +79,7 @@ fn compare(state: &State, token: &Token, rng: &mut Dice, found: &mut [usize; 3],
 }
 
 /// A path that matches the pattern, or the start of one, or one with a final slash.
-fn path_near(pattern: &str, rng: &mut Dice) -> String {
+fn path_near(pattern: &str, rng: &mut Rng) -> String {
     let mut path = String::new();
     for character in pattern.chars() {
         match character {
@@ -95,7 +95,7 @@ fn path_near(pattern: &str, rng: &mut Dice) -> String {
 }
 
 /// Two logins of `ana`, the second without the policy `default`. Her alias belongs to the first entity.
-fn with_tokens(world: World, rng: &mut Dice) -> World {
+fn with_tokens(world: World, rng: &mut Rng) -> World {
     let mut events = vec![entity(&world.state, 0, rng), entity(&world.state, 1, rng), alias(&world.state, 0)];
     for number in [1, 2] {
         let hash = [number; 32];
@@ -117,7 +117,7 @@ fn with_tokens(world: World, rng: &mut Dice) -> World {
     world.recorded(events)
 }
 
-fn change(state: &State, rng: &mut Dice) -> Vec<Event> {
+fn change(state: &State, rng: &mut Rng) -> Vec<Event> {
     let name = *rng.pick(&POLICIES);
     let index = rng.below(2);
     let nested = environment(&environment_name("a/b"));
@@ -141,7 +141,7 @@ fn change(state: &State, rng: &mut Dice) -> Vec<Event> {
     vec![event]
 }
 
-fn some_rule(rng: &mut Dice) -> AclRule {
+fn some_rule(rng: &mut Rng) -> AclRule {
     let segments = (0..=rng.below(3)).map(|_| match rng.below(10) {
         0 => rng.pick(&TEMPLATES).to_string(),
         1 => format!("{}{}", rng.pick(&["a", "+", TEMPLATES[1]]), rng.pick(&TEMPLATES)),
@@ -155,22 +155,22 @@ fn some_rule(rng: &mut Dice) -> AclRule {
     rule
 }
 
-fn some_policies(rng: &mut Dice) -> Vec<PolicyName> {
+fn some_policies(rng: &mut Rng) -> Vec<PolicyName> {
     POLICIES.into_iter().filter(|_| rng.once_in(4)).map(policy).collect()
 }
 
-fn some_metadata(rng: &mut Dice) -> (String, String) {
+fn some_metadata(rng: &mut Rng) -> (String, String) {
     ("k".to_owned(), rng.pick(&["a", "a", "b", "ab", "", "a/b", "*"]).to_string())
 }
 
-fn entity(state: &State, index: usize, rng: &mut Dice) -> Event {
+fn entity(state: &State, index: usize, rng: &mut Rng) -> Event {
     let name = [["a", "ab"], ["b", "b+"]][index][rng.below(2)].to_owned();
     let entity = Entity { name, policies: some_policies(rng), metadata: [some_metadata(rng)].into(), ..Entity::default() };
     put_entry(state, ENTITIES[index], EntryBody::Entity(entity))
 }
 
 /// The first group may be a member of the second.
-fn group(state: &State, index: usize, rng: &mut Dice) -> Event {
+fn group(state: &State, index: usize, rng: &mut Rng) -> Event {
     let group = Group {
         name: format!("g{index}"),
         is_external: false,

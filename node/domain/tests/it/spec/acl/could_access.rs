@@ -1,7 +1,7 @@
 //! `could_access` predicts the result of the principal's real request, in both policy languages.
 
 use super::*;
-use crate::oracle::dice::Dice;
+use crate::oracle::rng::Rng;
 use crate::spec::identity::entities::are_one;
 use crate::spec::world::HOME;
 use node_domain::identity::{Grants, IdentityCommand, LoginCommand, PasswordHash, PasswordLogin, SecondFactor, UserSpec};
@@ -36,7 +36,7 @@ fn could(world: &World, capability: Capability, at: &str) -> bool {
     world.state.could_access(&principal("ana"), capability, &environment(HOME), &[at], world.now)
 }
 
-fn native_rules(rng: &mut Dice) -> Vec<Rule> {
+fn native_rules(rng: &mut Rng) -> Vec<Rule> {
     let count = rng.below(3);
     let random_rule = |_| {
         let words = *rng.pick(&["read", "update", "read update delete"]);
@@ -51,7 +51,7 @@ fn could_access_agrees_with_real_requests_regardless_of_the_summary() {
     let start = with_user();
     let mut outcomes = [0; 2];
     for seed in 0..200 {
-        let rng = &mut Dice::new(seed);
+        let rng = &mut Rng::new(seed);
         let mut text = acl_policy("vault", &[]);
         for _ in 0..rng.below(4) {
             let words = *rng.pick(&["read", "update", "read update delete", "deny"]);

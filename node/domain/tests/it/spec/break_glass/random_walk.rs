@@ -7,7 +7,7 @@
 //! Every API translates its requests into these commands. `cluster-tests` checks the APIs themselves.
 
 use super::*;
-use crate::oracle::dice::Dice;
+use crate::oracle::rng::Rng;
 use node_domain::areas::leases::Lease;
 use node_domain::ids::{Accessor, Stamp};
 use node_domain::{CommandReply, Event};
@@ -35,7 +35,7 @@ struct Observed {
 }
 
 struct Walk {
-    rng: Dice,
+    rng: Rng,
     world: World,
     requests: BTreeMap<u64, Observed>,
     /// How often each interesting case occurred.
@@ -208,14 +208,14 @@ fn no_grant_without_two_people_no_use_after_its_end_and_no_read_outside_its_repo
     let mut seen = BTreeMap::new();
     for seed in 0..SEEDS {
         println!("seed {seed}");
-        let mut walk = Walk { rng: Dice::new(seed), world: start.clone().uncompared(), requests: BTreeMap::new(), seen };
+        let mut walk = Walk { rng: Rng::new(seed), world: start.clone().uncompared(), requests: BTreeMap::new(), seen };
         for _ in 0..STEPS {
             walk.step();
             walk.check();
         }
         let world = walk.world.and(later_ms(2 * HOUR_MS)).and(settled());
-        crate::invariants::carried_digest_equals_recomputed(&world.state);
-        crate::invariants::encoded_pieces_round_trip(&world.state);
+        crate::invariants::incremental_digest_equals_recomputed(&world.state);
+        crate::invariants::encoded_rows_round_trip(&world.state);
         let mut incidents = world.state.areas().break_glass.incidents();
         assert!(incidents.all(|known| known.closure.is_some() && known.token().is_some() == known.cleaned_up.is_some()));
         seen = walk.seen;

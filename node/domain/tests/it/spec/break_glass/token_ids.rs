@@ -30,7 +30,7 @@ fn second_grant() -> (World, u64) {
 fn a_later_grant_can_reuse_a_token_id_and_snapshots_still_load() {
     let world = second_grant().0.and(by("grant", token_with_id(CHOSEN, false)));
     assert_eq!(world.state.check_digest(), Ok(()));
-    crate::invariants::encoded_pieces_round_trip(&world.state);
+    crate::invariants::encoded_rows_round_trip(&world.state);
     let world = world.when("script", read("db/password")).then_is_done();
     assert_eq!(activity(&world).exposures.len(), 1);
     world.and(by("ana", end())).when("script", read("db/password")).then_is_not_authenticated();

@@ -253,7 +253,7 @@ fn the_creators_of_the_requesting_token_are_kept_with_the_plan_in_a_snapshot() {
     let world = with_zoe().when("zoe", plan(&[("app/db", "app/db")])).then_is_done();
     let id = world.state.guard().promotions.plans().next().unwrap().id;
     assert_eq!(world.state.guard().promotions.creators(id), [principal("ana"), principal("holdfast"), principal("root")]);
-    crate::invariants::encoded_pieces_round_trip_of(&world.state);
+    crate::invariants::encoded_rows_round_trip_without_digest(&world.state);
 }
 
 #[test]

@@ -256,5 +256,5 @@ fn the_encoding_of_identity_rows_is_stable() {
     }
     assert_eq!(state.identity().counts(), [1, 1, 1, 1, 6, 1, 1]);
     assert_eq!(state.identity().cubbyhole_usage(), (1, 6));
-    crate::invariants::encoded_pieces_round_trip_of(&state);
+    crate::invariants::encoded_rows_round_trip_without_digest(&state);
 }

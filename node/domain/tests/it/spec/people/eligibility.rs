@@ -3,7 +3,7 @@
 use super::super::break_glass::disable;
 use super::super::changes::{approve, newest, propose_put, protect};
 use super::*;
-use crate::oracle::dice::Dice;
+use crate::oracle::rng::Rng;
 use node_domain::ids::PrincipalName;
 use node_domain::policy::{Conditions, Hours, Rule};
 use std::collections::BTreeSet;
@@ -36,22 +36,22 @@ fn listed(world: &World) -> BTreeSet<PrincipalName> {
 }
 
 /// Adds people with random policies, groups, second factors and ties. Returns the names under which their tokens are held.
-fn populate(world: &mut World, dice: &mut Dice) -> Vec<&'static str> {
+fn populate(world: &mut World, rng: &mut Rng) -> Vec<&'static str> {
     for who in ["uma", "val"] {
-        match dice.once_in(3) {
+        match rng.once_in(3) {
             true => by("paul", create_user(who, &["approver"]))(world),
-            false => done(create_user(who, &[*dice.pick(&POLICIES)]))(world),
+            false => done(create_user(who, &[*rng.pick(&POLICIES)]))(world),
         }
         logged_in(who)(world);
     }
     for who in ["ana", "ben", "cat"] {
-        let groups = Some(POLICIES.iter().filter(|_| dice.once_in(2)).map(|name| (*name).to_owned()).collect());
-        let username = (*dice.pick(&[who, who, "paul", "uma"])).to_owned();
-        done(sso_as(who, "people", Attributes { groups, username, mfa: dice.once_in(2), ..stated(who) }))(world);
+        let groups = Some(POLICIES.iter().filter(|_| rng.once_in(2)).map(|name| (*name).to_owned()).collect());
+        let username = (*rng.pick(&[who, who, "paul", "uma"])).to_owned();
+        done(sso_as(who, "people", Attributes { groups, username, mfa: rng.once_in(2), ..stated(who) }))(world);
     }
-    let groups: &'static [&'static str] = if dice.once_in(3) { &[] } else { &["ops"] };
+    let groups: &'static [&'static str] = if rng.once_in(3) { &[] } else { &["ops"] };
     done(ldap("lea", groups, "lea@example.org"))(world);
-    let held: &str = if dice.once_in(2) { "approver" } else { "strict" };
+    let held: &str = if rng.once_in(2) { "approver" } else { "strict" };
     world.token_for("root", "bot", vec![policy(held)], 0);
     vec!["root", "paul", "uma", "val", "ana", "ben", "cat", "lea", "bot"]
 }
@@ -62,10 +62,10 @@ fn the_list_contains_exactly_those_who_can_approve_even_after_their_tokens_expir
     let mut approvals = 0;
     for seed in 0..12 {
         let mut world = team.clone();
-        let mut dice = Dice::new(seed);
-        let mut able = populate(&mut world, &mut dice);
+        let mut rng = Rng::new(seed);
+        let mut able = populate(&mut world, &mut rng);
         world = proposed(world);
-        world.establish_all([disable("val"), disable_entity(ANA)].into_iter().filter(|_| dice.once_in(3)));
+        world.establish_all([disable("val"), disable_entity(ANA)].into_iter().filter(|_| rng.once_in(3)));
         loop {
             able.retain(|who| world.clone().when(who, approve()).answer.is_ok());
             let names: BTreeSet<_> =

@@ -35,7 +35,7 @@ fn a_branch_is_the_most_advanced_log_and_is_complete_with_a_majority_of_the_old_
         world.establish_all([promoted(system_command(RecoverySystemCommand::KeepBranch(branch(node, term, index))))]);
         assert_eq!(world.state.recovery().failback_from(1).unwrap().stopped_at(), stopped_at, "after node {node}");
     }
-    crate::invariants::pieces_round_trip(&world.state);
+    crate::invariants::rows_round_trip(&world.state);
 }
 
 #[test]

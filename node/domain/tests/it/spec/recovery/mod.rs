@@ -108,7 +108,7 @@ fn a_restore_starts_an_epoch_and_revokes_earlier_tokens_and_wrapped_responses() 
     assert_eq!(state.secret_count(), 1, "secrets survive the restore");
     assert_eq!(state.recovery().timelines().len(), 1);
     assert_eq!(state.check_digest(), Ok(()));
-    crate::invariants::pieces_round_trip(&state);
+    crate::invariants::rows_round_trip(&state);
 }
 
 #[test]

@@ -1,11 +1,11 @@
 //! A seeded random number generator, so that every run is the same.
 
 /// SplitMix64.
-pub(crate) struct Dice(u64);
+pub(crate) struct Rng(u64);
 
-impl Dice {
-    pub(crate) fn new(seed: u64) -> Dice {
-        Dice(seed)
+impl Rng {
+    pub(crate) fn new(seed: u64) -> Rng {
+        Rng(seed)
     }
 
     fn next_u64(&mut self) -> u64 {
