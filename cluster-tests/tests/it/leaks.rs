@@ -1,7 +1,7 @@
 //! Plants known values, names and tokens, uses them in many operations, and then searches every byte of the data directories and
 //! logs for them.
 
-use crate::planted::{Planted, hits, random_text};
+use crate::canary::{Planted, hits, random_text};
 use cluster_tests::processes::ProcessCluster;
 use proto::v1;
 use proto_client::Token;

@@ -1,7 +1,7 @@
 //! New nodes join with tickets (join tokens). A ticket works once, until it expires, and only with the cluster that issued it.
 
+use crate::canary::{Planted, hits};
 use crate::leaks::{collect_files, while_suspended};
-use crate::planted::{Planted, hits};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use cluster_tests::processes::{ProcessCluster, binary};

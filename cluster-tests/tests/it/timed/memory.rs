@@ -2,7 +2,7 @@
 //!
 //! `holdfastd` disables core dumps, so the dump comes from `unguarded-node`: the same node and allocator with dumps enabled.
 
-use crate::planted::{Planted, hits, random_text};
+use crate::canary::{Planted, hits, random_text};
 use cluster_tests::processes::ProcessCluster;
 use node_domain::command::BootstrapSpec;
 use proto::v1;
