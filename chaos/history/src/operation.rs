@@ -142,18 +142,24 @@ impl fmt::Display for Operation {
             Call::List => write!(formatter, "list {key}")?,
             Call::Delete => write!(formatter, "delete {key}")?,
         }
-        match &self.outcome {
-            Outcome::Written { version } => write!(formatter, " → v{version}")?,
-            Outcome::Found { version, value } => write!(formatter, " → v{version} {value}")?,
-            Outcome::Listed { version: 0, .. } => write!(formatter, " → not listed")?,
-            Outcome::Listed { version, live: true } => write!(formatter, " → v{version}")?,
-            Outcome::Listed { version, live: false } => write!(formatter, " → v{version}, soft-deleted")?,
-            Outcome::Deleted { version } => write!(formatter, " → soft-deleted v{version}")?,
-            Outcome::Refused { found: Some(found) } => write!(formatter, " → refused, at v{found}")?,
-            Outcome::Refused { found: None } => write!(formatter, " → refused")?,
-            Outcome::NotDone => write!(formatter, " → failed")?,
-            Outcome::Unknown => write!(formatter, " → unknown")?,
+        write!(formatter, " → {} ({})", self.outcome, self.request)
+    }
+}
+
+impl fmt::Display for Outcome {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Outcome::Written { version } => write!(formatter, "wrote v{version}"),
+            Outcome::Found { version, value } => write!(formatter, "v{version} {value}"),
+            Outcome::Listed { version: 0, .. } => write!(formatter, "not listed"),
+            Outcome::Listed { version, live: true } => write!(formatter, "v{version}"),
+            Outcome::Listed { version, live: false } => write!(formatter, "v{version}, soft-deleted"),
+            Outcome::Deleted { version } => write!(formatter, "soft-deleted v{version}"),
+            Outcome::Refused { found: Some(0) } => write!(formatter, "refused: the secret does not exist"),
+            Outcome::Refused { found: Some(found) } => write!(formatter, "refused: the secret is at v{found}"),
+            Outcome::Refused { found: None } => write!(formatter, "refused"),
+            Outcome::NotDone => write!(formatter, "definitely failed"),
+            Outcome::Unknown => write!(formatter, "unknown"),
         }
-        write!(formatter, " ({})", self.request)
     }
 }

@@ -59,14 +59,14 @@ impl WatchLog {
         }
     }
 
-    /// Forgets the events after the last record that survived a promotion, because those record numbers are used again.
+    /// Forgets the events after the last record that survived the promotion of a standby region, because those record numbers are used again.
     pub fn truncate(&mut self, last_record: u64) {
         self.delivered.retain(|index| *index <= last_record);
         self.reached = self.reached.min(last_record);
         self.checked = self.checked.min(last_record);
     }
 
-    /// Compares the new events with the journal, as far as both have come. `watcher` names the watcher in a finding.
+    /// Compares the new events with the journal, up to the last record that both cover. `watcher` names the watcher in a finding.
     pub fn check(&mut self, journal: &ChangeLog, watcher: &str) -> CheckResult {
         let after = self.checked.max(journal.after);
         let through = self.reached.min(journal.through);

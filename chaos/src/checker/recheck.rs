@@ -1,7 +1,7 @@
 //! Checks that data which was correct once has survived later faults.
 //!
 //! Each checked part of the run is a [`Batch`]. [`RETENTION`] later, or at the end, its secrets are read again and every node must
-//! produce its audit records. The batch is then dropped and its values are destroyed, so that neither the runner nor the cluster's
+//! return its audit records. The batch is then dropped and its values are destroyed, so that neither the runner nor the cluster's
 //! state keeps growing. The first batch is kept until the end, as a sample of the oldest data.
 
 use std::{
@@ -22,7 +22,7 @@ use super::{
 use crate::{error::RunError, nemesis::FaultContext};
 
 const NO_SILENT_LOSS: &str = "no audit record is lost without a report: a node has every record, or says which it lacks";
-/// How long a batch is exposed to further faults. In `everything`, each kind occurs about twice in this time.
+/// How long a batch is exposed to further faults. In the plan `everything`, each kind occurs about twice in this time.
 const RETENTION: Duration = Duration::from_secs(240);
 /// A node that is down or partitioned delays the checker by this much, and is tried again after the next window.
 const NODE_TIMEOUT: Duration = Duration::from_secs(3);
@@ -34,7 +34,7 @@ pub(super) struct Batch {
     end: ChainPosition,
     writes: Vec<Operation>,
     created: Instant,
-    /// The addresses of the nodes that have produced the records.
+    /// The addresses of the nodes that have returned the records.
     verified_on: BTreeSet<String>,
 }
 
@@ -55,7 +55,7 @@ pub(super) struct Rechecker {
     oldest: Option<Batch>,
     batches: VecDeque<Batch>,
     /// Whether a batch has been dropped.
-    has_retired: bool,
+    has_dropped_batch: bool,
 }
 
 impl Rechecker {
@@ -66,7 +66,7 @@ impl Rechecker {
             first_seq: start.seq + 1,
             oldest: None,
             batches: VecDeque::new(),
-            has_retired: false,
+            has_dropped_batch: false,
         }
     }
 
@@ -79,7 +79,7 @@ impl Rechecker {
 
     /// The first record after those of the dropped batches, if any were dropped.
     pub(super) fn first_retained_seq(&self) -> Option<u64> {
-        self.batches.front().filter(|_| self.has_retired).map(|batch| batch.start.seq + 1)
+        self.batches.front().filter(|_| self.has_dropped_batch).map(|batch| batch.start.seq + 1)
     }
 
     /// Asks each node whether it has all records, and rechecks the batches whose time has come. Fails if one is long overdue.
@@ -97,13 +97,13 @@ impl Rechecker {
             self.check_secrets(batch, Retry::DuringFaults).await?;
             let paths = batch.paths();
             self.batches.pop_front();
-            self.has_retired = true;
+            self.has_dropped_batch = true;
             self.destroy_values(paths).await;
         }
         match self.batches.front().filter(|batch| batch.created.elapsed() > RETENTION + Retry::DuringFaults.timeout()) {
             Some(batch) => {
                 let records = format!("records {} to {}", batch.start.seq + 1, batch.end.seq);
-                Err(RunError::invalid(records, "a node has not produced them for three minutes"))
+                Err(RunError::invalid(records, "a node has not returned them for three minutes"))
             }
             None => Ok(()),
         }
@@ -190,7 +190,7 @@ fn is_silent_about_loss(head: &v1::HeadResponse, first_seq: u64) -> bool {
     head.first_seq > first_seq && head.missing_records.is_none()
 }
 
-/// Reads the batch's records from each of `nodes` that has not produced them yet, and compares their chain hash with the one that
+/// Reads the batch's records from each of `nodes` that has not returned them yet, and compares their chain hash with the one that
 /// was read first. Returns the first error, after all nodes were tried.
 async fn verify_records(context: &FaultContext, batch: &mut Batch, nodes: &[(String, Client)]) -> Result<(), RunError> {
     let mut outcome = Ok(());

@@ -77,6 +77,13 @@ fn require_response(operation: &Operation) -> Result<(), RunError> {
     if operation.is_answered() { Ok(()) } else { Err(RunError::invalid("the cluster", operation.message.clone())) }
 }
 
+fn describe(late: &Operation) -> String {
+    format!(
+        "request {} was refused, another client created the secret, and then its first attempt arrived → {}",
+        late.request, late.outcome
+    )
+}
+
 pub(super) async fn late_request(
     context: &FaultContext,
     duration: Duration,
@@ -88,7 +95,7 @@ pub(super) async fn late_request(
     let nodes = context.admin_client().each_node();
     let (address, node) = nodes.choose(rng).ok_or_else(|| RunError::invalid("a target", "there is no node"))?;
     let late = request.send(context, node).await;
-    require_response(&late).map(|()| Injection::of(address.clone(), format!("the late attempt got {:?}", late.outcome)))
+    require_response(&late).map(|()| Injection::of(address.clone(), describe(&late)))
 }
 
 pub(super) async fn late_forward(
@@ -112,6 +119,5 @@ pub(super) async fn late_forward(
     if overtaken_after? >= duration {
         return Err(RunError::invalid("the leader", "it answered too slowly to overtake the delayed attempt"));
     }
-    require_response(&late)
-        .map(|()| Injection::of(format!("node {follower}"), format!("the late attempt got {:?}", late.outcome)))
+    require_response(&late).map(|()| Injection::of(format!("node {follower}"), describe(&late)))
 }

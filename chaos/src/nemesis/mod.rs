@@ -73,7 +73,7 @@ impl std::fmt::Display for FaultEvent {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(formatter, "{:7.1} – {:7.1} s  ", self.began_ms as f64 / 1e3, self.ended_ms as f64 / 1e3)?;
         match self.injected {
-            true => write!(formatter, "injected {} {}: {}", self.kind.name(), self.target, self.evidence),
+            true => write!(formatter, "injected {} ({}): {}", self.kind.name(), self.target, self.evidence),
             false => write!(formatter, "missed {}: {}", self.kind.name(), self.evidence),
         }
     }

@@ -112,7 +112,7 @@ impl WatchProbe {
         let violation = expectations.take_overdue(now_ms).map(|record| {
             format!(
                 "silent watch: the change at record {record} was acknowledged {} s ago. {} responds to health checks, but its watch \
-                 is still at record {}, and has neither failed nor reported `cut_off`",
+                 is still at record {}, and has neither ended nor sent a heartbeat with the flag `cut_off`",
                 DELAY_MS_MAX / 1_000,
                 node.name(),
                 log.reached()

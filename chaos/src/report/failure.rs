@@ -13,7 +13,7 @@ pub(super) fn explain(report: &Report) -> Option<String> {
     let lines = match report.verdict() {
         Verdict::Passed => return None,
         Verdict::Failed => first_violation(&report.results, &report.fault_events)?,
-        Verdict::Inconclusive => reasons_for_no_result(report.harness_failure.as_deref(), &report.results),
+        Verdict::Inconclusive => why_inconclusive(report.harness_failure.as_deref(), &report.results),
     };
     Some(lines.join("\n") + "\n")
 }
@@ -29,13 +29,20 @@ fn first_violation(results: &[CheckResult], faults: &[FaultEvent]) -> Option<Vec
     }
     lines.extend(faults_before(faults, finding.at_ms.unwrap_or(u64::MAX)));
     let others = violated.iter().filter(|other| other.invariant != result.invariant);
-    lines.extend(others.map(|other| format!("Also violated, later: {}", other.invariant)));
+    for other in others {
+        lines.push(format!("Also violated: {}", other.invariant));
+        lines.extend(other.findings.first().map(headline));
+    }
     Some(lines)
 }
 
-fn describe_finding(finding: &Finding) -> Vec<String> {
+fn headline(finding: &Finding) -> String {
     let time = finding.at_ms.map(|at_ms| format!("At {:.1} s: ", at_ms as f64 / 1e3)).unwrap_or_default();
-    let mut lines = vec![format!("  {time}{}", finding.description)];
+    format!("  {time}{}", finding.description)
+}
+
+fn describe_finding(finding: &Finding) -> Vec<String> {
+    let mut lines = vec![headline(finding)];
     if !finding.operations.is_empty() {
         lines.push("  The operations involved, as [sent … completed] client: request → response (request id):".to_owned());
         lines.extend(finding.operations.iter().map(|operation| format!("    {operation}")));
@@ -49,19 +56,19 @@ fn faults_before(faults: &[FaultEvent], at_ms: u64) -> Vec<String> {
         return vec!["No fault had been injected yet.".to_owned()];
     }
     let shown = earlier[earlier.len().saturating_sub(FAULTS_SHOWN)..].iter().map(|fault| {
-        let active = if fault.ended_ms >= at_ms { " [still active then]" } else { "" };
+        let active = if fault.ended_ms >= at_ms { " [active at the violation]" } else { "" };
         format!("{fault}{active}")
     });
     std::iter::once("The last faults before it:".to_owned()).chain(shown).collect()
 }
 
-fn reasons_for_no_result(harness_failure: Option<&str>, results: &[CheckResult]) -> Vec<String> {
+fn why_inconclusive(harness_failure: Option<&str>, results: &[CheckResult]) -> Vec<String> {
     if let Some(failure) = harness_failure {
         return vec![format!("The run was stopped, because {failure}"), "This says nothing about Holdfast.".to_owned()];
     }
-    let unsettled = results.iter().filter(|result| !result.holds()).map(ToString::to_string);
+    let undecided = results.iter().filter(|result| !result.holds()).map(ToString::to_string);
     let advice = "No violation was found, but the run did too little to pass. Repeat it on a less busy machine, or for longer.";
-    unsettled.chain([advice.to_owned()]).collect()
+    undecided.chain([advice.to_owned()]).collect()
 }
 
 #[cfg(test)]
@@ -94,7 +101,10 @@ mod tests {
         let results = [CheckResult::new("fine", 1, "cases"), violated("later", 9_000), violated("first", 7_200)];
         let lines = first_violation(&results, &faults).unwrap();
         assert_eq!(lines[..3], ["VIOLATED: first", "  At 7.2 s: first went wrong", "The last faults before it:"]);
-        assert!(lines[3].contains("kill node 3") && lines[7].ends_with("kill node 7: killed [still active then]"), "{lines:?}");
-        assert_eq!(lines[8..], ["Also violated, later: later"]);
+        assert!(
+            lines[3].contains("kill node 3") && lines[7].ends_with("kill node 7: killed [active at the violation]"),
+            "{lines:?}"
+        );
+        assert_eq!(lines[8..], ["Also violated: later", "  At 9.0 s: later went wrong"]);
     }
 }
