@@ -1,29 +1,29 @@
-//! Searches files for planted secrets (canaries) in every encoding in which they could leak.
+//! Searches files for canaries, which are secret values that a test has stored, in every encoding in which they could leak.
 
 use aho_corasick::AhoCorasick;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use std::path::PathBuf;
 
 /// A value that must not be found, in each of its encodings.
-pub(crate) struct Planted {
+pub(crate) struct Canary {
     pub(crate) what: &'static str,
     pub(crate) forms: Vec<Vec<u8>>,
 }
 
-impl Planted {
-    pub(crate) fn new(what: &'static str, text: &str) -> Planted {
-        let mut planted = Planted::of_bytes(what, text.as_bytes());
+impl Canary {
+    pub(crate) fn new(what: &'static str, text: &str) -> Canary {
+        let mut planted = Canary::of_bytes(what, text.as_bytes());
         planted.forms.push(text.encode_utf16().flat_map(u16::to_le_bytes).collect());
         planted
     }
 
-    pub(crate) fn of_bytes(what: &'static str, bytes: &[u8]) -> Planted {
+    pub(crate) fn of_bytes(what: &'static str, bytes: &[u8]) -> Canary {
         let hex: String = storage_crypto::hex::encode(bytes);
         let mut forms = vec![bytes.to_vec(), hex.clone().into_bytes(), hex.to_uppercase().into_bytes()];
         forms.push(bytes.iter().rev().copied().collect());
         // Base64 at each of the three alignments, keeping only the part that does not depend on the surrounding bytes.
         forms.extend((0..3).map(|offset| base64_core(bytes, offset)));
-        Planted { what, forms }
+        Canary { what, forms }
     }
 }
 
@@ -33,7 +33,7 @@ fn base64_core(bytes: &[u8], offset: usize) -> Vec<u8> {
 }
 
 /// Describes every occurrence of a planted value in these files.
-pub(crate) fn hits(files: &[PathBuf], planted: &[Planted]) -> Vec<String> {
+pub(crate) fn hits(files: &[PathBuf], planted: &[Canary]) -> Vec<String> {
     let forms =
         planted.iter().flat_map(|planted| planted.forms.iter().enumerate().map(|(form, needle)| (planted.what, form, needle)));
     let forms: Vec<_> = forms.collect();

@@ -1,7 +1,7 @@
 //! Plants known values, names and tokens, uses them in many operations, and then searches every byte of the data directories and
 //! logs for them.
 
-use crate::canary::{Planted, hits, random_text};
+use crate::canary::{Canary, hits, random_text};
 use cluster_tests::processes::ProcessCluster;
 use proto::v1;
 use proto_client::Token;
@@ -32,7 +32,7 @@ fn text(value: &str) -> Option<v1::Value> {
 fn the_search_finds_a_planted_value_in_every_encoding() {
     let directory = tempfile::tempdir().unwrap();
     let secret = random_text("value");
-    let planted = [Planted::new("value", &secret)];
+    let planted = [Canary::new("value", &secret)];
     for (index, form) in planted[0].forms.iter().enumerate() {
         let file = directory.path().join(format!("form{index}"));
         std::fs::write(&file, [b"noise before ".as_slice(), form, b" and after"].concat()).unwrap();
@@ -102,16 +102,16 @@ async fn no_value_name_or_token_is_in_any_data_directory_or_log() {
 
     let root = cluster.root_token();
     let planted = [
-        Planted::new("value", &value),
-        Planted::new("second value", &second),
-        Planted::new("field", &field),
-        Planted::new("secret name", &name),
-        Planted::new("copied name", &moved),
-        Planted::new("refused name", &refused),
-        Planted::new("token", &token),
-        Planted::new("token without its prefix", token.trim_start_matches("hf_")),
-        Planted::new("wrong token", &wrong),
-        Planted::new("root token", root.expose()),
+        Canary::new("value", &value),
+        Canary::new("second value", &second),
+        Canary::new("field", &field),
+        Canary::new("secret name", &name),
+        Canary::new("copied name", &moved),
+        Canary::new("refused name", &refused),
+        Canary::new("token", &token),
+        Canary::new("token without its prefix", token.trim_start_matches("hf_")),
+        Canary::new("wrong token", &wrong),
+        Canary::new("root token", root.expose()),
     ];
     let files = |cluster: &ProcessCluster| {
         let mut files = Vec::new();

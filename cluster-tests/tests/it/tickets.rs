@@ -1,6 +1,6 @@
 //! New nodes join with tickets (join tokens). A ticket works once, until it expires, and only with the cluster that issued it.
 
-use crate::canary::{Planted, hits};
+use crate::canary::{Canary, hits};
 use crate::leaks::{collect_files, while_suspended};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -249,8 +249,7 @@ async fn no_ticket_or_key_leaks_into_a_data_directory_a_log_or_command_output() 
 
     let output_file = fixture.path("said");
     std::fs::write(&output_file, [invited, first.1, second.1].concat()).unwrap();
-    let planted =
-        [Planted::new("ticket", &token), Planted::new("key of the node", &peer), Planted::new("key of the seal", &seal)];
+    let planted = [Canary::new("ticket", &token), Canary::new("key of the node", &peer), Canary::new("key of the seal", &seal)];
     while_suspended(&fixture.cluster, || {
         let mut files = vec![output_file];
         for node in 0..3 {

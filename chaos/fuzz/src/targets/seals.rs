@@ -98,7 +98,7 @@ pub(super) fn blobs(bytes: &[u8]) {
 }
 
 pub(super) fn blob_seeds() -> Vec<Vec<u8>> {
-    let binding = Binding::new(Purpose::Row).bytes(b"place");
+    let binding = Binding::new(Purpose::Row).bytes(b"associated data");
     let blob = storage_crypto::seal(&Key::from_bytes([5; 32]), 1, &binding, b"value", &SeededEntropy::new(1));
-    vec![[part(b"place"), blob].concat(), [part(b""), vec![9, 1], b"value".to_vec()].concat()]
+    vec![[part(b"associated data"), blob].concat(), [part(b""), vec![9, 1], b"value".to_vec()].concat()]
 }

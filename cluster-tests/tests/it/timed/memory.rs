@@ -2,7 +2,7 @@
 //!
 //! `holdfastd` disables core dumps, so the dump comes from `unguarded-node`: the same node and allocator with dumps enabled.
 
-use crate::canary::{Planted, hits, random_text};
+use crate::canary::{Canary, hits, random_text};
 use cluster_tests::processes::ProcessCluster;
 use node_domain::command::BootstrapSpec;
 use proto::v1;
@@ -75,7 +75,7 @@ async fn send_requests(cluster: &ProcessCluster) -> Secrets {
 }
 
 /// Every key that the first node will hold. Call it before the node starts, because bootstrapping consumes the bootstrap file.
-fn cluster_keys(cluster: &ProcessCluster) -> Vec<Planted> {
+fn cluster_keys(cluster: &ProcessCluster) -> Vec<Canary> {
     /// The contents of the bootstrap file. Mirrors the node's own type.
     #[derive(serde::Deserialize)]
     struct Bootstrap {
@@ -96,17 +96,17 @@ fn cluster_keys(cluster: &ProcessCluster) -> Vec<Planted> {
     let opened = sealed::open(ring.identity(), &binding, &read("data/bootstrap.sealed")).unwrap();
     let bootstrap: Bootstrap = codec::decode(Kind::Bootstrap, opened.expose()).unwrap();
     let mut keys = vec![
-        Planted::of_bytes("seal key", &hex::decode(key_text.trim()).unwrap()),
-        Planted::of_bytes("root key", root.expose()),
-        Planted::of_bytes("identity key", ring.identity().expose()),
-        Planted::of_bytes("lookup key", ring.lookup().expose()),
-        Planted::of_bytes("storage key", identity.storage_key.expose()),
+        Canary::of_bytes("seal key", &hex::decode(key_text.trim()).unwrap()),
+        Canary::of_bytes("root key", root.expose()),
+        Canary::of_bytes("identity key", ring.identity().expose()),
+        Canary::of_bytes("lookup key", ring.lookup().expose()),
+        Canary::of_bytes("storage key", identity.storage_key.expose()),
     ];
     for (_, id, wrapped) in &bootstrap.founding.environments {
         let scope = ValueScope { cluster: cluster_id, environment: *id };
         let wrapped = WrappedKey { version: 1, sealed: wrapped.to_vec() };
         let key = unwrap_environment_key(root, &scope, &wrapped).unwrap();
-        keys.push(Planted::of_bytes("environment key", key.expose()));
+        keys.push(Canary::of_bytes("environment key", key.expose()));
     }
     assert!(root_version == 1 && keys.len() >= 8);
     keys
@@ -138,15 +138,15 @@ async fn a_core_file_of_a_node_holds_no_value_token_or_key() {
     let core = find_core_file(&cluster.home(0)).expect("unguarded-node leaves a core file");
     let core_files = [core];
     assert!(
-        !hits(&core_files, &[Planted::new("marker", &marker)]).is_empty(),
+        !hits(&core_files, &[Canary::new("marker", &marker)]).is_empty(),
         "the search finds a marker that is known to be in memory"
     );
     let planted = [
-        Planted::new("value", &used.value),
-        Planted::new("second value", &used.second),
-        Planted::new("field", &used.field),
-        Planted::new("token", &used.token),
-        Planted::new("root token", root.expose()),
+        Canary::new("value", &used.value),
+        Canary::new("second value", &used.second),
+        Canary::new("field", &used.field),
+        Canary::new("token", &used.token),
+        Canary::new("root token", root.expose()),
     ];
     assert_eq!(hits(&core_files, &planted), Vec::<String>::new());
     assert_eq!(hits(&core_files, &keys), Vec::<String>::new());

@@ -1,4 +1,4 @@
-//! Generates the reference of operations and their required capabilities from `node/domain/src/operation.rs` and the area files.
+//! Generates the reference of operations and their required capabilities from `node/domain/src/operation.rs` and the file of each feature area.
 
 use std::fmt::Write;
 
@@ -27,7 +27,7 @@ This page is generated from `node/domain/src/operation.rs` and the files beside 
 ";
 
 struct Operation {
-    word: String,
+    name: String,
     number: String,
     capability: String,
     description: String,
@@ -50,10 +50,10 @@ pub(super) fn page(workspace: &Workspace) -> Result<Page, Finding> {
         operations.extend(area_operations);
     }
     if let Some(undocumented) = operations.iter().find(|operation| operation.description.is_empty()) {
-        return Err(finding(format!("{} needs a doc comment that describes the request", undocumented.word)));
+        return Err(finding(format!("{} needs a doc comment that describes the request", undocumented.name)));
     }
-    let order: Vec<String> = operations.iter().map(|operation| noun_of(&operation.word).to_owned()).collect();
-    operations.sort_by_key(|operation| order.iter().position(|noun| noun == noun_of(&operation.word)));
+    let order: Vec<String> = operations.iter().map(|operation| noun_of(&operation.name).to_owned()).collect();
+    operations.sort_by_key(|operation| order.iter().position(|noun| noun == noun_of(&operation.name)));
     Ok(Page { path: "ops/docs/reference/operations.md", text: render(&operations) })
 }
 
@@ -62,23 +62,23 @@ fn render(operations: &[Operation]) -> String {
     let mut text = HEAD.to_owned();
     let mut noun = "";
     for operation in operations {
-        let current_noun = noun_of(&operation.word);
+        let current_noun = noun_of(&operation.name);
         if current_noun != noun {
             noun = current_noun;
             let _ = write!(text, "\n## {noun}\n\n");
             if !operation.preface.is_empty() {
                 let _ = write!(text, "{}\n\n", operation.preface);
             }
-            text.push_str("| operation | right | what is asked | number |\n|---|---|---|---|\n");
+            text.push_str("| operation | capability | description | number |\n|---|---|---|---|\n");
         }
-        let Operation { word, number, capability, description, .. } = operation;
-        let _ = writeln!(text, "| `{word}` | {capability} | {} | {number} |", cell(description));
+        let Operation { name, number, capability, description, .. } = operation;
+        let _ = writeln!(text, "| `{name}` | {capability} | {} | {number} |", cell(description));
     }
     text
 }
 
-fn noun_of(word: &str) -> &str {
-    word.split('.').next().unwrap_or_default()
+fn noun_of(name: &str) -> &str {
+    name.split('.').next().unwrap_or_default()
 }
 
 /// The tokens in all macro calls and macro definitions of a file.
@@ -129,13 +129,13 @@ fn operation(row: &[TokenTree]) -> Operation {
     }
     let mut literals = literals.into_iter();
     let number = literals.next().unwrap_or_default();
-    let word = literals.next().unwrap_or_default();
+    let name = literals.next().unwrap_or_default();
     let capability = match names.get(1).map(String::as_str) {
         None | Some("nothing") => "-".to_owned(),
         Some(name) => format!("`{}`", name.to_lowercase()),
     };
     Operation {
-        word: word.trim_matches('"').to_owned(),
+        name: name.trim_matches('"').to_owned(),
         number,
         capability,
         description: description.join(" "),
@@ -160,7 +160,7 @@ mod tests {
     use super::*;
 
     fn rows(file: &syn::File) -> Vec<[String; 4]> {
-        operations(file).into_iter().map(|found| [found.word, found.capability, found.number, found.description]).collect()
+        operations(file).into_iter().map(|found| [found.name, found.capability, found.number, found.description]).collect()
     }
 
     #[test]
