@@ -34,6 +34,19 @@ struct Gap {
     kind: String,
 }
 
+/// The values that this check looks for. The API has no enums for alerts.
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum AlertKind {
+    Recovery,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum Severity {
+    Critical,
+}
+
 /// `fork_record` is the last record that the promotion to `epoch` kept.
 pub(super) async fn check(context: &FaultContext, epoch: u32, fork_record: u64) -> Result<(), RunError> {
     let from_seq = fork_record.to_string();
@@ -52,16 +65,20 @@ pub(super) async fn check(context: &FaultContext, epoch: u32, fork_record: u64) 
 
 fn omissions(query: &QueryOutput, alerts: &[v1::Alert], epoch: u32, fork_record: u64) -> Vec<&'static str> {
     let has_record = query.records.iter().any(|record| record.seq > fork_record && record.operation == "timeline.forked");
-    let has_gap = query.coverage.gaps.iter().any(|gap| gap.kind == "restore");
+    let has_gap = query.coverage.gaps.iter().any(|gap| v1::GapKind::parse(&gap.kind) == Some(v1::GapKind::Restore));
     let subject = format!("epoch {epoch}");
-    let has_alert =
-        alerts.iter().any(|alert| alert.kind == "recovery" && alert.severity == "critical" && alert.subject == subject);
+    let has_alert = alerts.iter().any(|alert| is_critical_recovery(alert) && alert.subject == subject);
     let checks = [
         (has_record, "no `timeline.forked` audit record follows it"),
         (has_gap, "an audit query across it reports no `restore` gap"),
         (has_alert, "no critical `recovery` alert names its epoch"),
     ];
     checks.into_iter().filter(|(is_reported, _)| !is_reported).map(|(_, omission)| omission).collect()
+}
+
+fn is_critical_recovery(alert: &v1::Alert) -> bool {
+    let parsed = serde_json::from_value(serde_json::json!([alert.kind, alert.severity]));
+    matches!(parsed, Ok((AlertKind::Recovery, Severity::Critical)))
 }
 
 #[cfg(test)]
