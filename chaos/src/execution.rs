@@ -51,6 +51,9 @@ pub(crate) async fn execute(
     let began = jiff::Timestamp::now();
     let fault_log = FaultLog::default();
     let checker = Checker::new(options, context, &fault_log).await?;
+    if cluster.is_none() {
+        final_checks::require_write_access(context).await?;
+    }
     let areas = start_areas(options, context).await?;
     let probes = Probes::start(context, &checker.changes);
     let workload_stopped = watch::Sender::new(false);
@@ -130,8 +133,11 @@ async fn heal(context: &FaultContext) {
     {
         context.stop.harness_failure(&error);
     }
-    // Failures are retried and reported when the run ends.
-    let _ = context.cleanup.run().await;
+    // What fails here is tried once more when the run ends.
+    let failures = context.cleanup.run().await;
+    if !failures.is_empty() {
+        context.stop.harness_failure(&RunError::harness("Restore the cluster as described, and run again.")(failures.join("; ")));
+    }
 }
 
 async fn check_final_state(context: &FaultContext, areas: Option<Areas>, checker: &mut Checker) {

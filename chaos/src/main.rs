@@ -250,7 +250,7 @@ fn check(path: &Path) -> Result<bool, RunError> {
     for result in &results {
         show(&result.to_string());
     }
-    Ok(Verdict::of(&results, false) == Verdict::Passed)
+    Ok(Verdict::of(&results, false, &Default::default()) == Verdict::Passed)
 }
 
 /// Prints a progress message to standard error.

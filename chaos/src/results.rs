@@ -7,21 +7,29 @@ use std::{
 
 use chaos_history::{CheckResult, Status};
 
-use crate::{recorder::Recorder, stop::StopSignal};
+use crate::{recorder::Recorder, stop::StopSignal, verdict::Verdict};
 
 /// One result for each invariant, in the order of their first mention. Clones share the results.
 #[derive(Clone)]
 pub(crate) struct Results {
     results: Arc<Mutex<Vec<CheckResult>>>,
     /// The invariants that some runs cannot check.
-    optional: Arc<Mutex<BTreeSet<&'static str>>>,
+    optional: Arc<Mutex<BTreeSet<String>>>,
+    /// The invariants that a failure of the harness can violate too.
+    excusable: Arc<Mutex<BTreeSet<String>>>,
     recorder: Recorder,
     stop: StopSignal,
 }
 
 impl Results {
     pub(crate) fn new(recorder: &Recorder, stop: &StopSignal) -> Results {
-        Results { results: Arc::default(), optional: Arc::default(), recorder: recorder.clone(), stop: stop.clone() }
+        Results {
+            results: Arc::default(),
+            optional: Arc::default(),
+            excusable: Arc::default(),
+            recorder: recorder.clone(),
+            stop: stop.clone(),
+        }
     }
 
     /// Adds to the result of the same invariant. A violation stops the run.
@@ -40,6 +48,17 @@ impl Results {
         }
     }
 
+    /// Like [`add`](Results::add), for an invariant about availability, which a broken disk or network of the harness violates too.
+    pub(crate) fn add_excusable(&self, result: CheckResult) {
+        self.excusable.lock().unwrap_or_else(PoisonError::into_inner).insert(result.invariant.clone());
+        self.add(result);
+    }
+
+    pub(crate) fn verdict(&self) -> Verdict {
+        let excusable = self.excusable.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        Verdict::of(&self.all(), self.stop.first_harness_failure().is_some(), &excusable)
+    }
+
     pub(crate) fn add_all(&self, results: impl IntoIterator<Item = CheckResult>) {
         results.into_iter().for_each(|result| self.add(result));
     }
@@ -51,8 +70,8 @@ impl Results {
 
     /// Lists an invariant that some runs cannot check, such as those of an attached cluster. If nothing is examined, the report says so,
     /// and the run can still pass.
-    pub(crate) fn declare_optional(&self, invariant: &'static str, unit: &str) {
-        self.optional.lock().unwrap_or_else(PoisonError::into_inner).insert(invariant);
+    pub(crate) fn declare_optional(&self, invariant: &str, unit: &str) {
+        self.optional.lock().unwrap_or_else(PoisonError::into_inner).insert(invariant.to_owned());
         self.add(CheckResult::new(invariant, 0, unit));
     }
 
@@ -73,8 +92,7 @@ impl Results {
     /// The optional invariants that examined nothing.
     pub(crate) fn not_checked(&self) -> Vec<String> {
         let optional = self.optional.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        let is_unchecked =
-            |result: &&CheckResult| result.holds() && result.examined == 0 && optional.contains(&*result.invariant);
+        let is_unchecked = |result: &&CheckResult| result.holds() && result.examined == 0 && optional.contains(&result.invariant);
         self.lock().iter().filter(is_unchecked).map(|result| result.invariant.clone()).collect()
     }
 

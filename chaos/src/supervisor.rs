@@ -82,7 +82,7 @@ impl NodeWatcher {
         let seconds = self.recorder.now_ms() as f64 / 1e3;
         let message = format!("node {id} exited unexpectedly at {seconds:.1} s: {}", node.describe_exit());
         progress(&message);
-        self.results.add(CheckResult::new(logs::NO_CRASH, 0, logs::UNIT).with_violations([message]));
+        self.results.add_excusable(CheckResult::new(logs::NO_CRASH, 0, logs::UNIT).with_violations([message]));
         self.restarted_at.retain(|_, at| at.elapsed() <= RESTART_BACKOFF);
         self.restarted_at.insert(id, Instant::now());
         node.start()

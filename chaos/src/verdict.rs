@@ -1,5 +1,7 @@
 //! The verdict of a run: passed, failed or inconclusive.
 
+use std::collections::BTreeSet;
+
 use chaos_history::{CheckResult, Status};
 use serde::{Deserialize, Serialize};
 
@@ -15,12 +17,11 @@ pub(crate) enum Verdict {
 }
 
 impl Verdict {
-    /// A broken harness can make nodes exit or stall, so after its failure only an anomaly in the clients' history is held against
-    /// Holdfast. No failure of a disk or a network excuses one of those.
-    pub(crate) fn of(results: &[CheckResult], harness_failed: bool) -> Verdict {
-        let is_in_history = |result: &CheckResult| result.findings.iter().any(|finding| !finding.operations.is_empty());
-        let mut violated = results.iter().filter(|result| result.status == Status::Violated);
-        if violated.any(|result| !harness_failed || is_in_history(result)) {
+    /// A broken harness can make nodes exit or stall, so its failure excuses violations of the `excusable` invariants. Nothing excuses
+    /// the others, such as a lost write or diverged replicas.
+    pub(crate) fn of(results: &[CheckResult], harness_failed: bool, excusable: &BTreeSet<String>) -> Verdict {
+        let is_excused = |result: &CheckResult| harness_failed && excusable.contains(&result.invariant);
+        if results.iter().any(|result| result.status == Status::Violated && !is_excused(result)) {
             return Verdict::Failed;
         }
         let all_hold = !results.is_empty() && results.iter().all(|result| result.holds() && result.examined > 0);
@@ -30,9 +31,11 @@ impl Verdict {
 
 #[cfg(test)]
 mod tests {
-    use chaos_history::{no_lost_writes, parse_history};
-
     use super::*;
+
+    fn verdict(results: &[CheckResult], harness_failed: bool) -> Verdict {
+        Verdict::of(results, harness_failed, &[exited().invariant].into())
+    }
 
     fn holds() -> CheckResult {
         CheckResult::new("an invariant", 3, "cases")
@@ -44,20 +47,18 @@ mod tests {
 
     #[test]
     fn a_run_passes_only_if_every_invariant_was_examined_and_holds() {
-        assert_eq!(Verdict::of(&[holds(), holds()], false), Verdict::Passed);
-        assert_eq!(Verdict::of(&[holds(), exited()], false), Verdict::Failed);
-        assert_eq!(Verdict::of(&[], false), Verdict::Inconclusive);
-        assert_eq!(Verdict::of(&[holds(), CheckResult::new("another", 0, "cases")], false), Verdict::Inconclusive);
-        assert_eq!(Verdict::of(&[holds().with_undecided(["too few requests".to_owned()])], false), Verdict::Inconclusive);
+        assert_eq!(verdict(&[holds(), holds()], false), Verdict::Passed);
+        assert_eq!(verdict(&[holds(), exited()], false), Verdict::Failed);
+        assert_eq!(verdict(&[], false), Verdict::Inconclusive);
+        assert_eq!(verdict(&[holds(), CheckResult::new("another", 0, "cases")], false), Verdict::Inconclusive);
+        assert_eq!(verdict(&[holds().with_undecided(["too few requests".to_owned()])], false), Verdict::Inconclusive);
     }
 
     #[test]
     fn a_harness_failure_excuses_an_exit_but_not_a_lost_write() {
-        assert_eq!(Verdict::of(&[holds()], true), Verdict::Inconclusive);
-        assert_eq!(Verdict::of(&[exited()], true), Verdict::Inconclusive);
-        let write = r#"{"client":1,"request":"00000000-0000-0000-0000-000000000001","called_ns":1,"returned_ns":2,"key":"k",
-            "call":{"put":{"value":"a","expect":"anything"}},"outcome":{"written":{"version":1}}}"#;
-        let lost = no_lost_writes(&parse_history(&write.replace('\n', "")).unwrap(), &[]);
-        assert_eq!(Verdict::of(&[exited(), lost], true), Verdict::Failed);
+        assert_eq!(verdict(&[holds()], true), Verdict::Inconclusive);
+        assert_eq!(verdict(&[exited()], true), Verdict::Inconclusive);
+        let lost = CheckResult::new("no lost writes", 1, "writes").with_violations(["v1 is gone".to_owned()]);
+        assert_eq!(verdict(&[exited(), lost], true), Verdict::Failed);
     }
 }

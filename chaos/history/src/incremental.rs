@@ -18,7 +18,7 @@ use crate::{
     final_state::{FinalRegister, no_lost_writes, no_phantom_values},
     journal::{self, Record, check_real_time_order, check_sequence, every_read_is_audited, records_match_operations},
     linearizable::{BUDGET_DEFAULT, linearizable},
-    operation::{Call, Operation, Outcome},
+    operation::{Operation, Outcome},
     result::{CheckResult, Finding},
     stale::no_stale_reads,
 };
@@ -54,7 +54,7 @@ pub struct CheckedWindows {
     pub results: Vec<CheckResult>,
     /// The operations of those windows, which the checker no longer stores.
     pub operations: Vec<Operation>,
-    /// The few of them that [`no_lost_writes`] needs to check the same secrets again later.
+    /// The few of them that [`no_lost_writes`] and [`unchanged_since`](crate::unchanged_since) need to check the same secrets again later.
     pub retained_writes: Vec<Operation>,
 }
 
@@ -161,12 +161,12 @@ fn window_of(prefix: &str, path: &str) -> Option<u64> {
     path.strip_prefix(prefix)?.split('/').next()?.parse().ok()
 }
 
-/// The writes whose versions the cluster still has to keep, and the deletes that may have been applied.
+/// The writes whose versions the cluster still has to keep, and those that may have been applied or may still be.
 fn retained_writes(operations: &[Operation], secrets: &[FinalRegister]) -> Vec<Operation> {
     let secrets: HashMap<&str, &FinalRegister> = secrets.iter().map(|secret| (secret.key.as_str(), secret)).collect();
     let is_retained = |operation: &&Operation| match operation.changed_version() {
         Some(version) => secrets.get(operation.key.as_str()).is_none_or(|secret| version + secret.versions_kept > secret.newest),
-        None => operation.call == Call::Delete && operation.outcome == Outcome::Unknown,
+        None => operation.is_write() && operation.outcome == Outcome::Unknown,
     };
     operations.iter().filter(is_retained).cloned().collect()
 }

@@ -34,6 +34,7 @@ mod register;
 mod replicas;
 mod result;
 mod stale;
+mod unchanged;
 mod watch;
 
 pub use crate::{
@@ -48,5 +49,6 @@ pub use crate::{
     replicas::{ReplicaState, replicas_agree},
     result::{CheckResult, Finding, Status},
     stale::no_stale_reads,
+    unchanged::unchanged_since,
     watch::{ChangeLog, WatchLog},
 };

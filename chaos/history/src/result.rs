@@ -111,6 +111,8 @@ impl CheckResult {
     pub fn label(&self) -> &'static str {
         match self.status {
             Status::Violated => "VIOLATED",
+            // 0.5.0 wrote no unit, and left the number at 0 for some checks that it made.
+            Status::Holds if self.unit.is_empty() => "holds",
             _ if self.examined == 0 => "NOT CHECKED",
             Status::Holds => "holds",
             Status::Undecided => "UNDECIDED",

@@ -129,7 +129,7 @@ async fn exercise<A: Area>(area: A, recorder: Recorder, results: Results, mut is
         let _ = tokio::time::timeout(A::PAUSE, is_healed.changed()).await;
     }
     let outcomes = final_checks(&area, rounds.into(), Instant::now() + RECOVERY_TIMEOUT).await;
-    results.add(CheckResult::new(A::INVARIANT, outcomes.len(), UNIT).with_violations(outcomes.into_iter().flatten()));
+    results.add_excusable(CheckResult::new(A::INVARIANT, outcomes.len(), UNIT).with_violations(outcomes.into_iter().flatten()));
 }
 
 /// Runs a last round and rechecks all `rounds`. Returns one entry per round: its violation, or `None`.

@@ -27,26 +27,34 @@ const RECOVERY_TIME_MAX: Duration = Duration::from_secs(10);
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Writes once before any fault, so that a wrong environment or a missing permission in an attached cluster is not blamed on Holdfast.
+pub(crate) async fn require_write_access(context: &FaultContext) -> Result<(), RunError> {
+    let window = context.secrets.hold_current(&context.recorder);
+    let written = write(context, &format!("{}preflight", window.folder), REQUEST_TIMEOUT).await;
+    written
+        .map_err(RunError::cluster("write below chaos/ before the first fault (check --environment and the token's permissions)"))
+}
+
 /// Retries a write until it succeeds, and checks how long that took.
 pub(crate) async fn check_recovery(context: &FaultContext) {
     let began = Instant::now();
     let window = context.secrets.hold_current(&context.recorder);
     let key = format!("{}alive", window.folder);
     let recovered = loop {
-        match write(context, &key).await {
+        match write(context, &key, WRITE_TIMEOUT).await {
             Ok(()) => break Ok(began.elapsed()),
             Err(error) if began.elapsed() > RECOVERY_TIMEOUT => break Err(error),
             Err(_) => tokio::time::sleep(RETRY_INTERVAL).await,
         }
     };
-    context.results.add(recovery_result(recovered));
+    context.results.add_excusable(recovery_result(recovered));
 }
 
-async fn write(context: &FaultContext, key: &str) -> Result<(), String> {
+async fn write(context: &FaultContext, key: &str, timeout: Duration) -> Result<(), String> {
     let request = Uuid::new_v4();
     let called_ns = context.recorder.now_ns();
     let call = Call::Put { value: format!("alive-{request}"), expect: Expect::Anything };
-    let client = context.client.with_timeout(WRITE_TIMEOUT).with_request_id(request);
+    let client = context.client.with_timeout(timeout).with_request_id(request);
     let response = change::send(&client, &context.secrets.environment, key, &call, 0).await;
     let error = response.as_ref().err().map(ToString::to_string);
     context.recorder.record(Operation {
@@ -78,7 +86,10 @@ impl Checker {
     pub(crate) async fn finish(&mut self) {
         match self.check_final_state().await {
             Err(error) if error.is_harness_failure() => self.context.stop.harness_failure(&error),
-            result => self.context.results.add_one(READABLE, "clusters", result.err().map(|error| error.to_string())),
+            result => {
+                let violation = result.err().map(|error| error.to_string());
+                self.context.results.add_excusable(CheckResult::new(READABLE, 1, "clusters").with_violations(violation));
+            }
         }
     }
 
@@ -90,9 +101,13 @@ impl Checker {
         self.check_windows(context.secrets.current_number(&context.recorder) + 1, Retry::AfterHealing).await?;
         let nodes = node_clients(&context).await?;
         let clients: Vec<Client> = nodes.iter().map(|(_, client)| client.clone()).collect();
-        context.results.add(replicas_agree(&evidence::replica_states(&clients).await?));
+        if clients.len() > 1 {
+            context.results.add(replicas_agree(&evidence::replica_states(&clients).await?));
+        } else {
+            context.results.declare_optional(&replicas_agree(&[]).invariant, "replicas");
+        }
         let from_seq = self.rechecker.first_retained_seq();
-        self.rechecker.check_all(&nodes).await?;
+        self.rechecker.check_all(&nodes, self.journal_read).await?;
         context.results.declare_optional(AUDIT_VERIFY, "nodes");
         if let Some(cluster) = context.cluster.as_ref().filter(|cluster| cli_path(&cluster.binary).exists()) {
             context.results.add(verify_with_cli(cluster, from_seq).await?);

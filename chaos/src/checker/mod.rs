@@ -144,6 +144,7 @@ impl Checker {
         let folders: Vec<String> = (self.checked_before..before).map(|window| self.context.secrets.folder(window)).collect();
         let secrets = read_back::secrets(&self.context, &self.client, &folders, retry).await?;
         let head = retry.run(&self.context.recorder, || self.durable_head(retry)).await?;
+        let forks_before = self.forks_applied;
         self.collect_operations().await;
         self.read_journal(head, retry).await?;
         self.scan_logs()?;
@@ -151,7 +152,9 @@ impl Checker {
         let checked = block_in_place(|| self.incremental.check(before, &secrets));
         self.checked_before = before;
         self.context.results.add_all(checked.results);
-        self.rechecker.add(Batch::new(self.journal_batched, self.journal_read, checked.retained_writes));
+        // A promotion after the secrets were read may have lost some of what they show.
+        let state = if self.forks_applied == forks_before { secrets } else { Vec::new() };
+        self.rechecker.add(Batch::new(self.journal_batched, self.journal_read, checked.retained_writes, state));
         self.journal_batched = self.journal_read;
         block_in_place(|| self.store(&checked.operations))?;
         self.print_progress();

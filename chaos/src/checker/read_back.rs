@@ -1,6 +1,9 @@
 //! Reads the secrets of completed windows, with all of their versions.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
 
 use chaos_history::{Call, FinalRegister, Operation, VersionContent};
 use chaos_rig::evidence;
@@ -17,6 +20,8 @@ use crate::{
 
 /// After healing, a version may be unreadable for this long while a node repairs its copy.
 const READABLE_TIMEOUT: Duration = Duration::from_secs(10);
+/// With a very short `keys_for`, one listing of the whole run is cheaper than one for each of more folders than this.
+const SEPARATE_LISTINGS_MAX: usize = 8;
 const CONCURRENT_READS: usize = 16;
 
 /// Reads every secret in `folders`. One read of each is recorded, so that its history ends with its final state.
@@ -26,10 +31,7 @@ pub(super) async fn secrets(
     folders: &[String],
     retry: Retry,
 ) -> Result<Vec<FinalRegister>, RunError> {
-    let mut paths = Vec::new();
-    for folder in folders {
-        paths.extend(retry.run(&context.recorder, || list(client, &context.secrets.environment, folder)).await?);
-    }
+    let paths = list_folders(context, client, folders.iter().map(String::as_str).collect(), retry).await?;
     let reads = paths.into_iter().map(|path| async move {
         record_final_read(context, client, &path).await;
         secret(context, client, &path, retry).await
@@ -37,22 +39,33 @@ pub(super) async fn secrets(
     stream::iter(reads).buffer_unordered(CONCURRENT_READS).try_collect().await
 }
 
-/// Reads those of `paths` that still exist, without recording anything.
+/// Reads every secret in the windows of `paths`, without recording anything.
 pub(super) async fn secrets_again(
     context: &FaultContext,
     client: &Client,
     paths: Vec<String>,
     retry: Retry,
 ) -> Result<Vec<FinalRegister>, RunError> {
-    let mut folders: Vec<&str> = paths.iter().filter_map(|path| Some(&path[..=path.rfind('/')?])).collect();
-    folders.dedup();
-    let mut existing = Vec::new();
-    for folder in folders {
-        existing.extend(retry.run(&context.recorder, || list(client, &context.secrets.environment, folder)).await?);
-    }
-    let paths: Vec<String> = paths.into_iter().filter(|path| existing.contains(path)).collect();
+    let folders = paths.iter().filter_map(|path| context.secrets.folder_of(path)).collect();
+    let paths = list_folders(context, client, folders, retry).await?;
     let reads = paths.into_iter().map(|path| async move { secret(context, client, &path, retry).await });
     stream::iter(reads).buffer_unordered(CONCURRENT_READS).try_collect().await
+}
+
+async fn list_folders(
+    context: &FaultContext,
+    client: &Client,
+    folders: BTreeSet<&str>,
+    retry: Retry,
+) -> Result<Vec<String>, RunError> {
+    let keys = &context.secrets;
+    let prefixes = if folders.len() > SEPARATE_LISTINGS_MAX { BTreeSet::from([keys.prefix.as_str()]) } else { folders.clone() };
+    let mut paths = Vec::new();
+    for prefix in prefixes {
+        paths.extend(retry.run(&context.recorder, || list(client, &keys.environment, prefix)).await?);
+    }
+    paths.retain(|path| keys.folder_of(path).is_some_and(|folder| folders.contains(folder)));
+    Ok(paths)
 }
 
 async fn list(client: &Client, environment: &str, folder: &str) -> Result<Vec<String>, RunError> {

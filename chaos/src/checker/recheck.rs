@@ -10,7 +10,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use chaos_history::{CheckResult, Operation, no_lost_writes};
+use chaos_history::{CheckResult, FinalRegister, Operation, no_lost_writes, unchanged_since};
 use chaos_rig::evidence::{self, ChainPosition};
 use futures::{StreamExt, future::join_all, stream};
 use proto_client::{Client, v1};
@@ -33,14 +33,16 @@ pub(super) struct Batch {
     start: ChainPosition,
     end: ChainPosition,
     writes: Vec<Operation>,
+    /// The secrets as they were read then.
+    secrets: Vec<FinalRegister>,
     created: Instant,
     /// The addresses of the nodes that have returned the records.
     verified_on: BTreeSet<String>,
 }
 
 impl Batch {
-    pub(super) fn new(start: ChainPosition, end: ChainPosition, writes: Vec<Operation>) -> Batch {
-        Batch { start, end, writes, created: Instant::now(), verified_on: BTreeSet::new() }
+    pub(super) fn new(start: ChainPosition, end: ChainPosition, writes: Vec<Operation>, secrets: Vec<FinalRegister>) -> Batch {
+        Batch { start, end, writes, secrets, created: Instant::now(), verified_on: BTreeSet::new() }
     }
 
     fn paths(&self) -> Vec<String> {
@@ -109,11 +111,13 @@ impl Rechecker {
         }
     }
 
-    /// Rechecks every remaining batch on `nodes`, which are pairs of a name and a client. The cluster must be healed.
-    pub(super) async fn check_all(&mut self, nodes: &[(String, Client)]) -> Result<(), RunError> {
+    /// Rechecks every remaining batch on `nodes`, which are pairs of a name and a client. The cluster must be healed. Each
+    /// node's journal must also lead from `end`, the last record of the last batch, to its own head.
+    pub(super) async fn check_all(&mut self, nodes: &[(String, Client)], end: ChainPosition) -> Result<(), RunError> {
         let recorder = &self.context.recorder;
-        for (_, node) in nodes {
-            Retry::AfterHealing.run(recorder, || self.check_reported_loss(node)).await?;
+        for node in nodes {
+            Retry::AfterHealing.run(recorder, || self.check_reported_loss(&node.1)).await?;
+            Retry::AfterHealing.run(recorder, || self.verify_to_head(node, end)).await?;
         }
         for mut batch in self.oldest.take().into_iter().chain(std::mem::take(&mut self.batches)) {
             if self.context.results.has_violation() {
@@ -132,6 +136,12 @@ impl Rechecker {
             self.check_secrets(&batch, Retry::AfterHealing).await?;
         }
         Ok(())
+    }
+
+    async fn verify_to_head(&self, node: &(String, Client), start: ChainPosition) -> Result<(), RunError> {
+        let head = node.1.audit().head(v1::HeadRequest {}).await.map_err(RunError::call("get the journal's head"))?;
+        let mut tail = Batch::new(start, ChainPosition::of_head(&head), Vec::new(), Vec::new());
+        verify_records(&self.context, &mut tail, std::slice::from_ref(node)).await
     }
 
     /// Checks what a node says about its journal. Fails if it does not respond, or is still copying older records.
@@ -168,6 +178,7 @@ impl Rechecker {
         let secrets = read_back::secrets_again(&self.context, &client, batch.paths(), retry).await?;
         // These writes were counted when they were first checked.
         self.context.results.add(CheckResult { examined: 0, ..no_lost_writes(&batch.writes, &secrets) });
+        self.context.results.add(unchanged_since(&batch.secrets, &secrets, &batch.writes));
         Ok(())
     }
 

@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use chaos_history::CheckResult;
 use proto_client::{Client, v1};
 use rand::{RngExt, seq::SliceRandom};
 use rand_chacha::ChaCha8Rng;
@@ -87,7 +88,7 @@ impl FaultContext {
 
     /// Records one check of an invariant. `violation` is `None` if the invariant held; otherwise the run stops.
     pub(crate) fn record_assertion(&self, invariant: &'static str, violation: Option<String>) {
-        self.results.add_one(invariant, "cases", violation);
+        self.results.add_excusable(CheckResult::new(invariant, 1, "cases").with_violations(violation));
     }
 
     /// Records an error as a violation of `invariant`, unless it is a failure of the harness.

@@ -41,6 +41,7 @@ const COPY_REMEDY: &str = "Check the free space in the --out directory, and run 
 
 /// Checks the newest snapshot of every node. Call this after healing. Does nothing for an attached cluster.
 pub(crate) async fn check_snapshots(context: &FaultContext) {
+    context.results.declare_optional(INVARIANT, "cases");
     for (id, _) in context.cluster.iter().flat_map(|cluster| cluster.nodes()) {
         match check_newest(context, id, None).await {
             Ok(_) => {}

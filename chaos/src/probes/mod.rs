@@ -11,13 +11,21 @@ use std::{
     time::Duration,
 };
 
-use chaos_history::ChangeLog;
+use chaos_history::{ChangeLog, CheckResult};
 use tokio::{sync::watch::Sender, task::JoinSet};
 
 use self::{readiness::ReadinessProbe, watch::WatchProbe};
 use crate::nemesis::FaultContext;
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A local cluster must let the probes examine something. In an attached one, the token may lack a permission that they need.
+fn declare(context: &FaultContext, invariant: &str, unit: &str) {
+    match context.cluster {
+        Some(_) => context.results.add(CheckResult::new(invariant, 0, unit)),
+        None => context.results.declare_optional(invariant, unit),
+    }
+}
 
 /// The running probes of all nodes.
 pub(crate) struct Probes {

@@ -5,9 +5,10 @@ use std::{
     time::Duration,
 };
 
+use chaos_history::CheckResult;
 use proto_client::{Client, v1};
 
-use super::PROBE_INTERVAL;
+use super::{PROBE_INTERVAL, declare};
 use crate::nemesis::FaultContext;
 
 const INVARIANT: &str = "a node that says that it is ready answers requests";
@@ -54,7 +55,7 @@ impl NodeState {
 
 impl ReadinessProbe {
     pub(super) fn new(context: &Arc<FaultContext>, address: &str, client: &Client) -> ReadinessProbe {
-        context.results.declare_optional(INVARIANT, "requests");
+        declare(context, INVARIANT, "requests");
         ReadinessProbe { context: context.clone(), address: address.to_owned(), client: client.clone(), state: Mutex::default() }
     }
 
@@ -100,7 +101,7 @@ impl ReadinessProbe {
                     self.name()
                 )
             });
-            self.context.results.add_one(INVARIANT, "requests", violation);
+            self.context.results.add_excusable(CheckResult::new(INVARIANT, 1, "requests").with_violations(violation));
         }
     }
 

@@ -14,7 +14,7 @@ use futures::StreamExt;
 use proto_client::{Client, v1};
 use tonic::Code;
 
-use super::{PROBE_INTERVAL, readiness::ReadinessProbe};
+use super::{PROBE_INTERVAL, declare, readiness::ReadinessProbe};
 use crate::nemesis::FaultContext;
 
 const TIMELY: &str = "a watcher learns of each change within 20 s, or is told that it is cut off";
@@ -33,8 +33,8 @@ pub(super) struct WatchProbe {
 
 impl WatchProbe {
     pub(super) fn new(context: &Arc<FaultContext>, client: &Client, changes: &Arc<Mutex<ChangeLog>>) -> WatchProbe {
-        context.results.declare_optional(WatchLog::INVARIANT, "changes");
-        context.results.declare_optional(TIMELY, "changes");
+        declare(context, WatchLog::INVARIANT, "changes");
+        declare(context, TIMELY, "changes");
         WatchProbe { context: context.clone(), client: client.clone(), changes: changes.clone(), log: None, forks_applied: 0 }
     }
 
@@ -120,7 +120,7 @@ impl WatchProbe {
         });
         self.context
             .results
-            .add(CheckResult::new(TIMELY, examined + violation.iter().len(), "changes").with_violations(violation));
+            .add_excusable(CheckResult::new(TIMELY, examined + violation.iter().len(), "changes").with_violations(violation));
     }
 }
 

@@ -64,7 +64,12 @@ fn faults_before(faults: &[FaultEvent], at_ms: u64) -> Vec<String> {
 
 fn why_inconclusive(harness_failure: Option<&str>, results: &[CheckResult]) -> Vec<String> {
     if let Some(failure) = harness_failure {
-        return vec![format!("The run was stopped, because {failure}"), "This says nothing about Holdfast.".to_owned()];
+        let mut lines = vec![format!("The run was stopped, because {failure}")];
+        for result in results.iter().filter(|result| result.status == Status::Violated) {
+            lines.push(format!("That may be why this was violated: {}", result.invariant));
+            lines.extend(result.findings.first().map(headline));
+        }
+        return lines;
     }
     let undecided = results.iter().filter(|result| !result.holds()).map(ToString::to_string);
     let advice = "No violation was found, but the run did too little to pass. Repeat it on a less busy machine, or for longer.";

@@ -35,7 +35,7 @@ pub(crate) struct Report {
     /// Whether the verdict is "passed".
     pub(crate) passed: bool,
     /// It is absent in reports of 0.5.0. Use [`Report::verdict`].
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     verdict: Option<Verdict>,
     /// What went wrong in the test harness, and what to do about it.
     #[serde(default)]
@@ -118,7 +118,7 @@ pub(crate) fn of_run(
     };
     let results = context.results.all();
     let harness_failure = context.stop.first_harness_failure();
-    let verdict = Verdict::of(&results, harness_failure.is_some());
+    let verdict = context.results.verdict();
     let crashes = results.iter().filter(|result| result.invariant == logs::NO_CRASH).flat_map(|result| &result.findings);
     Report {
         passed: verdict == Verdict::Passed,

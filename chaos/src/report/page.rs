@@ -78,7 +78,7 @@ fn results(results: &[CheckResult], not_checked: &[String]) -> String {
     let row = |result: &CheckResult| {
         let label = result.label().to_lowercase();
         let class = match result.status {
-            Status::Holds if result.examined > 0 => "held",
+            Status::Holds if label == "holds" => "held",
             Status::Violated => "violated",
             _ => "undecided",
         };
@@ -98,7 +98,7 @@ fn results(results: &[CheckResult], not_checked: &[String]) -> String {
             escape(&result.unit)
         )
     };
-    let not_checked: Vec<CheckResult> = not_checked.iter().map(|invariant| CheckResult::new(invariant, 0, "")).collect();
+    let not_checked: Vec<CheckResult> = not_checked.iter().map(|invariant| CheckResult::new(invariant, 0, "items")).collect();
     let rows: String = results.iter().chain(&not_checked).map(row).collect();
     format!("<table><tr><th>result</th><th>invariant</th><th class=\"number\">examined</th></tr>{rows}</table>")
 }

@@ -41,6 +41,11 @@ impl KeySpace {
         format!("{}{window:04}/", self.prefix)
     }
 
+    /// The folder of the window that contains `path`.
+    pub(crate) fn folder_of<'a>(&self, path: &'a str) -> Option<&'a str> {
+        Some(&path[..=self.prefix.len() + path.strip_prefix(&self.prefix)?.find('/')?])
+    }
+
     /// The number of the window that new requests use.
     pub(crate) fn current_number(&self, recorder: &Recorder) -> u64 {
         recorder.now_ms() / self.window_ms

@@ -2,7 +2,7 @@
 
 use chaos_history::{
     Call, CheckResult, Expect, FinalRegister, FinalVersion, IncrementalChecker, Operation, Outcome, Record, RecordOutcome,
-    RecordedOperation, VersionContent, no_lost_writes,
+    RecordedOperation, VersionContent, no_lost_writes, unchanged_since,
 };
 use uuid::Uuid;
 
@@ -89,4 +89,17 @@ fn a_write_that_is_lost_after_its_window_was_checked_is_found_by_the_retained_wr
     let retained = checker.check(1, &[secret(&write)]).retained_writes;
     assert!(no_lost_writes(&retained, &[secret(&write)]).holds());
     assert!(!no_lost_writes(&retained, &[]).holds());
+}
+
+#[test]
+fn a_version_from_a_put_that_timed_out_may_not_vanish_or_change_once_it_was_read() {
+    let unknown = put(1, 0, Outcome::Unknown);
+    let earlier = [secret(&unknown)];
+    let holds = |later: FinalRegister, writes: &[Operation]| unchanged_since(&earlier, &[later], writes).holds();
+    let writes = [unknown.clone()];
+    assert!(holds(secret(&unknown), &writes));
+    assert!(!unchanged_since(&earlier, &[], &writes).holds());
+    assert!(!holds(secret(&written(2, 0)), &writes), "another value");
+    assert!(!holds(FinalRegister { newest: 2, ..secret(&unknown) }, &[]), "a version that nobody wrote");
+    assert!(holds(FinalRegister { newest: 2, ..secret(&unknown) }, &writes), "a late put");
 }
