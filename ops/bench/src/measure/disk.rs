@@ -12,7 +12,7 @@ use std::{
 
 use tokio::task::JoinSet;
 
-use super::{Window, tally::Tally};
+use super::{Window, stats::Tally};
 use crate::{error::BenchError, testbed::VALUE_BYTES};
 
 /// The size of a write-ahead log segment.

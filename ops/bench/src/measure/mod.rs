@@ -7,8 +7,8 @@ pub(crate) mod disk;
 pub(crate) mod histogram;
 pub(crate) mod memory;
 pub(crate) mod paced;
+pub(crate) mod stats;
 mod stream;
-pub(crate) mod tally;
 pub(crate) mod worker;
 
 use std::time::{Duration, Instant};
@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinSet;
 
 pub(crate) use self::cpu::{CpuUsage, Servers, total_cpu_seconds};
-use self::{calls::Job, disk::RawFile, tally::Tally};
+use self::{calls::Job, disk::RawFile, stats::Tally};
 use crate::{
     error::BenchError,
     log_progress,

@@ -9,7 +9,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use super::{
     Window,
     calls::{check_result, describe_status},
-    tally::Tally,
+    stats::Tally,
 };
 use crate::{
     plan::STREAM_WINDOW,

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use tokio::task::JoinSet;
 
-use super::{Window, tally::Tally};
+use super::{Window, stats::Tally};
 
 /// When a request was sent, and either the number of operations that it completed or its error.
 pub(crate) type CallResult = (Instant, Result<u64, String>);

@@ -6,8 +6,8 @@ use tokio::process::Command;
 
 use super::{
     PeersPlan,
+    cases::System,
     report::{Metric, PartResults},
-    rows::System,
     testbed::Testbed,
 };
 use crate::{

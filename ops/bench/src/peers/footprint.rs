@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use super::{
     PeersPlan,
+    cases::System,
     report::{Metric, PartResults},
-    rows::System,
     testbed::Testbed,
 };
 use crate::{

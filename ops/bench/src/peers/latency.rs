@@ -2,9 +2,9 @@
 
 use super::{
     PeersPlan,
+    cases::{DELAYED_ROWS, Route, Row, System, Workload},
     report::{Metric, PartResults, Report},
     rounds::{Round, Rounds},
-    rows::{DELAYED_ROWS, Route, Row, System, Workload},
     testbed::Testbed,
 };
 use crate::{

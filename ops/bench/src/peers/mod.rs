@@ -3,8 +3,9 @@
 //! Each throughput row gets new servers, so that its data cannot slow a system down in the next row. Only one system is under
 //! load at a time. `ops/docs/reference/figures.md` describes what a request does and stores in each system.
 
+mod cases;
 mod command_line;
-mod distance;
+mod end_to_end;
 mod etcd;
 mod footprint;
 mod holdfast;
@@ -12,10 +13,9 @@ mod kubernetes;
 mod latency;
 mod openbao;
 mod program;
+mod remote_clients;
 mod report;
 mod rounds;
-mod rows;
-mod tasks;
 mod testbed;
 
 use std::{path::PathBuf, process::ExitCode};
@@ -28,10 +28,10 @@ use crate::{
     results::output::show,
     testbed::{Ports, Processes, delays::Delays},
 };
+use cases::Part;
 pub(crate) use etcd::Etcd;
 pub(crate) use openbao::{Api, VaultClient};
 use report::Report;
-use rows::Part;
 
 /// The options of `ops-bench peers`.
 #[derive(Args, Clone, Debug)]
@@ -134,7 +134,7 @@ async fn measure_delayed(plan: &PeersPlan, processes: &mut Processes, report: &m
         latency::measure(plan, &testbed, &delays, processes, report).await?;
     }
     if let Some(api) = api {
-        let remote = distance::RemoteTestbed::set_up(&testbed, &delays, api, &mut ports, processes).await?;
+        let remote = remote_clients::RemoteTestbed::set_up(&testbed, &delays, api, &mut ports, processes).await?;
         remote.measure(plan, processes, report).await?;
     }
     plan.clean_up(processes).await;

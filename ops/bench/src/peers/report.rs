@@ -6,8 +6,8 @@ use serde::Serialize;
 
 use super::{
     PeersPlan,
+    cases::{ROWS, Route, Row, System, Workload},
     rounds::{Round, Rounds},
-    rows::{ROWS, Route, Row, System, Workload},
 };
 use crate::results::{
     report::{figures, write_errors, write_ratios, write_table},
@@ -187,7 +187,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::measure::{CpuUsage, Slot, tally::Tally};
+    use crate::measure::{CpuUsage, Slot, stats::Tally};
 
     fn slot(system: System, operations: u64, latency_us: u64) -> Slot<System> {
         let mut tally = Tally::new(1);

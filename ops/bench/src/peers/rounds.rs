@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{
     PeersPlan,
-    rows::{ROWS, Route, Row, System, Workload},
+    cases::{ROWS, Route, Row, System, Workload},
     testbed::Testbed,
 };
 use crate::{
@@ -155,7 +155,7 @@ impl Rounds {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::measure::{CpuUsage, tally::Tally};
+    use crate::measure::{CpuUsage, stats::Tally};
 
     /// A round in which other processes used these shares of the machine, one for each slot.
     fn round(row: &'static Row, foreign: &[f64]) -> Round {

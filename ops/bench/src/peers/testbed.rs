@@ -4,10 +4,10 @@ use std::{path::Path, time::Duration};
 
 use super::{
     PeersPlan,
+    cases::{Route, Row, System, Workload},
     etcd::Etcd,
     holdfast::Holdfast,
     openbao::OpenBao,
-    rows::{Route, Row, System, Workload},
 };
 use crate::{
     error::BenchError,

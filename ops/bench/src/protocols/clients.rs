@@ -11,7 +11,7 @@ use crate::{
     error::BenchError,
     measure::{
         self, Window,
-        tally::Tally,
+        stats::Tally,
         worker::{self, CallResult, Caller},
     },
     plan::Workload,

@@ -107,7 +107,7 @@ mod tests {
     use super::*;
     use crate::{
         arguments::{Arguments, Benchmark},
-        measure::{CpuUsage, Slot, tally::Tally},
+        measure::{CpuUsage, Slot, stats::Tally},
     };
 
     fn slot(protocol: Protocol, cpu: f64) -> Slot<Protocol> {

@@ -236,7 +236,7 @@ mod tests {
     use super::*;
     use crate::{
         arguments::Arguments,
-        measure::{CpuUsage, tally::Tally},
+        measure::{CpuUsage, stats::Tally},
     };
 
     fn slot(work: Workload, in_flight: usize, count: u64, latency_us: u64) -> Slot {

@@ -16,7 +16,7 @@ use crate::{
         calls::describe_status,
         worker::{CallResult, Caller},
     },
-    peers::rows::{Workload, check_listing},
+    peers::cases::{Workload, check_listing},
     plan::BATCH_SIZE,
     testbed::{
         Rng, VALUE_BYTES, read_path,

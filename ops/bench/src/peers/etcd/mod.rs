@@ -16,10 +16,10 @@ use self::{
     calls::{Job, put, random_value, unary_call},
     messages::{PutResponse, StatusRequest, StatusResponse},
 };
-use super::{program, rows::Workload};
+use super::{cases::Workload, program};
 use crate::{
     error::BenchError,
-    measure::{Window, tally::Tally, worker},
+    measure::{Window, stats::Tally, worker},
     testbed::{
         CONNECTIONS, Ports, Processes, SelfSignedCertificate, cluster,
         delays::{self, Delays},

@@ -14,15 +14,16 @@ use tokio::task::JoinSet;
 
 pub(super) use self::remote::RemoteHoldfast;
 use super::{
-    Api, PeersPlan, VaultClient, program,
-    rows::{TOKEN_TTL_HOURS, Workload, check_listing},
+    Api, PeersPlan, VaultClient,
+    cases::{TOKEN_TTL_HOURS, Workload, check_listing},
+    program,
 };
 use crate::{
     error::BenchError,
     measure::{
         self, Window,
         calls::describe_status,
-        tally::Tally,
+        stats::Tally,
         worker::{self, CallResult, Caller},
     },
     plan,

@@ -6,8 +6,8 @@ use tokio::process::Command;
 use super::{ENVIRONMENT, Holdfast};
 use crate::{
     peers::{
+        end_to_end::{RemoteClient, Secret},
         kubernetes::ROLE,
-        tasks::{RemoteClient, Secret},
     },
     testbed::http::REQUEST_TIMEOUT,
 };

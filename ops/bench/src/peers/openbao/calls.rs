@@ -9,7 +9,7 @@ use serde_json::json;
 use super::api::Api;
 use crate::{
     measure::worker::{CallResult, Caller},
-    peers::rows::{READS_PER_BATCH_IN_FLIGHT, Workload, check_listing},
+    peers::cases::{READS_PER_BATCH_IN_FLIGHT, Workload, check_listing},
     plan::BATCH_SIZE,
     testbed::{
         Rng, VALUE_BYTES, read_path,

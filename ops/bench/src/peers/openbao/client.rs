@@ -14,8 +14,8 @@ use super::{
 };
 use crate::{
     error::BenchError,
-    measure::{Window, tally::Tally, worker},
-    peers::rows::Workload,
+    measure::{Window, stats::Tally, worker},
+    peers::cases::Workload,
     testbed::{CONNECTIONS, Processes, http::Http, spread},
 };
 

@@ -17,7 +17,7 @@ use serde::Deserialize;
 use self::calls::store;
 pub(super) use self::remote::RemoteOpenBao;
 pub(crate) use self::{api::Api, client::VaultClient};
-use super::{PeersPlan, program, rows::Workload};
+use super::{PeersPlan, cases::Workload, program};
 use crate::{
     error::BenchError,
     measure::{self, Servers, Window},

@@ -12,8 +12,8 @@ use super::{
 };
 use crate::{
     peers::{
+        end_to_end::{RemoteClient, Secret},
         kubernetes::ROLE,
-        tasks::{RemoteClient, Secret},
     },
     testbed::{http::Http, seed::run_concurrently},
 };

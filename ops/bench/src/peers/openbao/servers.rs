@@ -13,7 +13,7 @@ use super::{
 };
 use crate::{
     error::BenchError,
-    peers::{PeersPlan, program, rows::TOKEN_TTL_HOURS},
+    peers::{PeersPlan, cases::TOKEN_TTL_HOURS, program},
     testbed::{
         Processes, Rng, SelfSignedCertificate,
         delays::{self, Delays},

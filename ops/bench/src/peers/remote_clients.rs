@@ -25,13 +25,13 @@
 
 use super::{
     PeersPlan,
+    cases::{Route, System},
+    end_to_end::{APPLICATION_SECRETS, RemoteClient, Secret, Task},
     holdfast::RemoteHoldfast,
     kubernetes::KubernetesApi,
     openbao::RemoteOpenBao,
     report::{Metric, PartResults, Report},
     rounds::COOLDOWN,
-    rows::{Route, System},
-    tasks::{APPLICATION_SECRETS, RemoteClient, Secret, Task},
     testbed::Testbed,
 };
 use crate::{
