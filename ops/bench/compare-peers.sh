@@ -1,11 +1,12 @@
 #!/usr/bin/env bash
-# Measures Holdfast beside OpenBao and etcd at the same work, three nodes of each on this machine, and prints the ratios with their aims.
-# Each row of throughput gets new servers. Without --only, `ops-bench scale` and `ops-bench costs` follow.
+# Compares Holdfast with OpenBao and etcd on the same workloads, with three nodes of each on this machine, and prints the ratios with
+# their goals. Here a "peer" is a competing product, not a Raft peer.
+# Each throughput case gets new servers. Without --only, `ops-bench scale` and `ops-bench costs` follow.
 # It asks no other servers than those that it has started.
 #
 #   ops/bench/compare-peers.sh                                   everything, about 40 minutes
 #   ops/bench/compare-peers.sh --only reads --seconds 5 --rounds 5
-#   ops/bench/compare-peers.sh --only delays,tasks               with delayed links and syncs, and whole tasks from 40 ms away
+#   ops/bench/compare-peers.sh --only delays,tasks               with delayed links and syncs, and end-to-end tasks with 40 ms of WAN latency
 #   ops/bench/compare-peers.sh --short [FLAG...]                 one short round of those two, about a minute
 #   ops/bench/compare-peers.sh --json out.json                   the figures for a machine as well
 #

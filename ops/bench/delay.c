@@ -1,9 +1,9 @@
 // Delays the TCP traffic and the syncs of benchmarked servers on loopback. It needs Linux 5.19, and no privileges.
 //
-//   delay node FOLDER PORT PROGRAM [ARGUMENT...]   becomes the program. A child process delays its fsync and fdatasync, relays
+//   delay node FOLDER PORT PROGRAM [ARGUMENT...]   becomes the program. A child process delays its fsync and fdatasync, proxies
 //                                                  127.0.0.1:PORT to 127.0.0.2:PORT, and is listed in FOLDER/pids.
 //                                                  FOLDER/delay_us is a 64-bit integer that may change at any time.
-//   delay relay MICROSECONDS PORT TARGET_PORT      relays one port of 127.0.0.1 to another.
+//   delay relay MICROSECONDS PORT TARGET_PORT      runs a TCP proxy from one port of 127.0.0.1 to another.
 //
 // The delay is added to each sync and each round trip. A new connection costs one more round trip, as TCP's handshake does.
 // There is no slow start, loss or bandwidth limit.
@@ -99,7 +99,7 @@ static void *copy(void *argument) {
     return NULL;
 }
 
-static void *relay_connection(void *argument) {
+static void *proxy_connection(void *argument) {
     int client = (intptr_t)argument, server = socket(AF_INET, SOCK_STREAM, 0);
     require(server >= 0, "open a socket");
     if (connect(server, (struct sockaddr *)&target, sizeof target) == 0) {
@@ -157,7 +157,7 @@ static void *delay_syncs(void *argument) {
     return NULL;
 }
 
-// Runs until `parent` exits. `syncs` is -1 for a plain relay.
+// Runs until `parent` exits. `syncs` is -1 for a plain proxy.
 static _Noreturn void serve(pid_t parent, int listener, int syncs) {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     if (getppid() != parent) exit(0);
@@ -167,7 +167,7 @@ static _Noreturn void serve(pid_t parent, int listener, int syncs) {
     for (;;) {
         intptr_t client = accept(listener, NULL, NULL);
         require(client >= 0, "accept a connection");
-        pthread_detach(spawn(relay_connection, (void *)client));
+        pthread_detach(spawn(proxy_connection, (void *)client));
     }
 }
 

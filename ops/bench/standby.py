@@ -96,7 +96,7 @@ def compare(name: str, clusters: list[testkit.Cluster], seconds: int, rate: int)
     """Prints a row. Returns the percentage that standbys add to the p99, and the samples of their cluster."""
     leaders = [Node.of(cluster, cluster.leader()) for cluster in clusters]
     before = [voters_cpu_seconds(cluster) for cluster in clusters]
-    # In another process, because the relay runs in this one.
+    # In another process, because the proxy runs in this one.
     with ProcessPoolExecutor(1, multiprocessing.get_context("spawn")) as pool:
         samples = pool.submit(load, leaders, seconds, rate).result()
     cpu, control_cpu = (voters_cpu_seconds(cluster) - used for cluster, used in zip(clusters, before, strict=True))

@@ -48,7 +48,7 @@ pub(crate) enum Benchmark {
     Unauthenticated(UnauthenticatedPlan),
     /// Compare a read over plain HTTP with the same read over gRPC
     Protocols(ProtocolsPlan),
-    /// Compare Holdfast with OpenBao and etcd on the same workloads
+    /// Compare Holdfast with competing products ("peers": OpenBao and etcd) on the same workloads
     Peers(PeersPlan),
     /// Run the bare echo server; used as a child process
     #[command(hide = true)]

@@ -1,12 +1,15 @@
 //! `ops-bench`: benchmarks a cluster against two baselines, the raw disk and a bare gRPC echo server, in one run.
 //!
 //! It starts three servers from a new kit in a temporary directory, or attaches to a running cluster. Each workload is measured
-//! in a short time slot, and the slots are repeated in rounds, so that a temporary disturbance of the machine affects all
+//! in a short trial, and the trials are repeated in rounds, so that a temporary disturbance of the machine affects all
 //! workloads alike. Ratios are computed within a round, and the median of the rounds is reported. Ratios are comparable between
 //! machines; absolute numbers are not.
 //!
 //! Measured requests are never retried: an error is counted and reported, and fails the run. Only end-to-end tasks use the
 //! shipped clients with their retries. The program never kills a process that it did not start.
+//!
+//! Some JSON keys, flags and flag values differ from the Rust names (`stage` for the testbed, `work` for the workload, `many` for
+//! batch reads, `foreign` for background CPU load). They were released in 0.5.0, so `serde` and `clap` attributes keep them.
 
 mod arguments;
 mod costs;

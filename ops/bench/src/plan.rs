@@ -23,14 +23,14 @@ const IN_FLIGHT_MAX: u64 = 4096;
 /// The options of the default benchmark.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct Plan {
-    /// Seconds that each row is measured, over all rounds
+    /// Seconds that each case is measured, over all rounds
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=3600))]
     pub(crate) seconds: u64,
     /// The number of rounds that the time is divided into; the report shows their median
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u64).range(1..=99))]
     pub(crate) rounds: u64,
     /// Measure only these workloads
-    #[arg(long, value_enum, value_delimiter = ',', value_name = "WORK")]
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "WORKLOAD")]
     pub(crate) only: Vec<Workload>,
     /// Numbers of concurrent requests, for writes, reads and the echo
     #[arg(long, value_delimiter = ',', default_value = "1,16,64,256", value_parser = clap::value_parser!(u64).range(1..=IN_FLIGHT_MAX))]
@@ -65,7 +65,9 @@ pub(crate) enum Workload {
     /// `Get` of 1 KiB, recorded in the journal (audit log) before the response
     Reads,
     /// `GetMany` of 32 secrets
-    Many,
+    #[serde(rename = "many")]
+    #[value(name = "many")]
+    BatchRead,
     /// `GetStream`
     Stream,
 }
@@ -73,7 +75,8 @@ pub(crate) enum Workload {
 /// A workload at one concurrency. Each case is one row of the report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 pub(crate) struct Case {
-    pub(crate) work: Workload,
+    #[serde(rename = "work")]
+    pub(crate) workload: Workload,
     /// The number of concurrent requests, or of reads in flight on all streams.
     pub(crate) in_flight: usize,
 }
@@ -81,36 +84,39 @@ pub(crate) struct Case {
 impl Plan {
     /// The cases to measure, in the order of the report.
     pub(crate) fn cases(&self) -> Vec<Case> {
-        let is_selected = |work: &Workload| self.only.is_empty() || self.only.contains(work);
-        let mut cases: Vec<_> =
-            Workload::value_variants().iter().filter(|work| is_selected(work)).flat_map(|work| self.cases_of(*work)).collect();
+        let is_selected = |workload: &Workload| self.only.is_empty() || self.only.contains(workload);
+        let mut cases: Vec<_> = Workload::value_variants()
+            .iter()
+            .filter(|workload| is_selected(workload))
+            .flat_map(|workload| self.cases_of(*workload))
+            .collect();
         cases.sort_unstable();
         cases.dedup();
         cases
     }
 
-    fn cases_of(&self, work: Workload) -> Vec<Case> {
-        let levels = match work {
+    fn cases_of(&self, workload: Workload) -> Vec<Case> {
+        let levels = match workload {
             Workload::Disk => vec![1],
-            Workload::Many => vec![BATCHES_IN_FLIGHT],
+            Workload::BatchRead => vec![BATCHES_IN_FLIGHT],
             Workload::Stream => vec![STREAMS * STREAM_WINDOW],
             Workload::Echo | Workload::Writes | Workload::Reads => {
                 self.in_flight.iter().map(|level| usize::try_from(*level).unwrap_or(usize::MAX)).collect()
             }
         };
-        levels.into_iter().map(|in_flight| Case { work, in_flight }).collect()
+        levels.into_iter().map(|in_flight| Case { workload, in_flight }).collect()
     }
 }
 
 impl Workload {
-    /// The row's title in the report.
+    /// The workload's title in the report.
     pub(crate) fn title(self) -> &'static str {
         match self {
             Workload::Disk => "fdatasync of 1 KiB",
             Workload::Echo => "bare echo",
             Workload::Writes => "write 1 KiB",
             Workload::Reads => "audited read",
-            Workload::Many => "audited GetMany(32)",
+            Workload::BatchRead => "audited GetMany(32)",
             Workload::Stream => "audited GetStream",
         }
     }
@@ -136,14 +142,14 @@ mod tests {
     fn everything_is_measured_by_default() {
         let cases = plan(&[]).cases();
         assert_eq!(cases.len(), 1 + 4 + 4 + 4 + 1 + 1);
-        assert_eq!(cases.first(), Some(&Case { work: Workload::Disk, in_flight: 1 }));
+        assert_eq!(cases.first(), Some(&Case { workload: Workload::Disk, in_flight: 1 }));
     }
 
     #[test]
-    fn repeated_arguments_do_not_duplicate_rows() {
+    fn repeated_arguments_do_not_duplicate_cases() {
         let cases = plan(&["--only", "reads,disk,reads", "--in-flight", "64,1,64"]).cases();
-        let row = |work, in_flight| Case { work, in_flight };
-        assert_eq!(cases, [row(Workload::Disk, 1), row(Workload::Reads, 1), row(Workload::Reads, 64)]);
+        let case = |workload, in_flight| Case { workload, in_flight };
+        assert_eq!(cases, [case(Workload::Disk, 1), case(Workload::Reads, 1), case(Workload::Reads, 64)]);
     }
 
     #[test]

@@ -23,7 +23,7 @@ use crate::{
     results::{
         output::show,
         report::write_table,
-        summary::{Figures, median, per_second},
+        summary::{SummaryStats, median, per_second},
     },
     testbed::{CONNECTIONS, Nodes, Ports, Processes, cluster, seed},
 };
@@ -34,7 +34,7 @@ pub(crate) struct ReadNodesPlan {
     /// Numbers of read nodes; each gets a new cluster
     #[arg(long, value_delimiter = ',', default_value = "0,2,4", value_parser = clap::value_parser!(u8).range(0..=32))]
     read_nodes: Vec<u8>,
-    /// Seconds of reading per row, over all rounds
+    /// Seconds of reading per case, over all rounds
     #[arg(long, default_value_t = 15, value_parser = clap::value_parser!(u64).range(1..=3600))]
     seconds: u64,
     /// Rounds that the seconds are divided into; the report shows their median
@@ -62,7 +62,7 @@ pub(crate) struct ReadNodesPlan {
 
 /// One cluster size and routing. CPU times are in microseconds per read served by any node.
 #[derive(Serialize)]
-struct Row {
+struct CaseResult {
     read_nodes: u8,
     leader_serves: bool,
     measured_per_second: f64,
@@ -76,7 +76,7 @@ struct Row {
 #[derive(Serialize)]
 struct Report {
     cores_per_node: u16,
-    rows: Vec<Row>,
+    rows: Vec<CaseResult>,
 }
 
 /// Runs the benchmark. Fails if a read fails.
@@ -95,7 +95,7 @@ pub(crate) async fn run(plan: &ReadNodesPlan, processes: &mut Processes) -> Resu
         wait_until_ready(&config, processes).await?;
         let nodes = Nodes::of_cluster(&config, CONNECTIONS / cluster::NODES * config.endpoints.len()).await?;
         for leader_serves in [true, false] {
-            rows.push(measure_row(plan, &nodes, &processes.servers(), count, leader_serves).await?);
+            rows.push(measure_case(plan, &nodes, &processes.servers(), count, leader_serves).await?);
         }
         processes.check_running()?;
         std::mem::take(processes).clean_up().await;
@@ -142,13 +142,13 @@ async fn wait_until_ready(config: &ClientConfig, processes: &mut Processes) -> R
 }
 
 /// `process_ids` are in the order of `nodes`.
-async fn measure_row(
+async fn measure_case(
     plan: &ReadNodesPlan,
     nodes: &Nodes,
     process_ids: &[u32],
     read_nodes: u8,
     leader_serves: bool,
-) -> Result<Row, BenchError> {
+) -> Result<CaseResult, BenchError> {
     let machine_cores = std::thread::available_parallelism().map_or(1, usize::from) as f64;
     let mut rates = Vec::new();
     let mut at_leader = Vec::new();
@@ -162,26 +162,27 @@ async fn measure_row(
         let window = Window::after_warmup(Duration::from_secs(plan.seconds) / plan.rounds);
         let workers =
             measure::start_workers(Workload::Reads, usize::from(plan.in_flight) * serving.len(), &serving, ENVIRONMENT, window);
-        let slot = measure::finish((), workers, serving.len(), window, &servers).await?;
-        if slot.tally.operations() == 0 || nodes.leader_position().await? != leader {
+        let trial = measure::finish((), workers, serving.len(), window, &servers).await?;
+        if trial.stats.operations() == 0 || nodes.leader_position().await? != leader {
             return Err(BenchError::Unexpected(
                 "no read completed in a round, or the leader changed: the machine is too busy".into(),
             ));
         }
-        let per_read_us = |seconds: f64| seconds * 1e6 / slot.tally.operations() as f64;
-        rates.push(per_second(&slot));
-        at_leader.extend(slot.cpu_usage.servers.map(per_read_us));
+        let per_read_us = |seconds: f64| seconds * 1e6 / trial.stats.operations() as f64;
+        rates.push(per_second(&trial));
+        at_leader.extend(trial.cpu_usage.servers.map(per_read_us));
         at_others.extend(
-            slot.cpu_usage
+            trial
+                .cpu_usage
                 .other_servers
-                .map(|share| per_read_us(share * machine_cores * slot.seconds) / (nodes.len() - 1) as f64),
+                .map(|share| per_read_us(share * machine_cores * trial.seconds) / (nodes.len() - 1) as f64),
         );
-        errors += Figures::of(&[&slot]).errors;
+        errors += SummaryStats::of(&[&trial]).errors;
     }
     let leader_cpu_us = median(at_leader);
     let other_cpu_us = median(at_others);
     let projected_per_second = f64::from(plan.cores) * 1e6 / leader_cpu_us.max(other_cpu_us);
-    Ok(Row {
+    Ok(CaseResult {
         read_nodes,
         leader_serves,
         measured_per_second: median(rates),
@@ -194,7 +195,7 @@ async fn measure_row(
 
 impl Report {
     fn write(&self, out: &mut dyn Write) -> io::Result<()> {
-        let cells = |row: &Row| {
+        let cells = |row: &CaseResult| {
             vec![
                 row.read_nodes.to_string(),
                 if row.leader_serves { "all nodes" } else { "all but the leader" }.to_owned(),

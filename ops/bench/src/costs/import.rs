@@ -8,7 +8,7 @@ use std::{
 use proto_client::ClientConfig;
 use tokio::process::Command;
 
-use super::{CostsPlan, Figure};
+use super::{CostsPlan, Metric};
 use crate::{
     error::BenchError,
     log_progress,
@@ -19,10 +19,10 @@ use crate::{
 
 const VALUES: u64 = 100_000;
 const VALUES_PER_FILE: usize = 5_000;
-const CALLERS: usize = 64;
+const CLIENTS: usize = 64;
 const WRITE_TIME: Duration = Duration::from_secs(5);
 
-pub(super) async fn compare_with_writes(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, BenchError> {
+pub(super) async fn compare_with_writes(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Metric>, BenchError> {
     let values = plan.scaled(VALUES);
     let server = plan.server().await?;
     let directory = processes.directory_in(plan.directory.as_deref())?;
@@ -36,9 +36,9 @@ pub(super) async fn compare_with_writes(plan: &CostsPlan, processes: &mut Proces
     }
     let imported = values as f64 / started.elapsed().as_secs_f64();
     Ok(vec![
-        Figure::new(format!("single writes by {CALLERS} callers"), writes, "/s"),
-        Figure::new(format!("import of {values} values of 1 KiB in {} files", files.len()), imported, "/s"),
-        Figure::new("imported values ÷ single writes", imported / writes, "").at_least(1.5),
+        Metric::new(format!("single writes by {CLIENTS} callers"), writes, "/s"),
+        Metric::new(format!("import of {values} values of 1 KiB in {} files", files.len()), imported, "/s"),
+        Metric::new("imported values ÷ single writes", imported / writes, "").at_least(1.5),
     ])
 }
 
@@ -59,12 +59,12 @@ fn write_files(directory: &Path, values: u64) -> Result<Vec<PathBuf>, BenchError
 async fn writes_per_second(config: &ClientConfig, servers: Vec<u32>) -> Result<f64, BenchError> {
     let nodes = Nodes::of_cluster(config, CONNECTIONS).await?;
     let window = Window::after_warmup(WRITE_TIME);
-    let workers = measure::start_workers(Workload::Writes, CALLERS, &nodes, ENVIRONMENT, window);
+    let workers = measure::start_workers(Workload::Writes, CLIENTS, &nodes, ENVIRONMENT, window);
     let servers = Servers { measured: Some(servers), other_servers: Some(Vec::new()) };
-    let slot = measure::finish(Workload::Writes, workers, nodes.len(), window, &servers).await?;
-    match &slot.tally.first_error {
+    let trial = measure::finish(Workload::Writes, workers, nodes.len(), window, &servers).await?;
+    match &trial.stats.first_error {
         Some(reason) => Err(BenchError::Cluster { action: "write a secret", reason: reason.clone() }),
-        None => Ok(slot.tally.operations() as f64 / slot.seconds),
+        None => Ok(trial.stats.operations() as f64 / trial.seconds),
     }
 }
 

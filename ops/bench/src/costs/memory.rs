@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use proto_client::{Client, v1};
 
-use super::{CostsPlan, Figure, Node};
+use super::{CostsPlan, Metric, Node};
 use crate::{
     error::BenchError,
     log_progress,
@@ -17,7 +17,7 @@ const SECRETS: u64 = 100_000;
 const SMALL_VALUE_BYTES: usize = 64;
 
 /// Runs three nodes of each system, with the same keys.
-pub(super) async fn compare_with_etcd(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, BenchError> {
+pub(super) async fn compare_with_etcd(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Metric>, BenchError> {
     let secrets = plan.scaled(SECRETS);
     let mut ports = Ports::from(plan.port);
     let directory = processes.directory_in(plan.directory.as_deref())?;
@@ -35,34 +35,34 @@ pub(super) async fn compare_with_etcd(plan: &CostsPlan, processes: &mut Processe
     let mut nodes = idle_mib(plan, processes).await?;
     let leader = nodes.remove(Nodes::of_cluster(&config, 1).await?.leader_position().await?);
     Ok(vec![
-        Figure::new(format!("leader's memory with {secrets} secrets of 1 KiB"), leader, "MiB"),
-        Figure::new("the larger follower's", nodes.into_iter().fold(0.0, f64::max), "MiB"),
-        Figure::new(format!("the leader's of etcd {}", etcd.version), etcd_mib, "MiB"),
-        Figure::new("leader's memory ÷ etcd's", leader / etcd_mib, "").at_most(0.65),
+        Metric::new(format!("leader's memory with {secrets} secrets of 1 KiB"), leader, "MiB"),
+        Metric::new("the larger follower's", nodes.into_iter().fold(0.0, f64::max), "MiB"),
+        Metric::new(format!("the leader's of etcd {}", etcd.version), etcd_mib, "MiB"),
+        Metric::new("leader's memory ÷ etcd's", leader / etcd_mib, "").at_most(0.65),
     ])
 }
 
-pub(super) async fn environments(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, BenchError> {
+pub(super) async fn environments(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Metric>, BenchError> {
     let secrets = plan.scaled(SECRETS);
     let one = loaded_mib(plan, 1, secrets, VALUE_BYTES, processes).await?;
     let hundred = loaded_mib(plan, 100, secrets, VALUE_BYTES, processes).await?;
     Ok(vec![
-        Figure::new(format!("memory with {secrets} secrets of 1 KiB in one environment"), one, "MiB"),
-        Figure::new("the same in 100 environments", hundred, "MiB"),
-        Figure::new("memory with 100 environments ÷ with one", hundred / one, "").at_most(1.15),
+        Metric::new(format!("memory with {secrets} secrets of 1 KiB in one environment"), one, "MiB"),
+        Metric::new("the same in 100 environments", hundred, "MiB"),
+        Metric::new("memory with 100 environments ÷ with one", hundred / one, "").at_most(1.15),
     ])
 }
 
-pub(super) async fn million(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, BenchError> {
+pub(super) async fn million(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Metric>, BenchError> {
     let secrets = plan.scaled(1_000_000);
     let idle = loaded_mib(plan, 1, secrets, SMALL_VALUE_BYTES, processes).await?;
     Ok(vec![
-        Figure::new(format!("leader's memory with {secrets} secrets of {SMALL_VALUE_BYTES} bytes"), idle, "MiB").at_most(660.0),
-        Figure::new("its peak while they were loaded", MemoryMonitor::new(&processes.servers())?.largest()?.peak, "MiB"),
+        Metric::new(format!("leader's memory with {secrets} secrets of {SMALL_VALUE_BYTES} bytes"), idle, "MiB").at_most(660.0),
+        Metric::new("its peak while they were loaded", MemoryMonitor::new(&processes.servers())?.largest()?.peak, "MiB"),
     ])
 }
 
-pub(super) async fn stop(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, BenchError> {
+pub(super) async fn stop(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Metric>, BenchError> {
     let environments = plan.scaled(250);
     let before = loaded_mib(plan, environments, environments, VALUE_BYTES, processes).await?;
     let monitor = MemoryMonitor::new(&processes.servers())?;
@@ -75,8 +75,8 @@ pub(super) async fn stop(plan: &CostsPlan, processes: &mut Processes) -> Result<
     };
     processes.stop_servers(sample).await?;
     Ok(vec![
-        Figure::new(format!("memory with {environments} environments of one secret"), before, "MiB"),
-        Figure::new("peak memory while stopping ÷ before", peak / before, "").at_most(1.2),
+        Metric::new(format!("memory with {environments} environments of one secret"), before, "MiB"),
+        Metric::new("peak memory while stopping ÷ before", peak / before, "").at_most(1.2),
     ])
 }
 

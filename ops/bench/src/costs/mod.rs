@@ -1,6 +1,6 @@
 //! `ops-bench costs`: what secrets, environments, mounts and rules cost a node in memory, CPU time and disk space.
 //!
-//! Each row gets new servers. Only `import` measures elapsed time, so other work on the machine matters little to the rest.
+//! Each case gets new servers. Only `import` measures elapsed time, so other work on the machine matters little to the rest.
 
 mod import;
 mod memory;
@@ -15,7 +15,7 @@ use clap::{Args, ValueEnum};
 
 use self::{
     node::Node,
-    report::{Figure, Report},
+    report::{Metric, Report},
 };
 use crate::{
     error::BenchError,
@@ -26,9 +26,9 @@ use crate::{
 /// The options of `ops-bench costs`.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct CostsPlan {
-    /// Measure only these rows
-    #[arg(long, value_enum, value_delimiter = ',', value_name = "ROW")]
-    only: Vec<Row>,
+    /// Measure only these cases
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "CASE")]
+    only: Vec<Case>,
     /// Scale the workloads down to this percentage. Goals are checked only at 100
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..=100))]
     percent: u64,
@@ -38,7 +38,7 @@ pub(crate) struct CostsPlan {
     /// The Holdfast server binary (default: the one next to this program)
     #[arg(long, value_name = "PROGRAM")]
     server: Option<PathBuf>,
-    /// An older server binary to compare the `start` row with
+    /// An older server binary to compare the `start` case with
     #[arg(long, value_name = "PROGRAM")]
     baseline: Option<PathBuf>,
     /// The etcd binary
@@ -56,7 +56,7 @@ pub(crate) struct CostsPlan {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-enum Row {
+enum Case {
     /// The leader's memory with 100,000 secrets, compared with etcd's
     Etcd,
     /// Memory with the same secrets in 100 environments and in one
@@ -87,20 +87,20 @@ impl CostsPlan {
     }
 }
 
-/// Runs the benchmark. Fails if a row cannot be measured or misses its goal.
+/// Runs the benchmark. Fails if a case cannot be measured or misses its goal.
 pub(crate) async fn run(plan: &CostsPlan, processes: &mut Processes) -> Result<ExitCode, BenchError> {
-    let mut report = Report { percent: plan.percent, figures: Vec::new() };
-    for row in Row::value_variants().iter().filter(|row| plan.only.is_empty() || plan.only.contains(row)) {
-        report.figures.extend(match row {
-            Row::Etcd => memory::compare_with_etcd(plan, processes).await?,
-            Row::Environments => memory::environments(plan, processes).await?,
-            Row::Million => memory::million(plan, processes).await?,
-            Row::Stop => memory::stop(plan, processes).await?,
-            Row::Mounts => vault::mounts(plan, processes).await?,
-            Row::Rules => vault::rules(plan, processes).await?,
-            Row::Start => restart::start(plan, processes).await?,
-            Row::Log => restart::log(plan, processes).await?,
-            Row::Import => import::compare_with_writes(plan, processes).await?,
+    let mut report = Report { percent: plan.percent, metrics: Vec::new() };
+    for case in Case::value_variants().iter().filter(|case| plan.only.is_empty() || plan.only.contains(case)) {
+        report.metrics.extend(match case {
+            Case::Etcd => memory::compare_with_etcd(plan, processes).await?,
+            Case::Environments => memory::environments(plan, processes).await?,
+            Case::Million => memory::million(plan, processes).await?,
+            Case::Stop => memory::stop(plan, processes).await?,
+            Case::Mounts => vault::mounts(plan, processes).await?,
+            Case::Rules => vault::rules(plan, processes).await?,
+            Case::Start => restart::start(plan, processes).await?,
+            Case::Log => restart::log(plan, processes).await?,
+            Case::Import => import::compare_with_writes(plan, processes).await?,
         });
         std::mem::take(processes).clean_up().await;
     }

@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use proto_client::v1;
 
-use super::{CostsPlan, Figure, Node};
+use super::{CostsPlan, Metric, Node};
 use crate::{
     error::BenchError,
     measure::{paced::ENVIRONMENT, total_cpu_seconds},
@@ -24,28 +24,28 @@ const REWRITES: u64 = 1000;
 const LOG_BYTES_MAX: u64 = 256 << 20;
 
 /// Kills a node right after loading it, and again once it has settled. The baseline is killed only once it has settled.
-pub(super) async fn start(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, BenchError> {
+pub(super) async fn start(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Metric>, BenchError> {
     let secrets = plan.scaled(SECRETS);
     let mut node = start_loaded_node(plan, &plan.server().await?, processes).await?;
     let busy = restart_seconds(&mut node, secrets, processes).await?;
     wait_until_settled(&node).await?;
     let settled = restart_seconds(&mut node, secrets, processes).await?;
-    let mut figures = vec![
-        Figure::new(format!("CPU until the first answer, {secrets} secrets"), settled, "s"),
-        Figure::new("the same, killed right after loading", busy, "s"),
+    let mut metrics = vec![
+        Metric::new(format!("CPU until the first answer, {secrets} secrets"), settled, "s"),
+        Metric::new("the same, killed right after loading", busy, "s"),
     ];
     if let Some(server) = &plan.baseline {
         let mut node = start_loaded_node(plan, server, processes).await?;
         wait_until_settled(&node).await?;
         let baseline = restart_seconds(&mut node, secrets, processes).await?;
-        figures.push(Figure::new("CPU until the baseline's first answer", baseline, "s"));
-        figures.push(Figure::new("CPU until the first answer ÷ the baseline's", settled / baseline, "").at_most(0.4));
+        metrics.push(Metric::new("CPU until the baseline's first answer", baseline, "s"));
+        metrics.push(Metric::new("CPU until the first answer ÷ the baseline's", settled / baseline, "").at_most(0.4));
     }
-    Ok(figures)
+    Ok(metrics)
 }
 
 /// Rewrites a few large secrets, and measures the log's directory after each round.
-pub(super) async fn log(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, BenchError> {
+pub(super) async fn log(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Metric>, BenchError> {
     let setting = format!("replication.log_bytes_max={LOG_BYTES_MAX}");
     let node = Node::start(plan, &plan.server().await?, &[setting.as_str()], processes).await?;
     let directory = node.home.join("data/wal");
@@ -58,8 +58,8 @@ pub(super) async fn log(plan: &CostsPlan, processes: &mut Processes) -> Result<V
     let mib = |bytes: u64| bytes as f64 / f64::from(1 << 20);
     let name = format!("Raft log after rewriting ten 64 KiB secrets {rewrites} times");
     Ok(vec![
-        Figure::new(name, mib(directory_bytes(&directory)?), "MiB"),
-        Figure::new("its peak, against replication.log_bytes_max", mib(peak), "MiB").at_most(mib(LOG_BYTES_MAX)),
+        Metric::new(name, mib(directory_bytes(&directory)?), "MiB"),
+        Metric::new("its peak, against replication.log_bytes_max", mib(peak), "MiB").at_most(mib(LOG_BYTES_MAX)),
     ])
 }
 

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::{CostsPlan, Figure, Node};
+use super::{CostsPlan, Metric, Node};
 use crate::{
     error::BenchError,
     measure::{self, Servers, Window},
@@ -19,12 +19,12 @@ const RULES_PER_POLICY: usize = 100;
 const IN_FLIGHT: usize = 64;
 /// The two sides of a ratio take turns, because the speed of a shared machine drifts.
 const ROUNDS: u64 = 7;
-const SLOT_LENGTH: Duration = Duration::from_secs(1);
+const TRIAL_LENGTH: Duration = Duration::from_secs(1);
 
 /// One side of a comparison: a client, and the process ID of its node.
 type Side = (VaultClient, u32);
 
-pub(super) async fn mounts(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, BenchError> {
+pub(super) async fn mounts(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Metric>, BenchError> {
     let (many, root) = start(plan, processes).await?;
     let count = plan.scaled(MOUNTS);
     let root = &root;
@@ -34,15 +34,15 @@ pub(super) async fn mounts(plan: &CostsPlan, processes: &mut Processes) -> Resul
 
     let second_plan = CostsPlan { port: plan.port.map(|port| port + 2), ..plan.clone() };
     let mut second = Processes::default();
-    let figures = match start(&second_plan, &mut second).await {
+    let metrics = match start(&second_plan, &mut second).await {
         Ok((few, _)) => compare([few, many], ["without more mounts", &format!("with {count} mounts")], 1.2).await,
         Err(error) => Err(error),
     };
     second.clean_up().await;
-    figures
+    metrics
 }
 
-pub(super) async fn rules(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Figure>, BenchError> {
+pub(super) async fn rules(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Metric>, BenchError> {
     let ((client, pid), root) = start(plan, processes).await?;
     let count = plan.scaled(RULES);
     let mut policies = vec![seed::NAME.to_owned()];
@@ -76,7 +76,7 @@ async fn start(plan: &CostsPlan, processes: &mut Processes) -> Result<(Side, Api
 }
 
 /// Returns each side's median, and the median of the per-round ratios of the second side to the first.
-async fn compare(sides: [Side; 2], [few, many]: [&str; 2], goal: f64) -> Result<Vec<Figure>, BenchError> {
+async fn compare(sides: [Side; 2], [few, many]: [&str; 2], goal: f64) -> Result<Vec<Metric>, BenchError> {
     let mut rounds = Vec::new();
     for number in 0..ROUNDS {
         let mut round = [0.0; 2];
@@ -86,21 +86,21 @@ async fn compare(sides: [Side; 2], [few, many]: [&str; 2], goal: f64) -> Result<
         }
         rounds.push(round);
     }
-    let median_of = |figure: fn(&[f64; 2]) -> f64| median(rounds.iter().map(figure));
+    let median_of = |metric: fn(&[f64; 2]) -> f64| median(rounds.iter().map(metric));
     Ok(vec![
-        Figure::new(format!("CPU of a Vault API read {few}"), median_of(|round| round[0]), "µs"),
-        Figure::new(format!("CPU of a Vault API read {many}"), median_of(|round| round[1]), "µs"),
-        Figure::new(format!("{many} ÷ {few}"), median_of(|round| round[1] / round[0]), "").at_most(goal),
+        Metric::new(format!("CPU of a Vault API read {few}"), median_of(|round| round[0]), "µs"),
+        Metric::new(format!("CPU of a Vault API read {many}"), median_of(|round| round[1]), "µs"),
+        Metric::new(format!("{many} ÷ {few}"), median_of(|round| round[1] / round[0]), "").at_most(goal),
     ])
 }
 
 async fn cpu_per_read_us(client: &VaultClient, pid: u32) -> Result<f64, BenchError> {
-    let window = Window::after_warmup(SLOT_LENGTH);
+    let window = Window::after_warmup(TRIAL_LENGTH);
     let servers = Servers { measured: Some(vec![pid]), other_servers: None };
-    let slot = measure::finish((), client.start_reads(IN_FLIGHT, window), 1, window, &servers).await?;
-    match (slot.tally.operations(), slot.cpu_usage.servers, slot.tally.first_error) {
+    let trial = measure::finish((), client.start_reads(IN_FLIGHT, window), 1, window, &servers).await?;
+    match (trial.stats.operations(), trial.cpu_usage.servers, trial.stats.first_error) {
         (_, _, Some(reason)) => Err(BenchError::Cluster { action: "read through the Vault API", reason }),
         (reads @ 1.., Some(seconds), None) => Ok(seconds * 1e6 / reads as f64),
-        _ => Err(BenchError::Unexpected(format!("no read completed within {SLOT_LENGTH:?}"))),
+        _ => Err(BenchError::Unexpected(format!("no read completed within {TRIAL_LENGTH:?}"))),
     }
 }

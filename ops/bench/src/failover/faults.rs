@@ -84,7 +84,7 @@ async fn inject(kind: FaultKind, leader: usize, cluster: &mut Cluster) -> Result
         FaultKind::Pause => cluster.signal(leader, Signal::STOP),
         FaultKind::Cut => cluster.network.partition(leader).await,
         FaultKind::OneWay => cluster.network.partition_outgoing(leader).await,
-        FaultKind::HandOver => {
+        FaultKind::LeadershipTransfer => {
             let response = cluster.client().cluster().transfer_leader(v1::MemberRequest::default()).await;
             response.map(drop).map_err(BenchError::cluster("transfer leadership"))
         }
@@ -97,6 +97,6 @@ async fn heal(kind: FaultKind, leader: usize, cluster: &mut Cluster) -> Result<(
         FaultKind::Pause => cluster.signal(leader, Signal::CONT),
         FaultKind::Cut => cluster.network.heal(leader).await,
         FaultKind::OneWay => cluster.network.heal_outgoing(leader).await,
-        FaultKind::HandOver => Ok(()),
+        FaultKind::LeadershipTransfer => Ok(()),
     }
 }

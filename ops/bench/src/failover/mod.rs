@@ -26,7 +26,7 @@ use serde::Serialize;
 use crate::{error::BenchError, log_progress, testbed::Processes};
 
 /// The upper limit of `--writers` and of `--readers`.
-const CALLERS_MAX: u64 = 256;
+const CLIENTS_MAX: u64 = 256;
 
 /// The options of `ops-bench failover`.
 #[derive(Args, Clone, Debug)]
@@ -44,10 +44,10 @@ pub(crate) struct FailoverPlan {
     #[arg(long, value_enum, default_value_t = NetworkMode::Loopback)]
     network: NetworkMode,
     /// Clients that write continuously, spread over the nodes
-    #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..=CALLERS_MAX))]
+    #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..=CLIENTS_MAX))]
     writers: u64,
     /// Clients that read continuously, each from one node
-    #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..=CALLERS_MAX))]
+    #[arg(long, default_value_t = 6, value_parser = clap::value_parser!(u64).range(1..=CLIENTS_MAX))]
     readers: u64,
     /// Also write the results to this file as JSON
     #[arg(long, value_name = "FILE")]
@@ -86,7 +86,9 @@ enum FaultKind {
     /// A partition that drops only the leader's outgoing traffic
     OneWay,
     /// A planned leadership transfer
-    HandOver,
+    #[serde(rename = "hand-over")]
+    #[value(name = "hand-over")]
+    LeadershipTransfer,
 }
 
 impl FaultKind {
@@ -96,13 +98,13 @@ impl FaultKind {
             FaultKind::Pause => "leader paused (SIGSTOP)",
             FaultKind::Cut => "leader partitioned, both directions",
             FaultKind::OneWay => "leader partitioned, outgoing only",
-            FaultKind::HandOver => "planned leadership transfer",
+            FaultKind::LeadershipTransfer => "planned leadership transfer",
         }
     }
 
     /// The target for the longest gap between acknowledged writes. It is compared with the p99 of the rounds.
     fn target_ms(self) -> f64 {
-        if self == FaultKind::HandOver { 50.0 } else { 1000.0 }
+        if self == FaultKind::LeadershipTransfer { 50.0 } else { 1000.0 }
     }
 
     fn needs_namespaces(self) -> bool {

@@ -13,14 +13,14 @@ use crate::{
 
 /// Generates and sends the requests of one worker.
 pub(crate) struct Job {
-    work: Workload,
+    workload: Workload,
     environment: String,
     rng: Rng,
 }
 
 impl Job {
-    pub(crate) fn new(work: Workload, environment: &str, worker: usize) -> Job {
-        Job { work, environment: environment.to_owned(), rng: Rng::for_worker(worker) }
+    pub(crate) fn new(workload: Workload, environment: &str, worker: usize) -> Job {
+        Job { workload, environment: environment.to_owned(), rng: Rng::for_worker(worker) }
     }
 
     async fn get(&mut self, connection: &mut Connection) -> CallResult {
@@ -60,9 +60,9 @@ impl Caller for Job {
     type Connection = Connection;
 
     async fn call(&mut self, connection: &mut Connection) -> CallResult {
-        match self.work {
+        match self.workload {
             Workload::Writes => self.put(connection).await,
-            Workload::Many => self.get_many(connection).await,
+            Workload::BatchRead => self.get_many(connection).await,
             // The echo server implements the same `Get`. The disk and stream workloads have their own workers.
             Workload::Echo | Workload::Reads | Workload::Disk | Workload::Stream => self.get(connection).await,
         }

@@ -1,4 +1,4 @@
-//! Measures the CPU time of the servers, of this process, and of unrelated ("foreign") processes on the machine.
+//! Measures the CPU time of the servers, of this process, and of unrelated background processes on the machine.
 
 use std::{
     path::{Path, PathBuf},
@@ -8,7 +8,7 @@ use std::{
 use super::Window;
 use crate::error::BenchError;
 
-/// The CPU usage during one time slot.
+/// The CPU usage during one trial.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CpuUsage {
     /// CPU seconds of the measured servers; `None` if their processes are unknown.
@@ -18,7 +18,7 @@ pub(crate) struct CpuUsage {
     /// The share of the machine used by this run's other servers; `None` if their processes are unknown.
     pub(crate) other_servers: Option<f64>,
     /// The share of the machine used by unrelated processes; `None` if they cannot be distinguished from the servers.
-    pub(crate) foreign: Option<f64>,
+    pub(crate) background: Option<f64>,
 }
 
 /// The process IDs of a run's servers. `None` means that they are unknown.
@@ -36,7 +36,7 @@ struct Ticks {
     measured: u64,
     other_servers: u64,
     client: u64,
-    /// Kernel threads. They are not counted as foreign, because they perform disk writes for the servers.
+    /// Kernel threads. They are not counted as background load, because they perform disk writes for the servers.
     kernel: u64,
     busy: u64,
 }
@@ -56,12 +56,12 @@ pub(crate) async fn watch(servers: &Servers, window: Window) -> Result<CpuUsage,
     let client = seconds(|ticks| ticks.client);
     let capacity = window.length().as_secs_f64() * std::thread::available_parallelism().map_or(1.0, |cores| cores.get() as f64);
     let known = measured + other_servers + client + seconds(|ticks| ticks.kernel);
-    let foreign = (seconds(|ticks| ticks.busy) - known).max(0.0) / capacity;
+    let background = (seconds(|ticks| ticks.busy) - known).max(0.0) / capacity;
     Ok(CpuUsage {
         servers: servers.measured.as_ref().map(|_| measured),
         client,
         other_servers: servers.other_servers.as_ref().map(|_| other_servers / capacity),
-        foreign: (servers.measured.is_some() && servers.other_servers.is_some()).then_some(foreign),
+        background: (servers.measured.is_some() && servers.other_servers.is_some()).then_some(background),
     })
 }
 

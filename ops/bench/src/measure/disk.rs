@@ -12,7 +12,7 @@ use std::{
 
 use tokio::task::JoinSet;
 
-use super::{Window, stats::Tally};
+use super::{Window, stats::Stats};
 use crate::{error::BenchError, testbed::VALUE_BYTES};
 
 /// The size of a write-ahead log segment.
@@ -36,8 +36,8 @@ impl RawFile {
         Ok(RawFile { file: Arc::new(created.map_err(BenchError::io("write", &path))?) })
     }
 
-    /// Starts the single writer for one time slot.
-    pub(crate) fn start_load(&self, window: Window) -> JoinSet<Tally> {
+    /// Starts the single writer for one trial.
+    pub(crate) fn start_load(&self, window: Window) -> JoinSet<Stats> {
         let file = Arc::clone(&self.file);
         let mut workers = JoinSet::new();
         workers.spawn_blocking(move || write(&file, window));
@@ -45,22 +45,22 @@ impl RawFile {
     }
 }
 
-fn write(file: &File, window: Window) -> Tally {
-    let mut tally = Tally::new(1);
+fn write(file: &File, window: Window) -> Stats {
+    let mut stats = Stats::new(1);
     for iteration in 0_u64.. {
         let started = Instant::now();
-        if window.is_over(started) || tally.has_too_many_errors() {
+        if window.is_over(started) || stats.has_too_many_errors() {
             break;
         }
         let written = write_once(file, iteration);
         let finished = Instant::now();
         match written {
-            Ok(()) if window.contains(finished) => tally.record_success(0, finished - started, 1),
+            Ok(()) if window.contains(finished) => stats.record_success(0, finished - started, 1),
             Ok(()) => {}
-            Err(error) => tally.record_error(&error.to_string()),
+            Err(error) => stats.record_error(&error.to_string()),
         }
     }
-    tally
+    stats
 }
 
 fn write_once(file: &File, iteration: u64) -> io::Result<()> {

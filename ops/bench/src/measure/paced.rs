@@ -14,7 +14,7 @@ use crate::{
 /// The environment of the secrets.
 pub(crate) const ENVIRONMENT: &str = "development";
 /// The number of clients, which are spread over the nodes.
-const CALLERS: usize = 12;
+const CLIENTS: usize = 12;
 /// The interval between two requests of one client. It is long enough not to saturate the machine.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(40);
 /// On average, one in this many requests is a write.
@@ -54,26 +54,26 @@ impl CallStats {
 /// Runs the load for `length`.
 pub(crate) async fn run(nodes: &Nodes, length: Duration) -> Result<CallStats, BenchError> {
     let begin = Instant::now();
-    let mut callers = JoinSet::new();
-    for caller in 0..CALLERS {
-        let (_, connection) = nodes.route(caller, CALLERS).remove(0);
-        callers.spawn(run_client(connection, caller, begin, length));
+    let mut clients = JoinSet::new();
+    for client_index in 0..CLIENTS {
+        let (_, connection) = nodes.route(client_index, CLIENTS).remove(0);
+        clients.spawn(run_client(connection, client_index, begin, length));
     }
     let mut sum = CallStats::default();
     let deadline = tokio::time::Instant::from_std(begin + length + DRAIN_TIMEOUT);
     while let Some(stats) =
-        tokio::time::timeout_at(deadline, callers.join_next()).await.map_err(BenchError::cluster("wait for callers"))?
+        tokio::time::timeout_at(deadline, clients.join_next()).await.map_err(BenchError::cluster("wait for clients"))?
     {
-        sum.add(&stats.map_err(|error| BenchError::Unexpected(format!("a caller failed: {error}")))?);
+        sum.add(&stats.map_err(|error| BenchError::Unexpected(format!("a client failed: {error}")))?);
     }
     Ok(sum)
 }
 
-async fn run_client(mut connection: Connection, caller: usize, begin: Instant, length: Duration) -> CallStats {
+async fn run_client(mut connection: Connection, client_index: usize, begin: Instant, length: Duration) -> CallStats {
     let mut stats = CallStats::default();
-    let mut rng = Rng::new(caller as u64);
+    let mut rng = Rng::new(client_index as u64);
     // Stagger the clients over one interval.
-    let mut due = begin + REQUEST_INTERVAL.mul_f64(caller as f64 / CALLERS as f64);
+    let mut due = begin + REQUEST_INTERVAL.mul_f64(client_index as f64 / CLIENTS as f64);
     while due < begin + length {
         tokio::time::sleep_until(due.into()).await;
         let is_write = rng.next_u64().is_multiple_of(REQUESTS_PER_WRITE);

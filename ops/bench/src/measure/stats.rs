@@ -1,4 +1,4 @@
-//! The latencies, operation counts and errors that workers record during one time slot.
+//! The latencies, operation counts and errors that workers record during one trial.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ const ERRORS_MAX: u64 = 100;
 
 /// Successful requests by node, and errors.
 #[derive(Clone, Debug)]
-pub(crate) struct Tally {
+pub(crate) struct Stats {
     /// The latencies of each node.
     pub(crate) by_node: Vec<Histogram>,
     /// Completed operations by node. Each item of a batch request counts as one.
@@ -18,10 +18,10 @@ pub(crate) struct Tally {
     pub(crate) first_error: Option<String>,
 }
 
-impl Tally {
-    /// An empty tally for `nodes` nodes.
-    pub(crate) fn new(nodes: usize) -> Tally {
-        Tally { by_node: vec![Histogram::default(); nodes], operations_by_node: vec![0; nodes], errors: 0, first_error: None }
+impl Stats {
+    /// Empty statistics for `nodes` nodes.
+    pub(crate) fn new(nodes: usize) -> Stats {
+        Stats { by_node: vec![Histogram::default(); nodes], operations_by_node: vec![0; nodes], errors: 0, first_error: None }
     }
 
     /// Records a successful request to `node` that contained `operations` operations.
@@ -39,7 +39,7 @@ impl Tally {
         self.errors >= ERRORS_MAX
     }
 
-    pub(crate) fn add(&mut self, other: &Tally) {
+    pub(crate) fn add(&mut self, other: &Stats) {
         self.by_node.iter_mut().zip(&other.by_node).for_each(|(sum, part)| sum.add(part));
         self.operations_by_node.iter_mut().zip(&other.operations_by_node).for_each(|(sum, part)| *sum += part);
         self.errors += other.errors;
@@ -65,9 +65,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn tallies_add_up_node_by_node_and_keep_the_first_error() {
-        let mut sum = Tally::new(2);
-        let mut part = Tally::new(2);
+    fn stats_add_up_node_by_node_and_keep_the_first_error() {
+        let mut sum = Stats::new(2);
+        let mut part = Stats::new(2);
         sum.record_success(0, Duration::from_micros(5), 1);
         part.record_success(1, Duration::from_micros(7), 32);
         part.record_error("refused");

@@ -9,31 +9,31 @@ use tokio_stream::wrappers::ReceiverStream;
 use super::{
     Window,
     calls::{check_result, describe_status},
-    stats::Tally,
+    stats::Stats,
 };
 use crate::{
     plan::STREAM_WINDOW,
     testbed::{Connection, Rng, read_path},
 };
 
-/// Reads over the first connection of `route` until the slot is over.
+/// Reads over the first connection of `route` until the trial is over.
 pub(crate) async fn read(
     route: Vec<(usize, Connection)>,
     nodes: usize,
     environment: String,
     window: Window,
     worker: usize,
-) -> Tally {
-    let mut tally = Tally::new(nodes);
+) -> Stats {
+    let mut stats = Stats::new(nodes);
     let Some((node, connection)) = route.into_iter().next() else {
-        tally.record_error("a stream has no node");
-        return tally;
+        stats.record_error("a stream has no node");
+        return stats;
     };
     let reads = Reads { environment, rng: Rng::for_worker(worker), sent_at: [Instant::now(); STREAM_WINDOW] };
-    if let Err(reason) = run_stream(connection, node, reads, window, &mut tally).await {
-        tally.record_error(&reason);
+    if let Err(reason) = run_stream(connection, node, reads, window, &mut stats).await {
+        stats.record_error(&reason);
     }
-    tally
+    stats
 }
 
 /// The reads in flight. The ID of each is its index in `sent_at`.
@@ -56,7 +56,7 @@ async fn run_stream(
     node: usize,
     mut reads: Reads,
     window: Window,
-    tally: &mut Tally,
+    stats: &mut Stats,
 ) -> Result<(), String> {
     let (requests, outbound) = mpsc::channel(STREAM_WINDOW);
     for index in 0..STREAM_WINDOW {
@@ -72,11 +72,11 @@ async fn run_stream(
         let index =
             usize::try_from(response.id).ok().filter(|index| *index < STREAM_WINDOW).ok_or("a response has an unknown ID")?;
         match response.result.as_ref().ok_or_else(|| "a response has no result".to_owned()).and_then(check_result) {
-            Ok(()) if window.contains(received_at) => tally.record_success(node, received_at - reads.sent_at[index], 1),
+            Ok(()) if window.contains(received_at) => stats.record_success(node, received_at - reads.sent_at[index], 1),
             Ok(()) => {}
-            Err(reason) => tally.record_error(&reason),
+            Err(reason) => stats.record_error(&reason),
         }
-        if window.is_over(received_at) || tally.has_too_many_errors() {
+        if window.is_over(received_at) || stats.has_too_many_errors() {
             in_flight -= 1;
         } else {
             // One request is sent for each response, so the channel always has capacity.

@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use tokio::task::JoinSet;
 
-use super::{Window, stats::Tally};
+use super::{Window, stats::Stats};
 
 /// When a request was sent, and either the number of operations that it completed or its error.
 pub(crate) type CallResult = (Instant, Result<u64, String>);
@@ -27,7 +27,7 @@ pub(crate) fn start<C: Caller>(
     nodes: usize,
     window: Window,
     worker: impl Fn(usize) -> (C, Route<C::Connection>),
-) -> JoinSet<Tally> {
+) -> JoinSet<Stats> {
     let mut workers = JoinSet::new();
     for number in 0..in_flight {
         let (caller, route) = worker(number);
@@ -37,21 +37,21 @@ pub(crate) fn start<C: Caller>(
 }
 
 /// Sends requests until the window is over.
-async fn run_worker<C: Caller>(mut caller: C, mut route: Route<C::Connection>, nodes: usize, window: Window) -> Tally {
-    let mut tally = Tally::new(nodes);
+async fn run_worker<C: Caller>(mut caller: C, mut route: Route<C::Connection>, nodes: usize, window: Window) -> Stats {
+    let mut stats = Stats::new(nodes);
     let count = route.len();
     for iteration in 0.. {
-        if window.is_over(Instant::now()) || tally.has_too_many_errors() {
+        if window.is_over(Instant::now()) || stats.has_too_many_errors() {
             break;
         }
         let (node, connection) = &mut route[iteration % count];
         let (sent_at, outcome) = caller.call(connection).await;
         let received_at = Instant::now();
         match outcome {
-            Ok(operations) if window.contains(received_at) => tally.record_success(*node, received_at - sent_at, operations),
+            Ok(operations) if window.contains(received_at) => stats.record_success(*node, received_at - sent_at, operations),
             Ok(_) => {}
-            Err(reason) => tally.record_error(&reason),
+            Err(reason) => stats.record_error(&reason),
         }
     }
-    tally
+    stats
 }

@@ -1,4 +1,4 @@
-//! The rows of the comparison: workloads, systems and goals.
+//! The cases of the comparison: workloads, systems and goals.
 
 use clap::ValueEnum;
 use serde::Serialize;
@@ -6,7 +6,7 @@ use serde::Serialize;
 use crate::{plan::BATCH_SIZE, testbed::SECRETS};
 
 /// Without a batch API, each client keeps this many single reads in flight. With 16 clients, the total equals that of the
-/// single-read row.
+/// single-read case.
 pub(super) const READS_PER_BATCH_IN_FLIGHT: usize = 4;
 /// Tokens outlive the run, so that none expires during a measurement.
 pub(super) const TOKEN_TTL_HOURS: u64 = 12;
@@ -19,7 +19,8 @@ pub(super) enum Workload {
     #[serde(rename = "vault-reads")]
     VaultReads,
     Writes,
-    Many,
+    #[serde(rename = "many")]
+    BatchRead,
     Lists,
     Logins,
 }
@@ -34,19 +35,22 @@ pub(super) enum Part {
     /// A write of a new 1 KiB version
     Writes,
     /// A read of 32 secrets by one client
-    Many,
+    #[value(name = "many")]
+    BatchRead,
     /// A listing of 1,000 secret names
     Lists,
-    /// A machine login that returns a token
+    /// A machine (AppRole) login that returns a token
     Logins,
     /// Memory and CPU time of idle nodes
     Footprint,
     /// One read with the CLI, from process start to exit
-    Command,
-    /// One caller's reads and writes with 1 and 2 ms added to links and syncs
+    #[value(name = "command")]
+    CliRead,
+    /// One client's reads and writes with 1 and 2 ms added to links and syncs
     Delays,
-    /// From 40 ms away: start an application, import 1,000 secrets, and start 500 pods
-    Tasks,
+    /// End-to-end tasks of a client with 40 ms of WAN latency: start an application, import 1,000 secrets, and start 500 pods
+    #[value(name = "tasks")]
+    EndToEnd,
 }
 
 /// Which nodes of a system receive the requests.
@@ -79,8 +83,8 @@ pub(super) struct Competitor {
 }
 
 /// A workload at one concurrency, and the systems that run it.
-pub(super) struct Row {
-    pub(super) work: Workload,
+pub(super) struct Case {
+    pub(super) workload: Workload,
     pub(super) in_flight: usize,
     pub(super) competitors: &'static [Competitor],
     /// Baselines that no server can be faster than.
@@ -95,64 +99,64 @@ const fn without_goal(system: System) -> Competitor {
     Competitor { system, goal: None }
 }
 
-/// All rows, in the order of the report.
-pub(super) static ROWS: [Row; 8] = [
-    Row {
-        work: Workload::Reads,
+/// All cases, in the order of the report.
+pub(super) static CASES: [Case; 8] = [
+    Case {
+        workload: Workload::Reads,
         in_flight: 64,
         competitors: &[with_goal(System::OpenBao, 4.0), with_goal(System::Etcd, 6.0)],
         baselines: &[System::Echo],
     },
-    Row {
-        work: Workload::Reads,
+    Case {
+        workload: Workload::Reads,
         in_flight: 1,
         competitors: &[without_goal(System::OpenBao), with_goal(System::Etcd, 2.5)],
         baselines: &[],
     },
-    Row { work: Workload::VaultReads, in_flight: 64, competitors: &[without_goal(System::OpenBao)], baselines: &[] },
-    Row {
-        work: Workload::Writes,
+    Case { workload: Workload::VaultReads, in_flight: 64, competitors: &[without_goal(System::OpenBao)], baselines: &[] },
+    Case {
+        workload: Workload::Writes,
         in_flight: 64,
         competitors: &[without_goal(System::OpenBao), with_goal(System::Etcd, 2.0)],
         baselines: &[],
     },
-    Row {
-        work: Workload::Writes,
+    Case {
+        workload: Workload::Writes,
         in_flight: 1,
         competitors: &[without_goal(System::OpenBao), with_goal(System::Etcd, 1.3)],
         baselines: &[System::Echo, System::Disk],
     },
-    Row {
-        work: Workload::Many,
+    Case {
+        workload: Workload::BatchRead,
         in_flight: 16,
         competitors: &[with_goal(System::OpenBao, 60.0), without_goal(System::Etcd)],
         baselines: &[],
     },
-    Row {
-        work: Workload::Lists,
+    Case {
+        workload: Workload::Lists,
         in_flight: 16,
         competitors: &[with_goal(System::OpenBao, 6.0), with_goal(System::Etcd, 5.0)],
         baselines: &[],
     },
-    Row { work: Workload::Logins, in_flight: 16, competitors: &[with_goal(System::OpenBao, 15.0)], baselines: &[] },
+    Case { workload: Workload::Logins, in_flight: 16, competitors: &[with_goal(System::OpenBao, 15.0)], baselines: &[] },
 ];
 
-/// The rows that are also measured with delayed links and syncs.
-pub(super) static DELAYED_ROWS: [Row; 2] = [
-    Row { work: Workload::Reads, in_flight: 1, competitors: &[without_goal(System::Etcd)], baselines: &[] },
-    Row { work: Workload::Writes, in_flight: 1, competitors: &[without_goal(System::Etcd)], baselines: &[] },
+/// The cases that are also measured with delayed links and syncs.
+pub(super) static DELAYED_CASES: [Case; 2] = [
+    Case { workload: Workload::Reads, in_flight: 1, competitors: &[without_goal(System::Etcd)], baselines: &[] },
+    Case { workload: Workload::Writes, in_flight: 1, competitors: &[without_goal(System::Etcd)], baselines: &[] },
 ];
 
-impl Row {
-    /// All systems and baselines of this row, in the order of the report.
+impl Case {
+    /// All systems and baselines of this case, in the order of the report.
     pub(super) fn systems(&self) -> Vec<System> {
         let competitors = self.competitors.iter().map(|competitor| competitor.system);
         [System::Holdfast].into_iter().chain(competitors).chain(self.baselines.iter().copied()).collect()
     }
 
-    /// The row's title in the report.
+    /// The case's title in the report.
     pub(super) fn title(&self) -> String {
-        format!("{}, {} in flight", self.work.title(), self.in_flight)
+        format!("{}, {} in flight", self.workload.title(), self.in_flight)
     }
 }
 
@@ -162,7 +166,7 @@ impl Workload {
             Workload::Reads => Part::Reads,
             Workload::VaultReads => Part::VaultReads,
             Workload::Writes => Part::Writes,
-            Workload::Many => Part::Many,
+            Workload::BatchRead => Part::BatchRead,
             Workload::Lists => Part::Lists,
             Workload::Logins => Part::Logins,
         }
@@ -173,7 +177,7 @@ impl Workload {
             Workload::Reads => "audited read".to_owned(),
             Workload::VaultReads => "Vault API read".to_owned(),
             Workload::Writes => "write of 1 KiB".to_owned(),
-            Workload::Many => format!("{BATCH_SIZE} secrets at once"),
+            Workload::BatchRead => format!("{BATCH_SIZE} secrets at once"),
             Workload::Lists => "listing of 1,000 names".to_owned(),
             Workload::Logins => "login of a machine".to_owned(),
         }

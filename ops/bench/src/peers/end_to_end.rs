@@ -22,7 +22,7 @@ pub(super) enum Task {
 
 /// A remote client of one system. Each call opens new connections to the node with the index `node`.
 pub(super) trait RemoteClient {
-    /// Logs in with a pod's token, or else as a machine. Returns the values in order.
+    /// Logs in with a pod's token, or else with AppRole credentials (in Holdfast, as a "machine"). Returns the values in order.
     async fn log_in_and_read(&self, node: usize, jwt: Option<&str>, secrets: &[Secret]) -> Result<Vec<Vec<u8>>, String>;
 
     async fn import(&self, node: usize, secrets: &[Secret]) -> Result<(), String>;

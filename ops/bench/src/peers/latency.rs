@@ -2,7 +2,7 @@
 
 use super::{
     PeersPlan,
-    cases::{DELAYED_ROWS, Route, Row, System, Workload},
+    cases::{Case, DELAYED_CASES, Route, System, Workload},
     report::{Metric, PartResults, Report},
     rounds::{Round, Rounds},
     testbed::Testbed,
@@ -10,7 +10,7 @@ use super::{
 use crate::{
     error::BenchError,
     log_progress,
-    results::summary::{Figures, Goal, Ratio, p50_us},
+    results::summary::{Goal, Ratio, SummaryStats, p50_us},
     testbed::{Processes, delays::Delays},
 };
 
@@ -31,43 +31,43 @@ pub(super) async fn measure(
     for delay_ms in DELAYS_MS {
         delays.set_ms(delay_ms)?;
         let mut rounds = Rounds::for_plan(plan);
-        for row in &DELAYED_ROWS {
-            log_progress(&format!("measuring {}", title(row, delay_ms)));
-            rounds.measure(plan, testbed, row, ROUTES.as_slice(), processes).await?;
-            add_row(report, testbed, row, delay_ms, &rounds.for_row(row));
+        for case in &DELAYED_CASES {
+            log_progress(&format!("measuring {}", title(case, delay_ms)));
+            rounds.measure(plan, testbed, case, ROUTES.as_slice(), processes).await?;
+            add_case(report, testbed, case, delay_ms, &rounds.for_case(case));
         }
         report.rounds_discarded += rounds.discarded.len();
     }
     Ok(())
 }
 
-fn title(row: &Row, delay_ms: u64) -> String {
-    format!("{}, {delay_ms} ms links and syncs", row.work.title())
+fn title(case: &Case, delay_ms: u64) -> String {
+    format!("{}, {delay_ms} ms links and syncs", case.workload.title())
 }
 
-fn add_row(report: &mut Report, testbed: &Testbed, row: &Row, delay_ms: u64, rounds: &[&Round]) {
-    let title = title(row, delay_ms);
+fn add_case(report: &mut Report, testbed: &Testbed, case: &Case, delay_ms: u64, rounds: &[&Round]) {
+    let title = title(case, delay_ms);
     let has_goals = delay_ms == DELAYS_MS[0];
     if rounds.is_empty() {
         report.missing.push(title);
         return;
     }
     let mut metrics = Vec::new();
-    for system in row.systems() {
-        let slots: Vec<_> = rounds.iter().filter_map(|round| round.slot_of(system)).collect();
-        let figures = Figures::of(&slots);
-        let p50_ms = figures.p50_us / 1000.0;
-        let p99_ms = figures.p99_us / 1000.0;
-        if let Some(error) = figures.first_error {
+    for system in case.systems() {
+        let trials: Vec<_> = rounds.iter().filter_map(|round| round.trial_of(system)).collect();
+        let stats = SummaryStats::of(&trials);
+        let p50_ms = stats.p50_us / 1000.0;
+        let p99_ms = stats.p99_us / 1000.0;
+        if let Some(error) = stats.first_error {
             report.failures.push(format!("{title}: {}: {error}", system.name()));
         } else if p50_ms < 2.0 * delay_ms as f64 {
             report.failures.push(format!("{title}: {} did not wait for one sync and one round trip", system.name()));
         }
-        let goal_max = (has_goals && system == System::Holdfast && row.work == Workload::Reads).then_some(READ_P99_GOAL_MS);
+        let goal_max = (has_goals && system == System::Holdfast && case.workload == Workload::Reads).then_some(READ_P99_GOAL_MS);
         metrics.push(Metric { name: format!("{title}, p50"), system, value: p50_ms, unit: "ms", goal_max: None });
         metrics.push(Metric { name: format!("{title}, p99"), system, value: p99_ms, unit: "ms", goal_max });
     }
-    let time = |round: &&Round| Some(p50_us(round.slot_of(System::Holdfast)?) / p50_us(round.slot_of(System::Etcd)?));
+    let time = |round: &&Round| Some(p50_us(round.trial_of(System::Holdfast)?) / p50_us(round.trial_of(System::Etcd)?));
     let ratio = Ratio::of(format!("{title}: p50 ÷ etcd"), has_goals.then_some(Goal::AtMost(P50_RATIO_GOAL)), rounds, &time);
     report.add(PartResults { testbed: testbed.description(), ratios: Vec::from_iter(ratio), metrics });
 }

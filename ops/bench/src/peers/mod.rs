@@ -1,6 +1,9 @@
 //! `ops-bench peers`: compares Holdfast with OpenBao and etcd on the same workloads, with three nodes of each on this machine.
 //!
-//! Each throughput row gets new servers, so that its data cannot slow a system down in the next row. Only one system is under
+//! In the names of this module and its subcommand, a "peer" is a competing product, not a Raft peer. Only the `peer` addresses
+//! in the code that starts servers are those of Raft peers.
+//!
+//! Each throughput case gets new servers, so that its data cannot slow a system down in the next case. Only one system is under
 //! load at a time. `ops/docs/reference/figures.md` describes what a request does and stores in each system.
 
 mod cases;
@@ -33,24 +36,24 @@ pub(crate) use etcd::Etcd;
 pub(crate) use openbao::{Api, VaultClient};
 use report::Report;
 
-/// The options of `ops-bench peers`.
+/// The options of `ops-bench peers`, the comparison with competing products.
 #[derive(Args, Clone, Debug)]
 pub(crate) struct PeersPlan {
-    /// Seconds that each system is measured per row, over all rounds
+    /// Seconds that each system is measured per case, over all rounds
     #[arg(long, default_value_t = 21, value_parser = clap::value_parser!(u64).range(1..=3600))]
     seconds: u64,
     /// The number of rounds that the time is divided into; the report shows their median
     #[arg(long, default_value_t = 7, value_parser = clap::value_parser!(u64).range(1..=99))]
     rounds: u64,
     /// Measure only these workloads
-    #[arg(long, value_enum, value_delimiter = ',', value_name = "WORK")]
+    #[arg(long, value_enum, value_delimiter = ',', value_name = "WORKLOAD")]
     only: Vec<Part>,
     /// Secrets of 1 KiB that each system stores when its footprint is measured
     #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..=10_000_000))]
     secrets: u64,
     /// Discard a round if other processes use more than this percentage of the machine
-    #[arg(long, default_value_t = 5, value_name = "PERCENT", value_parser = clap::value_parser!(u64).range(0..=100))]
-    foreign_max: u64,
+    #[arg(long = "foreign-max", default_value_t = 5, value_name = "PERCENT", value_parser = clap::value_parser!(u64).range(0..=100))]
+    background_max: u64,
     /// Also write the results to this file as JSON
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
@@ -84,7 +87,7 @@ impl PeersPlan {
     fn measures(&self, part: Part) -> bool {
         let is_default = match part {
             Part::Delays => self.delay.is_some(),
-            Part::Tasks => self.delay.is_some() && self.kubernetes.is_some(),
+            Part::EndToEnd => self.delay.is_some() && self.kubernetes.is_some(),
             _ => true,
         };
         (self.only.is_empty() && is_default) || self.only.contains(&part)
@@ -99,16 +102,16 @@ impl PeersPlan {
     }
 }
 
-/// Runs the benchmark. Fails if a row could not be measured, or a request to Holdfast failed.
+/// Runs the benchmark. Fails if a case could not be measured, or a request to Holdfast failed.
 pub(crate) async fn run(plan: &PeersPlan, processes: &mut Processes) -> Result<ExitCode, BenchError> {
-    let mut report = Report::new(plan, &rounds::measure_rows(plan, processes).await?);
+    let mut report = Report::new(plan, &rounds::measure_cases(plan, processes).await?);
     if plan.measures(Part::Footprint) {
         report.add(footprint::measure(plan, processes).await?);
     }
-    if plan.measures(Part::Command) {
+    if plan.measures(Part::CliRead) {
         report.add(command_line::measure(plan, processes).await?);
     }
-    if plan.measures(Part::Delays) || plan.measures(Part::Tasks) {
+    if plan.measures(Part::Delays) || plan.measures(Part::EndToEnd) {
         measure_delayed(plan, processes, &mut report).await?;
     }
     show(&report, Report::write, plan.json.as_deref())?;
@@ -121,7 +124,7 @@ async fn measure_delayed(plan: &PeersPlan, processes: &mut Processes, report: &m
     let missing =
         |flag: &str| BenchError::Unexpected(format!("{flag} is missing. Run ops/bench/compare-peers.sh, which provides it"));
     let program = plan.delay.as_deref().ok_or_else(|| missing("--delay"))?;
-    let api = if plan.measures(Part::Tasks) {
+    let api = if plan.measures(Part::EndToEnd) {
         Some(kubernetes::KubernetesApi::read(plan.kubernetes.as_deref().ok_or_else(|| missing("--kubernetes"))?)?)
     } else {
         None

@@ -4,10 +4,10 @@
 //! # Method
 //!
 //! `ops/bench/compare-peers.sh --only delays,tasks` runs all servers under `ops/bench/delay.c`, which adds time to each sync and
-//! each round trip between nodes. `HOLDFAST_BIN` names a folder with prebuilt `ops-bench`, `holdfastd` and `holdfast`. The relays
-//! use the servers' cores, and have no slow start or bandwidth limit.
+//! each round trip between nodes. `HOLDFAST_BIN` names a folder with prebuilt `ops-bench`, `holdfastd` and `holdfast`. The
+//! delaying proxies use the servers' cores, and have no slow start or bandwidth limit.
 //!
-//! `delays` compares reads and writes with etcd's at 1 and 2 ms. One caller uses gRPC at the leader, and its own link is not
+//! `delays` compares reads and writes with etcd's at 1 and 2 ms. One client uses gRPC at the leader, and its own link is not
 //! delayed. The run fails if a median is below one sync plus one round trip.
 //!
 //! `tasks` keeps 1 ms between nodes and puts the client 40 ms away. Each task opens new connections, and its 64-byte values are
@@ -50,7 +50,7 @@ const TIME_RATIO_GOAL: f64 = 0.5;
 /// The concurrency levels tried for an import into OpenBao. Go's HTTP/2 server allows 250 streams per connection.
 const WRITES_IN_FLIGHT: [usize; 2] = [64, 250];
 
-/// The clusters, reached through relays that add a remote client's latency.
+/// The clusters, reached through proxies that add a remote client's latency.
 pub(super) struct RemoteTestbed<'a> {
     testbed: &'a Testbed,
     kubernetes: KubernetesApi,
@@ -71,7 +71,7 @@ struct Variant {
 }
 
 impl<'a> RemoteTestbed<'a> {
-    /// Starts the relays, enables Kubernetes logins, and stores the application's secrets.
+    /// Starts the proxies, enables Kubernetes logins, and stores the application's secrets.
     pub(super) async fn set_up(
         testbed: &'a Testbed,
         delays: &Delays,
@@ -80,19 +80,19 @@ impl<'a> RemoteTestbed<'a> {
         processes: &mut Processes,
     ) -> Result<RemoteTestbed<'a>, BenchError> {
         delays.set_ms(NODE_RTT_MS)?;
-        let api_urls = delays.relay(&[kubernetes.url()], KUBERNETES_RTT_MS, ports, processes).await?;
+        let api_urls = delays.start_proxies(&[kubernetes.url()], KUBERNETES_RTT_MS, ports, processes).await?;
         for root in [testbed.holdfast.root_api()?, testbed.openbao.root.clone()] {
             for (path, body) in kubernetes.configuration(&api_urls[0]) {
                 root.set(&path, &body).await.map_err(BenchError::cluster("enable Kubernetes logins"))?;
             }
         }
-        let holdfast_urls = delays.relay(testbed.holdfast.urls(), CLIENT_RTT_MS, ports, processes).await?;
-        let openbao_urls = delays.relay(testbed.openbao.urls(), CLIENT_RTT_MS, ports, processes).await?;
-        let distance =
+        let holdfast_urls = delays.start_proxies(testbed.holdfast.urls(), CLIENT_RTT_MS, ports, processes).await?;
+        let openbao_urls = delays.start_proxies(testbed.openbao.urls(), CLIENT_RTT_MS, ports, processes).await?;
+        let remote =
             RemoteTestbed { testbed, kubernetes, holdfast_urls, openbao_urls, stored: Secret::generate(APPLICATION_SECRETS) };
-        distance.holdfast().import(0, &distance.stored).await.map_err(BenchError::cluster("import into Holdfast"))?;
-        distance.openbao(None).import(0, &distance.stored).await.map_err(BenchError::cluster("import into OpenBao"))?;
-        Ok(distance)
+        remote.holdfast().import(0, &remote.stored).await.map_err(BenchError::cluster("import into Holdfast"))?;
+        remote.openbao(None).import(0, &remote.stored).await.map_err(BenchError::cluster("import into OpenBao"))?;
+        Ok(remote)
     }
 
     pub(super) async fn measure(

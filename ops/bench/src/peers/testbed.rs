@@ -4,7 +4,7 @@ use std::{path::Path, time::Duration};
 
 use super::{
     PeersPlan,
-    cases::{Route, Row, System, Workload},
+    cases::{Case, Route, System, Workload},
     etcd::Etcd,
     holdfast::Holdfast,
     openbao::OpenBao,
@@ -12,7 +12,7 @@ use super::{
 use crate::{
     error::BenchError,
     log_progress,
-    measure::{self, Servers, Slot, Window, disk::RawFile},
+    measure::{self, Servers, Trial, Window, disk::RawFile},
     plan,
     testbed::{Nodes, Ports, Processes, cluster, delays::Delays, echo, file_system},
 };
@@ -87,32 +87,32 @@ impl Testbed {
         })
     }
 
-    /// Runs a row's workload against one system for `length`.
+    /// Runs a case's workload against one system for `length`.
     pub(super) async fn measure(
         &self,
-        row: &Row,
+        case: &Case,
         system: System,
         route: Route,
         length: Duration,
-    ) -> Result<Slot<System>, BenchError> {
+    ) -> Result<Trial<System>, BenchError> {
         let only = self.target_node(system, route).await?;
         let window = Window::after_warmup(length);
         let workers = match system {
-            System::Holdfast => self.holdfast.start_load(row.work, row.in_flight, window, only),
-            System::OpenBao => self.openbao.client.start_load(row.work, row.in_flight, window, only),
-            System::Etcd => self.etcd.start_load(row.work, row.in_flight, window, only),
-            System::Echo => measure::start_workers(plan::Workload::Echo, row.in_flight, &self.echo, "", window),
+            System::Holdfast => self.holdfast.start_load(case.workload, case.in_flight, window, only),
+            System::OpenBao => self.openbao.client.start_load(case.workload, case.in_flight, window, only),
+            System::Etcd => self.etcd.start_load(case.workload, case.in_flight, window, only),
+            System::Echo => measure::start_workers(plan::Workload::Echo, case.in_flight, &self.echo, "", window),
             System::Disk => self.raw.start_load(window),
         };
         let nodes = match system {
             System::Echo | System::Disk => 1,
             _ => cluster::NODES,
         };
-        let slot = measure::finish(system, workers, nodes, window, &self.servers_of(system)).await?;
-        if system == System::Holdfast && matches!(row.work, Workload::Writes | Workload::Logins) {
+        let trial = measure::finish(system, workers, nodes, window, &self.servers_of(system)).await?;
+        if system == System::Holdfast && matches!(case.workload, Workload::Writes | Workload::Logins) {
             self.holdfast.take_snapshots().await?;
         }
-        Ok(slot)
+        Ok(trial)
     }
 
     pub(super) fn servers_of(&self, measured: System) -> Servers {

@@ -11,7 +11,7 @@ use crate::{
     error::BenchError,
     measure::{
         self, Window,
-        stats::Tally,
+        stats::Stats,
         worker::{self, CallResult, Caller},
     },
     plan::Workload,
@@ -87,7 +87,7 @@ impl Clients {
     }
 
     /// Starts `in_flight` workers that read through `protocol`.
-    pub(super) fn start_load(&self, protocol: Protocol, in_flight: usize, environment: &str, window: Window) -> JoinSet<Tally> {
+    pub(super) fn start_load(&self, protocol: Protocol, in_flight: usize, environment: &str, window: Window) -> JoinSet<Stats> {
         let clients = match protocol {
             Protocol::Grpc => return measure::start_workers(Workload::Reads, in_flight, &self.grpc, environment, window),
             Protocol::RestHttp1 | Protocol::Vault => &self.http1,

@@ -1,6 +1,6 @@
 //! `ops-bench protocols`: compares the cost of an audited read over plain HTTP and over gRPC, and times `/metrics`.
 //!
-//! One three-node cluster is read through one protocol at a time, in short slots whose order changes each round. Connections are
+//! One three-node cluster is read through one protocol at a time, in short trials whose order changes each round. Connections are
 //! reused.
 
 mod clients;
@@ -15,7 +15,7 @@ use tokio::time::sleep;
 use crate::{
     error::BenchError,
     log_progress,
-    measure::{self, Servers, Slot, Window, shuffled},
+    measure::{self, Servers, Trial, Window, shuffled},
     results::output::show,
     testbed::{Processes, cluster, file_system, seed},
 };
@@ -23,7 +23,7 @@ use clients::{Clients, PROTOCOLS, Protocol};
 use report::Report;
 
 const ENVIRONMENT: &str = "development";
-/// The pause between two slots, so that background writes from one do not slow down the next.
+/// The pause between two trials, so that background writes from one do not slow down the next.
 const COOLDOWN: Duration = Duration::from_millis(250);
 
 /// The options of `ops-bench protocols`.
@@ -49,8 +49,8 @@ pub(crate) struct ProtocolsPlan {
     server: Option<PathBuf>,
 }
 
-/// One slot for each protocol.
-type Round = Vec<Slot<Protocol>>;
+/// One trial for each protocol.
+type Round = Vec<Trial<Protocol>>;
 
 /// Runs the benchmark. Fails if a read fails, or if REST reads or `/metrics` miss their goal.
 pub(crate) async fn run(plan: &ProtocolsPlan, processes: &mut Processes) -> Result<ExitCode, BenchError> {

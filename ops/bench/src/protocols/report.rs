@@ -10,8 +10,8 @@ use super::{
     scrape::ScrapeStats,
 };
 use crate::results::{
-    report::{figures, write_errors, write_ratios, write_table},
-    summary::{Figures, Goal, Ratio, find, per_second, server_cpu_us},
+    report::{stats_cells, write_errors, write_ratios, write_table},
+    summary::{Goal, Ratio, SummaryStats, find, per_second, server_cpu_us},
 };
 
 /// The goal for the server CPU time of a REST read, divided by that of a gRPC read.
@@ -36,14 +36,14 @@ struct ProtocolRow {
     #[serde(rename = "way")]
     protocol: Protocol,
     #[serde(flatten)]
-    figures: Figures,
+    stats: SummaryStats,
 }
 
 impl Report {
     pub(super) fn new(plan: &ProtocolsPlan, file_system: String, rounds: &[Round], scrapes: ScrapeStats) -> Report {
         let row = |protocol: Protocol| {
-            let slots: Vec<_> = rounds.iter().filter_map(|round| find(round, protocol)).collect();
-            ProtocolRow { protocol, figures: Figures::of(&slots) }
+            let trials: Vec<_> = rounds.iter().filter_map(|round| find(round, protocol)).collect();
+            ProtocolRow { protocol, stats: SummaryStats::of(&trials) }
         };
         Report {
             file_system,
@@ -62,7 +62,7 @@ impl Report {
 
     /// Whether every read succeeded, and both reads and `/metrics` met their goals.
     pub(super) fn has_passed(&self) -> bool {
-        let has_failed = self.protocols.iter().any(|row| row.figures.errors > 0);
+        let has_failed = self.protocols.iter().any(|row| row.stats.errors > 0);
         !has_failed && self.scrapes.has_passed() && self.ratios.iter().all(|ratio| ratio.is_reached() != Some(false))
     }
 
@@ -74,15 +74,15 @@ impl Report {
         write_table(out, &titles, self.protocols.iter().map(ProtocolRow::cells))?;
         self.scrapes.write(out)?;
         writeln!(out)?;
-        self.protocols.iter().try_for_each(|row| write_errors(out, row.protocol.name(), &row.figures))
+        self.protocols.iter().try_for_each(|row| write_errors(out, row.protocol.name(), &row.stats))
     }
 }
 
 impl ProtocolRow {
     fn cells(&self) -> Vec<String> {
         let mut cells = vec![self.protocol.name().to_owned()];
-        cells.extend(figures(&self.figures));
-        cells.push(self.figures.errors.to_string());
+        cells.extend(stats_cells(&self.stats));
+        cells.push(self.stats.errors.to_string());
         cells
     }
 }
@@ -107,14 +107,14 @@ mod tests {
     use super::*;
     use crate::{
         arguments::{Arguments, Benchmark},
-        measure::{CpuUsage, Slot, stats::Tally},
+        measure::{CpuUsage, Trial, stats::Stats},
     };
 
-    fn slot(protocol: Protocol, cpu: f64) -> Slot<Protocol> {
-        let mut tally = Tally::new(1);
-        tally.record_success(0, Duration::from_micros(100), 1000);
-        let cpu_usage = CpuUsage { servers: Some(cpu), client: 0.1, other_servers: Some(0.0), foreign: Some(0.0) };
-        Slot { case: protocol, seconds: 1.0, tally, cpu_usage }
+    fn trial(protocol: Protocol, cpu: f64) -> Trial<Protocol> {
+        let mut stats = Stats::new(1);
+        stats.record_success(0, Duration::from_micros(100), 1000);
+        let cpu_usage = CpuUsage { servers: Some(cpu), client: 0.1, other_servers: Some(0.0), background: Some(0.0) };
+        Trial { case: protocol, seconds: 1.0, stats, cpu_usage }
     }
 
     #[test]
@@ -128,7 +128,7 @@ mod tests {
             Report::new(
                 &plan,
                 String::new(),
-                &[round.map(|(protocol, cpu)| slot(protocol, cpu)).into()],
+                &[round.map(|(protocol, cpu)| trial(protocol, cpu)).into()],
                 ScrapeStats::of(Vec::new(), 0),
             )
         };

@@ -4,65 +4,76 @@ use std::io::{self, Write};
 
 use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
 
-use super::summary::{Figures, Goal, NodeShare, Ratio, Row, Summary};
+use super::summary::{CaseResult, Goal, NodeShare, Ratio, Summary, SummaryStats};
 
 /// If other processes use more than this share of the machine, the report warns that the rates are unreliable.
-const FOREIGN_SHARE_MAX: f64 = 0.03;
+const BACKGROUND_SHARE_MAX: f64 = 0.03;
 
-/// Writes the run's conditions, the rows, the ratios, and any errors and warnings.
+/// Writes the run's conditions, the cases, the ratios, and any errors and warnings.
 pub(crate) fn write(out: &mut dyn Write, summary: &Summary) -> io::Result<()> {
     let about = &summary.about;
     writeln!(out, "{}", about.testbed)?;
-    writeln!(out, "{} s per row, median of {} rounds", about.seconds, about.rounds)?;
+    writeln!(out, "{} s per case, median of {} rounds", about.seconds, about.rounds)?;
     if !about.nodes.is_empty() {
         writeln!(out, "by node: {}; led by {}", about.nodes.join(", "), about.leaders.join(", at the end by "))?;
     }
-    let titles =
-        ["WORK", "IN FLIGHT", "PER SECOND", "P50", "P99", "MAX", "SERVER CPU", "CLIENT CPU", "BY NODE", "P50 BY NODE", "ERRORS"];
-    write_table(out, &titles, summary.rows.iter().map(cells))?;
+    let titles = [
+        "WORKLOAD",
+        "IN FLIGHT",
+        "PER SECOND",
+        "P50",
+        "P99",
+        "MAX",
+        "SERVER CPU",
+        "CLIENT CPU",
+        "BY NODE",
+        "P50 BY NODE",
+        "ERRORS",
+    ];
+    write_table(out, &titles, summary.cases.iter().map(cells))?;
     write_ratios(out, &summary.ratios)?;
     writeln!(out)?;
-    for row in &summary.rows {
-        write_errors(out, &format!("{} with {} in flight", row.title, row.case.in_flight), &row.figures)?;
+    for result in &summary.cases {
+        write_errors(out, &format!("{} with {} in flight", result.title, result.case.in_flight), &result.stats)?;
     }
-    if let Some(share) = about.foreign_cpu_share_max.filter(|share| *share > FOREIGN_SHARE_MAX) {
+    if let Some(share) = about.background_cpu_share_max.filter(|share| *share > BACKGROUND_SHARE_MAX) {
         let percent = share * 100.0;
         writeln!(out, "other processes used up to {percent:.0} % of the machine: compare ratios and CPU, not rates")?;
     }
     Ok(())
 }
 
-fn cells(row: &Row) -> Vec<String> {
-    let per_node = |text: &dyn Fn(&NodeShare) -> String| match row.by_node.as_slice() {
+fn cells(result: &CaseResult) -> Vec<String> {
+    let per_node = |text: &dyn Fn(&NodeShare) -> String| match result.by_node.as_slice() {
         [] | [_] => String::new(),
         nodes => nodes.iter().map(text).collect::<Vec<_>>().join(" / "),
     };
-    let mut cells = vec![row.title.to_owned(), row.case.in_flight.to_string()];
-    cells.extend(figures(&row.figures));
+    let mut cells = vec![result.title.to_owned(), result.case.in_flight.to_string()];
+    cells.extend(stats_cells(&result.stats));
     cells.extend([
         per_node(&|node| format!("{:.0} %", node.share * 100.0)),
         per_node(&|node| format_time(node.p50_us)),
-        row.figures.errors.to_string(),
+        result.stats.errors.to_string(),
     ]);
     cells
 }
 
 /// The cells of the columns PER SECOND, P50, P99, MAX, SERVER CPU and CLIENT CPU.
-pub(crate) fn figures(figures: &Figures) -> [String; 6] {
+pub(crate) fn stats_cells(stats: &SummaryStats) -> [String; 6] {
     [
-        thousands(figures.per_second),
-        format_time(figures.p50_us),
-        format_time(figures.p99_us),
-        format_time(figures.max_us),
-        figures.server_cpu_us.map(format_time).unwrap_or_default(),
-        format_time(figures.client_cpu_us),
+        thousands(stats.per_second),
+        format_time(stats.p50_us),
+        format_time(stats.p99_us),
+        format_time(stats.max_us),
+        stats.server_cpu_us.map(format_time).unwrap_or_default(),
+        format_time(stats.client_cpu_us),
     ]
 }
 
-/// Writes a line about the errors of a row, if it has any.
-pub(crate) fn write_errors(out: &mut dyn Write, row: &str, figures: &Figures) -> io::Result<()> {
-    let Some(error) = &figures.first_error else { return Ok(()) };
-    writeln!(out, "{row}: {} errors, the first: {error}", figures.errors)
+/// Writes a line about the errors of a case, if it has any.
+pub(crate) fn write_errors(out: &mut dyn Write, title: &str, stats: &SummaryStats) -> io::Result<()> {
+    let Some(error) = &stats.first_error else { return Ok(()) };
+    writeln!(out, "{title}: {} errors, the first: {error}", stats.errors)
 }
 
 /// Writes the table of ratios and their goals, unless there are no ratios.
@@ -85,8 +96,8 @@ fn ratio_cells(ratio: &Ratio) -> Vec<String> {
         Some(false) => "not reached",
         None => "",
     };
-    let figure = |figure: f64| format!("{figure:.2}");
-    vec![ratio.name.clone(), figure(ratio.median), figure(ratio.min), figure(ratio.max), goal, verdict.to_owned()]
+    let rounded = |value: f64| format!("{value:.2}");
+    vec![ratio.name.clone(), rounded(ratio.median), rounded(ratio.min), rounded(ratio.max), goal, verdict.to_owned()]
 }
 
 /// Formats a time in microseconds, or in milliseconds from 1 ms up.

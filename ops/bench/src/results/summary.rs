@@ -3,7 +3,7 @@
 use serde::Serialize;
 
 use crate::{
-    measure::{Round, Slot},
+    measure::{Round, Trial},
     plan::{Case, Plan, Workload},
     testbed::Testbed,
 };
@@ -12,40 +12,43 @@ use crate::{
 #[derive(Serialize)]
 pub(crate) struct Summary {
     pub(crate) about: Conditions,
-    pub(crate) rows: Vec<Row>,
+    #[serde(rename = "rows")]
+    pub(crate) cases: Vec<CaseResult>,
     pub(crate) ratios: Vec<Ratio>,
 }
 
 /// The conditions of the run.
 #[derive(Serialize)]
 pub(crate) struct Conditions {
+    /// A description of the servers. The JSON key is the released name.
     #[serde(rename = "stage")]
     pub(crate) testbed: String,
     pub(crate) file_system: String,
     pub(crate) seconds: u64,
     pub(crate) rounds: u64,
-    /// The node names, in the order of each row's `by_node`.
+    /// The node names, in the order of each case's `by_node`.
     pub(crate) nodes: Vec<String>,
     /// The leader at the start of the run, and at the end if it changed.
     pub(crate) leaders: Vec<String>,
-    /// The largest share of the machine that other processes used in any slot, if known.
-    pub(crate) foreign_cpu_share_max: Option<f64>,
+    /// The largest share of the machine that other processes used in any trial, if known.
+    #[serde(rename = "foreign_cpu_share_max")]
+    pub(crate) background_cpu_share_max: Option<f64>,
 }
 
 /// The results of one case: a workload at one concurrency.
 #[derive(Serialize)]
-pub(crate) struct Row {
+pub(crate) struct CaseResult {
     #[serde(flatten)]
     pub(crate) case: Case,
     pub(crate) title: &'static str,
     #[serde(flatten)]
-    pub(crate) figures: Figures,
+    pub(crate) stats: SummaryStats,
     pub(crate) by_node: Vec<NodeShare>,
 }
 
-/// The statistics of one row. Each is the median of the rounds, except for the maximum latency and the counts.
+/// The summary statistics of one case. Each is the median of the rounds, except for the maximum latency and the counts.
 #[derive(Serialize)]
-pub(crate) struct Figures {
+pub(crate) struct SummaryStats {
     pub(crate) per_second: f64,
     pub(crate) per_second_rounds: Vec<f64>,
     /// The number of timed requests in all rounds. With few of them, p99 is unreliable.
@@ -60,10 +63,12 @@ pub(crate) struct Figures {
     pub(crate) client_cpu_us: f64,
     pub(crate) errors: u64,
     pub(crate) first_error: Option<String>,
-    pub(crate) foreign_cpu_share: Option<f64>,
+    /// The share of the machine that unrelated ("foreign") processes used, if known.
+    #[serde(rename = "foreign_cpu_share")]
+    pub(crate) background_cpu_share: Option<f64>,
 }
 
-/// One node's share of a row's operations, and its median latency.
+/// One node's share of a case's operations, and its median latency.
 #[derive(Serialize)]
 pub(crate) struct NodeShare {
     pub(crate) share: f64,
@@ -93,8 +98,8 @@ pub(crate) enum Goal {
 
 impl Summary {
     pub(crate) fn of(plan: &Plan, testbed: &Testbed, leaders: Vec<String>, rounds: &[Round]) -> Summary {
-        let rows: Vec<Row> = plan.cases().into_iter().map(|case| Row::of(case, rounds)).collect();
-        let foreign = rounds.iter().flatten().filter_map(|slot| slot.cpu_usage.foreign);
+        let cases: Vec<CaseResult> = plan.cases().into_iter().map(|case| CaseResult::of(case, rounds)).collect();
+        let background = rounds.iter().flatten().filter_map(|trial| trial.cpu_usage.background);
         let about = Conditions {
             testbed: testbed.description.clone(),
             file_system: testbed.file_system.clone(),
@@ -102,96 +107,106 @@ impl Summary {
             rounds: plan.rounds,
             nodes: testbed.cluster.as_ref().map(crate::testbed::Nodes::names).unwrap_or_default(),
             leaders,
-            foreign_cpu_share_max: foreign.max_by(f64::total_cmp),
+            background_cpu_share_max: background.max_by(f64::total_cmp),
         };
-        Summary { about, rows, ratios: ratios(plan, rounds) }
+        Summary { about, cases, ratios: ratios(plan, rounds) }
     }
 
     pub(crate) fn errors(&self) -> u64 {
-        self.rows.iter().map(|row| row.figures.errors).sum()
+        self.cases.iter().map(|result| result.stats.errors).sum()
     }
 }
 
-impl Row {
-    fn of(case: Case, rounds: &[Round]) -> Row {
-        let slots: Vec<&Slot> = rounds.iter().filter_map(|round| find(round, case)).collect();
-        let median_of = |figure: &dyn Fn(&Slot) -> f64| median(slots.iter().map(|slot| figure(slot)));
-        let nodes = slots.first().map_or(0, |slot| slot.tally.operations_by_node.len());
+impl CaseResult {
+    fn of(case: Case, rounds: &[Round]) -> CaseResult {
+        let trials: Vec<&Trial> = rounds.iter().filter_map(|round| find(round, case)).collect();
+        let median_of = |metric: &dyn Fn(&Trial) -> f64| median(trials.iter().map(|trial| metric(trial)));
+        let nodes = trials.first().map_or(0, |trial| trial.stats.operations_by_node.len());
         let share = |node: usize| NodeShare {
-            share: median_of(&|slot| slot.tally.operations_by_node[node] as f64 / slot.tally.operations().max(1) as f64),
-            p50_us: median_of(&|slot| slot.tally.by_node[node].quantile_us(0.5)),
+            share: median_of(&|trial| trial.stats.operations_by_node[node] as f64 / trial.stats.operations().max(1) as f64),
+            p50_us: median_of(&|trial| trial.stats.by_node[node].quantile_us(0.5)),
         };
-        Row { case, title: case.work.title(), figures: Figures::of(&slots), by_node: (0..nodes).map(share).collect() }
-    }
-}
-
-impl Figures {
-    pub(crate) fn of<M>(slots: &[&Slot<M>]) -> Figures {
-        let median_of = |figure: &dyn Fn(&Slot<M>) -> f64| median(slots.iter().map(|slot| figure(slot)));
-        let servers = slots.iter().map(|slot| server_cpu_us(slot)).collect::<Option<Vec<_>>>().map(median);
-        Figures {
-            per_second: median_of(&per_second),
-            per_second_rounds: slots.iter().map(|slot| per_second(slot)).collect(),
-            calls: slots.iter().map(|slot| slot.tally.latencies().count()).sum(),
-            p50_us: median_of(&p50_us),
-            p99_us: median_of(&|slot| slot.tally.latencies().quantile_us(0.99)),
-            max_us: slots.iter().map(|slot| slot.tally.latencies().longest_us()).fold(0.0, f64::max),
-            server_cpu_us: servers.filter(|us| *us > 0.0),
-            client_cpu_us: median_of(&|slot| per_operation_us(slot, slot.cpu_usage.client)),
-            errors: slots.iter().map(|slot| slot.tally.errors).sum(),
-            first_error: slots.iter().find_map(|slot| slot.tally.first_error.clone()),
-            foreign_cpu_share: slots.iter().map(|slot| slot.cpu_usage.foreign).collect::<Option<Vec<_>>>().map(median),
+        CaseResult {
+            case,
+            title: case.workload.title(),
+            stats: SummaryStats::of(&trials),
+            by_node: (0..nodes).map(share).collect(),
         }
     }
 }
 
-pub(crate) fn find<M: PartialEq>(round: &[Slot<M>], case: M) -> Option<&Slot<M>> {
-    round.iter().find(|slot| slot.case == case)
+impl SummaryStats {
+    pub(crate) fn of<M>(trials: &[&Trial<M>]) -> SummaryStats {
+        let median_of = |metric: &dyn Fn(&Trial<M>) -> f64| median(trials.iter().map(|trial| metric(trial)));
+        let servers = trials.iter().map(|trial| server_cpu_us(trial)).collect::<Option<Vec<_>>>().map(median);
+        SummaryStats {
+            per_second: median_of(&per_second),
+            per_second_rounds: trials.iter().map(|trial| per_second(trial)).collect(),
+            calls: trials.iter().map(|trial| trial.stats.latencies().count()).sum(),
+            p50_us: median_of(&p50_us),
+            p99_us: median_of(&|trial| trial.stats.latencies().quantile_us(0.99)),
+            max_us: trials.iter().map(|trial| trial.stats.latencies().longest_us()).fold(0.0, f64::max),
+            server_cpu_us: servers.filter(|us| *us > 0.0),
+            client_cpu_us: median_of(&|trial| per_operation_us(trial, trial.cpu_usage.client)),
+            errors: trials.iter().map(|trial| trial.stats.errors).sum(),
+            first_error: trials.iter().find_map(|trial| trial.stats.first_error.clone()),
+            background_cpu_share: trials.iter().map(|trial| trial.cpu_usage.background).collect::<Option<Vec<_>>>().map(median),
+        }
+    }
+}
+
+pub(crate) fn find<M: PartialEq>(round: &[Trial<M>], case: M) -> Option<&Trial<M>> {
+    round.iter().find(|trial| trial.case == case)
 }
 
 /// Completed operations per second.
-pub(crate) fn per_second<M>(slot: &Slot<M>) -> f64 {
-    slot.tally.operations() as f64 / slot.seconds
+pub(crate) fn per_second<M>(trial: &Trial<M>) -> f64 {
+    trial.stats.operations() as f64 / trial.seconds
 }
 
 /// The median latency.
-pub(crate) fn p50_us<M>(slot: &Slot<M>) -> f64 {
-    slot.tally.latencies().quantile_us(0.5)
+pub(crate) fn p50_us<M>(trial: &Trial<M>) -> f64 {
+    trial.stats.latencies().quantile_us(0.5)
 }
 
 /// The CPU time of the measured servers per operation, if their processes are known.
-pub(crate) fn server_cpu_us<M>(slot: &Slot<M>) -> Option<f64> {
-    slot.cpu_usage.servers.map(|seconds| per_operation_us(slot, seconds))
+pub(crate) fn server_cpu_us<M>(trial: &Trial<M>) -> Option<f64> {
+    trial.cpu_usage.servers.map(|seconds| per_operation_us(trial, seconds))
 }
 
-fn per_operation_us<M>(slot: &Slot<M>, seconds: f64) -> f64 {
-    seconds * 1e6 / slot.tally.operations().max(1) as f64
+fn per_operation_us<M>(trial: &Trial<M>, seconds: f64) -> f64 {
+    seconds * 1e6 / trial.stats.operations().max(1) as f64
 }
 
 fn ratios(plan: &Plan, rounds: &[Round]) -> Vec<Ratio> {
-    let row = |work, in_flight| Case { work, in_flight };
+    let case_of = |workload, in_flight| Case { workload, in_flight };
     let mut ratios = Vec::new();
-    for case in plan.cases().into_iter().filter(|case| case.work == Workload::Reads) {
+    for case in plan.cases().into_iter().filter(|case| case.workload == Workload::Reads) {
         let in_flight = case.in_flight;
         let rate =
-            |round: &Round| Some(per_second(find(round, case)?) / per_second(find(round, row(Workload::Echo, in_flight))?));
+            |round: &Round| Some(per_second(find(round, case)?) / per_second(find(round, case_of(Workload::Echo, in_flight))?));
         ratios.extend(Ratio::of(format!("reads ÷ echoes a second, {in_flight} in flight"), None, rounds, &rate));
     }
     let one_write = |round: &Round| {
-        let floor = p50_us(find(round, row(Workload::Disk, 1))?) + p50_us(find(round, row(Workload::Echo, 1))?);
-        Some(p50_us(find(round, row(Workload::Writes, 1))?) / floor)
+        let floor = p50_us(find(round, case_of(Workload::Disk, 1))?) + p50_us(find(round, case_of(Workload::Echo, 1))?);
+        Some(p50_us(find(round, case_of(Workload::Writes, 1))?) / floor)
     };
     let name = "one client's write ÷ (fdatasync + echo round trip), p50".to_owned();
     ratios.extend(Ratio::of(name, None, rounds, &one_write));
-    for (work, goal) in [(Workload::Many, 150.0), (Workload::Stream, 250.0)] {
-        let thousands = |round: &Round| Some(per_second(round.iter().find(|slot| slot.case.work == work)?) / 1000.0);
-        ratios.extend(Ratio::of(format!("{}, thousands a second", work.title()), Some(Goal::AtLeast(goal)), rounds, &thousands));
+    for (workload, goal) in [(Workload::BatchRead, 150.0), (Workload::Stream, 250.0)] {
+        let thousands = |round: &Round| Some(per_second(round.iter().find(|trial| trial.case.workload == workload)?) / 1000.0);
+        ratios.extend(Ratio::of(
+            format!("{}, thousands a second", workload.title()),
+            Some(Goal::AtLeast(goal)),
+            rounds,
+            &thousands,
+        ));
     }
     ratios
 }
 
 impl Ratio {
-    /// Returns `None` if a required row was not measured, or completed no operations.
+    /// Returns `None` if a required case was not measured, or completed no operations.
     pub(crate) fn of<R>(name: String, goal: Option<Goal>, rounds: &[R], ratio: &dyn Fn(&R) -> Option<f64>) -> Option<Ratio> {
         let ratios: Vec<f64> = rounds.iter().map(ratio).collect::<Option<_>>()?;
         if ratios.is_empty() || !ratios.iter().all(|ratio| ratio.is_finite()) {
@@ -211,8 +226,8 @@ impl Ratio {
 }
 
 /// The median. For an even count it is the mean of the two middle values, and for no values it is 0.
-pub(crate) fn median(figures: impl IntoIterator<Item = f64>) -> f64 {
-    let mut sorted: Vec<f64> = figures.into_iter().collect();
+pub(crate) fn median(values: impl IntoIterator<Item = f64>) -> f64 {
+    let mut sorted: Vec<f64> = values.into_iter().collect();
     sorted.sort_unstable_by(f64::total_cmp);
     match (sorted.len(), sorted.len() / 2) {
         (0, _) => 0.0,
@@ -236,14 +251,14 @@ mod tests {
     use super::*;
     use crate::{
         arguments::Arguments,
-        measure::{CpuUsage, stats::Tally},
+        measure::{CpuUsage, stats::Stats},
     };
 
-    fn slot(work: Workload, in_flight: usize, count: u64, latency_us: u64) -> Slot {
-        let mut tally = Tally::new(1);
-        (0..count).for_each(|_| tally.record_success(0, Duration::from_micros(latency_us), 1));
-        let cpu_usage = CpuUsage { servers: Some(0.5), client: 0.25, other_servers: Some(0.0), foreign: Some(0.0) };
-        Slot { case: Case { work, in_flight }, seconds: 1.0, tally, cpu_usage }
+    fn trial(workload: Workload, in_flight: usize, count: u64, latency_us: u64) -> Trial {
+        let mut stats = Stats::new(1);
+        (0..count).for_each(|_| stats.record_success(0, Duration::from_micros(latency_us), 1));
+        let cpu_usage = CpuUsage { servers: Some(0.5), client: 0.25, other_servers: Some(0.0), background: Some(0.0) };
+        Trial { case: Case { workload, in_flight }, seconds: 1.0, stats, cpu_usage }
     }
 
     fn plan(arguments: &[&str]) -> Plan {
@@ -268,7 +283,7 @@ mod tests {
     #[test]
     fn reads_are_compared_with_the_echo_of_the_same_round() {
         let rounds = [(100, 200), (10, 10), (300, 400)]
-            .map(|(reads, echoes)| vec![slot(Workload::Echo, 64, echoes, 1), slot(Workload::Reads, 64, reads, 1)]);
+            .map(|(reads, echoes)| vec![trial(Workload::Echo, 64, echoes, 1), trial(Workload::Reads, 64, reads, 1)]);
         let ratios = ratios(&plan(&["--only", "reads,echo", "--in-flight", "64"]), &rounds);
         let [ratio] = ratios.as_slice() else { panic!("{} ratios", ratios.len()) };
         assert!((ratio.median - 0.75).abs() < 1e-9 && (ratio.min - 0.5).abs() < 1e-9 && (ratio.max - 1.0).abs() < 1e-9);
@@ -277,13 +292,13 @@ mod tests {
 
     #[test]
     fn a_ratio_is_omitted_if_a_row_was_not_measured() {
-        let rounds = [vec![slot(Workload::Reads, 64, 10, 1)]];
+        let rounds = [vec![trial(Workload::Reads, 64, 10, 1)]];
         assert!(ratios(&plan(&["--only", "reads", "--in-flight", "64"]), &rounds).is_empty());
     }
 
     #[test]
     fn write_latency_is_compared_with_a_sync_plus_a_round_trip() {
-        let round = vec![slot(Workload::Disk, 1, 9, 100), slot(Workload::Echo, 1, 9, 100), slot(Workload::Writes, 1, 9, 600)];
+        let round = vec![trial(Workload::Disk, 1, 9, 100), trial(Workload::Echo, 1, 9, 100), trial(Workload::Writes, 1, 9, 600)];
         let ratios = ratios(&plan(&["--only", "disk,echo,writes", "--in-flight", "1"]), &[round]);
         assert!((ratios[0].median - 3.0).abs() < 0.1);
         assert_eq!(ratios[0].is_reached(), None);
@@ -291,7 +306,8 @@ mod tests {
 
     #[test]
     fn cpu_time_is_reported_per_operation() {
-        let row = Row::of(Case { work: Workload::Reads, in_flight: 1 }, &[vec![slot(Workload::Reads, 1, 1000, 1)]]);
-        assert!((row.figures.server_cpu_us.unwrap() - 500.0).abs() < 1e-6 && (row.figures.client_cpu_us - 250.0).abs() < 1e-6);
+        let result =
+            CaseResult::of(Case { workload: Workload::Reads, in_flight: 1 }, &[vec![trial(Workload::Reads, 1, 1000, 1)]]);
+        assert!((result.stats.server_cpu_us.unwrap() - 500.0).abs() < 1e-6 && (result.stats.client_cpu_us - 250.0).abs() < 1e-6);
     }
 }

@@ -25,7 +25,7 @@ use crate::{
     },
     testbed::{CONNECTIONS, Nodes, Processes, cluster, seed},
 };
-use report::{Figures, Report};
+use report::{ClusterResults, Report};
 
 /// The size of the large cluster divided by that of the small one.
 const GROWTH: u64 = 4;
@@ -87,7 +87,7 @@ async fn measure_cluster(
     load_time: Duration,
     directory: PathBuf,
     processes: &mut Processes,
-) -> Result<Figures, BenchError> {
+) -> Result<ClusterResults, BenchError> {
     std::fs::create_dir(&directory).map_err(BenchError::io("create", &directory))?;
     let server = cluster::binary().await?;
     let root = cluster::start_with(&server, &directory, processes).await?;
@@ -113,5 +113,5 @@ async fn measure_cluster(
     let started_mib = MemoryMonitor::new(&processes.servers())?.largest()?.now;
     processes.kill_servers().await;
     let p99_ms = stats.all().quantile_us(0.99) / 1000.0;
-    Ok(Figures { size, running_mib, started_mib, start_s, p99_ms, failed: stats.failed })
+    Ok(ClusterResults { size, running_mib, started_mib, start_s, p99_ms, failed: stats.failed })
 }

@@ -12,7 +12,7 @@ const TOLERANCE: f64 = 1.25;
 
 /// The measurements of one cluster.
 #[derive(Debug, Serialize)]
-pub(super) struct Figures {
+pub(super) struct ClusterResults {
     #[serde(flatten)]
     pub(super) size: Size,
     /// Memory of the largest node, with all connections open.
@@ -29,13 +29,13 @@ pub(super) struct Figures {
 /// The results of a run, as `--json` writes them.
 #[derive(Debug, Serialize)]
 pub(super) struct Report {
-    pub(super) small: Figures,
-    pub(super) large: Figures,
+    pub(super) small: ClusterResults,
+    pub(super) large: ClusterResults,
 }
 
 impl Report {
     /// Each measurement's name, and its value in the small and in the large cluster.
-    fn rows(&self) -> [(&'static str, f64, f64); 4] {
+    fn metrics(&self) -> [(&'static str, f64, f64); 4] {
         let Report { small, large } = self;
         [
             ("memory of a node, MiB", small.running_mib, large.running_mib),
@@ -46,7 +46,7 @@ impl Report {
     }
 
     pub(super) fn has_passed(&self) -> bool {
-        self.small.failed + self.large.failed == 0 && self.rows().iter().all(|(_, small, large)| is_linear(*small, *large))
+        self.small.failed + self.large.failed == 0 && self.metrics().iter().all(|(_, small, large)| is_linear(*small, *large))
     }
 
     /// Prints the report, and writes it as JSON if a file is given.
@@ -58,7 +58,7 @@ impl Report {
         let Size { secrets, policies, tokens, connections } = self.large.size;
         writeln!(out, "{secrets} secrets, {policies} policies, {tokens} tokens, {connections} connections")?;
         writeln!(out, "{:<30} {:>10} {:>10}", "", format!("1/{GROWTH} of it"), "all")?;
-        for (name, small, large) in self.rows() {
+        for (name, small, large) in self.metrics() {
             let verdict = if is_linear(small, large) { "" } else { "  FASTER THAN LINEAR" };
             writeln!(out, "{name:<30} {small:>10.1} {large:>10.1}  × {:.1}{verdict}", large / small)?;
         }

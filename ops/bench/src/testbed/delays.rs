@@ -42,27 +42,28 @@ impl Delays {
         text.lines().map(|line| line.parse::<u32>().map_err(BenchError::cluster("read a process id"))).collect()
     }
 
-    /// For each URL on loopback, returns one that leads to the same server with this round-trip time.
-    pub(crate) async fn relay(
+    /// Starts a proxy that adds this round-trip time for each loopback URL, and returns the URLs of the proxies.
+    pub(crate) async fn start_proxies(
         &self,
         urls: &[String],
         round_trip_ms: u64,
         ports: &mut Ports,
         processes: &mut Processes,
     ) -> Result<Vec<String>, BenchError> {
-        let mut relayed = Vec::new();
+        let mut proxy_urls = Vec::new();
         for (url, port) in urls.iter().zip(ports.take(urls.len())?) {
             let mut command = Command::new(&self.program);
+            // `relay` is the mode of delay.c that runs a delaying TCP proxy.
             command.arg("relay").arg((round_trip_ms * 1000).to_string()).arg(port.to_string()).arg(port_of(url));
-            processes.start_server(format!("the relay to {url}"), command, &self.directory.join("relays.log"))?;
-            processes.retry_until_ok("wait for a relay", async || TcpStream::connect(("127.0.0.1", port)).await).await?;
-            relayed.push(format!("https://127.0.0.1:{port}"));
+            processes.start_server(format!("the proxy for {url}"), command, &self.directory.join("proxies.log"))?;
+            processes.retry_until_ok("wait for a proxy", async || TcpStream::connect(("127.0.0.1", port)).await).await?;
+            proxy_urls.push(format!("https://127.0.0.1:{port}"));
         }
-        Ok(relayed)
+        Ok(proxy_urls)
     }
 }
 
-/// The listen address of a server that other nodes reach at `peer`. With delays, its relay listens on `peer` instead.
+/// The listen address of a server that other nodes reach at `peer`. With delays, its delaying proxy listens on `peer` instead.
 pub(crate) fn listen_address(delays: Option<&Delays>, peer: &str) -> String {
     if delays.is_some() { format!("127.0.0.2:{}", port_of(peer)) } else { peer.to_owned() }
 }

@@ -61,7 +61,7 @@ impl Testbed {
             directory,
             environment: plan.environment.clone(),
         };
-        if cases.iter().any(|case| case.work.needs_cluster()) {
+        if cases.iter().any(|case| case.workload.needs_cluster()) {
             let config = match &plan.attach {
                 Some(file) => settings::read(file)?,
                 None => cluster::start(&testbed.directory, processes).await?,
@@ -71,7 +71,7 @@ impl Testbed {
             seed::put_secrets(&config, &testbed.environment).await?;
             testbed.cluster = Some(Nodes::of_cluster(&config, CONNECTIONS).await?);
         }
-        if cases.iter().any(|case| case.work == Workload::Echo) {
+        if cases.iter().any(|case| case.workload == Workload::Echo) {
             testbed.echo = Some(echo::start(&mut Ports::free(), processes).await?);
         }
         testbed.description = testbed.describe(plan);

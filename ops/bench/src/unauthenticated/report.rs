@@ -21,8 +21,10 @@ pub(super) struct Report {
     addresses: u32,
     #[serde(flatten)]
     flood: FloodStats,
+    /// Without the flood. The JSON key is the released name.
     #[serde(rename = "alone")]
     baseline: Latencies,
+    /// During the flood. The JSON key is the released name.
     #[serde(rename = "beside")]
     flooded: Latencies,
     failed: u64,

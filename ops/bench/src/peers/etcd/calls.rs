@@ -29,13 +29,13 @@ use crate::{
 const RECORD_BYTES: usize = 96;
 
 pub(super) struct Job {
-    work: Workload,
+    workload: Workload,
     rng: Rng,
 }
 
 impl Job {
-    pub(super) fn new(work: Workload, worker: usize) -> Job {
-        Job { work, rng: Rng::for_worker(worker) }
+    pub(super) fn new(workload: Workload, worker: usize) -> Job {
+        Job { workload, rng: Rng::for_worker(worker) }
     }
 
     async fn write(&mut self, connection: &Grpc<Channel>) -> CallResult {
@@ -79,10 +79,10 @@ impl Caller for Job {
     type Connection = Grpc<Channel>;
 
     async fn call(&mut self, connection: &mut Grpc<Channel>) -> CallResult {
-        match self.work {
+        match self.workload {
             Workload::Reads => self.read(connection, 1).await,
             Workload::Writes => self.write(connection).await,
-            Workload::Many => self.read(connection, BATCH_SIZE).await,
+            Workload::BatchRead => self.read(connection, BATCH_SIZE).await,
             Workload::Lists => self.list(connection).await,
             Workload::VaultReads => (Instant::now(), Err("etcd has no Vault API".into())),
             Workload::Logins => (Instant::now(), Err("etcd has no machine logins".into())),

@@ -19,7 +19,7 @@ use self::{
 use super::{cases::Workload, program};
 use crate::{
     error::BenchError,
-    measure::{Window, stats::Tally, worker},
+    measure::{Window, stats::Stats, worker},
     testbed::{
         CONNECTIONS, Ports, Processes, SelfSignedCertificate, cluster,
         delays::{self, Delays},
@@ -86,9 +86,9 @@ impl Etcd {
     }
 
     /// Starts the workers. Requests go to all members, or to the member `only`.
-    pub(super) fn start_load(&self, work: Workload, in_flight: usize, window: Window, only: Option<usize>) -> JoinSet<Tally> {
+    pub(super) fn start_load(&self, workload: Workload, in_flight: usize, window: Window, only: Option<usize>) -> JoinSet<Stats> {
         worker::start(in_flight, self.channels.len(), window, |worker| {
-            (Job::new(work, worker), self.route(worker, in_flight, only))
+            (Job::new(workload, worker), self.route(worker, in_flight, only))
         })
     }
 

@@ -23,7 +23,7 @@ use crate::{
     measure::{
         self, Window,
         calls::describe_status,
-        stats::Tally,
+        stats::Stats,
         worker::{self, CallResult, Caller},
     },
     plan,
@@ -36,8 +36,8 @@ use crate::{
 };
 
 const ENVIRONMENT: &str = "development";
-/// Logins are spread over several machines (service accounts), because each may have only 10,000 live tokens and a run creates
-/// more.
+/// Logins are spread over several machines (service accounts with AppRole credentials), because each may have only 10,000
+/// live tokens and a run creates more.
 const MACHINES: u64 = 64;
 const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(600);
 
@@ -49,7 +49,7 @@ pub(super) struct Holdfast {
     machines: Arc<[v1::LoginMachineRequest]>,
     config: ClientConfig,
     root: ClientConfig,
-    /// Set only for the Vault API row, so that the other rows run without Vault policies or mounts.
+    /// Set only for the Vault API case, so that the other cases run without Vault policies or mounts.
     vault: Option<VaultClient>,
     server: PathBuf,
     directory: PathBuf,
@@ -95,7 +95,7 @@ impl Holdfast {
         Ok(VaultClient::connect_to_holdfast(&self.root, Http::One)?.1)
     }
 
-    /// The leader's index. Uses the root token, because the Vault API row replaces the client's policy.
+    /// The leader's index. Uses the root token, because the Vault API case replaces the client's policy.
     pub(super) async fn leader(&self) -> Result<usize, BenchError> {
         Nodes::of_cluster(&self.root, 1).await?.leader_position().await
     }
@@ -126,19 +126,19 @@ impl Holdfast {
     }
 
     /// Starts the workers. Requests go to all nodes, or to the node `only`.
-    pub(super) fn start_load(&self, work: Workload, in_flight: usize, window: Window, only: Option<usize>) -> JoinSet<Tally> {
+    pub(super) fn start_load(&self, workload: Workload, in_flight: usize, window: Window, only: Option<usize>) -> JoinSet<Stats> {
         let [nodes, without_token] =
             [&self.nodes, &self.without_token].map(|all| all.only(|node| only.is_none_or(|only| only == node)));
-        let calls = |work| measure::start_workers(work, in_flight, &nodes, ENVIRONMENT, window);
-        match work {
+        let calls = |workload| measure::start_workers(workload, in_flight, &nodes, ENVIRONMENT, window);
+        match workload {
             Workload::Reads => calls(plan::Workload::Reads),
             Workload::VaultReads => self
                 .vault
                 .as_ref()
-                .expect("the Vault API is set up before its row is measured")
-                .start_load(work, in_flight, window, only),
+                .expect("the Vault API is set up before its case is measured")
+                .start_load(workload, in_flight, window, only),
             Workload::Writes => calls(plan::Workload::Writes),
-            Workload::Many => calls(plan::Workload::Many),
+            Workload::BatchRead => calls(plan::Workload::BatchRead),
             Workload::Lists => worker::start(in_flight, nodes.len(), window, |worker| (Lists, nodes.route(worker, in_flight))),
             Workload::Logins => worker::start(in_flight, without_token.len(), window, |worker| {
                 let services = without_token.services(worker, in_flight).into_iter();

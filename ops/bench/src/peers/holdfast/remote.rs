@@ -14,7 +14,7 @@ use crate::{
 
 pub(in crate::peers) struct RemoteHoldfast<'a> {
     pub(in crate::peers) cluster: &'a Holdfast,
-    /// The relay to each node.
+    /// The delaying proxy for each node.
     pub(in crate::peers) urls: &'a [String],
 }
 

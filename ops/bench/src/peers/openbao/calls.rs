@@ -22,18 +22,18 @@ use crate::{
 pub(super) struct Credentials {
     /// A token with one policy.
     pub(super) token: HeaderValue,
-    /// AppRole credentials, for the login workload.
-    pub(super) machine: Machine,
+    /// Used by the login workload.
+    pub(super) app_role: AppRoleCredentials,
 }
 
 #[derive(Clone, Serialize)]
-pub(super) struct Machine {
+pub(super) struct AppRoleCredentials {
     pub(super) role_id: String,
     pub(super) secret_id: String,
 }
 
 pub(super) struct Job {
-    work: Workload,
+    workload: Workload,
     credentials: Arc<Credentials>,
     rng: Rng,
 }
@@ -66,8 +66,8 @@ pub(super) struct Auth {
 }
 
 impl Job {
-    pub(super) fn new(work: Workload, credentials: &Arc<Credentials>, worker: usize) -> Job {
-        Job { work, credentials: Arc::clone(credentials), rng: Rng::for_worker(worker) }
+    pub(super) fn new(workload: Workload, credentials: &Arc<Credentials>, worker: usize) -> Job {
+        Job { workload, credentials: Arc::clone(credentials), rng: Rng::for_worker(worker) }
     }
 
     async fn read(&mut self, api: Api) -> CallResult {
@@ -92,7 +92,7 @@ impl Job {
 
     async fn log_in(&mut self, api: &Api) -> CallResult {
         let sent_at = Instant::now();
-        let response = api.write::<AuthResponse>("auth/approle/login", &self.credentials.machine).await;
+        let response = api.write::<AuthResponse>("auth/approle/login", &self.credentials.app_role).await;
         (sent_at, response.map(|_| 1))
     }
 }
@@ -102,10 +102,10 @@ impl Caller for Job {
 
     async fn call(&mut self, api: &mut Api) -> CallResult {
         let authenticated = api.clone().with_token(&self.credentials.token);
-        match self.work {
+        match self.workload {
             Workload::Reads | Workload::VaultReads => self.read(authenticated).await,
             Workload::Writes => self.write(&authenticated).await,
-            Workload::Many => self.read_each(&authenticated).await,
+            Workload::BatchRead => self.read_each(&authenticated).await,
             Workload::Lists => list(&authenticated).await,
             Workload::Logins => self.log_in(api).await,
         }

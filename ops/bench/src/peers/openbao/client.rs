@@ -14,7 +14,7 @@ use super::{
 };
 use crate::{
     error::BenchError,
-    measure::{Window, stats::Tally, worker},
+    measure::{Window, stats::Stats, worker},
     peers::cases::Workload,
     testbed::{CONNECTIONS, Processes, http::Http, spread},
 };
@@ -54,23 +54,23 @@ impl VaultClient {
         let created = root.write::<AuthResponse>("auth/token/create", &json!({ "policies": policies })).await;
         let token = header(&created.map_err(BenchError::cluster("create a token"))?.auth.client_token)?;
         Ok(VaultClient {
-            credentials: Arc::new(Credentials { token, machine: self.credentials.machine.clone() }),
+            credentials: Arc::new(Credentials { token, app_role: self.credentials.app_role.clone() }),
             ..self.clone()
         })
     }
 
-    pub(crate) fn start_reads(&self, in_flight: usize, window: Window) -> JoinSet<Tally> {
+    pub(crate) fn start_reads(&self, in_flight: usize, window: Window) -> JoinSet<Stats> {
         self.start_load(Workload::VaultReads, in_flight, window, None)
     }
 
     /// Starts the workers. Requests go to all servers, or to the server `only`.
     pub(in crate::peers) fn start_load(
         &self,
-        work: Workload,
+        workload: Workload,
         in_flight: usize,
         window: Window,
         only: Option<usize>,
-    ) -> JoinSet<Tally> {
+    ) -> JoinSet<Stats> {
         let nodes: Vec<usize> = only.map_or_else(|| (0..self.addresses.len()).collect(), |only| vec![only]);
         worker::start(in_flight, self.addresses.len(), window, |worker| {
             let targets = spread(worker, in_flight, nodes.len()).into_iter();
@@ -78,7 +78,7 @@ impl VaultClient {
                 let client = &self.clients[rank % (CONNECTIONS / nodes.len())];
                 (nodes[target], Api::new(client.clone(), &self.addresses[nodes[target]]))
             };
-            (Job::new(work, &self.credentials, worker), targets.map(connect).collect())
+            (Job::new(workload, &self.credentials, worker), targets.map(connect).collect())
         })
     }
 }

@@ -24,9 +24,9 @@ use crate::{
     testbed::{Ports, Processes, Rng, SelfSignedCertificate, cluster, delays::Delays, http::Http, seed},
 };
 
-/// The length and concurrency of one trial of an HTTP version.
-const TRIAL_LENGTH: Duration = Duration::from_secs(1);
-const TRIAL_IN_FLIGHT: usize = 64;
+/// The length and concurrency of one calibration run, which helps to choose the faster HTTP version.
+const CALIBRATION_LENGTH: Duration = Duration::from_secs(1);
+const CALIBRATION_IN_FLIGHT: usize = 64;
 /// How many times to poll for the active server. With `POLL_INTERVAL`, this covers more than one election.
 const POLLS_MAX: usize = 60;
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
@@ -97,11 +97,11 @@ impl OpenBao {
         // Each version runs first once and last once, so that the order favours neither.
         for candidate in [0, 1, 1, 0] {
             (self.http, self.client.clients) = candidates[candidate].clone();
-            let window = Window::after_warmup(TRIAL_LENGTH);
-            let workers = self.client.start_load(Workload::Reads, TRIAL_IN_FLIGHT, window, None);
+            let window = Window::after_warmup(CALIBRATION_LENGTH);
+            let workers = self.client.start_load(Workload::Reads, CALIBRATION_IN_FLIGHT, window, None);
             let unmeasured = Servers { measured: None, other_servers: None };
-            let slot = measure::finish((), workers, self.client.addresses.len(), window, &unmeasured).await?;
-            completed[candidate] += slot.tally.operations();
+            let trial = measure::finish((), workers, self.client.addresses.len(), window, &unmeasured).await?;
+            completed[candidate] += trial.stats.operations();
         }
         let [one, two] = candidates;
         (self.http, self.client.clients) = if completed[1] > completed[0] { two } else { one };

@@ -20,7 +20,7 @@ use crate::{
 
 pub(in crate::peers) struct RemoteOpenBao<'a> {
     pub(in crate::peers) cluster: &'a OpenBao,
-    /// The relay to each server.
+    /// The delaying proxy for each server.
     pub(in crate::peers) urls: &'a [String],
     pub(in crate::peers) writes_in_flight: usize,
 }
@@ -37,7 +37,7 @@ impl RemoteClient for RemoteOpenBao<'_> {
         let api = self.connect(node)?;
         let login: AuthResponse = match jwt {
             Some(jwt) => api.write("auth/kubernetes/login", &json!({ "role": ROLE, "jwt": jwt })).await?,
-            None => api.write("auth/approle/login", &self.cluster.client.credentials.machine).await?,
+            None => api.write("auth/approle/login", &self.cluster.client.credentials.app_role).await?,
         };
         let api = api.with_token(&header(&login.auth.client_token).map_err(|error| error.to_string())?);
         let values = try_join_all(secrets.iter().map(|secret| read_value(&api, secret.path()))).await?;

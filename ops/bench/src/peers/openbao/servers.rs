@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use super::{
     api::Api,
-    calls::{AuthResponse, Credentials, Envelope, Machine, store},
+    calls::{AppRoleCredentials, AuthResponse, Credentials, Envelope, store},
 };
 use crate::{
     error::BenchError,
@@ -177,7 +177,7 @@ async fn create_credentials(root: &Api) -> Result<Arc<Credentials>, String> {
     let Envelope { data: RoleId { role_id } } = root.read(&format!("{role}/role-id")).await?;
     let Envelope { data: IssuedId { secret_id } } = root.write(&format!("{role}/secret-id"), &json!({})).await?;
     let token = header(&caller.auth.client_token).map_err(|error| error.to_string())?;
-    Ok(Arc::new(Credentials { token, machine: Machine { role_id, secret_id } }))
+    Ok(Arc::new(Credentials { token, app_role: AppRoleCredentials { role_id, secret_id } }))
 }
 
 pub(super) fn header(token: &str) -> Result<HeaderValue, BenchError> {
