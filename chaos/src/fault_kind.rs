@@ -47,11 +47,13 @@ pub(crate) enum FaultKind {
     /// Syncs of one node fail.
     FailingDisk,
     /// Leadership is transferred to another node.
-    HandOver,
+    #[serde(rename = "hand-over")]
+    LeadershipTransfer,
     /// A node takes a snapshot.
     Snapshot,
     /// A new node joins, becomes a voter, and is removed again.
-    Member,
+    #[serde(rename = "member")]
+    MembershipChange,
     /// The environment's key is rotated.
     RotateKey,
     /// The environment is sealed for a while.
@@ -93,9 +95,9 @@ impl FaultKind {
         FaultKind::HungDisk,
         FaultKind::FullDisk,
         FaultKind::FailingDisk,
-        FaultKind::HandOver,
+        FaultKind::LeadershipTransfer,
         FaultKind::Snapshot,
-        FaultKind::Member,
+        FaultKind::MembershipChange,
         FaultKind::RotateKey,
         FaultKind::SealEnvironment,
         FaultKind::Certificates,
@@ -129,9 +131,9 @@ impl FaultKind {
             FaultKind::HungDisk => "hung-disk",
             FaultKind::FullDisk => "full-disk",
             FaultKind::FailingDisk => "failing-disk",
-            FaultKind::HandOver => "hand-over",
+            FaultKind::LeadershipTransfer => "hand-over",
             FaultKind::Snapshot => "snapshot",
-            FaultKind::Member => "member",
+            FaultKind::MembershipChange => "member",
             FaultKind::RotateKey => "rotate-key",
             FaultKind::SealEnvironment => "seal-environment",
             FaultKind::Certificates => "certificates",
@@ -166,9 +168,9 @@ impl FaultKind {
             FaultKind::HungDisk => "one file system is frozen",
             FaultKind::FullDisk => "one disk has no space left",
             FaultKind::FailingDisk => "syncs of one node fail (EIO)",
-            FaultKind::HandOver => "leadership is transferred",
+            FaultKind::LeadershipTransfer => "leadership is transferred",
             FaultKind::Snapshot => "a node takes a snapshot",
-            FaultKind::Member => "a new node joins, becomes a voter, and is removed",
+            FaultKind::MembershipChange => "a new node joins, becomes a voter, and is removed",
             FaultKind::RotateKey => "the environment's key is rotated",
             FaultKind::SealEnvironment => "the environment is sealed for a while",
             FaultKind::Certificates => "nodes get new certificates while they run",
@@ -184,9 +186,11 @@ impl FaultKind {
     pub(crate) fn requirements(self) -> &'static [Requirement] {
         match self {
             FaultKind::Kill | FaultKind::KillAll | FaultKind::RollingRestart | FaultKind::Restart => &[Requirement::Processes],
-            FaultKind::Pause | FaultKind::Member | FaultKind::Certificates | FaultKind::NewAddress | FaultKind::CorruptFile => {
-                &[Requirement::OwnProcesses]
-            }
+            FaultKind::Pause
+            | FaultKind::MembershipChange
+            | FaultKind::Certificates
+            | FaultKind::NewAddress
+            | FaultKind::CorruptFile => &[Requirement::OwnProcesses],
             FaultKind::SaveAndRestore | FaultKind::RegionSwitch | FaultKind::RegionLoss => {
                 &[Requirement::OwnProcesses, Requirement::Cli]
             }
@@ -201,7 +205,7 @@ impl FaultKind {
             | FaultKind::Delay
             | FaultKind::Loss
             | FaultKind::LateForward => &[Requirement::Network],
-            FaultKind::HandOver
+            FaultKind::LeadershipTransfer
             | FaultKind::Snapshot
             | FaultKind::RotateKey
             | FaultKind::SealEnvironment

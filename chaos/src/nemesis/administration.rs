@@ -23,6 +23,7 @@ const UNSEAL_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) async fn transfer_leadership(context: &FaultContext) -> Result<Injection, RunError> {
     let before = wait_for_leader(context, Duration::from_secs(5)).await;
     let began = Instant::now();
+    // `even_so` is the API's name for force.
     let transferred = context.admin_client().cluster().transfer_leader(v1::MemberRequest { node_id: 0, even_so: false }).await;
     transferred.map_err(RunError::call("transfer leadership"))?;
     let took = began.elapsed();

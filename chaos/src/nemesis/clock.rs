@@ -55,6 +55,7 @@ async fn make_leader(context: &FaultContext, node: &Node, duration: Duration) ->
             ));
         }
         // A transfer is refused while the node lags or there is no leader, so errors are ignored and it is retried.
+        // `even_so` is the API's name for force.
         let _ =
             context.admin_client().cluster().transfer_leader(v1::MemberRequest { node_id: node.spec.id, even_so: false }).await;
         tokio::time::sleep(RETRY_INTERVAL).await;

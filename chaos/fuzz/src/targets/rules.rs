@@ -95,6 +95,7 @@ pub(super) fn value_seeds() -> Vec<Vec<u8>> {
     let fields = v1::Fields { json: [("user".to_owned(), "\"ab1\"".to_owned()), ("port".to_owned(), "5".to_owned())].into() };
     let webhook = v1::WebhookSink { url: "https://hooks.example.com/a".to_owned(), secret: "s".to_owned() };
     let sink = |to| {
+        // `least` is the minimum severity that the sink receives.
         v1::PutSinkRequest { name: "ops".to_owned(), least: "note".to_owned(), to: Some(to), kinds: Vec::new() }.encode_to_vec()
     };
     let smtp = v1::SmtpSink {
