@@ -44,7 +44,7 @@ const BOOTSTRAP_FILE: &str = "bootstrap.sealed";
 /// Node addresses are derived from this port. They exist only in the simulated network.
 const BASE_PORT: u16 = 7000;
 /// The feature level that the initial builds support.
-pub(super) const FIRST_LEVEL: u32 = 1;
+pub(super) const FIRST_FEATURE_LEVEL: u32 = 1;
 /// How long a node may take to shut down. This also bounds the remaining tasks of a crashed node.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -63,7 +63,7 @@ pub(super) struct Cluster {
     /// The highest node id so far. Ids are never reused.
     highest_id: u64,
     /// The feature level that the newest build supports.
-    latest_level: u32,
+    latest_feature_level: u32,
 }
 
 /// The simulated machine of one node. It outlives the node's process.
@@ -79,7 +79,7 @@ struct Host {
     corruption: Option<LogCorruption>,
     clock_offset_ms: Arc<AtomicI64>,
     /// The feature level that the node's build supports from its next start on.
-    level: u32,
+    feature_level: u32,
     start_count: u64,
     incarnation: Incarnation,
     state: State,
@@ -133,7 +133,7 @@ impl Clock for NodeClock {
 }
 
 impl Host {
-    fn new(disk: MemoryDisk, level: u32) -> Host {
+    fn new(disk: MemoryDisk, feature_level: u32) -> Host {
         let booted = disk.boot();
         let latency = DiskLatency::default();
         let clock_offset_ms = Arc::default();
@@ -146,7 +146,7 @@ impl Host {
             is_leaving: false,
             corruption: None,
             clock_offset_ms,
-            level,
+            feature_level,
             start_count: 0,
             incarnation,
             state: State::Down,
@@ -155,8 +155,8 @@ impl Host {
 }
 
 impl Cluster {
-    /// Creates `nodes` nodes whose builds support feature level `level`. Does not start them.
-    pub(super) fn new(nodes: u64, level: u32) -> Result<Cluster, String> {
+    /// Creates `nodes` nodes whose builds support `feature_level`. Does not start them.
+    pub(super) fn new(nodes: u64, feature_level: u32) -> Result<Cluster, String> {
         let memory = Path::new("/dev/shm");
         let temp_dir = if memory.is_dir() { tempfile::tempdir_in(memory) } else { tempfile::tempdir() }.map_err(setup_error)?;
         let kit = temp_dir.path().join("kit");
@@ -173,14 +173,14 @@ impl Cluster {
             database: FakeTarget::default(),
             hosts,
             highest_id: nodes,
-            latest_level: level,
+            latest_feature_level: feature_level,
         };
-        (1..=nodes).try_for_each(|id| cluster.add_host(id, level))?;
+        (1..=nodes).try_for_each(|id| cluster.add_host(id, feature_level))?;
         Ok(cluster)
     }
 
     /// Creates a node's host, and copies the node's files from the kit (the generated keys and configuration) to its disk.
-    fn add_host(&mut self, id: u64, level: u32) -> Result<(), String> {
+    fn add_host(&mut self, id: u64, feature_level: u32) -> Result<(), String> {
         let disk = MemoryDisk::new();
         let data = kit::node_directory(&self.kit(), id).join("data");
         for entry in std::fs::read_dir(&data).map_err(setup_error)? {
@@ -188,17 +188,17 @@ impl Cluster {
             let contents = std::fs::read(&path).map_err(setup_error)?;
             write_durably(&disk, Path::new(path.file_name().unwrap_or_default()), &contents).map_err(setup_error)?;
         }
-        self.hosts.insert(id, Host::new(disk, level));
+        self.hosts.insert(id, Host::new(disk, feature_level));
         Ok(())
     }
 
-    /// Creates a node with a new id and a build that supports `level`, without starting it. Returns the request that adds it to
-    /// the cluster.
-    pub(super) fn add_node(&mut self, level: u32) -> Result<v1::AddLearnerRequest, String> {
+    /// Creates a node with a new id and a build that supports `feature_level`, without starting it. Returns the request that
+    /// adds it to the cluster.
+    pub(super) fn add_node(&mut self, feature_level: u32) -> Result<v1::AddLearnerRequest, String> {
         self.highest_id += 1;
         let plan = NodePlan::local(self.highest_id, BASE_PORT).pop().ok_or("the list of node plans is empty")?;
         kit::add_node(&self.kit(), &plan).map_err(|error| error.to_string())?;
-        self.add_host(plan.id, level)?;
+        self.add_host(plan.id, feature_level)?;
         let NodePlan { id, zone, client, peer } = plan;
         Ok(v1::AddLearnerRequest { node_id: id, zone, client_address: client, peer_address: peer, auto_promote: false })
     }
@@ -262,7 +262,7 @@ impl Cluster {
         let platform = Platform {
             disk: Arc::new(NodeDisk::new(host.booted.clone(), &data, host.latency.clone())),
             clock: Arc::new(NodeClock { started_at, offset_ms: host.clock_offset_ms.clone() }),
-            build: Build { level: host.level, version: format!("simulated {}", host.level) },
+            build: Build { level: host.feature_level, version: format!("simulated {}", host.feature_level) },
             peers: network.for_node(id, &host.incarnation),
             targets: Arc::new(FakeConnector(self.database.clone())),
             ..Platform::real()
@@ -431,21 +431,21 @@ impl Cluster {
     }
 
     /// The feature level that a node's build supports.
-    pub(super) fn level(&self, id: u64) -> u32 {
-        self.hosts.get(&id).map_or(0, |host| host.level)
+    pub(super) fn feature_level(&self, id: u64) -> u32 {
+        self.hosts.get(&id).map_or(0, |host| host.feature_level)
     }
 
-    /// Installs a build that supports `level`. It takes effect at the node's next start.
-    pub(super) fn set_level(&mut self, id: u64, level: u32) {
-        self.latest_level = self.latest_level.max(level);
+    /// Installs a build that supports `feature_level`. It takes effect at the node's next start.
+    pub(super) fn set_feature_level(&mut self, id: u64, feature_level: u32) {
+        self.latest_feature_level = self.latest_feature_level.max(feature_level);
         if let Some(host) = self.hosts.get_mut(&id) {
-            host.level = level;
+            host.feature_level = feature_level;
         }
     }
 
     /// The feature level that the newest build supports.
-    pub(super) fn latest_level(&self) -> u32 {
-        self.latest_level
+    pub(super) fn latest_feature_level(&self) -> u32 {
+        self.latest_feature_level
     }
 
     pub(super) fn set_clock_offset(&self, id: u64, offset_ms: i64) {

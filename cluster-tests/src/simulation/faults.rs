@@ -27,7 +27,7 @@ impl Simulator {
         let has_changed = self.leaders != leaders;
         self.leaders = leaders;
         if has_changed {
-            *self.counts.entry("changes of who leads").or_default() += 1;
+            *self.counts.entry("leader changes").or_default() += 1;
         }
         if !has_changed || !rng::percent_chance(ELECTION_FAULT_PERCENT) {
             return;

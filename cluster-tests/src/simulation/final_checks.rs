@@ -48,11 +48,11 @@ pub(super) async fn run(sim: &mut Simulator) -> Result<Vec<String>, String> {
         tokio::time::sleep(POLL_INTERVAL).await;
     }
     let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
-    let latest_level = sim.cluster.latest_level();
-    while let Some((id, node)) = sim.cluster.up().into_iter().find(|(_, node)| node.level() != latest_level) {
+    let latest_feature_level = sim.cluster.latest_feature_level();
+    while let Some((id, node)) = sim.cluster.up().into_iter().find(|(_, node)| node.level() != latest_feature_level) {
         if Instant::now() > deadline {
             return Ok(vec![format!(
-                "all builds support level {latest_level}, but node {id} reports that the cluster uses {}",
+                "all builds support feature level {latest_feature_level}, but node {id} reports that the cluster uses {}",
                 node.level()
             )]);
         }

@@ -36,8 +36,8 @@ impl InvariantChecker {
         self.responses.retain(|(responder, _)| *responder != node);
     }
 
-    /// Checks all running nodes. `supported_level` returns the feature level of a node's build.
-    pub(super) fn check(&mut self, up: &[(u64, &Node)], supported_level: impl Fn(u64) -> u32) {
+    /// Checks all running nodes. `supported_feature_level` returns the feature level of a node's build.
+    pub(super) fn check(&mut self, up: &[(u64, &Node)], supported_feature_level: impl Fn(u64) -> u32) {
         for (id, node) in up {
             let (revision, chain, digest) = node.applied_state();
             self.check_states_agree(*id, revision, chain, digest);
@@ -45,7 +45,7 @@ impl InvariantChecker {
             self.check_term_is_monotonic(*id, node.replica().status().term);
             self.check_leads_once_per_term(*id, &node.replica().watch_role().borrow());
             self.check_responses_are_applied(*id, revision);
-            self.check_level_is_supported(*id, node.level(), supported_level(*id));
+            self.check_feature_level_is_supported(*id, node.level(), supported_feature_level(*id));
         }
     }
 
@@ -96,10 +96,10 @@ impl InvariantChecker {
         }
     }
 
-    fn check_level_is_supported(&mut self, node: u64, cluster_level: u32, build_level: u32) {
+    fn check_feature_level_is_supported(&mut self, node: u64, cluster_level: u32, build_level: u32) {
         if cluster_level > build_level {
             self.violations.push(format!(
-                "node {node} keeps running in a cluster of level {cluster_level} with a build of level {build_level}"
+                "node {node} keeps running in a cluster of feature level {cluster_level} with a build of level {build_level}"
             ));
         }
     }

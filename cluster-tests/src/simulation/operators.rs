@@ -27,6 +27,7 @@ impl Clients {
             let seal = v1::SealEnvironmentRequest { environment: ENVIRONMENT.to_owned() };
             match action {
                 OperatorAction::TransferLeadership(node_id) => {
+                    // `even_so` is the API's name for force.
                     let target = v1::MemberRequest { node_id, even_so: false };
                     cluster.transfer_leader(self.request(target, id)).await.is_ok()
                 }

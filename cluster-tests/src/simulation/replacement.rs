@@ -12,7 +12,7 @@ use tonic::{Code, Request, Response, Status};
 use uuid::Uuid;
 
 /// How many requests the operator sends before pausing the replacement until a later step.
-const REQUESTS_PER_TRY: u32 = 24;
+const MEMBERSHIP_REQUESTS_MAX: u32 = 24;
 const RETRY_DELAY_MS: std::ops::RangeInclusive<u64> = 50..=600;
 /// The share of replacements that swap the nodes in one membership change. The others promote the new node and then remove the
 /// old one.
@@ -74,8 +74,8 @@ impl Simulator {
 
     /// Creates a new node and starts replacing `old_id` with it.
     pub(super) fn replace(&mut self, old_id: u64) -> Result<bool, String> {
-        let level = self.new_node_level();
-        let member = self.cluster.add_node(level)?;
+        let feature_level = self.new_node_feature_level();
+        let member = self.cluster.add_node(feature_level)?;
         self.log(format!("node {} starts to replace node {old_id}", member.node_id));
         self.cluster.mark_leaving(old_id);
         self.start(member.node_id)?;
@@ -123,7 +123,7 @@ impl Clients {
         let mut next = Change::Add;
         let mut not_member_count = 0;
         let mut last_error = String::new();
-        for _ in 0..REQUESTS_PER_TRY {
+        for _ in 0..MEMBERSHIP_REQUESTS_MAX {
             let result = match next {
                 Change::Add => {
                     self.change(async |mut client, request| client.add_learner(request).await, plan.member.clone()).await
@@ -190,6 +190,7 @@ impl Clients {
 }
 
 fn member_request(node_id: u64) -> v1::MemberRequest {
+    // `even_so` is the API's name for force.
     v1::MemberRequest { node_id, even_so: false }
 }
 

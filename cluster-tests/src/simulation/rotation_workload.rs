@@ -85,6 +85,7 @@ impl RotationWorkload {
             environment: ENVIRONMENT.into(),
             name: "guest".into(),
             connection: CONNECTION_NAME.into(),
+            // `rights_of` is the database role whose privileges the generated users get.
             rights_of: DATABASE_ROLE.into(),
             ..Default::default()
         };

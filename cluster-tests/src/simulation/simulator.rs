@@ -1,7 +1,7 @@
 //! The simulator's main loop. Each step sends a random request or injects a random fault, and then checks the invariants.
 
 use super::clients::{ATTEMPTS_PER_REQUEST, Clients};
-use super::cluster::{Cluster, FIRST_LEVEL, NodeExit};
+use super::cluster::{Cluster, FIRST_FEATURE_LEVEL, NodeExit};
 use super::operators::OperatorAction;
 use super::replacement::Replacement;
 use super::rotation_workload::{self, RotationWorkload};
@@ -54,9 +54,9 @@ pub(super) struct Simulator {
 
 /// Creates a cluster, takes the random steps, heals all faults and runs the final checks.
 pub(super) async fn run(options: RunOptions, trace: Trace) -> Result<RunResult, String> {
-    let level = if options.rotations { rotation_workload::FEATURE_LEVEL } else { FIRST_LEVEL };
-    let level = if options.late_attempts { node_domain::operation::FINAL_ANSWERS_LEVEL } else { level };
-    let mut sim = Simulator::new(options.nodes, level, options.excluded, trace).await?;
+    let feature_level = if options.rotations { rotation_workload::FEATURE_LEVEL } else { FIRST_FEATURE_LEVEL };
+    let feature_level = if options.late_attempts { node_domain::operation::FINAL_ANSWERS_LEVEL } else { feature_level };
+    let mut sim = Simulator::new(options.nodes, feature_level, options.excluded, trace).await?;
     let rotations = if options.rotations { Some(RotationWorkload::set_up(&mut sim).await?) } else { None };
     let mut steps_run = 0;
     for step in 0..options.steps {
@@ -82,10 +82,10 @@ pub(super) async fn run(options: RunOptions, trace: Trace) -> Result<RunResult, 
 }
 
 impl Simulator {
-    /// Starts `nodes` nodes whose builds support `level`, and waits until they form a cluster.
-    pub(super) async fn new(nodes: u64, level: u32, excluded: ExcludedSteps, trace: Trace) -> Result<Simulator, String> {
+    /// Starts `nodes` nodes whose builds support `feature_level`, and waits until they form a cluster.
+    pub(super) async fn new(nodes: u64, feature_level: u32, excluded: ExcludedSteps, trace: Trace) -> Result<Simulator, String> {
         let started_at = Instant::now();
-        let cluster = Cluster::new(nodes, level)?;
+        let cluster = Cluster::new(nodes, feature_level)?;
         let clients = Clients::new(cluster.endpoints.clone(), cluster.token.clone(), started_at);
         let mut sim = Simulator {
             cluster,
@@ -232,7 +232,7 @@ impl Simulator {
         self.finish_replacement().await;
         let up = self.cluster.up();
         self.clients.with_invariants(|invariants| {
-            invariants.check(&up, |id| self.cluster.level(id));
+            invariants.check(&up, |id| self.cluster.feature_level(id));
             self.violations.extend_from_slice(invariants.violations());
         });
         for (node, error) in self.clients.take_internal_errors() {

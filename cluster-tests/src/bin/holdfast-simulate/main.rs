@@ -53,14 +53,23 @@ const HELP: &str = "usage: holdfast-simulate [--seeds N] [--from SEED] [--steps 
 
 Runs N seeds starting at SEED (default: 20 from 1), each for N steps (default: 2000), and checks the invariants.
 
-  --seed       runs one seed
-  --trace      prints every event
-  --twice      runs the seed twice and compares the traces
-  --shrink     searches for fewer steps and fewer kinds of steps that still fail
-  --without    skips kinds of steps, named as in the printed counts
-  --kept       runs the regression seeds in FILE, one per line
-  --scenarios  runs a scenario, or all in a directory, with N seeds each (default: 3)
-  --bugs       enables each planted bug in turn (debug builds only), and prints how many seeds it took to find it
+  --seeds N           the number of seeds to run
+  --from SEED         the first seed
+  --steps N           the number of random steps (requests, faults and operator actions) for each seed
+  --nodes N           the initial size of the cluster, from 1 to 9 (default: 3)
+  --jobs N            the number of seeds to run in parallel (default: the number of cores)
+  --outside           adds workloads on a simulated external database: password rotation and dynamic credentials
+  --late-attempts     delays some attempts of a request until its retry is answered and another client has written
+  --seed SEED         runs one seed
+  --trace             prints every event
+  --twice             runs the seed twice and compares the traces, to check that the run is deterministic
+  --shrink            searches for fewer steps and fewer kinds of steps that still fail
+  --without KIND,…    skips kinds of steps, named as in the printed counts
+  --kept FILE         runs regression seeds: runs that once found a bug and are kept in FILE, one per line
+  --scenarios PATH    runs a scripted scenario, or all in a directory, with N seeds each (default: 3)
+  --bugs              enables each planted bug in turn (debug builds only), and prints how many seeds it took to find it
+  --only BUG          with --bugs, searches for this bug only
+  -h, --help          prints this help
 
 Exit codes: 0 no violation (with --bugs: all bugs were found), 1 otherwise, 2 usage error.";
 

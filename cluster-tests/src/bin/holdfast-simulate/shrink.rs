@@ -5,7 +5,7 @@ use crate::{Options, print_line};
 use cluster_tests::simulation::ExcludedSteps;
 
 /// The search stops when it can save no more than this many steps.
-const STEPS_MIN: u64 = 5;
+const SEARCH_TOLERANCE_STEPS: u64 = 5;
 
 /// Prints the smallest failing run that it finds. Returns whether the seed fails.
 pub(crate) fn run(seed: u64, options: &Options) -> bool {
@@ -57,7 +57,7 @@ impl Shrinker {
     /// Binary search for the fewest steps that still fail.
     fn reduce_steps(&mut self) {
         let mut passing_steps = 0;
-        while self.options.steps > passing_steps + STEPS_MIN {
+        while self.options.steps > passing_steps + SEARCH_TOLERANCE_STEPS {
             let steps = passing_steps + (self.options.steps - passing_steps) / 2;
             if !self.try_candidate(Options { steps, ..self.options.clone() }) {
                 passing_steps = steps;

@@ -68,11 +68,11 @@ pub enum Line {
     CorruptAndStart(u64),
     /// Restarts a node with a build that supports this feature level, and waits until it is up.
     Build(u64, u32),
-    /// Checks that a node refuses to run with a build of this level, which is below the cluster's. The node then gets the latest
-    /// build.
+    /// Checks that a node refuses to run with a build of this feature level, which is below the cluster's. The node then gets
+    /// the latest build.
     TooOld(u64, u32),
     /// Waits until all running nodes use this feature level.
-    Level(u32),
+    FeatureLevel(u32),
     /// Sets the offset of a node's clock, in milliseconds.
     Clock(u64, i64),
     /// Waits until this node is the leader, and transfers leadership to it if necessary.
@@ -111,9 +111,13 @@ impl Line {
             | Line::Leader(node)
             | Line::Replace(node)
             | Line::Snapshot(node) => vec![*node],
-            Line::SlowNetwork(_) | Line::Heal | Line::Level(_) | Line::Seal | Line::Unseal | Line::Wait(_) | Line::Settle => {
-                Vec::new()
-            }
+            Line::SlowNetwork(_)
+            | Line::Heal
+            | Line::FeatureLevel(_)
+            | Line::Seal
+            | Line::Unseal
+            | Line::Wait(_)
+            | Line::Settle => Vec::new(),
         }
     }
 }
@@ -194,7 +198,7 @@ fn parse(line: &str) -> Result<Line, String> {
         ("rot-and-start", [node]) => Ok(Line::CorruptAndStart(number(node)?)),
         ("build", [node, level]) => Ok(Line::Build(number(node)?, feature_level(level)?)),
         ("too-old", [node, level]) => Ok(Line::TooOld(number(node)?, feature_level(level)?)),
-        ("level", [level]) => Ok(Line::Level(feature_level(level)?)),
+        ("level", [level]) => Ok(Line::FeatureLevel(feature_level(level)?)),
         ("clock", [node, ms]) => Ok(Line::Clock(number(node)?, ms.parse().map_err(|_| format!("{ms:?} is not a whole number"))?)),
         ("leader", [node]) => Ok(Line::Leader(number(node)?)),
         ("replace", [node]) => Ok(Line::Replace(number(node)?)),

@@ -107,9 +107,9 @@ impl Runner<'_> {
                 sim.change_build(*node, *level).await;
                 return self.expect_start_refused(*node, TOO_OLD_REFUSED).await;
             }
-            Line::Level(level) => {
+            Line::FeatureLevel(level) => {
                 let all = |sim: &Simulator| sim.cluster.up().iter().all(|(_, node)| node.level() == *level);
-                return Ok(self.wait_until("all nodes use that level", all).await);
+                return Ok(self.wait_until("all nodes use that feature level", all).await);
             }
             Line::Clock(node, ms) => sim.cluster.set_clock_offset(*node, *ms),
             Line::Leader(node) => return Ok(self.make_leader(*node).await),
