@@ -324,6 +324,7 @@ async fn a_fourth_node_joins_becomes_a_voter_and_serves_reads_and_an_old_one_is_
     }
     let plan = fixture.cluster.add_node();
     client.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
+    // `even_so` is the API's name for force.
     let promote = async || client.cluster().promote(v1::MemberRequest { node_id: plan.id, even_so: false }).await.is_ok();
     until("the new node is promoted to voter", promote).await;
     fixture.cluster.ready().await;

@@ -48,6 +48,7 @@ async fn unusable_certificates_are_ignored_and_reported_in_health() {
         let deadline = Instant::now() + Duration::from_secs(30);
         loop {
             let report = client.cluster().health(v1::HealthRequest {}).await.unwrap();
+            // `says` is the health indicator's message.
             let message =
                 report.indicators.into_iter().find(|indicator| indicator.name == "certificates").map(|found| found.says);
             if message.as_ref().map(|message| message.contains(expected.unwrap_or(""))) == expected.map(|_| true) {

@@ -73,6 +73,7 @@ async fn a_full_disk_pauses_the_leader_and_it_resumes_with_all_data_and_without_
     let client = cluster.client(None).await;
     let small_disk_client = cluster.client(Some(2)).await;
     until("the node with the small disk is the leader", async || {
+        // `even_so` is the API's name for force.
         let _ = client.cluster().transfer_leader(v1::MemberRequest { node_id: 3, even_so: false }).await;
         cluster.ready().await == 2
     })
@@ -113,6 +114,7 @@ async fn a_node_starts_on_a_full_disk_survives_a_stuck_database_and_stops_while_
     let Some((disk, mut cluster)) = cluster_with_small_disk(directory.path(), 3) else { return };
     (0..2).for_each(|node| cluster.start(node));
     let filler = fill(&disk);
+    // This failpoint makes the node behave as if closing a database hung on the full disk.
     cluster.set_env_var("HOLDFAST_FAULT", Some("full disk: a database does not close"));
     let address = start_with_health_port(&mut cluster);
     until_health(&address, |health| health["role"] == "paused").await;

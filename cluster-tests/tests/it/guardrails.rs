@@ -57,8 +57,10 @@ impl Fixture {
     async fn add_webhook(&self, receiver: &Receiver) {
         let url = format!("http://{}/hooks/planted-path", receiver.address);
         let to = v1::put_sink_request::To::Webhook(v1::WebhookSink { url, secret: "key".into() });
+        // `least` is the minimum severity that the sink receives.
         let request = v1::PutSinkRequest { name: "hook".into(), least: "warning".into(), to: Some(to), kinds: Vec::new() };
         let sink = self.root.alerts().put_sink(request).await.unwrap();
+        // `place` is the sink's destination address.
         assert_eq!(sink.place, format!("http://{}", receiver.address), "the path of a webhook is not shown");
     }
 

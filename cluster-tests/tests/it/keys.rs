@@ -15,7 +15,8 @@ const ENVIRONMENT: &str = "production";
 const VALUES: usize = 120;
 /// The number of concurrent writes.
 const CONCURRENCY: usize = 24;
-/// Every failpoint at which a root key rotation can be interrupted.
+/// Every failpoint at which a root key rotation can be interrupted. In order: the new key is generated ("drawn"), the
+/// seal file is sent to the first peer, to the second and to all ("handed"), and the new key is active ("counts").
 const ROOT_FAILPOINTS: [&str; 5] = [
     "rotate-root: drawn",
     "seal file: handed to 1",
@@ -23,6 +24,8 @@ const ROOT_FAILPOINTS: [&str; 5] = [
     "rotate-root: handed to all",
     "rotate-root: counts",
 ];
+/// The failpoints of an environment key rotation: before a batch of re-encrypted values is submitted ("gathered"), after it is
+/// committed, and before the old key version is retired.
 const REWRAP_FAILPOINTS: [&str; 3] = ["rewrap: gathered", "rewrap: committed", "rewrap: retiring"];
 
 fn path(number: usize) -> String {

@@ -32,6 +32,7 @@ async fn configure_database(client: &Client, port: u16) {
         environment: ENVIRONMENT.into(),
         name: "orders".into(),
         connection: "orders-db".into(),
+        // `rights_of` is the database role whose privileges the generated users get.
         rights_of: "readers".into(),
         ..Default::default()
     };
@@ -74,6 +75,7 @@ async fn wait_for_users(database: &Postgres, users: &[&str]) {
 /// has not recorded the creation yet, and no caller has the password.
 async fn kill_after_user_creation(cluster: &mut ProcessCluster, node: usize, hold: &Path) {
     let client = cluster.client(Some(node)).await;
+    // This pause point comes right after the database user is created.
     std::fs::write(hold.join("point"), "creds: user made").unwrap();
     let pending = tokio::spawn(async move { create_credentials(&client).await });
     until("the node reaches the failpoint", async || std::fs::read_dir(hold).unwrap().count() > 1).await;
@@ -113,6 +115,7 @@ mod slow {
         let mut cluster = ProcessCluster::prepare(directory.path(), 3).with_shipped_defaults();
         let hold = directory.path().join("hold");
         std::fs::create_dir(&hold).unwrap();
+        // `HOLDFAST_HOLD` names the directory whose files pause a node at named pause points.
         cluster.set_env_var("HOLDFAST_HOLD", hold.to_str());
         cluster.start_all();
         let leader = cluster.ready().await;

@@ -73,6 +73,7 @@ async fn a_drained_leader_transfers_leadership_and_rejects_requests_until_it_is_
     wait_for_writes(&workload, 20).await;
 
     let client = cluster.client(None).await;
+    // `even_so` is the API's name for force.
     let drained = client.cluster().drain(v1::MemberRequest { node_id, even_so: false }).await.unwrap();
     assert_ne!(drained.leader_id, node_id, "a drained leader transfers leadership");
     let drained_node = cluster.client(Some(leader)).await.with_timeout(Duration::from_millis(500));

@@ -20,6 +20,7 @@ async fn audit_subjects(client: &Client, operation: &str) -> Vec<String> {
 }
 
 fn member(node_id: u64) -> v1::MemberRequest {
+    // `even_so` is the API's name for force.
     v1::MemberRequest { node_id, even_so: false }
 }
 

@@ -65,6 +65,7 @@ fn start_cluster(directory: &std::path::Path, set_endpoint: impl FnOnce(&mut Pro
 async fn wait_until_all_unsealed(cluster: &ProcessCluster) {
     for node in unauthenticated_clients(cluster).await {
         let status = wait_for_phase(&node, "unsealed").await;
+        // `trouble` is the error message of a failed auto-unseal.
         assert_eq!((status.kind.as_str(), status.trouble.as_str()), ("aws-kms", ""));
     }
     cluster.ready().await;

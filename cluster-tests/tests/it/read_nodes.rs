@@ -103,6 +103,7 @@ async fn read_nodes_join_serve_and_leave_by_themselves_and_never_vote() {
     let roles: Vec<_> = members(&client).await.iter().map(|member| (member.voter, member.read_node)).collect();
     assert_eq!(roles, [(true, false), (true, false), (true, false), (false, true), (false, true)]);
 
+    // `even_so` is the API's name for force.
     let promoted = client.cluster().promote(v1::MemberRequest { node_id: first_id, even_so: true }).await;
     let replaced =
         client.cluster().replace(v1::ReplaceRequest { node_id: (leader as u64 + 1) % 3 + 1, by_node_id: first_id }).await;

@@ -197,6 +197,7 @@ async fn health_shows_the_version_and_details_only_to_authenticated_clients() {
     let version_and_message = async |client: &Client| {
         let health = client.cluster().health(v1::HealthRequest {}).await.unwrap();
         let certificates = health.indicators.iter().find(|indicator| indicator.name == "certificates");
+        // `says` is the health indicator's message.
         (health.version.clone(), certificates.map(|indicator| indicator.says.clone()).unwrap_or_default())
     };
     until("health reports on the certificates", async || !version_and_message(&root).await.1.is_empty()).await;

@@ -18,6 +18,7 @@ async fn rotations_are_verified_and_commands_report_their_effect_on_the_database
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
     cluster.set(&format!("backup.to={}", directory.path().join("backups").display()));
+    // This failpoint shortens the wait for delayed requests to a rotation target, and the drift check interval.
     cluster.set_env_var("HOLDFAST_FAULT", Some("rotation: nothing arrives late"));
     cluster.start_all();
     cluster.ready().await;

@@ -227,6 +227,7 @@ async fn new_shares_take_effect_once_confirmed_and_a_rekey_survives_a_crash() {
     let directory = tempfile::tempdir().unwrap();
     let (mut cluster, shares) = initialized(directory.path(), 3, 2).await;
     cluster.kill_all();
+    // This failpoint crashes the node after it has activated the new seal, before it sends it to the other members.
     cluster.set_env_var("HOLDFAST_FAULT", Some("rekey: resealed"));
     cluster.start_all();
     unseal_all(&cluster, &shares[..2]).await;
@@ -275,6 +276,7 @@ async fn a_node_without_its_key_file_stays_sealed_reports_why_and_accepts_the_ke
     cluster.start_all();
     let node = unauthenticated_client(&cluster, 1).await;
     let status = wait_for_phase(&node, "sealed").await;
+    // `trouble` is the error message of a failed auto-unseal.
     assert!(status.kind == "key-file" && status.trouble.contains("seal.key_file"), "{status:?}");
     assert!(status.trouble.contains("log says") && !status.trouble.contains('/') && status.version.is_empty(), "{status:?}");
     assert!(std::fs::read_to_string(cluster.log(1)).unwrap().contains(&file.display().to_string()), "the log names the file");

@@ -140,6 +140,7 @@ async fn a_node_joins_with_a_single_use_ticket() {
     fixture.cluster.set_home(3, new.clone());
     fixture.cluster.start(3);
     fixture.cluster.ready().await;
+    // `even_so` is the API's name for force.
     let promote = async || fixture.client.cluster().promote(v1::MemberRequest { node_id: 4, even_so: false }).await.is_ok();
     until("node 4 has caught up and votes", promote).await;
     assert!(fixture.member(4).await.voter);

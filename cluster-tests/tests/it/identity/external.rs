@@ -116,6 +116,7 @@ async fn an_optional_client_certificate_logs_in_by_its_sans_until_it_is_revoked(
     assert!(again.login().certificate(login()).await.is_err());
     let health = connect(None).await.cluster().health(v1::HealthRequest {}).await.unwrap();
     let indicator = health.indicators.iter().find(|item| item.name == "client-revocations").unwrap();
+    // `says` is the health indicator's message.
     assert!(indicator.status == "warn" && indicator.says.contains("outdated"), "{indicator:?}");
 }
 

@@ -179,6 +179,7 @@ async fn revoking_a_token_on_one_node_revokes_it_and_its_children_on_all_nodes()
 async fn a_token_is_unwrapped_once_and_without_an_alert_when_the_leaders_response_is_lost() {
     let directory = tempfile::tempdir().unwrap();
     let mut cluster = ProcessCluster::prepare(directory.path(), 1);
+    // This failpoint drops the leader's response to each forwarded unwrap request.
     cluster.set_env_var("HOLDFAST_FAULT", Some("conduit: the outcome of an opening is lost"));
     cluster.start_all();
     cluster.ready().await;

@@ -77,6 +77,7 @@ async fn a_cluster_is_restored_on_new_nodes_from_a_snapshot_and_its_seal() {
 async fn a_version_destroyed_while_a_snapshot_is_written_stays_destroyed() {
     let mut fixture = Fixture::start(1).await;
     fixture.cluster.kill_all();
+    // This failpoint delays the snapshot writer by 3 s before it reads the secret values.
     fixture.cluster.set_env_var("HOLDFAST_FAULT", Some("snapshot: values are read late"));
     fixture.cluster.start(0);
     fixture.cluster.ready().await;
@@ -167,6 +168,7 @@ async fn records_from_before_a_restore_are_not_reported_as_lost_while_a_new_node
     write_secrets(&client, "app", 5).await;
     fixture.save_snapshot(&[]);
     fixture.destroy_all_nodes();
+    // This failpoint shortens the interval between checks for missing journal (audit log) records.
     fixture.cluster.set_env_var("HOLDFAST_FAULT", Some("repair: look often"));
     let (first, _) = restore_new_cluster(&mut fixture, &[]).await;
     fixture.cluster.kill(first + 2);

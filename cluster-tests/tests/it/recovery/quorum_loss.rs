@@ -51,6 +51,7 @@ async fn the_last_survivor_recovers_with_all_its_data_and_a_new_node_joins_it() 
     let plan = fixture.cluster.add_node();
     survivor_client.cluster().add_learner(add_learner_request(&plan)).await.unwrap();
     let deadline = std::time::Instant::now() + std::time::Duration::from_secs(60);
+    // `even_so` is the API's name for force.
     while survivor_client.cluster().promote(v1::MemberRequest { node_id: plan.id, even_so: false }).await.is_err() {
         assert!(std::time::Instant::now() < deadline, "the new node did not catch up");
         tokio::time::sleep(std::time::Duration::from_millis(200)).await;

@@ -26,6 +26,7 @@ async fn a_restored_node_that_waits_for_the_others_finds_no_damage() {
     let kit = fixture.cluster.kit().display().to_string();
     fixture.stdout_of("holdfastd", &as_strs(&fixture.restore_arguments(1, &["--kit", &kit])));
     fixture.cluster.save_root_token(&std::fs::read_to_string(fixture.cluster.home(1).join("root-token")).unwrap());
+    // This failpoint shortens the interval between checks for missing journal (audit log) records.
     fixture.cluster.set_env_var("HOLDFAST_FAULT", Some("repair: look often"));
     fixture.cluster.start(1);
     let log = fixture.cluster.log(1);

@@ -11,6 +11,7 @@ async fn cluster_with_a_faulty_node(directory: &Path) -> (ProcessCluster, usize)
     let faulty = (cluster.ready().await + 1) % 3;
     put_all(&cluster.client(None).await, 0..30).await;
     cluster.kill(faulty);
+    // This failpoint makes the node's state diverge from the others' when it applies log entries.
     cluster.set_env_var("HOLDFAST_FAULT", Some("fold: come apart"));
     cluster.start(faulty);
     cluster.set_env_var("HOLDFAST_FAULT", None);
@@ -92,6 +93,7 @@ async fn a_diverged_leader_is_outvoted() {
     let directory = tempfile::tempdir().unwrap();
     let (mut cluster, faulty) = cluster_with_a_faulty_node(directory.path()).await;
     let client = cluster.client_starting_at((faulty + 1) % 3).await;
+    // `even_so` is the API's name for force.
     let transfer = v1::MemberRequest { node_id: faulty as u64 + 1, even_so: false };
     until("the faulty node is the leader", || async {
         let _ = client.cluster().transfer_leader(transfer).await;

@@ -96,6 +96,7 @@ async fn the_scrub_repairs_files_damaged_on_a_running_node_before_they_are_neede
         indicator(&victim_client, "verified").await.value.is_some_and(|verified_seq| verified_seq >= head.seq as f64)
     })
     .await;
+    // `says` is the health indicator's message.
     assert!(indicator(&victim_client, "verified").await.says.contains("damage was found 4 times"));
     // The repairs are durable: the node restarts from its disk and finds no more damage.
     cluster.kill(victim);
@@ -115,6 +116,7 @@ async fn the_scrub_compares_unread_rows_with_the_state_and_rewrites_damaged_ones
     snapshot_all(&cluster).await;
     let victim = (cluster.ready().await + 1) % 3;
     cluster.kill(victim);
+    // This failpoint makes each database row read as corrupt until this process has rewritten it.
     cluster.set_env_var("HOLDFAST_FAULT", Some("stores: rows at rest are damaged"));
     cluster.start(victim);
     cluster.ready().await;

@@ -11,6 +11,7 @@ async fn a_damaged_row_is_fetched_from_another_node_and_repaired() {
     snapshot_all(&cluster).await;
     let victim = (cluster.ready().await + 1) % 3;
     cluster.kill(victim);
+    // This failpoint makes every database row read as corrupt.
     cluster.set_env_var("HOLDFAST_FAULT", Some("stores: every row is damaged"));
     cluster.start(victim);
     cluster.set_env_var("HOLDFAST_FAULT", None);
@@ -54,6 +55,7 @@ async fn a_full_disk_fails_only_those_reads_of_a_stream_that_need_the_disk() {
     put_all(&cluster.client(None).await, 0..1).await;
     snapshot_all(&cluster).await;
     cluster.kill(0);
+    // This failpoint makes opening a database for a read fail, as on a full disk.
     cluster.set_env_var("HOLDFAST_FAULT", Some("stores: no database reopens"));
     cluster.start(0);
     cluster.ready().await;

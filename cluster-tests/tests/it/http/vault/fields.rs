@@ -148,6 +148,7 @@ async fn the_ttls_of_a_mount_apply_through_grpc(root: &Client<'_>) {
     root.post("sys/mounts/pki/tune", json!({ "default_lease_ttl": "10m", "max_lease_ttl": "1h" })).await;
     for (ttl_ms, seconds, warnings) in [(0, 600, 0), (7_200_000, 3600, 1)] {
         let subject = [("common_name".to_owned(), "web".to_owned())].into();
+        // A `wish` is the specification of the requested certificate.
         let wish = Some(v1::CertificateWish { subject, ttl_ms, ..Default::default() });
         let authority = "pki".into();
         let role = "any".into();

@@ -116,6 +116,7 @@ async fn databases(root: &Client<'_>) {
     let environment = "production".into();
     let name = "readers".into();
     let connection = "shop".into();
+    // `rights_of` is the database role whose privileges the generated users get.
     let role = v1::CredentialRole { environment, name, connection, rights_of: "admins".into(), ..Default::default() };
     root.cluster.client(None).await.credentials().put_role(role).await.unwrap();
     assert_eq!(root.data("database/roles/readers").await["creation_statements"], json!(["GRANT \"admins\" TO \"{{name}}\";"]));
@@ -164,6 +165,7 @@ async fn certificates(root: &Client<'_>) {
 
     // The mount's maximum and the issuer's URLs apply through gRPC too.
     root.post("staging/sys/mounts/pki/tune", json!({ "max_lease_ttl": "1h" })).await;
+    // A `wish` is the specification of the requested certificate.
     let wish = Some(v1::CertificateWish { subject: [("common_name".to_owned(), "web".to_owned())].into(), ..Default::default() });
     let environment = "staging".into();
     let authority = "pki".into();
