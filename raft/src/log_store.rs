@@ -50,7 +50,9 @@ impl LogStore {
     }
 
     /// Clamps `range` to the indexes in the log. The end is exclusive.
-    fn clamp_range(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
+    ///
+    /// Fails if a failed log lacks the end of the range: it has refused those entries, but openraft still believes that it has them.
+    fn clamp_range(&self, range: &impl RangeBounds<u64>) -> io::Result<(u64, u64)> {
         let from = match range.start_bound() {
             Bound::Included(index) => *index,
             Bound::Excluded(index) => index.saturating_add(1),
@@ -61,10 +63,16 @@ impl LogStore {
             Bound::Excluded(index) => *index,
             Bound::Unbounded => u64::MAX,
         };
-        match (self.wal.first_index(), self.wal.last()) {
+        let (start, end) = match (self.wal.first_index(), self.wal.last()) {
             (Some(first), Some((last, _))) => (from.max(first), to.min(last + 1)),
             _ => (0, 0),
+        };
+        if end < to
+            && let Some(failure) = self.wal.failure()
+        {
+            return Err(io::Error::other(format!("the write-ahead log has failed: {failure}")));
         }
+        Ok((start, end))
     }
 
     /// Entries from `from`, at least one, until `to` or until they exceed `bytes_max`.
@@ -92,7 +100,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let (from, to) = self.clamp_range(&range);
+        let (from, to) = self.clamp_range(&range)?;
         self.read(from, to, usize::MAX)
     }
 
@@ -105,7 +113,10 @@ impl RaftLogReader<TypeConfig> for LogStore {
     where
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
-        let (from, to) = self.clamp_range(&range);
+        let (from, to) = match self.clamp_range(&range) {
+            Ok(clamped) => clamped,
+            Err(error) => return stream::iter([Err(error)]).boxed(),
+        };
         let batches = stream::unfold((self.clone(), Some(from)), move |(log, from)| async move {
             let from = from.filter(|from| *from < to)?;
             match log.read(from, to, APPEND_BYTES_MAX) {
@@ -120,7 +131,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        let (from, to) = self.clamp_range(&(start..end));
+        let (from, to) = self.clamp_range(&(start..end))?;
         self.read(from, to, APPEND_BYTES_MAX)
     }
 }

@@ -1,6 +1,6 @@
 //! Log store behaviour that openraft's test suite does not cover.
 
-use std::io;
+use std::{io, path::Path, sync::Arc};
 
 use bytes::Bytes;
 use futures::StreamExt;
@@ -12,6 +12,7 @@ use openraft::{
     type_config::TypeConfigExt,
 };
 use raft::{Payload, TypeConfig, log_store::LogStore};
+use storage::disk::memory::{Faults, MemoryDisk};
 use tempfile::TempDir;
 
 use crate::support::{log::TestLog, wait_for};
@@ -62,4 +63,23 @@ async fn entries_stream_in_order_however_many_pieces_they_are_read_in() {
     append(&mut store, (0..12).map(|index| proposed(index, 1 << 20)).collect()).await.unwrap();
     let streamed: Vec<_> = store.entries_stream(3..11).await.map(|entry| entry.unwrap().log_id.index).collect().await;
     assert_eq!(streamed, (3..11).collect::<Vec<_>>());
+}
+
+/// openraft assumes that an entry is readable once it was submitted, and may apply it before it learns that the append failed. If the
+/// read just ended early, openraft would count the missing entries as applied.
+#[tokio::test]
+async fn a_read_of_entries_that_a_failed_log_refused_is_an_error() {
+    let disk = MemoryDisk::new();
+    let log = TestLog::open_on(Arc::new(disk.clone()), Path::new("/wal"), 1);
+    let mut store = LogStore::new(log.wal());
+    append(&mut store, vec![proposed(0, 1)]).await.unwrap();
+    assert_eq!(store.try_get_log_entries(0..5).await.unwrap().len(), 1, "a healthy log returns what it has");
+    disk.set_faults(Faults { fail_sync_from: Some(disk.syncs() + 1), ..Faults::default() });
+    for index in 1..3 {
+        append(&mut store, vec![proposed(index, 1)]).await.unwrap_err();
+    }
+    assert!(store.entries_stream(0..3).await.any(|entry| std::future::ready(entry.is_err())).await);
+    assert!(store.try_get_log_entries(0..3).await.is_err());
+    assert!(store.limited_get_log_entries(0, 3).await.is_err());
+    assert_eq!(store.try_get_log_entries(0..1).await.unwrap().len(), 1);
 }
