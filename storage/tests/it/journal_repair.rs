@@ -23,6 +23,7 @@ pub(crate) fn open_with_key(disk: &MemoryDisk, key: Key) -> Result<Journal, Jour
     Journal::open(Arc::new(disk.boot()), Path::new(DIR), key, OWNER, options).map(|(journal, _)| journal)
 }
 
+/// The encoded record `seq`. The journal calls it a leaf, because it is also a leaf of the Merkle tree for proofs.
 pub(crate) fn leaf(seq: u64) -> Bytes {
     payload(seq, 3, 60 + (seq % 50) as usize)
 }

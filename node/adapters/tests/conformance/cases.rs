@@ -62,7 +62,9 @@ pub(crate) fn expect_refused<T: std::fmt::Debug>(result: Result<T, TargetError>)
 
 /// Asserts that the target's log contains none of the passwords that the cases set.
 pub(crate) fn assert_no_password_logged(log: &str) {
-    for password in ["first-password", "three` ways", "of-the-second", "of-the-guest", "before-the-end", "administrator's next"] {
+    for password in
+        ["first-password", "three` ways", "second-user-password", "guest-password", "before-the-end", "administrator's next"]
+    {
         assert!(!log.contains(password), "{password}");
     }
 }
@@ -123,20 +125,21 @@ async fn no_user_is_created_by_mistake(fixture: &Fixture) {
 
 async fn the_second_user_has_the_privileges_of_the_first(fixture: &Fixture) {
     let Fixture { target, client, odd_name, .. } = fixture;
-    target.set_password(&login("app", "of-the-first"), None).await.unwrap();
+    target.set_password(&login("app", "first-user-password"), None).await.unwrap();
     for next in ["app_next", odd_name] {
-        target.set_password(&login(next, "of-the-second"), Some("app")).await.unwrap();
-        assert!(client.can_access(next, "of-the-second", "orders"), "{next}");
-        assert!(!client.can_access(next, "of-the-second", "invoices"), "{next}");
+        target.set_password(&login(next, "second-user-password"), Some("app")).await.unwrap();
+        assert!(client.can_access(next, "second-user-password", "orders"), "{next}");
+        assert!(!client.can_access(next, "second-user-password", "invoices"), "{next}");
     }
-    assert!(client.can_access("app", "of-the-first", "orders"));
+    assert!(client.can_access("app", "first-user-password", "orders"));
     client.allow_invoices();
-    target.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
-    assert!(client.can_access("app_next", "of-the-second", "invoices"));
+    target.set_password(&login("app_next", "second-user-password"), Some("app")).await.unwrap();
+    assert!(client.can_access("app_next", "second-user-password", "invoices"));
     // Rotating back copies the second user's privileges to the first, which loses none.
     target.set_password(&login("app", "the-first-again"), Some("app_next")).await.unwrap();
     assert!(
-        client.can_access("app", "the-first-again", "invoices") && client.can_access("app_next", "of-the-second", "invoices")
+        client.can_access("app", "the-first-again", "invoices")
+            && client.can_access("app_next", "second-user-password", "invoices")
     );
     // A user that can log in is assumed to belong to someone else until rotation has used it.
     let taken = target.can_alternate("app_next", "app").await.unwrap();
@@ -175,21 +178,21 @@ async fn setting_a_password_unlocks_a_locked_user(fixture: &Fixture) {
 async fn a_dynamic_user_is_created_and_removed(fixture: &Fixture) {
     let Fixture { target, client, role, .. } = fixture;
     let privileges = Privileges { role: (*role).to_owned() };
-    for password in ["of-the-guest", "of-the-guest-again"] {
+    for password in ["guest-password", "guest-password-2"] {
         target.create(&login("guest", password), &privileges, FAR_FUTURE_S).await.unwrap();
         assert!(client.can_access("guest", password, "orders"));
     }
-    let session = client.open_session("guest", "of-the-guest-again");
+    let session = client.open_session("guest", "guest-password-2");
     for _ in 0..2 {
         target.remove("guest").await.unwrap();
-        assert_eq!(target.test(&login("guest", "of-the-guest-again")).await, Ok(false));
+        assert_eq!(target.test(&login("guest", "guest-password-2")).await, Ok(false));
     }
     if let Some(mut session) = session {
         crate::servers::wait_until("the session ends", || session.has_ended());
     }
     let unknown = Privileges { role: "no_such_role".to_owned() };
-    expect_refused(target.create(&login("guest", "of-the-guest"), &unknown, FAR_FUTURE_S).await);
-    assert_eq!(target.test(&login("guest", "of-the-guest")).await, Ok(false));
+    expect_refused(target.create(&login("guest", "guest-password"), &unknown, FAR_FUTURE_S).await);
+    assert_eq!(target.test(&login("guest", "guest-password")).await, Ok(false));
 }
 
 async fn the_administrator_rotates_itself_and_never_locks_itself_out(fixture: &Fixture) {

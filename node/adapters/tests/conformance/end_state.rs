@@ -12,7 +12,7 @@ pub(crate) trait Owner: Client {
     /// Changes the permissions, attributes and limits of `app`. Each round differs from the one before, and both adds and removes some.
     fn change_first_user(&self, round: usize);
     /// The permissions, attributes and limits of a user, without its name and password.
-    fn profile(&self, user: &str) -> String;
+    fn user_privileges(&self, user: &str) -> String;
     /// Lets the user log in with `password` as well as with its current one. False: the system has one password for each user.
     fn add_password(&self, user: &str, password: &str) -> bool;
 }
@@ -78,29 +78,29 @@ async fn no_earlier_or_secondary_password_works(target: &dyn RotationTarget, own
 
 /// A failed rotation is undone, also where the server refuses passwords that were used before.
 async fn the_current_password_can_be_put_back(target: &dyn RotationTarget, owner: &dyn Owner) {
-    let before = owner.profile("app");
+    let before = owner.user_privileges("app");
     let current = rotate(target, "app", None).await;
     let abandoned = rotate(target, "app", None).await;
     for _ in 0..2 {
         target.set_password(&login("app", &current), None).await.unwrap();
         assert!(!owner.can_access("app", &abandoned, "orders") && owner.can_access("app", &current, "orders"));
     }
-    assert_eq!(owner.profile("app"), before);
+    assert_eq!(owner.user_privileges("app"), before);
 }
 
 async fn the_second_user_mirrors_the_first_and_the_first_is_unchanged(target: &dyn RotationTarget, owner: &dyn Owner) {
     for round in 0..2 {
-        let before = owner.profile("app");
+        let before = owner.user_privileges("app");
         owner.change_first_user(round);
-        let wanted = owner.profile("app");
+        let wanted = owner.user_privileges("app");
         assert_ne!(wanted, before);
         rotate(target, "app", None).await;
         for second in ["app_next".to_owned(), format!("new_in_round_{round}")] {
             let password = rotate(target, &second, Some("app")).await;
-            assert_eq!(owner.profile(&second), wanted, "{second} in round {round}");
+            assert_eq!(owner.user_privileges(&second), wanted, "{second} in round {round}");
             assert!(owner.can_access(&second, &password, "orders"));
         }
-        assert_eq!(owner.profile("app"), wanted);
+        assert_eq!(owner.user_privileges("app"), wanted);
     }
 }
 

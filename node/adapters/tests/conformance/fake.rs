@@ -31,8 +31,8 @@ impl Session for FakeSession {
 }
 
 fn fake_target() -> FakeTarget {
-    let target = FakeTarget::new("holdfast", "of-the-administrator");
-    target.add_user("app", "of-the-app");
+    let target = FakeTarget::new("holdfast", "administrator-password");
+    target.add_user("app", "app-password");
     target.grant("app", "orders");
     target.grant("readers", "orders");
     target
@@ -43,9 +43,9 @@ async fn the_fake_target_conforms() {
     let target = fake_target();
     let connected = target.clone();
     run_all(&Fixture {
-        target: target.connect(login("holdfast", "of-the-administrator")),
+        target: target.connect(login("holdfast", "administrator-password")),
         connect_as_admin: Box::new(move |password| connected.connect(login("holdfast", password))),
-        administrator: ("holdfast", "of-the-administrator"),
+        administrator: ("holdfast", "administrator-password"),
         role: "readers",
         odd_name: "o'brien \"the` app\\",
         client: Box::new(InMemory(target)),
@@ -56,12 +56,12 @@ async fn the_fake_target_conforms() {
 #[tokio::test]
 async fn the_fake_target_fails_with_the_injected_faults() {
     let target = fake_target();
-    let connection = target.connect(login("holdfast", "of-the-administrator"));
+    let connection = target.connect(login("holdfast", "administrator-password"));
     target.inject_faults([InjectedFault::RequestLost, InjectedFault::ResponseLost, InjectedFault::Refused("no".to_owned())]);
-    let old = login("app", "of-the-app");
+    let old = login("app", "app-password");
     let new = login("app", "the-next");
     assert!(matches!(connection.set_password(&new, None).await, Err(TargetError::Unavailable(_))));
-    assert!(target.active_logins().contains(&("app".to_owned(), "of-the-app".to_owned())));
+    assert!(target.active_logins().contains(&("app".to_owned(), "app-password".to_owned())));
     assert!(matches!(connection.set_password(&new, None).await, Err(TargetError::Unavailable(_))));
     assert!(target.active_logins().contains(&("app".to_owned(), "the-next".to_owned())));
     assert_eq!(connection.set_password(&old, None).await, Err(TargetError::Refused("no".to_owned())));

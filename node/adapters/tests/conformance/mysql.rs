@@ -8,7 +8,7 @@ use crate::mysql_family::server::{Database, Flavor, endpoint};
 use crate::proxy::{Proxy, a_delayed_change_is_not_applied, a_retry_recovers_from_every_disconnect};
 use crate::servers::wait_until;
 use crate::test_ca::TestCa;
-use crate::unreachable::webhooks;
+use crate::unreachable::http_context;
 
 #[tokio::test]
 async fn all_accounts_of_a_user_change_and_other_ways_to_log_in_stay() {
@@ -34,8 +34,8 @@ async fn all_accounts_of_a_user_change_and_other_ways_to_log_in_stay() {
     shell.run_as_owner(
         "GRANT UPDATE ON mysql.* TO holdfast; CREATE USER app@'127.%' IDENTIFIED VIA ed25519 USING PASSWORD('old') REQUIRE SSL",
     );
-    target.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
-    assert_eq!(target.test(&login("app_next", "of-the-second")).await, Ok(true));
+    target.set_password(&login("app_next", "second-user-password"), Some("app")).await.unwrap();
+    assert_eq!(target.test(&login("app_next", "second-user-password")).await, Ok(true));
     assert!(shell.run_as_owner("SHOW CREATE USER app_next@'127.%'").ends_with("REQUIRE SSL"));
 }
 
@@ -45,7 +45,7 @@ async fn directly_granted_privileges_are_copied_from_the_first_user() {
     let shell = server.shell();
     let target = server.target("holdfast", PASSWORD);
     shell.run_as_owner("GRANT SELECT, INSERT ON shop.* TO app; GRANT UPDATE (id) ON shop.orders TO app");
-    let message = expect_refused(target.set_password(&login("app_next", "of-the-second"), Some("app")).await);
+    let message = expect_refused(target.set_password(&login("app_next", "second-user-password"), Some("app")).await);
     assert!(message.contains("WITH ADMIN OPTION"), "{message}");
     assert_eq!(
         shell.run_as_owner("SELECT count(*) FROM mysql.user WHERE user = 'app_next'"),
@@ -53,12 +53,16 @@ async fn directly_granted_privileges_are_copied_from_the_first_user() {
         "a partly created user is rolled back"
     );
     shell.run_as_owner("GRANT SELECT, INSERT, UPDATE ON shop.* TO holdfast WITH GRANT OPTION");
-    target.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
-    assert!(shell.runs("app_next", "of-the-second", "INSERT INTO shop.invoices VALUES (1); UPDATE shop.orders SET id = 2"));
+    target.set_password(&login("app_next", "second-user-password"), Some("app")).await.unwrap();
+    assert!(shell.runs(
+        "app_next",
+        "second-user-password",
+        "INSERT INTO shop.invoices VALUES (1); UPDATE shop.orders SET id = 2"
+    ));
     shell.run_as_owner("REVOKE INSERT ON shop.* FROM app");
-    target.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
-    assert!(!shell.runs("app_next", "of-the-second", "INSERT INTO shop.invoices VALUES (1)"));
-    assert!(shell.runs("app_next", "of-the-second", "SELECT count(*) FROM shop.invoices"));
+    target.set_password(&login("app_next", "second-user-password"), Some("app")).await.unwrap();
+    assert!(!shell.runs("app_next", "second-user-password", "INSERT INTO shop.invoices VALUES (1)"));
+    assert!(shell.runs("app_next", "second-user-password", "SELECT count(*) FROM shop.invoices"));
 }
 
 #[tokio::test]
@@ -67,14 +71,14 @@ async fn a_user_that_defines_a_view_is_locked_but_not_dropped_and_the_error_name
     let shell = server.shell();
     let target = server.target("holdfast", PASSWORD);
     let privileges = Privileges { role: "readers".to_owned() };
-    target.create(&login("guest", "of-the-guest"), &privileges, 4_000_000_000).await.unwrap();
+    target.create(&login("guest", "guest-password"), &privileges, 4_000_000_000).await.unwrap();
     assert!(shell.run_as_owner("SHOW CREATE USER guest@'%'").contains("PASSWORD EXPIRE INTERVAL"));
     shell.run_as_owner(
         "CREATE DEFINER = guest@'%' VIEW shop.seen AS SELECT id FROM shop.orders; GRANT SELECT ON shop.* TO holdfast",
     );
     let message = expect_refused(target.remove("guest").await);
     assert!(message.contains("view shop.seen") && message.contains("is locked but was not dropped"), "{message}");
-    assert_eq!(target.test(&login("guest", "of-the-guest")).await, Ok(false));
+    assert_eq!(target.test(&login("guest", "guest-password")).await, Ok(false));
     shell.run_as_owner("DROP VIEW shop.seen");
     target.remove("guest").await.unwrap();
 }
@@ -83,8 +87,8 @@ async fn a_user_that_defines_a_view_is_locked_but_not_dropped_and_the_error_name
 async fn the_grants_that_the_check_suggests_for_mariadb_are_sufficient() {
     let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let shell = server.shell();
-    shell.run_as_owner("CREATE USER weak IDENTIFIED BY 'of-the-weak'; DROP ROLE shop_app");
-    let target = server.target("weak", "of-the-weak");
+    shell.run_as_owner("CREATE USER weak IDENTIFIED BY 'weak-password'; DROP ROLE shop_app");
+    let target = server.target("weak", "weak-password");
     let message = expect_refused(target.set_password(&login("app", "not-allowed"), None).await);
     assert!(message.contains("GRANT SELECT ON mysql.*"), "{message}");
     let missing = target.check(&["app"]).await.unwrap();
@@ -125,15 +129,20 @@ async fn the_password_policy_of_the_server_applies_to_new_passwords() {
 async fn one_password_works_after_any_mariadb_disconnect() {
     let Some(mut server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let proxy = Proxy::to(server.server.port).await;
-    let broken = connect(endpoint(proxy.port), login("holdfast", PASSWORD), webhooks());
+    let broken = connect(endpoint(proxy.port), login("holdfast", PASSWORD), http_context());
     let direct = server.target("holdfast", PASSWORD);
     a_retry_recovers_from_every_disconnect(&proxy, &*broken, &*direct, Some("app")).await;
     let other = Tls::Verified { ca_pem: Some(TestCa::new().pem()) };
-    let with_wrong_ca = connect(Endpoint { tls: other, ..endpoint(server.server.port) }, login("holdfast", PASSWORD), webhooks());
+    let with_wrong_ca =
+        connect(Endpoint { tls: other, ..endpoint(server.server.port) }, login("holdfast", PASSWORD), http_context());
     let message = expect_refused(with_wrong_ca.test(&login("app", "any-password")).await);
     assert!(message.contains("untrusted CA"), "{message}");
     let by_ca = |ca_pem| {
-        connect(Endpoint { tls: Tls::CaOnly { ca_pem }, ..endpoint(server.server.port) }, login("holdfast", PASSWORD), webhooks())
+        connect(
+            Endpoint { tls: Tls::CaOnly { ca_pem }, ..endpoint(server.server.port) },
+            login("holdfast", PASSWORD),
+            http_context(),
+        )
     };
     assert_eq!(by_ca(crate::test_ca::TEST_CA.pem()).exists("app").await, Ok(Some(true)));
     assert!(expect_refused(by_ca(TestCa::new().pem()).exists("app").await).contains("untrusted CA"));
@@ -148,6 +157,6 @@ async fn mariadb_refuses_a_delayed_change() {
     let Some(server) = Database::start(Flavor::Mariadb, &[]) else { return };
     let proxy = Proxy::to(server.server.port).await;
     server.shell().run_as_owner("ALTER USER holdfast REQUIRE NONE");
-    let slow = connect(Endpoint { tls: Tls::Off, ..endpoint(proxy.port) }, login("holdfast", PASSWORD), webhooks());
+    let slow = connect(Endpoint { tls: Tls::Off, ..endpoint(proxy.port) }, login("holdfast", PASSWORD), http_context());
     a_delayed_change_is_not_applied(&proxy, &*slow, &*server.target("holdfast", PASSWORD)).await;
 }

@@ -9,7 +9,7 @@ use crate::end_state::{a_replica_is_refused, a_replica_refuses_to_create_remove_
 use crate::manual::PASSWORD;
 use crate::proxy::{Proxy, a_retry_recovers_from_every_disconnect};
 use crate::servers::{free_port, wait_until};
-use crate::unreachable::webhooks;
+use crate::unreachable::http_context;
 use server::{Database, Flavor, endpoint};
 
 macro_rules! on_both {
@@ -25,7 +25,7 @@ async fn conforms(server: &Database) {
     let endpoint = endpoint(server.server.port);
     run_all(&Fixture {
         target: server.target("holdfast", PASSWORD),
-        connect_as_admin: Box::new(move |password| connect(endpoint.clone(), login("holdfast", password), webhooks())),
+        connect_as_admin: Box::new(move |password| connect(endpoint.clone(), login("holdfast", password), http_context())),
         administrator: ("holdfast", PASSWORD),
         role: "readers",
         odd_name: "o'brien \"the` app\\",
@@ -75,7 +75,7 @@ async fn works_with_common_production_setups(flavor: Flavor) {
     replicas_are_refused(&server, flavor).await;
     if flavor == Flavor::Mysql {
         let proxy = Proxy::to(server.server.port).await;
-        let broken = connect(endpoint(proxy.port), login("holdfast", PASSWORD), webhooks());
+        let broken = connect(endpoint(proxy.port), login("holdfast", PASSWORD), http_context());
         a_retry_recovers_from_every_disconnect(&proxy, &*broken, &*server.target("holdfast", PASSWORD), Some("app")).await;
         a_generated_certificate_is_refused_for_having_no_name(&server).await;
     }
@@ -102,10 +102,10 @@ async fn a_leased_user_stays_while_its_view_needs_it(server: &Database) {
     let shell = server.shell();
     let target = server.target("holdfast", PASSWORD);
     shell.run_as_owner("CREATE ROLE migrations; GRANT SELECT, CREATE VIEW, TRIGGER ON shop.* TO migrations; GRANT migrations TO holdfast WITH ADMIN OPTION");
-    target.create(&login("guest", "of-the-guest"), &Privileges { role: "migrations".to_owned() }, 4_000_000_000).await.unwrap();
-    assert!(shell.runs("guest", "of-the-guest", "CREATE VIEW shop.seen AS SELECT 7 AS id"));
+    target.create(&login("guest", "guest-password"), &Privileges { role: "migrations".to_owned() }, 4_000_000_000).await.unwrap();
+    assert!(shell.runs("guest", "guest-password", "CREATE VIEW shop.seen AS SELECT 7 AS id"));
     assert!(expect_refused(target.remove("guest").await).contains("view shop.seen"));
-    assert_eq!(target.test(&login("guest", "of-the-guest")).await, Ok(false));
+    assert_eq!(target.test(&login("guest", "guest-password")).await, Ok(false));
     assert_eq!(shell.run_as_owner("SELECT count(*) FROM mysql.user WHERE user = 'guest'; DROP VIEW shop.seen"), "1");
     target.remove("guest").await.unwrap();
 }
@@ -147,9 +147,12 @@ async fn a_generated_certificate_is_refused_for_having_no_name(server: &Database
     let settings = files.map(|(setting, file)| format!("SET GLOBAL {setting} = '{}';", data.join(file).display()));
     server.shell().run_as_owner(&format!("{} ALTER INSTANCE RELOAD TLS", settings.concat()));
     let tls = Tls::Verified { ca_pem: Some(std::fs::read_to_string(data.join("ca.pem")).unwrap()) };
-    let target = connect(Endpoint { tls, ..endpoint(server.server.port) }, login("holdfast", PASSWORD), webhooks());
+    let target = connect(Endpoint { tls, ..endpoint(server.server.port) }, login("holdfast", PASSWORD), http_context());
     let message = expect_refused(target.check(&[]).await);
     assert!(message.contains("no host name") && message.contains("subjectAltName"), "{message}");
     let tls = Tls::CaOnly { ca_pem: std::fs::read_to_string(data.join("ca.pem")).unwrap() };
-    connect(Endpoint { tls, ..endpoint(server.server.port) }, login("holdfast", PASSWORD), webhooks()).check(&[]).await.unwrap();
+    connect(Endpoint { tls, ..endpoint(server.server.port) }, login("holdfast", PASSWORD), http_context())
+        .check(&[])
+        .await
+        .unwrap();
 }

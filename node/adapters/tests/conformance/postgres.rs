@@ -12,7 +12,7 @@ use crate::proxy::{Proxy, a_delayed_change_is_not_applied, a_retry_recovers_from
 use crate::servers::{Server, as_nobody, chown_to_server_user, folder, free_port, install_cached, installed, run, wait_until};
 use crate::sessions::open_session;
 use crate::test_ca::{TEST_CA, TestCa};
-use crate::unreachable::webhooks;
+use crate::unreachable::http_context;
 
 /// The contents of `pg_hba.conf`: password logins over TLS, and deliberately insecure access to two databases.
 const PG_HBA: &str = "local all all trust
@@ -88,7 +88,7 @@ impl Postgres {
     }
 
     fn target(&self, user: &str, password: &str) -> Box<dyn RotationTarget> {
-        connect(self.endpoint(), login(user, password), webhooks())
+        connect(self.endpoint(), login(user, password), http_context())
     }
 }
 
@@ -169,7 +169,7 @@ impl Owner for Psql {
         self.run_as_owner("postgres", changes[round]);
     }
 
-    fn profile(&self, user: &str) -> String {
+    fn user_privileges(&self, user: &str) -> String {
         let query = format!(
             "SELECT rolsuper, rolreplication, rolbypassrls, rolcreatedb, rolcreaterole, rolconnlimit, coalesce(rolvaliduntil, 'infinity'),
                  ARRAY(SELECT c FROM unnest(rolconfig) c WHERE c NOT LIKE 'role=%' ORDER BY 1),
@@ -207,12 +207,12 @@ async fn unsafe_postgresql_operations_are_refused() {
     let Some(mut server) = Postgres::start() else { return };
     let psql = server.psql();
     let target = server.target("holdfast", PASSWORD);
-    let second = login("app_next", "of-the-second");
+    let second = login("app_next", "second-user-password");
     // A member may change the password of its role, directly or through another one.
     psql.run_as_owner("postgres", "CREATE ROLE support IN ROLE app; GRANT support TO holdfast WITH ADMIN OPTION");
     for role in ["app", "support", "GRANT app TO \"{{name}}\""] {
         let message = expect_refused(
-            target.create(&login("guest", "of-the-guest"), &Privileges { role: role.to_owned() }, 4_000_000_000).await,
+            target.create(&login("guest", "guest-password"), &Privileges { role: role.to_owned() }, 4_000_000_000).await,
         );
         assert!(message.contains("member of app, which can log in"), "{message}");
         assert_eq!(target.exists("guest").await, Ok(Some(false)));
@@ -244,7 +244,7 @@ async fn conforms(server: &Postgres) {
     let endpoint = server.endpoint();
     run_all(&Fixture {
         target: server.target("holdfast", PASSWORD),
-        connect_as_admin: Box::new(move |password| connect(endpoint.clone(), login("holdfast", password), webhooks())),
+        connect_as_admin: Box::new(move |password| connect(endpoint.clone(), login("holdfast", password), http_context())),
         administrator: ("holdfast", PASSWORD),
         role: "readers",
         odd_name: "o'brien \"the` app\\",
@@ -268,13 +268,13 @@ async fn a_second_user_of_postgresql_works_as_the_first() {
         "postgres",
         &format!("CREATE SCHEMA shop AUTHORIZATION app; {setting}; ALTER ROLE app IN DATABASE open SET work_mem = '5MB'"),
     );
-    target.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
-    assert!(psql.runs("app_next", "of-the-second", "CREATE TABLE parcels (id int)"));
+    target.set_password(&login("app_next", "second-user-password"), Some("app")).await.unwrap();
+    assert!(psql.runs("app_next", "second-user-password", "CREATE TABLE parcels (id int)"));
     assert_eq!(
         psql.run_as_owner("postgres", "SELECT schemaname || ' ' || tableowner FROM pg_tables WHERE tablename = 'parcels'"),
         "shop app"
     );
-    let shown = run(psql.application("app_next", "of-the-second").args(["-c", "SHOW search_path"]));
+    let shown = run(psql.application("app_next", "second-user-password").args(["-c", "SHOW search_path"]));
     assert_eq!(shown, "shop, \"$user\", \"x; ALTER ROLE app SUPERUSER; --\"\n");
     assert_eq!(psql.run_as_owner("postgres", "SELECT count(*) FROM pg_roles WHERE rolsuper"), "1");
     let settings_query =
@@ -283,9 +283,9 @@ async fn a_second_user_of_postgresql_works_as_the_first() {
     // The second user loses settings that the first no longer has. Settings that only a superuser can change are left alone.
     psql.run_as_owner("postgres", "ALTER ROLE app_next SET shop.region = 'north'");
     psql.run_as_owner("postgres", "ALTER ROLE app RESET ALL; ALTER ROLE app IN DATABASE open RESET ALL");
-    target.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
+    target.set_password(&login("app_next", "second-user-password"), Some("app")).await.unwrap();
     assert_eq!(psql.run_as_owner("postgres", &format!("{settings_query} 'app_next'")), "");
-    assert_eq!(run(psql.application("app_next", "of-the-second").args(["-c", "SHOW shop.region"])), "north\n");
+    assert_eq!(run(psql.application("app_next", "second-user-password").args(["-c", "SHOW shop.region"])), "north\n");
 }
 
 #[tokio::test]
@@ -313,8 +313,8 @@ async fn an_open_transaction_does_not_block_rotation_locking_or_removal() {
     target.lock_user("app").await.unwrap();
     assert_eq!(target.test(&login("app", "first-password")).await, Ok(false));
 
-    target.create(&login("guest", "of-the-guest"), &Privileges { role: "readers".to_owned() }, 4_000_000_000).await.unwrap();
-    let _holding = hold("guest", "of-the-guest");
+    target.create(&login("guest", "guest-password"), &Privileges { role: "readers".to_owned() }, 4_000_000_000).await.unwrap();
+    let _holding = hold("guest", "guest-password");
     target.remove("guest").await.unwrap();
     assert_eq!(psql.run_as_owner("postgres", "SELECT count(*) FROM pg_roles WHERE rolname = 'guest'"), "0");
 }
@@ -325,11 +325,11 @@ async fn user_defined_functions_never_run_as_the_postgresql_administrator() {
     let psql = server.psql();
     let target = server.target("holdfast", PASSWORD);
     psql.run_as_owner("postgres", SHADOWING_SQL);
-    target.set_password(&login("app_next", "of-the-second"), Some("app")).await.unwrap();
+    target.set_password(&login("app_next", "second-user-password"), Some("app")).await.unwrap();
     assert_eq!(psql.run_as_owner("postgres", "SELECT caller FROM called"), "");
     // A dynamic user without a role has no owner to which its functions can be reassigned.
     let privileges = Privileges { role: "GRANT".to_owned() };
-    target.create(&login("guest", "of-the-guest"), &privileges, 4_000_000_000).await.unwrap();
+    target.create(&login("guest", "guest-password"), &privileges, 4_000_000_000).await.unwrap();
     let create_sql = "GRANT CREATE ON SCHEMA public TO PUBLIC; SET ROLE guest; \
                 CREATE FUNCTION runs_as() RETURNS name LANGUAGE sql SECURITY DEFINER AS 'SELECT current_user'";
     psql.run_as_owner("postgres", create_sql);
@@ -346,9 +346,9 @@ async fn a_dynamic_user_expires_and_its_tables_are_reassigned_to_its_role() {
     let psql = server.psql();
     let target = server.target("holdfast", PASSWORD);
     let privileges = Privileges { role: "readers".to_owned() };
-    target.create(&login("guest", "of-the-guest"), &privileges, 1_000_000_000).await.unwrap();
-    assert_eq!(target.test(&login("guest", "of-the-guest")).await, Ok(false), "the user has expired");
-    target.create(&login("guest", "of-the-guest"), &privileges, 4_000_000_000).await.unwrap();
+    target.create(&login("guest", "guest-password"), &privileges, 1_000_000_000).await.unwrap();
+    assert_eq!(target.test(&login("guest", "guest-password")).await, Ok(false), "the user has expired");
+    target.create(&login("guest", "guest-password"), &privileges, 4_000_000_000).await.unwrap();
     for database in ["postgres", "open"] {
         let create_sql =
             "GRANT CREATE ON SCHEMA public TO readers; SET ROLE guest; CREATE TABLE notes (id int); GRANT SELECT ON notes TO app";
@@ -359,12 +359,12 @@ async fn a_dynamic_user_expires_and_its_tables_are_reassigned_to_its_role() {
         assert_eq!(psql.run_as_owner(database, "SELECT tableowner FROM pg_tables WHERE tablename = 'notes'"), "readers");
     }
     // A database that accepts no connections prevents the removal of the user.
-    target.create(&login("guest", "of-the-guest"), &privileges, 4_000_000_000).await.unwrap();
+    target.create(&login("guest", "guest-password"), &privileges, 4_000_000_000).await.unwrap();
     psql.run_as_owner("trusting", "GRANT CREATE ON SCHEMA public TO readers; SET ROLE guest; CREATE TABLE notes (id int)");
     psql.run_as_owner("postgres", "ALTER DATABASE trusting ALLOW_CONNECTIONS false");
     let message = expect_refused(target.remove("guest").await);
     assert!(message.contains("cannot log in any more") && message.contains("trusting"), "{message}");
-    assert_eq!(target.test(&login("guest", "of-the-guest")).await, Ok(false));
+    assert_eq!(target.test(&login("guest", "guest-password")).await, Ok(false));
     psql.run_as_owner("postgres", "ALTER DATABASE trusting ALLOW_CONNECTIONS true");
     target.remove("guest").await.unwrap();
 }
@@ -373,8 +373,8 @@ async fn a_dynamic_user_expires_and_its_tables_are_reassigned_to_its_role() {
 async fn the_grants_that_the_check_suggests_for_postgresql_are_sufficient() {
     let Some(server) = Postgres::start() else { return };
     let psql = server.psql();
-    psql.run_as_owner("postgres", "CREATE ROLE weak LOGIN PASSWORD 'of-the-weak'");
-    let target = server.target("weak", "of-the-weak");
+    psql.run_as_owner("postgres", "CREATE ROLE weak LOGIN PASSWORD 'weak-password'");
+    let target = server.target("weak", "weak-password");
     let message = expect_refused(target.set_password(&login("app", "not-allowed"), None).await);
     assert!(message.contains("ALTER ROLE \"weak\" CREATEROLE"), "{message}");
     let missing = target.check(&["app"]).await.unwrap();
@@ -396,10 +396,10 @@ async fn the_grants_that_the_check_suggests_for_postgresql_are_sufficient() {
 #[tokio::test]
 async fn a_failed_postgresql_login_reports_its_cause() {
     let Some(server) = Postgres::start() else { return };
-    server.psql().run_as_owner("postgres", "REVOKE CONNECT ON DATABASE open FROM PUBLIC; ALTER ROLE app PASSWORD 'of-the-app'");
+    server.psql().run_as_owner("postgres", "REVOKE CONNECT ON DATABASE open FROM PUBLIC; ALTER ROLE app PASSWORD 'app-password'");
     let test_login = async |endpoint: Endpoint| {
-        let target = connect(endpoint, login("holdfast", PASSWORD), webhooks());
-        target.test(&login("app", "of-the-app")).await
+        let target = connect(endpoint, login("holdfast", PASSWORD), http_context());
+        target.test(&login("app", "app-password")).await
     };
     let direct = server.endpoint();
     assert_eq!(test_login(direct.clone()).await, Ok(true));
@@ -415,7 +415,7 @@ async fn a_failed_postgresql_login_reports_its_cause() {
         let message = expect_refused(test_login(endpoint).await);
         assert!(message.contains(expected_text), "{expected_text}: {message}");
     }
-    let trusting = connect(Endpoint { database: "trusting".to_owned(), ..direct }, login("holdfast", PASSWORD), webhooks());
+    let trusting = connect(Endpoint { database: "trusting".to_owned(), ..direct }, login("holdfast", PASSWORD), http_context());
     assert!(trusting.check(&["app"]).await.unwrap().iter().any(|missing| missing.contains("without a password")));
     assert_eq!(trusting.requires_password("app").await, Ok(false));
 }
@@ -424,7 +424,7 @@ async fn a_failed_postgresql_login_reports_its_cause() {
 async fn one_password_works_after_any_postgresql_disconnect() {
     let Some(mut server) = Postgres::start() else { return };
     let proxy = Proxy::to(server.server.port).await;
-    let broken = connect(endpoint(proxy.port, "postgres"), login("holdfast", PASSWORD), webhooks());
+    let broken = connect(endpoint(proxy.port, "postgres"), login("holdfast", PASSWORD), http_context());
     let direct = server.target("holdfast", PASSWORD);
     a_retry_recovers_from_every_disconnect(&proxy, &*broken, &*direct, Some("app")).await;
     crate::servers::crash_during_call(&mut server.server, &*direct).await;
@@ -439,9 +439,9 @@ async fn rotation_works_through_pgbouncer() {
     let Some(pgbouncer) = installed("pgbouncer", "pgbouncer") else { return };
     let folder = folder();
     let port = free_port();
-    server.psql().run_as_owner("postgres", "CREATE ROLE pooler SUPERUSER LOGIN PASSWORD 'of-the-pooler'");
+    server.psql().run_as_owner("postgres", "CREATE ROLE pooler SUPERUSER LOGIN PASSWORD 'pooler-password'");
     let at = |name: &str| folder.join(name).to_str().unwrap().to_owned();
-    std::fs::write(folder.join("users"), "\"pooler\" \"of-the-pooler\"\n").unwrap();
+    std::fs::write(folder.join("users"), "\"pooler\" \"pooler-password\"\n").unwrap();
     let settings = format!(
         "[databases]\n* = host=127.0.0.1 port={}\n[pgbouncer]\nlisten_addr=127.0.0.1\nlisten_port={port}\nunix_socket_dir=\nauth_type=scram-sha-256\n\
          auth_file={}\nauth_user=pooler\npool_mode=transaction\nserver_tls_sslmode=require\nclient_tls_sslmode=require\n\
@@ -456,7 +456,7 @@ async fn rotation_works_through_pgbouncer() {
     let command = as_nobody(&pgbouncer).into_iter().chain([at("settings")]).collect();
     let _pooler = Server::start(folder, port, command, "TERM");
     wait_until("pgbouncer answers", || std::net::TcpStream::connect(("127.0.0.1", port)).is_ok());
-    let target = connect(endpoint(port, "postgres"), login("holdfast", PASSWORD), webhooks());
+    let target = connect(endpoint(port, "postgres"), login("holdfast", PASSWORD), http_context());
     assert_eq!(target.check(&["app"]).await, Ok(Vec::new()));
     for (user, like) in [("app", None), ("app_next", Some("app"))] {
         let old = login(user, "by the pooler");
@@ -473,7 +473,7 @@ async fn rotation_works_through_pgbouncer() {
 async fn postgresql_refuses_a_delayed_change() {
     let Some(server) = Postgres::start() else { return };
     let proxy = Proxy::to(server.server.port).await;
-    let slow = connect(Endpoint { tls: Tls::Off, ..endpoint(proxy.port, "open") }, login("holdfast", PASSWORD), webhooks());
+    let slow = connect(Endpoint { tls: Tls::Off, ..endpoint(proxy.port, "open") }, login("holdfast", PASSWORD), http_context());
     a_delayed_change_is_not_applied(&proxy, &*slow, &*server.target("holdfast", PASSWORD)).await;
     assert!(server.server.log().contains("division by zero"), "the change did arrive");
 }

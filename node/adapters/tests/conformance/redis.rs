@@ -11,12 +11,12 @@ use crate::proxy::{Proxy, a_retry_recovers_from_every_disconnect};
 use crate::servers::{Server, as_nobody, chown_to_server_user, folder, free_port, installed, run, wait_until};
 use crate::sessions::open_session;
 use crate::test_ca::TEST_CA;
-use crate::unreachable::webhooks;
+use crate::unreachable::http_context;
 
 /// The owner, an application, and a template user from which dynamic users get their ACL rules.
 const USERS: &str = "user default off
-user owner on >of-the-owner ~* &* +@all
-user app on >by-hand resetchannels &orders +get +subscribe ~orders:*
+user owner on >owner-password ~* &* +@all
+user app on >initial-password resetchannels &orders +get +subscribe ~orders:*
 user readers off resetchannels &orders +get +subscribe ~orders:*
 ";
 
@@ -70,7 +70,7 @@ impl Redis {
     }
 
     fn target(&self) -> Box<dyn RotationTarget> {
-        connect(endpoint(&[self.server.port]), login("holdfast", PASSWORD), webhooks())
+        connect(endpoint(&[self.server.port]), login("holdfast", PASSWORD), http_context())
     }
 }
 
@@ -90,7 +90,7 @@ impl Shell {
     }
 
     fn run_as_owner(&self, command: &str) -> String {
-        run(self.command("owner", "of-the-owner").args(command.split_whitespace())).trim().to_owned()
+        run(self.command("owner", "owner-password").args(command.split_whitespace())).trim().to_owned()
     }
 }
 
@@ -116,7 +116,7 @@ impl Owner for Shell {
         );
     }
 
-    fn profile(&self, user: &str) -> String {
+    fn user_privileges(&self, user: &str) -> String {
         let users = self.run_as_owner("ACL LIST");
         let rules = users.lines().find_map(|line| line.strip_prefix(&format!("user {user} "))).unwrap();
         // Redis adds this flag when it resets a user. It is the default anyway.
@@ -144,14 +144,14 @@ async fn redis_conforms_with_hardened_settings() {
 async fn a_connection_has_to_name_the_primary_and_every_replica() {
     let Some(primary) = Redis::start(&["--aclfile", "users"]) else { return };
     let port = primary.server.port.to_string();
-    let owner = ["--masteruser", "owner", "--masterauth", "of-the-owner"];
+    let owner = ["--masteruser", "owner", "--masterauth", "owner-password"];
     let follows = ["--aclfile", "users", "--tls-replication", "yes", "--replicaof", "127.0.0.1", &port];
     let replica = Redis::start(&[follows.as_slice(), &owner].concat()).unwrap();
     wait_until("the replica is attached", || primary.shell().run_as_owner("INFO replication").contains("connected_slaves:1"));
     a_replica_is_refused(&*replica.target()).await;
     let next = login("app", "on both servers");
     assert!(expect_refused(primary.target().set_password(&next, None).await).contains("does not name a replica"));
-    let both = connect(endpoint(&[primary.server.port, replica.server.port]), login("holdfast", PASSWORD), webhooks());
+    let both = connect(endpoint(&[primary.server.port, replica.server.port]), login("holdfast", PASSWORD), http_context());
     both.set_password(&next, None).await.unwrap();
     assert_eq!(replica.target().test(&next).await, Ok(true));
 }
@@ -170,7 +170,7 @@ async fn a_connection_has_to_name_every_node_of_a_redis_cluster() {
         node.shell().run_as_owner("ACL SETUSER holdfast +cluster|info");
     }
     assert!(expect_refused(one.target().set_password(&next, None).await).contains("a node of the cluster"));
-    connect(endpoint(&[one.server.port, two.server.port]), login("holdfast", PASSWORD), webhooks())
+    connect(endpoint(&[one.server.port, two.server.port]), login("holdfast", PASSWORD), http_context())
         .set_password(&next, None)
         .await
         .unwrap();
@@ -181,7 +181,7 @@ async fn conforms(settings: &[&str]) {
     let endpoint = endpoint(&[server.server.port]);
     run_all(&Fixture {
         target: server.target(),
-        connect_as_admin: Box::new(move |password| connect(endpoint.clone(), login("holdfast", password), webhooks())),
+        connect_as_admin: Box::new(move |password| connect(endpoint.clone(), login("holdfast", password), http_context())),
         administrator: ("holdfast", PASSWORD),
         role: "readers",
         odd_name: "o'brien\"the`app\\",
@@ -190,9 +190,9 @@ async fn conforms(settings: &[&str]) {
     .await;
     // `run_all` has locked this user.
     let kept = std::fs::read_to_string(server.server.folder.join("users")).unwrap();
-    assert!(kept.contains("user app_next off ") && !kept.contains("of-the-second"), "{kept}");
+    assert!(kept.contains("user app_next off ") && !kept.contains("second-user-password"), "{kept}");
     let plain =
-        connect(Endpoint { tls: Tls::Off, ..self::endpoint(&[server.server.port]) }, login("holdfast", PASSWORD), webhooks());
+        connect(Endpoint { tls: Tls::Off, ..self::endpoint(&[server.server.port]) }, login("holdfast", PASSWORD), http_context());
     let lost = plain.test(&login("app", "any-password")).await;
     assert!(
         matches!(&lost, Err(node_adapters::TargetError::Unavailable(message)) if message.contains("whether it requires TLS")),
@@ -208,7 +208,7 @@ async fn one_password_works_after_any_redis_disconnect_and_survives_a_restart() 
     for setting in [["--aclfile", "users"].as_slice(), &["settings"]] {
         let Some(mut server) = Redis::start(setting) else { return };
         let proxy = Proxy::to(server.server.port).await;
-        let broken = connect(endpoint(&[proxy.port]), login("holdfast", PASSWORD), webhooks());
+        let broken = connect(endpoint(&[proxy.port]), login("holdfast", PASSWORD), http_context());
         let direct = server.target();
         a_retry_recovers_from_every_disconnect(&proxy, &*broken, &*direct, None).await;
         let last = login("app", "before the crash");
@@ -270,7 +270,7 @@ async fn a_server_that_would_forget_its_users_is_not_changed() {
 #[tokio::test]
 async fn all_servers_of_a_set_change_and_what_is_missing_is_named() {
     let (Some(one), Some(two)) = (Redis::start(&["--aclfile", "users"]), Redis::start(&["--aclfile", "users"])) else { return };
-    let both = connect(endpoint(&[one.server.port, two.server.port]), login("holdfast", PASSWORD), webhooks());
+    let both = connect(endpoint(&[one.server.port, two.server.port]), login("holdfast", PASSWORD), http_context());
     both.set_password(&login("app", "on both servers"), None).await.unwrap();
     assert_eq!(
         (one.target().test(&login("app", "on both servers")).await, two.target().test(&login("app", "on both servers")).await),
@@ -288,8 +288,8 @@ async fn all_servers_of_a_set_change_and_what_is_missing_is_named() {
 #[tokio::test]
 async fn a_user_is_locked_on_the_other_servers_when_one_is_down() {
     let Some(server) = Redis::start(&["--aclfile", "users"]) else { return };
-    let both = connect(endpoint(&[free_port(), server.server.port]), login("holdfast", PASSWORD), webhooks());
-    let old = login("app", "of-the-app");
+    let both = connect(endpoint(&[free_port(), server.server.port]), login("holdfast", PASSWORD), http_context());
+    let old = login("app", "app-password");
     let new = login("app", "on one server");
     server.target().set_password(&old, None).await.unwrap();
     assert!(matches!(both.set_password(&new, None).await, Err(node_adapters::TargetError::Unavailable(_))));

@@ -12,7 +12,7 @@ use crate::cases::{expect_refused, login};
 use crate::test_ca::TEST_CA;
 
 /// The HTTP client for webhooks, and the clock for their signatures.
-pub(crate) fn webhooks() -> HttpContext {
+pub(crate) fn http_context() -> HttpContext {
     let now = || u64::try_from(std::time::UNIX_EPOCH.elapsed().unwrap().as_millis()).unwrap();
     HttpContext { http: node_adapters::http_client::builder().no_proxy(), now_ms: Arc::new(now) }
 }
@@ -23,7 +23,7 @@ fn target_at(kind: Kind, port: u16, tls: Tls) -> Box<dyn RotationTarget> {
         (Kind::Webhook, _) => format!("https://127.0.0.1:{port}/secret-path"),
         _ => format!("127.0.0.1:{port}"),
     };
-    connect(Endpoint { kind, address, database: String::new(), tls }, login("holdfast", "of-the-administrator"), webhooks())
+    connect(Endpoint { kind, address, database: String::new(), tls }, login("holdfast", "administrator-password"), http_context())
 }
 
 fn expect_unavailable<T: std::fmt::Debug>(result: Result<T, TargetError>) -> String {
@@ -40,7 +40,7 @@ async fn a_target_that_refuses_connections_is_unavailable() {
     socket.bind(&SocketAddr::from(([127, 0, 0, 1], 0)).into()).unwrap();
     let port = socket.local_addr().unwrap().as_socket_ipv4().unwrap().port();
     for kind in Kind::ALL {
-        let message = expect_unavailable(target_at(kind, port, Tls::Off).test(&login("app", "of-the-app")).await);
+        let message = expect_unavailable(target_at(kind, port, Tls::Off).test(&login("app", "app-password")).await);
         assert!(message.contains("127.0.0.1") && message.contains("refused") && !message.contains("secret-path"), "{message}");
     }
 }
@@ -51,7 +51,9 @@ async fn a_target_that_does_not_respond_times_out() {
     for kind in Kind::ALL {
         let started = tokio::time::Instant::now();
         expect_unavailable(
-            target_at(kind, silent.local_addr().unwrap().port(), Tls::Off).set_password(&login("app", "of-the-app"), None).await,
+            target_at(kind, silent.local_addr().unwrap().port(), Tls::Off)
+                .set_password(&login("app", "app-password"), None)
+                .await,
         );
         assert!(
             started.elapsed() <= TargetError::TIMEOUT + std::time::Duration::from_millis(10),
@@ -72,7 +74,7 @@ async fn a_server_with_another_protocol_causes_an_error_and_no_crash() {
     });
     for kind in Kind::ALL {
         for tls in [Tls::Off, Tls::Verified { ca_pem: Some(TEST_CA.pem()) }] {
-            target_at(kind, port, tls).test(&login("app", "of-the-app")).await.unwrap_err();
+            target_at(kind, port, tls).test(&login("app", "app-password")).await.unwrap_err();
         }
     }
 }
@@ -92,7 +94,7 @@ async fn invalid_endpoints_are_refused_with_the_reason() {
         (Kind::Webhook, "http://127.0.0.1/"),
         (Kind::Webhook, "rotate"),
     ] {
-        let target = connect(endpoint(kind, address), login("holdfast", "of-the-administrator"), webhooks());
+        let target = connect(endpoint(kind, address), login("holdfast", "administrator-password"), http_context());
         let message = expect_refused(target.check(&["app"]).await);
         assert!(message.contains(if kind == Kind::Webhook { "URL" } else { "address" }), "{message}");
     }
@@ -109,7 +111,7 @@ async fn a_server_without_tls_gets_no_password() {
         }
     });
     let message = expect_refused(
-        target_at(Kind::Postgres, port, Tls::Verified { ca_pem: Some(TEST_CA.pem()) }).test(&login("app", "of-the-app")).await,
+        target_at(Kind::Postgres, port, Tls::Verified { ca_pem: Some(TEST_CA.pem()) }).test(&login("app", "app-password")).await,
     );
     assert!(message.contains("does not support TLS"), "{message}");
 }
@@ -140,7 +142,7 @@ async fn a_parsec_login_is_refused_without_a_crash() {
         }
     };
     let target = target_at(Kind::Mysql, port, Tls::Off);
-    let app = login("app", "of-the-app");
+    let app = login("app", "app-password");
     let (result, ()) = tokio::join!(target.test(&app), serving);
     assert!(expect_refused(result).contains("plugin parsec"));
 }

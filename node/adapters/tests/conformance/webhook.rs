@@ -9,7 +9,7 @@ use node_adapters::{Endpoint, HttpContext, Kind, RotationTarget, Tls, connect};
 use crate::cases::{Client, Fixture, Session, expect_refused, login, run_all};
 use crate::servers::{Server, folder, free_port, installed, wait_until};
 use crate::test_ca::TEST_CA;
-use crate::unreachable::webhooks;
+use crate::unreachable::http_context;
 
 const KEY: &str = "the key of signatures";
 const USERS: &str = r#"{"app": {"rights": ["orders"]}, "readers": {"rights": ["orders"]}, "holdfast": {}}"#;
@@ -83,7 +83,7 @@ fn target(port: u16, key: &str, webhooks: HttpContext) -> Box<dyn RotationTarget
 async fn the_webhook_of_the_manual_conforms() {
     let Some(server) = start() else { return };
     run_all(&Fixture {
-        target: target(server.port, KEY, webhooks()),
+        target: target(server.port, KEY, http_context()),
         connect_as_admin: Box::new(|_| unreachable!("a webhook has no administrator")),
         administrator: ("", ""),
         role: "readers",
@@ -91,10 +91,10 @@ async fn the_webhook_of_the_manual_conforms() {
         client: Box::new(Application { users: server.folder.join("users") }),
     })
     .await;
-    let message = expect_refused(target(server.port, "another key", webhooks()).check(&["app"]).await);
+    let message = expect_refused(target(server.port, "another key", http_context()).check(&["app"]).await);
     assert!(message.contains("signature") && !message.contains("rotate"), "{message}");
     // A request that was delayed in transit.
-    let HttpContext { http, now_ms } = webhooks();
+    let HttpContext { http, now_ms } = http_context();
     let late = HttpContext { http, now_ms: Arc::new(move || now_ms() - 16_000) };
     let message = expect_refused(target(server.port, KEY, late).check(&["app"]).await);
     assert!(message.contains("wrong or old"), "{message}");

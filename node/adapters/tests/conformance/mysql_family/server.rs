@@ -11,7 +11,7 @@ use crate::manual::commands;
 use crate::servers::{Server, as_nobody, chown_to_server_user, folder, free_port, install_cached, installed, run, wait_until};
 use crate::sessions::open_session;
 use crate::test_ca::TEST_CA;
-use crate::unreachable::webhooks;
+use crate::unreachable::http_context;
 
 const SETUP_SQL: &str = "
     CREATE DATABASE shop; CREATE TABLE shop.orders (id INT); CREATE TABLE shop.invoices (id INT);
@@ -129,7 +129,7 @@ impl Database {
     }
 
     pub(crate) fn target(&self, user: &str, password: &str) -> Box<dyn RotationTarget> {
-        connect(endpoint(self.server.port), login(user, password), webhooks())
+        connect(endpoint(self.server.port), login(user, password), http_context())
     }
 }
 
@@ -219,7 +219,7 @@ impl Owner for Shell {
         ));
     }
 
-    fn profile(&self, user: &str) -> String {
+    fn user_privileges(&self, user: &str) -> String {
         let hosts = self.run_as_owner(&format!("SELECT host FROM mysql.user WHERE user = '{user}' ORDER BY 1"));
         let hex = self.flavor.choose("", "SET print_identified_with_as_hex = 1;");
         let shown = hosts
