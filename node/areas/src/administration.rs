@@ -2,9 +2,11 @@
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use node_core::engine::{Engine, View};
-use node_domain::areas::administration::{AdministrationCommand, AdministrationSystemCommand, GrantRecord, GrantTerms};
+use node_domain::areas::administration::{
+    AdministrationCommand, AdministrationSystemCommand, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee,
+};
 use node_domain::areas::{AreaCommand, AreaSystemCommand};
-use node_domain::ids::{IdentityName, Stamp};
+use node_domain::ids::{IdentityName, PolicyName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, State};
 use node_services::api::admin_requests;
@@ -63,11 +65,25 @@ impl AdministrationService {
         Ok(v1::ListPolicyGrantsResponse { grants, index: committed.index })
     }
 
+    async fn end_grant(&self, call: Call<v1::EndGrantRequest>) -> Reply<v1::AdministrationResponse> {
+        let (caller, message) = self.0.receive_change(call, Operation::PolicyGrantEnd);
+        // A leader of an earlier release cannot decode the command.
+        let supported = self.0.view().state.check_feature(END_GRANT_LEVEL, "ending a temporary grant");
+        let parsed = supported.and_then(|()| parse_end(&message));
+        Ok(v1::AdministrationResponse { index: self.0.submit(&caller, &message, parsed.map(command)).await?.index })
+    }
+
     async fn confirm_user(&self, call: Call<v1::ConfirmUserRequest>) -> Reply<v1::AdministrationResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::UserConfirm);
         let parsed = IdentityName::parse(&message.name).map(AdministrationCommand::Confirm).map_err(Rejection::from);
         Ok(v1::AdministrationResponse { index: self.0.submit(&caller, &message, parsed.map(command)).await?.index })
     }
+}
+
+fn parse_end(message: &v1::EndGrantRequest) -> Result<AdministrationCommand, Rejection> {
+    let grantee = (!message.grantee.is_empty()).then(|| Grantee::parse(&message.grantee)).transpose()?;
+    let policies = message.policies.iter().map(|name| PolicyName::parse(name)).collect::<Result<_, _>>()?;
+    Ok(AdministrationCommand::EndGrant { grantee, policies })
 }
 
 fn command(command: AdministrationCommand) -> Command {

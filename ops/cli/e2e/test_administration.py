@@ -126,6 +126,18 @@ class Administration(Case):
         self.assertIn("permanently", shown)
         self.assertNotIn("Allows", shown)
 
+    def test_a_requester_without_permissions_ends_their_temporary_grant(self):
+        self.administrators("abe")
+        self.sh("holdfast policy put $APP-list --allow 'development:*:list'")
+        self.sh("holdfast user create $APP-dev --policy $APP-list --password-file password")
+        self.log_in("dev")
+        self.approved("policy grant $APP --duration 1h", requester="dev")
+        self.log_in("dev")
+        self.sh("by dev get $APP/key; by dev policy end-grant $APP")
+        self.fails(5, "", "by dev get $APP/key")
+        self.log_in("dev")
+        self.fails(DENIED, "", "by dev get $APP/key")
+
     def test_a_temporary_grant_cannot_be_passed_on_and_expires(self):
         self.administrators()
         self.approved("policy grant $APP --duration 1h")

@@ -192,6 +192,7 @@ impl Dependents<'_> {
             | ChangesRow::Request(_)
             | ChangesRow::Value(..)
             | ChangesRow::ProtectedSince(_)
+            | ChangesRow::Login(..)
             | ChangesRow::Viewers(..) => {}
         }
     }

@@ -34,6 +34,7 @@ mod two_person;
 pub(crate) mod vault_actions;
 mod vault_settings;
 
+pub use areas::changes::AutoApply;
 pub use areas::posture::start_at_level;
 pub use bootstrap::SYSTEM_PRINCIPAL;
 pub use disclosure::{Clearance, Purpose, Readable};

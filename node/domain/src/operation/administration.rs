@@ -5,7 +5,7 @@ macro_rules! administration {
         table! { $($before)*
             /// Add policies to a user, machine, entity, group or login role, permanently or for a limited time.
             PolicyGrant = 980 "policy.grant" Identities AccessChange Never NotReplayed,
-            /// Remove the record of a temporary grant or a delegation, because it has expired or was replaced.
+            /// Remove the record of a temporary grant or a delegation, because it has expired, was replaced, or was ended early.
             PolicyGrantEnd = 981 "policy.grant-end" nothing Progress Admin,
             /// List temporary grants and delegations.
             PolicyGrantList = 982 "policy.grants" Identities Query Allowed,

@@ -33,6 +33,8 @@ macro_rules! changes {
             ChangeReveal = 992 "change.reveal" nothing Disclosure Never,
             /// Record that its subject saw a proposed value.
             ChangeSeen = 993 "change.seen" nothing Progress Admin,
+            /// Record that a new request will be applied with its last approval, in its requester's name.
+            ChangeAutoApply = 1020 "change.auto-apply" nothing Progress Admin,
         }
     };
 }

@@ -137,6 +137,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     delete("/policies/{name}", "Policies.Delete"),
     get("/policy-grants", "Administration.ListGrants"),
     post("/policy-grants", "Administration.Grant"),
+    post("/policy-grants/end", "Administration.EndGrant"),
     post("/policy-tests", "Policies.Test"),
     post("/permission-tests", "Policies.TestMany"),
     post("/policy-simulations", "Policies.Simulate"),

@@ -7,6 +7,7 @@ pub mod coverage;
 mod detail;
 mod feed;
 mod filter;
+pub(crate) mod lookup;
 mod moves;
 mod reader;
 mod search;

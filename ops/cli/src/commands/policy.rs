@@ -76,6 +76,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:\n  holdfast policy init")]
     Init,
     Grant(grant::Grant),
+    EndGrant(grant::EndGrant),
     /// List temporary grants and delegations.
     #[command(after_help = "Examples:\n  holdfast policy expiring")]
     Expiring,
@@ -130,6 +131,7 @@ impl Command {
             Command::List => list(session).await,
             Command::Init => defaults::run(session).await,
             Command::Grant(grant) => grant.run(session).await,
+            Command::EndGrant(end) => end.run(session).await,
             Command::Expiring => grant::list(session).await,
             Command::Delete { name, proposal } if proposal.propose => {
                 propose::submit(session, &proposal, Kind::DeletePolicy(v1::DeletePolicyRequest { name })).await

@@ -11,6 +11,8 @@ export interface ChangeRule {
   folder: string;
   approvals: number;
   exceptions: string[];
+  /** Earlier releases omit it. */
+  auto_apply?: boolean;
 }
 
 export interface ChangeItem {
@@ -54,7 +56,11 @@ export interface ChangeRequest {
   consequences?: string[];
   approvers?: string[];
   can_reveal?: boolean;
-  admin?: Partial<Record<"grant" | "delegate", { policies: string[]; ttl_ms: number }>> & { put_policy?: { rules: Rule[] } };
+  /** Its last approval will apply it. Earlier releases omit it. */
+  auto_apply?: boolean;
+  admin?: Partial<Record<"grant" | "delegate", { grantee: string; policies: string[]; ttl_ms: number }>> & {
+    put_policy?: { rules: Rule[] };
+  };
 }
 
 /** The summary, with the logins of a generated entity in place of its name. The inbox then shows them too. */

@@ -1,8 +1,8 @@
 //! Commands and events. New kinds are added at the end.
 
-use super::{GrantRecord, PolicyGrant};
+use super::{GrantRecord, Grantee, PolicyGrant};
 use crate::areas::{Described, Recorded};
-use crate::ids::{IdentityName, PrincipalName};
+use crate::ids::{IdentityName, PolicyName, PrincipalName};
 use crate::limits;
 use crate::operation::Operation;
 use crate::record::AuditTarget;
@@ -15,6 +15,11 @@ pub enum AdministrationCommand {
     Grant(PolicyGrant),
     ListGrants,
     Confirm(IdentityName),
+    /// Ends temporary grants early. Without a grantee, those to the caller's user or entity.
+    EndGrant {
+        grantee: Option<Grantee>,
+        policies: Vec<PolicyName>,
+    },
 }
 
 /// Commands that the leader issues.
@@ -50,6 +55,9 @@ impl Described for AdministrationCommand {
             AdministrationCommand::Grant(grant) => (Operation::PolicyGrant, String::new(), grant.to.subject()),
             AdministrationCommand::ListGrants => (Operation::PolicyGrantList, String::new(), String::new()),
             AdministrationCommand::Confirm(user) => (Operation::UserConfirm, String::new(), user.to_string()),
+            AdministrationCommand::EndGrant { grantee, .. } => {
+                (Operation::PolicyGrantEnd, String::new(), grantee.as_ref().map(Grantee::subject).unwrap_or_default())
+            }
         }
     }
 }

@@ -21,3 +21,5 @@ pub const DELEGATION_TTL_MS: u64 = DAY_MS;
 pub const TEMPORARY_GRANT_MS_MAX: u64 = 366 * DAY_MS;
 /// The maximum number of concurrent temporary grants and delegations. Each policy of a grant is counted separately.
 pub const EXPIRING_GRANTS_MAX: usize = 4_096;
+/// From this feature level on, a temporary grant can be ended early.
+pub const END_GRANT_LEVEL: u32 = 19;

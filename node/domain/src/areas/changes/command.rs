@@ -1,7 +1,7 @@
 //! Client and system commands for change requests.
 
 use super::event::subject;
-use super::{Change, ChangeRule, PreparedItem};
+use super::{Change, ChangeRequest, ChangeRule, PreparedItem};
 use crate::areas::Described;
 use crate::ids::EnvironmentName;
 use crate::operation::Operation;
@@ -22,6 +22,8 @@ pub enum ChangesCommand {
     Cancel { id: u64 },
     Apply { id: u64, prepared: Vec<PreparedItem> },
     Reveal { id: u64 },
+    // Like `Read`, for a closed request that the receiving node has found in the audit log.
+    ReadEvicted(Box<ChangeRequest>),
 }
 
 /// Commands that the leader issues.
@@ -44,6 +46,7 @@ impl Described for ChangesCommand {
                 (Operation::ChangePropose, name(change.environment()), first.to_owned())
             }
             Self::Read { id } => for_request(Operation::ChangeRead, id),
+            Self::ReadEvicted(request) => for_request(Operation::ChangeRead, &request.id),
             Self::List => (Operation::ChangeRead, String::new(), String::new()),
             Self::Approve { id } => for_request(Operation::ChangeApprove, id),
             Self::Reject { id, .. } => for_request(Operation::ChangeReject, id),

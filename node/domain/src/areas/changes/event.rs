@@ -1,6 +1,6 @@
 //! The records of protected folders and change requests.
 
-use super::{Change, ChangeRequest, ChangeRule, Outcome};
+use super::{Change, ChangeRequest, ChangeRule, Outcome, ProposingLogin};
 use crate::areas::Recorded;
 use crate::areas::exposures::VersionId;
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
@@ -61,6 +61,11 @@ pub enum ChangesEvent {
         viewer: PrincipalName,
         version: VersionId,
     },
+    /// Accompanies a proposal that its last approval will apply, with the requester's `login`.
+    AutoApplyRequested {
+        request: RequestRef,
+        login: ProposingLogin,
+    },
 }
 
 /// Names a request in a record.
@@ -96,6 +101,7 @@ impl Recorded for ChangesEvent {
             Self::Exempted { grant: None, .. } => Operation::ChangeException,
             Self::Exempted { grant: Some(_), .. } => Operation::ChangeBypass,
             Self::ViewerAdded { .. } | Self::Seen { .. } => Operation::ChangeSeen,
+            Self::AutoApplyRequested { .. } => Operation::ChangeAutoApply,
         }
     }
 
@@ -114,6 +120,7 @@ impl Recorded for ChangesEvent {
             Self::Proposed { request, .. }
             | Self::Approved { request }
             | Self::Closed { request, .. }
+            | Self::AutoApplyRequested { request, .. }
             | Self::Rewrapped { request, .. } => (request.environment.as_str(), request.subject.as_str(), 0),
         };
         let secret = if let Self::Seen { version, .. } = self { version.secret.0 } else { 0 };
@@ -125,7 +132,7 @@ impl Recorded for ChangesEvent {
     }
 
     fn is_side_effect(&self) -> bool {
-        matches!(self, Self::Exempted { .. } | Self::ViewerAdded { .. } | Self::Seen { .. })
+        matches!(self, Self::Exempted { .. } | Self::ViewerAdded { .. } | Self::Seen { .. } | Self::AutoApplyRequested { .. })
     }
 
     fn varying_bytes(&self) -> usize {
@@ -145,6 +152,7 @@ impl Recorded for ChangesEvent {
             | Self::Approved { .. }
             | Self::Exempted { .. }
             | Self::ViewerAdded { .. }
+            | Self::AutoApplyRequested { .. }
             | Self::Seen { .. } => 0,
         }
     }

@@ -2,11 +2,12 @@
 
 use super::{ChangeItem, ChangeRule, Step};
 use crate::areas::administration::AdminChange;
-use crate::ids::{EnvironmentName, PrincipalName, Stamp};
+use crate::ids::{Accessor, EnvironmentName, PrincipalName, Stamp};
 use crate::rejection::Rejection;
 use crate::words::words;
 use crate::{limits, quantity};
 use serde::{Deserialize, Serialize};
+use std::net::IpAddr;
 
 /// A change that needs approval, open or closed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,6 +44,15 @@ pub enum Change {
         after: Option<ChangeRule>,
     },
     Admin(AdminChange),
+}
+
+/// The login from which a request was proposed. The request is applied with it, if its rules have the option `auto_apply`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProposingLogin {
+    /// The requester's token.
+    pub accessor: Accessor,
+    /// The requester's address, for the conditions of their token and policies.
+    pub address: Option<IpAddr>,
 }
 
 /// The end of a request.

@@ -24,13 +24,15 @@ pub struct ChangeRule {
     pub exceptions: BTreeSet<Exception>,
 }
 
-/// A writer that needs no approval.
+/// Something that a rule allows: a writer that needs no approval, or automatic application. Adding one weakens the rule.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum Exception {
     Principal(PrincipalName),
     Schedule(Target),
     Route(IdentityName),
+    /// Requests need no separate step to apply them. The API shows this as the option `auto_apply`, never as an exception.
+    AutoApply,
 }
 
 impl ChangeRule {
@@ -44,6 +46,18 @@ impl ChangeRule {
     #[must_use]
     pub fn is_weaker_than(&self, other: &ChangeRule) -> bool {
         self.approvals < other.approvals || !self.exceptions.is_subset(&other.exceptions)
+    }
+
+    /// Whether the last approval applies a request.
+    #[must_use]
+    pub fn has_auto_apply(&self) -> bool {
+        self.exceptions.contains(&Exception::AutoApply)
+    }
+
+    /// The principals, schedules and routes that need no approval.
+    #[must_use]
+    pub fn exempt_writers(&self) -> BTreeSet<&Exception> {
+        self.exceptions.iter().filter(|exception| **exception != Exception::AutoApply).collect()
     }
 
     /// Whether a path can be in both folders.
@@ -96,6 +110,7 @@ impl fmt::Display for Exception {
             Exception::Schedule(Target::Kind(kind)) => write!(formatter, "schedule:type:{}", kind.word()),
             Exception::Schedule(target) => write!(formatter, "schedule:{target}"),
             Exception::Route(name) => write!(formatter, "route:{name}"),
+            Exception::AutoApply => formatter.write_str("auto-apply"),
         }
     }
 }

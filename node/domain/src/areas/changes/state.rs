@@ -1,6 +1,6 @@
 //! The stored rules, requests and pending values.
 
-use super::{ChangeRequest, ChangeRule, ChangesCommand, ChangesEvent, ChangesSystemCommand, Closure, Outcome};
+use super::{ChangeRequest, ChangeRule, ChangesCommand, ChangesEvent, ChangesSystemCommand, Closure, Outcome, ProposingLogin};
 use crate::areas::Area;
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
 use crate::limits;
@@ -24,6 +24,8 @@ pub struct Changes {
     viewers: Table<ViewerRows>,
     /// Invariant: set exactly while there is a rule.
     protected_since: Single<ProtectedSinceRow>,
+    /// The logins with which requests are applied automatically. Invariant: only of requests that are not closed.
+    logins: Table<LoginRows>,
 }
 
 /// One row of a snapshot.
@@ -35,6 +37,7 @@ pub enum ChangesRow {
     Value((u64, u32), Arc<Sealed>),
     ProtectedSince(Stamp),
     Viewers(u64, Vec<PrincipalName>),
+    Login(u64, ProposingLogin),
 }
 
 schemas! {
@@ -44,6 +47,7 @@ schemas! {
     ValueRows = |key: &(u64, u32), value: &Arc<Sealed>| ChangesRow::Value(*key, value.clone());
     ProtectedSinceRow = |since: &Stamp| ChangesRow::ProtectedSince(*since);
     ViewerRows = |id: &u64, names: &Vec<PrincipalName>| variant(4, (id, names));
+    LoginRows = |id: &u64, login: &ProposingLogin| ChangesRow::Login(*id, *login);
 }
 
 impl Changes {
@@ -110,6 +114,12 @@ impl Changes {
         self.viewers.get(&id).map_or(&[], Vec::as_slice)
     }
 
+    /// The login that proposed an open request, if its rules had the option `auto_apply` at that time.
+    #[must_use]
+    pub fn proposing_login(&self, id: u64) -> Option<ProposingLogin> {
+        self.logins.get(&id).copied()
+    }
+
     /// Cancels the open requests of a person who is leaving, so that a value which they know is not put into use afterwards.
     pub(crate) fn cancel_all_of(&mut self, leaver: &PrincipalName, ctx: &RecordContext<'_>, digest: &mut Digest) {
         let open = self.requests().filter(|request| request.closure.is_none() && request.requested_by == *leaver);
@@ -128,6 +138,7 @@ impl Changes {
         let closure = Closure { by: ctx.actor.cloned(), outcome };
         self.update(id, digest, |request| request.closure = Some(closure))?;
         self.viewers.remove(&id, digest);
+        self.logins.remove(&id, digest);
         let keys: Vec<_> = self.values(id).map(|(item, _)| (id, item)).collect();
         for key in keys {
             self.values.remove(&key, digest);
@@ -194,6 +205,10 @@ impl Area for Changes {
                 let viewers = self.viewers(*id).iter().chain([viewer]).cloned().collect();
                 self.viewers.put(*id, viewers, digest);
             }
+            ChangesEvent::AutoApplyRequested { request, login } => {
+                self.request(request.id).filter(|request| request.closure.is_none()).ok_or("its request is not open")?;
+                self.logins.put(request.id, *login, digest);
+            }
             ChangesEvent::Exempted { .. } | ChangesEvent::Seen { .. } => {}
         }
         Ok(())
@@ -207,6 +222,7 @@ impl Area for Changes {
             .chain(values)
             .chain(self.protected_since.map(ChangesRow::ProtectedSince))
             .chain(self.viewers.iter().map(|(id, names)| ChangesRow::Viewers(*id, names.clone())))
+            .chain(self.logins.iter().map(|(id, login)| ChangesRow::Login(*id, *login)))
     }
 
     fn load_row(&mut self, row: ChangesRow) {
@@ -216,6 +232,7 @@ impl Area for Changes {
             ChangesRow::Value(key, value) => self.values.load(key, value),
             ChangesRow::ProtectedSince(since) => self.protected_since.load(since),
             ChangesRow::Viewers(id, names) => self.viewers.load(id, names),
+            ChangesRow::Login(id, login) => self.logins.load(id, login),
         }
     }
 

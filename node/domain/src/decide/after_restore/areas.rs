@@ -173,6 +173,7 @@ fn assess_changes(event: &ChangesEvent) -> AfterRestore<ChangesEvent> {
         | E::Rewrapped { .. }
         | E::Exempted { .. }
         | E::ViewerAdded { .. }
+        | E::AutoApplyRequested { .. }
         | E::Seen { .. } => Ignore,
     }
 }

@@ -7,7 +7,7 @@ use matrix::samples::Sample;
 use matrix::ways::Way;
 use node_domain::areas::administration::{
     AdminChange, AdminRequest, Administration, AdministrationCommand, AdministrationEvent, AdministrationRow,
-    AdministrationSystemCommand, GrantRecord, GrantTerms, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval,
+    AdministrationSystemCommand, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval,
 };
 use node_domain::areas::changes::Change;
 use node_domain::areas::entities::EntityId;
@@ -76,6 +76,48 @@ fn a_temporary_grant_is_removed_with_its_tokens_when_it_expires_and_not_before()
     assert!(world.state.token(&world.credential("guest")).is_none());
     assert_eq!(world.state.identity().user(&guest()).unwrap().grants.policies, [policy("guests")]);
     assert_eq!(world.state.areas().administration.grants().count(), 0);
+}
+
+fn end_grant(grantee: Option<&str>, policies: &[&str]) -> Request {
+    let grantee = grantee.map(|text| Grantee::parse(text).unwrap());
+    let command = AdministrationCommand::EndGrant { grantee, policies: policies.iter().map(|name| policy(name)).collect() };
+    Box::new(|world| {
+        members::all_understand(END_GRANT_LEVEL)(world);
+        Command::Area(Box::new(AreaCommand::Administration(command)))
+    })
+}
+
+/// Root has granted `shared`, `extra` and `freeze` to the guest for a limited time. `freeze` has a deny rule.
+fn with_temporary_grants() -> World {
+    let freeze = node_domain::policy::Rule { deny: true, ..rule("update", "*") };
+    let grant = PolicyGrant { policies: ["shared", "extra", "freeze"].map(policy).to_vec(), ..grant() };
+    given([
+        done(put_policy("shared", vec![])),
+        done(put_policy("extra", vec![])),
+        done(put_policy("freeze", vec![freeze])),
+        done(with_guest(AdministrationCommand::Grant(grant))),
+        logged_in("guest"),
+    ])
+}
+
+#[test]
+fn the_grantee_or_the_requester_ends_a_temporary_grant_with_its_tokens() {
+    for (who, grantee) in [("guest", None), ("guest", Some("user/guest")), ("root", Some("user/guest"))] {
+        let world = with_temporary_grants().when(who, end_grant(grantee, &["shared", "extra"])).then_is_done();
+        assert!(world.state.token(&world.credential("guest")).is_none());
+        assert_eq!(world.state.identity().user(&guest()).unwrap().grants.policies, [policy("guests"), policy("freeze")]);
+        assert_eq!(world.state.areas().administration.grants().count(), 1);
+    }
+}
+
+#[test]
+fn nobody_ends_a_grant_of_others_a_permanent_one_or_one_with_deny_rules() {
+    let world = with_temporary_grants().and(granted("eve", "read", "*"));
+    let world = world.when("eve", end_grant(Some("user/guest"), &["shared"])).then_fails_with("does not exist");
+    let world = world.when("eve", end_grant(None, &["shared"])).then_fails_with("does not exist");
+    let world = world.when("guest", end_grant(None, &["shared", "guests"])).then_fails_with("does not exist");
+    let world = world.when("guest", end_grant(None, &["shared", "freeze"])).then_fails_with("deny rules");
+    assert_eq!(world.state.areas().administration.grants().count(), 3);
 }
 
 #[test]

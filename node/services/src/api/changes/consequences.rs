@@ -60,10 +60,14 @@ fn describe_rule(state: &State, before: &ChangeRule, after: Option<&ChangeRule>)
         let approvals = quantity::count(after.approvals as usize, "approval", "approvals");
         sentences.push(format!("Changes in {scope} need {approvals} instead of {}.", before.approvals));
     }
-    for added in after.exceptions.difference(&before.exceptions) {
+    if after.has_auto_apply() != before.has_auto_apply() {
+        let verb = if after.has_auto_apply() { "are" } else { "are no longer" };
+        sentences.push(format!("Changes in {scope} {verb} applied with their last approval."));
+    }
+    for added in after.exempt_writers().difference(&before.exempt_writers()) {
         sentences.push(format!("{} is permanently exempt from the approval rule of {scope}.", name(added)));
     }
-    for removed in before.exceptions.difference(&after.exceptions) {
+    for removed in before.exempt_writers().difference(&after.exempt_writers()) {
         sentences.push(format!("{} is no longer exempt from the approval rule of {scope}.", name(removed)));
     }
     sentences

@@ -46,12 +46,22 @@ pub(super) async fn parse(
 pub(super) async fn apply_command(services: &ServiceContext, caller: &Caller, id: u64) -> Result<Command, Rejection> {
     services.check_authenticated(caller).await?;
     let view = services.catch_up(caller).await;
+    apply_command_at(services, caller, &view, id).await
+}
+
+/// Like `apply_command`, on a view that is known to be recent.
+pub(super) async fn apply_command_at(
+    services: &ServiceContext,
+    caller: &Caller,
+    view: &View,
+    id: u64,
+) -> Result<Command, Rejection> {
     let changes = &view.state.areas().changes;
-    let access = caller.access(&view, caller.token(&view)?);
+    let access = caller.access(view, caller.token(view)?);
     let ready = changes.request(id).filter(|request| view.state.may_apply_change(&access, request));
     let mut prepared = Vec::new();
     if let Some(Change::Secrets { environment, items }) = ready.map(|request| &request.change) {
-        let preparer = Preparer { services, caller, view: &view, environment };
+        let preparer = Preparer { services, caller, view, environment };
         for (index, item) in (0_u32..).zip(items) {
             prepared.push(match changes.value(id, index) {
                 Some(pending) => preparer.revalidate(item, pending)?,

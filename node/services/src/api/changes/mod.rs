@@ -1,7 +1,9 @@
 //! The gRPC service `Changes`: change requests that need approval. Values are encrypted and compared on the node that receives
 //! the call. Only `reveal` returns them.
 
+mod auto_apply;
 mod consequences;
+mod evicted;
 mod items;
 mod proposal;
 mod reveal;
@@ -29,6 +31,7 @@ impl ChangesService {
         let requested = proposal::parse_rule(&message.environment, &message.folder, message.approvals, &message.exceptions);
         let authenticated = self.0.check_authenticated(&caller).await;
         let requested = authenticated.and(requested).map(|rule| rules::resolve_logins(&self.0.view().state, rule));
+        let requested = requested.and_then(|rule| auto_apply::set_option(&self.0, rule, message.auto_apply));
         let done = self.0.submit(&caller, &message, requested.clone().map(|rule| command(ChangesCommand::SetRule(rule)))).await?;
         let state = &done.view.state;
         let requested = requested?;
@@ -70,6 +73,9 @@ impl ChangesService {
 
     async fn get(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::ChangeRequest> {
         let (caller, message) = self.0.receive(call, Operation::ChangeRead);
+        if let Some(response) = evicted::get(&self.0, &caller, &message).await? {
+            return Ok(response);
+        }
         let read = command(ChangesCommand::Read { id: message.id });
         self.build_response(&caller, &self.0.submit(&caller, &message, Ok(read)).await?, message.id).await
     }
@@ -97,7 +103,14 @@ impl ChangesService {
     async fn approve(&self, call: Call<v1::ChangeRequestId>) -> Reply<v1::ChangeRequest> {
         let (caller, message) = self.0.receive_change(call, Operation::ChangeApprove);
         let approve = command(ChangesCommand::Approve { id: message.id });
-        self.build_response(&caller, &self.0.submit(&caller, &message, Ok(approve)).await?, message.id).await
+        let mut done = self.0.submit(&caller, &message, Ok(approve)).await?;
+        let failure = auto_apply::after_approval(&self.0, &caller, &message, &mut done).await.err();
+        if let Some(why) = &failure {
+            let id = message.id;
+            caller.warn(format!("your approval counts, but applying the change failed: {why}. The requester can try again with `holdfast change apply {id}`"));
+        }
+        let response = self.build_response(&caller, &done, message.id).await?;
+        Ok(v1::ChangeRequest { auto_apply_error: failure.unwrap_or_default(), ..response })
     }
 
     async fn reject(&self, call: Call<v1::RejectChangeRequest>) -> Reply<v1::ChangeRequest> {

@@ -1,11 +1,11 @@
 //! Parses a proposal.
 
-use super::{items, rules};
+use super::{auto_apply, items, rules};
 use crate::api::{admin_requests, convert};
 use crate::request::{Caller, ServiceContext};
+use node_domain::Rejection;
 use node_domain::areas::changes::{Change, ChangeRule, ChangesCommand, Exception};
 use node_domain::folder::Folder;
-use node_domain::{Rejection, State};
 use proto::v1;
 
 pub(super) async fn parse(
@@ -28,7 +28,7 @@ pub(super) async fn parse(
             let own = caller.token(&view).ok().and_then(|token| view.state.own_grantee(token));
             (Change::Admin(admin_requests::parse(&admin, own.as_ref())?.into()), Vec::new())
         }
-        (Some(proposed), None) => (parse_rule_change(&services.view().state, &message.environment, proposed)?, Vec::new()),
+        (Some(proposed), None) => (parse_rule_change(services, &message.environment, proposed)?, Vec::new()),
         (None, None) => items::parse(services, caller, message).await?,
     };
     Ok(ChangesCommand::Propose { change, reason: message.reason.clone(), prepared })
@@ -48,10 +48,18 @@ pub(super) fn parse_rule(
     })
 }
 
-fn parse_rule_change(state: &State, environment: &str, proposed: &v1::ProposedRule) -> Result<Change, Rejection> {
+fn parse_rule_change(services: &ServiceContext, environment: &str, proposed: &v1::ProposedRule) -> Result<Change, Rejection> {
     if proposed.remove && (proposed.approvals > 0 || !proposed.exceptions.is_empty()) {
         return Err(Rejection::invalid("to remove a rule, omit its approvals and exceptions"));
     }
+    if proposed.remove && proposed.auto_apply.is_some() {
+        return Err(Rejection::invalid("to remove a rule, omit auto_apply"));
+    }
     let parsed = parse_rule(environment, &proposed.folder, proposed.approvals, &proposed.exceptions)?;
-    Ok(Change::Rule { after: (!proposed.remove).then(|| rules::resolve_logins(state, parsed.clone())), before: parsed })
+    if proposed.remove {
+        return Ok(Change::Rule { before: parsed, after: None });
+    }
+    let after = rules::resolve_logins(&services.view().state, parsed.clone());
+    let after = auto_apply::set_option(services, after, proposed.auto_apply)?;
+    Ok(Change::Rule { before: parsed, after: Some(after) })
 }

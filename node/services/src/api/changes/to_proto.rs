@@ -6,6 +6,7 @@ use crate::api::{admin_requests, people};
 use node_core::status::Refused;
 use node_domain::areas::changes::{Change, ChangeItem, ChangeRequest, ChangeRule, Outcome, RequestStep, Step};
 use node_domain::command::Selection;
+use node_domain::decide::AutoApply;
 use node_domain::guard::DifferenceKind;
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::{AccessContext, Capability};
@@ -19,7 +20,8 @@ pub(super) fn rule(rule: &ChangeRule) -> v1::ChangeRule {
         environment: rule.environment.to_string(),
         folder: rule.folder.clone(),
         approvals: rule.approvals,
-        exceptions: to_strings(&rule.exceptions),
+        exceptions: to_strings(rule.exempt_writers()),
+        auto_apply: rule.has_auto_apply(),
         coverage: None,
     }
 }
@@ -81,6 +83,7 @@ pub(super) fn request(
             .map(|(name, refusal)| action(name, refusal))
             .collect(),
         can_reveal: access.is_some_and(|access| state.may_reveal_change(access, request)),
+        auto_apply: matches!(state.auto_apply(request, now), AutoApply::As { .. }),
         index,
         ..Default::default()
     };
@@ -114,6 +117,9 @@ pub(super) fn request(
     }
     if request.is_open(now) {
         message.consequences = consequences::describe(state, access, change);
+    }
+    if message.auto_apply && message.state() == Some(v1::RequestState::Open) {
+        message.consequences.push("The last approval applies it at once.".to_owned());
     }
     let names = message.approved_by.iter().chain(&message.lapsed_approvals).chain([&message.requested_by, &message.closed_by]);
     message.display_names = people::display_names(state, names);

@@ -110,7 +110,11 @@ fn classify_area(row: &AreaRow) -> RowFingerprint {
         AreaRow::Ssh(SshRow::Password(_))
         | AreaRow::Leases(LeaseRow::Lease(_))
         | AreaRow::Changes(
-            ChangesRow::Request(_) | ChangesRow::Value(..) | ChangesRow::ProtectedSince(_) | ChangesRow::Viewers(..),
+            ChangesRow::Request(_)
+            | ChangesRow::Value(..)
+            | ChangesRow::ProtectedSince(_)
+            | ChangesRow::Viewers(..)
+            | ChangesRow::Login(..),
         )
         | AreaRow::Protection(ProtectionRow::Silence(_) | ProtectionRow::Measure(_) | ProtectionRow::Escalation(_)) => None,
         // History and progress.

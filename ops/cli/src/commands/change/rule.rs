@@ -33,6 +33,12 @@ pub(crate) struct Require {
     /// Remove an exception.
     #[arg(long, value_name = "NAME")]
     remove_exclude: Vec<String>,
+    /// Apply a request with its last approval, as its requester.
+    #[arg(long, conflicts_with = "no_auto_apply")]
+    auto_apply: bool,
+    /// Turn that off.
+    #[arg(long)]
+    no_auto_apply: bool,
     #[command(flatten)]
     proposal: Proposal,
 }
@@ -66,17 +72,21 @@ impl Require {
         let approvals = self.approvals.unwrap_or(current.approvals.max(1));
         let mut exceptions = [current.exceptions, self.exclude].concat();
         exceptions.retain(|name| !self.remove_exclude.contains(name));
+        let auto_apply = (self.auto_apply || self.no_auto_apply).then_some(self.auto_apply);
         if self.proposal.propose {
-            let rule = Some(v1::ProposedRule { folder, approvals, exceptions, remove: false });
+            let rule = Some(v1::ProposedRule { folder, approvals, exceptions, remove: false, auto_apply });
             return self
                 .proposal
                 .submit(session, client, v1::ProposeChangeRequest { environment, rule, ..Default::default() })
                 .await;
         }
-        let response = client.changes().set_rule(v1::SetChangeRuleRequest { environment, folder, approvals, exceptions }).await;
-        let response = response.context(|| format!("set the rule of {location}"))?;
+        let request = v1::SetChangeRuleRequest { environment, folder, approvals, exceptions, auto_apply };
+        let response = client.changes().set_rule(request).await.context(|| format!("set the rule of {location}"))?;
         response.warnings.iter().for_each(|warning| session.out.warn(warning));
         let rule = response.rule.unwrap_or_default();
+        if self.auto_apply && !rule.auto_apply {
+            session.out.warn("this server is too old for --auto-apply, so the rule was set without it");
+        }
         // The path may be a secret instead of a folder. The server points that out only to callers who may see the secret, so
         // warn here too.
         let covers_nothing = rule.coverage.as_ref().is_none_or(|coverage| coverage.secrets == 0);
@@ -123,7 +133,8 @@ async fn list(session: &Session, client: &Client) -> Result<(), Failure> {
         let row = |rule: &v1::ChangeRule| {
             let folder = if rule.folder.is_empty() { "(all)".to_owned() } else { rule.folder.clone() };
             let covers = rule.coverage.as_ref().map(coverage_text).unwrap_or_default();
-            [rule.environment.clone(), folder, rule.approvals.to_string(), rule.exceptions.join(", "), covers]
+            let approvals = format!("{}{}", rule.approvals, if rule.auto_apply { " (auto-apply)" } else { "" });
+            [rule.environment.clone(), folder, approvals, rule.exceptions.join(", "), covers]
         };
         table::rows(out, &["ENVIRONMENT", "FOLDER", "APPROVALS", "EXCEPTIONS", "SECRETS"], response.rules.iter().map(row))
     })

@@ -73,12 +73,14 @@ fn stale_hint(id: u64) -> String {
 }
 
 pub(super) fn rule_text(rule: &v1::ChangeRule) -> String {
-    let approvals = format!("{} approval{}", rule.approvals, if rule.approvals == 1 { "" } else { "s" });
+    let option = if rule.auto_apply { " (auto-apply)" } else { "" };
+    let approvals = format!("{} approval{}{option}", rule.approvals, if rule.approvals == 1 { "" } else { "s" });
     if rule.exceptions.is_empty() { approvals } else { format!("{approvals}, except by {}", rule.exceptions.join(", ")) }
 }
 
 pub(super) fn rule_json(rule: &v1::ChangeRule) -> Value {
     let mut document = json!({ "environment": rule.environment, "folder": rule.folder, "approvals": rule.approvals, "exceptions": rule.exceptions });
+    document["auto_apply"] = json!(rule.auto_apply);
     if let Some(coverage) = &rule.coverage {
         document["coverage"] = json!({ "secrets": coverage.secrets, "paths": coverage.paths, "truncated": coverage.truncated });
     }
@@ -119,6 +121,9 @@ fn next_step(request: &v1::ChangeRequest) -> Option<String> {
     Some(match request.state() {
         Some(v1::RequestState::Open) if may(v1::RequestStep::Approve) => {
             format!("run `holdfast change approve {id}` or `holdfast change reject {id}`")
+        }
+        Some(v1::RequestState::Open) if request.auto_apply => {
+            format!("another person must run `holdfast change approve {id}`, and the last approval applies it")
         }
         Some(v1::RequestState::Open) => {
             format!("another person must run `holdfast change approve {id}`, and then `holdfast change apply {id}` applies it")
@@ -175,6 +180,9 @@ fn item_row(item: &v1::ChangeItem) -> [String; 5] {
 fn to_full_json(request: &v1::ChangeRequest) -> Value {
     let mut body = to_json(request);
     body["approvers"] = json!(request.approvers);
+    if !request.auto_apply_error.is_empty() {
+        body["auto_apply_error"] = json!(request.auto_apply_error);
+    }
     body
 }
 
@@ -205,6 +213,7 @@ fn to_json(request: &v1::ChangeRequest) -> Value {
         "reason": request.reason,
         "consequences": request.consequences,
         "can_reveal": request.can_reveal,
+        "auto_apply": request.auto_apply,
         "items": request.items.iter().map(item).collect::<Vec<_>>(),
         "rule_before": request.rule_before.as_ref().map(rule_json),
         "rule_after": request.rule_after.as_ref().map(rule_json),

@@ -150,11 +150,12 @@ impl FullExport {
             Err(failure) if !bulk::is_fatal(&failure) => return Ok(()),
             response => response?.rules,
         };
-        for v1::ChangeRule { environment, folder, approvals, exceptions, .. } in rules {
+        for v1::ChangeRule { environment, folder, approvals, exceptions, auto_apply, .. } in rules {
             let exported = self.archive.environments.iter().find(|exported| exported.name == environment);
             if exported.is_some_and(|exported| exported.secrets.iter().any(|secret| secret.path.starts_with(&folder))) {
                 let mut command = format!("holdfast change require {environment}:{folder} --approvals {approvals}");
                 command.extend(exceptions.iter().map(|name| format!(" --exclude {name}")));
+                command.extend(auto_apply.then_some(" --auto-apply"));
                 self.archive.not_included.push(format!("{PROTECTED_FOLDER_NOTE} {environment}:{folder}; `{command}` sets it"));
             }
         }

@@ -1,4 +1,4 @@
-//! `holdfast policy grant` and `holdfast policy expiring`.
+//! `holdfast policy grant`, `holdfast policy end-grant` and `holdfast policy expiring`.
 
 use clap::Args;
 use proto_client::v1::{self, admin_request::Kind};
@@ -53,6 +53,32 @@ impl Grant {
             None => "; it applies from the next login at the latest",
         };
         session.out.done(&json!({ "grantee": to, "policies": policies, "index": index }), &format!("granted {what}{limit}{when}"))
+    }
+}
+
+/// End a temporary grant that you requested or hold. You may have to log in again.
+#[derive(Args)]
+#[command(after_help = "Examples:
+  holdfast policy end-grant on-call
+  holdfast policy end-grant billing --to group/payments")]
+pub(crate) struct EndGrant {
+    /// The policies.
+    #[arg(value_name = "POLICY", required = true, value_delimiter = ',')]
+    policies: Vec<String>,
+    /// Who was granted them (default: you).
+    #[arg(long, value_name = "KIND/NAME")]
+    to: Option<String>,
+}
+
+impl EndGrant {
+    pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        let EndGrant { policies, to } = self;
+        let what = format!("the grant of {} to {}", policies.join(", "), to.as_deref().unwrap_or("you"));
+        let request = v1::EndGrantRequest { grantee: to.clone().unwrap_or_default(), policies: policies.clone() };
+        let client = session.client().await?;
+        let index = client.administration().end_grant(request).await.context(|| format!("end {what}"))?.index;
+        let message = format!("ended {what}; the tokens that carried it were revoked");
+        session.out.done(&json!({ "grantee": to, "policies": policies, "index": index }), &message)
     }
 }
 

@@ -1,6 +1,7 @@
 // Requests for administration that the user may not do alone.
 import { useState } from "preact/hooks";
-import { propose } from "../../api/change-requests";
+import { propose, type ChangeRequest } from "../../api/change-requests";
+import { change } from "../../api/client";
 import { isPerson } from "../../api/permissions";
 import { useViewer } from "../../api/session";
 import { ReasonField } from "../../components/ChangeDialog";
@@ -50,6 +51,26 @@ function ConfirmDialog({ user, managesOthers }: Props) {
       {managesOthers && <NamePicker label="User" name="name" from="users" isSingle required />}
       <ReasonField />
     </FormDialog>
+  );
+}
+
+/** Lets the requester of an applied temporary grant end it early. */
+export function EndGrantButton({ admin, requested_by, expires_at }: ChangeRequest) {
+  const { token } = useViewer();
+  const grant = admin?.grant;
+  if (!grant?.ttl_ms || requested_by !== token.principal) return null;
+  // The grant began before the request's own deadline, so it has certainly expired by this time.
+  if (expires_at && Date.parse(expires_at) + grant.ttl_ms < Date.now()) return null;
+  const { grantee, policies } = grant;
+  const submit = () => change("POST", "/policy-grants/end", { grantee, policies }).then(() => "Ended the grant.");
+  return (
+    <DialogButton label="End the grant">
+      <FormDialog title="End the grant now?" submit="End the grant" isDangerous onSubmit={submit}>
+        <p>
+          This removes {policies.join(", ")} from {grantee}, who may have to log in again.
+        </p>
+      </FormDialog>
+    </DialogButton>
   );
 }
 

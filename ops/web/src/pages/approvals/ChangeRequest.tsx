@@ -13,7 +13,7 @@ import { parseExact } from "../../lib/json";
 import { href } from "../../lib/router";
 import { GrantList } from "../access/Grants";
 import { RuleLines } from "../access/RuleLines";
-import { AdminRequestButtons } from "./AdminRequests";
+import { AdminRequestButtons, EndGrantButton } from "./AdminRequests";
 import { ChangedFields, Progress, Requester, RequestActions } from "./RequestParts";
 import { WhatChanges, type ChangedValue } from "./WhatChanges";
 
@@ -84,20 +84,23 @@ function NextStep(request: ChangeRequest) {
   if (actions.length === 0)
     return (
       <Notice tone={state === "applied" ? "good" : "warn"} title={`This request is ${state}`}>
-        {state !== "applied" && <p>Nothing was changed.</p>}
+        {state === "applied" ? <EndGrantButton {...request} /> : <p>Nothing was changed.</p>}
       </Notice>
     );
   if (state !== "open" || allowed.includes("approve")) return null;
+  const afterApproval = request.auto_apply ? "The last approval applies it." : "Once it is approved, it can be applied here.";
   const whyNot = actions.find(({ action }) => action === "approve")?.why_not ?? "";
   return (
     <Notice tone="info" title="Waiting for another person's approval">
-      <p>{allowed.includes("cancel") ? "Once it is approved, it can be applied here." : <Message text={whyNot} />}</p>
+      <p>{allowed.includes("cancel") ? afterApproval : <Message text={whyNot} />}</p>
     </Notice>
   );
 }
 
-const ruleText = ({ approvals, exceptions }: ChangeRule) =>
-  count(approvals, "approval") + (exceptions.length > 0 ? `, except for ${exceptions.join(", ")}` : "");
+const ruleText = ({ approvals, exceptions, auto_apply }: ChangeRule) =>
+  count(approvals, "approval") +
+  (auto_apply ? ", applied automatically" : "") +
+  (exceptions.length > 0 ? `, except for ${exceptions.join(", ")}` : "");
 
 function Summary(request: ChangeRequest) {
   const { display_names: names, rule_before, rule_after, lapsed_approvals, closed_by, approvers, admin } = request;
@@ -182,6 +185,7 @@ export function ChangeRequestPage({ id }: { id: string }) {
   const query = usePolled<ChangeRequest>(url, ({ actions }) => (actions.length > 0 ? 10_000 : 0));
   const { data } = query;
   const viewer = useViewer();
+  const isLastApproval = data !== undefined && data.approved_by.length + 1 >= data.approvals_needed;
   return (
     <Page
       title={`Change request ${id}`}
@@ -198,7 +202,8 @@ export function ChangeRequestPage({ id }: { id: string }) {
             url={url}
             environment={data.environment}
             allowed={allowedOf(data)}
-            canFinish={data.approved_by.length + 1 >= data.approvals_needed && couldApply(viewer, data)}
+            canFinish={isLastApproval && couldApply(viewer, data)}
+            approvalApplies={isLastApproval && data.auto_apply}
             effect={summaryOf(data)}
           />
         )

@@ -1,10 +1,11 @@
+import { useState } from "preact/hooks";
 import { propose, type ChangeRule } from "../../api/change-requests";
 import { api, change } from "../../api/client";
 import { VAULT_ENVIRONMENT } from "../../api/permissions";
 import { useViewer } from "../../api/session";
 import { ChangeDialog, ReasonField, type Propose } from "../../components/ChangeDialog";
 import { DialogButton, FormDialog } from "../../components/Dialog";
-import { Field, type FormValues } from "../../components/Form";
+import { Checkbox, Field, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
 import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
@@ -15,6 +16,8 @@ import { useQuery } from "../../lib/hooks";
 const nameOf = ({ environment, folder }: ChangeRule) => (folder ? `${environment}:${folder}` : environment);
 
 function RuleDialog({ saved, environments = [] }: { saved?: ChangeRule; environments?: string[] }) {
+  const wasAutomatic = saved?.auto_apply ?? false;
+  const [isAutomatic, setAutomatic] = useState(wasAutomatic);
   async function submit(form: FormValues, request?: Propose) {
     const environment = saved?.environment ?? form.text("environment");
     if (!/^\d+$/.test(form.text("approvals"))) throw new Error("Enter the number of approvals, such as 2.");
@@ -25,6 +28,8 @@ function RuleDialog({ saved, environments = [] }: { saved?: ChangeRule; environm
         .text("exceptions")
         .split(/\s*\n\s*/)
         .filter(Boolean),
+      // Servers of earlier releases refuse the field.
+      auto_apply: isAutomatic === wasAutomatic ? undefined : isAutomatic,
     };
     if (request) return request({ environment, rule });
     await change("POST", api`/environments/${environment}/change-rules`, rule);
@@ -53,6 +58,9 @@ function RuleDialog({ saved, environments = [] }: { saved?: ChangeRule; environm
         initial={saved?.exceptions.join("\n")}
         hint="One on each line: a principal, schedule:TARGET or route:NAME."
       />
+      <Checkbox checked={isAutomatic} onChange={setAutomatic}>
+        Apply a request with its last approval, as its requester
+      </Checkbox>
     </ChangeDialog>
   );
 }
@@ -100,7 +108,7 @@ export function ChangeRules() {
             columns={{
               Environment: ({ environment }) => <EnvironmentBadge name={environment} />,
               Folder: ({ folder }) => (folder ? <span class="path">{folder}</span> : <span class="muted">all</span>),
-              Approvals: ({ approvals }) => approvals,
+              Approvals: ({ approvals, auto_apply }) => (auto_apply ? `${approvals}, applied automatically` : approvals),
               Exceptions: ({ exceptions }) => <Tags items={exceptions} />,
               Actions: (rule) => <Actions {...rule} />,
             }}

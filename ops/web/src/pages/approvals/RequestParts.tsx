@@ -16,11 +16,13 @@ interface ActionsProps {
   allowed: string[];
   /** The user's approval would be the last one needed, and they may apply the request. */
   canFinish: boolean;
+  /** The cluster applies the request with the user's approval. */
+  approvalApplies?: boolean;
   /** What applying does. */
   effect: string;
 }
 
-export function RequestActions({ noun, url, environment, allowed, canFinish, effect }: ActionsProps) {
+export function RequestActions({ noun, url, environment, allowed, canFinish, approvalApplies, effect }: ActionsProps) {
   const send = (verb: string, done: string, body?: object) =>
     change("POST", `${url}/${verb}`, body).then(() => `${done} the ${noun}.`);
   async function apply() {
@@ -60,10 +62,11 @@ export function RequestActions({ noun, url, environment, allowed, canFinish, eff
           </FormDialog>
         </DialogButton>
       )}
-      {allowed.includes("approve") && (
+      {allowed.includes("approve") && approvalApplies && applyButton("Approve and apply", () => send("approve", "Approved"))}
+      {allowed.includes("approve") && !approvalApplies && (
         <ActionButton label="Approve" kind={canFinish ? undefined : "primary"} run={() => send("approve", "Approved")} />
       )}
-      {allowed.includes("approve") && canFinish && applyButton("Approve and apply", approveAndApply)}
+      {allowed.includes("approve") && !approvalApplies && canFinish && applyButton("Approve and apply", approveAndApply)}
       {allowed.includes("apply") && applyButton("Apply", apply)}
     </>
   );

@@ -26,6 +26,7 @@
 mod confirmation;
 mod consequences;
 mod delegation;
+mod early_end;
 mod edits;
 mod grants;
 mod holder;
@@ -41,14 +42,17 @@ use crate::state::State;
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &AdministrationCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
     ctx.state.check_level(operation)?;
-    ctx.permit_system(Capability::Identities, &subject).map_err(|denial| match command {
-        AdministrationCommand::ListGrants => denial,
-        _ => denial.with_detail("; to request it for your own login, add --propose"),
-    })?;
+    if !matches!(command, AdministrationCommand::EndGrant { .. }) {
+        ctx.permit_system(Capability::Identities, &subject).map_err(|denial| match command {
+            AdministrationCommand::ListGrants => denial,
+            _ => denial.with_detail("; to request it for your own login, add --propose"),
+        })?;
+    }
     let events = match command {
         AdministrationCommand::Grant(grant) => grants::apply_directly(ctx, grant)?,
         AdministrationCommand::ListGrants => vec![Event::Observed { operation, environment: None, subject }],
         AdministrationCommand::Confirm(user) => confirmation::confirm_directly(ctx, user)?,
+        AdministrationCommand::EndGrant { grantee, policies } => early_end::decide(ctx, grantee.as_ref(), policies)?,
     };
     Ok((events, CommandReply::Done))
 }

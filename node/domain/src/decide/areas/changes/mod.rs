@@ -25,6 +25,7 @@
 //!   hours.
 
 pub(in crate::decide) mod approvers;
+mod auto_apply;
 #[deny(clippy::wildcard_enum_match_arm)]
 mod enforcement;
 mod kinds;
@@ -35,9 +36,10 @@ mod rules;
 mod secrets;
 mod views;
 
+pub use auto_apply::AutoApply;
 pub(in crate::decide) use enforcement::{check_effects, check_rotation};
 
-use crate::areas::changes::{ChangesCommand, ChangesEvent, ChangesSystemCommand, Outcome, RequestRef};
+use crate::areas::changes::{ChangesCommand, ChangesEvent, ChangesSystemCommand, EVICTED_REQUESTS_LEVEL, Outcome, RequestRef};
 use crate::areas::{AreaEvent, Described};
 use crate::decide::guard::alerts;
 use crate::decide::secrets::check_sealed;
@@ -59,6 +61,10 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &ChangesCommand) -> Deci
             observed(environment.clone())
         }
         ChangesCommand::Read { id } => observed(requests::find_visible(ctx, *id)?.change.environment().cloned()),
+        ChangesCommand::ReadEvicted(request) => {
+            ctx.state.check_feature(EVICTED_REQUESTS_LEVEL, "reading a change request from the audit log")?;
+            observed(requests::check_visible(ctx, request)?.change.environment().cloned())
+        }
         ChangesCommand::Propose { change, reason, prepared } => return requests::propose(ctx, change, reason, prepared),
         ChangesCommand::Approve { id } => requests::approve(ctx, requests::find_open(ctx, *id)?)?,
         ChangesCommand::Reject { id, reason } => requests::reject(ctx, requests::find_open(ctx, *id)?, reason)?,
@@ -77,6 +83,7 @@ pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &ChangesCommand) -
         C::Read { id } | C::Reveal { id } | C::Approve { id } | C::Reject { id, .. } | C::Cancel { id } | C::Apply { id, .. } => {
             requests::find_visible(ctx, *id).map(drop)
         }
+        C::ReadEvicted(request) => requests::check_visible(ctx, request).map(drop),
         // Requesters see their own requests.
         C::Propose { change, .. } => change.environment().map_or(Ok(()), |name| ctx.state.keys.check_unsealed(name)),
         C::ListRules { .. } | C::List => Ok(()),

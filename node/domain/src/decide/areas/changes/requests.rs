@@ -1,6 +1,6 @@
 //! The life cycle of a change request, whatever it changes.
 
-use super::{kinds, rules, to_event};
+use super::{auto_apply, kinds, rules, to_event};
 use crate::areas::changes::{Change, ChangeRequest, ChangesEvent, Outcome, PreparedItem, RequestRef};
 use crate::decide::guard::alerts;
 use crate::decide::{CommandReply, DecideResult, RequestContext, quota};
@@ -32,9 +32,10 @@ pub(super) fn propose(ctx: &RequestContext<'_>, change: &Change, reason: &str, p
         approved_by: Vec::new(),
         closure: None,
     });
+    let auto_apply = auto_apply::record(ctx, &proposal);
     let proposed = to_event(ChangesEvent::Proposed { request: RequestRef::to(&proposal), proposal, sealed });
     Ok((
-        std::iter::once(proposed).chain(reads).chain(notification).collect(),
+        std::iter::once(proposed).chain(auto_apply).chain(reads).chain(notification).collect(),
         CommandReply::Written { version: id, expires: None },
     ))
 }
@@ -117,12 +118,20 @@ pub(super) fn check_applicable(ctx: &RequestContext<'_>, request: &ChangeRequest
 
 /// Looks up a request. It is visible only to its requester, to auditors, and to those who may approve or apply it.
 pub(super) fn find_visible<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a ChangeRequest, Rejection> {
-    let missing = || Rejection::missing(ObjectKind::ChangeRequest, id);
-    let request = ctx.state.areas.changes.request(id).ok_or_else(missing)?;
+    check_visible(ctx, ctx.state.areas.changes.request(id).ok_or_else(|| Rejection::missing(ObjectKind::ChangeRequest, id))?)
+}
+
+/// Returns the request if the caller may see it. It need not be in the state.
+pub(super) fn check_visible<'r>(ctx: &RequestContext<'_>, request: &'r ChangeRequest) -> Result<&'r ChangeRequest, Rejection> {
+    let missing = || Rejection::missing(ObjectKind::ChangeRequest, request.id);
     let environment = request.change.environment();
     let is_auditor = ctx.permit_system(Capability::Audit, "").is_ok();
     if (is_auditor || request.requested_by == ctx.token.principal) && !ctx.access().is_out_of_scope(environment) {
         return environment.map_or(Ok(()), |name| ctx.state.keys.check_unsealed(name)).map(|()| request);
+    }
+    // Permissions in an environment do not extend to a deleted one of the same name.
+    if environment.and_then(|name| ctx.state.environment(name).ok()).is_some_and(|env| env.metadata.created > request.created) {
+        return Err(missing());
     }
     match (kinds::permit_approval(ctx, request), kinds::permit_apply(ctx, request)) {
         (Ok(()), _) | (_, Ok(())) => Ok(request),

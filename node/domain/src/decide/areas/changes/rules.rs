@@ -1,7 +1,7 @@
 //! Setting, weakening and removing the rule of a folder.
 
 use super::to_event;
-use crate::areas::changes::{Change, ChangeRequest, ChangeRule, ChangesEvent, Exception};
+use crate::areas::changes::{AUTO_APPLY_LEVEL, Change, ChangeRequest, ChangeRule, ChangesEvent, Exception};
 use crate::areas::stores::Direction;
 use crate::decide::guard::alerts;
 use crate::decide::{RequestContext, quota};
@@ -99,13 +99,16 @@ fn with_exceptions(state: &State, rule: &ChangeRule) -> Result<ChangeRule, Rejec
     if !(1..=limits::APPROVALS_MAX).contains(&rule.approvals) {
         return Err(Rejection::invalid(format!("a rule must require 1 to {} approvals", limits::APPROVALS_MAX)));
     }
+    if rule.has_auto_apply() {
+        state.check_feature(AUTO_APPLY_LEVEL, "applying changes automatically")?;
+    }
     let targets = state.rotation.environment(&rule.environment).schedules.keys().filter(|target| rule.is_reached_by(target));
     let routes = state.areas.stores.of(&rule.environment).routes.values();
     let pulls = routes.filter(|route| route.direction == Direction::Pull && rule.overlaps(&route.prefix));
     let mut exceptions: BTreeSet<_> =
         targets.cloned().map(Exception::Schedule).chain(pulls.map(|route| Exception::Route(route.name.clone()))).collect();
     let others: Vec<_> = rule.exceptions.difference(&exceptions).cloned().collect();
-    if others.len() > limits::CHANGE_EXCEPTIONS_MAX {
+    if others.len() - usize::from(rule.has_auto_apply()) > limits::CHANGE_EXCEPTIONS_MAX {
         return Err(Rejection::Limit(format!("a rule can have at most {} exceptions", limits::CHANGE_EXCEPTIONS_MAX)));
     }
     if contains_token(&rule.folder) || others.iter().any(|exception| contains_token(&exception.to_string())) {

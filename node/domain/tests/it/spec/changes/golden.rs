@@ -4,11 +4,11 @@ use super::*;
 use crate::golden::{assert_golden, hex};
 use node_domain::Event;
 use node_domain::areas::AreaEvent;
-use node_domain::areas::changes::{ChangesEvent as E, ChangesRow as R, Closure, Outcome, RequestRef};
+use node_domain::areas::changes::{ChangesEvent as E, ChangesRow as R, Closure, Outcome, ProposingLogin, RequestRef};
 use node_domain::areas::exposures::VersionId;
 use node_domain::command::Selection;
 use node_domain::guard::Difference;
-use node_domain::ids::{SecretId, Stamp};
+use node_domain::ids::{Accessor, SecretId, Stamp};
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 
@@ -49,6 +49,7 @@ fn events_and_rows_keep_their_bytes() {
     let rule = folder_rule("pay/", 2, &["ana", "schedule:pay/", "route:rds"]);
     let sealed = newborn().seal("v");
     let request = || RequestRef::to(&with_every_step());
+    let login = ProposingLogin { accessor: Accessor([3; 12]), address: Some([10, 0, 0, 7].into()) };
     let events = [
         E::RuleSet { rule: rule.clone() },
         E::RuleRemoved { environment: environment(HOME), folder: "pay/".into() },
@@ -69,6 +70,8 @@ fn events_and_rows_keep_their_bytes() {
             viewer: principal("bea"),
             version: VersionId { secret: SecretId(7), number: 3 },
         },
+        E::AutoApplyRequested { request: request(), login },
+        E::RuleSet { rule: auto_apply::automatic_rule("pay/") },
     ];
     let of_rule = ChangeRequest { change: Change::Rule { before: rule.clone(), after: None }, ..with_every_step() };
     let rows = [
@@ -77,6 +80,7 @@ fn events_and_rows_keep_their_bytes() {
         R::Value((9, 0), Arc::new(sealed)),
         R::ProtectedSince(Stamp(6)),
         R::Viewers(9, vec![principal("bea")]),
+        R::Login(9, login),
     ];
     let events = events.map(|event| codec::encode(Kind::Event, &Event::Area(AreaEvent::Changes(event))));
     let mut lines: Vec<_> = events.iter().enumerate().map(|(index, bytes)| (format!("Event/{index}"), hex(bytes))).collect();

@@ -1,6 +1,8 @@
 //! Protected folders and change requests. Paul writes, and Bea and Bo approve.
 
+mod auto_apply;
 mod enforcement;
+mod evicted;
 mod golden;
 mod requests;
 
@@ -52,6 +54,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
         O::ChangeApply => Sample::Asked(proposed(vec![by("bea", approve())], apply())),
         O::ChangeReveal => Sample::Asked(proposed(vec![], reveal())),
         O::ChangeSeen => Sample::Beside(Box::new(protected(1).and(by("paul", propose_put("pay/new")))), reveal()),
+        O::ChangeAutoApply => Sample::Beside(Box::new(auto_apply::automatic()), propose_put("pay/new")),
         O::ChangeExpire => Sample::Itself(proposed(vec![later_ms(limits::CHANGE_AGE_MS + 1000)], expire())),
         O::ChangeRewrap => Sample::Itself(proposed(vec![done(keys::rotate(HOME, 2))], rewrap())),
         O::ChangeRuleRemove => {
