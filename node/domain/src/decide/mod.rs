@@ -14,6 +14,7 @@ mod environment_deletion;
 pub(crate) mod guard;
 pub(crate) mod identity;
 mod keys;
+mod login_settings;
 mod members;
 mod new_names;
 mod observe;
@@ -206,6 +207,7 @@ fn decide_new(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
     areas::break_glass::check_report_capacity(ctx, &command)?;
     let (mut events, reply) = dispatch(ctx, command)?;
     areas::acl::check_effects(ctx, &events)?;
+    login_settings::check_effects(ctx, &events)?;
     areas::break_glass::check_effects(ctx, &events)?;
     areas::pipelines::check_effects(ctx, &events)?;
     areas::stores::check_effects(ctx, &events)?;
@@ -298,7 +300,11 @@ fn decide_system_command(state: &State, context: &Context, system_command: &Syst
         SystemCommand::Repair(system_command) => repair::system_command(state, system_command),
         SystemCommand::Members(system_command) => members::system_command(state, context, system_command),
         SystemCommand::Area(system_command) => areas::system_command(state, context, system_command),
-        SystemCommand::Rotation(system_command) => rotation::system_command(state, context, system_command),
+        SystemCommand::Rotation(system_command) => {
+            let (events, reply) = rotation::system_command(state, context, system_command)?;
+            login_settings::check_rotation(state, &events)?;
+            Ok((events, reply))
+        }
     }
 }
 

@@ -35,7 +35,11 @@ impl AccessRequest {
         let tokens = self.tokens(state, own, now)?;
         let explain = |mut token: Token| {
             token.mfa = self.mfa.unwrap_or(token.mfa);
+            let parent = token.terms.parent;
             if let Some(age_ms) = self.token_age_ms {
+                // A child would get the age of its login, so it is evaluated without its parent.
+                token.policies = state.own_policies(&token).into_owned();
+                token.terms.parent = None;
                 token.created = Stamp(now.0.saturating_sub(age_ms.saturating_mul(1000)));
             }
             let access = AccessContext {
@@ -46,6 +50,7 @@ impl AccessRequest {
                 vault,
             };
             let explanation = state.explain(&access, self.capability, self.environment.as_ref(), &self.subject);
+            token.terms.parent = parent;
             (token, explanation)
         };
         Ok(tokens.into_iter().map(explain).collect())

@@ -25,6 +25,7 @@ impl RequestContext<'_> {
         }
         let (expires, token_limits) = self.new_token_limits(&spec)?;
         let is_orphan = spec.orphan;
+        let attributes = self.with_inheritance(&spec, attributes);
         let token = Token {
             accessor: Accessor::from_hash(&spec.hash),
             hash: spec.hash,

@@ -190,7 +190,7 @@ impl State {
 
     /// Whether the token has the policy directly or through a role.
     pub(crate) fn names_policy(&self, token: &Token, name: &PolicyName) -> bool {
-        token.policies.contains(name) || token.roles.iter().any(|role| self.role_has_policy(role, name))
+        self.own_policies(token).contains(name) || token.roles.iter().any(|role| self.role_has_policy(role, name))
     }
 
     /// Whether the next LDAP login of the token's holder may get grants that match `is_granted_by`.

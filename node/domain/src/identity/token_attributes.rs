@@ -38,6 +38,10 @@ impl TokenAttributes {
     /// from a TTL.
     pub const PERIODIC: &str = "holdfast:periodic";
 
+    /// A reserved key in `metadata`, hidden from clients: the policies of a child token that its login had through an entity or a
+    /// group.
+    pub const INHERITED: &str = "holdfast:inherited";
+
     /// Creates empty attributes for a token.
     #[must_use]
     pub fn new(token: Accessor) -> TokenAttributes {

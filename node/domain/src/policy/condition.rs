@@ -22,7 +22,7 @@ pub struct Conditions {
     pub hours: Option<Hours>,
     /// Whether the login must have used a second factor.
     pub mfa: bool,
-    /// The maximum age of the token.
+    /// The maximum age of the token. A child token is as old as its login.
     pub token_age_ms_max: Option<u64>,
 }
 
@@ -37,7 +37,7 @@ pub struct ConditionContext {
     pub clock: ClockTime,
     /// Whether the token's login used a second factor.
     pub mfa: bool,
-    /// When the token was created.
+    /// When the token was created or, for a child token, its login.
     pub token_created: Stamp,
 }
 

@@ -1,9 +1,9 @@
 //! Why a request is allowed or denied, rule by rule.
 
 use super::capability::Capability;
-use super::condition::UnmetCondition;
+use super::condition::{ConditionContext, UnmetCondition};
 use super::rule::Policy;
-use super::verdict::{AccessContext, RuleRef, Verdict};
+use super::verdict::{RuleRef, Verdict};
 use crate::ids::{EnvironmentName, RoleName};
 use crate::limits;
 use std::sync::Arc;
@@ -35,12 +35,11 @@ impl Explanation {
     pub(crate) fn new(
         verdict: Verdict,
         policies: impl Iterator<Item = (Arc<Policy>, Vec<RoleName>)>,
-        access: &AccessContext<'_>,
+        context: &ConditionContext,
         capability: Capability,
         environment: Option<&EnvironmentName>,
         subject: &str,
     ) -> Explanation {
-        let context = access.condition_context();
         let mut explanation = Explanation { verdict, considered: Vec::new(), omitted: 0 };
         for (policy, roles) in policies {
             let matching = policy.rules.iter().enumerate().filter(|(_, rule)| rule.matches(capability, environment, subject));
@@ -49,7 +48,7 @@ impl Explanation {
                     explanation.omitted += 1;
                     continue;
                 }
-                let unmet = rule.conditions.unmet(rule.deny, &context);
+                let unmet = rule.conditions.unmet(rule.deny, context);
                 let rule_ref = RuleRef { policy: policy.clone(), index };
                 explanation.considered.push(MatchedRule { rule_ref, roles: roles.clone(), unmet });
             }

@@ -7,7 +7,7 @@ use super::rule::{Policy, Rule};
 use super::tree::{Matches, RuleNumber, Tree};
 use super::verdict::{RuleRef, Verdict};
 use super::view::PolicyView;
-use crate::ids::EnvironmentName;
+use crate::ids::{EnvironmentName, PolicyName};
 use crate::limits;
 use std::collections::BTreeMap;
 use std::sync::{Arc, OnceLock};
@@ -29,6 +29,7 @@ pub struct Grants {
     /// The rules of the token's Vault policies.
     pub(crate) acl: Arc<[RuleSet]>,
     allows_something: bool,
+    limits_age: bool,
     /// All capabilities that [`Grants::estimate`] allows, by the environment that its rules name.
     estimated: OnceLock<BTreeMap<Option<EnvironmentName>, Capabilities>>,
 }
@@ -52,6 +53,7 @@ impl Grants {
         let rules: Vec<(u32, u32)> = positions.collect();
         let trees = (rules.len() <= limits::COMPILED_RULES_MAX).then(|| Trees::build(&policies));
         let allows_something = policies.iter().flat_map(|policy| &policy.rules).any(|rule| !rule.deny);
+        let limits_age = policies.iter().flat_map(|policy| &policy.rules).any(|rule| rule.conditions.token_age_ms_max.is_some());
         Grants {
             policies,
             rules,
@@ -59,6 +61,7 @@ impl Grants {
             summaries: Vec::new(),
             acl: Arc::default(),
             allows_something,
+            limits_age,
             estimated: OnceLock::new(),
         }
     }
@@ -80,6 +83,16 @@ impl Grants {
 
     pub(crate) fn has_acl(&self) -> bool {
         !self.summaries.is_empty()
+    }
+
+    /// Whether a rule has a condition on the token's age.
+    pub(crate) fn limits_age(&self) -> bool {
+        self.limits_age
+    }
+
+    /// Whether this native or Vault policy is among them.
+    pub(crate) fn has_policy(&self, name: &PolicyName) -> bool {
+        [&self.policies, &self.summaries].iter().any(|sorted| sorted.binary_search_by(|policy| policy.name.cmp(name)).is_ok())
     }
 
     /// The names of the token's Vault policies.

@@ -301,6 +301,13 @@ pub fn is_mount(environment: &EnvironmentName, path: &str) -> bool {
     environment.as_str() == VAULT_ENV && [AUTH_MOUNTS, MOUNTS].iter().any(|folder| path.starts_with(folder))
 }
 
+/// Whether a path stores an auth mount, its configuration or one of its external roles.
+#[must_use]
+pub fn is_login_setting(environment: &EnvironmentName, path: &str) -> bool {
+    environment.as_str() == VAULT_ENV
+        && [AUTH_MOUNTS, EXTERNAL_AUTH, EXTERNAL_ROLES].iter().any(|folder| path.starts_with(folder))
+}
+
 /// Whether writing this setting takes checks that a move, a promotion or an undelete would skip. Only root may do these to it.
 pub(crate) fn is_checked_when_written(environment: &EnvironmentName, path: &str) -> bool {
     let is_mount_config =

@@ -1,7 +1,6 @@
 //! The input and the result of policy evaluation.
 
 use super::acl::AclRequest;
-use super::condition::ConditionContext;
 use super::rule::{Policy, Rule};
 use crate::ids::{ClockTime, EnvironmentName, Stamp};
 use crate::rejection::{Access, NO_RULE, Rejection};
@@ -29,18 +28,6 @@ impl<'a> AccessContext<'a> {
     #[must_use]
     pub fn at(token: &'a Token, now: Stamp) -> AccessContext<'a> {
         AccessContext { token, address: None, now, clock: now.as_clock_time(), vault: None }
-    }
-
-    /// The attributes that conditions are evaluated against.
-    #[must_use]
-    pub fn condition_context(&self) -> ConditionContext {
-        ConditionContext {
-            address: self.address,
-            now: self.now,
-            clock: self.clock,
-            mfa: self.token.mfa,
-            token_created: self.token.created,
-        }
     }
 
     /// Whether the token is bound to environments other than this one. A bound token cannot access the system (`None`) either, or

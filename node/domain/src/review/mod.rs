@@ -67,7 +67,7 @@ impl<'a> AccessReview<'a> {
             let holder = holders
                 .entry(principal.clone())
                 .or_insert_with(|| PrincipalUsage::from_login(state, principal).unwrap_or_default());
-            holder.add(state, &token.policies, &token.roles);
+            holder.add(state, &state.own_policies(token), &token.roles);
             holder.add(state, &state.policies_by_entity(token), &[]);
         }
         AccessReview { state, holders, uses: BTreeMap::new(), unattributed: 0 }

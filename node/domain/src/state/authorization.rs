@@ -77,7 +77,7 @@ impl State {
         prefix: &str,
     ) -> Result<Permit<String>, Rejection> {
         let verdict = self.evaluate_with(access, (capability, Some(environment), prefix), Extent::All, |grants| {
-            grants.evaluate_all_under(capability, environment, prefix, &access.condition_context())
+            grants.evaluate_all_under(capability, environment, prefix, &self.condition_context(access, grants))
         });
         let extra = extra_capabilities_under(capability, environment, prefix).iter().filter(|_| verdict.is_allowed());
         let missing = extra.map(|second| self.evaluate_one(access, *second, None, "")).find(|second| !second.is_allowed());
@@ -204,7 +204,7 @@ impl State {
         subject: &str,
     ) -> Verdict {
         self.evaluate_with(access, (capability, environment, subject), Extent::One, |grants| {
-            grants.evaluate(capability, environment, subject, &access.condition_context())
+            grants.evaluate(capability, environment, subject, &self.condition_context(access, grants))
         })
     }
 
@@ -232,7 +232,8 @@ impl State {
         environment: &EnvironmentName,
         subject: &str,
     ) -> bool {
-        let verdict = self.grants_of(access.token).evaluate(capability, Some(environment), subject, &access.condition_context());
+        let grants = self.grants_of(access.token);
+        let verdict = grants.evaluate(capability, Some(environment), subject, &self.condition_context(access, &grants));
         access.is_out_of_scope(Some(environment)) || matches!(verdict, Verdict::Denied(_))
     }
 
@@ -251,7 +252,7 @@ impl State {
         prefix: &str,
     ) -> Verdict {
         self.evaluate_with(access, (capability, Some(environment), prefix), Extent::Any, |grants| {
-            grants.evaluate_under(capability, environment, prefix, &access.condition_context())
+            grants.evaluate_under(capability, environment, prefix, &self.condition_context(access, grants))
         })
     }
 
@@ -277,7 +278,7 @@ impl State {
             let named = access.token.policies.contains(&policy.name);
             (policy.clone(), if named { Vec::new() } else { given.cloned().collect() })
         });
-        Explanation::new(verdict, with_roles, access, capability, environment, subject)
+        Explanation::new(verdict, with_roles, &self.condition_context(access, &grants), capability, environment, subject)
     }
 
     /// Whether the role includes the policy.
@@ -304,7 +305,7 @@ impl State {
         };
         self.grants_cache.grants(
             token.accessor,
-            &token.policies,
+            &self.own_policies(token),
             &token.roles,
             entity,
             || self.policies_by_entity(token),

@@ -35,7 +35,8 @@ impl State {
     #[must_use]
     pub fn policies_by_entity(&self, token: &Token) -> Vec<PolicyName> {
         let inherited = self.entity_of(token).map(|(entry, _)| self.areas.entities.policies_of(entry.id));
-        inherited.into_iter().flatten().filter(|policy| !token.policies.contains(policy)).collect()
+        let own = self.own_policies(token);
+        inherited.into_iter().flatten().filter(|policy| !own.contains(policy)).collect()
     }
 
     /// Whether a token or one of its parents has the name of a login whose entity is disabled, or comes from a break-glass grant that has ended.

@@ -3,7 +3,7 @@
 use super::State;
 use crate::ids::EnvironmentName;
 use crate::policy::vault_settings::{MACHINES, ROLE_IDS, VAULT_ENV, role_id_subject};
-use crate::policy::{AccessContext, Capability, Grants};
+use crate::policy::{AccessContext, Capability, ConditionContext, Grants};
 use std::sync::Arc;
 
 /// Above this many rules, evaluating paths one by one is faster than searching for a rule that covers them all.
@@ -14,6 +14,7 @@ const RULES_SCANNED_MAX: usize = 256;
 pub struct ListFilter<'a> {
     grants: Arc<Grants>,
     access: AccessContext<'a>,
+    conditions: ConditionContext,
     environment: EnvironmentName,
     /// For a token with Vault policies, whose meaning depends on the mounts.
     state: Option<Box<State>>,
@@ -22,8 +23,9 @@ pub struct ListFilter<'a> {
 impl<'a> ListFilter<'a> {
     pub(crate) fn new(state: &State, access: AccessContext<'a>, environment: EnvironmentName) -> ListFilter<'a> {
         let grants = state.grants_of(access.token);
+        let conditions = state.condition_context(&access, &grants);
         let state = grants.has_acl().then(|| Box::new(state.clone()));
-        ListFilter { grants, access, environment, state }
+        ListFilter { grants, access, conditions, environment, state }
     }
 
     /// Whether every path that begins with `prefix` may be listed, so that per-path checks can be skipped. This scans all rules.
@@ -36,10 +38,7 @@ impl<'a> ListFilter<'a> {
         }
         self.grants.rule_count() <= RULES_SCANNED_MAX
             && !self.access.is_out_of_scope(Some(&self.environment))
-            && self
-                .grants
-                .evaluate_all_under(Capability::List, &self.environment, prefix, &self.access.condition_context())
-                .is_allowed()
+            && self.grants.evaluate_all_under(Capability::List, &self.environment, prefix, &self.conditions).is_allowed()
             && !self.may_show_role_ids(prefix)
     }
 
@@ -51,7 +50,7 @@ impl<'a> ListFilter<'a> {
             return state.evaluate(&self.access, Capability::List, environment, path).is_allowed();
         }
         !self.access.is_out_of_scope(environment)
-            && self.grants.evaluate(Capability::List, environment, path, &self.access.condition_context()).is_allowed()
+            && self.grants.evaluate(Capability::List, environment, path, &self.conditions).is_allowed()
             && role_id_subject(path)
                 .filter(|_| self.environment.as_str() == VAULT_ENV)
                 .is_none_or(|name| self.manages_login(name))
@@ -64,6 +63,6 @@ impl<'a> ListFilter<'a> {
 
     fn manages_login(&self, name: &str) -> bool {
         !self.access.is_out_of_scope(None)
-            && self.grants.evaluate(Capability::Identities, None, name, &self.access.condition_context()).is_allowed()
+            && self.grants.evaluate(Capability::Identities, None, name, &self.conditions).is_allowed()
     }
 }

@@ -23,6 +23,7 @@ mod alias_mounts;
 mod apply;
 mod authorization;
 mod break_glass;
+mod child_tokens;
 mod entities;
 mod environments;
 mod exposures;

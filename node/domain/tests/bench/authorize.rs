@@ -43,7 +43,7 @@ fn measure(state: &State, token: &Token, count: usize) -> (f64, f64, f64) {
     let paths: Vec<String> = (0..1024).map(|at| format!("team-{}/service-{}/db/password", at % (2 * POLICIES), at % 7)).collect();
     let prefixes: Vec<String> = (0..1024).map(|at| format!("team-{}/service-{}/", at % (2 * POLICIES), at % 7)).collect();
     let policies: Vec<&Policy> = (0..count).filter_map(|at| state.policy(&policy_name(at))?.native()).collect();
-    let condition_context = context.condition_context();
+    let condition_context = state.condition_context(&context, &state.grants_of(token));
     let mut rounds = [Vec::new(), Vec::new(), Vec::new()];
     for _ in 0..ROUNDS {
         rounds[0].push(timed(CALLS, |at| {

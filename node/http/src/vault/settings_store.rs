@@ -9,14 +9,18 @@ use super::call::Call;
 use super::paths::{to_holdfast, to_vault_strict};
 use super::reply::{Refusal, ignore_code};
 use super::{Vault, client};
+use crate::in_process::Requester;
 use axum::http::StatusCode;
 use node_core::status::http_status;
 use node_domain::folder::Folder;
 use node_domain::ids::{EnvironmentName, PrincipalName, SecretPath, Stamp};
-use node_domain::policy::vault_settings::writers;
+use node_domain::operation::ACL_LEVEL;
+use node_domain::policy::acl::{AclCapability, AclRequest, Scope};
+use node_domain::policy::vault_settings::{is_login_setting, writers};
 use node_domain::state::Environment;
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use tonic::{Code, Status};
 
 /// The environment that stores the entries. Writing there also requires permission on the object that an entry configures.
@@ -182,7 +186,8 @@ impl Vault {
             };
             let is_mismatch =
                 |status: &Status| status.code() == Code::FailedPrecondition && http_status(status) == StatusCode::CONFLICT;
-            match client!(call.requester(), secrets_client::SecretsClient).put(put).await {
+            let requester = self.entry_writer(call, &put.path);
+            match client!(requester, secrets_client::SecretsClient).put(put).await {
                 Err(status) if expected.is_some() && is_mismatch(&status) => Err(Refusal::cas_mismatch()),
                 put => Ok(put?.into_inner().version),
             }
@@ -204,12 +209,28 @@ impl Vault {
         async move {
             let request =
                 v1::VersionsRequest { environment: VAULT_ENV.to_owned(), path: entry_path(kind, name), ..Default::default() };
-            let deleted = client!(call.requester(), secrets_client::SecretsClient).delete(request).await;
+            let requester = self.entry_writer(call, &request.path);
+            let deleted = client!(requester, secrets_client::SecretsClient).delete(request).await;
             match deleted {
                 Err(status) if !matches!(status.code(), Code::NotFound | Code::FailedPrecondition) => Err(status.into()),
                 _ => Ok(()),
             }
         }
+    }
+
+    /// Returns the requester for a write of the entry at `path`. The leader accepts a write of a login setting only as part of a
+    /// Vault API request. A token with Vault policies has its request attached already, and others get one that allows nothing.
+    fn entry_writer(&self, call: &Call, path: &str) -> Requester {
+        let mut requester = call.requester();
+        let view = self.services.view();
+        let token = call.token_and_ip().0.and_then(|hash| view.state.token(&hash));
+        let needs_marker = EnvironmentName::parse(VAULT_ENV).is_ok_and(|environment| is_login_setting(&environment, path))
+            && view.state.members().level() >= ACL_LEVEL
+            && !token.is_some_and(|token| view.state.has_acl(token));
+        if needs_marker && requester.vault.is_none() {
+            requester.vault = Some(Arc::new(AclRequest::new(AclCapability::Deny, "", Scope::Other)));
+        }
+        requester
     }
 
     pub(super) async fn ensure_settings_env(&self, call: &Call) -> Result<(), Refusal> {

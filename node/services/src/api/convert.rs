@@ -308,7 +308,7 @@ pub fn token_to_proto(state: &State, token: &Token) -> v1::Token {
         warnings: Vec::new(),
         accessor: token.accessor.to_string(),
         principal: token.principal.to_string(),
-        policies: token.policies.iter().map(ToString::to_string).collect(),
+        policies: state.own_policies(token).iter().map(ToString::to_string).collect(),
         created_at_ms: token.created.as_ms(),
         expires_at_ms: ms_or_zero(token.expires),
         created_by: token.created_by.to_string(),

@@ -15,7 +15,8 @@ impl State {
         self.check_protective_seal(Some(&token.accessor), environment, access.now).ok()?;
         let mut hasher = DefaultHasher::new();
         self.policy_stamps(token).iter().for_each(|stamp| stamp.map(|at| at.0).hash(&mut hasher));
-        self.grants_of(token).read_conditions_met(environment, &access.condition_context()).hash(&mut hasher);
+        let grants = self.grants_of(token);
+        grants.read_conditions_met(environment, &self.condition_context(access, &grants)).hash(&mut hasher);
         Some(hasher.finish())
     }
 
@@ -23,7 +24,8 @@ impl State {
     pub(super) fn policy_stamps(&self, token: &Token) -> Vec<Option<Stamp>> {
         let roles = || token.roles.iter().map(|name| self.roles.get(name));
         let given = self.policies_by_entity(token);
-        let names = token.policies.iter().chain(roles().flatten().flat_map(|role| &role.policies)).chain(&given);
+        let own = self.own_policies(token);
+        let names = own.iter().chain(roles().flatten().flat_map(|role| &role.policies)).chain(&given);
         // Vault's built-in policy is not stored until someone changes it.
         let stored = names.filter(|name| name.as_str() != "default" || self.policies.contains_key(*name));
         let of_policies = stored.map(|name| self.policies.get(name).map(|policy| policy.updated));

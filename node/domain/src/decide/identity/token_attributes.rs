@@ -80,6 +80,18 @@ impl RequestContext<'_> {
         Ok(attach_attributes(self.state, events, attributes.map(|attributes| TokenAttributes { makers: creators, ..attributes })))
     }
 
+    /// Records which policies of a new child token the caller has through an entity or a group.
+    pub(in crate::decide) fn with_inheritance(
+        &self,
+        spec: &TokenSpec,
+        attributes: Option<TokenAttributes>,
+    ) -> Option<TokenAttributes> {
+        let Some(names) = self.state.inheritance(self.token, &spec.policies).filter(|_| !spec.orphan) else { return attributes };
+        let mut attributes = attributes.unwrap_or_else(|| TokenAttributes::new(self.token.accessor));
+        attributes.metadata.insert(TokenAttributes::INHERITED.to_owned(), names);
+        Some(attributes)
+    }
+
     /// Marks a new token as lacking the `default` policy if its creator has Vault policies and lacks `default` too. Such a caller
     /// can grant `default` only with `sudo` or through a token role.
     pub(in crate::decide) fn inherit_no_default(&self, attributes: Option<TokenAttributes>) -> Option<TokenAttributes> {
@@ -118,6 +130,12 @@ impl RequestContext<'_> {
         if self.state.is_disabled(token) {
             let why = "the token's entity is disabled, and orphaning its child tokens would make them valid again: revoke it together \
                  with them";
+            return Err(Rejection::invalid(why));
+        }
+        let has_lost_policy =
+            |child: &Token| child.terms.parent == Some(accessor) && self.state.own_policies(child).len() < child.policies.len();
+        if self.state.tokens().any(has_lost_policy) {
+            let why = "one of its child tokens has lost a policy, and orphaning it would give it back: revoke that token first";
             return Err(Rejection::invalid(why));
         }
         // The children would have expired with it. As orphans they must not outlive a new login.
@@ -213,6 +231,9 @@ pub(super) fn attach_attributes(state: &State, mut events: Vec<Event>, attribute
 }
 
 fn check_metadata(attributes: &TokenAttributes) -> Result<(), Rejection> {
+    if attributes.metadata.contains_key(TokenAttributes::INHERITED) {
+        return Err(Rejection::invalid(format!("the metadata key {} is reserved: choose another", TokenAttributes::INHERITED)));
+    }
     let entries = || {
         attributes.metadata.iter().filter(|(name, value)| *name != TokenAttributes::PERIODIC || value.parse::<bool>().is_err())
     };

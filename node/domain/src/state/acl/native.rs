@@ -57,7 +57,9 @@ impl State {
         // KV v1 has no endpoints such as `undelete`. There, `update` means writing the secret, so it must not grant this request.
         let exists = found.is_versioned || operation != AclCapability::Update;
         match acl.evaluate_routes(capability, &[Route { grants: exists, ..found.secret(endpoint, operation) }]) {
-            Verdict::NoRule => grants.evaluate(capability, Some(environment), path, &access.condition_context()).is_allowed(),
+            Verdict::NoRule => {
+                grants.evaluate(capability, Some(environment), path, &self.condition_context(access, &grants)).is_allowed()
+            }
             verdict => verdict.is_allowed(),
         }
     }

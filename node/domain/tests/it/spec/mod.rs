@@ -25,6 +25,7 @@ mod interactions;
 mod journal;
 pub(crate) mod keys;
 pub(crate) mod leases;
+mod login_settings;
 mod matrix;
 pub(crate) mod members;
 mod mount_index;

@@ -105,6 +105,7 @@ impl TokenDetails {
         let mut attrs = accessor.and_then(|accessor| view.state.identity().token_attributes(&accessor).cloned());
         if let Some(attrs) = &mut attrs {
             attrs.metadata.remove(TokenAttributes::PERIODIC);
+            attrs.metadata.remove(TokenAttributes::INHERITED);
         }
         let stored = accessor.and_then(|accessor| view.state.token_by_accessor(&accessor));
         let is_periodic = stored.is_some_and(|token| view.state.is_periodic(token));

@@ -23,7 +23,7 @@ impl State {
     /// gain nothing by granting or editing one.
     #[must_use]
     pub fn is_unrestricted(&self, token: &Token) -> bool {
-        let names = [token.policies.clone(), self.policies_by_entity(token)].concat();
+        let names = [self.own_policies(token).into_owned(), self.policies_by_entity(token)].concat();
         let policies = || self.policies_of(&names, &token.roles);
         let rules = policies().filter(|policy| !self.holds_temporarily(token, policy.name())).flat_map(PolicyView::native_rules);
         let everywhere =

@@ -12,7 +12,7 @@ use crate::rejection::{Access, Rejection};
 pub(super) fn check_not_denied(ctx: &RequestContext<'_>, target: &PkiTarget, name: &str) -> Result<(), Rejection> {
     let Some(capability) = target.operation.capability() else { return Ok(()) };
     let grants = ctx.state.grants_of(ctx.token);
-    let circumstances = ctx.access().condition_context();
+    let circumstances = ctx.state.condition_context(&ctx.access(), &grants);
     let subject = format!("{FOLDER}{}/issuer/{name}", target.authority);
     let itself = grants.evaluate(capability, Some(&target.environment), &subject, &circumstances);
     let below = grants.evaluate_all_under(capability, &target.environment, &format!("{subject}/"), &circumstances);

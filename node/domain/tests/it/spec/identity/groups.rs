@@ -29,7 +29,7 @@ pub(super) fn put_entity(name: &'static str, policies: &[&str]) -> Request {
     named(name, Action::PutEntity(EntitySettings { policies: gives(policies).policies, ..EntitySettings::default() }))
 }
 
-fn link(name: &'static str, login: &str) -> Request {
+pub(super) fn link(name: &'static str, login: &str) -> Request {
     named(name, Action::Link(principal(login)))
 }
 

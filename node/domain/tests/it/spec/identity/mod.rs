@@ -2,6 +2,7 @@
 
 mod bindings;
 pub(super) mod capacity;
+mod child_tokens;
 mod cubbyholes;
 mod directories;
 pub(super) mod entities;

@@ -1,0 +1,85 @@
+//! What a child token takes from the login that it derives from: its age, and the policies of the login's entity and groups.
+//!
+//! The second factor needs no lookup. It is copied to each child, and never changes afterwards.
+
+use super::State;
+use crate::identity::TokenAttributes;
+use crate::ids::{PolicyName, Stamp};
+use crate::policy::{AccessContext, ConditionContext, Grants, ROOT};
+use crate::token::Token;
+use std::borrow::Cow;
+
+/// From this feature level on, child tokens record their inherited policies. Older members would show the record to clients.
+const INHERITED_POLICIES_LEVEL: u32 = 19;
+
+/// Separates the names in [`TokenAttributes::INHERITED`].
+const SEPARATOR: &str = "\n";
+
+impl State {
+    /// The attributes that the conditions of `grants` are evaluated against.
+    #[must_use]
+    pub fn condition_context(&self, access: &AccessContext<'_>, grants: &Grants) -> ConditionContext {
+        let token = access.token;
+        // Few policies limit the age, so most requests need not look up any ancestor.
+        let token_created = if grants.limits_age() { self.authenticated_at(token) } else { token.created };
+        ConditionContext { address: access.address, now: access.now, clock: access.clock, mfa: token.mfa, token_created }
+    }
+
+    /// When the holder of a token authenticated, which is when its topmost ancestor was created. Activating a break-glass grant,
+    /// and issuing a token with a root token, start a new age.
+    fn authenticated_at(&self, token: &Token) -> Stamp {
+        let mut created = token.created;
+        for ancestor in self.lineage(token) {
+            if !ancestor.login.is_auth_method() && ancestor.policies.iter().any(|name| name.as_str() == ROOT) {
+                break;
+            }
+            created = ancestor.created;
+            if self.restricting_grant(&ancestor.accessor).is_some_and(|incident| incident.token() == Some(ancestor.accessor)) {
+                break;
+            }
+        }
+        created
+    }
+
+    /// The policies that are attached to a token and still apply. A child has an inherited policy only while its parent does.
+    #[must_use]
+    pub fn own_policies<'t>(&self, token: &'t Token) -> Cow<'t, [PolicyName]> {
+        let all = Cow::Borrowed(token.policies.as_slice());
+        let Some(inherited) = self.inherited_policies(token) else { return all };
+        let Some(parent) = self.lineage(token).nth(1) else { return all };
+        // The parent's grants are cached, and follow every change of its entity and groups.
+        let held = self.grants_of(parent);
+        let is_lost = |name: &PolicyName| !held.has_policy(name) && is_listed(inherited, name);
+        if !token.policies.iter().any(is_lost) {
+            return all;
+        }
+        Cow::Owned(token.policies.iter().filter(|name| !is_lost(name)).cloned().collect())
+    }
+
+    /// The value of [`TokenAttributes::INHERITED`] for a new child of `parent` with these policies. `None` if it inherits none.
+    ///
+    /// A policy that only denies is not listed, because losing it would widen the child's access.
+    pub(crate) fn inheritance(&self, parent: &Token, policies: &[PolicyName]) -> Option<String> {
+        if self.members.level() < INHERITED_POLICIES_LEVEL || self.has_root(parent) {
+            return None;
+        }
+        let by_entity = self.policies_by_entity(parent);
+        let by_ancestor = self.inherited_policies(parent).unwrap_or_default();
+        let only_denies = |name: &PolicyName| {
+            let rules = self.policy(name).map(|policy| policy.native_rules()).unwrap_or_default();
+            !rules.is_empty() && rules.iter().all(|rule| rule.deny)
+        };
+        let inherited = policies.iter().filter(|name| by_entity.contains(name) || is_listed(by_ancestor, name));
+        let names: Vec<&str> = inherited.filter(|name| !only_denies(name)).map(PolicyName::as_str).collect();
+        (!names.is_empty()).then(|| names.join(SEPARATOR))
+    }
+
+    fn inherited_policies(&self, token: &Token) -> Option<&str> {
+        token.terms.parent?;
+        self.identity.token_attributes(&token.accessor)?.metadata.get(TokenAttributes::INHERITED).map(String::as_str)
+    }
+}
+
+fn is_listed(list: &str, name: &PolicyName) -> bool {
+    list.split(SEPARATOR).any(|listed| listed == name.as_str())
+}

@@ -1,0 +1,108 @@
+//! Only their own routes of the Vault API change the settings of auth mounts and their external roles.
+
+use super::vault_settings::{VAULT, say};
+use super::*;
+use node_domain::Command;
+use node_domain::command::{Expectation, Selection, TransactChange, TransactItem};
+use node_domain::operation::NEWEST_LEVEL;
+use node_domain::policy::acl::{AclCapability, AclRequest, Scope};
+use node_domain::secret::MetadataPatch;
+use std::sync::Arc;
+
+const SETTINGS: [&str; 4] =
+    ["logins/corp", "logins-elsewhere/kubernetes", "logins-elsewhere/ldap", "roles-elsewhere/kubernetes/web"];
+const REFUSAL: &str = "use sys/auth/ or auth/ of the Vault API instead";
+
+/// Ada administers logins, and wrote the second version of the setting through its route.
+fn with_setting(at: &'static str, level: u32) -> World {
+    let world = given([
+        members::all_understand(level),
+        done(create_environment(VAULT)),
+        granted("ada", "create read update metadata delete destroy identities policies", "*"),
+        added_in(VAULT, "kv/other", 1),
+        added_in(VAULT, at, 1),
+    ]);
+    world.when("ada", during_request(Scope::Other, put_in(VAULT, at))).then_is_done()
+}
+
+fn during_request(scope: Scope, request: Request) -> Request {
+    Box::new(move |world| Command::Vault {
+        request: Arc::new(AclRequest::new(AclCapability::Update, "", scope)),
+        command: Box::new(request(world)),
+    })
+}
+
+fn edit(at: &'static str, about: MetadataPatch) -> Request {
+    Box::new(move |_| Command::SetMetadata { environment: environment(VAULT), path: path(at), about, held: None })
+}
+
+fn destroy_version(at: &'static str, version: u64) -> Request {
+    Box::new(move |_| Command::Destroy { environment: environment(VAULT), path: path(at), versions: these(&[version]) })
+}
+
+fn secret_writes(at: &'static str) -> Vec<Request> {
+    let expect = Some(Expectation::Version(2));
+    let patch: Request = Box::new(move |world| {
+        let sealed = world.seal("patched");
+        Command::Put {
+            environment: environment(VAULT),
+            path: path(at),
+            sealed,
+            expect,
+            about: MetadataPatch::default(),
+            patch: true,
+        }
+    });
+    let transaction: Request = Box::new(move |world| {
+        let change = TransactChange::Put { sealed: Box::new(world.seal("imported")), about: Box::default() };
+        Command::Transact { environment: environment(VAULT), items: vec![TransactItem { path: path(at), expect, change }] }
+    });
+    let rollback: Request = Box::new(move |world| {
+        let sealed = world.fetch(VAULT, at, Some(1));
+        Command::Rollback { environment: environment(VAULT), path: path(at), to: 1, sealed, expect }
+    });
+    let copy: Request = Box::new(move |world| {
+        let sealed = world.fetch(VAULT, "kv/other", None);
+        Command::Copy { environment: environment(VAULT), from: path("kv/other"), to: path(at), sealed, expect }
+    });
+    let delete: Request =
+        Box::new(move |_| Command::Delete { environment: environment(VAULT), path: path(at), versions: Selection::Newest });
+    vec![
+        put_in(VAULT, at),
+        during_request(Scope::Secrets, put_in(VAULT, at)),
+        patch,
+        transaction,
+        rollback,
+        copy,
+        delete,
+        destroy_version(at, 2),
+        say(at, [("trust_userattr", "uid")]),
+        edit(at, valid_for_ms(60_000)),
+    ]
+}
+
+#[test]
+fn only_root_can_change_a_login_setting_as_a_secret() {
+    for at in SETTINGS {
+        let world = with_setting(at, NEWEST_LEVEL);
+        for write in secret_writes(at) {
+            world.clone().when("ada", write).then_fails_with(REFUSAL);
+        }
+        world.when("root", put_in(VAULT, at)).then_is_done();
+    }
+}
+
+#[test]
+fn changes_that_do_not_affect_logins_need_no_route() {
+    let at = "logins-elsewhere/ldap";
+    let world = with_setting(at, NEWEST_LEVEL);
+    for write in [edit(at, described("the directory")), destroy_version(at, 1), put_in(VAULT, "~directories/ldap")] {
+        world.clone().when("ada", write).then_is_done();
+    }
+}
+
+#[test]
+fn writes_are_accepted_while_a_member_does_not_mark_those_of_its_routes() {
+    let at = "logins-elsewhere/ldap";
+    with_setting(at, 18).when("ada", put_in(VAULT, at)).then_is_done();
+}
