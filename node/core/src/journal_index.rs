@@ -1,5 +1,9 @@
 //! Queries on the journal's index, such as who has read which secret. Used by audit requests, rotation and reports.
 
+mod promotion_reads;
+
+pub use promotion_reads::{PromotionRead, promotion_reads};
+
 use crate::engine::{BackfillState, Engine, MissingRecords, View};
 use crate::repair::records::starts_timeline;
 use node_domain::areas::exposures::{Access, VersionId};
@@ -306,7 +310,7 @@ async fn disclosures<K: Ord + Send + 'static>(
 }
 
 /// Counts the matching records in a period, grouped by `key_of`. Lost records are left out, because waiting would not bring them
-/// back. The answer's coverage reports them as a gap.
+/// back. The answer's coverage reports them as a gap. Reads that were only comparisons are left out too.
 async fn count_by<K: Ord + Send + 'static>(
     engine: &Engine,
     filter: RecordFilter,
@@ -326,7 +330,8 @@ async fn count_by<K: Ord + Send + 'static>(
     let counts = raft::offload(move || {
         let mut counts = BTreeMap::<K, Occurrences>::new();
         let records = from..last.map_or(u64::MAX, |last| last.0 + 1);
-        index.count_within(&filter, records, |entry, tally| counts.entry(key_of(&entry)).or_default().merge(tally))?;
+        index.count_within(&filter, records.clone(), |entry, tally| counts.entry(key_of(&entry)).or_default().merge(tally))?;
+        promotion_reads::subtract(&index, &filter, records, &key_of, &mut counts)?;
         Ok::<_, QueryError>(counts)
     })
     .await??;

@@ -160,6 +160,14 @@ pub enum Event {
         destination: String,
         unlisted: u64,
     },
+    /// A node used the value for the actor, who did not learn it. `is_promoted` is set if it was copied to another environment.
+    SecretCompared {
+        environment: EnvironmentName,
+        path: SecretPath,
+        secret: SecretId,
+        version: u64,
+        is_promoted: bool,
+    },
 }
 
 /// Why a version was added.
@@ -224,6 +232,7 @@ impl Event {
             Event::SecretMoved { .. } | Event::SecretRenamed { .. } => Operation::SecretMove,
             Event::SecretRead { .. } => Operation::SecretRead,
             Event::SecretForwarded { .. } => Operation::SecretForward,
+            Event::SecretCompared { .. } => Operation::SecretCompare,
             Event::TokenCreated { .. } => Operation::TokenCreate,
             Event::TokenRevoked { .. } => Operation::TokenRevoke,
             Event::PolicyPut { .. } => Operation::PolicyPut,
@@ -250,6 +259,7 @@ impl Event {
         match self {
             Event::SecretRead { .. }
             | Event::SecretForwarded { .. }
+            | Event::SecretCompared { .. }
             | Event::Observed { .. }
             | Event::AnsweredAgain { .. }
             | Event::Refused { .. }
@@ -270,6 +280,18 @@ impl Event {
             Event::SecretRead { environment, path, secret, version }
             | Event::SecretForwarded { environment, path, secret, version, .. } => Some((environment, path, *secret, *version)),
             _ => None,
+        }
+    }
+
+    /// Like [`disclosed`](Event::disclosed), and also the source of a promotion. Its actor has not seen that value, but has put it
+    /// where other policies apply, so read limits and canaries cover it.
+    #[must_use]
+    pub fn released(&self) -> Option<(&EnvironmentName, &SecretPath, SecretId, u64)> {
+        match self {
+            Event::SecretCompared { environment, path, secret, version, is_promoted: true } => {
+                Some((environment, path, *secret, *version))
+            }
+            _ => self.disclosed(),
         }
     }
 
@@ -393,6 +415,7 @@ impl Event {
             Event::EnvironmentCreated { name, .. } => AuditTarget { environment: name.as_str(), ..AuditTarget::system("") },
             Event::SecretVersionAdded { environment, path, secret, version, .. }
             | Event::SecretForwarded { environment, path, secret, version, .. }
+            | Event::SecretCompared { environment, path, secret, version, .. }
             | Event::SecretRead { environment, path, secret, version } => {
                 AuditTarget::secret(environment, path, *secret, *version)
             }

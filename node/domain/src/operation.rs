@@ -56,6 +56,7 @@ use effect::Flag;
 use serde::{Deserialize, Serialize};
 
 pub use effect::{Effect, GrantClass};
+pub use levels::COMPARISONS_LEVEL;
 pub use levels::GENERATORS_LEVEL;
 pub use levels::LIFECYCLE_LEVEL;
 pub use levels::MAINTENANCE_LEVEL;
@@ -473,4 +474,6 @@ table! {
     RootMint = 281 "seal.root" nothing Credential Admin,
     /// Bring a secret under a route or a rotation connection. Recorded with the change that does so, which also requires `read`.
     SecretForward = 710 "secret.forward" nothing Disclosure Lasting,
+    /// Record that a node compared, checked or promoted a value for the caller, who did not learn it. Recorded with that request.
+    SecretCompare = 1015 "secret.compare" nothing Progress Allowed,
 }

@@ -56,6 +56,7 @@ pub fn masked(event: &Event) -> Option<Event> {
         | Event::SecretVersionsUndeleted { path, .. }
         | Event::SecretVersionsDestroyed { path, .. }
         | Event::SecretForwarded { path, .. }
+        | Event::SecretCompared { path, .. }
         | Event::SecretRead { path, .. } => mask_path(path),
         Event::SecretMoved { from, to, .. } | Event::SecretRenamed { from, to, .. } => [from, to].into_iter().for_each(mask_path),
         Event::Refused { subject, rejection, .. } => rejection.texts().into_iter().chain([subject]).for_each(mask_text),
@@ -81,6 +82,7 @@ fn may_contain_role_id(event: &Event) -> bool {
         | Event::SecretVersionsUndeleted { environment, path, .. }
         | Event::SecretVersionsDestroyed { environment, path, .. }
         | Event::SecretForwarded { environment, path, .. }
+        | Event::SecretCompared { environment, path, .. }
         | Event::SecretRead { environment, path, .. } => is_setting(environment, path),
         Event::SecretMoved { environment, from, to, .. } | Event::SecretRenamed { environment, from, to, .. } => {
             is_setting(environment, from) || is_setting(environment, to)

@@ -10,5 +10,6 @@ pub mod chain;
 pub mod codec;
 pub mod hex;
 pub mod leaf;
+pub mod promotion_reads;
 pub mod signature;
 pub mod source;

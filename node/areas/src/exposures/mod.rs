@@ -1,6 +1,7 @@
 //! Exposed values: their list, sign-offs, and the leader's searches of the audit log. The rules are in `node-domain`.
 
 mod backfill;
+mod comparisons;
 mod listing;
 mod service;
 mod summary;

@@ -18,7 +18,8 @@ use node_services::api::audit::offload_read;
 use node_services::request::{Reply, ServiceContext};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
-use std::collections::BTreeSet;
+use proto_record::promotion_reads::PromotionReads;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use storage::journal_index::{RecordFilter, Search};
 
@@ -104,11 +105,21 @@ async fn facts_on_disk(services: &ServiceContext, records: Range<u64>, upgraded:
     let index = services.index.clone();
     let view = services.view();
     offload_read(move || {
-        let mut facts = BTreeSet::new();
         let earlier = records.start..records.end.min(upgraded.0);
-        index.count_within(&successful(None), records, |record, _| {
-            facts.extend(fact(record.operation, record.actor, record.subject, record.secret, record.version));
+        let mut counts = BTreeMap::<Fact, u64>::new();
+        index.count_within(&successful(None), records.clone(), |record, tally| {
+            if let Some(fact) = fact(record.operation, record.actor, record.subject, record.secret, record.version) {
+                *counts.entry(fact).or_default() += tally.count;
+            }
         })?;
+        for read in journal_index::promotion_reads(&index, None, records)?.values() {
+            let leaf = read.leaf();
+            let known = fact(leaf.operation, leaf.actor, leaf.subject, leaf.secret, leaf.version);
+            if let Some(count) = known.and_then(|known| counts.get_mut(&known)) {
+                *count = count.saturating_sub(1);
+            }
+        }
+        let mut facts: BTreeSet<Fact> = counts.into_iter().filter(|(_, count)| *count > 0).map(|(fact, _)| fact).collect();
         if !earlier.is_empty() {
             let mut search =
                 Search::any_of(index, COPY_OPERATIONS.map(|operation| successful(Some(operation))).to_vec(), earlier, true);
@@ -126,9 +137,17 @@ async fn facts_in_archive(services: &ServiceContext, segment: ArchivedSegment) -
     let records = segment.first.0..segment.last.0 + 1;
     let mut facts = BTreeSet::new();
     let mut search = ArchiveSearch::new(services.archive.clone(), vec![successful(None)], records, 0..u64::MAX, true);
+    let mut classifier = PromotionReads::default();
+    // A fact is held back for one record, which may show that it was no read.
+    let mut previous = None;
     while let Some(found) = search.next(usize::MAX).await? {
-        facts.extend(found.iter().filter_map(|(_, leaf)| fact_of_leaf(&view.state, leaf)));
+        for (seq, leaf) in &found {
+            let compared = Leaf::decode(leaf).ok().and_then(|leaf| classifier.push(&leaf));
+            facts.extend(previous.filter(|_| compared.is_none_or(|read| read == *seq)));
+            previous = fact_of_leaf(&view.state, leaf).filter(|_| compared != Some(*seq));
+        }
     }
+    facts.extend(previous);
     Ok(facts)
 }
 

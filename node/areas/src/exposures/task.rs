@@ -1,7 +1,7 @@
 //! The leader's task: records the values that leavers (offboarded people) know, summarizes records before they are archived, and
 //! prunes old rows.
 
-use super::{summary, unrestored};
+use super::{comparisons, summary, unrestored};
 use crate::feature::FeatureContext;
 use node_core::engine::View;
 use node_core::journal_index;
@@ -34,12 +34,16 @@ pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext
     let mut pause = PERIOD;
     let mut backoff = RETRY;
     let mut next_maintenance = Instant::now();
+    let mut is_corrected = false;
     loop {
         sleep(std::mem::replace(&mut pause, PERIOD)).await;
         if !replica.is_leader() || services.view().state.members().level() < MAINTENANCE_LEVEL {
             continue;
         }
         let mut outcome = search_leavers(&services).await;
+        if !is_corrected {
+            outcome = outcome.and(comparisons::withdraw_exposures(&services).await.map(|is_done| is_corrected = is_done));
+        }
         if next_maintenance <= Instant::now() {
             next_maintenance = Instant::now() + MAINTENANCE_PERIOD;
             outcome = outcome.and(prune(&services).await).and(summary::retry_unread(&services).await);

@@ -4,6 +4,7 @@ pub mod after_restore;
 pub(crate) mod areas;
 mod auth_mounts;
 mod bootstrap;
+mod comparisons;
 pub(crate) mod concurrent_edits;
 mod conditional;
 mod describe;
@@ -51,7 +52,7 @@ use crate::command::{Attempt, Command, SystemCommand};
 use crate::event::Event;
 use crate::guard::GuardReply;
 use crate::identity::{IdentityCommand, IdentityReply, LoginCommand};
-use crate::ids::{ClockTime, EnvironmentName, RequestId, Revision, SecretPath, Stamp, Times, TokenHash};
+use crate::ids::{ClockTime, EnvironmentName, PrincipalName, RequestId, Revision, SecretPath, Stamp, Times, TokenHash};
 use crate::keys::KeysReply;
 use crate::limits;
 use crate::operation::Operation;
@@ -92,6 +93,9 @@ pub struct Context {
     /// For [`State::simulate`] only: promotions and changes of protected folders count as approved. No command can set it.
     #[serde(skip)]
     pub assumes_approval: bool,
+    /// While an approved write is applied: who requested it. No command can set it.
+    #[serde(skip)]
+    pub requester: Option<PrincipalName>,
 }
 
 impl Context {
@@ -110,6 +114,7 @@ impl Context {
             vault: None,
             attempt: Attempt::default(),
             assumes_approval: false,
+            requester: None,
         }
     }
 

@@ -3,15 +3,15 @@
 //! Both are visible without `read`. So a value that a client sends is compared only with values that the caller may read:
 //! otherwise the inherited due date would confirm a guess.
 
+use super::comparisons::visible_matches;
 use super::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::event::Cause;
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
-use crate::policy::{AccessContext, Capability};
 use crate::secret::fingerprints::{Fingerprints, GeneratedFor, Origin, ValueKind};
 use crate::secret::{Secret, SecretType, Version};
 use crate::state::State;
 
-/// Of the other secrets with the same credential, only this many of the oldest are considered.
+/// Of the other secrets with the same credential that the caller may read, only this many of the oldest are considered.
 const COMPARED_SECRETS: usize = 8;
 
 type Source<'a> = (&'a EnvironmentName, &'a Secret, &'a Version);
@@ -38,6 +38,8 @@ impl RequestContext<'_> {
             Cause::Promotion(from) => inherit(self.source_at(&from.environment, &from.path, from.version)?),
             // A restore from a snapshot supplies the origin itself.
             Cause::Transaction if new.origin().is_some() => new.origin()?.clone(),
+            // The caller has not sent the other fields. A match with a secret of theirs would confirm a guess of those.
+            Cause::Patch if !self.may_compare(environment, existing?) => return None,
             _ => inherit(own.or_else(|| self.source_by_credential(new))?),
         };
         for (created, credential) in origin.created.iter_mut().zip(new.primary()) {
@@ -67,14 +69,13 @@ impl RequestContext<'_> {
 
     fn source_by_credential(&self, new: &Fingerprints) -> Option<Source<'_>> {
         let credential = new.primary().first().filter(|_| new.kind() == Some(ValueKind::Credential))?;
-        self.state.secrets_with_credential(*credential).take(COMPARED_SECRETS).find_map(|(environment, secret)| {
+        let holders = self.state.secrets_with_credential(*credential);
+        let mut visible =
+            visible_matches(holders, |(environment, secret)| self.may_compare(environment, secret), COMPARED_SECRETS);
+        visible.find_map(|(environment, secret)| {
             let version = secret.versions.last().filter(|old| shares_credential(secret, old, new))?;
-            self.may_compare(environment, secret).then_some((environment, secret, version))
+            Some((environment, secret, version))
         })
-    }
-
-    fn may_compare(&self, environment: &EnvironmentName, secret: &Secret) -> bool {
-        self.state.may_compare(&self.access(), environment, secret.path.as_str())
     }
 }
 
@@ -93,12 +94,6 @@ impl State {
             created: created.into_iter().map(|stamp| stamp.unwrap_or(Stamp(u64::MAX))).collect(),
             in_use_since: version.in_use_since(),
         }
-    }
-
-    /// Whether a caller may learn that a value equals this secret's.
-    pub(crate) fn may_compare(&self, access: &AccessContext<'_>, environment: &EnvironmentName, path: &str) -> bool {
-        self.authorize(access, Capability::Read, Some(environment), path).is_ok()
-            && self.is_unsealed_for(access, environment, path)
     }
 
     fn generated(&self, environment: &EnvironmentName, secret: &Secret, version: &Version) -> GeneratedFor {

@@ -48,6 +48,11 @@ pub struct Difference {
 }
 
 impl Difference {
+    /// Whether it can confirm a guess of the existing value, or of a field: one that is not listed is equal in both values.
+    pub(crate) fn can_confirm(&self) -> bool {
+        self.kind == DifferenceKind::Same || [&self.added, &self.removed, &self.changed].iter().any(|names| !names.is_empty())
+    }
+
     /// What a caller without read permission on the target may know.
     #[must_use]
     pub(crate) fn masked(&self) -> Difference {

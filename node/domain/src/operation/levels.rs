@@ -62,6 +62,9 @@ pub const CREDENTIALS_LEVEL: u32 = 16;
 pub const APPROVALS_LEVEL: u32 = 17;
 /// From this feature level on, the server plans moves and copies of folders.
 pub const FOLDERS_LEVEL: u32 = 18;
+/// From this feature level on, a comparison is not recorded as a read, and a change of a secret voids the approvals of its pending
+/// emergency rotation.
+pub const COMPARISONS_LEVEL: u32 = 19;
 /// This build's feature level, which applies to the last range of operation numbers. A release that raises `LEVEL` in
 /// `node/core/src/feature_level.rs` closes that range in [`Operation::level`], and starts a new one at its own first operation. An empty
 /// range simply takes the new level.

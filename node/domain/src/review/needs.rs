@@ -176,7 +176,7 @@ fn write_capabilities(requests: &RequestGroup<'_>) -> Option<&'static [Capabilit
         Operation::SecretCopy => Some(&[Create, Update, Metadata]),
         Operation::SecretTransact => Some(&[Create, Update, Metadata, Delete, List]),
         Operation::SecretMove => Some(&[]),
-        Operation::SecretForward => Some(&[Capability::Read]),
+        Operation::SecretForward | Operation::SecretCompare => Some(&[Capability::Read]),
         _ => None,
     }
 }

@@ -110,6 +110,7 @@ impl State {
         let ctx = RecordContext { seq, stamp, actor, level: self.members.level() };
         self.fold_offboarding(event, &ctx)?;
         self.fold_exposures(event, &ctx);
+        self.fold_pending_emergencies(event, &ctx);
         match event {
             Event::ClusterFounded { cluster } => self.fold_bootstrap(*cluster, stamp),
             Event::EnvironmentCreated { name, id, description, wrapped_key, .. } => self.fold_environment(EnvironmentMetadata {
@@ -162,6 +163,7 @@ impl State {
             Event::Rotation(event) => self.fold_rotation(event, &ctx),
             Event::SecretRead { .. }
             | Event::SecretForwarded { .. }
+            | Event::SecretCompared { .. }
             | Event::Observed { .. }
             | Event::AnsweredAgain { .. }
             | Event::Refused { .. }

@@ -24,6 +24,7 @@ mod apply;
 mod authorization;
 mod break_glass;
 mod child_tokens;
+mod emergencies;
 mod entities;
 mod environments;
 mod exposures;
@@ -414,7 +415,8 @@ impl State {
         &self.rotation
     }
 
-    /// Another environment whose newest versions have this value too, as far as fingerprints tell.
+    /// Another environment whose newest versions have this value too, as far as fingerprints tell. An answer to a caller
+    /// must use [`State::visible_reuse`] instead.
     #[must_use]
     pub fn reused_in(&self, environment: &EnvironmentName, version: &Version) -> Option<&EnvironmentName> {
         self.other_environment_with(version.reuse.whole()?, environment)

@@ -81,7 +81,8 @@ mod kinds {
         use super::Event;
         variants!(Event: ClusterFounded EnvironmentCreated SecretVersionAdded SecretMetadataChanged SecretVersionsDeleted
             SecretVersionsUndeleted SecretVersionsDestroyed SecretMoved SecretRenamed SecretRead TokenCreated TokenRevoked PolicyPut PolicyDeleted
-            Observed AnsweredAgain Refused RolePut RoleDeleted Keys Identity Guard Recovery Repair Members Rotation Area SecretForwarded);
+            Observed AnsweredAgain Refused RolePut RoleDeleted Keys Identity Guard Recovery Repair Members Rotation Area SecretForwarded
+            SecretCompared);
         pub(in super::super) fn name(event: &Event) -> &'static str {
             name_of(event)
         }
@@ -268,6 +269,8 @@ fn events() -> Vec<(String, Event)> {
     let path = self::path("db/password");
     let destination = "store/aws".to_owned();
     add("", Event::SecretForwarded { environment, path, secret, version: 12, destination, unlisted: 3 });
+    let (environment, path, _) = place();
+    add("", Event::SecretCompared { environment, path, secret, version: 12, is_promoted: true });
     examples.extend(access_control_events());
     examples.extend(read_only_and_refusal_events());
     examples.extend(crate::spec::keys::examples::examples());

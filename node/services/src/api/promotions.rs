@@ -118,6 +118,7 @@ impl PromotionsService {
 fn may_apply(view: &View, caller: &Caller, plan: &Promotion) -> bool {
     let now = view.state.stamp();
     plan.is_open(now)
+        && view.state.check_unchanged_since_plan(plan).is_ok()
         && view.state.approvals(plan, now).valid.len() >= view.state.approvals_needed(plan) as usize
         && plan.items.iter().all(|item| authorize_promotion(view, caller, &plan.from, &item.from, &plan.to, &item.to).is_ok())
 }

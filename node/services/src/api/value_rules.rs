@@ -8,7 +8,7 @@ use node_core::status::Refused;
 use node_domain::guard::{CharacterClasses, GuardCommand, Reuse, ValueRule};
 use node_domain::ids::{EnvironmentName, RuleName, Stamp};
 use node_domain::operation::Operation;
-use node_domain::policy::{Capability, PathPattern};
+use node_domain::policy::{AccessContext, Capability, PathPattern};
 use node_domain::secret::{Secret, SecretType};
 use node_domain::state::Environment;
 use node_domain::{Command, Rejection};
@@ -80,7 +80,7 @@ impl ValueRulesService {
         let environment = environment?;
         let view = done.view;
         // Scans every secret, so it runs on a blocking thread.
-        let scanned = tokio::task::spawn_blocking(move || scan_secrets(&view, environment.as_ref())).await;
+        let scanned = tokio::task::spawn_blocking(move || scan_secrets(&view, &caller, environment.as_ref())).await;
         let mut response = scanned.map_err(|error| Refused::fault("look for values that break rules", &error))?;
         response.index = done.index;
         Ok(response)
@@ -127,13 +127,14 @@ pub fn to_proto(rule: &ValueRule) -> v1::ValueRule {
 }
 
 /// Checks the metadata of each secret's newest version against the rules. The values themselves are checked on their next write.
-fn scan_secrets(view: &View, only: Option<&EnvironmentName>) -> v1::CheckValueRulesResponse {
+fn scan_secrets(view: &View, caller: &Caller, only: Option<&EnvironmentName>) -> v1::CheckValueRulesResponse {
     let mut response = v1::CheckValueRulesResponse::default();
+    let access = caller.token_for_reply(view).ok().map(|token| caller.access(view, token));
     let envs = view.state.environments().filter(|env| only.is_none_or(|only| *only == env.metadata.name));
     for env in envs {
         for secret in env.secrets.values() {
             response.checked += 1;
-            for finding in findings(view, env, secret) {
+            for finding in findings(view, access.as_ref(), env, secret) {
                 if response.findings.len() >= FINDINGS_MAX {
                     response.more = true;
                     return response;
@@ -145,11 +146,11 @@ fn scan_secrets(view: &View, only: Option<&EnvironmentName>) -> v1::CheckValueRu
     response
 }
 
-fn findings(view: &View, env: &Environment, secret: &Secret) -> Vec<v1::ValueFinding> {
+fn findings(view: &View, access: Option<&AccessContext<'_>>, env: &Environment, secret: &Secret) -> Vec<v1::ValueFinding> {
     let Some(newest) = secret.live() else { return Vec::new() };
     let environment = &env.metadata.name;
     let mut findings = Vec::new();
-    let reused_in = view.state.reused_in(environment, newest);
+    let reused_in = access.and_then(|access| view.state.visible_reuse(access, environment, secret));
     for rule in view.state.guard().rules.rules_for(environment, &secret.path, secret.about.kind) {
         let mut report = |why: String| {
             findings.push(v1::ValueFinding {

@@ -55,8 +55,7 @@ scenario(
     const expected = [];
     async function hasRead(...more) {
       expected.push(...more);
-      // A value can have two records: the cluster also records applying a promotion as a read of its sources.
-      assert.deepEqual([...new Set(await reads())], expected.toSorted());
+      assert.deepEqual(await reads(), expected.toSorted());
     }
 
     await within(3, "copy a staging value", ana, async () => {
@@ -94,7 +93,6 @@ scenario(
       await ben.click("Reveal");
       await ben.sees(newer.SENTRY_DSN);
       await hasRead("ben staging:app/QUEUE_URL", "ben staging:app/SENTRY_DSN");
-      assert.equal((await reads()).length, expected.length, "so far, each value has one record");
       await ben.click("Approve and apply");
       await ben.submit("Approve and apply");
     });

@@ -61,6 +61,11 @@ pub enum ExposuresSystemCommand {
     Parse {
         secrets: Vec<ParsedSecret>,
     },
+    /// `leaver` never saw these versions: an earlier release recorded their comparison as a read.
+    Withdraw {
+        leaver: PrincipalName,
+        versions: Vec<VersionId>,
+    },
 }
 
 /// A secret, and the fingerprints of its versions that an earlier release wrote.
@@ -117,6 +122,11 @@ pub enum ExposuresEvent {
     Parsed {
         secrets: Vec<ParsedSecret>,
     },
+    /// Removes the exposures of these versions by this leaver, who had only compared or promoted them.
+    Withdrawn {
+        leaver: PrincipalName,
+        versions: Vec<VersionId>,
+    },
 }
 
 impl Described for ExposuresCommand {
@@ -141,9 +151,12 @@ impl Recorded for ExposuresEvent {
             Self::Opened { .. } => Operation::ExposureOpen,
             Self::SignedOff { .. } => Operation::ExposureSignOff,
             Self::AccountSignedOff { .. } => Operation::AccountSignOff,
-            Self::Searched { .. } | Self::Noted { .. } | Self::Advanced { .. } | Self::Pruned { .. } | Self::Parsed { .. } => {
-                Operation::ExposureIndex
-            }
+            Self::Searched { .. }
+            | Self::Noted { .. }
+            | Self::Advanced { .. }
+            | Self::Pruned { .. }
+            | Self::Parsed { .. }
+            | Self::Withdrawn { .. } => Operation::ExposureIndex,
         }
     }
 
@@ -155,7 +168,9 @@ impl Recorded for ExposuresEvent {
             Self::SignedOff { environment, path, version, .. } => {
                 AuditTarget::secret(environment, path, version.secret, version.number)
             }
-            Self::AccountSignedOff { account: name, .. } | Self::Searched { leaver: name } => AuditTarget::system(name.as_str()),
+            Self::AccountSignedOff { account: name, .. }
+            | Self::Searched { leaver: name }
+            | Self::Withdrawn { leaver: name, .. } => AuditTarget::system(name.as_str()),
             Self::Noted { .. } | Self::Advanced { .. } | Self::Pruned { .. } | Self::Parsed { .. } => AuditTarget::system(""),
         }
     }

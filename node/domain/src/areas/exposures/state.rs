@@ -346,7 +346,7 @@ impl Exposures {
         self.progress.set((progress != Progress::default()).then_some(progress), digest);
     }
 
-    fn set_exposure(&mut self, key: (ValueId, ExposureCause), exposure: Option<Exposure>, digest: &mut Digest) {
+    pub(crate) fn set_exposure(&mut self, key: (ValueId, ExposureCause), exposure: Option<Exposure>, digest: &mut Digest) {
         rows::update_index(&mut self.exposed_index, (key.0.fingerprint, key.1.clone(), key.0.secret), exposure.is_some());
         self.exposed.set(key, exposure, digest);
     }
@@ -396,7 +396,12 @@ impl Area for Exposures {
             }
             E::Advanced { through, is_unread } => self.advance(*through, *is_unread, digest),
             // These events refer to secrets, so `State::fold_exposures` applies them.
-            E::Opened { .. } | E::SignedOff { .. } | E::Noted { .. } | E::Pruned { .. } | E::Parsed { .. } => {}
+            E::Opened { .. }
+            | E::SignedOff { .. }
+            | E::Noted { .. }
+            | E::Pruned { .. }
+            | E::Parsed { .. }
+            | E::Withdrawn { .. } => {}
         }
         Ok(())
     }

@@ -131,7 +131,12 @@ impl Restore<'_> {
         match event {
             E::Opened { cause, .. } => reapply_if(self.current.members().level() >= cause.level(), event, Review),
             E::SignedOff { .. } | E::AccountSignedOff { .. } => Lost,
-            E::Searched { .. } | E::Noted { .. } | E::Advanced { .. } | E::Pruned { .. } | E::Parsed { .. } => Ignore,
+            E::Searched { .. }
+            | E::Noted { .. }
+            | E::Advanced { .. }
+            | E::Pruned { .. }
+            | E::Parsed { .. }
+            | E::Withdrawn { .. } => Ignore,
         }
     }
 

@@ -33,6 +33,7 @@ impl Restore<'_> {
             | Event::TokenCreated { .. }
             | Event::SecretRead { .. }
             | Event::SecretForwarded { .. }
+            | Event::SecretCompared { .. }
             | Event::Observed { .. }
             | Event::AnsweredAgain { .. }
             | Event::Refused { .. } => Ignore,

@@ -10,7 +10,7 @@ use crate::areas::offboarding::{ItemKind, Leaver};
 use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, PrincipalName, SecretPath};
-use crate::operation::{CREDENTIALS_LEVEL, Operation};
+use crate::operation::{COMPARISONS_LEVEL, CREDENTIALS_LEVEL, Operation};
 use crate::policy::{Capability, ROOT};
 use crate::rejection::{ObjectKind, Rejection};
 use crate::secret::Secret;
@@ -50,6 +50,10 @@ pub(super) fn system_command(state: &State, _context: &Context, system_command: 
         ExposuresSystemCommand::Parse { secrets } => {
             state.check_feature(CREDENTIALS_LEVEL, "comparing credentials")?;
             vec![to_event(ExposuresEvent::Parsed { secrets })]
+        }
+        ExposuresSystemCommand::Withdraw { leaver, versions } => {
+            state.check_feature(COMPARISONS_LEVEL, "withdrawing the exposures of comparisons")?;
+            vec![to_event(ExposuresEvent::Withdrawn { leaver, versions })]
         }
     };
     Ok((events, CommandReply::Done))

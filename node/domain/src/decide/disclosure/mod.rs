@@ -138,7 +138,7 @@ impl RequestContext<'_> {
     }
 }
 
-/// The record of a read. Used directly only where a caller learns a fact about a value, such as that it equals another, and not the value.
+/// The record of a read. Used directly only where a caller can confirm a value without receiving it.
 pub(in crate::decide) fn read_record(environment: &EnvironmentName, secret: &Secret, version: u64) -> Event {
     Event::SecretRead { environment: environment.clone(), path: secret.path.clone(), secret: secret.id, version }
 }

@@ -2,8 +2,9 @@
 
 use super::alerts;
 use crate::decide::areas::changes::approvers;
+use crate::decide::comparisons::ValueUse;
 use crate::decide::secrets::{NewVersion, check_not_expired};
-use crate::decide::{CommandReply, DecideResult, RequestContext, quota};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext, quota};
 use crate::event::{Cause, Event, PromotedFrom};
 use crate::guard::{AlertKind, GuardEvent, Promotion, PromotionItem, PromotionState, Severity};
 use crate::ids::EnvironmentName;
@@ -41,14 +42,14 @@ impl RequestContext<'_> {
             .filter(|_| self.state.approvals_needed(&plan) > 0);
         let id = plan.id;
         let to = plan.to.clone();
-        let reads = self.comparison_reads(&plan);
+        let comparisons = self.comparison_records(&plan);
         let mut events = vec![Event::Guard(GuardEvent::PromotionPlanned { plan: Box::new(plan) })];
         let creators = self.token_creators();
         if !creators.is_empty() {
             // Recorded now, because the requester's token may be gone by the time of approval.
             events.push(Event::Guard(GuardEvent::PromotionMakersNoted { promotion: id, to, makers: creators }));
         }
-        events.extend(reads);
+        events.extend(comparisons);
         events.extend(notification);
         Ok((events, CommandReply::Versions(vec![id])))
     }
@@ -59,7 +60,8 @@ impl RequestContext<'_> {
         let all_names = self.state.areas.entities.all_logins_of(who);
         let open = || self.state.guard.promotions.plans().filter(|plan| plan.is_open(self.context.stamp));
         let own: Vec<_> = open().filter(|plan| all_names.contains(&plan.requested_by)).collect();
-        if let Some(same) = own.iter().find(|plan| (&plan.from, &plan.to, plan.items.as_slice()) == (from, to, items)) {
+        let mut equal = own.iter().filter(|plan| (&plan.from, &plan.to, plan.items.as_slice()) == (from, to, items));
+        if let Some(same) = equal.find(|plan| self.state.check_unchanged_since_plan(plan).is_ok()) {
             let name = format!("{}, promotion {},", same.requested_by, same.id);
             return Err(Rejection::Exists { what: "the same plan of".into(), name });
         }
@@ -131,7 +133,8 @@ impl RequestContext<'_> {
         Ok((vec![Event::Guard(GuardEvent::PromotionCancelled { promotion: id, to: plan.to.clone() })], CommandReply::Done))
     }
 
-    /// Applies a promotion atomically. Nothing is written if any version has changed since it was planned.
+    /// Applies a promotion atomically. Nothing is written if any version, or any metadata that applies to the new versions, has
+    /// changed since it was planned.
     pub(super) fn apply_promotion(&self, id: u64, sealed: Vec<Sealed>) -> DecideResult {
         let plan = self.open_promotion(id)?.clone();
         self.permit_promotion(&plan.from, &plan.to, &plan.items)?;
@@ -139,6 +142,7 @@ impl RequestContext<'_> {
             self.check_approved(&plan)?;
         }
         self.check_fresh(&plan.from, &plan.to, &plan.items)?;
+        self.state.check_unchanged_since_plan(&plan)?;
         if sealed.len() != plan.items_to_write().count() {
             return Err(Rejection::invalid("the number of values that the node encrypted does not match the promotion plan"));
         }
@@ -148,9 +152,11 @@ impl RequestContext<'_> {
         let mut events = Vec::new();
         let mut versions = Vec::new();
         let mut sealed = sealed.into_iter();
+        let context = Context { requester: Some(plan.requested_by.clone()), ..self.context.clone() };
+        let ctx = RequestContext { state: self.state, context: &context, token: self.token };
         for item in &plan.items {
             versions.push(match item.is_written().then(|| sealed.next()).flatten() {
-                Some(sealed) => self.promote_one(&plan, item, sealed, &mut events)?,
+                Some(sealed) => ctx.promote_one(&plan, item, sealed, &mut events)?,
                 None => 0,
             });
         }
@@ -168,7 +174,7 @@ impl RequestContext<'_> {
         Ok((events, CommandReply::Versions(versions)))
     }
 
-    /// Promotes one item, recording both the read of the source and the write of the target.
+    /// Promotes one item, recording both the use of the source and the write of the target.
     fn promote_one(
         &self,
         plan: &Promotion,
@@ -178,7 +184,7 @@ impl RequestContext<'_> {
     ) -> Result<u64, Rejection> {
         let admitted = self.gate().admit(&plan.from, &item.from)?;
         let source = admitted.secret;
-        events.push(admitted.record(item.from_version));
+        events.push(self.state.use_record(&plan.from, source, item.from_version, ValueUse::Promoted));
         let existing = self.state.environment(&plan.to)?.secrets.get(&item.to);
         // A new secret inherits its source's metadata; an existing one keeps its own.
         let metadata = if existing.is_some() { MetadataPatch::default() } else { MetadataPatch::from_metadata(&source.about) };
@@ -286,6 +292,26 @@ impl crate::state::State {
         let is_auditor = self.evaluate(access, Capability::Audit, None, "").is_allowed();
         let is_shown = (is_auditor || plan.requested_by == access.token.principal) && !access.is_out_of_scope(Some(&plan.to));
         is_shown || may(Capability::Approve) || may(Capability::Promote)
+    }
+
+    /// Checks that applying a plan would add nothing that its approvers could not review. A new version gets the metadata of its
+    /// target, or of its source if it creates the secret.
+    ///
+    /// # Errors
+    /// If that secret has changed in any way since the plan was created, or the source is another secret.
+    pub fn check_unchanged_since_plan(&self, plan: &Promotion) -> Result<(), Rejection> {
+        for item in plan.items_to_write() {
+            let source = self.environment(&plan.from)?.secret(&item.from)?;
+            let path = match self.environment(&plan.to)?.secrets.get(&item.to) {
+                Some(target) if target.updated > plan.created => format!("{}:{}", plan.to, item.to),
+                Some(_) if source.created <= plan.created => continue,
+                None if source.updated <= plan.created => continue,
+                _ => format!("{}:{}", plan.from, item.from),
+            };
+            let expected = "as it was reviewed: plan the promotion again".into();
+            return Err(Rejection::Conflict { path, found: "changed".into(), expected });
+        }
+        Ok(())
     }
 
     /// Approvals that this plan needs.

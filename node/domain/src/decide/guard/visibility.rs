@@ -1,7 +1,7 @@
 //! Controls who sees the diff of a promotion.
 
 use crate::decide::RequestContext;
-use crate::decide::disclosure::read_record;
+use crate::decide::comparisons::ValueUse;
 use crate::event::Event;
 use crate::guard::{DifferenceKind, Promotion, PromotionItem};
 use crate::ids::EnvironmentName;
@@ -33,15 +33,20 @@ impl RequestContext<'_> {
     fn is_promoted_already(&self, from: &EnvironmentName, to: &EnvironmentName, item: &PromotionItem) -> Option<bool> {
         let source = self.state.environments.get(from)?.secrets.get(&item.from)?;
         let (id, number) = self.state.environments.get(to)?.secrets.get(&item.to)?.live()?.reuse.origin()?.source;
-        Some(id == source.id && source.version(number)?.reuse.is_same_value(&source.version(item.from_version)?.reuse))
+        // A deleted version could be guessed by writing its value again.
+        Some(
+            id == source.id && source.readable(Some(number)).ok()?.reuse.is_same_value(&source.version(item.from_version)?.reuse),
+        )
     }
 
-    /// The read records for a plan's existing targets, because the diff reveals something about their values.
-    pub(super) fn comparison_reads(&self, plan: &Promotion) -> Vec<Event> {
+    /// The records for a plan's existing targets. One is a read if its redacted diff can confirm the value. That an earlier
+    /// promotion has left both sides equal is not news.
+    pub(super) fn comparison_records(&self, plan: &Promotion) -> Vec<Event> {
         let items = plan.items.iter().filter(|item| item.difference.kind != DifferenceKind::New);
         let compared = items.filter_map(|item| {
             let existing = self.state.environment(&plan.to).ok()?.secrets.get(&item.to)?;
-            Some(read_record(&plan.to, existing, item.to_version))
+            let can_confirm = item.difference.can_confirm() && self.is_promoted_already(&plan.from, &plan.to, item) != Some(true);
+            Some(self.state.use_record(&plan.to, existing, item.to_version, ValueUse::of_comparison(can_confirm)))
         });
         compared.collect()
     }

@@ -1,6 +1,7 @@
 //! Where else a value is stored. Rotating or destroying one secret leaves those copies as they are.
 
 use crate::areas::stores::{CopyState, StoreCopy};
+use crate::decide::comparisons::visible_matches;
 use crate::ids::{EnvironmentName, SecretId};
 use crate::policy::{AccessContext, Capability};
 use crate::secret::{Secret, VersionState};
@@ -79,8 +80,9 @@ impl State {
                 let secret = self.environments.get(environment)?.secret_by_id(id)?;
                 Some(ValueAt { environment, secret, version: secret.newest })
             });
-            let equal =
-                own.map(|version| ValueAt { version: version.number, ..value }).chain(others.filter(may_read).take(EQUAL_MAX));
+            let equal = own
+                .map(|version| ValueAt { version: version.number, ..value })
+                .chain(visible_matches(others, may_read, EQUAL_MAX));
             found.extend(equal.filter(|copy| named.insert((copy.secret.id, copy.version))).map(|copy| (value, copy)));
         }
         found

@@ -1,5 +1,6 @@
 //! Controls what callers can learn from rotations: account names, and secrets that share a value.
 
+use crate::decide::comparisons::visible_matches;
 use crate::decide::{RequestContext, SYSTEM_PRINCIPAL};
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::policy::{AccessContext, Capability, ROOT};
@@ -48,11 +49,11 @@ impl State {
     pub fn same_values(&self, environment: &EnvironmentName, secret: &Secret) -> Vec<&Arc<Secret>> {
         let value = secret.live().and_then(|newest| newest.reuse.whole());
         let (Some(env), Some(value)) = (self.environments.get(environment), value) else { return Vec::new() };
-        let others = self.secrets_within(value, environment).filter(|other| *other != secret.id).take(SAME_VALUES_MAX);
+        let others = self.secrets_within(value, environment).filter(|other| *other != secret.id);
         let is_no_guess = |other: &&Arc<Secret>| {
             self.writer_may_read(&secret.path, environment, other) && self.writer_may_read(&other.path, environment, secret)
         };
-        others.filter_map(|other| env.secret_by_id(other)).filter(is_no_guess).collect()
+        visible_matches(others.filter_map(|other| env.secret_by_id(other)), is_no_guess, SAME_VALUES_MAX).collect()
     }
 
     /// Returns the other secrets, in any environment, that hold the same issued key as `secret`. They are found through their own

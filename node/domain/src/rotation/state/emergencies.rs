@@ -43,6 +43,16 @@ impl RotationState {
         }
     }
 
+    /// Replaces a pending request. One without secrets is removed.
+    pub(crate) fn revise_emergency(&mut self, environment: &EnvironmentName, emergency: Emergency, digest: &mut Digest) {
+        if emergency.paths.is_empty() {
+            let removed = self.remove_emergency(environment, emergency.id, digest);
+            debug_assert!(removed.is_ok(), "only pending requests are revised");
+        } else {
+            self.upsert(environment, digest, RotationRow::Emergency(environment.clone(), Arc::new(emergency)));
+        }
+    }
+
     fn remove_emergency(&mut self, environment: &EnvironmentName, id: u64, digest: &mut Digest) -> Result<(), &'static str> {
         let emergencies = &mut self.environment_mut(environment).emergencies;
         emergencies.remove_in(environment, &id, digest).map(drop).ok_or("its emergency does not exist")

@@ -88,6 +88,12 @@ impl State {
             ExposuresEvent::Parsed { secrets } => {
                 secrets.iter().for_each(|(secret, versions)| self.fold_parsed(*secret, versions))
             }
+            ExposuresEvent::Withdrawn { leaver, versions } => {
+                let values: Vec<ValueId> = versions.iter().flat_map(|version| self.values_of(*version)).collect();
+                for value in values {
+                    self.areas.exposures.set_exposure((value, ExposureCause::Leaver(leaver.clone())), None, &mut self.digest);
+                }
+            }
             ExposuresEvent::AccountSignedOff { .. } | ExposuresEvent::Searched { .. } | ExposuresEvent::Advanced { .. } => {}
         }
     }

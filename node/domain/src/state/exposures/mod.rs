@@ -13,7 +13,7 @@ pub use view::{CredentialStatus, ExposedCredential, ExposureView};
 use super::State;
 use crate::areas::exposures::{ExposureCause, Fact, Revocation, ValueId, VersionId};
 use crate::event::{Cause, Event};
-use crate::ids::{EnvironmentName, SecretId, Stamp};
+use crate::ids::{EnvironmentName, PrincipalName, SecretId, Stamp};
 use crate::operation::{CREDENTIALS_LEVEL, EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
 use crate::policy::vault_settings::{ADMINISTRATORS, PROVIDER_SECRETS, is_setting};
 use crate::secret::fingerprints::Fingerprint;
@@ -92,6 +92,13 @@ impl State {
         let exposures = &self.areas.exposures;
         let values = if self.members.level() < CREDENTIALS_LEVEL { exposures.linked_copies(value) } else { vec![value] };
         values.into_iter().any(|value| exposures.causes_of(value).any(|(other, _)| other == cause))
+    }
+
+    /// The leavers by whom a credential of this version is recorded as exposed.
+    #[must_use]
+    pub fn leavers_exposing(&self, version: VersionId) -> BTreeSet<&PrincipalName> {
+        let causes = self.values_of(version).into_iter().flat_map(|value| self.areas.exposures.causes_of(value));
+        causes.filter_map(|(cause, _)| if let ExposureCause::Leaver(name) = cause { Some(name) } else { None }).collect()
     }
 
     /// The causes that have exposed a secret which no longer exists, such as one of a deleted environment.

@@ -93,6 +93,22 @@ fn open(world: &World) -> String {
 }
 
 #[test]
+fn withdrawing_the_exposure_of_a_comparison_keeps_other_versions_and_causes() {
+    let world = given([upgraded(), added("compared", 1), added("leaked", 1), added("read", 1), done(leak("leaked"))]);
+    let [compared, leaked, read] = ["compared", "leaked", "read"].map(|at| first_version(&world, at));
+    let versions = [compared, leaked, read].map(|version| (version, Access::Read)).into();
+    let opened = ExposuresEvent::Opened { cause: ExposureCause::Leaver(principal("ana")), versions };
+    let world = world.recorded(vec![Event::Area(AreaEvent::Exposures(opened))]);
+    let withdraw =
+        || system_command(ExposuresSystemCommand::Withdraw { leaver: principal("ana"), versions: vec![compared, leaked] });
+    assert!(world.clone().when("nobody", withdraw()).answer.is_err(), "older members cannot decode the record");
+    assert!(open(&world).contains("compared"));
+    let world = world.and(members::all_understand(node_domain::operation::COMPARISONS_LEVEL)).and(done(withdraw()));
+    let open = open(&world);
+    assert_eq!(["compared", "leaked", "read"].map(|at| open.contains(at)), [false, true, true]);
+}
+
+#[test]
 fn an_exposure_follows_its_value() {
     let mut world = given([upgraded(), added("a", 1), done(copy("a", "early"))]);
     let steps = [
@@ -265,6 +281,7 @@ fn events_and_rows_keep_their_bytes() {
         E::Noted { facts: vec![F::TokenCreated { creator: ana(), name: principal("ben") }], archived: None },
         E::Opened { cause: C::Emergency, versions: Vec::new() },
         E::Parsed { secrets: vec![(secret, (1..).zip(all_fingerprints()).collect())] },
+        E::Withdrawn { leaver: ana(), versions: vec![VersionId { secret, number: 2 }] },
     ];
     let rows = [
         R::Exposed((value, C::Leak), Exposure { access: Access::Read, since: at, record }),

@@ -177,9 +177,13 @@ impl World {
             let is_counter = |event: &Event| {
                 matches!(event, Event::Identity(IdentityEvent::LoginFailed { .. } | IdentityEvent::TokenUsed { .. }))
             };
-            // If a rule has inspected a value, its refusal is also recorded as a read.
-            let is_rule_read =
-                |event: &Event| matches!((event, rejection), (Event::SecretRead { .. }, Rejection::AgainstRule { .. }));
+            // If a rule has inspected a value, its refusal is also recorded as a read or a comparison.
+            let is_rule_read = |event: &Event| {
+                matches!(
+                    (event, rejection),
+                    (Event::SecretRead { .. } | Event::SecretCompared { .. }, Rejection::AgainstRule { .. })
+                )
+            };
             let is_allowed = |event: &Event| event.is_side_effect() || is_counter(event) || is_rule_read(event);
             assert!(side_effects.iter().all(is_allowed), "a refusal led to more than counts and alerts: {side_effects:?}");
             let changed = before.digest() != self.state.digest();

@@ -136,6 +136,7 @@ impl<'a> Runner<'a> {
             open.is_open(state.stamp())
                 && (&open.from, &open.to, open.items.len()) == (&plan.from, &plan.to, batch.len())
                 && open.items.iter().zip(batch).all(is_same)
+                && state.check_unchanged_since_plan(open).is_ok()
         });
         found.cloned()
     }

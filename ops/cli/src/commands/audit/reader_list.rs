@@ -5,6 +5,7 @@ use std::{collections::BTreeMap, ops::RangeInclusive};
 use proto_record::{
     codec::{self, Kind},
     leaf::{Leaf, Outcome},
+    promotion_reads::PromotionReads,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -49,6 +50,16 @@ struct Reads {
     claimed_last_ms: u64,
     found: u64,
     found_last_ms: u64,
+    /// The same without the reads of promotions, which only servers up to 0.5.0 list.
+    seen: u64,
+    seen_last_ms: u64,
+}
+
+/// A read that the next record may show to be part of a promotion.
+struct PendingRead {
+    key: (String, u64),
+    seq: u64,
+    time_ms: u64,
 }
 
 pub(super) struct ReaderList {
@@ -62,6 +73,8 @@ pub(super) struct ReaderList {
     gap: Option<String>,
     /// The secret's path according to its newest read or move. The list's own pairing of path and id is not trusted.
     last_path: Option<String>,
+    promotions: PromotionReads,
+    pending: Option<PendingRead>,
 }
 
 impl ReaderList {
@@ -84,7 +97,17 @@ impl ReaderList {
                 return Err(format!("it lists {} twice, or without a read", reader.principal));
             }
         }
-        Ok(ReaderList { saved, from_ms, records, to_ms: 0, reads, gap: None, last_path: None })
+        Ok(ReaderList {
+            saved,
+            from_ms,
+            records,
+            to_ms: 0,
+            reads,
+            gap: None,
+            last_path: None,
+            promotions: PromotionReads::default(),
+            pending: None,
+        })
     }
 
     pub(super) fn add(&mut self, leaf: &Leaf<'_>) {
@@ -96,22 +119,37 @@ impl ReaderList {
         if leaf.outcome != Outcome::Done || time_ms < self.from_ms {
             return;
         }
+        let compared = self.promotions.push(leaf);
+        self.count_pending(compared);
         let is_read = DISCLOSURES.contains(&leaf.operation) && leaf.environment == self.saved.environment;
         if is_read && leaf.secret == self.saved.secret_id {
             let reads = self.reads.entry((leaf.actor.to_owned(), leaf.version)).or_default();
             reads.found += 1;
             reads.found_last_ms = time_ms;
+            let key = (leaf.actor.to_owned(), leaf.version);
+            self.pending = (compared != Some(leaf.seq)).then_some(PendingRead { key, seq: leaf.seq, time_ms });
             self.last_path = Some(leaf.subject.to_owned());
         } else if leaf.operation == CHANGE_SEEN && leaf.secret == self.saved.secret_id {
             let reads = self.reads.entry((leaf.subject.to_owned(), leaf.version)).or_default();
             reads.found += 1;
             reads.found_last_ms = time_ms;
+            reads.seen += 1;
+            reads.seen_last_ms = time_ms;
         } else if is_read && leaf.subject == self.saved.path {
             self.gap.get_or_insert_with(|| format!("{} read another secret at this path (record {})", leaf.actor, leaf.seq));
         } else if leaf.operation == MOVE && leaf.environment == self.saved.environment {
             self.add_move(leaf);
         } else if RESTORES.contains(&leaf.operation) {
             self.gap.get_or_insert_with(|| format!("the cluster was restored (record {})", leaf.seq));
+        }
+    }
+
+    /// Counts the previous read as seen, unless it is the record `compared`.
+    fn count_pending(&mut self, compared: Option<u64>) {
+        if let Some(read) = self.pending.take().filter(|read| compared != Some(read.seq)) {
+            let reads = self.reads.entry(read.key).or_default();
+            reads.seen += 1;
+            reads.seen_last_ms = read.time_ms;
         }
     }
 
@@ -129,14 +167,18 @@ impl ReaderList {
         }
     }
 
-    pub(super) fn finish(self, bundle: &SignedBundle) -> Result<VerifiedClaim, String> {
+    pub(super) fn finish(mut self, bundle: &SignedBundle) -> Result<VerifiedClaim, String> {
         bundle.require_period(&(self.from_ms..u64::MAX), self.records.clone())?;
-        for ((principal, version), Reads { claimed: stated, claimed_last_ms: stated_last_ms, found, found_last_ms }) in self.reads
-        {
+        self.count_pending(None);
+        let lists_promotions = self.reads.values().all(|reads| reads.claimed == reads.found);
+        for ((principal, version), reads) in self.reads {
+            let stated = reads.claimed;
+            let found = if lists_promotions { reads.found } else { reads.seen };
+            let found_last_ms = if lists_promotions { reads.found_last_ms } else { reads.seen_last_ms };
             if stated != found {
                 return Err(format!("it lists {stated} reads of v{version} by {principal}, but the export has {found}"));
             }
-            if stated_last_ms != found_last_ms {
+            if reads.claimed_last_ms != found_last_ms {
                 return Err(format!("the export has another time for the last read of v{version} by {principal}"));
             }
         }

@@ -91,6 +91,7 @@ impl Check<'_> {
             | Event::EnvironmentCreated { .. }
             | Event::SecretRead { .. }
             | Event::SecretForwarded { .. }
+            | Event::SecretCompared { .. }
             | Event::TokenCreated { .. }
             | Event::TokenRevoked { .. }
             | Event::PolicyPut { .. }

@@ -7,8 +7,10 @@ use crate::areas::changes::{Change, ChangeItem, ChangeRequest, PreparedItem, Rev
 use crate::areas::exposures::{Access, ExposuresEvent, Fact, VersionId};
 use crate::command::{Command, Expectation};
 use crate::decide::areas::stores;
+use crate::decide::comparisons::ValueUse;
+use crate::decide::guard::inspection::rules_can_confirm;
 use crate::decide::secrets::{NewVersion, check_expectation};
-use crate::decide::{CommandReply, DecideResult, RequestContext, dispatch, new_names};
+use crate::decide::{CommandReply, Context, DecideResult, RequestContext, dispatch, new_names};
 use crate::event::{Cause, Event};
 use crate::guard::{Difference, DifferenceKind};
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
@@ -40,17 +42,19 @@ pub(super) fn prepare_change(
         check_expectation(&item.path, secrets.get(&item.path), prepared.expect)?;
     }
     check_fresh(ctx.state, environment, items)?;
-    let (mut events, _) = decide_items(ctx, environment, items, prepared, dry_run)?;
+    let (events, _) = decide_items(ctx, environment, items, prepared, dry_run)?;
     stores::check_effects(ctx, &events)?;
     new_names::check(ctx.state, &events)?;
-    events.retain(|event| event.disclosed().is_some());
+    let mut events = trial_records(ctx.state, environment, &events);
     let mut items = items.to_vec();
     for item in &mut items {
         let Some(difference) = item.difference.as_mut().filter(|diff| diff.kind != DifferenceKind::New) else { continue };
-        // A diff reveals something about the current value, so it is recorded as a read. Without read permission it is hidden, or
-        // a writer could use it to test guesses.
+        // Without read permission the diff is hidden, or a writer could use it to test guesses.
         match ctx.gate().admit(environment, &item.path) {
-            Ok(admitted) => events.push(admitted.record(admitted.secret.newest)),
+            Ok(admitted) => {
+                let usage = ValueUse::of_comparison(difference.can_confirm());
+                events.push(ctx.state.use_record(environment, admitted.secret, admitted.secret.newest, usage));
+            }
             Err(_) => *difference = Difference { kind: DifferenceKind::Changed, ..Difference::default() },
         }
     }
@@ -60,6 +64,21 @@ pub(super) fn prepare_change(
         return Err(Rejection::Limit(format!("a request can have at most {max} bytes of metadata and field names: split it")));
     }
     Ok((change, events))
+}
+
+/// What remains of the records of a trial: the uses of stored values. The source of a copy was only checked, because nothing is
+/// copied yet.
+fn trial_records(state: &State, environment: &EnvironmentName, events: &[Event]) -> Vec<Event> {
+    let usage = ValueUse::of_comparison(rules_can_confirm(state, environment.as_str()));
+    let record = |index: usize| match (&events[index], events.get(index + 1)) {
+        (Event::SecretRead { secret, version, .. }, Some(Event::SecretVersionAdded { cause: Cause::Copy { .. }, .. })) => {
+            // A source that an earlier item creates has no stored value.
+            Some(state.use_record(environment, state.environment(environment).ok()?.secret_by_id(*secret)?, *version, usage))
+        }
+        (event @ (Event::SecretRead { .. } | Event::SecretCompared { .. }), _) => Some(event.clone()),
+        _ => None,
+    };
+    (0..events.len()).filter_map(record).collect()
 }
 
 pub(super) fn effects(
@@ -80,7 +99,9 @@ pub(super) fn effects(
         let checked = slot.take().filter(|sent| sent.seal.value_id == stored.seal.value_id).and_then(|sent| sent.checked);
         *slot = Some(Sealed { checked, ..stored.clone() });
     }
-    let (mut events, versions) = decide_items(ctx, environment, items, &prepared, dispatch)?;
+    let context = Context { requester: Some(request.requested_by.clone()), ..ctx.context.clone() };
+    let for_requester = RequestContext { state: ctx.state, context: &context, token: ctx.token };
+    let (mut events, versions) = decide_items(&for_requester, environment, items, &prepared, dispatch)?;
     // The records name the caller, but it is the requester who knows the values.
     let entered = |event: &Event| {
         let Event::SecretVersionAdded { secret, version, cause: Cause::Put | Cause::Patch, .. } = event else { return None };

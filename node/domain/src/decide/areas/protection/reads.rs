@@ -42,9 +42,9 @@ impl<'a> ReadBudget<'a> {
         ReadBudget { state, token, now, limit, added: Vec::new(), rate }
     }
 
-    /// Accounts for an event if it discloses a value.
+    /// Accounts for an event if it discloses or promotes a value.
     pub(in crate::decide) fn charge(&mut self, event: &Event) -> Result<(), Rejection> {
-        let Some((environment, path, secret, _)) = event.disclosed() else { return Ok(()) };
+        let Some((environment, path, secret, _)) = event.released() else { return Ok(()) };
         let protection = &self.state.areas.protection;
         let who = self.token.principal.as_str();
         let access = |capability: &str| Access {
@@ -138,7 +138,7 @@ fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]
             let Reason::CanaryForwarded { access, .. } = rejection.reason()? else { return None };
             return Some((index, access.environment, access.subject));
         }
-        let (environment, path, secret, _) = event.disclosed()?;
+        let (environment, path, secret, _) = event.released()?;
         trips_canary(state, who, secret, environment.as_str(), path.as_str(), context.stamp)
             .then(|| (index, environment.to_string(), path.to_string()))
     });
@@ -155,6 +155,7 @@ fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]
         Event::SecretForwarded { destination, .. } => {
             ("forwarded", format!("{who} sent the canary {name} to {destination}, from {from}"))
         }
+        Event::SecretCompared { .. } => ("promoted", format!("{who} promoted the canary {name}, from {from}")),
         Event::Refused { .. } => {
             ("tried to forward", format!("{who} was denied sending the canary {name} elsewhere, from {from}"))
         }

@@ -103,7 +103,7 @@ fn take(way: Way, mut world: World, before_last: Option<Control>) -> (Asked, boo
 }
 
 fn is_recorded(asked: &Asked) -> bool {
-    asked.decision.events.iter().filter_map(Event::disclosed).any(|(_, path, ..)| path.as_str() == SECRET)
+    asked.decision.events.iter().filter_map(Event::released).any(|(_, path, ..)| path.as_str() == SECRET)
 }
 
 fn was_disclosed(way: Way, asked: &Asked) -> bool {
@@ -173,7 +173,7 @@ fn every_operation_that_discloses_a_value_is_in_the_matrix() {
         // Counters and alerts only accompany a read.
         let is_own =
             |event: &Event| event.operation() == **operation && !event.is_side_effect() && **operation != Operation::TokenUse;
-        asked.decision.events.iter().any(is_own) && asked.decision.events.iter().any(|event| event.disclosed().is_some())
+        asked.decision.events.iter().any(is_own) && asked.decision.events.iter().any(|event| event.released().is_some())
     };
     let missing: Vec<_> = Operation::ALL.iter().filter(|operation| !covered.contains(operation)).filter(discloses).collect();
     assert!(missing.is_empty(), "add a way for {missing:?}");

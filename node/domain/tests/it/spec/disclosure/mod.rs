@@ -16,7 +16,12 @@ const OBTAIN: &str = "read scan";
 const MANAGE: &str = "list create update delete metadata governance promote identities policies";
 
 pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<super::matrix::ways::Way>)> {
-    (operation == Operation::SecretForward).then(|| (Sample::Beside(Box::new(team()), stores::put_route(apps())), Vec::new()))
+    let sample = match operation {
+        Operation::SecretForward => Sample::Beside(Box::new(team()), stores::put_route(apps())),
+        Operation::SecretCompare => guard::comparisons::sample(),
+        _ => return None,
+    };
+    Some((sample, Vec::new()))
 }
 
 fn team() -> World {

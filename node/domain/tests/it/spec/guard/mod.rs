@@ -2,6 +2,7 @@
 
 mod alerts;
 mod approvals;
+pub(super) mod comparisons;
 mod golden;
 mod isolation;
 mod promotions;

@@ -22,7 +22,7 @@ pub(super) fn plan(items: &'static [(&'static str, &'static str)]) -> Request {
     plan_kinds(items.iter().map(|(from, to)| (*from, *to, DifferenceKind::Changed)).collect())
 }
 
-fn plan_kinds(items: Vec<(&'static str, &'static str, DifferenceKind)>) -> Request {
+pub(super) fn plan_kinds(items: Vec<(&'static str, &'static str, DifferenceKind)>) -> Request {
     Box::new(move |world| {
         let items = items.into_iter().map(|(from, to, kind)| item(world, from, to, kind)).collect();
         let from = environment("staging");
@@ -305,6 +305,25 @@ fn a_secret_that_replaces_the_approved_source_is_not_promoted() {
 }
 
 #[test]
+fn metadata_that_is_added_after_the_approval_makes_a_plan_stale() {
+    let edit = |place: &'static str, at: &'static str, about: node_domain::secret::MetadataPatch| -> Fact {
+        done(Box::new(move |_| Command::SetMetadata { environment: environment(place), path: path(at), about, held: None }))
+    };
+    let (world, id) = planned();
+    let approved = world.when("bob", approve(id)).then_is_done();
+    let password = of_type(node_domain::secret::SecretType::Password);
+    for about in [valid_for_ms(3_600_000), password, tagged(&["partner"]), described("new"), max_versions(2)] {
+        // A new secret gets the metadata of its source, and an existing one keeps its own.
+        for (place, at) in [("staging", "app/key"), ("production", "app/db")] {
+            let asked = approved.clone().and(edit(place, at, about.clone())).when("ana", apply(id));
+            let stale = asked.then_fails_with(&format!("{place}:{at} is at changed, not as it was reviewed"));
+            stale.when("ana", plan(&[("app/db", "app/db"), ("app/key", "app/key")])).then_is_done();
+        }
+        approved.clone().and(edit("staging", "app/db", about)).when("ana", apply(id)).then_versions([2, 1]);
+    }
+}
+
+#[test]
 fn replacing_the_target_secret_makes_a_plan_stale() {
     let (world, id) = planned();
     let world = world.when("bob", approve(id)).then_is_done();
@@ -368,7 +387,7 @@ fn applying_the_plan_of_another_user_requires_read_permission_on_its_source() {
 }
 
 /// A plan for which the API layer found this kind of difference between the values.
-fn plan_with_difference(kind: DifferenceKind) -> Request {
+pub(super) fn plan_with_difference(kind: DifferenceKind) -> Request {
     Box::new(move |world| {
         let names = |name: &str| vec![name.to_owned()];
         let added = names("port");

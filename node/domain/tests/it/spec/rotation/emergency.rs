@@ -131,6 +131,36 @@ fn an_emergency_that_one_person_may_have_asked_for_and_approved_raises_an_alert(
 }
 
 #[test]
+fn a_change_of_a_secret_voids_the_approvals_of_its_emergency_rotation() {
+    let people = [granted("ana", "update", "db/*"), granted("bob", "approve", "db/*")];
+    let world = given([done(require_approvals(2)), added("db/a", 1), added("db/other", 1), daily("db/a")]);
+    let asked = people.into_iter().fold(world, World::and).when("ana", emergency("db/a"));
+    let id = newest(&asked.world);
+    let before_upgrade = asked.when("bob", approve(id)).then_is_done();
+    let world = before_upgrade.clone().and(members::all_understand(node_domain::operation::COMPARISONS_LEVEL));
+    let approvals = |world: World| {
+        world.state.rotation().environment(&environment(HOME)).emergencies.get(&id).map(|pending| pending.approved_by.len())
+    };
+    for change in [done(put("db/a")), done(set_metadata("db/a", valid_for_ms(DAY_MS))), daily_with_target("db/a")] {
+        assert_eq!(approvals(world.clone().and(change)), Some(0));
+    }
+    for unrelated in [done(put("db/other")), daily("db/other"), done(read("db/a"))] {
+        assert_eq!(approvals(world.clone().and(unrelated)), Some(1));
+    }
+    assert_eq!(approvals(before_upgrade.and(done(put("db/a")))), Some(1), "older members keep the approval");
+}
+
+#[test]
+fn an_emergency_rotation_does_not_pass_to_the_next_secret_at_its_path() {
+    let folder = put_schedule(schedule(Target::Folder("db/".into()), When::Never));
+    let world = given([members::all_understand(node_domain::operation::COMPARISONS_LEVEL), done(require_approvals(1))]);
+    let world = world.and(added("db/a", 1)).and(done(ask(folder))).when("root", emergency("db/a")).then_is_done();
+    let pending = |world: &World| world.state.rotation().environment(&environment(HOME)).emergencies.len();
+    assert_eq!(pending(&world), 1);
+    assert_eq!(pending(&world.and(done(rename("db/a", "db/b")))), 0);
+}
+
+#[test]
 fn only_an_emergency_rotation_is_urgent() {
     let reason = String::new();
     let paths = vec![path("db/a")];

@@ -1,0 +1,249 @@
+//! A comparison is recorded as a read only if its answer can confirm a value, and a hidden value changes no answer.
+
+use super::promotions::{apply, plan, plan_kinds, plan_with_difference, require_approvals};
+use super::rules::{self, checked, looking, put_rule, rollback_checked};
+use super::*;
+use crate::spec::matrix::samples::Sample;
+use crate::spec::world::{Asked, HOME, STAGING};
+use node_domain::areas::AreaCommand;
+use node_domain::areas::changes::{Change, ChangeItem, ChangesCommand, PreparedItem, ReviewedState, Step};
+use node_domain::guard::{Difference, DifferenceKind, Reuse, ValueRule};
+use node_domain::ids::Revision;
+use node_domain::operation::COMPARISONS_LEVEL;
+use node_domain::policy::AccessContext;
+use node_domain::sealed::Sealed;
+use node_domain::secret::fingerprints::{Fingerprints, Origin, ValueKind};
+use node_domain::secret::{Expectation, MetadataPatch, SecretType};
+use proto_record::leaf::Leaf;
+use proto_record::promotion_reads::PromotionReads;
+
+/// The fingerprint of production's value.
+const SECRET: u8 = 1;
+/// The fingerprint of any other value.
+const OTHER: u8 = 2;
+
+pub(in crate::spec) fn sample() -> Sample {
+    Sample::Beside(Box::new(team(COMPARISONS_LEVEL)), plan(&[("app/db", "app/db")]))
+}
+
+/// Both environments have `app/db`. Ana may read only staging, and otto both. Promotions need no approval.
+fn team(level: u32) -> World {
+    given([
+        members::all_understand(level),
+        done(require_approvals(0)),
+        granted_in(STAGING, "ana", "promote read create update", "*"),
+        granted_in(HOME, "ana", "promote update", "*"),
+        granted_in(STAGING, "otto", "promote read", "*"),
+        granted_in(HOME, "otto", "promote read create update", "*"),
+        done(write(HOME, "app/db", SECRET)),
+        done(write(STAGING, "app/db", 9)),
+    ])
+}
+
+fn credential(world: &mut World, value: u8) -> Sealed {
+    let sealed = Sealed { reuse: Fingerprints::Whole(ValueKind::Credential, [value; 16]), ..world.seal("value") };
+    checked(world, sealed, SecretType::Generic, None)
+}
+
+fn write(place: &'static str, at: &'static str, value: u8) -> Request {
+    Box::new(move |world| {
+        let sealed = credential(world, value);
+        Command::Put {
+            environment: environment(place),
+            path: path(at),
+            sealed,
+            expect: None,
+            about: Default::default(),
+            patch: false,
+        }
+    })
+}
+
+/// Applies the newest plan, whose one source has this value.
+fn apply_value(value: u8) -> Request {
+    Box::new(move |world| {
+        let id = newest_plan(world);
+        Command::Guard(Box::new(GuardCommand::ApplyPromotion { id, sealed: vec![credential(world, value)] }))
+    })
+}
+
+fn newest_plan(world: &World) -> u64 {
+    world.state.guard().promotions.plans().next_back().unwrap().id
+}
+
+fn plan_showing(kind: DifferenceKind) -> Request {
+    plan_kinds(vec![("app/db", "app/db", kind)])
+}
+
+/// The records of reads and comparisons.
+fn uses(asked: &Asked) -> Vec<String> {
+    asked.lines().into_iter().filter(|line| line.starts_with("secret.read") || line.starts_with("secret.compare")).collect()
+}
+
+fn origin(world: &World, place: &str, at: &str) -> Option<Origin> {
+    match &world.secret_in(place, at).unwrap().versions.last().unwrap().reuse {
+        Fingerprints::Detailed(details) => details.origin.as_deref().cloned(),
+        _ => None,
+    }
+}
+
+/// Each case has a planner, a plan, and whether its diff confirms production's value.
+fn plans() -> [(&'static str, Request, bool); 6] {
+    [
+        ("ana", plan_showing(DifferenceKind::Changed), false),
+        ("ana", plan_showing(DifferenceKind::Same), false),
+        ("ana", plan_with_difference(DifferenceKind::Changed), false),
+        ("otto", plan_showing(DifferenceKind::Changed), false),
+        ("otto", plan_showing(DifferenceKind::Same), true),
+        ("otto", plan_with_difference(DifferenceKind::Changed), true),
+    ]
+}
+
+#[test]
+fn a_plan_is_a_read_only_if_its_diff_can_confirm_the_value() {
+    let world = team(COMPARISONS_LEVEL);
+    for (who, request, confirms) in plans() {
+        let operation = if confirms { "secret.read" } else { "secret.compare" };
+        assert_eq!(uses(&world.clone().when(who, request)), [format!("{operation} production app/db v1 done")], "{who}");
+    }
+}
+
+#[test]
+fn applying_a_promotion_and_planning_it_again_are_not_reads() {
+    let asked = team(COMPARISONS_LEVEL).when("ana", plan_showing(DifferenceKind::Changed)).when("ana", apply_value(9));
+    assert_eq!(uses(&asked), ["secret.compare staging app/db v1 done"]);
+    let again = asked.when("ana", plan_showing(DifferenceKind::Same));
+    assert_eq!(uses(&again), ["secret.compare production app/db v2 done"]);
+    assert!(!again.world.state.guard().promotions.plans().next_back().unwrap().items[0].is_written());
+}
+
+#[test]
+fn planning_over_a_canary_raises_no_alert() {
+    let world = team(COMPARISONS_LEVEL).and(done(protection::add_canary("app/db")));
+    let trips = |who, kind| {
+        let world = world.clone().when(who, plan_showing(kind)).then_is_done();
+        world.state.guard().outbox.alerts().any(|alert| alert.kind == AlertKind::Canary)
+    };
+    assert!(!trips("ana", DifferenceKind::Changed));
+    assert!(trips("otto", DifferenceKind::Same));
+}
+
+#[test]
+fn the_promotions_of_older_members_are_recognized_in_their_records() {
+    let recognized = |asked: &Asked| {
+        assert!(matches!(&uses(asked)[..], [line] if line.starts_with("secret.read")), "older members can decode it");
+        let count = asked.decision.events.len();
+        let first = asked.world.state.revision().0 + 1 - count as u64;
+        let mut reads = PromotionReads::default();
+        let leaves = (0..count).map(|at| asked.decision.leaf(at, Revision(first + at as u64), asked.world.state.cluster(), 1));
+        leaves.filter_map(|leaf| reads.push(&Leaf::decode(&leaf).unwrap())).count()
+    };
+    let world = team(COMPARISONS_LEVEL - 1);
+    for (who, request, confirms) in plans() {
+        assert_eq!(recognized(&world.clone().when(who, request)), usize::from(!confirms), "{who}");
+    }
+    assert_eq!(recognized(&world.clone().when("otto", read("app/db"))), 0);
+    let planned = world.when("ana", plan_showing(DifferenceKind::Changed)).then_is_done();
+    let id = newest_plan(&planned);
+    assert_eq!(recognized(&planned.when("ana", apply(id))), 1);
+}
+
+#[test]
+fn a_proposal_is_a_read_only_if_its_diff_can_confirm_the_value() {
+    let propose = |at: &'static str, step: Step, kind: DifferenceKind| -> Request {
+        Box::new(move |world| {
+            let reviewed = |at: &str| world.secret_in(HOME, at).as_ref().map(ReviewedState::from_secret);
+            let other_reviewed = step.other_path().and_then(|other| reviewed(other.as_str()));
+            let difference = Some(Difference { kind, ..Difference::default() });
+            let items = vec![ChangeItem { path: path(at), step, reviewed: reviewed(at), other_reviewed, difference }];
+            let prepared = vec![PreparedItem { sealed: Some(world.fetch(HOME, "app/db", None)), ..PreparedItem::default() }];
+            let change = Change::Secrets { environment: environment(HOME), items };
+            Command::Area(Box::new(AreaCommand::Changes(ChangesCommand::Propose { change, reason: String::new(), prepared })))
+        })
+    };
+    let world = team(COMPARISONS_LEVEL);
+    for (request, operation) in [
+        (propose("app/db", Step::Put(MetadataPatch::default()), DifferenceKind::Changed), "secret.compare"),
+        (propose("app/db", Step::Put(MetadataPatch::default()), DifferenceKind::Same), "secret.read"),
+        (propose("app/new", Step::Copy { from: path("app/db") }, DifferenceKind::New), "secret.compare"),
+    ] {
+        assert_eq!(uses(&world.clone().when("otto", request)), [format!("{operation} production app/db v1 done")]);
+    }
+}
+
+#[test]
+fn an_inspection_is_a_read_only_if_the_rule_can_match_one_value() {
+    for (rule, operation) in
+        [(ValueRule { length_min: 3, ..rules::rule("strong") }, "secret.compare"), (looking("strong"), "secret.read")]
+    {
+        let world = team(COMPARISONS_LEVEL).and(done(put_rule(rule)));
+        for broken in [None, Some("strong")] {
+            assert_eq!(
+                uses(&world.clone().when("otto", rollback_checked(broken))),
+                [format!("{operation} production app/db v1 done")]
+            );
+        }
+    }
+}
+
+#[test]
+fn a_refusal_of_reuse_is_a_read_of_the_value_that_it_confirms() {
+    let world = team(COMPARISONS_LEVEL).and(done(put_rule(ValueRule { reuse: Reuse::Refuse, ..rules::rule("own") })));
+    assert_eq!(uses(&world.clone().when("ana", write(STAGING, "guess", SECRET))), ["secret.read production app/db v1 done"]);
+    assert!(uses(&world.when("ana", write(STAGING, "guess", OTHER))).is_empty());
+}
+
+#[test]
+fn reuse_is_reported_only_to_a_caller_who_may_read_both_secrets() {
+    let world = team(COMPARISONS_LEVEL).and(done(write(STAGING, "guess", SECRET)));
+    let guess = world.secret_in(STAGING, "guess").unwrap();
+    let is_reported = |who| {
+        let access = AccessContext::at(world.state.token(&world.credential(who)).unwrap(), world.now);
+        world.state.visible_reuse(&access, &environment(STAGING), &guess).is_some()
+    };
+    assert_eq!(["ana", "otto"].map(is_reported), [false, true]);
+}
+
+#[test]
+fn a_hidden_secret_takes_no_place_among_those_that_a_date_is_inherited_from() {
+    let hidden = (0..8).map(|number| done(write(HOME, format!("copy/{number}").leak(), SECRET)));
+    let world = hidden.fold(team(COMPARISONS_LEVEL), World::and);
+    for guess in [SECRET, OTHER] {
+        let world = world.clone().when("ana", write(STAGING, "first", guess)).when("ana", write(STAGING, "second", guess)).world;
+        assert_eq!(origin(&world, STAGING, "first"), None);
+        let first = world.secret_in(STAGING, "first").unwrap().id;
+        assert_eq!(origin(&world, STAGING, "second").map(|origin| origin.source), Some((first, 1)));
+    }
+}
+
+#[test]
+fn the_date_of_a_patch_does_not_confirm_a_guess_of_the_fields_that_it_keeps() {
+    let patch = || -> Request {
+        Box::new(|world| {
+            let sealed = credential(world, SECRET);
+            let expect = Some(Expectation::Version(1));
+            Command::Put {
+                environment: environment(HOME),
+                path: path("app/db"),
+                sealed,
+                expect,
+                about: Default::default(),
+                patch: true,
+            }
+        })
+    };
+    let world = team(COMPARISONS_LEVEL).when("ana", write(STAGING, "guess", SECRET)).then_is_done();
+    let inherits = |who| origin(&world.clone().when(who, patch()).then_is_done(), HOME, "app/db").is_some();
+    assert_eq!(["ana", "otto"].map(inherits), [false, true]);
+}
+
+#[test]
+fn the_date_of_a_write_that_a_reader_applies_does_not_confirm_the_guess_of_its_requester() {
+    let world = team(COMPARISONS_LEVEL).when("ana", write(STAGING, "app/db", SECRET)).then_is_done();
+    let written = world.secret("app/db").created;
+    let keeps_age = |requester| {
+        let applied = world.clone().when(requester, plan_showing(DifferenceKind::Changed)).when("otto", apply_value(SECRET));
+        origin(&applied.then_is_done(), HOME, "app/db").unwrap().in_use_since == written
+    };
+    assert_eq!(["ana", "otto"].map(keeps_age), [false, true]);
+}
