@@ -19,6 +19,8 @@ class TokenReviewApi(ThreadingHTTPServer):
     """HTTP/1.1 with keep-alive, over TLS if it has `certificates`."""
 
     request_queue_size = socket.SOMAXCONN
+    # Set it to False for an API server that rejects every token.
+    accepts_tokens = True
 
     def __init__(self, port: int = 0, certificates: Certificates | None = None) -> None:
         super().__init__(("127.0.0.1", port), _Handler)
@@ -66,5 +68,5 @@ class _Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
         status = {"authenticated": True, "user": {"username": _ACCOUNT, "uid": "1"}, "audiences": ["holdfast"]}
-        body = json.dumps({"status": status})
+        body = json.dumps({"status": status if self.server.accepts_tokens else {"authenticated": False}})
         self.wfile.write(f"HTTP/1.1 201 Created\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())

@@ -101,6 +101,7 @@ OPTIONAL: list[Suite] = [
     Script("drills", "ops/released/check.sh 3dd53686 85061645", variables=LONG_FORM),
     Pytest("drills", RECOVERY, RECOVERY_DRILLS, variables=LONG_FORM),
     journeys("drills", "test_installation.py::*killed_again*", "test_one_address.py", "test_total_loss.py", variables=LONG_FORM),
+    journeys("drills", "test_one_person.py", variables=LONG_FORM),
     Nextest("mysql", ["mysql8"], slots=2, needs=["mysql"]),
     Nextest("kubernetes", ["kube_apiserver"], needs=["kubernetes"]),
     Pytest("kubernetes", "cluster-tests/kubelets", together=True, needs=["kubelet"], slots=PROCESSORS, exclusive=True),

@@ -24,11 +24,12 @@ class Provider(Server):
     client_id = "holdfast"
     scopes = ("profile", "email", "groups")
 
-    def __init__(self, certificates: Certificates, redirect_uris: Sequence[str]) -> None:
+    def __init__(self, certificates: Certificates, redirect_uris: Sequence[str], client_secret: str = "") -> None:
         super().__init__()
         # Another host name than Holdfast's, so that browsers treat it as another site.
         self.url, self.redirect_uris = f"https://127.0.0.1:{self.port}", redirect_uris
-        self.client_secret, self.client_secret_file = secrets.token_urlsafe(24), self.home / "client-secret"
+        self.client_secret = client_secret or secrets.token_urlsafe(24)
+        self.client_secret_file = self.home / "client-secret"
         self.client_secret_file.write_text(self.client_secret)
         client = {"client_id": self.client_id, "client_secret": self.client_secret, "redirect_uris": redirect_uris}
         files = {"library": str(LIBRARY), "certificate": str(certificates.certificate), "key": str(certificates.key)}
