@@ -3,7 +3,7 @@
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use node_core::engine::{Engine, View};
 use node_domain::areas::administration::{
-    AdministrationCommand, AdministrationSystemCommand, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee,
+    ADMISSIONS_LEVEL, AdministrationCommand, AdministrationSystemCommand, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee, Workload,
 };
 use node_domain::areas::{AreaCommand, AreaSystemCommand};
 use node_domain::ids::{IdentityName, PolicyName, Stamp};
@@ -75,7 +75,13 @@ impl AdministrationService {
 
     async fn confirm_user(&self, call: Call<v1::ConfirmUserRequest>) -> Reply<v1::AdministrationResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::UserConfirm);
-        let parsed = IdentityName::parse(&message.name).map(AdministrationCommand::Confirm).map_err(Rejection::from);
+        let parsed = if message.name.contains('/') {
+            // An older leader could not decode the command.
+            let is_supported = self.0.view().state.check_feature(ADMISSIONS_LEVEL, "admission of workloads");
+            is_supported.and_then(|()| Workload::parse(&message.name)).map(AdministrationCommand::Admit)
+        } else {
+            IdentityName::parse(&message.name).map(AdministrationCommand::Confirm).map_err(Rejection::from)
+        };
         Ok(v1::AdministrationResponse { index: self.0.submit(&caller, &message, parsed.map(command)).await?.index })
     }
 }

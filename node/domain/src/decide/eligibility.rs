@@ -4,7 +4,7 @@
 //! valid tokens, and with the token that they would get by repeating their last login. So people are included while they are
 //! logged out, but the members of a group or role only once they have logged in.
 
-use super::two_person::{Person, logins, next_login};
+use super::two_person::{Assurance, Person, logins, next_login};
 use super::{Context, RequestContext};
 use crate::identity::LoginSource;
 use crate::ids::{ClockTime, EnvironmentName, PrincipalName, Stamp};
@@ -18,7 +18,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::Arc;
 
 /// What an approver of changes of access needs.
-const ADMINISTRATION: [Capability; 3] = [Capability::Approve, Capability::Identities, Capability::Policies];
+pub(super) const ADMINISTRATION: [Capability; 3] = [Capability::Approve, Capability::Identities, Capability::Policies];
 const MINUTE_US: u64 = 60_000_000;
 const DAY_US: u64 = 24 * 60 * MINUTE_US;
 
@@ -92,7 +92,7 @@ impl State {
     }
 
     /// The token that `who` would get with the groups and the second factor of their last login.
-    fn recorded_login(&self, who: &PrincipalName, now: Stamp) -> Option<Token> {
+    pub(super) fn recorded_login(&self, who: &PrincipalName, now: Stamp) -> Option<Token> {
         next_login(&self.identity, who)?;
         let mfa = self.has_second_factor(who) == Some(true);
         let token = Token { mfa, created: now, created_by: who.clone(), ..self.next_login_token(who)? };
@@ -153,6 +153,7 @@ impl<'a> Approvers<'a> {
     pub fn of_path(&self, environment: &EnvironmentName, path: &str) -> Vec<&PrincipalName> {
         let check = |ctx: &RequestContext<'_>| {
             ctx.token.expires.is_none()
+                && ctx.state.check_approver_login(ctx.token, Assurance::Basic).is_ok()
                 && ctx.state.authorize(&ctx.access(), Capability::Approve, Some(environment), path).is_ok()
         };
         self.passing(|grants| grants.estimate_in(environment).has(Capability::Approve), check, usize::MAX)
@@ -164,6 +165,7 @@ impl<'a> Approvers<'a> {
         let check = |ctx: &RequestContext<'_>| {
             ctx.token.expires.is_none()
                 && !is_root_token(ctx)
+                && ctx.state.check_approver_login(ctx.token, Assurance::Basic).is_ok()
                 && ADMINISTRATION.iter().all(|capability| ctx.permit_system(*capability, "").is_ok())
         };
         self.passing(|_| true, check, limits::LISTED_APPROVERS_MAX)

@@ -219,6 +219,7 @@ fn decide_new(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
     areas::changes::check_effects(ctx, &mut events)?;
     new_names::check(ctx.state, &events)?;
     disclosure::review(ctx, &mut events)?;
+    two_person::record_effects(ctx, &mut events)?;
     Ok((events, reply))
 }
 

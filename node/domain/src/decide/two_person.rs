@@ -1,27 +1,58 @@
-//! The two-person rule: who controls a token, and which principals are different people.
+//! The two-person rule: who controls a token, and which principals are different people. `verdict` has the one function that
+//! decides whether an approval counts.
 //!
 //! A token is controlled by everyone in its creator chain: its creator can create another, and the creator of its user or machine
 //! can log in as that. Two principals are two people only if neither controls the other's token. Logins of one entity are one
 //! person.
 
+mod admissions;
+mod control;
 mod person;
 mod provider;
+mod splits;
+mod verdict;
+mod workload;
 
 pub(crate) use person::Person;
+pub(crate) use splits::confirm_split;
+pub(crate) use verdict::{ApprovalKind, ApprovalRequest, Assurance};
 
-use crate::areas::administration::Grantee;
+use crate::areas::administration::{ADMISSIONS_LEVEL, Grantee};
 use crate::areas::pipelines::PRINCIPAL_PREFIX;
-use crate::decide::RequestContext;
+use crate::decide::{RequestContext, SYSTEM_PRINCIPAL};
+use crate::event::Event;
 use crate::identity::{Grants, IdentityState, Issuer, LoginSource, PERSON, jwt_principal, machine_principal, user_principal};
 use crate::ids::{PolicyName, PrincipalName, Stamp};
 use crate::limits;
 use crate::operation::{APPROVALS_LEVEL, MAINTENANCE_LEVEL};
 use crate::policy::{Capability, ROOT};
+use crate::rejection::Rejection;
 use crate::state::State;
 use crate::token::{Login, Token};
 use std::collections::BTreeSet;
 
+/// Adds the records of how a decision changes admissions, and of the logins that it unlinks.
+pub(super) fn record_effects(ctx: &RequestContext<'_>, events: &mut Vec<Event>) -> Result<(), Rejection> {
+    if ctx.state.members().level() < ADMISSIONS_LEVEL {
+        return Ok(());
+    }
+    let logins = splits::edited_logins(ctx.state, events);
+    let workloads = admissions::affected(ctx, events, &logins);
+    if logins.is_empty() && workloads.is_empty() {
+        return Ok(());
+    }
+    let after = ctx.state.after_events(events, ctx.context.stamp, &ctx.token.principal)?;
+    let updates = admissions::updates(ctx, events, &after, &workloads);
+    events.extend(updates.into_iter().chain(splits::records(ctx, &after, &logins)?));
+    Ok(())
+}
+
 impl RequestContext<'_> {
+    /// Whether the caller has the root token, or a child of it in the same name. Merely holding the policy `root` is not enough.
+    pub(crate) fn is_root_token(&self) -> bool {
+        self.state.lineage_principals(self.token).into_iter().all(is_root) && self.holds_root()
+    }
+
     /// The creator chain of the caller's token and the authors of provider changes behind it, excluding the caller.
     pub(crate) fn token_creators(&self) -> Vec<PrincipalName> {
         let mut creators = self.state.creator_chain(self.token);
@@ -51,7 +82,7 @@ impl RequestContext<'_> {
 
     /// Why the caller is not an independent approver of `what`. `chain` has the creators of the token with which `requested_by`
     /// requested it.
-    pub(crate) fn why_not_independent(
+    fn why_not_independent(
         &self,
         what: &str,
         requested_by: &PrincipalName,
@@ -239,6 +270,11 @@ impl State {
         rules.any(|rule| !rule.deny && rule.capabilities.has(Capability::Identities))
             || grants.vault_policies().filter_map(|name| self.areas.acl.get(name)).any(|policy| policy.controls_logins())
     }
+}
+
+/// Whether this is the name of the root token, or of the cluster itself.
+fn is_root(name: &PrincipalName) -> bool {
+    [ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str())
 }
 
 /// Whether this is a machine, certificate, JWT or pipeline principal, for which the state cannot tell which person logs in.

@@ -38,5 +38,6 @@ pub use rows::{
     CertRole, Failures, GroupsClaim, Issuer, IssuerKeys, Machine, PasswordHash, SecretId, SecretIdOptions, Totp, User,
     WrapSource, Wrapped, certificate_principal, jwt_principal, machine_principal, token_principal, user_principal,
 };
+pub(crate) use rows::{certificate_principals, jwt_principals};
 pub use state::{IdentityRow, IdentityState};
 pub use token_attributes::{TokenAttributes, VaultTokenSpec};

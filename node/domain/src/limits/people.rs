@@ -14,3 +14,7 @@ pub const PROFILE_FACTORS_MAX: usize = 16;
 pub const DISTINCT_PAIRS_MAX: usize = 100_000;
 /// Most pairs in a list of likely duplicates.
 pub const LISTED_DUPLICATES_MAX: usize = 1_000;
+/// Most logins from which one login was unlinked without a confirmation.
+pub const FORMER_LOGINS_MAX: usize = 256;
+/// Most bytes of admissions that one decision records. That is enough for about 10,000 workloads.
+pub const ADMISSION_RECORDS_BYTES_MAX: usize = 2 << 20;

@@ -9,7 +9,7 @@ macro_rules! administration {
             PolicyGrantEnd = 981 "policy.grant-end" nothing Progress Admin,
             /// List temporary grants and delegations.
             PolicyGrantList = 982 "policy.grants" Identities Query Allowed,
-            /// Confirm that a login is independent of those who invited or reset it. Without an approval, only the root token may.
+            /// Confirm that a login is independent of those who invited or reset it, or admit a workload as an approver. Without an approval, only the root token may.
             UserConfirm = 983 "user.confirm" Identities Action Never,
         }
     };

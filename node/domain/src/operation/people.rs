@@ -11,7 +11,7 @@ macro_rules! people {
             PersonDistinct = 882 "person.distinct" Identities Setting Admin,
             /// List logins that probably belong to one person, but are not linked.
             PersonDuplicates = 883 "person.duplicates" Identities Query Allowed,
-            /// Record that a login role's provider was changed or confirmed.
+            /// Record that a login role's provider was changed or confirmed, or that a workload's admission as an approver changed.
             IssuerHistory = 884 "issuer.history" nothing Progress Admin Replayed,
             /// Require a second factor of a user, or lift that requirement.
             UserRequireTotp = 885 "user.require-totp" Identities AccessChange Admin Shown,

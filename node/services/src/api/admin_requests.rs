@@ -2,7 +2,9 @@
 
 use crate::api::{convert, people, policy_rules};
 use crate::request::{Caller, ServiceContext};
-use node_domain::areas::administration::{AdminRequest, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval};
+use node_domain::areas::administration::{
+    ADMISSIONS_LEVEL, AdminRequest, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval, Workload,
+};
 use node_domain::command::Expectation;
 use node_domain::ids::{IdentityName, PolicyName};
 use node_domain::operation::APPROVALS_LEVEL;
@@ -57,6 +59,9 @@ pub(super) async fn prepare(
     if !matches!(message.kind, None | Some(Kind::Grant(_) | Kind::Delegate(_) | Kind::Confirm(_))) {
         services.check_feature(APPROVALS_LEVEL, "this kind of change request")?;
     }
+    if matches!(&message.kind, Some(Kind::Confirm(subject)) if subject.name.contains('/')) {
+        services.check_feature(ADMISSIONS_LEVEL, "admission of workloads")?;
+    }
     let mut message = message.clone();
     // A delegation may name an entity that is yet to be created.
     if let Some(
@@ -77,6 +82,9 @@ pub(super) fn parse(message: &v1::AdminRequest, caller: Option<&Grantee>) -> Res
         }
         Some(Kind::Grant(message)) => parse_grant(message).map(AdminRequest::Grant),
         Some(Kind::Delegate(message)) => parse_grant(message).map(AdminRequest::Delegate),
+        Some(Kind::Confirm(subject)) if subject.name.contains('/') => {
+            Ok(AdminRequest::Admit { workload: Workload::parse(&subject.name)?, description: String::new() })
+        }
         Some(Kind::Confirm(user)) => Ok(AdminRequest::Confirm(IdentityName::parse(&user.name)?)),
         Some(Kind::ConfirmIssuer(name)) => {
             let role = match name.strip_prefix("cert-role/") {
@@ -125,6 +133,7 @@ pub(super) fn to_proto(request: &AdminRequest) -> v1::AdminRequest {
             policies: removal.policies.iter().map(ToString::to_string).collect(),
         }),
         AdminRequest::ConfirmProvider { role, .. } => Kind::ConfirmIssuer(role.to_string()),
+        AdminRequest::Admit { workload, .. } => Kind::Confirm(v1::ConfirmUserRequest { name: workload.to_string() }),
     };
     v1::AdminRequest { kind: Some(kind) }
 }

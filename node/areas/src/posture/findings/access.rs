@@ -4,6 +4,7 @@ use super::finding::{Finding, Kind, time_between};
 use super::{Inputs, Survey};
 use crate::access::holders::{self, Holder, Source};
 use node_domain::State;
+use node_domain::areas::administration::Workload;
 use node_domain::areas::entities::ENTITIES_FOLDER;
 use node_domain::areas::posture::limits::DAY_MS;
 use node_domain::areas::posture::{Action, Target};
@@ -50,6 +51,8 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
             .chain(logins.iter().filter_map(root_login))
             .chain(logins.iter().flat_map(|holder| long_lived_secret_ids(state, holder, viewer.now)));
         survey.findings.extend(findings.filter(|found| may(Capability::Identities, &found.subject)));
+        let unreviewed = state.unreviewed_workloads().filter(|workload| may(Capability::Identities, &workload.subject()));
+        survey.findings.extend(unreviewed.map(unreviewed_workload));
         let visible = state.duplicates().into_iter().filter(|_| may(Capability::Identities, ENTITIES_FOLDER));
         survey.findings.extend(visible.map(|found| likely_duplicate(state, &found)));
     }
@@ -201,6 +204,12 @@ fn shared_approvers<'a>(state: &'a State, users: impl Iterator<Item = &'a User>)
         findings.extend(users.into_iter().map(|user| chosen_password(user, detail.clone())));
     }
     findings
+}
+
+fn unreviewed_workload(workload: &Workload) -> Finding {
+    let detail = "it could approve before the upgrade, and still can for anyone who runs it: admit it, or remove its permission to approve";
+    let fix = format!("holdfast user confirm {workload}");
+    Finding::new(Kind::SharedApprover, Severity::Warning, &workload.to_string(), detail.to_owned(), fix).proposed()
 }
 
 fn likely_duplicate(state: &State, Duplicate { logins: [first, second], reason }: &Duplicate) -> Finding {

@@ -1,6 +1,6 @@
 //! An administrative change, as it is requested and as it is reviewed.
 
-use super::{DELEGATION_TTL_MS, Grantee};
+use super::{DELEGATION_TTL_MS, Grantee, Workload};
 use crate::ids::{IdentityName, PolicyName};
 use crate::limits;
 use crate::policy::Rule;
@@ -59,6 +59,13 @@ pub enum AdminRequest {
         /// The provider and who configured it. The leader sets it.
         description: String,
     },
+    /// Let a workload approve for as long as its definition is unchanged.
+    Admit {
+        /// The workload.
+        workload: Workload,
+        /// Who can log in as it, and what it may approve. The leader sets it.
+        description: String,
+    },
 }
 
 /// A request, with the state in which it was reviewed.
@@ -94,11 +101,12 @@ impl AdminRequest {
     pub(crate) fn subject(&self) -> String {
         match self {
             AdminRequest::Edit(edit) => edit.name.to_string(),
+            AdminRequest::Admit { workload, .. } => workload.subject(),
             _ => self.target().as_ref().map(Grantee::subject).unwrap_or_default(),
         }
     }
 
-    /// Whom it concerns. `None` for an edit, which concerns every holder of the policy.
+    /// Whom it concerns. `None` for an edit, which concerns every holder of the policy, and for a pipeline or token.
     #[must_use]
     pub fn target(&self) -> Option<Grantee> {
         match self {
@@ -107,6 +115,7 @@ impl AdminRequest {
             AdminRequest::Edit(_) => None,
             AdminRequest::Remove(removal) => Some(removal.from.clone()),
             AdminRequest::ConfirmProvider { role, .. } => Some(role.clone()),
+            AdminRequest::Admit { workload, .. } => workload.grantee(),
         }
     }
 }
@@ -124,7 +133,7 @@ impl AdminChange {
         match self.request {
             AdminRequest::Grant(_) => "grant",
             AdminRequest::Delegate(_) => "delegate",
-            AdminRequest::Confirm(_) | AdminRequest::ConfirmProvider { .. } => "confirm",
+            AdminRequest::Confirm(_) | AdminRequest::ConfirmProvider { .. } | AdminRequest::Admit { .. } => "confirm",
             AdminRequest::Edit(PolicyEdit { rules: Some(_), .. }) => "put-policy",
             AdminRequest::Edit(_) => "delete-policy",
             AdminRequest::Remove(_) => "remove-policies",
@@ -150,6 +159,7 @@ impl AdminChange {
             AdminRequest::ConfirmProvider { role, description } => {
                 format!("confirm that the logins through {role} ({description}) belong to independent people")
             }
+            AdminRequest::Admit { workload, description } => format!("admit {workload} ({description}) as an approver"),
         }
     }
 
@@ -158,7 +168,7 @@ impl AdminChange {
     pub fn size_hint(&self) -> usize {
         let content: usize = match &self.request {
             AdminRequest::Edit(edit) => edit.rules.iter().flatten().map(Rule::size_hint).sum(),
-            AdminRequest::ConfirmProvider { description, .. } => description.len(),
+            AdminRequest::ConfirmProvider { description, .. } | AdminRequest::Admit { description, .. } => description.len(),
             _ => 0,
         };
         limits::ENTITY_NAME_BYTES_MAX

@@ -1,12 +1,14 @@
 //! Commands and events. New kinds are added at the end.
 
-use super::{GrantRecord, Grantee, PolicyGrant};
+use super::{Admission, GrantRecord, Grantee, PolicyGrant, Workload};
 use crate::areas::{Described, Recorded};
 use crate::ids::{IdentityName, PolicyName, PrincipalName};
 use crate::limits;
 use crate::operation::Operation;
 use crate::record::AuditTarget;
+use proto_record::codec;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// Client commands that need no approval.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -20,6 +22,7 @@ pub enum AdministrationCommand {
         grantee: Option<Grantee>,
         policies: Vec<PolicyName>,
     },
+    Admit(Workload),
 }
 
 /// Commands that the leader issues.
@@ -47,6 +50,13 @@ pub enum AdministrationEvent {
         user: PrincipalName,
         deleted: Vec<PrincipalName>,
     },
+    /// A workload's admission was made, changed or removed. It is automatic if it follows from another change.
+    AdmissionSet {
+        subject: String,
+        workload: Workload,
+        admission: Option<Arc<Admission>>,
+        is_automatic: bool,
+    },
 }
 
 impl Described for AdministrationCommand {
@@ -58,6 +68,7 @@ impl Described for AdministrationCommand {
             AdministrationCommand::EndGrant { grantee, .. } => {
                 (Operation::PolicyGrantEnd, String::new(), grantee.as_ref().map(Grantee::subject).unwrap_or_default())
             }
+            AdministrationCommand::Admit(workload) => (Operation::UserConfirm, String::new(), workload.subject()),
         }
     }
 }
@@ -74,17 +85,24 @@ impl Recorded for AdministrationEvent {
         match self {
             AdministrationEvent::Granted { .. } => Operation::PolicyGrant,
             AdministrationEvent::Ended { .. } => Operation::PolicyGrantEnd,
-            AdministrationEvent::Confirmed { .. } => Operation::UserConfirm,
+            AdministrationEvent::Confirmed { .. } | AdministrationEvent::AdmissionSet { is_automatic: false, .. } => {
+                Operation::UserConfirm
+            }
+            AdministrationEvent::AdmissionSet { is_automatic: true, .. } => Operation::IssuerHistory,
         }
     }
 
     fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            AdministrationEvent::Granted { subject, .. } | AdministrationEvent::Ended { subject, .. } => {
-                AuditTarget::system(subject)
-            }
+            AdministrationEvent::Granted { subject, .. }
+            | AdministrationEvent::Ended { subject, .. }
+            | AdministrationEvent::AdmissionSet { subject, .. } => AuditTarget::system(subject),
             AdministrationEvent::Confirmed { user, .. } => AuditTarget::system(user.as_str()),
         }
+    }
+
+    fn is_side_effect(&self) -> bool {
+        matches!(self, AdministrationEvent::AdmissionSet { is_automatic: true, .. })
     }
 
     fn varying_bytes(&self) -> usize {
@@ -93,6 +111,7 @@ impl Recorded for AdministrationEvent {
             AdministrationEvent::Granted { subject, records } => subject.len() + records.iter().map(bytes).sum::<usize>(),
             AdministrationEvent::Ended { subject, record } => subject.len() + bytes(record),
             AdministrationEvent::Confirmed { deleted, .. } => deleted.iter().map(|name| name.as_str().len() + 4).sum(),
+            AdministrationEvent::AdmissionSet { .. } => codec::encoded_bytes(self),
         }
     }
 }

@@ -4,11 +4,13 @@
 //! A granted policy is stored with its user, machine, entity, group or login role like any other, so that every listing and
 //! report shows it. This area stores only what those objects have no field for, such as a grant's expiry.
 
+mod admission;
 mod change;
 mod command;
 mod grantee;
 mod state;
 
+pub use admission::{ADMISSIONS_LEVEL, Admission, AdmissionSource, Workload};
 pub use change::{AdminChange, AdminRequest, PolicyEdit, PolicyGrant, PolicyRemoval};
 pub use command::{AdministrationCommand, AdministrationEvent, AdministrationSystemCommand};
 pub use grantee::Grantee;

@@ -1,12 +1,13 @@
-//! The terms of grants, and the confirmed users.
+//! The terms of grants, the confirmed users and the admitted workloads.
 
-use super::{AdministrationCommand, AdministrationEvent, AdministrationSystemCommand, Grantee};
+use super::{AdministrationCommand, AdministrationEvent, AdministrationSystemCommand, Admission, Grantee, Workload};
 use crate::areas::Area;
 use crate::areas::entities::EntityId;
 use crate::ids::{EnvironmentName, PolicyName, PrincipalName, Stamp};
 use crate::record::{Digest, RecordContext, Set, Table, variant};
 use crate::schemas;
 use serde::{Deserialize, Serialize};
+use std::sync::Arc;
 
 /// The state of the area.
 #[derive(Clone, Debug, Default)]
@@ -14,6 +15,7 @@ pub struct Administration {
     grants: Set<GrantRows>,
     /// When each user was first confirmed. It does not apply to a later user of the same name.
     pub(crate) confirmed: Table<ConfirmedRows>,
+    admissions: Table<AdmissionRows>,
 }
 
 /// The terms on which one policy was granted.
@@ -49,12 +51,14 @@ pub enum GrantTerms {
 pub enum AdministrationRow {
     Grant(GrantRecord),
     Confirmed(PrincipalName, Stamp),
+    Admission(Workload, Arc<Admission>),
 }
 
 schemas! {
     kind = Administration::ROWS;
     GrantRows = |record: &GrantRecord| variant(0, record);
     pub(crate) ConfirmedRows = |user: &PrincipalName, at: &Stamp| AdministrationRow::Confirmed(user.clone(), *at);
+    AdmissionRows = |workload: &Workload, admission: &Arc<Admission>| AdministrationRow::Admission(workload.clone(), admission.clone());
 }
 
 impl GrantTerms {
@@ -72,6 +76,14 @@ impl Administration {
     /// All records, by grantee.
     pub fn grants(&self) -> impl Iterator<Item = &GrantRecord> {
         self.grants.iter()
+    }
+
+    pub(crate) fn admission(&self, workload: &Workload) -> Option<&Admission> {
+        self.admissions.get(workload).map(|admission| &**admission)
+    }
+
+    pub(crate) fn admissions(&self) -> impl Iterator<Item = (&Workload, &Admission)> {
+        self.admissions.iter().map(|(workload, admission)| (workload, &**admission))
     }
 
     pub(crate) fn temporary(&self) -> impl Iterator<Item = &GrantRecord> {
@@ -97,6 +109,9 @@ impl Area for Administration {
             AdministrationEvent::Ended { record, .. } => {
                 self.grants.remove(record, digest).ok_or("the grant does not exist")?;
             }
+            AdministrationEvent::AdmissionSet { workload, admission, .. } => {
+                self.admissions.set(workload.clone(), admission.clone(), digest);
+            }
             AdministrationEvent::Confirmed { user, deleted } => {
                 for name in deleted {
                     self.confirmed.remove(name, digest).ok_or("the user was not confirmed")?;
@@ -111,13 +126,15 @@ impl Area for Administration {
 
     fn rows(&self) -> impl Iterator<Item = AdministrationRow> + '_ {
         let confirmed = self.confirmed.iter().map(|(user, at)| AdministrationRow::Confirmed(user.clone(), *at));
-        self.grants.iter().cloned().map(AdministrationRow::Grant).chain(confirmed)
+        let admissions = self.admissions.iter().map(|(workload, it)| AdministrationRow::Admission(workload.clone(), it.clone()));
+        self.grants.iter().cloned().map(AdministrationRow::Grant).chain(confirmed).chain(admissions)
     }
 
     fn load_row(&mut self, row: AdministrationRow) {
         match row {
             AdministrationRow::Grant(record) => self.grants.load(record),
             AdministrationRow::Confirmed(user, at) => self.confirmed.load(user, at),
+            AdministrationRow::Admission(workload, admission) => self.admissions.load(workload, admission),
         }
     }
 

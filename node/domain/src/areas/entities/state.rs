@@ -139,6 +139,16 @@ impl Entities {
         aliases.flat_map(|(_, alias)| &alias.principals).chain([principal]).cloned().collect()
     }
 
+    /// The linked principals whose names start with `prefix`.
+    pub(crate) fn principals_with_prefix(&self, prefix: &PrincipalName) -> Vec<PrincipalName> {
+        let keys = self.keys.range(Key::Principal(prefix.clone())..);
+        let matching = keys.map_while(|(key, _)| match key {
+            Key::Principal(name) if name.as_str().starts_with(prefix.as_str()) => Some(name.clone()),
+            _ => None,
+        });
+        matching.collect()
+    }
+
     /// The aliases of an entity or group.
     pub fn aliases_of(&self, id: EntityId) -> impl Iterator<Item = EntryAndBody<'_, Alias>> {
         self.referrers(id).filter_map(|entry| Some((entry, entry.alias()?)))

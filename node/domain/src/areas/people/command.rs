@@ -42,6 +42,11 @@ pub enum PeopleEvent {
     ProviderChanged(Arc<ProviderChange>),
     /// The change was confirmed, or its role is gone.
     ProviderChangeCleared(Grantee),
+    /// The logins that were linked to this one, and whose split nobody has confirmed.
+    FormerLoginsSet {
+        login: PrincipalName,
+        former: Vec<PrincipalName>,
+    },
 }
 
 impl Described for PeopleCommand {
@@ -57,7 +62,7 @@ impl Described for PeopleCommand {
 impl Recorded for PeopleEvent {
     fn operation(&self) -> Operation {
         match self {
-            Self::ProfileSet(_) | Self::ProfileForgotten(_) => Operation::PersonUpdate,
+            Self::ProfileSet(_) | Self::ProfileForgotten(_) | Self::FormerLoginsSet { .. } => Operation::PersonUpdate,
             Self::LoginRefused { .. } => Operation::LoginCause,
             Self::MarkedDistinct { .. } => Operation::PersonDistinct,
             Self::RoleWritten(_) | Self::RoleDeleted(_) | Self::ProviderChanged(_) | Self::ProviderChangeCleared(_) => {
@@ -69,7 +74,7 @@ impl Recorded for PeopleEvent {
     fn audit_target(&self) -> AuditTarget<'_> {
         AuditTarget::system(match self {
             Self::ProfileSet(profile) => profile.principal.as_str(),
-            Self::ProfileForgotten(principal) => principal.as_str(),
+            Self::ProfileForgotten(principal) | Self::FormerLoginsSet { login: principal, .. } => principal.as_str(),
             Self::LoginRefused { subject, .. } | Self::MarkedDistinct { subject, .. } => subject,
             Self::RoleWritten(history) => history.issuer.as_str(),
             Self::RoleDeleted(issuer) => issuer.as_str(),

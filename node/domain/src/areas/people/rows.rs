@@ -14,6 +14,7 @@ pub enum PeopleRow {
     Distinct(Arc<DistinctPair>),
     Role(Arc<RoleHistory>),
     ProviderChange(Arc<ProviderChange>),
+    FormerLogins(PrincipalName, Vec<PrincipalName>),
 }
 
 /// What a provider stated at the last login of a principal. It outlives the role and the entity, so that audit records keep their names.

@@ -16,6 +16,8 @@ pub struct People {
     distinct: Table<DistinctRows>,
     roles: Table<RoleRows>,
     provider_changes: Table<ProviderChangeRows>,
+    /// Invariant: symmetric, and no list is empty.
+    former_logins: Table<FormerLoginRows>,
 }
 
 schemas! {
@@ -24,6 +26,7 @@ schemas! {
     DistinctRows = |_: &[PrincipalName; 2], pair: &Arc<DistinctPair>| PeopleRow::Distinct(pair.clone());
     RoleRows = |_: &IdentityName, history: &Arc<RoleHistory>| PeopleRow::Role(history.clone());
     ProviderChangeRows = |_: &Grantee, change: &Arc<ProviderChange>| PeopleRow::ProviderChange(change.clone());
+    FormerLoginRows = |login: &PrincipalName, former: &Vec<PrincipalName>| PeopleRow::FormerLogins(login.clone(), former.clone());
 }
 
 impl People {
@@ -44,6 +47,16 @@ impl People {
 
     pub(crate) fn distinct_count(&self) -> usize {
         self.distinct.len()
+    }
+
+    /// The logins that were linked to this one, and whose split nobody has confirmed.
+    pub(crate) fn former_logins(&self, login: &PrincipalName) -> &[PrincipalName] {
+        self.former_logins.get(login).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// The logins that have former logins.
+    pub(crate) fn splits(&self) -> impl ExactSizeIterator<Item = &PrincipalName> {
+        self.former_logins.keys()
     }
 
     pub(crate) fn role(&self, issuer: &IdentityName) -> Option<&RoleHistory> {
@@ -76,6 +89,9 @@ impl Area for People {
             PeopleEvent::RoleDeleted(issuer) => drop(self.roles.remove(issuer, digest)),
             PeopleEvent::ProviderChanged(change) => drop(self.provider_changes.put(change.role.clone(), change.clone(), digest)),
             PeopleEvent::ProviderChangeCleared(role) => drop(self.provider_changes.remove(role, digest)),
+            PeopleEvent::FormerLoginsSet { login, former } => {
+                self.former_logins.set(login.clone(), (!former.is_empty()).then(|| former.clone()), digest);
+            }
             PeopleEvent::LoginRefused { .. } => {}
         }
         Ok(())
@@ -85,7 +101,8 @@ impl Area for People {
         let profiles = self.profiles.values().cloned().map(PeopleRow::Profile);
         let distinct = self.distinct.values().cloned().map(PeopleRow::Distinct);
         let changes = self.provider_changes.values().cloned().map(PeopleRow::ProviderChange);
-        profiles.chain(distinct).chain(self.roles.values().cloned().map(PeopleRow::Role)).chain(changes)
+        let former = self.former_logins.iter().map(|(login, former)| PeopleRow::FormerLogins(login.clone(), former.clone()));
+        profiles.chain(distinct).chain(self.roles.values().cloned().map(PeopleRow::Role)).chain(changes).chain(former)
     }
 
     fn load_row(&mut self, row: PeopleRow) {
@@ -94,6 +111,7 @@ impl Area for People {
             PeopleRow::Distinct(pair) => self.distinct.load(pair.logins.clone(), pair),
             PeopleRow::Role(history) => self.roles.load(history.issuer.clone(), history),
             PeopleRow::ProviderChange(change) => self.provider_changes.load(change.role.clone(), change),
+            PeopleRow::FormerLogins(login, former) => self.former_logins.load(login, former),
         }
     }
 

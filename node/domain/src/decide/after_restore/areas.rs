@@ -50,9 +50,13 @@ impl Restore<'_> {
             A::People(event) => assess_people(event).map(A::People),
             A::Acl(AclEvent::Enforced(_)) | A::Lockout(LockoutEvent::PeriodSet { .. }) => Review,
             A::Administration(AdministrationEvent::Granted { .. }) => Review,
-            A::Administration(AdministrationEvent::Confirmed { .. }) => Lost,
+            A::Administration(
+                AdministrationEvent::Confirmed { .. } | AdministrationEvent::AdmissionSet { is_automatic: false, .. },
+            ) => Lost,
             // The leader removes an expired grant again.
-            A::Administration(AdministrationEvent::Ended { .. })
+            A::Administration(
+                AdministrationEvent::Ended { .. } | AdministrationEvent::AdmissionSet { is_automatic: true, .. },
+            )
             | A::Archive(ArchiveEvent::Stored { .. })
             | A::Credentials(CredentialsEvent::Changed(_) | CredentialsEvent::Forgotten(_))
             | A::Proofs(
@@ -255,6 +259,7 @@ fn assess_people(event: &PeopleEvent) -> AfterRestore<PeopleEvent> {
         | E::LoginRefused { .. }
         | E::RoleWritten(_)
         | E::RoleDeleted(_)
+        | E::FormerLoginsSet { .. }
         | E::ProviderChanged(_)
         | E::ProviderChangeCleared(_) => Ignore,
     }

@@ -2,7 +2,7 @@
 //! for system commands.
 
 pub(super) mod acl;
-mod administration;
+pub(super) mod administration;
 mod archive;
 mod audit_streams;
 pub(crate) mod break_glass;

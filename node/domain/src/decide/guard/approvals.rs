@@ -149,10 +149,9 @@ impl State {
         now: Stamp,
         could_approve: impl Fn(&PrincipalName) -> bool,
     ) -> Approvals<'a> {
-        let requester = self.person(requested_by);
         let mut counted: Vec<&PrincipalName> = Vec::new();
         let (valid, lapsed) = approved_by.iter().partition(|who| {
-            let is_another = self.person(who).why_same(&requester).is_none()
+            let is_another = self.approval_still_counts(who, requested_by, now)
                 && !counted.iter().any(|other| self.are_one_person(other, who, now));
             let is_valid = is_another && could_approve(who);
             if is_valid {

@@ -1,9 +1,9 @@
 //! Decides promotions between environments: plan, approve, reject, cancel and apply.
 
 use super::alerts;
-use crate::decide::areas::changes::approvers;
 use crate::decide::comparisons::ValueUse;
 use crate::decide::secrets::{NewVersion, check_not_expired};
+use crate::decide::two_person::{ApprovalKind, ApprovalRequest};
 use crate::decide::{CommandReply, Context, DecideResult, RequestContext, quota};
 use crate::event::{Cause, Event, PromotedFrom};
 use crate::guard::{AlertKind, GuardEvent, Promotion, PromotionItem, PromotionState, Severity};
@@ -92,10 +92,18 @@ impl RequestContext<'_> {
         self.permit_approval(plan)?;
         let creators = self.state.guard.promotions.creators(id);
         let is_protected = self.state.areas.changes.approvals_for(&plan.to, plan.items_to_write().map(|item| &item.to)) > 0;
-        let same_person = self.why_not_independent("a promotion", &plan.requested_by, creators, plan.created, &plan.approved_by);
-        if let Some(why) = same_person.or_else(|| approvers::why_unconfirmed(self).filter(|_| is_protected)) {
-            return Err(Reason::SamePerson { access: self.promotion_access(plan, "approve"), promotion: id, detail: why }.into());
-        }
+        let request = ApprovalRequest {
+            kind: ApprovalKind::Promotion { is_protected },
+            requested_by: &plan.requested_by,
+            creators,
+            created: plan.created,
+            approved_by: &plan.approved_by,
+        };
+        self.check_approval(&request).map_err(|refusal| Reason::SamePerson {
+            access: self.promotion_access(plan, "approve"),
+            promotion: id,
+            detail: refusal.to_string(),
+        })?;
         let who = &self.token.principal;
         if plan.approved_by.iter().any(|other| self.state.are_one_person(who, other, self.context.stamp)) {
             return Err(Rejection::Exists {

@@ -3,6 +3,7 @@
 
 use super::done;
 use crate::decide::guard::alerts;
+use crate::decide::two_person::{ApprovalKind, ApprovalRequest};
 use crate::decide::{CommandReply, DecideResult, RequestContext, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, EnvironmentChange, Severity};
@@ -97,13 +98,14 @@ impl RequestContext<'_> {
         let emergency = self.emergency_to_review(environment, id)?;
         let now = self.context.stamp;
         let who = &self.token.principal;
-        let why = self.why_not_independent(
-            "an emergency",
-            &emergency.asked_by,
-            emergency.makers.as_slice(),
-            emergency.asked,
-            &emergency.approved_by,
-        );
+        let request = ApprovalRequest {
+            kind: ApprovalKind::EmergencyRotation,
+            requested_by: &emergency.asked_by,
+            creators: emergency.makers.as_slice(),
+            created: emergency.asked,
+            approved_by: &emergency.approved_by,
+        };
+        let why = self.check_approval(&request).err().map(|refusal| refusal.to_string());
         if let Some(why) = why.or_else(|| self.why_lapsed(environment, emergency)) {
             return Err(Rejection::Denied {
                 principal: who.to_string(),

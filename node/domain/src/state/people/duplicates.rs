@@ -31,7 +31,14 @@ impl State {
         let own = self.areas.entities.all_logins_of(one);
         let others = self.areas.entities.all_logins_of(other);
         let pairs = || own.iter().flat_map(|one| others.iter().map(move |other| (one, other)));
-        if own.contains(other) || pairs().any(|(one, other)| self.is_separated(one, other)) {
+        if own.contains(other) {
+            return None;
+        }
+        // An earlier decision that they are two people does not apply to a later split.
+        if pairs().any(|(one, other)| self.areas.people.former_logins(one).contains(other)) {
+            return Some("they were linked, and nobody else has confirmed the split".to_owned());
+        }
+        if pairs().any(|(one, other)| self.is_separated(one, other)) {
             return None;
         }
         pairs().find_map(|(one, other)| self.shared_attribute(one, other))
@@ -62,7 +69,10 @@ impl State {
             let numbered = logins.iter().enumerate();
             numbered.flat_map(move |(at, one)| logins[at + 1..].iter().take(NEIGHBOURS_MAX).map(move |other| (one, other)))
         });
-        let pairs = pairs.filter(|(one, other)| self.can_log_in(one) || self.can_log_in(other));
+        let people = &self.areas.people;
+        let split = people.splits().flat_map(|one| people.former_logins(one).iter().map(move |other| (one, other)));
+        let split = split.filter(|(one, other)| self.can_log_in(one) && self.can_log_in(other));
+        let pairs = pairs.chain(split).filter(|(one, other)| self.can_log_in(one) || self.can_log_in(other));
         self.one_per_pair_of_people(pairs.filter_map(|(one, other)| self.duplicate(one, other)))
     }
 

@@ -7,7 +7,7 @@ use matrix::samples::Sample;
 use matrix::ways::Way;
 use node_domain::areas::administration::{
     AdminChange, AdminRequest, Administration, AdministrationCommand, AdministrationEvent, AdministrationRow,
-    AdministrationSystemCommand, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval,
+    AdministrationSystemCommand, Admission, AdmissionSource, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval, Workload,
 };
 use node_domain::areas::changes::Change;
 use node_domain::areas::entities::EntityId;
@@ -18,6 +18,7 @@ use node_domain::ids::{IdentityName, Stamp};
 use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
+use std::sync::Arc;
 
 const TTL_MS: u64 = 60_000;
 
@@ -118,6 +119,33 @@ fn nobody_ends_a_grant_of_others_a_permanent_one_or_one_with_deny_rules() {
     let world = world.when("guest", end_grant(None, &["shared", "guests"])).then_fails_with("does not exist");
     let world = world.when("guest", end_grant(None, &["shared", "freeze"])).then_fails_with("deny rules");
     assert_eq!(world.state.areas().administration.grants().count(), 3);
+}
+
+#[test]
+fn admissions_keep_their_bytes() {
+    let names = ["machine/a", "issuer/a", "cert-role/a", "pipeline/a", "token/010101010101010101010101"];
+    let sources = [AdmissionSource::Confirmation, AdmissionSource::RootDefinition, AdmissionSource::Upgrade];
+    let mut lines = Vec::new();
+    for (name, source) in names.into_iter().zip(sources.into_iter().cycle()) {
+        let workload = Workload::parse(name).unwrap();
+        assert_eq!(workload.to_string(), name);
+        let admission = Arc::new(Admission {
+            source,
+            login: [2; 32],
+            permissions: [[3; 32]].into(),
+            creators: vec![principal("ana")],
+            logins_from: Stamp(4),
+            has_lapsed: true,
+        });
+        let row = AdministrationRow::Admission(workload.clone(), admission.clone());
+        let request = AdminRequest::Admit { workload: workload.clone(), description: "b".into() };
+        let event =
+            AdministrationEvent::AdmissionSet { subject: name.into(), workload, admission: Some(admission), is_automatic: true };
+        lines.push((format!("Event/{name}"), hex(&codec::encode(Kind::Event, &Event::Area(AreaEvent::Administration(event))))));
+        lines.push((format!("Row/{name}"), hex(&codec::encode(Kind::Row, &row))));
+        lines.push((format!("Request/{name}"), hex(&codec::encode(Kind::Row, &request))));
+    }
+    assert_golden("admissions", &lines);
 }
 
 #[test]

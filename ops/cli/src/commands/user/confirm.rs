@@ -10,14 +10,15 @@ use crate::{
     settings::Session,
 };
 
-/// Confirm that a user is independent of who invited or reset them, so that they can approve each other's requests.
+/// Confirm that a user is independent of who invited or reset them, or admit a workload as an approver.
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast user confirm ben --propose
+  holdfast user confirm machine/release-bot --propose
 
 Any independent approver checks with the user, and approves. Only the root token needs no approval.")]
 pub(crate) struct Confirm {
-    /// The user name.
+    /// The user name, or machine/NAME, issuer/NAME, cert-role/NAME, pipeline/NAME or token/ACCESSOR.
     name: String,
     #[command(flatten)]
     proposal: Proposal,
@@ -33,6 +34,11 @@ impl Confirm {
             return proposal.submit(session, &client, v1::ProposeChangeRequest { admin, ..Default::default() }).await;
         }
         let index = client.administration().confirm_user(request).await.context(|| format!("confirm user {name}"))?.index;
-        session.out.done(&json!({ "name": name, "index": index }), &format!("confirmed that {name} is an independent person"))
+        let text = if name.contains('/') {
+            format!("admitted {name} as an approver")
+        } else {
+            format!("confirmed that {name} is an independent person")
+        };
+        session.out.done(&json!({ "name": name, "index": index }), &text)
     }
 }

@@ -2,13 +2,13 @@
 //! rule treats them as a separate person. The user's earlier actions are still attributed to those administrators.
 
 use super::to_event;
-use crate::areas::administration::{AdminRequest, AdministrationEvent};
-use crate::decide::areas::credentials;
-use crate::decide::{RequestContext, SYSTEM_PRINCIPAL};
+use crate::areas::administration::{AdminRequest, AdministrationEvent, Workload};
+use crate::decide::RequestContext;
+use crate::decide::areas::{credentials, people};
 use crate::event::Event;
 use crate::identity::{LoginSource, user_principal};
 use crate::ids::{IdentityName, PrincipalName, Stamp};
-use crate::policy::{Capability, ROOT};
+use crate::policy::Capability;
 use crate::rejection::{ObjectKind, Rejection, SYSTEM};
 use crate::state::State;
 use crate::token::Token;
@@ -62,25 +62,37 @@ pub(super) fn parties(state: &State, request: &AdminRequest, approver: &Principa
         AdminRequest::ConfirmProvider { role, .. } => {
             state.changes_of_provider(role).into_iter().flat_map(|change| &change.authors).cloned().collect()
         }
+        AdminRequest::Admit { workload, .. } => {
+            let change = workload.grantee().and_then(|role| state.unconfirmed_change(&role));
+            change.into_iter().flat_map(|change| &change.authors).cloned().collect()
+        }
         _ => BTreeSet::new(),
     }
 }
 
-/// Confirms a user without approval. Only the root token may do so, because a team of two has no third person to approve; merely
-/// holding the policy `root` is not enough.
-pub(super) fn confirm_directly(ctx: &RequestContext<'_>, user: &IdentityName) -> Result<Vec<Event>, Rejection> {
-    let is_root_token =
-        ctx.state.lineage_principals(ctx.token).iter().all(|name| [ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str()));
-    if is_root_token && ctx.holds_root() {
-        return confirm(ctx, user);
+/// Checks that the caller may confirm without approval. The root token may, because a team of two has no third person to approve.
+/// `name` is the subject as `holdfast user confirm` takes it.
+pub(super) fn check_root_token(ctx: &RequestContext<'_>, subject: String, name: &str) -> Result<(), Rejection> {
+    if ctx.is_root_token() {
+        return Ok(());
     }
     Err(Rejection::Denied {
         principal: ctx.token.principal.to_string(),
         capability: "confirm".into(),
-        subject: format!("user {user}"),
+        subject,
         environment: SYSTEM.into(),
-        why: format!("it needs a second person. Ask for approval with `holdfast user confirm {user} --propose`"),
+        why: format!("it needs a second person. Ask for approval with `holdfast user confirm {name} --propose`"),
     })
+}
+
+/// Admits a workload as an approver. The reviewers have seen its provider, so that is confirmed too.
+pub(super) fn admit(ctx: &RequestContext<'_>, workload: &Workload) -> Result<Vec<Event>, Rejection> {
+    let now = ctx.context.stamp;
+    let mut events = vec![ctx.state.admit_workload(workload, now)?];
+    if let Some(role) = workload.grantee().filter(|role| ctx.state.unconfirmed_change(role).is_some()) {
+        events.extend(people::confirm_provider(ctx.state, &role, now)?);
+    }
+    Ok(events)
 }
 
 pub(super) fn confirm(ctx: &RequestContext<'_>, user: &IdentityName) -> Result<Vec<Event>, Rejection> {

@@ -30,7 +30,7 @@ mod early_end;
 mod edits;
 mod grants;
 mod holder;
-pub(super) mod requests;
+pub(in crate::decide) mod requests;
 
 use crate::areas::administration::{AdministrationCommand, AdministrationEvent, AdministrationSystemCommand};
 use crate::areas::{AreaEvent, Described as _};
@@ -51,8 +51,15 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &AdministrationCommand) 
     let events = match command {
         AdministrationCommand::Grant(grant) => grants::apply_directly(ctx, grant)?,
         AdministrationCommand::ListGrants => vec![Event::Observed { operation, environment: None, subject }],
-        AdministrationCommand::Confirm(user) => confirmation::confirm_directly(ctx, user)?,
         AdministrationCommand::EndGrant { grantee, policies } => early_end::decide(ctx, grantee.as_ref(), policies)?,
+        AdministrationCommand::Confirm(user) => {
+            confirmation::check_root_token(ctx, format!("user {user}"), user.as_str())?;
+            confirmation::confirm(ctx, user)?
+        }
+        AdministrationCommand::Admit(workload) => {
+            confirmation::check_root_token(ctx, workload.to_string(), &workload.to_string())?;
+            confirmation::admit(ctx, workload)?
+        }
     };
     Ok((events, CommandReply::Done))
 }

@@ -25,6 +25,9 @@ pub(in crate::decide) fn prepare_review(ctx: &RequestContext<'_>, change: &Admin
             AdminRequest::ConfirmProvider { role: role.clone(), description: people::describe_provider(ctx.state, role) }
         }
         AdminRequest::Remove(removal) => AdminRequest::Remove(edits::normalize(ctx.state, removal)?),
+        AdminRequest::Admit { workload, .. } => {
+            AdminRequest::Admit { workload: workload.clone(), description: ctx.state.describe_workload(workload) }
+        }
         other => other.clone(),
     };
     let change = AdminChange { reviewed: version_digest(ctx.state, &request), request };
@@ -41,6 +44,9 @@ pub(in crate::decide) fn prepare_review(ctx: &RequestContext<'_>, change: &Admin
 /// Checks the permission to propose or apply a change. Administrators of the grantee or of the edited policy have it. So does
 /// anyone for their own login, except for a delegation.
 pub(in crate::decide) fn permit_request(ctx: &RequestContext<'_>, change: &AdminChange) -> Result<(), Rejection> {
+    if let AdminRequest::Admit { workload, .. } = &change.request {
+        return ctx.permit_system(Capability::Identities, &workload.subject()).map(drop);
+    }
     let Some(target) = change.request.target() else {
         return ctx.permit_system(Capability::Policies, &change.request.subject()).map(drop);
     };
@@ -82,6 +88,7 @@ pub(in crate::decide) fn check_fresh(state: &State, change: &AdminChange) -> Res
         return Ok(());
     }
     let path = match change.request.target() {
+        None if change.request.policies().is_empty() => change.request.subject(),
         None => format!("policy {}", change.request.subject()),
         Some(target) if change.request.policies().is_empty() => target.to_string(),
         Some(target) => format!("{target} or a requested policy"),
@@ -105,6 +112,7 @@ pub(in crate::decide) fn effects(
         AdminRequest::Edit(edit) => edits::edit(ctx, edit),
         AdminRequest::Remove(removal) => edits::remove(ctx.state, removal),
         AdminRequest::ConfirmProvider { role, .. } => people::confirm_provider(ctx.state, role, ctx.context.stamp),
+        AdminRequest::Admit { workload, .. } => confirmation::admit(ctx, workload),
     }
 }
 
@@ -175,6 +183,9 @@ fn has_token(state: &State, who: &PrincipalName, now: Stamp, test: impl Fn(&Toke
 fn version_digest(state: &State, request: &AdminRequest) -> [u8; 32] {
     if let AdminRequest::ConfirmProvider { role, .. } = request {
         return state.provider_fingerprint(role).unwrap_or_default();
+    }
+    if let AdminRequest::Admit { workload, .. } = request {
+        return state.workload_fingerprint(workload);
     }
     let target_version = request.target().and_then(|target| Holder::find(state, &target)).map_or([0; 2], Holder::version);
     let policies = request.policies().iter();

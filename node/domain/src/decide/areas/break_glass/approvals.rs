@@ -2,6 +2,7 @@
 
 use super::{alerts, check_status, cleanup, parse_line, people, readiness, step_event};
 use crate::areas::break_glass::{Approval, Approver, ClosureKind, Incident, Signature, Status, Step};
+use crate::decide::two_person::{ApprovalKind, ApprovalRequest};
 use crate::decide::{Approvers, CommandReply, DecideResult, RequestContext};
 use crate::guard::{AlertKind, Severity};
 use crate::ids::{PrincipalName, Stamp};
@@ -93,12 +94,17 @@ pub(super) fn check_approve<'a>(ctx: &RequestContext<'_>, incident: &'a Incident
     let approver = named_approver(ctx, incident, "approve")?;
     check_status(ctx, incident, &[Status::Pending, Status::Approved])?;
     let earlier: Vec<_> = incident.approvals.iter().map(|approval| approval.by.clone()).collect();
+    let approval = ApprovalRequest {
+        kind: ApprovalKind::BreakGlass,
+        requested_by: &request.requester,
+        creators: &request.makers,
+        created: request.requested,
+        approved_by: &earlier,
+    };
     let why = people::why_weak_login(ctx.token, &request.profile)
         .map(str::to_owned)
         .or_else(|| readiness::why_ineligible(state, &request.profile, approver, Some(&request.requester)))
-        .or_else(|| {
-            ctx.why_not_independent("emergency access", &request.requester, &request.makers, request.requested, &earlier)
-        });
+        .or_else(|| ctx.check_approval(&approval).err().map(|refusal| refusal.to_string()));
     if let Some(why) = why {
         return Err(denied(why));
     }

@@ -168,7 +168,7 @@ fn why_related(state: &State, approver: &PrincipalName, requester: &PrincipalNam
         let label = state.label(requester);
         state.may_log_in_as(&token, requester).then(|| format!("{approver} manages the identity provider's role of {label}"))
     };
-    state.person(approver).why_same(&state.person(requester)).or_else(controls_login)
+    controls_login().or_else(|| state.why_tied_by_name(approver, requester))
 }
 
 /// Returns the requesters whom the profile names directly, and the enabled users who hold one of its requester roles.

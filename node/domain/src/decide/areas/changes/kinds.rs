@@ -1,6 +1,6 @@
 //! What differs between the kinds of change. A new kind adds an arm to each function.
 
-use super::{approvers, rules, secrets};
+use super::{rules, secrets};
 use crate::areas::changes::{Change, ChangeItem, ChangeRequest, PreparedItem};
 use crate::decide::RequestContext;
 use crate::decide::areas::administration::requests as admin;
@@ -44,17 +44,6 @@ pub(super) fn permit_approval(ctx: &RequestContext<'_>, request: &ChangeRequest)
         Change::Admin(change) => admin::permit_approval(ctx, change),
         Change::Rule { before, .. } => rules::permit(ctx, Capability::Approve, before),
     }
-}
-
-/// Why the caller cannot approve this kind, although they are another person than the requester.
-pub(super) fn why_dependent(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Option<String> {
-    let Change::Admin(change) = &request.change else { return approvers::why_unconfirmed(ctx) };
-    if let Some(why) = admin::why_dependent(ctx.state, change, request, &ctx.token.principal, ctx.context.stamp) {
-        return Some(format!("{why}: ask another administrator"));
-    }
-    // Except for grants, the approver must be confirmed too: confirming a user, for example, adds an approver of protected
-    // changes.
-    approvers::why_unconfirmed(ctx).filter(|_| change.request.grant().is_none())
 }
 
 /// Whether a principal has the permission to approve the request, with an existing token or at its next login.

@@ -24,7 +24,6 @@
 //! - A root token bypasses rules: the rule would prove nothing. Root can only apply a rule change that nobody has rejected for 72
 //!   hours.
 
-pub(in crate::decide) mod approvers;
 mod auto_apply;
 #[deny(clippy::wildcard_enum_match_arm)]
 mod enforcement;

@@ -3,6 +3,7 @@
 use super::{auto_apply, kinds, rules, to_event};
 use crate::areas::changes::{Change, ChangeRequest, ChangesEvent, Outcome, PreparedItem, RequestRef};
 use crate::decide::guard::alerts;
+use crate::decide::two_person::{ApprovalKind, ApprovalRequest};
 use crate::decide::{CommandReply, DecideResult, RequestContext, quota};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
@@ -48,10 +49,9 @@ pub(super) fn approve(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Resu
     if who != requested_by {
         kinds::permit_approval(ctx, request)?;
     }
-    let same_person = ctx.why_not_independent("a change", requested_by, creators, *created, approved_by);
-    if let Some(why) = same_person.or_else(|| kinds::why_dependent(ctx, request)) {
-        return Err(denied(ctx, request, "approve", &why));
-    }
+    let approval =
+        ApprovalRequest { kind: ApprovalKind::Change(request), requested_by, creators, created: *created, approved_by };
+    ctx.check_approval(&approval).map_err(|refusal| denied(ctx, request, "approve", &refusal.to_string()))?;
     if approved_by.iter().any(|other| ctx.state.are_one_person(who, other, ctx.context.stamp)) {
         return Err(Rejection::Exists {
             what: "approval of change request".into(),

@@ -1,8 +1,9 @@
 //! What a caller is shown of rules and requests. The actions come from the checks that decide them, so the two cannot drift apart.
 
-use super::{approvers, kinds, requests, rules};
+use super::{kinds, requests, rules};
 use crate::areas::changes::{Change, ChangeRequest, ChangeRule, ChangeStatus, RequestStep};
 use crate::decide::eligibility::{Approvers, Headcount, approving_rules, is_root_token};
+use crate::decide::two_person::Assurance;
 use crate::decide::{Approvals, Context, RequestContext};
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
@@ -139,7 +140,7 @@ impl Approvers<'_> {
         let check = |ctx: &RequestContext<'_>| {
             !is_root_token(ctx)
                 && ctx.state.authorize(&ctx.access(), Capability::Approve, environment, path.as_str()).is_ok()
-                && approvers::why_unconfirmed(ctx).is_none()
+                && ctx.state.check_approver_login(ctx.token, Assurance::Protected).is_ok()
         };
         self.passing(is_relevant, check, limits::LISTED_APPROVERS_MAX)
     }

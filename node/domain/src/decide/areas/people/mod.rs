@@ -8,9 +8,11 @@ pub(in crate::decide) use profiles::{profile_records, refusal_record};
 pub(in crate::decide) use provider_changes::{confirm_provider, describe_provider, provider_records};
 pub(in crate::decide) use roles::role_record;
 
+use crate::areas::administration::ADMISSIONS_LEVEL;
 use crate::areas::credentials::NoRequest;
 use crate::areas::people::{DistinctPair, PeopleCommand, PeopleEvent};
 use crate::areas::{AreaEvent, Described};
+use crate::decide::two_person::confirm_split;
 use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::PrincipalName;
@@ -24,18 +26,18 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &PeopleCommand) -> Decid
     let (operation, _, subject) = command.describe();
     ctx.state.check_level(operation)?;
     ctx.permit_system(Capability::Identities, &subject)?;
-    let event = match command {
-        PeopleCommand::ListDuplicates => Event::Observed { operation, environment: None, subject },
+    let events = match command {
+        PeopleCommand::ListDuplicates => vec![Event::Observed { operation, environment: None, subject }],
         PeopleCommand::MarkDistinct { names } => mark_distinct(ctx, names)?,
     };
-    Ok((vec![event], CommandReply::Done))
+    Ok((events, CommandReply::Done))
 }
 
 pub(super) fn system_command(_state: &State, _context: &Context, system_command: &NoRequest) -> DecideResult {
     match *system_command {}
 }
 
-fn mark_distinct(ctx: &RequestContext<'_>, names: &[String; 2]) -> Result<Event, Rejection> {
+fn mark_distinct(ctx: &RequestContext<'_>, names: &[String; 2]) -> Result<Vec<Event>, Rejection> {
     let state = ctx.state;
     let one = any_login(state, &names[0])?;
     let other = any_login(state, &names[1])?;
@@ -54,7 +56,8 @@ fn mark_distinct(ctx: &RequestContext<'_>, names: &[String; 2]) -> Result<Event,
         return Err(Rejection::Limit(format!("the limit of {} such decisions is reached", limits::DISTINCT_PAIRS_MAX)));
     }
     let pair = Arc::new(DistinctPair { logins: DistinctPair::key(&one, &other), created: ctx.context.stamp });
-    Ok(to_event(PeopleEvent::MarkedDistinct { subject, pair }))
+    let marked = to_event(PeopleEvent::MarkedDistinct { subject, pair });
+    Ok(std::iter::once(marked).chain(confirm_split(state, [&one, &other])?).collect())
 }
 
 fn any_login(state: &State, name: &str) -> Result<PrincipalName, Rejection> {
@@ -67,13 +70,17 @@ fn check_impartial(ctx: &RequestContext<'_>, logins: [&PrincipalName; 2], subjec
     let callers = state.controllers(ctx.token);
     let is_caller =
         |login: &&PrincipalName| callers.iter().any(|caller| caller == *login || state.duplicate_reason(caller, login).is_some());
-    let Some(own) = logins.into_iter().find(is_caller) else { return Ok(()) };
+    let why = match logins.into_iter().find(is_caller) {
+        Some(own) => format!("{} could be using this token, so another administrator must decide", state.label(own)),
+        None if state.members().level() < ADMISSIONS_LEVEL || state.is_impartial(ctx.token, logins) => return Ok(()),
+        None => "either of them could be using this token, so another administrator must decide with their own login".to_owned(),
+    };
     Err(Rejection::Denied {
         principal: ctx.token.principal.to_string(),
         capability: "separate".to_owned(),
         subject: subject.to_owned(),
         environment: SYSTEM.to_owned(),
-        why: format!("{} could be using this token, so another administrator must decide", state.label(own)),
+        why,
     })
 }
 

@@ -41,7 +41,8 @@ pub(in crate::decide) fn pending_upgrade(state: &State) -> Option<Event> {
 #[must_use]
 pub fn start_at_level(state: &State, level: u32) -> Vec<Event> {
     let raised = (state.members.level() < level).then_some(Event::Members(MembersEvent::LevelRaised { level }));
-    raised.into_iter().chain(pending_upgrade(state).or_else(|| on_level_raised(state, state.stamp(), level))).collect()
+    let upgraded = pending_upgrade(state).or_else(|| on_level_raised(state, state.stamp(), level));
+    raised.into_iter().chain(upgraded).chain(state.admissions_at_upgrade(level)).collect()
 }
 
 /// Returns the event that switches automatic rotation off, unless an operator has already set it explicitly.

@@ -5,7 +5,7 @@ mod approvals;
 pub(super) mod comparisons;
 mod golden;
 mod isolation;
-mod promotions;
+pub(super) mod promotions;
 pub(super) mod rules;
 
 use super::*;

@@ -18,7 +18,7 @@ fn item(world: &World, from: &str, to: &str, kind: DifferenceKind) -> PromotionI
 }
 
 /// Plans a promotion of these paths from staging to production, as if the API layer had just compared their current values.
-pub(super) fn plan(items: &'static [(&'static str, &'static str)]) -> Request {
+pub(in crate::spec) fn plan(items: &'static [(&'static str, &'static str)]) -> Request {
     plan_kinds(items.iter().map(|(from, to)| (*from, *to, DifferenceKind::Changed)).collect())
 }
 
@@ -31,7 +31,7 @@ pub(super) fn plan_kinds(items: Vec<(&'static str, &'static str, DifferenceKind)
     })
 }
 
-pub(super) fn approve(id: u64) -> Request {
+pub(in crate::spec) fn approve(id: u64) -> Request {
     guard(GuardCommand::ApprovePromotion { id })
 }
 

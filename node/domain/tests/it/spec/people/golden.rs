@@ -48,12 +48,14 @@ fn the_bytes_of_events_and_rows_about_people_never_change() {
         ("RoleDeleted", PeopleEvent::RoleDeleted(called("idp"))),
         ("ProviderChanged", PeopleEvent::ProviderChanged(change.clone())),
         ("ProviderChangeCleared", PeopleEvent::ProviderChangeCleared(change.role.clone())),
+        ("FormerLoginsSet", PeopleEvent::FormerLoginsSet { login: principal(ANA), former: vec![principal("ana")] }),
     ];
     let rows = [
         ("Row/Profile", PeopleRow::Profile(profile)),
         ("Row/Distinct", PeopleRow::Distinct(pair)),
         ("Row/Role", PeopleRow::Role(role)),
         ("Row/ProviderChange", PeopleRow::ProviderChange(change)),
+        ("Row/FormerLogins", PeopleRow::FormerLogins(principal(ANA), vec![principal("ana")])),
     ];
     let events = events.map(|(name, event)| (name, codec::encode(Kind::Event, &Event::Area(AreaEvent::People(event)))));
     let rows = rows.map(|(name, row)| (name, codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::People(row))))));

@@ -1,5 +1,6 @@
 //! Recognizing one person across their login methods.
 
+mod admissions;
 mod approvals;
 mod duplicates;
 mod eligibility;

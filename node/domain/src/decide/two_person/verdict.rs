@@ -1,0 +1,188 @@
+//! Decides whether an approval counts. Every kind of request asks here.
+//!
+//! The approver must be independent of the other participants, and must be a person, the root token or an admitted workload.
+//! Whether a policy allows the approval is a separate question, which each kind answers first.
+
+use super::control::Participant;
+use crate::areas::administration::{ADMISSIONS_LEVEL, AdminRequest, AdmissionSource, Workload};
+use crate::areas::changes::{Change, ChangeRequest};
+use crate::decide::RequestContext;
+use crate::decide::areas::administration::requests as admin;
+use crate::ids::{PrincipalName, Stamp};
+use crate::state::State;
+use crate::token::Token;
+
+/// A request that is to be approved.
+pub(crate) struct ApprovalRequest<'a> {
+    pub(crate) kind: ApprovalKind<'a>,
+    pub(crate) requested_by: &'a PrincipalName,
+    /// The creators of the token with which it was requested.
+    pub(crate) creators: &'a [PrincipalName],
+    pub(crate) created: Stamp,
+    pub(crate) approved_by: &'a [PrincipalName],
+}
+
+#[derive(Clone, Copy)]
+pub(crate) enum ApprovalKind<'a> {
+    Change(&'a ChangeRequest),
+    Promotion { is_protected: bool },
+    EmergencyRotation,
+    BreakGlass,
+}
+
+/// Which logins can approve a kind of request.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Assurance {
+    /// People and admitted workloads.
+    Basic,
+    /// Confirmed people and admitted workloads.
+    Protected,
+    /// Confirmed people.
+    Confirmation,
+    /// People, with the token of the login itself. They need no confirmation, so that a missing one cannot prolong an outage.
+    BreakGlass,
+}
+
+/// Why an approval does not count.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ApprovalRefusal {
+    /// One person may control the approver and another participant.
+    #[error("{0}")]
+    Tied(String),
+    #[error("your login must be confirmed, because {0}")]
+    UnconfirmedProvider(String),
+    #[error(
+        "{0} was created or reset after the first folder was protected, and must be confirmed as a separate person: run \
+         `holdfast user confirm {0} --propose`, and ask another approver"
+    )]
+    UnconfirmedUser(PrincipalName),
+    #[error("this approval needs a person's own login: run `holdfast login`")]
+    NotAPerson,
+    #[error(
+        "this approval needs a person's own login, or a workload that is admitted for it. Run `holdfast login`, or have two \
+         people admit this one with `holdfast user confirm {0} --propose`"
+    )]
+    NotAdmitted(Workload),
+    #[error(
+        "{0} has changed since it was admitted as an approver. Two people can admit it again with \
+         `holdfast user confirm {0} --propose`"
+    )]
+    AdmissionLapsed(Workload),
+    #[error("this token is older than the admission of {0} as an approver: log in again")]
+    LoginBeforeAdmission(Workload),
+}
+
+impl ApprovalKind<'_> {
+    fn noun(self) -> &'static str {
+        match self {
+            ApprovalKind::Change(_) => "a change",
+            ApprovalKind::Promotion { .. } => "a promotion",
+            ApprovalKind::EmergencyRotation => "an emergency",
+            ApprovalKind::BreakGlass => "emergency access",
+        }
+    }
+
+    fn assurance(self) -> Assurance {
+        match self {
+            ApprovalKind::Change(ChangeRequest { change: Change::Admin(change), .. }) => match change.request {
+                AdminRequest::Grant(_) | AdminRequest::Delegate(_) => Assurance::Basic,
+                AdminRequest::Edit(_) | AdminRequest::Remove(_) => Assurance::Protected,
+                AdminRequest::Confirm(_) | AdminRequest::ConfirmProvider { .. } | AdminRequest::Admit { .. } => {
+                    Assurance::Confirmation
+                }
+            },
+            ApprovalKind::Change(_) | ApprovalKind::Promotion { is_protected: true } => Assurance::Protected,
+            ApprovalKind::Promotion { is_protected: false } | ApprovalKind::EmergencyRotation => Assurance::Basic,
+            ApprovalKind::BreakGlass => Assurance::BreakGlass,
+        }
+    }
+}
+
+impl RequestContext<'_> {
+    /// Checks that the caller's approval of a request counts.
+    pub(crate) fn check_approval(&self, request: &ApprovalRequest<'_>) -> Result<(), ApprovalRefusal> {
+        let state = self.state;
+        let who = &self.token.principal;
+        let now = self.context.stamp;
+        let ApprovalRequest { kind, requested_by, creators, created, approved_by } = *request;
+        let untied = |why: Option<String>| why.map_or(Ok(()), |why| Err(ApprovalRefusal::Tied(why)));
+        untied(self.why_not_independent(kind.noun(), requested_by, creators, created, approved_by))?;
+        if let ApprovalKind::Change(request) = kind
+            && let Change::Admin(change) = &request.change
+        {
+            untied(
+                admin::why_dependent(state, change, request, who, now).map(|why| format!("{why}: ask another administrator")),
+            )?;
+        }
+        state.check_approver_login(self.token, kind.assurance())?;
+        let approver = Participant::with_token(state, self.token);
+        // A second approval by the same person is not a refusal. Each kind reports it as a repetition.
+        let earlier = approved_by.iter().filter(|other| !state.are_one_person(who, other, now));
+        let mut others = std::iter::once(Participant::requester(state, requested_by, creators, Some(created)))
+            .chain(earlier.map(|other| Participant::approver(state, other, Some(created))));
+        untied(others.find_map(|other| approver.why_tied(&other)))
+    }
+}
+
+impl State {
+    /// The part of [`RequestContext::check_approval`] that does not depend on who made the request.
+    pub(crate) fn check_approver_login(&self, token: &Token, assurance: Assurance) -> Result<(), ApprovalRefusal> {
+        let needs_confirmation = matches!(assurance, Assurance::Protected | Assurance::Confirmation);
+        if needs_confirmation && let Some(change) = self.provider_changes_behind(token).first() {
+            return Err(ApprovalRefusal::UnconfirmedProvider(self.explain_provider_change(change)));
+        }
+        let is_from_login = self.origin(token).login.is_auth_method();
+        match (self.workload_of(token), assurance) {
+            (None, Assurance::BreakGlass) if token.login.is_auth_method() => Ok(()),
+            (_, Assurance::BreakGlass) => Err(ApprovalRefusal::NotAPerson),
+            (None, _) if needs_confirmation && is_from_login && self.needs_confirmation(&token.principal) => {
+                Err(ApprovalRefusal::UnconfirmedUser(token.principal.clone()))
+            }
+            (None, _) => Ok(()),
+            (Some(workload), _) => self.check_workload(token, workload, assurance),
+        }
+    }
+
+    /// Whether an approval that `who` gave earlier still counts, as far as names can tell.
+    pub(crate) fn approval_still_counts(&self, who: &PrincipalName, requested_by: &PrincipalName, now: Stamp) -> bool {
+        let is_admitted = |token: &Token| self.check_approver_login(token, Assurance::Basic).is_ok();
+        let has_login = self.recorded_login(who, now).is_some_and(|token| is_admitted(&token))
+            || self.tokens_of(who).any(|token| self.is_active_at(token, now) && is_admitted(token));
+        has_login && self.why_tied_by_name(who, requested_by).is_none()
+    }
+
+    /// Why one person may control the logins of both an approver and a requester.
+    pub(crate) fn why_tied_by_name(&self, approver: &PrincipalName, requester: &PrincipalName) -> Option<String> {
+        let approver = Participant::approver(self, approver, None);
+        let requester = Participant::requester(self, requester, &[], None);
+        self.person(approver.name).why_same(&self.person(requester.name)).or_else(|| approver.why_tied(&requester))
+    }
+
+    fn check_workload(&self, token: &Token, workload: Workload, assurance: Assurance) -> Result<(), ApprovalRefusal> {
+        // These could not approve protected changes before admissions existed, so only a confirmation lets them.
+        let needs_confirmation = assurance != Assurance::Basic
+            && self.areas.changes.protected_since().is_some()
+            && matches!(workload, Workload::Machine(_) | Workload::Token(_));
+        if self.members().level() < ADMISSIONS_LEVEL {
+            return if needs_confirmation { Err(ApprovalRefusal::NotAPerson) } else { Ok(()) };
+        }
+        if assurance == Assurance::Confirmation {
+            return Err(ApprovalRefusal::NotAPerson);
+        }
+        match self.areas.administration.admission(&workload) {
+            None => Err(ApprovalRefusal::NotAdmitted(workload)),
+            Some(admission) if needs_confirmation && admission.source != AdmissionSource::Confirmation => {
+                Err(ApprovalRefusal::NotAdmitted(workload))
+            }
+            Some(admission)
+                if !self.is_current(&workload, admission) || !self.has_only_admitted_permissions(token, admission) =>
+            {
+                Err(ApprovalRefusal::AdmissionLapsed(workload))
+            }
+            Some(admission) if self.origin(token).created < admission.logins_from => {
+                Err(ApprovalRefusal::LoginBeforeAdmission(workload))
+            }
+            Some(_) => Ok(()),
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! One person alone cannot approve through a workload, a go-between or an unlinked login.
+
+use super::*;
+use crate::spec::guard::promotions::{approve, plan};
+use node_domain::areas::administration::{ADMISSIONS_LEVEL, AdminRequest, AdministrationCommand, Workload};
+use node_domain::areas::changes::{Change, ChangesCommand};
+use node_domain::areas::entities::AliasRef;
+use node_domain::identity::PasswordChange;
+
+const CI: &str = "https://ci.example.org";
+const JOB: &str = "jwt/ci/job";
+const ADMIT: &str = "`holdfast user confirm issuer/ci --propose`";
+
+/// `ida` and `max` administer, and `uma` and everyone at the provider develop. The policy `jobs` cannot approve.
+fn team_at(level: u32) -> World {
+    let mut world = company().and(members::all_understand(level)).and(added_in("staging", "app/db", 1));
+    world.establish_all([
+        put_policy("basic", vec![rule("read list promote approve", "*")]),
+        put_policy("admin", vec![rule("identities policies tokens", "*")]),
+        put_policy("jobs", vec![rule("read", "*")]),
+        create_user("ida", &["basic", "admin", "jobs"]),
+        create_user("max", &["basic", "admin", "jobs"]),
+        create_user("uma", &["basic"]),
+    ]);
+    ["ida", "max", "uma"].into_iter().fold(world, |world, who| world.and(logged_in(who)))
+}
+
+fn team() -> World {
+    team_at(ADMISSIONS_LEVEL)
+}
+
+fn ci_role(repository: &str, gives: &str) -> Request {
+    role("ci", CI, IssuerKeys::Url(format!("{CI}/keys")), Some(("repository", repository)), gives)
+}
+
+fn job_logs_in() -> Fact {
+    done(Box::new(|world| Command::Login(Box::new(LoginCommand::Jwt(jwt_login(world, "job", "ci", "job".into()))))))
+}
+
+fn approval(world: &World, requester: &'static str, approver: &str) -> Asked {
+    let asked = world.clone().when(requester, plan(&[("app/db", "app/db")]));
+    let id = asked.decision.events.iter().find_map(|event| match event {
+        node_domain::Event::Guard(node_domain::guard::GuardEvent::PromotionPlanned { plan }) => Some(plan.id),
+        _ => None,
+    });
+    asked.when(approver, approve(id.expect("the requester may plan a promotion")))
+}
+
+fn assert_refused(asked: &Asked, why: &str) {
+    assert!(asked.rejection().to_string().contains(why), "{}", asked.rejection());
+}
+
+fn change(command: ChangesCommand) -> Request {
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Changes(command))))
+}
+
+fn unlink_ana() -> Request {
+    on_entity("ida", Action::Unlink(AliasRef::Principal(principal(ANA))))
+}
+
+/// The single sign-on `ana` is a second login of `ida`.
+fn linked() -> World {
+    team().and(done(sso("ana"))).and(done(on_entity(ANA, Action::Link(principal("ida")))))
+}
+
+#[test]
+fn a_workload_that_the_root_token_defined_approves_after_harmless_edits() {
+    let world = team().and(done(ci_role("shop", "basic"))).and(job_logs_in());
+    approval(&world, "uma", "job").then_is_done();
+    let world = world.and(by("ida", ci_role("shop", "basic"))).and(done(ci_role("store", "basic"))).and(job_logs_in());
+    approval(&world, "uma", "job").then_is_done();
+}
+
+#[test]
+fn a_policy_that_one_administrator_adds_does_not_make_a_job_an_approver() {
+    let world = team().and(done(ci_role("shop", "jobs")));
+    let by_role = world.clone().and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
+    let by_entity = world
+        .and(job_logs_in())
+        .and(by(
+            "ida",
+            on_entity("jobs", Action::PutEntity(EntitySettings { policies: vec![policy("basic")], ..EntitySettings::default() })),
+        ))
+        .and(by("ida", on_entity("jobs", Action::Link(principal(JOB)))));
+    for world in [by_role, by_entity] {
+        assert_refused(&approval(&world, "ida", "job"), ADMIT);
+    }
+}
+
+#[test]
+fn an_admission_stays_lapsed_after_the_change_is_undone() {
+    let world = team().and(done(ci_role("shop", "basic"))).and(by("ida", ci_role("hers", "basic")));
+    let world = world.and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
+    assert_refused(&approval(&world, "uma", "job"), "has changed since it was admitted");
+}
+
+#[test]
+fn two_people_admit_a_workload_for_its_later_logins() {
+    let workload = Workload::parse("issuer/ci").unwrap();
+    let world = team().and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
+    let alone = AreaCommand::Administration(AdministrationCommand::Admit(workload.clone()));
+    assert_refused(&world.clone().when("ida", Box::new(|_| Command::Area(Box::new(alone)))), ADMIT);
+    let request = Change::Admin(AdminRequest::Admit { workload, description: String::new() }.into());
+    let world =
+        world.and(by("ida", change(ChangesCommand::Propose { change: request, reason: String::new(), prepared: Vec::new() })));
+    let id = world.state.areas().changes.requests().last().unwrap().id;
+    let world = world.and(by("max", change(ChangesCommand::Approve { id })));
+    let world = world.and(by("ida", change(ChangesCommand::Apply { id, prepared: Vec::new() })));
+    assert_refused(&approval(&world, "uma", "job"), "log in again");
+    approval(&world.and(job_logs_in()), "uma", "job").then_is_done();
+}
+
+#[test]
+fn the_upgrade_admits_the_workloads_that_can_approve() {
+    let mut world = team_at(ADMISSIONS_LEVEL - 1).and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
+    world.token_for("ida", "old", vec![policy("basic")], 60_000);
+    world.token_for("ida", "reader", vec![policy("jobs")], 60_000);
+    let mut world = world.and(members::all_understand(ADMISSIONS_LEVEL));
+    assert_eq!(world.state.unreviewed_workloads().count(), 2);
+    for approver in ["job", "old"] {
+        approval(&world, "uma", approver).then_is_done();
+    }
+    world.token_for("ida", "new", vec![policy("basic")], 60_000);
+    assert_refused(&approval(&world, "uma", "new"), "holdfast user confirm token/");
+}
+
+#[test]
+fn a_job_is_approved_by_a_developer_but_by_no_login_of_an_administrator() {
+    let world = linked().and(done(ci_role("shop", "basic"))).and(job_logs_in());
+    approval(&world, "job", "uma").then_is_done();
+    assert_refused(&approval(&world, "job", "ana"), "manages logins");
+}
+
+#[test]
+fn a_user_whom_a_job_reset_cannot_approve_for_an_administrator() {
+    let mut world = team().and(done(put_policy("jobs", vec![rule("identities", "*")])));
+    world.establish_all([create_user("dan", &["jobs"]), ci_role("shop", "jobs")]);
+    let password = world.state.identity().user(&called("dan")).unwrap().password.clone().unwrap();
+    let reset = identity(IdentityCommand::SetPassword(PasswordChange { name: called("dan"), password, proven: None }));
+    let world = world.and(job_logs_in()).and(by("job", reset));
+    let world = world.and(done(put_policy("jobs", vec![rule("approve", "*")]))).and(logged_in("dan"));
+    assert_refused(&approval(&world, "ida", "dan"), "may have acted as jwt/ci/job");
+    approval(&world, "uma", "dan").then_is_done();
+}
+
+#[test]
+fn logins_that_their_owner_split_stay_one_person_until_someone_else_confirms_it() {
+    for split in [unlink_ana(), on_entity("ida", Action::DeleteEntity)] {
+        let world = linked().and(by("ida", split)).and(logged_in("ida")).and(done(sso("ana")));
+        assert_refused(&approval(&world, "ida", "ana"), "nobody else has confirmed the split");
+        assert_refused(&world.clone().when("ida", distinct("ida", ANA)), "another administrator must decide");
+        approval(&world.and(by("max", distinct("ida", ANA))), "ida", "ana").then_is_done();
+    }
+}
+
+#[test]
+fn a_split_by_another_administrator_needs_no_confirmation() {
+    let world = linked().and(by("max", unlink_ana())).and(logged_in("ida")).and(done(sso("ana")));
+    approval(&world, "ida", "ana").then_is_done();
+}
