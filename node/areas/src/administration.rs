@@ -3,7 +3,8 @@
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use node_core::engine::{Engine, View};
 use node_domain::areas::administration::{
-    ADMISSIONS_LEVEL, AdministrationCommand, AdministrationSystemCommand, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee, Workload,
+    ADMISSIONS_LEVEL, AdministrationCommand, AdministrationSystemCommand, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee,
+    Workload,
 };
 use node_domain::areas::{AreaCommand, AreaSystemCommand};
 use node_domain::ids::{IdentityName, PolicyName, Stamp};

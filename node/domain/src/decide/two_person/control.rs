@@ -69,9 +69,11 @@ impl<'a> Participant<'a> {
         let mut requester = Participant::approver(state, name, since);
         // A request does not record its token, and the chain cannot tell a user's creator from the creator of a token in their name.
         let may_be_token = requester.is_new && state.tokens_of(name).any(|token| state.workload_of(token).is_some());
-        for maker in chain.iter().filter(|maker| !is_root(maker) && (may_be_token || !requester.creators.contains(*maker))) {
-            requester.holders.insert(maker.clone());
-            requester.holders.extend(state.resetters(maker, since).into_iter().chain(state.created_under(maker)).cloned());
+        for creator in
+            chain.iter().filter(|creator| !is_root(creator) && (may_be_token || !requester.creators.contains(*creator)))
+        {
+            requester.holders.insert(creator.clone());
+            requester.holders.extend(state.resetters(creator, since).into_iter().chain(state.created_under(creator)).cloned());
         }
         requester.holders.extend(state.workload_named(name).map(|_| name.clone()));
         requester
@@ -158,7 +160,7 @@ impl State {
     fn manages_logins(&self, name: &PrincipalName) -> bool {
         let manages = |token: &Token| !self.has_root(token) && self.may_manage_logins(token);
         let linked = self.areas.entities.all_logins_of(name);
-        let former = linked.iter().flat_map(|login| self.areas.people.former_logins(login));
+        let former = self.areas.people.splits().filter(|login| self.is_same_person(login, name));
         linked.iter().chain(former).filter(|login| self.workload_named(login).is_none()).any(|login| {
             self.next_login_token(login).is_some_and(|token| manages(&token))
                 || self.tokens_of(login).any(|token| token.is_valid_at(self.stamp()) && manages(token))

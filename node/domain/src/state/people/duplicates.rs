@@ -41,7 +41,12 @@ impl State {
         if pairs().any(|(one, other)| self.is_separated(one, other)) {
             return None;
         }
-        pairs().find_map(|(one, other)| self.shared_attribute(one, other))
+        // An unlinked account can log in through another role, and so under another name.
+        let with_former = |logins: &BTreeSet<PrincipalName>| -> Vec<PrincipalName> {
+            logins.iter().chain(logins.iter().flat_map(|login| self.areas.people.former_logins(login))).cloned().collect()
+        };
+        let others = with_former(&others);
+        with_former(&own).iter().find_map(|one| others.iter().find_map(|other| self.shared_attribute(one, other)))
     }
 
     /// The likely duplicates of the person with these logins, including disabled ones. Each has the person's own login first.

@@ -7,7 +7,8 @@ use matrix::samples::Sample;
 use matrix::ways::Way;
 use node_domain::areas::administration::{
     AdminChange, AdminRequest, Administration, AdministrationCommand, AdministrationEvent, AdministrationRow,
-    AdministrationSystemCommand, Admission, AdmissionSource, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval, Workload,
+    AdministrationSystemCommand, Admission, AdmissionSource, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee, PolicyEdit,
+    PolicyGrant, PolicyRemoval, Workload,
 };
 use node_domain::areas::changes::Change;
 use node_domain::areas::entities::EntityId;

@@ -154,6 +154,15 @@ fn logins_that_their_owner_split_stay_one_person_until_someone_else_confirms_it(
 }
 
 #[test]
+fn an_unlinked_account_is_the_same_person_through_another_role() {
+    let world = linked().and(by("ida", unlink_ana())).and(logged_in("ida"));
+    let world =
+        world.and(setting("roles-elsewhere/oidc/more", &[("named_by", "email")])).and(by("ida", oidc_role("more", PROVIDER)));
+    let world = world.and(done(sso_as("ana", "more", stated("ana"))));
+    assert_refused(&approval(&world, "ida", "ana"), "likely duplicates");
+}
+
+#[test]
 fn a_split_by_another_administrator_needs_no_confirmation() {
     let world = linked().and(by("max", unlink_ana())).and(logged_in("ida")).and(done(sso("ana")));
     approval(&world, "ida", "ana").then_is_done();
