@@ -57,6 +57,8 @@ pub enum AdministrationEvent {
         admission: Option<Arc<Admission>>,
         is_automatic: bool,
     },
+    /// A cluster with a protected folder began to need admissions. Its existing users can approve what they could before.
+    Upgraded,
 }
 
 impl Described for AdministrationCommand {
@@ -88,7 +90,9 @@ impl Recorded for AdministrationEvent {
             AdministrationEvent::Confirmed { .. } | AdministrationEvent::AdmissionSet { is_automatic: false, .. } => {
                 Operation::UserConfirm
             }
-            AdministrationEvent::AdmissionSet { is_automatic: true, .. } => Operation::IssuerHistory,
+            AdministrationEvent::AdmissionSet { is_automatic: true, .. } | AdministrationEvent::Upgraded => {
+                Operation::IssuerHistory
+            }
         }
     }
 
@@ -98,11 +102,12 @@ impl Recorded for AdministrationEvent {
             | AdministrationEvent::Ended { subject, .. }
             | AdministrationEvent::AdmissionSet { subject, .. } => AuditTarget::system(subject),
             AdministrationEvent::Confirmed { user, .. } => AuditTarget::system(user.as_str()),
+            AdministrationEvent::Upgraded => AuditTarget::system(""),
         }
     }
 
     fn is_side_effect(&self) -> bool {
-        matches!(self, AdministrationEvent::AdmissionSet { is_automatic: true, .. })
+        matches!(self, AdministrationEvent::AdmissionSet { is_automatic: true, .. } | AdministrationEvent::Upgraded)
     }
 
     fn varying_bytes(&self) -> usize {
@@ -112,6 +117,7 @@ impl Recorded for AdministrationEvent {
             AdministrationEvent::Ended { subject, record } => subject.len() + bytes(record),
             AdministrationEvent::Confirmed { deleted, .. } => deleted.iter().map(|name| name.as_str().len() + 4).sum(),
             AdministrationEvent::AdmissionSet { .. } => codec::encoded_bytes(self),
+            AdministrationEvent::Upgraded => 0,
         }
     }
 }

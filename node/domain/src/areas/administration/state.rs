@@ -4,7 +4,7 @@ use super::{AdministrationCommand, AdministrationEvent, AdministrationSystemComm
 use crate::areas::Area;
 use crate::areas::entities::EntityId;
 use crate::ids::{EnvironmentName, PolicyName, PrincipalName, Stamp};
-use crate::record::{Digest, RecordContext, Set, Table, variant};
+use crate::record::{Digest, RecordContext, Set, Single, Table, variant};
 use crate::schemas;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -16,6 +16,8 @@ pub struct Administration {
     /// When each user was first confirmed. It does not apply to a later user of the same name.
     pub(crate) confirmed: Table<ConfirmedRows>,
     admissions: Table<AdmissionRows>,
+    /// When the cluster began to need admissions. Set only if it had a protected folder then.
+    pub(crate) upgraded_at: Single<UpgradedAtRow>,
 }
 
 /// The terms on which one policy was granted.
@@ -52,6 +54,7 @@ pub enum AdministrationRow {
     Grant(GrantRecord),
     Confirmed(PrincipalName, Stamp),
     Admission(Workload, Arc<Admission>),
+    UpgradedAt(Stamp),
 }
 
 schemas! {
@@ -59,6 +62,7 @@ schemas! {
     GrantRows = |record: &GrantRecord| variant(0, record);
     pub(crate) ConfirmedRows = |user: &PrincipalName, at: &Stamp| AdministrationRow::Confirmed(user.clone(), *at);
     AdmissionRows = |workload: &Workload, admission: &Arc<Admission>| AdministrationRow::Admission(workload.clone(), admission.clone());
+    pub(crate) UpgradedAtRow = |at: &Stamp| AdministrationRow::UpgradedAt(*at);
 }
 
 impl GrantTerms {
@@ -112,6 +116,9 @@ impl Area for Administration {
             AdministrationEvent::AdmissionSet { workload, admission, .. } => {
                 self.admissions.set(workload.clone(), admission.clone(), digest);
             }
+            AdministrationEvent::Upgraded => {
+                self.upgraded_at.put(ctx.stamp, digest);
+            }
             AdministrationEvent::Confirmed { user, deleted } => {
                 for name in deleted {
                     self.confirmed.remove(name, digest).ok_or("the user was not confirmed")?;
@@ -127,7 +134,8 @@ impl Area for Administration {
     fn rows(&self) -> impl Iterator<Item = AdministrationRow> + '_ {
         let confirmed = self.confirmed.iter().map(|(user, at)| AdministrationRow::Confirmed(user.clone(), *at));
         let admissions = self.admissions.iter().map(|(workload, it)| AdministrationRow::Admission(workload.clone(), it.clone()));
-        self.grants.iter().cloned().map(AdministrationRow::Grant).chain(confirmed).chain(admissions)
+        let upgraded = self.upgraded_at.map(AdministrationRow::UpgradedAt);
+        self.grants.iter().cloned().map(AdministrationRow::Grant).chain(confirmed).chain(admissions).chain(upgraded)
     }
 
     fn load_row(&mut self, row: AdministrationRow) {
@@ -135,6 +143,7 @@ impl Area for Administration {
             AdministrationRow::Grant(record) => self.grants.load(record),
             AdministrationRow::Confirmed(user, at) => self.confirmed.load(user, at),
             AdministrationRow::Admission(workload, admission) => self.admissions.load(workload, admission),
+            AdministrationRow::UpgradedAt(at) => self.upgraded_at.load(at),
         }
     }
 

@@ -55,7 +55,9 @@ impl Restore<'_> {
             ) => Lost,
             // The leader removes an expired grant again.
             A::Administration(
-                AdministrationEvent::Ended { .. } | AdministrationEvent::AdmissionSet { is_automatic: true, .. },
+                AdministrationEvent::Ended { .. }
+                | AdministrationEvent::AdmissionSet { is_automatic: true, .. }
+                | AdministrationEvent::Upgraded,
             )
             | A::Archive(ArchiveEvent::Stored { .. })
             | A::Credentials(CredentialsEvent::Changed(_) | CredentialsEvent::Forgotten(_))

@@ -5,6 +5,7 @@ use super::is_root;
 use super::workload::{Definition, approves, digest};
 use crate::areas::AreaEvent;
 use crate::areas::administration::{ADMISSIONS_LEVEL, AdministrationEvent, Admission, AdmissionSource, Workload};
+use crate::areas::changes::{ChangesEvent, Outcome};
 use crate::areas::entities::{Change, EntitiesEvent};
 use crate::areas::pipelines::PipelinesEvent;
 use crate::decide::RequestContext;
@@ -82,11 +83,14 @@ impl State {
                 found.entry(workload).or_default().extend(self.token_permissions(token));
             }
         }
-        within_limit(found.into_iter().filter_map(|(workload, of_tokens)| {
+        let mut events = within_limit(found.into_iter().filter_map(|(workload, of_tokens)| {
             let mut admission = self.new_admission(&workload, &self.definition(&workload)?, AdmissionSource::Upgrade);
             admission.permissions.extend(of_tokens);
             (!admission.permissions.is_empty()).then(|| to_event(&workload, Some(admission), true))
-        }))
+        }));
+        let upgraded = Event::Area(AreaEvent::Administration(AdministrationEvent::Upgraded));
+        events.extend(self.areas.changes.protected_since().map(|_| upgraded));
+        events
     }
 
     fn new_admission(&self, workload: &Workload, definition: &Definition, source: AdmissionSource) -> Admission {
@@ -139,6 +143,10 @@ pub(super) fn affected(ctx: &RequestContext<'_>, events: &[Event], logins: &BTre
     }
     if !ctx.is_root_token() {
         defined.retain(|workload| administration.admission(workload).is_some());
+        if may_widen_any && !events.iter().any(applies_approved_request) {
+            let issued = state.tokens().filter(|token| state.is_root_issued(token) && token.is_valid_at(ctx.context.stamp));
+            defined.extend(issued.map(|token| Workload::Token(token.accessor)));
+        }
     } else if may_widen_any {
         defined.extend(state.workloads());
     }
@@ -153,7 +161,8 @@ pub(super) fn updates(ctx: &RequestContext<'_>, events: &[Event], after: &State,
     within_limit(workloads.iter().filter_map(|workload| {
         let existing = ctx.state.areas.administration.admission(workload);
         let updated = after.definition(workload).and_then(|new| updated(ctx, events, workload, &new));
-        let updated = updated.filter(|admission| !admission.permissions.is_empty());
+        // Without an admission, a token of root's would be trusted again.
+        let updated = updated.filter(|admission| !admission.permissions.is_empty() || is_root_issued(ctx.state, workload));
         (existing != updated.as_ref()).then(|| to_event(workload, updated, true))
     }))
 }
@@ -165,6 +174,11 @@ fn updated(ctx: &RequestContext<'_>, events: &[Event], workload: &Workload, new:
     let before = state.definition(workload).map(|old| old.permissions()).unwrap_or_default();
     let after = new.permissions();
     let gained: BTreeSet<_> = after.difference(&before).copied().filter(|_| ctx.is_root_token()).collect();
+    if existing.is_none() && is_root_issued(state, workload) {
+        // Root admitted the token by issuing it. What it could do then is recorded only when someone widens that.
+        let admission = state.new_admission(workload, new, AdmissionSource::RootDefinition);
+        return (!after.is_subset(&before)).then_some(Admission { permissions: before, ..admission });
+    }
     let Some(mut admission) = existing.filter(|admission| state.is_current(workload, admission)).cloned() else {
         if gained.is_empty() {
             return existing.cloned();
@@ -193,13 +207,31 @@ fn is_known_holder(ctx: &RequestContext<'_>, workload: &Workload, admission: &Ad
     let state = ctx.state;
     let who = &ctx.token.principal;
     match state.workload_of(ctx.token) {
-        Some(own) => own == *workload && admission.logins_from <= state.origin(ctx.token).created,
+        Some(own) if own == *workload => admission.logins_from <= state.origin(ctx.token).created,
+        // Anyone who may create tokens can choose their name, so the token's own creators must be known too.
+        Some(Workload::Token(_)) => {
+            state.creator_chain(ctx.token).iter().all(|by| is_root(by) || admission.creators.contains(by))
+        }
+        Some(own) => admission.creators.iter().any(|creator| state.workload_named(creator).as_ref() == Some(&own)),
         None => {
             admission.creators.contains(who)
                 && state.resetters(who, None).is_empty()
                 && state.provider_authors(ctx.token).is_empty()
         }
     }
+}
+
+fn is_root_issued(state: &State, workload: &Workload) -> bool {
+    let Workload::Token(accessor) = workload else { return false };
+    state.token_by_accessor(accessor).is_some_and(|token| state.is_root_issued(token))
+}
+
+fn applies_approved_request(event: &Event) -> bool {
+    matches!(
+        event,
+        Event::Area(AreaEvent::Changes(ChangesEvent::Closed { outcome: Outcome::Applied { approvers, .. }, .. }))
+            if !approvers.is_empty()
+    )
 }
 
 /// Whether a change may give policies to a group whose members an issuer chooses.

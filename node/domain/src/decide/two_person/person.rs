@@ -4,9 +4,9 @@
 //! They are one person if they are logins of one entity or likely duplicates, if one created the other's login or token, or if
 //! a credential reset links them. A common creator is not enough: in most teams, one administrator has created every account.
 
-use crate::decide::SYSTEM_PRINCIPAL;
+use super::is_root;
+use crate::identity::LoginSource;
 use crate::ids::{PrincipalName, Stamp};
-use crate::policy::ROOT;
 use crate::state::State;
 use crate::token::Token;
 use std::collections::BTreeSet;
@@ -41,8 +41,34 @@ impl State {
 
     fn creators(&self, name: &PrincipalName) -> BTreeSet<PrincipalName> {
         let mut creators = self.login_controllers(name);
-        creators.extend(self.created_under(name).iter().flat_map(|by| self.areas.entities.all_logins_of(by)));
+        let admission = self.workload_named(name).and_then(|workload| self.areas.administration.admission(&workload));
+        let recorded = self.created_under(name).iter().chain(admission.into_iter().flat_map(|admission| &admission.creators));
+        creators.extend(recorded.flat_map(|by| self.areas.entities.all_logins_of(by)));
         creators
+    }
+
+    /// Whether a user could be an administrator's second account: they were created or reset after the first folder was
+    /// protected, and nobody has confirmed them.
+    pub(super) fn needs_confirmation(&self, name: &PrincipalName) -> bool {
+        let Some(since) = self.areas.changes.protected_since() else { return false };
+        let is_reset = !self.resetters(name, None).is_empty()
+            && self.areas.credentials.history(name).is_some_and(|history| since < history.replaced);
+        is_reset || self.is_new_user(name)
+    }
+
+    /// Whether a user's inviter may have kept the login, to approve for a workload or token of their own. Users who existed at the
+    /// upgrade to admissions are exempt, so that they keep approving what they could.
+    pub(super) fn may_be_kept_by_inviter(&self, name: &PrincipalName) -> bool {
+        let Some(LoginSource::User(user)) = self.identity.login_source(name) else { return false };
+        self.is_new_user(name) && self.areas.administration.upgraded_at.is_none_or(|upgraded| upgraded < user.created)
+    }
+
+    /// Whether someone other than root created this user after the first folder was protected, and nobody has confirmed them.
+    fn is_new_user(&self, name: &PrincipalName) -> bool {
+        let Some(LoginSource::User(user)) = self.identity.login_source(name) else { return false };
+        self.areas.changes.protected_since().is_some_and(|since| since < user.created)
+            && !is_root(&user.created_by)
+            && self.confirmed_at(name).is_none()
     }
 
     /// Whether two names count as one person, by their logins or their valid tokens.
@@ -63,7 +89,7 @@ impl State {
             Some(history) => history.reset_by.iter().collect(),
             None => self.areas.break_glass.password_setters(user).collect(),
         };
-        names.retain(|name| *name != user && ![ROOT, SYSTEM_PRINCIPAL].contains(&name.as_str()));
+        names.retain(|name| *name != user && !is_root(name));
         names
     }
 }
@@ -147,12 +173,12 @@ impl<'a> Person<'a> {
         // A login that both derive from is a common creator, no matter who reset it.
         let other_resets: Vec<_> = other.resets_apart_from(self).collect();
         self.resets_apart_from(other).find_map(|(login, by)| {
-            let names = state.areas.entities.all_logins_of(by);
-            let more = if names.contains(other.name) {
+            let is_resetter = |name: &PrincipalName| state.is_same_person(by, name);
+            let more = if is_resetter(other.name) {
                 String::new()
-            } else if let Some((second, _)) = other_resets.iter().find(|(_, by)| names.contains(*by)) {
+            } else if let Some((second, _)) = other_resets.iter().find(|(_, by)| is_resetter(by)) {
                 format!(" and of {}", state.label(second))
-            } else if other.controllers.contains(by) && !state.creators(login).contains(by) {
+            } else if other.controllers.iter().any(is_resetter) && !state.creators(login).contains(by) {
                 format!(" and created the login or token of {}", state.label(other.name))
             } else {
                 return None;

@@ -3,7 +3,7 @@
 //! The approver must be independent of the other participants, and must be a person, the root token or an admitted workload.
 //! Whether a policy allows the approval is a separate question, which each kind answers first.
 
-use super::control::Participant;
+use super::workload_ties::Participant;
 use crate::areas::administration::{ADMISSIONS_LEVEL, AdminRequest, AdmissionSource, Workload};
 use crate::areas::changes::{Change, ChangeRequest};
 use crate::decide::RequestContext;
@@ -49,6 +49,8 @@ pub(crate) enum ApprovalRefusal {
     /// One person may control the approver and another participant.
     #[error("{0}")]
     Tied(String),
+    #[error("the login that created this token has lost its policy for approving")]
+    PolicyLost,
     #[error("your login must be confirmed, because {0}")]
     UnconfirmedProvider(String),
     #[error(
@@ -73,7 +75,7 @@ pub(crate) enum ApprovalRefusal {
 }
 
 impl ApprovalKind<'_> {
-    fn noun(self) -> &'static str {
+    pub(super) fn noun(self) -> &'static str {
         match self {
             ApprovalKind::Change(_) => "a change",
             ApprovalKind::Promotion { .. } => "a promotion",
@@ -106,7 +108,10 @@ impl RequestContext<'_> {
         let now = self.context.stamp;
         let ApprovalRequest { kind, requested_by, creators, created, approved_by } = *request;
         let untied = |why: Option<String>| why.map_or(Ok(()), |why| Err(ApprovalRefusal::Tied(why)));
-        untied(self.why_not_independent(kind.noun(), requested_by, creators, created, approved_by))?;
+        if state.has_outlived_approval(self.token) {
+            return Err(ApprovalRefusal::PolicyLost);
+        }
+        untied(self.why_tied(request))?;
         if let ApprovalKind::Change(request) = kind
             && let Change::Admin(change) = &request.change
         {
@@ -138,7 +143,7 @@ impl State {
             (None, _) if needs_confirmation && is_from_login && self.needs_confirmation(&token.principal) => {
                 Err(ApprovalRefusal::UnconfirmedUser(token.principal.clone()))
             }
-            (None, _) => Ok(()),
+            (None, _) => self.check_root_issued(token),
             (Some(workload), _) => self.check_workload(token, workload, assurance),
         }
     }
@@ -156,6 +161,17 @@ impl State {
         let approver = Participant::approver(self, approver, None);
         let requester = Participant::requester(self, requester, &[], None);
         self.person(approver.name).why_same(&self.person(requester.name)).or_else(|| approver.why_tied(&requester))
+    }
+
+    /// A token that the root token issued needs no admission. It has one only if someone has widened its policies since.
+    fn check_root_issued(&self, token: &Token) -> Result<(), ApprovalRefusal> {
+        let workload = Workload::Token(self.origin(token).accessor);
+        match self.areas.administration.admission(&workload) {
+            Some(admission) if !self.has_only_admitted_permissions(token, admission) => {
+                Err(ApprovalRefusal::AdmissionLapsed(workload))
+            }
+            _ => Ok(()),
+        }
     }
 
     fn check_workload(&self, token: &Token, workload: Workload, assurance: Assurance) -> Result<(), ApprovalRefusal> {

@@ -53,6 +53,11 @@ impl State {
         self.workload_named(name).or_else(|| former.map(|role| Workload::Issuer(role.name.clone())))
     }
 
+    /// Whether the root token issued this token, and limited it to policies that others can edit.
+    pub(super) fn is_root_issued(&self, token: &Token) -> bool {
+        !token.login.is_auth_method() && is_root(&token.created_by) && !self.has_root(token)
+    }
+
     /// The workload whose logins have this name.
     pub(super) fn workload_named(&self, name: &PrincipalName) -> Option<Workload> {
         Workload::from_principal(name).filter(|_| !self.issuer_of(name).is_some_and(Issuer::is_interactive))
@@ -182,7 +187,7 @@ impl State {
     }
 
     fn rules_of_token(&self, token: &Token) -> Vec<Rule> {
-        self.approver_rules(&[token.policies.clone(), self.policies_by_entity(token)].concat(), &token.roles)
+        self.approver_rules(&[self.own_policies(token).into_owned(), self.policies_by_entity(token)].concat(), &token.roles)
     }
 
     /// The rules that allow or deny a capability that some kind of approval needs.

@@ -146,6 +146,9 @@ fn admissions_keep_their_bytes() {
         lines.push((format!("Row/{name}"), hex(&codec::encode(Kind::Row, &row))));
         lines.push((format!("Request/{name}"), hex(&codec::encode(Kind::Row, &request))));
     }
+    let upgraded = Event::Area(AreaEvent::Administration(AdministrationEvent::Upgraded));
+    lines.push(("Event/upgraded".into(), hex(&codec::encode(Kind::Event, &upgraded))));
+    lines.push(("Row/upgraded".into(), hex(&codec::encode(Kind::Row, &AdministrationRow::UpgradedAt(Stamp(4))))));
     assert_golden("admissions", &lines);
 }
 
