@@ -141,7 +141,7 @@ impl RequestContext<'_> {
         Ok((vec![Event::Guard(GuardEvent::PromotionCancelled { promotion: id, to: plan.to.clone() })], CommandReply::Done))
     }
 
-    /// Applies a promotion atomically. Nothing is written if any version, or any metadata that applies to the new versions, has
+    /// Applies a promotion atomically. Nothing is written if any version, or the source of a secret that it creates, has
     /// changed since it was planned.
     pub(super) fn apply_promotion(&self, id: u64, sealed: Vec<Sealed>) -> DecideResult {
         let plan = self.open_promotion(id)?.clone();
@@ -302,16 +302,18 @@ impl crate::state::State {
         is_shown || may(Capability::Approve) || may(Capability::Promote)
     }
 
-    /// Checks that applying a plan would add nothing that its approvers could not review. A new version gets the metadata of its
-    /// target, or of its source if it creates the secret.
+    /// Checks that applying a plan would add nothing that its approvers could not review. A new secret gets the metadata of its
+    /// source. An existing target keeps its own, whose changes have passed the target's own guards.
     ///
     /// # Errors
-    /// If that secret has changed in any way since the plan was created, or the source is another secret.
+    /// If the source of a new secret has changed since the plan was created, or a source or target was replaced.
     pub fn check_unchanged_since_plan(&self, plan: &Promotion) -> Result<(), Rejection> {
         for item in plan.items_to_write() {
             let source = self.environment(&plan.from)?.secret(&item.from)?;
             let path = match self.environment(&plan.to)?.secrets.get(&item.to) {
-                Some(target) if target.updated > plan.created => format!("{}:{}", plan.to, item.to),
+                Some(target) if target.created > plan.created || target.newest != item.to_version => {
+                    format!("{}:{}", plan.to, item.to)
+                }
                 Some(_) if source.created <= plan.created => continue,
                 None if source.updated <= plan.created => continue,
                 _ => format!("{}:{}", plan.from, item.from),

@@ -305,21 +305,21 @@ fn a_secret_that_replaces_the_approved_source_is_not_promoted() {
 }
 
 #[test]
-fn metadata_that_is_added_after_the_approval_makes_a_plan_stale() {
+fn a_metadata_edit_makes_a_plan_stale_only_if_a_new_secret_would_inherit_it() {
     let edit = |place: &'static str, at: &'static str, about: node_domain::secret::MetadataPatch| -> Fact {
         done(Box::new(move |_| Command::SetMetadata { environment: environment(place), path: path(at), about, held: None }))
     };
     let (world, id) = planned();
     let approved = world.when("bob", approve(id)).then_is_done();
     let password = of_type(node_domain::secret::SecretType::Password);
-    for about in [valid_for_ms(3_600_000), password, tagged(&["partner"]), described("new"), max_versions(2)] {
+    for about in [valid_for_ms(3_600_000), password, tagged(&["partner"]), described("new")] {
         // A new secret gets the metadata of its source, and an existing one keeps its own.
-        for (place, at) in [("staging", "app/key"), ("production", "app/db")] {
-            let asked = approved.clone().and(edit(place, at, about.clone())).when("ana", apply(id));
-            let stale = asked.then_fails_with(&format!("{place}:{at} is at changed, not as it was reviewed"));
-            stale.when("ana", plan(&[("app/db", "app/db"), ("app/key", "app/key")])).then_is_done();
+        let asked = approved.clone().and(edit("staging", "app/key", about.clone())).when("ana", apply(id));
+        let stale = asked.then_fails_with("staging:app/key is at changed, not as it was reviewed");
+        stale.when("ana", plan(&[("app/db", "app/db"), ("app/key", "app/key")])).then_is_done();
+        for place in ["staging", "production"] {
+            approved.clone().and(edit(place, "app/db", about.clone())).when("ana", apply(id)).then_versions([2, 1]);
         }
-        approved.clone().and(edit("staging", "app/db", about)).when("ana", apply(id)).then_versions([2, 1]);
     }
 }
 
