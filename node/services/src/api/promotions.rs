@@ -111,7 +111,16 @@ impl PromotionsService {
     ) -> Reply<v1::Promotion> {
         let (caller, message) = self.0.receive_change(call, operation);
         let command = guard_command(command(&message));
-        build_response(&caller, &self.0.submit(&caller, &message, Ok(command)).await?, message.id)
+        let done = self.0.submit(&caller, &message, Ok(command)).await?;
+        let state = &done.view.state;
+        // Only an approval leaves the plan open. It is not refused, because scripts expect a stale plan to fail when it is applied.
+        if state.guard().promotions.plan(message.id).is_some_and(|plan| state.is_promotion_stale(plan, state.stamp())) {
+            caller.warn(format!(
+                "promotion {} cannot be applied, because one of its secrets has changed or expired: ask the requester to plan it again",
+                message.id
+            ));
+        }
+        build_response(&caller, &done, message.id)
     }
 }
 

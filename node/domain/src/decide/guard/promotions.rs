@@ -7,7 +7,7 @@ use crate::decide::two_person::{ApprovalKind, ApprovalRequest};
 use crate::decide::{CommandReply, Context, DecideResult, RequestContext, quota};
 use crate::event::{Cause, Event, PromotedFrom};
 use crate::guard::{AlertKind, GuardEvent, Promotion, PromotionItem, PromotionState, Severity};
-use crate::ids::EnvironmentName;
+use crate::ids::{EnvironmentName, Stamp};
 use crate::limits;
 use crate::operation::{FOLDERS_LEVEL, Operation};
 use crate::policy::Capability;
@@ -25,7 +25,7 @@ impl RequestContext<'_> {
         self.permit_promotion(&from, &to, &items)?;
         let items = self.redact_diffs(&from, &to, items);
         self.check_own_plans(&from, &to, &items)?;
-        self.check_fresh(&from, &to, &items)?;
+        self.state.check_planned_versions(&from, &to, &items, self.context.stamp)?;
         let plan = Promotion {
             id: self.seq(0).0,
             from,
@@ -149,7 +149,7 @@ impl RequestContext<'_> {
         if !self.context.assumes_approval {
             self.check_approved(&plan)?;
         }
-        self.check_fresh(&plan.from, &plan.to, &plan.items)?;
+        self.state.check_planned_versions(&plan.from, &plan.to, &plan.items, self.context.stamp)?;
         self.state.check_unchanged_since_plan(&plan)?;
         if sealed.len() != plan.items_to_write().count() {
             return Err(Rejection::invalid("the number of values that the node encrypted does not match the promotion plan"));
@@ -233,27 +233,6 @@ impl RequestContext<'_> {
         plan.items.iter().try_for_each(|item| self.permit(Capability::Approve, &plan.to, item.to.clone()).map(drop))
     }
 
-    /// Rejects a stale plan, naming both versions: applying it would differ from what was approved.
-    fn check_fresh(&self, from: &EnvironmentName, to: &EnvironmentName, items: &[PromotionItem]) -> Result<(), Rejection> {
-        let source = self.state.environment(from)?;
-        let target = self.state.environment(to)?;
-        for item in items {
-            let stale = |environment: &EnvironmentName, path, found, expected| {
-                Err(Reason::SecretVersion { path: format!("{environment}:{path}"), found, expected }.into())
-            };
-            let secret = source.secret(&item.from)?;
-            if secret.newest != item.from_version {
-                return stale(from, &item.from, secret.newest, item.from_version);
-            }
-            check_not_expired(secret, secret.readable(Some(item.from_version))?, self.context.stamp)?;
-            let newest = target.secrets.get(&item.to).map_or(0, |secret| secret.newest);
-            if newest != item.to_version {
-                return stale(to, &item.to, newest, item.to_version);
-            }
-        }
-        Ok(())
-    }
-
     /// Looks up a plan. One that the caller may not see is reported as not found.
     pub(in crate::decide) fn promotion(&self, id: u64) -> Result<&Arc<Promotion>, Rejection> {
         let found = self.state.guard.promotions.plan(id);
@@ -300,6 +279,41 @@ impl crate::state::State {
         let is_auditor = self.evaluate(access, Capability::Audit, None, "").is_allowed();
         let is_shown = (is_auditor || plan.requested_by == access.token.principal) && !access.is_out_of_scope(Some(&plan.to));
         is_shown || may(Capability::Approve) || may(Capability::Promote)
+    }
+
+    /// Whether a plan is open, but cannot be applied because of what has happened to its secrets.
+    #[must_use]
+    pub fn is_promotion_stale(&self, plan: &Promotion, now: Stamp) -> bool {
+        plan.is_open(now)
+            && (self.check_planned_versions(&plan.from, &plan.to, &plan.items, now).is_err()
+                || self.check_unchanged_since_plan(plan).is_err())
+    }
+
+    /// Rejects a stale plan, naming both versions: applying it would differ from what was approved.
+    fn check_planned_versions(
+        &self,
+        from: &EnvironmentName,
+        to: &EnvironmentName,
+        items: &[PromotionItem],
+        now: Stamp,
+    ) -> Result<(), Rejection> {
+        let source = self.environment(from)?;
+        let target = self.environment(to)?;
+        for item in items {
+            let stale = |environment: &EnvironmentName, path, found, expected| {
+                Err(Reason::SecretVersion { path: format!("{environment}:{path}"), found, expected }.into())
+            };
+            let secret = source.secret(&item.from)?;
+            if secret.newest != item.from_version {
+                return stale(from, &item.from, secret.newest, item.from_version);
+            }
+            check_not_expired(secret, secret.readable(Some(item.from_version))?, now)?;
+            let newest = target.secrets.get(&item.to).map_or(0, |secret| secret.newest);
+            if newest != item.to_version {
+                return stale(to, &item.to, newest, item.to_version);
+            }
+        }
+        Ok(())
     }
 
     /// Checks that applying a plan would add nothing that its approvers could not review. A new secret gets the metadata of its

@@ -324,6 +324,18 @@ fn a_metadata_edit_makes_a_plan_stale_only_if_a_new_secret_would_inherit_it() {
 }
 
 #[test]
+fn a_stale_plan_can_be_approved_and_is_reported_as_stale() {
+    let (world, id) = planned();
+    let is_stale_once_approved = |world: World| {
+        let world = world.when("bob", approve(id)).then_is_done();
+        world.state.is_promotion_stale(world.state.guard().promotions.plan(id).unwrap(), world.now)
+    };
+    assert!(is_stale_once_approved(world.clone().and(added_in("staging", "app/db", 3))));
+    assert!(is_stale_once_approved(world.clone().and(added("app/key", 1))));
+    assert!(!is_stale_once_approved(world));
+}
+
+#[test]
 fn replacing_the_target_secret_makes_a_plan_stale() {
     let (world, id) = planned();
     let world = world.when("bob", approve(id)).then_is_done();
