@@ -7,6 +7,7 @@
 use super::RequestContext;
 use super::disclosure::read_record;
 use crate::event::Event;
+use crate::guard::Reuse;
 use crate::ids::EnvironmentName;
 use crate::operation::COMPARISONS_LEVEL;
 use crate::policy::{AccessContext, Capability};
@@ -64,6 +65,34 @@ impl State {
         }
         let mut others = self.copies_in_other_environments(fingerprint, environment);
         others.find(|(name, other)| self.may_compare(access, name, other.path.as_str())).map(|(name, _)| name)
+    }
+
+    /// Counts the secrets under a reuse rule for which [`State::visible_reuse`] may miss a copy, because the caller may not read
+    /// them, or some secret of another environment. The count depends on no value, so it confirms no guess.
+    #[must_use]
+    pub fn count_unchecked_for_reuse(&self, access: Option<&AccessContext<'_>>, only: Option<&EnvironmentName>) -> usize {
+        if self.guard.rules.rules().all(|rule| rule.reuse == Reuse::Allow) {
+            return 0;
+        }
+        let is_hidden = |name: &EnvironmentName, secret: &Secret| {
+            !access.is_some_and(|access| self.may_compare(access, name, secret.path.as_str()))
+        };
+        let partly_hidden: Vec<&EnvironmentName> = self
+            .environments()
+            .filter(|env| env.secrets.values().any(|secret| secret.live().is_some() && is_hidden(&env.metadata.name, secret)))
+            .map(|env| &env.metadata.name)
+            .collect();
+        let mut count = 0;
+        for env in self.environments().filter(|env| only.is_none_or(|only| *only == env.metadata.name)) {
+            let name = &env.metadata.name;
+            let has_hidden_others = partly_hidden.iter().any(|other| *other != name);
+            for secret in env.secrets.values().filter(|secret| secret.live().is_some()) {
+                let has_rule =
+                    self.guard.rules.rules_for(name, &secret.path, secret.about.kind).any(|rule| rule.reuse != Reuse::Allow);
+                count += usize::from(has_rule && (has_hidden_others || is_hidden(name, secret)));
+            }
+        }
+        count
     }
 
     /// The secrets of other environments whose newest version has this fingerprint.

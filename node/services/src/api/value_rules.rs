@@ -130,6 +130,13 @@ pub fn to_proto(rule: &ValueRule) -> v1::ValueRule {
 fn scan_secrets(view: &View, caller: &Caller, only: Option<&EnvironmentName>) -> v1::CheckValueRulesResponse {
     let mut response = v1::CheckValueRulesResponse::default();
     let access = caller.token_for_reply(view).ok().map(|token| caller.access(view, token));
+    let unchecked = view.state.count_unchecked_for_reuse(access.as_ref(), only);
+    if unchecked > 0 {
+        caller.warn(format!(
+            "the check for reused values is incomplete for {unchecked} of the secrets, because only values that you may read are \
+             compared: run it with `read` permission in every environment"
+        ));
+    }
     let envs = view.state.environments().filter(|env| only.is_none_or(|only| *only == env.metadata.name));
     for env in envs {
         for secret in env.secrets.values() {

@@ -205,6 +205,20 @@ fn reuse_is_reported_only_to_a_caller_who_may_read_both_secrets() {
 }
 
 #[test]
+fn a_check_for_reuse_counts_what_it_could_not_compare_whatever_the_values_are() {
+    for guess in [SECRET, OTHER] {
+        let unchecked = |world: &World, who: &str| {
+            let access = AccessContext::at(world.state.token(&world.credential(who)).unwrap(), world.now);
+            world.state.count_unchecked_for_reuse(Some(&access), Some(&environment(STAGING)))
+        };
+        let world = team(COMPARISONS_LEVEL).and(done(write(STAGING, "guess", guess)));
+        assert_eq!(unchecked(&world, "ana"), 0, "no rule restricts reuse");
+        let world = world.and(done(put_rule(ValueRule { reuse: Reuse::Refuse, ..rules::rule("own") })));
+        assert_eq!(["ana", "otto"].map(|who| unchecked(&world, who)), [2, 0]);
+    }
+}
+
+#[test]
 fn a_hidden_secret_takes_no_place_among_those_that_a_date_is_inherited_from() {
     let hidden = (0..8).map(|number| done(write(HOME, format!("copy/{number}").leak(), SECRET)));
     let world = hidden.fold(team(COMPARISONS_LEVEL), World::and);
