@@ -50,7 +50,7 @@ struct Reads {
     claimed_last_ms: u64,
     found: u64,
     found_last_ms: u64,
-    /// The same without the reads of promotions, which only servers up to 0.5.0 list.
+    /// The same without the reads of promotions, which are listed only if the server or the client is 0.5.0 or older.
     seen: u64,
     seen_last_ms: u64,
 }

@@ -37,7 +37,7 @@ impl Readers {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let (environment, path) = resolve_existing(session, &client, &self.path).await?;
-        let request = v1::ReadersRequest { environment, path, from_ms: self.since.since.unwrap_or(0) };
+        let request = v1::ReadersRequest { environment, path, from_ms: self.since.since.unwrap_or(0), exclude_promotions: true };
         let response = client.audit().readers(request.clone()).await.context(|| format!("list who has read {}", self.path))?;
         let reader = |reader: &v1::SecretReader| {
             let last = time::utc(reader.last_at_ms);

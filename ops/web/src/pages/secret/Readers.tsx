@@ -20,7 +20,7 @@ interface Reader {
 
 export function Readers({ environment, path }: { environment: string; path: string }) {
   const query = useQuery<{ readers: Reader[]; refused: Reader[]; newest_version: number; coverage?: Coverage }>(
-    api`/environments/${environment}/readers/${path}`,
+    api`/environments/${environment}/readers/${path}?exclude_promotions=true`,
   );
   return (
     <Card
