@@ -2,7 +2,7 @@
 
 mod promotion_reads;
 
-pub use promotion_reads::{PromotionRead, promotion_reads};
+pub use promotion_reads::{PromotionRead, PromotionReadCache, promotion_reads};
 
 use crate::engine::{BackfillState, Engine, MissingRecords, View};
 use crate::repair::records::starts_timeline;
@@ -355,12 +355,13 @@ async fn count_records<K: Ord + Send + 'static>(
     let from = raft::offload(move || index.first_since(since.0)).await??;
     check(first, from)?;
     let index = engine.index.clone();
+    let cache = engine.promotion_reads.clone();
     let counts = raft::offload(move || {
         let mut counts = BTreeMap::<K, Occurrences>::new();
         let records = from..last.map_or(u64::MAX, |last| last.0 + 1);
         index.count_within(&filter, records.clone(), |entry, tally| counts.entry(key_of(&entry)).or_default().merge(tally))?;
         if mode == PromotionReadMode::Exclude {
-            promotion_reads::subtract(&index, &filter, records, &key_of, &mut counts)?;
+            promotion_reads::subtract(&cache, &filter, records, &key_of, &mut counts)?;
         }
         Ok::<_, QueryError>(counts)
     })

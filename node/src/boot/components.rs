@@ -14,6 +14,7 @@ use node_core::engine::{Engine, Forwarder, PublishedView};
 use node_core::failover::{Promoter, PromoterStorage, failover_service};
 use node_core::fencing::{Announcer, Fence, revoked_epochs, timelines_service};
 use node_core::gate::Gate;
+use node_core::journal_index::PromotionReadCache;
 use node_core::members::AdmittedPeers;
 use node_core::members::greetings::{Greetings, greetings_service};
 use node_core::members::standby::{Standbys, lag_service};
@@ -133,6 +134,7 @@ pub(super) fn service_context(
         journal_pins: Default::default(),
         backfill: opened.repairs.backfill.clone(),
         index: opened.index.index().clone(),
+        promotion_reads: Arc::new(PromotionReadCache::new(opened.journal.clone(), opened.index.index().clone())),
         backup: backups.tracker.clone(),
     });
     let location = Arc::new(BackupLocation::for_node(config, platform.clock.clone()));

@@ -23,7 +23,7 @@ pub(super) async fn withdraw_exposures(services: &ServiceContext) -> Reply<bool>
         return Ok(false);
     }
     let index = services.index.clone();
-    let reads = offload_read(move || journal_index::promotion_reads(&index, None, 0..u64::MAX)).await?;
+    let reads = offload_read(move || journal_index::promotion_reads(&index, 0..u64::MAX)).await?;
     let mut by_leaver = BTreeMap::<&PrincipalName, BTreeSet<(&str, VersionId)>>::new();
     for leaf in reads.values().map(PromotionRead::leaf) {
         let version = VersionId { secret: SecretId(leaf.secret), number: leaf.version };

@@ -112,7 +112,7 @@ async fn facts_on_disk(services: &ServiceContext, records: Range<u64>, upgraded:
                 *counts.entry(fact).or_default() += tally.count;
             }
         })?;
-        for read in journal_index::promotion_reads(&index, None, records)?.values() {
+        for read in journal_index::promotion_reads(&index, records)?.values() {
             let leaf = read.leaf();
             let known = fact(leaf.operation, leaf.actor, leaf.subject, leaf.secret, leaf.version);
             if let Some(count) = known.and_then(|known| counts.get_mut(&known)) {

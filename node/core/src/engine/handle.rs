@@ -3,6 +3,7 @@
 use super::backup_tracker::BackupTracker;
 use super::proposer::Decided;
 use super::{Backfill, Barrier, Forwarder, JournalPins, SubmitError, Values, View};
+use crate::journal_index::PromotionReadCache;
 use node_domain::{Command, RequestMeta};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,6 +21,7 @@ pub struct Engine {
     pub journal_pins: JournalPins,
     pub backfill: Arc<Backfill>,
     pub index: Arc<JournalIndex>,
+    pub promotion_reads: Arc<PromotionReadCache>,
     pub backup: Arc<BackupTracker>,
 }
 

@@ -1,10 +1,16 @@
 //! Finds the reads that earlier releases recorded for promotions although no value was revealed, and leaves them out of counts.
 
+mod cache;
+#[cfg(test)]
+mod tests;
+
+pub use cache::PromotionReadCache;
+
 use node_domain::limits::LARGE_PROMOTION_ITEMS_MAX;
 use node_domain::operation::Operation;
 use proto_record::leaf::{Leaf, Outcome};
 use proto_record::promotion_reads::PromotionReads;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 use storage::journal::JournalError;
@@ -20,6 +26,8 @@ const REQUEST_RECORDS: u64 = 3 * LARGE_PROMOTION_ITEMS_MAX as u64 + 2;
 pub struct PromotionRead {
     /// The record in its canonical encoding.
     leaf: bytes::Bytes,
+    /// The number of the promotion's own record.
+    promotion_seq: u64,
 }
 
 impl PromotionRead {
@@ -30,25 +38,29 @@ impl PromotionRead {
     }
 }
 
-/// Returns such reads among `records`, by record number. With an `actor`, only theirs. It blocks.
+/// Returns such reads among `records`, by record number. It blocks.
 ///
 /// # Errors
 /// If the journal cannot be read.
-pub fn promotion_reads(
-    index: &Arc<JournalIndex>,
-    actor: Option<&str>,
-    records: Range<u64>,
-) -> Result<BTreeMap<u64, PromotionRead>, JournalError> {
+pub fn promotion_reads(index: &Arc<JournalIndex>, records: Range<u64>) -> Result<BTreeMap<u64, PromotionRead>, JournalError> {
+    Ok(scan(index, records)?.reads)
+}
+
+/// The result of a search for such reads.
+struct Scan {
+    reads: BTreeMap<u64, PromotionRead>,
+    /// The search ended at a comparison, so later records have no such reads.
+    is_final: bool,
+}
+
+fn scan(index: &Arc<JournalIndex>, records: Range<u64>) -> Result<Scan, JournalError> {
     let successful = |operation: Operation| RecordFilter {
         operation: Some(operation as u16),
         outcome: Some(Outcome::Done),
         ..RecordFilter::default()
     };
-    let promotions = [Operation::PromotionPlan, Operation::PromotionApply].map(|operation| RecordFilter {
-        subject: Some(Subject::Exact("promotion".to_owned())),
-        actor: actor.map(str::to_owned),
-        ..successful(operation)
-    });
+    let promotions = [Operation::PromotionPlan, Operation::PromotionApply]
+        .map(|operation| RecordFilter { subject: Some(Subject::Exact("promotion".to_owned())), ..successful(operation) });
     let filters = promotions.into_iter().chain([successful(Operation::SecretCompare)]).collect();
     let mut search = Search::any_of(index.clone(), filters, records.clone(), true);
     let mut reads = BTreeMap::new();
@@ -56,7 +68,7 @@ pub fn promotion_reads(
         for leaf in found.iter().filter_map(|(_, leaf)| Leaf::decode(leaf).ok()) {
             // From the first comparison on, every read is a real one.
             if leaf.operation == Operation::SecretCompare as u16 {
-                return Ok(reads);
+                return Ok(Scan { reads, is_final: true });
             }
             let is_plan = leaf.operation == Operation::PromotionPlan as u16;
             let around = if is_plan {
@@ -64,19 +76,19 @@ pub fn promotion_reads(
             } else {
                 records.start.max(leaf.seq.saturating_sub(REQUEST_RECORDS))..leaf.seq
             };
-            add_reads_of_request(index, leaf.request, around, &mut reads)?;
+            add_reads_of_request(index, &leaf, around, &mut reads)?;
         }
     }
-    Ok(reads)
+    Ok(Scan { reads, is_final: false })
 }
 
 fn add_reads_of_request(
     index: &Arc<JournalIndex>,
-    request: [u8; 16],
+    promotion: &Leaf<'_>,
     records: Range<u64>,
     reads: &mut BTreeMap<u64, PromotionRead>,
 ) -> Result<(), JournalError> {
-    let filter = RecordFilter { request: Some(request), ..RecordFilter::default() };
+    let filter = RecordFilter { request: Some(promotion.request), ..RecordFilter::default() };
     let mut search = Search::new(index.clone(), filter, records, true);
     let mut leaves = BTreeMap::new();
     while let Some(found) = search.next(PAGE_RECORDS)? {
@@ -84,13 +96,17 @@ fn add_reads_of_request(
     }
     let mut classifier = PromotionReads::default();
     let numbers = leaves.values().filter_map(|leaf| classifier.push(&Leaf::decode(leaf).ok()?));
-    reads.extend(numbers.filter_map(|seq| Some((seq, PromotionRead { leaf: leaves.get(&seq)?.clone() }))));
+    for seq in numbers {
+        let Some(leaf) = leaves.get(&seq) else { continue };
+        // A copy, so that the cache does not keep the record's whole block in memory.
+        reads.insert(seq, PromotionRead { leaf: bytes::Bytes::copy_from_slice(leaf), promotion_seq: promotion.seq });
+    }
     Ok(())
 }
 
 /// Removes such reads from the `counts` of the `records` that match `filter`.
 pub(super) fn subtract<K: Ord>(
-    index: &Arc<JournalIndex>,
+    cache: &PromotionReadCache,
     filter: &RecordFilter,
     records: Range<u64>,
     key_of: &impl Fn(&Activity<&str>) -> K,
@@ -99,10 +115,9 @@ pub(super) fn subtract<K: Ord>(
     if counts.is_empty() || filter.operation.is_some_and(|operation| operation != Operation::SecretRead as u16) {
         return Ok(());
     }
-    let reads = promotion_reads(index, filter.actor.as_deref(), records.clone())?;
-    let excluded: BTreeSet<u64> = reads.keys().copied().collect();
+    let reads = cache.matching(filter, &records)?;
     // In order, so that a group's latest record comes last.
-    for leaf in reads.values().map(PromotionRead::leaf).filter(|leaf| filter.matches(leaf)) {
+    for leaf in reads.values().map(PromotionRead::leaf) {
         let key = key_of(&Activity::from_leaf(&leaf));
         let Some(tally) = counts.get_mut(&key) else { continue };
         tally.count = tally.count.saturating_sub(1);
@@ -110,8 +125,8 @@ pub(super) fn subtract<K: Ord>(
             counts.remove(&key);
         } else if tally.last_us == leaf.stamp_us {
             let same = RecordFilter { actor: Some(leaf.actor.to_owned()), secret: Some(leaf.secret), ..filter.clone() };
-            let search = Search::new(index.clone(), same, records.start..leaf.seq, false);
-            let is_counted = |other: &Leaf<'_>| !excluded.contains(&other.seq) && key_of(&Activity::from_leaf(other)) == key;
+            let search = Search::new(cache.index.clone(), same, records.start..leaf.seq, false);
+            let is_counted = |other: &Leaf<'_>| !reads.contains_key(&other.seq) && key_of(&Activity::from_leaf(other)) == key;
             tally.last_us = first_stamp(search, is_counted)?.unwrap_or(tally.last_us);
         }
     }
