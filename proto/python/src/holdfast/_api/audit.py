@@ -11,7 +11,7 @@ from typing import Literal
 from .. import _wire
 from .._access_models import AccessEntry, parse_entry
 from .._audit_models import AuditKeys, AuditList, AuditRetention, AuditSummary, Checkpoint, SecretReads, parse_coverage
-from .._errors import SecretNotFoundError
+from .._errors import SecretNotFoundError, SecretsManagementError
 from .._models import AuditRecord, Totals, parse
 from .._programs import run_cli
 from .._settings import File
@@ -78,8 +78,15 @@ class AsyncAudit:
 
     async def readers(self, path: str, *, since: datetime | None = None) -> AuditList[SecretReads]:
         """Who has read a secret, also at its former paths. It needs `audit` on this path only."""
-        query, environment = _wire.query({"from": _wire.format_time(since)}), self._transport.environment
-        answer = await self._transport.call("GET", self._transport.route("readers", path) + query)
+        route, environment = self._transport.route("readers", path), self._transport.environment
+        period = {"from": _wire.format_time(since)}
+        try:
+            answer = await self._transport.call("GET", route + _wire.query({**period, "exclude_promotions": True}))
+        except SecretsManagementError as error:
+            # Servers up to 0.5.0 reject the parameter by name.
+            if '"exclude_promotions"' not in str(error):
+                raise
+            answer = await self._transport.call("GET", route + _wire.query(period))
         reads = (parse(SecretReads, one, environment=environment, path=path) for one in answer["readers"])
         return AuditList(reads, answer.get("coverage"))
 
