@@ -1,4 +1,6 @@
 //! A head that is rebased decides exactly as one that is not. The specifications in `spec` decide on both.
+//!
+//! The *head* is the state on which the leader decides requests, including decisions that are not committed yet.
 
 use node_domain::ids::{Revision, Stamp};
 use node_domain::state::ApplyError;

@@ -7,7 +7,7 @@ fn access_is_denied_by_default() {
     given([granted("ana", "read", "db/*"), added("web/key", 1)])
         .when("ana", read("web/key"))
         .then_denies("ana may not read web/key in production: no rule allows it")
-        .recording(["secret.read production web/key denied"])
+        .then_records(["secret.read production web/key denied"])
         .by("ana");
 }
 
@@ -144,11 +144,11 @@ fn each_operation_needs_its_own_capability() {
 
 #[test]
 fn a_missing_or_unknown_token_is_not_authenticated() {
-    let world = given([added("a", 1)]).and(Box::new(|world| world.hold("mallory", [66; 32])));
+    let world = given([added("a", 1)]).and(Box::new(|world| world.use_token("mallory", [66; 32])));
     world
         .when("nobody", read("a"))
         .then_is_not_authenticated()
-        .recording(["secret.read production a denied"])
+        .then_records(["secret.read production a denied"])
         .when("mallory", read("a"))
         .then_is_not_authenticated()
         .by("-");

@@ -4,7 +4,7 @@ use super::break_glass::{by, create_user, identity, logged_in};
 use super::*;
 use crate::golden::{assert_golden, hex};
 use matrix::samples::Sample;
-use matrix::ways::Way;
+use matrix::ways::DisclosurePath;
 use node_domain::areas::administration::{
     AdminChange, AdminRequest, Administration, AdministrationCommand, AdministrationEvent, AdministrationRow,
     AdministrationSystemCommand, Admission, AdmissionSource, END_GRANT_LEVEL, GrantRecord, GrantTerms, Grantee, PolicyEdit,
@@ -23,7 +23,7 @@ use std::sync::Arc;
 
 const TTL_MS: u64 = 60_000;
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     let sample = match operation {
         Operation::PolicyGrant => Sample::Asked(with_guest(AdministrationCommand::Grant(grant()))),
         Operation::PolicyGrantList => Sample::Asked(with_guest(AdministrationCommand::ListGrants)),
@@ -48,7 +48,7 @@ fn grant() -> PolicyGrant {
 /// First creates a user who has chosen their own password.
 fn with_guest(command: AdministrationCommand) -> Request {
     Box::new(move |world| {
-        members::all_understand(MAINTENANCE_LEVEL)(world);
+        members::at_feature_level(MAINTENANCE_LEVEL)(world);
         world.establish_all([put_policy("guests", vec![rule("list", "none")]), create_user("guest", &["guests"])]);
         logged_in("guest")(world);
         let user = world.state.identity().user(&guest()).unwrap();
@@ -84,7 +84,7 @@ fn end_grant(grantee: Option<&str>, policies: &[&str]) -> Request {
     let grantee = grantee.map(|text| Grantee::parse(text).unwrap());
     let command = AdministrationCommand::EndGrant { grantee, policies: policies.iter().map(|name| policy(name)).collect() };
     Box::new(|world| {
-        members::all_understand(END_GRANT_LEVEL)(world);
+        members::at_feature_level(END_GRANT_LEVEL)(world);
         Command::Area(Box::new(AreaCommand::Administration(command)))
     })
 }

@@ -24,7 +24,7 @@ fn stored(first: u64, last: u64) -> Request {
 /// Raises all members to the archive's feature level, then reports these records as archived.
 pub(super) fn archived(first: u64, last: u64) -> Request {
     Box::new(move |world| {
-        members::all_understand(ARCHIVE_LEVEL)(world);
+        members::at_feature_level(ARCHIVE_LEVEL)(world);
         stored(first, last)(world)
     })
 }
@@ -33,7 +33,7 @@ pub(super) fn archived(first: u64, last: u64) -> Request {
 fn an_archived_segment_is_recorded_in_the_journal_and_the_next_may_overlap_it() {
     let asked = given([added("live", 1)]).when("nobody", archived(1, 3)).by("holdfast");
     let line = "journal.archived - journal/00000000000000000001-abababab.segment done";
-    let world = asked.recording([line]).then_is_done();
+    let world = asked.then_records([line]).then_is_done();
     assert_eq!(world.state.areas().archive.segment_of(Revision(2)), Some(&segment(1, 3)));
     // A segment of another node begins before the end of the one that was stored last.
     let world = world.when("nobody", stored(2, 5)).then_is_done();

@@ -4,7 +4,7 @@ use super::world::HOME;
 use super::*;
 use crate::golden::assert_golden;
 use matrix::samples::Sample;
-use matrix::ways::{Takes, Way};
+use matrix::ways::{DisclosurePath, RequiredAccess};
 use node_domain::areas::audit_streams::{
     ApplicationEvent, AuditStreamsCommand as C, AuditStreamsEvent, AuditStreamsRow, AuditStreamsSystemCommand, Destination,
     Stream, StreamFailure, StreamKind,
@@ -17,11 +17,14 @@ use node_domain::state::StateRow;
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     use Operation as O;
     let sample = match operation {
         O::AuditStreamPut => {
-            let way = Way { reaches: "the whole journal, to a receiver", takes: Takes::Right(None, "audit") };
+            let way = DisclosurePath {
+                discloses: "the whole journal, to a receiver",
+                requires: RequiredAccess::Permission(None, "audit"),
+            };
             return Some((Sample::Asked(put_stream("siem", None)), vec![way]));
         }
         O::AuditStreamList => Sample::Asked(ask(C::List)),
@@ -33,7 +36,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
         O::SnapshotName => Sample::Asked(ask(C::NameSnapshot { name: "year-end".into() })),
         O::SnapshotUnname => Sample::Asked(ask(C::UnnameSnapshot { name: "year-end".into() })),
         O::ApplicationEvent => Sample::Asked(Box::new(|world| {
-            members::all_understand(O::ApplicationEvent.level())(world);
+            members::at_feature_level(O::ApplicationEvent.level())(world);
             Command::Area(Box::new(AreaCommand::AuditStreams(C::RecordEvent(Box::new(application_event())))))
         })),
         _ => return None,
@@ -150,7 +153,7 @@ fn pending(world: &World, name: &str) -> u64 {
 
 fn ask(command: C) -> Request {
     Box::new(|world| {
-        members::all_understand(Operation::AuditStreamPut.level())(world);
+        members::at_feature_level(Operation::AuditStreamPut.level())(world);
         Command::Area(Box::new(AreaCommand::AuditStreams(command)))
     })
 }
@@ -192,7 +195,7 @@ fn failed(stream_name: &'static str) -> Request {
     })
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixture {
     caps: &["audit-streams"],
     prepare: |_| {},
     create: |world, number| world.establish_all([put_stream(item(number), None)]),

@@ -1,6 +1,8 @@
 //! Bootstrapping (`Command::Found`): the first command of a cluster, which is applied only once.
+//!
+//! To *found* a cluster is to initialize it. The `founding` field holds its first environments, keys and root token.
 
-use super::world::founding_of;
+use super::world::bootstrap_spec;
 use super::*;
 use node_domain::command::BootstrapSpec;
 use node_domain::{Command, limits};
@@ -11,12 +13,15 @@ fn bootstrap(founding: BootstrapSpec) -> Request {
 
 #[test]
 fn bootstrap_creates_the_environments_the_root_policy_and_the_root_token() {
-    let asked = newborn().when("nobody", bootstrap(founding_of(["production", "staging"], [0; 32]))).by("holdfast").recording([
-        "cluster.found - - done",
-        "environment.create production - done",
-        "environment.create staging - done",
-        "token.create - root done",
-    ]);
+    let asked = uninitialized_world()
+        .when("nobody", bootstrap(bootstrap_spec(["production", "staging"], [0; 32])))
+        .by("holdfast")
+        .then_records([
+            "cluster.found - - done",
+            "environment.create production - done",
+            "environment.create staging - done",
+            "token.create - root done",
+        ]);
     let state = &asked.world.state;
     assert_eq!(
         state.environments().map(|environment| environment.metadata.name.as_str()).collect::<Vec<_>>(),
@@ -31,22 +36,22 @@ fn bootstrap_creates_the_environments_the_root_policy_and_the_root_token() {
 #[test]
 fn a_cluster_is_bootstrapped_only_once() {
     given([])
-        .when("root", bootstrap(founding_of(["other"], [9; 32])))
+        .when("root", bootstrap(bootstrap_spec(["other"], [9; 32])))
         .then_refuses("the cluster is already initialized")
-        .recording(["cluster.found - - refused"])
-        .when("nobody", bootstrap(founding_of([], [9; 32])))
+        .then_records(["cluster.found - - refused"])
+        .when("nobody", bootstrap(bootstrap_spec([], [9; 32])))
         .then_refuses("the cluster is already initialized");
 }
 
 #[test]
 fn no_token_is_valid_before_bootstrap() {
-    newborn().when("root", put("a")).then_is_not_authenticated();
+    uninitialized_world().when("root", put("a")).then_is_not_authenticated();
 }
 
 #[test]
 fn bootstrap_refuses_duplicate_environments() {
-    newborn()
-        .when("root", bootstrap(founding_of(["production", "staging", "production"], [0; 32])))
+    uninitialized_world()
+        .when("root", bootstrap(bootstrap_spec(["production", "staging", "production"], [0; 32])))
         .then_refuses("an environment is listed twice in the bootstrap data");
 }
 
@@ -54,17 +59,19 @@ fn bootstrap_refuses_duplicate_environments() {
 fn bootstrap_accepts_at_most_256_environments() {
     let names: Vec<String> = (0..=limits::ENVIRONMENTS_MAX).map(|at| format!("e{at}")).collect();
     let environments = names.iter().map(|name| (environment(name), [1; 16], "key".into())).collect();
-    newborn()
+    uninitialized_world()
         .when("root", bootstrap(BootstrapSpec { environments, root_token: [0; 32], keys: None }))
         .then_refuses("a cluster has at most 256 environments");
 }
 
 #[test]
 fn a_new_cluster_has_its_feature_level_before_any_member_has_announced_one() {
-    let founding = Box::new(founding_of(["production"], [0; 32]));
+    let founding = Box::new(bootstrap_spec(["production"], [0; 32]));
     let level = node_domain::operation::NEWEST_LEVEL;
-    let world =
-        newborn().when("nobody", Box::new(move |_| Command::FoundAtLevel { founding, level })).by("holdfast").then_is_done();
+    let world = uninitialized_world()
+        .when("nobody", Box::new(move |_| Command::FoundAtLevel { founding, level }))
+        .by("holdfast")
+        .then_is_done();
     assert_eq!(world.state.members().level(), level);
     assert_eq!(world.state.areas().posture.expiry().automatic, None, "only an upgrade switches automatic rotation off");
 }

@@ -1,4 +1,6 @@
 //! For each capacity limit (cap): deleting items frees capacity, the gauge tracks usage, and a warning precedes the first refusal.
+//!
+//! A *gauge* reports how much of a cap is in use.
 
 use super::*;
 use node_domain::capacity::{Usage, caps, usage};
@@ -23,7 +25,7 @@ const NOT_FILLED: [&str; 7] = [
 const RESERVE_MAX: usize = 2_000;
 
 /// How to create and delete the numbered items that fill a cap. Numbers start at 1.
-pub(super) struct Turnover {
+pub(super) struct CapacityFixture {
     /// The caps that an item counts towards, starting with the one that fills first.
     pub(super) caps: &'static [&'static str],
     pub(super) prepare: fn(&mut World),
@@ -36,65 +38,65 @@ pub(super) fn item(number: u32) -> &'static str {
     format!("item-{number}").leak()
 }
 
-const TURNOVERS: &[Turnover] = &[
-    Turnover {
+const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["policies"],
         prepare: |_| {},
         create: |world, number| world.establish_all([put_policy(item(number), vec![])]),
         delete: |world, number| world.establish_all([delete_policy(item(number))]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["roles"],
         prepare: |world| world.establish_all([put_policy("team", vec![])]),
         create: |world, number| world.establish_all([put_role(item(number), &["team"])]),
         delete: |world, number| world.establish_all([delete_role(item(number))]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["child-tokens", "tokens"],
         prepare: |world| world.establish_all([put_policy("team", vec![])]),
         create: |world, _| holds_token("job", &["team"], 0)(world),
         delete: |world, _| world.establish_all([revoke("job")]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["vacated-paths"],
         prepare: |_| {},
         create: |world, number| world.establish_all([put(item(number)), rename(item(number), format!("moved/{number}").leak())]),
         delete: |world, number| world.establish_all([put(item(number))]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["read-nodes", "members"],
         prepare: |_| {},
         create: |world, number| {
             let mut placements: Vec<_> = world.state.members().members().map(|(id, _)| (id, "a", id == 1)).collect();
             placements.push((READ_NODE_IDS.start + u64::from(number), "a", false));
-            world.establish_all([members::see(&placements)]);
+            world.establish_all([members::report_members(&placements)]);
         },
-        delete: |world, _| world.establish_all([members::see(&[(1, "a", true)])]),
+        delete: |world, _| world.establish_all([members::report_members(&[(1, "a", true)])]),
     },
 ];
 
-fn turnovers() -> impl Iterator<Item = &'static Turnover> {
+fn turnovers() -> impl Iterator<Item = &'static CapacityFixture> {
     let areas = [
-        TURNOVERS,
-        acl::TURNOVERS,
-        audit_streams::TURNOVERS,
-        break_glass::TURNOVERS,
-        changes::TURNOVERS,
-        exposures::TURNOVERS,
-        guard::TURNOVERS,
-        identity::capacity::TURNOVERS,
-        keys::TURNOVERS,
-        leases::TURNOVERS,
-        pipelines::TURNOVERS,
-        pki::TURNOVERS,
-        posture::TURNOVERS,
-        protection::TURNOVERS,
-        rotation::TURNOVERS,
-        rotation::emergency::TURNOVERS,
-        scan::TURNOVERS,
-        ssh::TURNOVERS,
-        stores::TURNOVERS,
-        transit::TURNOVERS,
+        CAPACITY_FIXTURES,
+        acl::CAPACITY_FIXTURES,
+        audit_streams::CAPACITY_FIXTURES,
+        break_glass::CAPACITY_FIXTURES,
+        changes::CAPACITY_FIXTURES,
+        exposures::CAPACITY_FIXTURES,
+        guard::CAPACITY_FIXTURES,
+        identity::capacity::CAPACITY_FIXTURES,
+        keys::CAPACITY_FIXTURES,
+        leases::CAPACITY_FIXTURES,
+        pipelines::CAPACITY_FIXTURES,
+        pki::CAPACITY_FIXTURES,
+        posture::CAPACITY_FIXTURES,
+        protection::CAPACITY_FIXTURES,
+        rotation::CAPACITY_FIXTURES,
+        rotation::emergency::CAPACITY_FIXTURES,
+        scan::CAPACITY_FIXTURES,
+        ssh::CAPACITY_FIXTURES,
+        stores::CAPACITY_FIXTURES,
+        transit::CAPACITY_FIXTURES,
     ];
     areas.into_iter().flatten()
 }
@@ -103,10 +105,10 @@ fn fullest(world: &World, name: &str) -> Usage {
     usage(caps().find(|cap| cap.name == name).unwrap(), &world.state, world.now).remove(0)
 }
 
-impl Turnover {
+impl CapacityFixture {
     /// Caps of more than `rounds_max` items get two rounds, and those of more than `filled_max` are not filled.
     fn check(&self, rounds_max: usize, filled_max: usize) {
-        let mut empty = given([members::all_understand(MAINTENANCE_LEVEL)]).uncompared();
+        let mut empty = given([members::at_feature_level(MAINTENANCE_LEVEL)]).without_invariant_checks();
         (self.prepare)(&mut empty);
         let mut world = empty.clone();
         (self.create)(&mut world, 1);

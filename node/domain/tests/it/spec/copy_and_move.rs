@@ -10,7 +10,7 @@ fn a_copy_takes_the_newest_value_and_its_metadata() {
         .when("root", copy("a", "b"))
         .then_writes(1)
         .that_expires_in(Some(30 * DAY_MS))
-        .recording(["secret.read production a v2 done", "secret.copy production b v1 done"]);
+        .then_records(["secret.read production a v2 done", "secret.copy production b v1 done"]);
     let source = asked.world.secret("a");
     let copied = asked.world.secret("b");
     assert_eq!(copied.versions[0].seal, source.versions[1].seal);
@@ -26,7 +26,7 @@ fn a_copy_overwrites_a_live_secret_only_if_it_expects_its_version() {
     given([added("a", 1), added("b", 1), added("b", 2)])
         .when("root", copy("a", "b"))
         .then_refuses("b is at v2, not absent")
-        .recording(["secret.copy production a refused"])
+        .then_records(["secret.copy production a refused"])
         .when("root", copy_if("a", "b", 1))
         .then_refuses("b is at v2, not v1")
         .when("root", copy_if("a", "b", 2))
@@ -56,7 +56,7 @@ fn an_expired_value_cannot_be_copied() {
         .and(later_ms(60_000))
         .when("root", copy("a", "b"))
         .then_refuses(&format!("a v1 is expired since {} ms: put a new version", end.as_ms()))
-        .recording(["secret.copy production a refused"]);
+        .then_records(["secret.copy production a refused"]);
 }
 
 #[test]
@@ -95,7 +95,7 @@ fn a_copy_needs_read_on_the_source_and_create_or_update_on_the_target() {
 fn a_move_takes_all_versions_and_leaves_nothing_to_read_behind() {
     let world = given([added("a", 1), added("a", 2), done(delete("a"))]);
     let before = world.secret("a");
-    let asked = world.when("root", rename("a", "b")).then_versions([2]).recording(["secret.move production a done"]);
+    let asked = world.when("root", rename("a", "b")).then_versions([2]).then_records(["secret.move production a done"]);
     let after = asked.world.secret("b");
     assert_eq!((after.id, &after.versions, &after.about), (before.id, &before.versions, &before.about));
     assert!(after.updated > before.updated);
@@ -107,7 +107,7 @@ fn a_move_onto_an_existing_or_soft_deleted_secret_is_refused() {
     given([added("a", 1), added("b", 1)])
         .when("root", rename("a", "b"))
         .then_refuses("secret b exists already")
-        .recording(["secret.move production a refused"])
+        .then_records(["secret.move production a refused"])
         .and(done(delete("b")))
         .when("root", rename("a", "b"))
         .then_refuses("secret b exists already")
@@ -125,7 +125,7 @@ fn a_move_needs_delete_and_read_on_the_source_and_create_on_the_target() {
         .and(granted("ana", "read", "a"))
         .when("ana", rename("a", "b"))
         .then_denies("ana may not create b in production: no rule allows it")
-        .recording(["secret.move production a denied"])
+        .then_records(["secret.move production a denied"])
         .when("bob", rename("a", "b"))
         .then_denies("bob may not delete a in production: no rule allows it")
         .and(granted("ana", "create", "b"))
@@ -152,7 +152,7 @@ fn a_secret_cannot_move_to_a_path_that_had_higher_version_numbers() {
     given([added("a", 1), added("a", 2), added("b", 1), added("c", 1), added("c", 2), added("c", 3), done(rename("a", "old"))])
         .when("root", rename("b", "a"))
         .then_refuses("b is at v1, not above v2, the last version that a had: copy it there instead")
-        .recording(["secret.move production b refused"])
+        .then_records(["secret.move production b refused"])
         .when("root", rename("c", "a"))
         .then_versions([3]);
 }

@@ -15,12 +15,12 @@ fn a_break_glass_grant_may_run_every_query() {
 
 #[test]
 fn every_record_has_the_stated_effect_and_a_restore_hides_no_change_of_access() {
-    let full = full_world().uncompared();
+    let full = full_world().without_invariant_checks();
     let mut faults = Vec::new();
     for operation in Operation::ALL {
         let (mut world, request) = match sample(*operation) {
             Sample::Asked(request) | Sample::Open(request) | Sample::Itself(request) => (full.clone(), request),
-            Sample::Beside(world, request) => (*world, request),
+            Sample::SideEffectOf(world, request) => (*world, request),
             Sample::Offline => continue,
         };
         let command = request(&mut world);

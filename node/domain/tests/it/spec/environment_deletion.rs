@@ -14,7 +14,7 @@ use node_domain::{Command, limits};
 use proto_record::codec::{self, Kind};
 
 fn upgraded() -> Fact {
-    members::all_understand(LIFECYCLE_LEVEL)
+    members::at_feature_level(LIFECYCLE_LEVEL)
 }
 
 pub(super) fn delete_environment(name: &str) -> Request {
@@ -34,7 +34,7 @@ fn an_environment_is_deleted_once_every_version_is_destroyed() {
     let world = world.when("root", delete_environment(HOME)).then_fails_with("deleted secrets that are not destroyed (b)");
     let asked = world.and(done(destroy_those("b", these(&[1])))).when("root", delete_environment(HOME));
     asked
-        .recording(["environment.delete production - done"])
+        .then_records(["environment.delete production - done"])
         .when("root", read("b"))
         .then_refuses("environment production does not exist");
 }
@@ -82,7 +82,9 @@ fn a_deletion_bypasses_no_other_control() {
             .then_fails_with(why);
     }
     given([upgraded(), done(create_environment("vault"))]).when("root", delete_environment("vault")).then_fails_with("Vault API");
-    given([members::all_understand(LIFECYCLE_LEVEL - 1)]).when("root", delete_environment(HOME)).then_fails_with("feature level");
+    given([members::at_feature_level(LIFECYCLE_LEVEL - 1)])
+        .when("root", delete_environment(HOME))
+        .then_fails_with("feature level");
 }
 
 /// Everything that an operation stores about an environment must block its deletion, be removed with it, or be listed in `may_remain`.
@@ -90,7 +92,7 @@ fn a_deletion_bypasses_no_other_control() {
 fn no_operation_leaves_something_for_the_next_environment_of_that_name() {
     let mut deletions = 0;
     let mut leftovers = Vec::new();
-    let full = matrix::full_world().uncompared();
+    let full = matrix::full_world().without_invariant_checks();
     for operation in Operation::ALL.iter().copied() {
         let (Sample::Asked(request) | Sample::Itself(request)) = sample(operation) else { continue };
         let mut world = full.clone().when("root", request).and(upgraded());

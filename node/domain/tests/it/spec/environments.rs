@@ -5,7 +5,7 @@ use node_domain::{Command, Event, limits};
 
 #[test]
 fn an_environment_is_created_with_its_first_key() {
-    let asked = given([]).when("root", create_environment("qa")).recording(["environment.create qa - done"]);
+    let asked = given([]).when("root", create_environment("qa")).then_records(["environment.create qa - done"]);
     let created = asked.world.state.environment(&environment("qa")).unwrap();
     assert_eq!(created.metadata.keys.iter().map(|(version, _)| *version).collect::<Vec<_>>(), [1]);
     assert!(created.secrets.is_empty());
@@ -22,7 +22,7 @@ fn an_environment_cannot_be_created_twice() {
     given([])
         .when("root", create_environment("staging"))
         .then_refuses("environment staging exists already")
-        .recording(["environment.create staging - refused"]);
+        .then_records(["environment.create staging - refused"]);
 }
 
 #[test]
@@ -42,11 +42,11 @@ fn a_new_environment_cannot_take_a_name_reserved_in_the_vault_api() {
 fn creating_an_environment_needs_the_capability_on_its_name() {
     given([granted("ana", "environments", "qa-*")])
         .when("ana", create_environment("qa-one"))
-        .recording(["environment.create qa-one - done"])
+        .then_records(["environment.create qa-one - done"])
         .by("ana")
         .when("ana", create_environment("prod"))
         .then_denies("ana may not environments prod in the system: no rule allows it")
-        .recording(["environment.create prod - denied"]);
+        .then_records(["environment.create prod - denied"]);
 }
 
 #[test]
@@ -75,10 +75,10 @@ fn there_are_at_most_256_environments() {
 fn any_authenticated_caller_may_list_environments() {
     given([granted("ana", "read", "db/*")])
         .when("ana", list_environments())
-        .recording(["environment.list - - done"])
+        .then_records(["environment.list - - done"])
         .when("nobody", list_environments())
         .then_is_not_authenticated()
-        .recording(["environment.list - - denied"]);
+        .then_records(["environment.list - - denied"]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use super::break_glass::{self, by, create_user, disable, identity, logged_in};
 use super::*;
 use crate::golden::{assert_golden, hex};
 use matrix::samples::Sample;
-use matrix::ways::Way;
+use matrix::ways::DisclosurePath;
 use node_domain::areas::exposures::{
     self, Access, ExposureCause, ExposuresCommand, ExposuresEvent, ExposuresSystemCommand, VersionId,
 };
@@ -19,9 +19,9 @@ use node_domain::secret::fingerprints::{Fingerprints, GeneratedFor, Origin, Valu
 use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     let sample = match operation {
-        Operation::ExposureOpen => Sample::Beside(Box::new(given([added("live", 1)])), leak("live")),
+        Operation::ExposureOpen => Sample::SideEffectOf(Box::new(given([added("live", 1)])), leak("live")),
         Operation::ExposureIndex => {
             Sample::Itself(system_command(ExposuresSystemCommand::Advance { through: Revision(1), is_unread: false }))
         }
@@ -42,7 +42,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
 }
 
 fn upgraded() -> Fact {
-    members::all_understand(MAINTENANCE_LEVEL)
+    members::at_feature_level(MAINTENANCE_LEVEL)
 }
 
 fn ask(command: AreaCommand) -> Request {
@@ -103,7 +103,7 @@ fn withdrawing_the_exposure_of_a_comparison_keeps_other_versions_and_causes() {
         || system_command(ExposuresSystemCommand::Withdraw { leaver: principal("ana"), versions: vec![compared, leaked] });
     assert!(world.clone().when("nobody", withdraw()).answer.is_err(), "older members cannot decode the record");
     assert!(open(&world).contains("compared"));
-    let world = world.and(members::all_understand(node_domain::operation::COMPARISONS_LEVEL)).and(done(withdraw()));
+    let world = world.and(members::at_feature_level(node_domain::operation::COMPARISONS_LEVEL)).and(done(withdraw()));
     let open = open(&world);
     assert_eq!(["compared", "leaked", "read"].map(|at| open.contains(at)), [false, true, true]);
 }
@@ -193,7 +193,7 @@ fn a_program_with_a_token_name_per_job_does_not_displace_the_names_of_other_crea
     let created = |creator, name: &str| exposures::Fact::TokenCreated { creator: principal(creator), name: principal(name) };
     let jobs = (0..=exposures::HOLDERS_MAX / 8).map(|job| created("machine/ci", &format!("job-{job}")));
     let facts: Vec<_> = jobs.chain([created("ana", "script")]).collect();
-    let mut world = given([upgraded()]).uncompared();
+    let mut world = given([upgraded()]).without_invariant_checks();
     let batches = facts.chunks(exposures::BATCH_SIZE);
     world.establish_all(
         batches.map(|batch| system_command(ExposuresSystemCommand::Note { facts: batch.to_vec(), archived: None })),
@@ -222,15 +222,15 @@ fn many_readers_are_collapsed_into_a_group_and_rows_are_pruned_with_their_value(
 
 #[test]
 fn a_sign_off_finishes_the_clean_up_of_a_grant() {
-    let world = break_glass::exposing(given([added("a", 1)]), "a");
+    let world = break_glass::expose_by_grant(given([added("a", 1)]), "a");
     assert_eq!((open(&world).as_str(), break_glass::activity(&world).unresolved.len()), ("a", 1));
-    let world = world.and(done(sign_off("a", "it is public"))).and(break_glass::settled());
+    let world = world.and(done(sign_off("a", "it is public"))).and(break_glass::due_steps_done());
     assert_eq!((open(&world).as_str(), break_glass::activity(&world).unresolved.len()), ("", 0));
 }
 
 #[test]
 fn a_rollback_after_the_clean_up_of_a_grant_is_exposed_again() {
-    let world = break_glass::exposing(given([added("a", 1)]), "a").and(done(put("a"))).and(break_glass::settled());
+    let world = break_glass::expose_by_grant(given([added("a", 1)]), "a").and(done(put("a"))).and(break_glass::due_steps_done());
     assert_eq!(open(&world), "");
     assert_eq!(open(&world.and(done(rollback("a", 1)))), "a");
 }
@@ -308,7 +308,7 @@ fn events_and_rows_keep_their_bytes() {
     assert_golden("exposures", &lines);
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixture {
     caps: &["exposures"],
     prepare: |_| {},
     create: |world, number| {

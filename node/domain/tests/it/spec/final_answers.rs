@@ -17,7 +17,7 @@ const SAME_CONTENT: u64 = 1;
 const MISSING: &str = "secret a does not exist";
 
 fn current() -> Fact {
-    members::all_understand(FINAL_ANSWERS_LEVEL)
+    members::at_feature_level(FINAL_ANSWERS_LEVEL)
 }
 
 fn refused_by_node(operation: Operation, rejection: Rejection) -> Request {
@@ -34,28 +34,28 @@ fn stored(state: &State) -> Vec<FinalAnswer> {
 
 #[test]
 fn no_change_of_the_operation_table_is_applied_after_its_refusal() {
-    let full = full_world().uncompared();
+    let full = full_world().without_invariant_checks();
     let refusal = Rejection::invalid("not in that state");
     let mut covered = Vec::new();
     let mut faults = Vec::new();
     for operation in Operation::ALL.iter().copied() {
         let (mut world, request) = match sample(operation) {
             Sample::Asked(request) => (full.clone(), request),
-            Sample::Beside(world, request) => (world.uncompared(), request),
+            Sample::SideEffectOf(world, request) => (world.without_invariant_checks(), request),
             // They are sent without a token, and never replayed.
             Sample::Open(_) | Sample::Itself(_) | Sample::Offline => continue,
         };
         let command = request(&mut world);
         let send = |world: World| {
             let command = command.clone();
-            world.when_under(SAME_ID, SAME_CONTENT, "root", Box::new(|_| command))
+            world.when_with_id(SAME_ID, SAME_CONTENT, "root", Box::new(|_| command))
         };
         let repeated = send(send(world.clone()).world);
         let Some(Event::AnsweredAgain { operation: requested, .. }) = repeated.decision.events.first() else { continue };
         if world.state.members().level() < FINAL_ANSWERS_LEVEL {
             world = world.recorded(vec![Event::Members(MembersEvent::LevelRaised { level: FINAL_ANSWERS_LEVEL })]);
         }
-        let late = send(world.when_under(SAME_ID, SAME_CONTENT, "root", refused_by_node(*requested, refusal.clone())).world);
+        let late = send(world.when_with_id(SAME_ID, SAME_CONTENT, "root", refused_by_node(*requested, refusal.clone())).world);
         if late.answer != Err(refusal.clone()) {
             faults.push((operation.word(), late.answer));
         }
@@ -67,9 +67,9 @@ fn no_change_of_the_operation_table_is_applied_after_its_refusal() {
 
 #[track_caller]
 fn assert_final(before: Fact, who: &str, request: fn() -> Request, meanwhile: Fact) {
-    let first = given([current(), before]).when_under(SAME_ID, SAME_CONTENT, who, request());
+    let first = given([current(), before]).when_with_id(SAME_ID, SAME_CONTENT, who, request());
     let refusal = first.rejection();
-    let late = first.and(meanwhile).when_under(SAME_ID, SAME_CONTENT, who, request());
+    let late = first.and(meanwhile).when_with_id(SAME_ID, SAME_CONTENT, who, request());
     assert_eq!(late.rejection(), refusal);
     late.when(who, request()).then_is_done();
 }
@@ -87,9 +87,9 @@ fn a_refusal_stays_final_after_its_cause_is_gone() {
 fn a_retry_of_a_no_op_is_also_a_no_op() {
     let revoke_all = || leases::revoke_those(LeaseSelector::Of(principal("root")));
     let world =
-        given([current(), leases::with_role(None)]).when_under(SAME_ID, SAME_CONTENT, "root", revoke_all()).then_versions([0]);
+        given([current(), leases::with_role(None)]).when_with_id(SAME_ID, SAME_CONTENT, "root", revoke_all()).then_versions([0]);
     let world = world.when("root", leases::ask(leases::create())).then_is_done();
-    world.when_under(SAME_ID, SAME_CONTENT, "root", revoke_all()).then_is_done().when("root", revoke_all()).then_versions([1]);
+    world.when_with_id(SAME_ID, SAME_CONTENT, "root", revoke_all()).then_is_done().when("root", revoke_all()).then_versions([1]);
 }
 
 #[test]
@@ -101,19 +101,19 @@ fn a_retryable_refusal_is_not_final() {
         Rejection::RulesMoved { path: "a".into(), rules: node_domain::ids::Revision(1) },
     ] {
         let refused =
-            given([current()]).when_under(SAME_ID, SAME_CONTENT, "root", refused_by_node(Operation::SecretPut, rejection));
-        refused.when_under(SAME_ID, SAME_CONTENT, "root", put("a")).then_writes(1);
+            given([current()]).when_with_id(SAME_ID, SAME_CONTENT, "root", refused_by_node(Operation::SecretPut, rejection));
+        refused.when_with_id(SAME_ID, SAME_CONTENT, "root", put("a")).then_writes(1);
     }
 }
 
 #[test]
 fn the_request_id_stays_usable_with_another_message_or_token() {
     let refused =
-        || given([current(), granted("ana", "create", "*")]).when_under(SAME_ID, SAME_CONTENT, "ana", put_if("a", 3)).world;
+        || given([current(), granted("ana", "create", "*")]).when_with_id(SAME_ID, SAME_CONTENT, "ana", put_if("a", 3)).world;
     assert_eq!(stored(&refused().state).len(), 1);
-    refused().when_under(1, 2, "ana", put("a")).then_writes(1);
+    refused().when_with_id(1, 2, "ana", put("a")).then_writes(1);
     let logged_in = refused().and(Box::new(|world| world.token_for("root", "ana", vec![policy("of-ana")], 0)));
-    logged_in.when_under(SAME_ID, SAME_CONTENT, "ana", put("a")).then_writes(1);
+    logged_in.when_with_id(SAME_ID, SAME_CONTENT, "ana", put("a")).then_writes(1);
 }
 
 #[test]
@@ -122,21 +122,21 @@ fn a_conflict_that_the_node_retries_is_not_final_but_no_retry_overrides_a_final_
     let world = given([current(), added("a", 1)]);
     world
         .clone()
-        .when_under(SAME_ID, SAME_CONTENT, "root", retried(7))
-        .when_under(SAME_ID, SAME_CONTENT, "root", retried(1))
+        .when_with_id(SAME_ID, SAME_CONTENT, "root", retried(7))
+        .when_with_id(SAME_ID, SAME_CONTENT, "root", retried(1))
         .then_writes(2);
     world
-        .when_under(SAME_ID, SAME_CONTENT, "root", put_if("a", 7))
-        .when_under(SAME_ID, SAME_CONTENT, "root", retried(1))
+        .when_with_id(SAME_ID, SAME_CONTENT, "root", put_if("a", 7))
+        .when_with_id(SAME_ID, SAME_CONTENT, "root", retried(1))
         .then_refuses("a is at v1, not v7");
 }
 
 #[test]
 fn a_refused_read_is_final_for_the_change_that_it_is_part_of() {
     let part = |request| attempt(Attempt { request_hash: Some(5), ..Attempt::default() }, request);
-    let world = given([current()]).when_under(1, 0, "root", part(read("a"))).and(added("a", 1));
-    let read_again = world.when_under(2, 0, "root", part(read("a"))).then_reads(["a v1"]);
-    read_again.when_under(3, 9, "root", part(put("a"))).then_refuses(MISSING);
+    let world = given([current()]).when_with_id(1, 0, "root", part(read("a"))).and(added("a", 1));
+    let read_again = world.when_with_id(2, 0, "root", part(read("a"))).then_reads(["a v1"]);
+    read_again.when_with_id(3, 9, "root", part(put("a"))).then_refuses(MISSING);
 }
 
 #[test]
@@ -153,8 +153,8 @@ fn reads_dry_runs_and_unauthenticated_callers_store_nothing() {
 #[test]
 fn the_refused_replay_of_an_applied_change_is_not_called_final() {
     let applied =
-        given([current(), granted("ana", "policies", "*")]).when_under(SAME_ID, SAME_CONTENT, "ana", put_policy("p", vec![]));
-    let replay = applied.and(denied("ana", "policies", "*")).when_under(SAME_ID, SAME_CONTENT, "ana", put_policy("p", vec![]));
+        given([current(), granted("ana", "policies", "*")]).when_with_id(SAME_ID, SAME_CONTENT, "ana", put_policy("p", vec![]));
+    let replay = applied.and(denied("ana", "policies", "*")).when_with_id(SAME_ID, SAME_CONTENT, "ana", put_policy("p", vec![]));
     assert!(replay.rejection().is_denial());
     assert_eq!(stored(&replay.world.state), []);
 }
@@ -162,13 +162,13 @@ fn the_refused_replay_of_an_applied_change_is_not_called_final() {
 #[test]
 fn a_refusal_expires_an_hour_after_its_first_attempt() {
     given([current()])
-        .when_under(SAME_ID, SAME_CONTENT, "root", delete("a"))
+        .when_with_id(SAME_ID, SAME_CONTENT, "root", delete("a"))
         .and(added("a", 1))
         .and(later_ms(limits::RECEIPT_AGE_US_MAX / 1_000 - 10_000))
-        .when_under(SAME_ID, SAME_CONTENT, "root", delete("a"))
+        .when_with_id(SAME_ID, SAME_CONTENT, "root", delete("a"))
         .then_refuses(MISSING)
         .and(later_ms(20_000))
-        .when_under(SAME_ID, SAME_CONTENT, "root", delete("a"))
+        .when_with_id(SAME_ID, SAME_CONTENT, "root", delete("a"))
         .then_versions([1]);
 }
 

@@ -1,4 +1,6 @@
 //! Interactions between parts of the domain: seals and promotions, alerts and logins, bound tokens and plans, and retries.
+//!
+//! A *promotion* is an approved copy of values to another environment. A *sealed* environment has its keys removed from memory.
 
 use super::guard::{alerts, guard, sink};
 use super::keys::{ask, rotate, seal, unseal};
@@ -113,7 +115,7 @@ fn a_check_of_the_rules_for_values_lists_nothing_of_a_sealed_environment() {
         .when("root", check(None))
         .then_refuses(SEALED)
         .when("root", check(Some(STAGING)))
-        .recording(["rule.check staging - done"]);
+        .then_records(["rule.check staging - done"]);
 }
 
 #[test]
@@ -131,7 +133,7 @@ fn bound_to_staging(who: &'static str) -> Fact {
         let hash = spec.hash;
         let environments = vec![environment(STAGING)];
         world.establish(Command::CreateToken(Box::new(TokenSpec { environments, ..spec })));
-        world.hold(who, hash);
+        world.use_token(who, hash);
     })
 }
 
@@ -236,9 +238,9 @@ fn a_second_unwrap_or_a_lookup_after_unwrapping_raises_an_alert() {
     assert!(alerts(&asked.world).is_empty());
     let asked = asked
         .when("nobody", unwrap())
-        .recording(["wrap.unwrap - - denied", &format!("alert.raise - {subject} done")])
+        .then_records(["wrap.unwrap - - denied", &format!("alert.raise - {subject} done")])
         .when("nobody", lookup)
-        .recording(["wrap.lookup - - denied", &format!("alert.raise - {subject} done")]);
+        .then_records(["wrap.lookup - - denied", &format!("alert.raise - {subject} done")]);
     assert_eq!(alerts(&asked.world), [format!("unwrap-twice critical {subject} ×2")]);
     assert_eq!(asked.world.state.guard().outbox.alerts().next().unwrap().owed.len(), 1, "it is queued for delivery");
     // After its TTL, the token can no longer be distinguished from an unknown one.
@@ -296,7 +298,7 @@ fn limited(uses: u32) -> World {
     let spec = TokenSpec::plain(world.next_token_hash(), principal("ana"), vec![policy("readers")], 0);
     let hash = spec.hash;
     world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: uses, ..spec })));
-    world.hold("ana", hash);
+    world.use_token("ana", hash);
     world
 }
 
@@ -328,48 +330,48 @@ fn a_retried_promotion_returns_the_same_response_including_unchanged_items() {
     let (world, _) = planned();
     let world = world.and(granted_in(HOME, "ana", "read", "app/*")).when("ana", plan(MIXED)).then_is_done();
     let id = newest_plan(&world);
-    let asked = world.when("bob", approve(id)).when_under(1, 1, "ana", apply(id)).then_versions([0, 1]);
+    let asked = world.when("bob", approve(id)).when_with_id(1, 1, "ana", apply(id)).then_versions([0, 1]);
     let digest = asked.world.state.digest();
     let again = asked
-        .when_under(1, 1, "ana", apply(id))
+        .when_with_id(1, 1, "ana", apply(id))
         .then_versions([0, 1])
-        .recording([&format!("promotion.apply - promotion-{id} done")]);
+        .then_records([&format!("promotion.apply - promotion-{id} done")]);
     assert_eq!(again.world.state.digest(), digest);
 }
 
 #[test]
 fn retried_approvals_sink_updates_and_rotations_return_the_same_response() {
     let (world, id) = planned();
-    let asked = world.when_under(2, 2, "bob", approve(id)).then_answers(CommandReply::Done);
-    let asked = asked.when_under(2, 2, "bob", approve(id)).then_answers(CommandReply::Done);
+    let asked = world.when_with_id(2, 2, "bob", approve(id)).then_answers(CommandReply::Done);
+    let asked = asked.when_with_id(2, 2, "bob", approve(id)).then_answers(CommandReply::Done);
     let version = |version| CommandReply::Keys(Box::new(KeysReply::Version(version)));
     asked
-        .when_under(3, 3, "root", sink("chat", Severity::Note))
+        .when_with_id(3, 3, "root", sink("chat", Severity::Note))
         .then_answers(CommandReply::Done)
-        .when_under(3, 3, "root", sink("chat", Severity::Note))
+        .when_with_id(3, 3, "root", sink("chat", Severity::Note))
         .then_answers(CommandReply::Done)
-        .when_under(4, 4, "root", rotate(HOME, 2))
+        .when_with_id(4, 4, "root", rotate(HOME, 2))
         .then_answers(version(2))
         .when("root", rotate(HOME, 3))
-        .when_under(4, 4, "root", rotate(HOME, 2))
+        .when_with_id(4, 4, "root", rotate(HOME, 2))
         .then_answers(version(2))
-        .when_under(5, 5, "root", seal(HOME))
+        .when_with_id(5, 5, "root", seal(HOME))
         .then_answers(CommandReply::Done)
-        .when_under(5, 5, "root", seal(HOME))
+        .when_with_id(5, 5, "root", seal(HOME))
         .then_answers(CommandReply::Done);
 }
 
 #[test]
 fn a_login_leaves_no_receipt_and_a_retry_with_the_same_token_creates_no_second_one() {
-    let asked = given(a_user()).when_under(1, 1, "nobody", logs_in(true, [9; 32]));
+    let asked = given(a_user()).when_with_id(1, 1, "nobody", logs_in(true, [9; 32]));
     let world = asked.by("ursula").then_is_done();
     let tokens = world.state.tokens().count();
-    let asked = world.when_under(1, 1, "nobody", logs_in(true, [9; 32])).then_answers(CommandReply::Done);
+    let asked = world.when_with_id(1, 1, "nobody", logs_in(true, [9; 32])).then_answers(CommandReply::Done);
     assert_eq!(asked.world.state.tokens().count(), tokens);
     // The same request id with another token is a new login, and reveals nothing about the first.
-    let asked = asked.when_under(1, 1, "nobody", logs_in(true, [8; 32]));
+    let asked = asked.when_with_id(1, 1, "nobody", logs_in(true, [8; 32]));
     assert_eq!(asked.decision.accessor, Some(Accessor::from_hash(&[8; 32])));
-    let asked = asked.when_under(1, 1, "nobody", logs_in(false, [7; 32]));
+    let asked = asked.when_with_id(1, 1, "nobody", logs_in(false, [7; 32]));
     assert!(matches!(asked.rejection(), Rejection::NotLoggedIn(_)));
 }
 

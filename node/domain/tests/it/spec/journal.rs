@@ -69,16 +69,16 @@ fn an_unauthenticated_batch_read_leaves_one_record() {
     given([added("a", 1)])
         .when("nobody", read_many(vec![("a", None), ("b", None)]))
         .then_is_not_authenticated()
-        .recording(["secret.read production a denied"]);
+        .then_records(["secret.read production a denied"]);
 }
 
 #[test]
 fn journal_queries_and_cluster_requests_leave_a_record() {
     given([granted("ana", "audit", "*"), granted("bob", "cluster", "node-*")])
         .when("ana", query_audit("actor=bob"))
-        .recording(["audit.query - actor=bob done"])
+        .then_records(["audit.query - actor=bob done"])
         .when("bob", promote(3))
-        .recording(["cluster.promote - node-3 done"])
+        .then_records(["cluster.promote - node-3 done"])
         .when("ana", promote(3))
         .then_denies("ana may not cluster node-3 in the system: no rule allows it")
         .when("bob", query_audit("x"))
@@ -109,20 +109,20 @@ fn audit_and_cluster_commands_accept_only_their_own_operations() {
         let audit_result = given([]).when("root", audit_as(*operation));
         // A query for the readers of a secret has its own command, which names the secret.
         match word.starts_with("audit.") && *operation != Operation::AuditReaders {
-            true => drop(audit_result.recording([&format!("{word} - x done")])),
+            true => drop(audit_result.then_records([&format!("{word} - x done")])),
             false => {
-                drop(audit_result.then_refuses(&format!("{word} {NOT_A_QUERY}")).recording([&format!("{word} - x refused")]))
+                drop(audit_result.then_refuses(&format!("{word} {NOT_A_QUERY}")).then_records([&format!("{word} - x refused")]))
             }
         }
         let cluster_result = given([]).when("root", cluster_as(*operation));
         // The first record of a timeline cannot be requested.
         let first = [Operation::Found, Operation::ClusterRestored, Operation::ClusterRecovered].contains(operation);
         match word.starts_with("cluster.") && !first {
-            true => drop(cluster_result.recording([&format!("{word} - node-3 done")])),
+            true => drop(cluster_result.then_records([&format!("{word} - node-3 done")])),
             false => drop(
                 cluster_result
                     .then_refuses(&format!("{word} {NOT_A_CLUSTER_OPERATION}"))
-                    .recording([&format!("{word} - node-3 refused")]),
+                    .then_records([&format!("{word} - node-3 refused")]),
             ),
         }
     }
@@ -133,11 +133,11 @@ fn a_malformed_request_leaves_a_record_that_quotes_it() {
     given([granted("ana", "read", "zzz")])
         .when("ana", malformed("db//password", "path \"db//password\": no segment may be empty"))
         .then_refuses("path \"db//password\": no segment may be empty")
-        .recording(["secret.put production db//password refused"])
+        .then_records(["secret.put production db//password refused"])
         .by("ana")
         .when("nobody", malformed("db//password", "whatever"))
         .then_is_not_authenticated()
-        .recording(["secret.put production db//password denied"]);
+        .then_records(["secret.put production db//password denied"]);
 }
 
 #[test]

@@ -1,4 +1,6 @@
 //! Dynamic credentials: who gets them, and how their leases expire or are revoked.
+//!
+//! A *lease* tracks a database user that is created for one caller and removed when it expires.
 
 mod walk;
 
@@ -24,7 +26,7 @@ const MINUTE_MS: u64 = 60_000;
 /// Raises all members to the feature level of leases, then sends the command.
 pub(crate) fn ask(asked: LeasesCommand) -> Request {
     Box::new(move |world| {
-        members::all_understand(LEASES_LEVEL)(world);
+        members::at_feature_level(LEASES_LEVEL)(world);
         Command::Area(Box::new(AreaCommand::Leases(asked)))
     })
 }
@@ -165,10 +167,10 @@ fn reading_the_role_path_issues_credentials_that_are_journaled_before_the_user_i
     let asked = asked.then_denies("bob may not read creds/orders in production: no rule allows it");
     let asked = asked.when("ana", ask(create()));
     let name = newest(&asked.world).name;
-    let world = asked.recording([&format!("creds.create production {name} done")]).then_is_done();
+    let world = asked.then_records([&format!("creds.create production {name} done")]).then_is_done();
     assert_eq!(newest(&world).phase, Phase::Making);
     let asked = world.when("nobody", confirm_created());
-    let world = asked.recording([&format!("creds.made production {name} done")]).by("holdfast").then_is_done();
+    let world = asked.then_records([&format!("creds.made production {name} done")]).by("holdfast").then_is_done();
     let lease = newest(&world);
     assert_eq!((lease.phase, lease.principal, lease.beginning.token), (Phase::Active, principal("ana"), world.accessor("ana")));
     assert_eq!(lease.beginning.expires, lease.begun.plus_ms(MINUTE_MS));
@@ -182,8 +184,8 @@ fn long_names_and_alter_statements_wait_for_all_members() {
         ask(LeasesCommand::PutRole { environment: environment(HOME), role: Box::new(role) })
     };
     let altering = |how: &str| format!("GRANT a TO \"{{{{name}}}}\"; ALTER ROLE \"{{{{name}}}}\" {how}");
-    let old = given([members::all_understand(ACL_LEVEL - 1)]);
-    let new = old.clone().and(members::all_understand(ACL_LEVEL));
+    let old = given([members::at_feature_level(ACL_LEVEL - 1)]);
+    let new = old.clone().and(members::at_feature_level(ACL_LEVEL));
     for (name, rights_of) in [("x".repeat(41), "reader".to_owned()), ("x".to_owned(), altering("SET role = a"))] {
         let refused = old.clone().when("root", put(&name, &rights_of)).rejection().to_string();
         assert!(refused.contains("let every node run this release first"), "{refused}");
@@ -267,7 +269,7 @@ fn a_lease_expires_only_with_its_ttl_or_its_token() {
     let late = asked.world.clone().and(later_ms(MINUTE_MS)).when("nobody", expire()).then_is_done();
     assert_eq!(newest(&late).phase, Phase::Ending);
     let world = asked.when("root", revoke("ana")).when("nobody", expire()).then_is_done();
-    let asked = world.when("nobody", end()).recording([&format!("lease.ended production {name} done")]);
+    let asked = world.when("nobody", end()).then_records([&format!("lease.ended production {name} done")]);
     assert_eq!(count(&asked.world), 0);
 }
 
@@ -277,7 +279,7 @@ fn the_last_use_of_a_token_gives_no_credentials() {
     let spec = TokenSpec::plain(world.next_token_hash(), principal("ana"), vec![policy("root")], 0);
     let hash = spec.hash;
     world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: 1, ..spec })));
-    world.hold("ana", hash);
+    world.use_token("ana", hash);
     let asked = world.when("ana", ask(create()));
     asked.then_refuses(
         "this was the last use of the token, so the credentials would be revoked with it at once: use a token with more uses",
@@ -328,7 +330,7 @@ fn leases_are_revoked_one_by_one_by_prefix_and_by_principal() {
     let asked = asked.then_denies("bob may not delete creds/ in production: no rule allows it");
     let asked = asked.when("ana", revoke_those(ana())).then_versions([2]);
     let asked =
-        asked.recording(["lease.revoke production leases of ana done"]).when("ana", revoke_those(ana())).then_versions([0]);
+        asked.then_records(["lease.revoke production leases of ana done"]).when("ana", revoke_those(ana())).then_versions([0]);
     let asked = asked
         .world
         .and(granted("gil", "delete", "creds/orders"))
@@ -363,8 +365,8 @@ fn a_failed_user_removal_is_retried_and_then_needs_an_operator() {
 
 #[test]
 fn a_retried_request_finds_its_lease() {
-    let world = given([with_role(None)]).when_under(9, 7, "root", ask(create())).then_is_done();
-    let world = world.when_under(9, 7, "root", ask(create())).then_is_done();
+    let world = given([with_role(None)]).when_with_id(9, 7, "root", ask(create())).then_is_done();
+    let world = world.when_with_id(9, 7, "root", ask(create())).then_is_done();
     let found = world.state.areas().leases.find_by_request(&principal("root"), &[9; 16]).map(|lease| lease.name.clone());
     assert_eq!((count(&world), found), (1, Some(newest(&world).name)));
 }
@@ -447,14 +449,14 @@ fn the_bytes_of_every_event_and_row_of_leases_never_drift() {
     assert_golden("leases", &lines);
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["leases", "all-leases"],
         prepare: |world| with_role(None)(world),
         create: |world, _| world.establish_all([ask(create()), confirm_created()]),
         delete: |world, _| world.establish_all([revoke_those(LeaseSelector::One(newest(world).name)), end()]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["credentials-roles"],
         prepare: |world| with_role(None)(world),
         create: |world, number| {

@@ -1,6 +1,6 @@
 //! Only their own routes of the Vault API change the settings of auth mounts and their external roles.
 
-use super::vault_settings::{VAULT, say};
+use super::vault_settings::{VAULT, set_custom_metadata};
 use super::*;
 use node_domain::Command;
 use node_domain::command::{Expectation, Selection, TransactChange, TransactItem};
@@ -16,7 +16,7 @@ const REFUSAL: &str = "use sys/auth/ or auth/ of the Vault API instead";
 /// Ada administers logins, and wrote the second version of the setting through its route.
 fn with_setting(at: &'static str, level: u32) -> World {
     let world = given([
-        members::all_understand(level),
+        members::at_feature_level(level),
         done(create_environment(VAULT)),
         granted("ada", "create read update metadata delete destroy identities policies", "*"),
         added_in(VAULT, "kv/other", 1),
@@ -76,7 +76,7 @@ fn secret_writes(at: &'static str) -> Vec<Request> {
         copy,
         delete,
         destroy_version(at, 2),
-        say(at, [("trust_userattr", "uid")]),
+        set_custom_metadata(at, [("trust_userattr", "uid")]),
         edit(at, valid_for_ms(60_000)),
     ]
 }

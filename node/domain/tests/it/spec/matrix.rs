@@ -20,11 +20,11 @@ use node_domain::{Command, Rejection};
 use samples::{Sample, sample};
 use std::collections::HashMap;
 use std::sync::LazyLock;
-use ways::Way;
+use ways::DisclosurePath;
 use world::Asked;
 
 /// For an operation that belongs to the area, returns its sample request and the ways in which it can disclose a value.
-pub(crate) type OfArea = fn(Operation) -> Option<(Sample, Vec<Way>)>;
+pub(crate) type AreaSampler = fn(Operation) -> Option<(Sample, Vec<DisclosurePath>)>;
 
 /// An environment and the capabilities granted in it. `None` means every environment and the system.
 type Allowed = (Option<&'static str>, &'static str);
@@ -90,8 +90,8 @@ fn build_full_world() -> World {
 }
 
 /// The sample and the disclosure paths that the operation's area provides.
-fn of_area(operation: Operation) -> (Sample, Vec<Way>) {
-    let found = AREAS.iter().find_map(|of_operation| of_operation(operation));
+fn area_sample(operation: Operation) -> (Sample, Vec<DisclosurePath>) {
+    let found = AREAS.iter().find_map(|matrix_sample| matrix_sample(operation));
     found.unwrap_or_else(|| panic!("{} has no sample: its area must provide one", operation.word()))
 }
 
@@ -140,7 +140,7 @@ fn cell(world: &World, who: &str, operation: Operation, sample: Sample) -> &'sta
             "self"
         }
         Sample::Offline => "offline",
-        Sample::Beside(world, request) => {
+        Sample::SideEffectOf(world, request) => {
             let asked = world.when("root", request);
             let position = asked.decision.events.iter().position(|event| event.operation() == operation);
             assert!(position.is_some(), "{} is not a side effect of its sample", operation.word());
@@ -152,12 +152,12 @@ fn cell(world: &World, who: &str, operation: Operation, sample: Sample) -> &'sta
 /// The outcome of each operation for each caller, computed once.
 static CELLS: LazyLock<HashMap<(Operation, &str), &str>> = LazyLock::new(|| {
     let world = full_world();
-    let others = world.clone().uncompared();
+    let others = world.clone().without_invariant_checks();
     // Root and the other callers start from the same state.
     let row = |operation: &Operation| {
         let first = sample(*operation);
         // Such a sample has its own world and caller, so every column would repeat the same request.
-        let is_uniform = matches!(first, Sample::Beside(..));
+        let is_uniform = matches!(first, Sample::SideEffectOf(..));
         let of_root = cell(&world, "root", *operation, first);
         HOLDERS.map(|(who, _)| {
             let word = if is_uniform || who == "root" { of_root } else { cell(&others, who, *operation, sample(*operation)) };
@@ -213,8 +213,8 @@ fn every_allowed_caller_holds_the_capability_that_the_operation_maps_to() {
 fn is_by_identity(operation: &Operation) -> bool {
     *operation == Operation::UserConfirm
         || break_glass::BY_NAME.contains(operation)
-        || pipelines::BY_RUN.contains(operation)
-        || changes::BY_REQUEST.contains(operation)
+        || pipelines::NEEDS_RUN_TOKEN.contains(operation)
+        || changes::AUTHORIZED_PER_REQUEST.contains(operation)
 }
 
 /// Restricted operations that map to no single capability: a second bootstrap, and promotions, which only those involved may access.
@@ -223,9 +223,9 @@ const UNMAPPED: &[Operation] = &[Operation::Found, Operation::PromotionRead, Ope
 fn every_mapped_capability_is_held_by_an_allowed_caller_in_the_table() {
     for operation in Operation::ALL.iter().filter(|operation| operation.capability().is_some()) {
         let others = HOLDERS.iter().filter(|(who, _)| *who != "root");
-        let may = others.filter(|(who, _)| CELLS[&(*operation, *who)] == "yes").count();
+        let allowed_callers = others.filter(|(who, _)| CELLS[&(*operation, *who)] == "yes").count();
         let for_root_alone = ROOT_ONLY.contains(operation);
-        assert_eq!(may == 0, for_root_alone, "{}: {may} besides root", operation.word());
+        assert_eq!(allowed_callers == 0, for_root_alone, "{}: {allowed_callers} besides root", operation.word());
     }
 }
 
@@ -307,11 +307,11 @@ fn a_retry_reveals_nothing_in_any_area_after_permissions_are_lost() {
             continue;
         }
         let same = command.clone();
-        let asked = world.when_under(1, 1, "eve", Box::new(|_| command));
+        let asked = world.when_with_id(1, 1, "eve", Box::new(|_| command));
         assert!(asked.answer.is_ok(), "{}: {:?}", operation.word(), asked.answer);
         let mut world = asked.world;
         world.rule("eve", None, &every, "*", true);
-        let rejection = world.when_under(1, 1, "eve", Box::new(|_| same)).rejection();
+        let rejection = world.when_with_id(1, 1, "eve", Box::new(|_| same)).rejection();
         assert!(rejection.is_denial(), "{}: {rejection}", operation.word());
     }
 }

@@ -1,4 +1,6 @@
 //! Cluster membership: the leader reports it, and changes are recorded in the journal.
+//!
+//! A feature *level* is the cluster version: the newest record formats that all members understand.
 
 use super::*;
 use crate::golden::assert_golden;
@@ -16,7 +18,7 @@ fn placement(zone: &str, voter: bool) -> Placement {
     Placement { zone: zone.into(), voter }
 }
 
-pub(crate) fn see(members: &[(u64, &str, bool)]) -> Request {
+pub(crate) fn report_members(members: &[(u64, &str, bool)]) -> Request {
     let members = members.iter().map(|(node, zone, voter)| (*node, placement(zone, *voter))).collect();
     system_command(MembersSystemCommand::See { members })
 }
@@ -26,12 +28,12 @@ pub(crate) fn announce(node: u64, level: u32) -> Request {
 }
 
 /// Raises all members to this feature level.
-pub(crate) fn all_understand(level: u32) -> Fact {
+pub(crate) fn at_feature_level(level: u32) -> Fact {
     Box::new(move |world| {
         if world.state.members().level() < level {
-            world.establish_all([see(&[(1, "a", true)]), announce(1, level)]);
+            world.establish_all([report_members(&[(1, "a", true)]), announce(1, level)]);
             if world.state.members().is_level_rising() {
-                world.establish_all([see(&[(1, "a", true)])]);
+                world.establish_all([report_members(&[(1, "a", true)])]);
             }
         }
     })
@@ -44,8 +46,8 @@ pub(crate) fn mark_standbys(nodes: &[u64], is_marked: bool) -> Request {
 /// `request` in a cluster whose node 2 is a standby.
 pub(crate) fn with_standby(request: Request) -> Request {
     Box::new(move |world| {
-        all_understand(STANDBY_LEVEL)(world);
-        world.establish_all([see(&[(1, "a", true), (2, "b", false)]), mark_standbys(&[2], true)]);
+        at_feature_level(STANDBY_LEVEL)(world);
+        world.establish_all([report_members(&[(1, "a", true), (2, "b", false)]), mark_standbys(&[2], true)]);
         request(world)
     })
 }
@@ -53,8 +55,8 @@ pub(crate) fn with_standby(request: Request) -> Request {
 /// Asks for the automatic promotion of `node` in a cluster whose node 2 is a learner.
 pub(crate) fn auto_promote_at(level: u32, node: u64) -> Request {
     Box::new(move |world| {
-        all_understand(level)(world);
-        world.establish_all([see(&[(1, "a", true), (2, "b", false)])]);
+        at_feature_level(level)(world);
+        world.establish_all([report_members(&[(1, "a", true), (2, "b", false)])]);
         system_command(MembersSystemCommand::AutoPromote { node })(world)
     })
 }
@@ -65,12 +67,12 @@ fn add(node: u64) -> Request {
 
 #[test]
 fn membership_changes_are_journalled() {
-    let asked = given([]).when("nobody", see(&[(1, "a", true), (2, "b", true)])).by("holdfast");
-    let world = asked.recording(["member.seen - node-1 done", "member.seen - node-2 done"]).then_is_done();
-    let asked = world.when("nobody", see(&[(1, "a", true), (2, "b", false), (3, "c", true)]));
-    let world = asked.recording(["member.seen - node-2 done", "member.seen - node-3 done"]).then_is_done();
-    let asked = world.when("nobody", see(&[(1, "a", true), (3, "c", true)]));
-    let world = asked.recording(["member.left - node-2 done"]).then_is_done();
+    let asked = given([]).when("nobody", report_members(&[(1, "a", true), (2, "b", true)])).by("holdfast");
+    let world = asked.then_records(["member.seen - node-1 done", "member.seen - node-2 done"]).then_is_done();
+    let asked = world.when("nobody", report_members(&[(1, "a", true), (2, "b", false), (3, "c", true)]));
+    let world = asked.then_records(["member.seen - node-2 done", "member.seen - node-3 done"]).then_is_done();
+    let asked = world.when("nobody", report_members(&[(1, "a", true), (3, "c", true)]));
+    let world = asked.then_records(["member.left - node-2 done"]).then_is_done();
     let members = world.state.members();
     assert_eq!(members.members().map(|(node, _)| node).collect::<Vec<_>>(), [1, 3]);
     assert!(members.has_left(2) && !members.has_left(3));
@@ -78,13 +80,13 @@ fn membership_changes_are_journalled() {
         members.matches(&[(1, placement("a", true)), (3, placement("c", true))])
             && !members.matches(&[(1, placement("a", true))])
     );
-    world.when("nobody", see(&[])).then_refuses("a cluster has 1 to 64 members");
+    world.when("nobody", report_members(&[])).then_refuses("a cluster has 1 to 64 members");
 }
 
 #[test]
 fn the_number_of_a_node_that_left_is_never_used_again() {
-    let world = given([]).when("nobody", see(&[(1, "a", true), (2, "b", true)])).then_is_done();
-    let world = world.when("nobody", see(&[(1, "a", true)])).then_is_done();
+    let world = given([]).when("nobody", report_members(&[(1, "a", true), (2, "b", true)])).then_is_done();
+    let world = world.when("nobody", report_members(&[(1, "a", true)])).then_is_done();
     let asked = world.when("root", add(2));
     let asked = asked.then_refuses("node 2 was removed from the cluster, and node ids cannot be reused; 3 is free");
     asked.when("root", add(3)).then_is_done();
@@ -94,16 +96,16 @@ fn the_number_of_a_node_that_left_is_never_used_again() {
 fn read_nodes_wait_for_the_upgrade_are_limited_and_leave_nothing_in_the_state() {
     let first = READ_NODE_IDS.start;
     let refusal = "read nodes cannot join until every member runs this release: finish the upgrade first";
-    given([all_understand(READ_NODES_LEVEL - 1)]).when("root", add(first)).then_refuses(refusal);
+    given([at_feature_level(READ_NODES_LEVEL - 1)]).when("root", add(first)).then_refuses(refusal);
 
     let members: Vec<_> = [(1, "a", true)].into_iter().chain((first..first + 32).map(|node| (node, "", false))).collect();
-    let world = given([all_understand(READ_NODES_LEVEL)]).when("root", add(first)).then_is_done();
-    let world = world.when("nobody", see(&members)).then_is_done();
+    let world = given([at_feature_level(READ_NODES_LEVEL)]).when("root", add(first)).then_is_done();
+    let world = world.when("nobody", report_members(&members)).then_is_done();
     assert_eq!(world.state.members().next_id(), 2);
     assert!(!world.state.members().is_excluded(first));
     let world = world.when("root", add(first + 32)).then_refuses("a cluster can have at most 32 read nodes");
 
-    let world = world.when("nobody", see(&members[..1])).then_is_done();
+    let world = world.when("nobody", report_members(&members[..1])).then_is_done();
     assert!(world.state.members().is_excluded(first) && !world.state.members().has_left(first));
 }
 
@@ -111,15 +113,16 @@ fn read_nodes_wait_for_the_upgrade_are_limited_and_leave_nothing_in_the_state() 
 fn the_feature_level_rises_when_all_members_support_it_and_never_falls() {
     let world = given([]).when("nobody", announce(1, 1)).then_is_done();
     assert_eq!(world.state.members().level(), 0, "no members are known yet");
-    let world = world.when("nobody", see(&[(1, "a", true), (2, "b", false)])).then_is_done();
+    let world = world.when("nobody", report_members(&[(1, "a", true), (2, "b", false)])).then_is_done();
     assert_eq!(world.state.members().level(), 0, "node 2 has not announced its level");
     let asked = world.when("nobody", announce(2, 1));
-    let world = asked.recording(["member.announced - node-2 done", "level.raised - features v1 done"]).then_is_done();
+    let world = asked.then_records(["member.announced - node-2 done", "level.raised - features v1 done"]).then_is_done();
     assert_eq!(world.state.members().level(), 1);
     let world = world.when("nobody", announce(1, 2)).then_is_done();
     assert_eq!(world.state.members().level(), 1, "a learner counts too");
-    let world =
-        world.when("nobody", see(&[(1, "a", true)])).recording(["member.left - node-2 done", "level.raised - features v2 done"]);
+    let world = world
+        .when("nobody", report_members(&[(1, "a", true)]))
+        .then_records(["member.left - node-2 done", "level.raised - features v2 done"]);
     let world = world.then_is_done();
     assert_eq!(world.state.members().level(), 2, "the member with the lower level has left");
     let asked = world.when("nobody", announce(4, 1));
@@ -129,31 +132,33 @@ fn the_feature_level_rises_when_all_members_support_it_and_never_falls() {
 #[test]
 fn every_older_build_can_read_the_decision_that_raises_the_level_beyond_it() {
     for before in 1..NEWEST_LEVEL {
-        let asked = given([all_understand(before)]).when("nobody", announce(1, NEWEST_LEVEL));
+        let asked = given([at_feature_level(before)]).when("nobody", announce(1, NEWEST_LEVEL));
         let unreadable: Vec<_> = asked.decision.events.iter().filter(|event| !matches!(event, Event::Members(_))).collect();
         assert!(unreadable.is_empty(), "level {before}: {unreadable:?}");
         assert!(asked.world.state.members().level() > before);
-        let world = asked.when("nobody", see(&[(1, "a", true)])).then_is_done();
+        let world = asked.when("nobody", report_members(&[(1, "a", true)])).then_is_done();
         assert_eq!(world.state.members().level(), NEWEST_LEVEL, "from level {before}");
     }
 }
 
 #[test]
 fn a_marked_member_is_a_standby_while_it_has_no_vote() {
-    let world = given([all_understand(STANDBY_LEVEL)]).when("nobody", see(&[(1, "a", true), (2, "b", false)])).then_is_done();
+    let world = given([at_feature_level(STANDBY_LEVEL)])
+        .when("nobody", report_members(&[(1, "a", true), (2, "b", false)]))
+        .then_is_done();
     let asked = world.when("nobody", mark_standbys(&[1, 2], true));
-    let world = asked.recording(["standby.marked - node-1 done", "standby.marked - node-2 done"]).then_is_done();
+    let world = asked.then_records(["standby.marked - node-1 done", "standby.marked - node-2 done"]).then_is_done();
     assert_eq!(world.state.members().standbys().collect::<Vec<_>>(), [2]);
-    let world = world.when("nobody", see(&[(1, "a", false), (2, "b", true)])).then_is_done();
+    let world = world.when("nobody", report_members(&[(1, "a", false), (2, "b", true)])).then_is_done();
     assert_eq!(world.state.members().standbys().collect::<Vec<_>>(), [1]);
-    let world = world.when("nobody", see(&[(2, "b", true)])).then_is_done();
+    let world = world.when("nobody", report_members(&[(2, "b", true)])).then_is_done();
     assert!(!world.state.members().is_marked_standby(1));
     world.when("nobody", mark_standbys(&[1], true)).then_refuses("only a member that is not a read node can be a standby");
 }
 
 #[test]
 fn standbys_need_their_feature_level_and_hold_back_the_next() {
-    assert!(given([all_understand(STANDBY_LEVEL - 1)]).when("nobody", mark_standbys(&[1], true)).answer.is_err());
+    assert!(given([at_feature_level(STANDBY_LEVEL - 1)]).when("nobody", mark_standbys(&[1], true)).answer.is_err());
     let world = given([]).when("nobody", with_standby(announce(2, STANDBY_LEVEL))).then_is_done();
     let world = world.when("nobody", announce(1, STANDBY_LEVEL + 1)).then_is_done();
     assert_eq!(world.state.members().level(), STANDBY_LEVEL);
@@ -161,7 +166,7 @@ fn standbys_need_their_feature_level_and_hold_back_the_next() {
 
 #[test]
 fn a_learner_awaits_its_vote_from_its_start_until_it_votes_leaves_or_becomes_a_standby() {
-    for end in [see(&[(1, "a", true), (2, "b", true)]), see(&[(1, "a", true)]), mark_standbys(&[2], true)] {
+    for end in [report_members(&[(1, "a", true), (2, "b", true)]), report_members(&[(1, "a", true)]), mark_standbys(&[2], true)] {
         let world = given([]).when("nobody", auto_promote_at(NEWEST_LEVEL, 2)).then_is_done();
         assert_eq!(world.state.members().awaiting_vote().count(), 0);
         let world = world.when("nobody", announce(2, NEWEST_LEVEL)).then_is_done();
@@ -218,21 +223,22 @@ fn the_permission_of_read_nodes_only_joins_and_leaves() {
     use node_domain::operation::Operation as O;
     use node_domain::recovery::RecoveryCommand;
     let world = given([
-        all_understand(READ_NODES_LEVEL),
+        at_feature_level(READ_NODES_LEVEL),
         granted("new", "cluster", "read-nodes"),
         granted("old", "cluster", "node-*"),
         granted("barred", "cluster", "read-nodes"),
         denied("barred", "cluster", "node-*"),
     ]);
-    let may = |who, command: Command| !world.clone().when(who, Box::new(|_| command)).answer.is_err_and(|why| why.is_denial());
+    let is_permitted =
+        |who, command: Command| !world.clone().when(who, Box::new(|_| command)).answer.is_err_and(|why| why.is_denial());
     for operation in (0..1000).filter_map(O::from_number).filter(|operation| operation.is_cluster_request()) {
         for node in [7, READ_NODE_IDS.start] {
             let is_needed =
                 operation == O::ClusterStatus || (node != 7 && matches!(operation, O::ClusterAddLearner | O::ClusterRemove));
-            let answers = ["new", "old", "barred"].map(|who| may(who, Command::Cluster { operation, node }));
+            let answers = ["new", "old", "barred"].map(|who| is_permitted(who, Command::Cluster { operation, node }));
             assert_eq!(answers, [is_needed, true, false], "{operation:?} of node {node}");
         }
     }
     let save = RecoveryCommand::Ask { operation: O::SnapshotSave, subject: "read-nodes".into() };
-    assert!(!may("new", Command::Recovery(Box::new(save))));
+    assert!(!is_permitted("new", Command::Recovery(Box::new(save))));
 }

@@ -1,6 +1,10 @@
 //! The specification of every command. `given` builds a world with real commands, `when` sends a request, and `then_…` checks the result.
 //!
 //! Every `when` also checks the invariants, and that a refusal leaves exactly one record.
+//!
+//! A `World` is a cluster in memory, a `Fact` is a setup step, and `Asked` is the outcome of a request. `HOME` is the default
+//! environment, `production`. An *area* is a feature with its own commands, events and state. `ops/docs/reference/glossary.md`
+//! defines the terms of the product.
 
 mod access;
 mod acl;
@@ -64,28 +68,28 @@ mod world;
 mod write_permissions;
 mod writing;
 
-use capacity::{Turnover, item};
+use capacity::{CapacityFixture, item};
 use words::*;
-use world::{World, given, newborn};
+use world::{World, given, uninitialized_world};
 
 /// The areas that keep the sample requests for their operations with their specification.
-const AREAS: &[matrix::OfArea] = &[
-    acl::of_operation,
-    pki::of_operation,
-    scan::of_operation,
-    break_glass::of_operation,
-    pipelines::of_operation,
-    audit_streams::of_operation,
-    posture::of_operation,
-    protection::of_operation,
-    proofs::of_operation,
-    stores::of_operation,
-    offboarding::of_operation,
-    disclosure::of_operation,
-    identity::lockout::of_operation,
-    vault_actions::of_operation,
-    people::of_operation,
-    administration::of_operation,
-    exposures::of_operation,
-    changes::of_operation,
+const AREAS: &[matrix::AreaSampler] = &[
+    acl::matrix_sample,
+    pki::matrix_sample,
+    scan::matrix_sample,
+    break_glass::matrix_sample,
+    pipelines::matrix_sample,
+    audit_streams::matrix_sample,
+    posture::matrix_sample,
+    protection::matrix_sample,
+    proofs::matrix_sample,
+    stores::matrix_sample,
+    offboarding::matrix_sample,
+    disclosure::matrix_sample,
+    identity::lockout::matrix_sample,
+    vault_actions::matrix_sample,
+    people::matrix_sample,
+    administration::matrix_sample,
+    exposures::matrix_sample,
+    changes::matrix_sample,
 ];

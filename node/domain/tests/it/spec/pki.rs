@@ -3,7 +3,7 @@
 use super::*;
 use crate::golden::assert_golden;
 use matrix::samples::Sample;
-use matrix::ways::Way;
+use matrix::ways::DisclosurePath;
 use node_domain::areas::pki::{
     Authority, CaKey, CaSource, Certificate, CertificateSpec, Issuance, Issuer, KeyFamily, NameRules, PkiAction, PkiCommand,
     PkiDeletion, PkiEvent, PkiItem, PkiItemId, PkiKeyKind, PkiRole, PkiRow, PkiSettings, PkiSettingsChange, PkiSystemCommand,
@@ -35,7 +35,7 @@ fn serial(text: &str) -> SerialNumber {
 
 /// The sample requests for the PKI operations. None discloses a stored value: certificates are public, and a private key is returned
 /// once, to the caller it was generated for.
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     let request = match operation {
         Operation::PkiCreate => root(),
         Operation::PkiImport => import(),
@@ -59,7 +59,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
 /// Raises all members to the PKI feature level, then sends the action to the certificate authority `web`.
 fn ask(action: ActionBuilder) -> Request {
     Box::new(|world| {
-        members::all_understand(PKI_LEVEL)(world);
+        members::at_feature_level(PKI_LEVEL)(world);
         let ask = Box::new(action(world));
         let command = PkiCommand::Of { environment: environment(HOME), authority: name("web"), ask };
         Command::Area(Box::new(AreaCommand::Pki(command)))
@@ -68,7 +68,7 @@ fn ask(action: ActionBuilder) -> Request {
 
 fn list() -> Request {
     Box::new(|world| {
-        members::all_understand(PKI_LEVEL)(world);
+        members::at_feature_level(PKI_LEVEL)(world);
         Command::Area(Box::new(AreaCommand::Pki(PkiCommand::List { environment: environment(HOME) })))
     })
 }
@@ -218,7 +218,7 @@ fn issuing_a_certificate_needs_permission_on_the_role_and_obeys_its_constraints(
     let asked = world.when("eve", issue("0a", "a.example.org"));
     let asked = asked.then_denies("eve may not update pki/web/issue/server in production: no rule allows it");
     let asked = asked.when("shop", issue("0a", "a.example.org"));
-    let world = asked.recording(["pki.issue production pki/web/issue/server done"]).then_is_done();
+    let world = asked.then_records(["pki.issue production pki/web/issue/server done"]).then_is_done();
     let issued = signed(&world, "0a");
     assert_eq!(
         (issued.name.as_str(), issued.issuer.as_str(), issued.role.as_ref()),
@@ -248,7 +248,7 @@ fn permission_to_use_a_role_allows_signing_only_with_its_issuer() {
     let asked = world.when("eve", issue_by("other", "0a"));
     let asked = asked.then_denies("eve may not update pki/web/issuer/other/issue/server in production: no rule allows it");
     let asked = asked.when("ana", issue_by("other", "0a"));
-    let asked = asked.recording(["pki.issue production pki/web/issuer/other/issue/server done"]);
+    let asked = asked.then_records(["pki.issue production pki/web/issuer/other/issue/server done"]);
     let world = asked.then_is_done().when("root", put_role_of("other")).then_is_done();
     let world = world.when("eve", issue_by("other", "0b")).then_is_done();
     let asked = world.when("eve", issue_by("root", "0c"));
@@ -257,8 +257,8 @@ fn permission_to_use_a_role_allows_signing_only_with_its_issuer() {
 
 #[test]
 fn naming_a_role_does_not_extend_sign_verbatim_to_another_issuer() {
-    let may = [granted("eve", "update", "pki/web/sign-verbatim*"), granted("eve", "update", "pki/web/root/*")];
-    let world = may.into_iter().fold(given([done(root()), done(import()), done(put_role_of("other"))]), World::and);
+    let permissions = [granted("eve", "update", "pki/web/sign-verbatim*"), granted("eve", "update", "pki/web/root/*")];
+    let world = permissions.into_iter().fold(given([done(root()), done(import()), done(put_role_of("other"))]), World::and);
     let by_role = |signing, issuer: &'static str| {
         let action = issuing(signing, "0b", CertificateSpec { ttl_ms: DAY_MS, ..spec_for("a.example.org") });
         ask(Box::new(move |world| match action(world) {
@@ -307,9 +307,9 @@ fn rename(issuer: &str, name: &str) -> PkiAction {
 
 #[test]
 fn a_denial_on_an_issuer_name_cannot_be_bypassed_through_its_id() {
-    let may = [granted("eve", "update destroy", "pki/web/*"), denied("eve", "update destroy", "pki/web/issuer/prod*")];
+    let permissions = [granted("eve", "update destroy", "pki/web/*"), denied("eve", "update destroy", "pki/web/issuer/prod*")];
     let world = given([done(root()), done(import()), done(send_action(rename("root", "prod")))]);
-    let world = may.into_iter().fold(world, World::and);
+    let world = permissions.into_iter().fold(world, World::and);
     let revoke = PkiAction::ChangeIssuer { issuer: "default".into(), name: None, revokes: true };
     let default = PkiAction::Configure(PkiSettingsChange { issuer: Some("root".into()), ..PkiSettingsChange::default() });
     for (asked, capability, path) in [
@@ -371,9 +371,9 @@ fn certificate_validity_is_limited_by_the_role_and_the_issuer() {
 #[test]
 fn a_retried_request_issues_no_second_certificate() {
     let world = given([done(root()), done(put_role())]);
-    let asked = world.when_under(1, 5, "root", issue("0a", "a.example.org"));
+    let asked = world.when_with_id(1, 5, "root", issue("0a", "a.example.org"));
     assert!(matches!(asked.answer, Ok(CommandReply::Versions(_))));
-    let asked = asked.when_under(1, 5, "root", issue("0b", "a.example.org"));
+    let asked = asked.when_with_id(1, 5, "root", issue("0b", "a.example.org"));
     assert_eq!(asked.answer, Ok(CommandReply::Done));
     let web = web(&asked.world);
     assert_eq!(web.certificates.keys().map(SerialNumber::as_str).collect::<Vec<_>>(), ["01", "0a"]);
@@ -384,7 +384,8 @@ fn a_retried_request_issues_no_second_certificate() {
 fn a_revoked_certificate_stays_on_the_crl_until_it_has_expired() {
     let mut world = given([done(root()), done(put_role()), done(issue("0a", "a.example.org"))]);
     let before = web(&world).settings();
-    world = world.when("root", send_action(revoke("0a"))).recording(["pki.revoke production pki/web/revoke done"]).then_is_done();
+    world =
+        world.when("root", send_action(revoke("0a"))).then_records(["pki.revoke production pki/web/revoke done"]).then_is_done();
     let after = web(&world).settings();
     assert!(signed(&world, "0a").revoked.is_some() && after.crl_number == before.crl_number + 1);
     world = world.when("root", send_action(revoke("0a"))).then_is_done();
@@ -411,9 +412,9 @@ fn a_revoked_certificate_stays_on_the_crl_until_it_has_expired() {
 #[test]
 fn a_key_is_renamed_unless_that_evades_a_denial() {
     let rename = |key: &str, name: &str| send_action(PkiAction::RenameKey { key: key.to_owned(), name: name.to_owned() });
-    let may = [granted("eve", "update destroy", "pki/web/*"), denied("eve", "destroy", "pki/web/key/prod*")];
-    let mut world = may.into_iter().fold(given([done(root())]), World::and);
-    members::all_understand(ACL_LEVEL)(&mut world);
+    let permissions = [granted("eve", "update destroy", "pki/web/*"), denied("eve", "destroy", "pki/web/key/prod*")];
+    let mut world = permissions.into_iter().fold(given([done(root())]), World::and);
+    members::at_feature_level(ACL_LEVEL)(&mut world);
     let sealed = web(&world).key("key").unwrap().sealed.clone();
     world = world.when("eve", rename("key", "spare")).then_is_done();
     let denial = "eve may not destroy pki/web/key/prod in production: policy of-eve denies pki/web/key/prod*";
@@ -460,7 +461,7 @@ fn ca_keys_are_reencrypted_with_the_newest_key_of_their_environment() {
         authority: name("web"),
         keys: vec![(key.id.clone(), reencrypted)],
     };
-    let asked = world.when("nobody", system_command(kept.clone())).recording(["key.rewrap production pki/web/keys done"]);
+    let asked = world.when("nobody", system_command(kept.clone())).then_records(["key.rewrap production pki/web/keys done"]);
     let world = asked.then_is_done();
     assert_eq!(sealed_by_first(&world), None);
     world
@@ -569,14 +570,14 @@ fn a_role_allows_names_in_its_domain_but_not_lookalikes() {
     assert_eq!(["a.b", "a b", "-a.b", "a_b.c", "*.a.b"].map(|name| allow(&hosts, name)), [true, false, false, false, false]);
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["pki-authorities"],
         prepare: |_| {},
         create: |world, _| world.establish_all([root()]),
         delete: |world, _| world.establish_all([send_action(PkiAction::Delete(PkiDeletion::Everything))]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["pki-issuers"],
         prepare: |world| world.establish_all([root()]),
         create: |world, number| {
@@ -587,13 +588,13 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
             world.establish_all(parts.map(|part| send_action(PkiAction::Delete(part))));
         },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["pki-roles"],
         prepare: |world| world.establish_all([root()]),
         create: |world, number| world.establish_all([send_action(PkiAction::PutRole(PkiRole::new(name(item(number)))))]),
         delete: |world, number| world.establish_all([send_action(PkiAction::Delete(PkiDeletion::Role(name(item(number)))))]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["certificates"],
         prepare: |_| {},
         create: |world, _| world.establish_all([root(), put_role(), issue("02", "www.example.org")]),

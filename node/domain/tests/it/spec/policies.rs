@@ -10,7 +10,7 @@ fn each_change_increments_the_policy_version() {
     given([])
         .when("root", put_policy("p", vec![rule("read", "*")]))
         .then_versions([1])
-        .recording(["policy.put - p done"])
+        .then_records(["policy.put - p done"])
         .when("root", put_policy("p", vec![]))
         .then_versions([2]);
 }
@@ -29,14 +29,14 @@ fn the_root_policy_is_built_in_and_cannot_be_changed_or_deleted() {
     given([granted("ana", "policies", "*")])
         .when("root", put_policy("root", vec![]))
         .then_refuses("the policy root cannot be changed")
-        .recording(["policy.put - root refused"])
+        .then_records(["policy.put - root refused"])
         .when("ana", put_policy("root", vec![]))
         .then_refuses("the policy root cannot be changed")
         .when("root", delete_policy("root"))
         .then_refuses("the policy root cannot be changed")
-        .recording(["policy.delete - root refused"])
+        .then_records(["policy.delete - root refused"])
         .when("root", read_policy("root"))
-        .recording(["policy.read - root done"]);
+        .then_records(["policy.read - root done"]);
 }
 
 #[test]
@@ -44,19 +44,19 @@ fn an_unknown_policy_cannot_be_read_or_deleted() {
     given([])
         .when("root", read_policy("p"))
         .then_refuses("policy p does not exist")
-        .recording(["policy.read - p refused"])
+        .then_records(["policy.read - p refused"])
         .when("root", delete_policy("p"))
         .then_refuses("policy p does not exist")
-        .recording(["policy.delete - p refused"]);
+        .then_records(["policy.delete - p refused"]);
 }
 
 #[test]
 fn a_placeholder_policy_allows_nothing_and_replaces_no_existing_policy() {
     let awaited = |name: &'static str| -> Request { Box::new(move |_| node_domain::Command::AwaitPolicy { name: policy(name) }) };
     let world = given([done(put_policy("team", vec![rule("read", "*")]))]);
-    let asked = world.when("root", awaited("team")).recording(["policy.read - team done"]);
+    let asked = world.when("root", awaited("team")).then_records(["policy.read - team done"]);
     assert_eq!(asked.world.state.policy(&policy("team")).unwrap().native_rules().len(), 1);
-    let asked = asked.when("root", awaited("new")).recording(["policy.put - new done"]);
+    let asked = asked.when("root", awaited("new")).then_records(["policy.put - new done"]);
     assert!(asked.world.state.policy(&policy("new")).unwrap().is_empty());
     asked
         .world
@@ -71,10 +71,10 @@ fn changing_policies_needs_the_capability_on_their_names() {
         .when("ana", put_policy("team-db", vec![rule("read", "db/*")]))
         .then_versions([1])
         .when("ana", delete_policy("team-db"))
-        .recording(["policy.delete - team-db done"])
+        .then_records(["policy.delete - team-db done"])
         .when("ana", put_policy("other", vec![]))
         .then_denies("ana may not policies other in the system: no rule allows it")
-        .recording(["policy.put - other denied"])
+        .then_records(["policy.put - other denied"])
         .when("ana", delete_policy("other"))
         .then_denies("ana may not policies other in the system: no rule allows it")
         .when("ana", list_policies())
@@ -85,10 +85,10 @@ fn changing_policies_needs_the_capability_on_their_names() {
 fn the_holder_of_a_policy_may_read_it() {
     given([granted("ana", "read", "db/*"), granted("bob", "read", "db/*")])
         .when("ana", read_policy("of-ana"))
-        .recording(["policy.read - of-ana done"])
+        .then_records(["policy.read - of-ana done"])
         .when("ana", read_policy("of-bob"))
         .then_denies("ana may not policies of-bob in the system: no rule allows it")
-        .recording(["policy.read - of-bob denied"]);
+        .then_records(["policy.read - of-bob denied"]);
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn a_policy_has_at_most_256_rules() {
 
 #[test]
 fn listing_policies_is_recorded() {
-    given([granted("ana", "policies", "*")]).when("ana", list_policies()).recording(["policy.list - - done"]).by("ana");
+    given([granted("ana", "policies", "*")]).when("ana", list_policies()).then_records(["policy.list - - done"]).by("ana");
 }
 
 #[test]
@@ -113,7 +113,7 @@ fn only_root_can_change_a_policy_that_it_holds() {
             "ana may not write policy of-ana in the system: you cannot change a policy that you hold, unless you hold the \
              policy root",
         )
-        .recording(["policy.put - of-ana denied"])
+        .then_records(["policy.put - of-ana denied"])
         .when("ana", delete_policy("of-ana"))
         .then_denies(
             "ana may not write policy of-ana in the system: you cannot change a policy that you hold, unless you hold the \
@@ -146,7 +146,7 @@ fn a_policy_held_through_a_role_is_held() {
 fn any_caller_can_test_their_own_permissions_and_the_query_is_recorded() {
     given([granted("ana", "read", "db/*")])
         .when("ana", test_policy(question(TestedCaller::Oneself, "db/password")))
-        .recording(["policy.test production read db/password as oneself done"])
+        .then_records(["policy.test production read db/password as oneself done"])
         .by("ana");
 }
 
@@ -155,9 +155,9 @@ fn testing_the_permissions_of_others_needs_the_capability_on_all_policies() {
     given([granted("ana", "policies", "team-*"), granted("bob", "policies", "*")])
         .when("ana", test_policy(question(TestedCaller::Principal(principal("bob")), "a")))
         .then_denies("ana may not policies  in the system: no rule allows it")
-        .recording(["policy.test production read a denied"])
+        .then_records(["policy.test production read a denied"])
         .when("bob", test_policy(question(TestedCaller::Principal(principal("ana")), "a")))
-        .recording(["policy.test production read a as ana done"]);
+        .then_records(["policy.test production read a as ana done"]);
 }
 
 #[test]
@@ -199,12 +199,15 @@ fn a_cached_result_for_one_holder_is_never_returned_for_another() {
         given([done(put_policy("p", vec![rule("read", "*")])), done(put_policy("q", vec![])), done(put_role("r", &["p"]))]);
     let own = world.state.token_by_accessor(&world.accessor("root")).unwrap();
     // Hypothetical tokens all have the same accessor.
-    let may = |policies: &[&str], roles: &[&str]| {
+    let is_permitted = |policies: &[&str], roles: &[&str]| {
         let policies = policies.iter().map(|name| policy(name)).collect();
         let whom = TestedCaller::Holder { policies, roles: roles.iter().map(|name| role(name)).collect() };
         question(whom, "a").evaluate(&world.state, own).unwrap().remove(0).1.verdict.is_allowed()
     };
-    assert_eq!((may(&["p"], &[]), may(&["q"], &[]), may(&["q"], &["r"]), may(&["q"], &[])), (true, false, true, false));
+    assert_eq!(
+        (is_permitted(&["p"], &[]), is_permitted(&["q"], &[]), is_permitted(&["q"], &["r"]), is_permitted(&["q"], &[])),
+        (true, false, true, false)
+    );
 }
 
 #[test]
@@ -212,11 +215,11 @@ fn simulating_needs_policies_and_the_journal() {
     given([granted("ana", "policies", "*"), granted("bob", "policies audit", "*")])
         .when("ana", simulate_policy("p", vec![]))
         .then_denies("ana may not audit  in the system: no rule allows it")
-        .recording(["policy.simulate - p denied"])
+        .then_records(["policy.simulate - p denied"])
         .when("bob", simulate_policy("p", vec![rule("read", "*"); limits::POLICY_RULES_MAX + 1]))
         .then_refuses("a policy has at most 256 rules")
         .when("bob", simulate_policy("p", vec![]))
-        .recording(["policy.simulate - p done"]);
+        .then_records(["policy.simulate - p done"]);
 }
 
 #[test]

@@ -1,9 +1,11 @@
 //! Signatures make a checkpoint when a majority of the voters agree on the root.
+//!
+//! A *checkpoint* is a signed tree head: the size and root hash of the Merkle tree of the journal (audit log).
 
 use super::*;
 use crate::golden::assert_golden;
 use matrix::samples::Sample;
-use matrix::ways::{Takes, Way};
+use matrix::ways::{DisclosurePath, RequiredAccess};
 use node_domain::areas::proofs::{
     Cosignature, Destination, NodeSignature, Proofs, ProofsCommand, ProofsEvent, ProofsRow, ProofsSystemCommand,
     ROUND_TIMEOUT_MS, Round, SignedCheckpoint, Voters, WitnessRefusal, WitnessStatus,
@@ -18,9 +20,9 @@ use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 use std::sync::Arc;
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     use Operation as O;
-    let reveals = |reaches| vec![Way { reaches, takes: Takes::Right(None, "audit") }];
+    let reveals = |discloses| vec![DisclosurePath { discloses, requires: RequiredAccess::Permission(None, "audit") }];
     let sample = match operation {
         O::AuditCheckpoint => ask(ProofsCommand::Checkpoint),
         O::AuditCheckpointRead => ask(ProofsCommand::ReadCheckpoint),
@@ -43,7 +45,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
 
 fn ask(command: ProofsCommand) -> Sample {
     Sample::Asked(Box::new(|world| {
-        members::all_understand(Operation::AuditProve.level())(world);
+        members::at_feature_level(Operation::AuditProve.level())(world);
         Command::Area(Box::new(AreaCommand::Proofs(command)))
     }))
 }
@@ -51,7 +53,7 @@ fn ask(command: ProofsCommand) -> Sample {
 /// Nodes 1 to 3 vote, and node 4 is a learner.
 fn cluster() -> Fact {
     Box::new(|world| {
-        done(members::see(&[(1, "a", true), (2, "b", true), (3, "c", true), (4, "d", false)]))(world);
+        done(members::report_members(&[(1, "a", true), (2, "b", true), (3, "c", true), (4, "d", false)]))(world);
         for node in 1..=4 {
             let build = Build { level: Operation::CheckpointWitnessed.level(), version: "1".into() };
             done(Box::new(move |_| {
@@ -160,7 +162,7 @@ fn an_open_round_is_replaced_only_after_its_timeout_or_a_change_of_voters() {
     let world = given([cluster(), done(request())]);
     world.clone().when("nobody", request()).then_refuses("a checkpoint is already being signed");
     world.clone().and(later_ms(ROUND_TIMEOUT_MS)).when("nobody", request()).then_is_done();
-    world.and(done(members::see(&[(1, "a", true), (2, "b", true)]))).when("nobody", request()).then_is_done();
+    world.and(done(members::report_members(&[(1, "a", true), (2, "b", true)]))).when("nobody", request()).then_is_done();
 }
 
 #[test]

@@ -11,7 +11,7 @@ fn a_read_gives_the_newest_version_and_leaves_a_record() {
     given([granted("ana", "read", "db/*"), added("db/password", 1), added("db/password", 2)])
         .when("ana", read("db/password"))
         .then_reads(["db/password v2"])
-        .recording(["secret.read production db/password v2 done"])
+        .then_records(["secret.read production db/password v2 done"])
         .by("ana");
 }
 
@@ -20,7 +20,7 @@ fn a_read_by_number_gives_that_version() {
     given([added("a", 1), added("a", 2)])
         .when("root", read_version("a", 1))
         .then_reads(["a v1"])
-        .recording(["secret.read production a v1 done"])
+        .then_records(["secret.read production a v1 done"])
         .when("root", read_version("a", 3))
         .then_refuses("version a v3 does not exist")
         .when("root", read_version("a", 0))
@@ -32,10 +32,10 @@ fn reading_a_missing_secret_or_environment_fails() {
     given([])
         .when("root", read("db/password"))
         .then_refuses("secret db/password does not exist")
-        .recording(["secret.read production db/password refused"])
+        .then_records(["secret.read production db/password refused"])
         .when("root", read_in("nowhere", "db/password"))
         .then_refuses("environment nowhere does not exist")
-        .recording(["secret.read nowhere db/password refused"]);
+        .then_records(["secret.read nowhere db/password refused"]);
 }
 
 #[test]
@@ -58,7 +58,7 @@ fn each_item_of_a_batch_read_has_its_own_result_and_record() {
             "db/a v1",
             "version db/a v2 does not exist",
         ])
-        .recording([
+        .then_records([
             "secret.read production db/b v1 done",
             "secret.read production web/a denied",
             "secret.read production db/none refused",
@@ -77,10 +77,10 @@ fn one_call_reads_1_to_256_secrets() {
     given([added("a", 1)])
         .when("root", read_many(vec![]))
         .then_refuses("a request can read 1 to 256 secrets")
-        .recording(["secret.read production - refused"])
+        .then_records(["secret.read production - refused"])
         .when("root", read_many(vec![("a", None); limits::READ_MANY_MAX + 1]))
         .then_refuses("a request can read 1 to 256 secrets")
-        .recording(["secret.read production a refused"])
+        .then_records(["secret.read production a refused"])
         .when("root", read_many(vec![("a", None); limits::READ_MANY_MAX]))
         .then_is_done();
 }
@@ -99,11 +99,11 @@ fn reading_changes_nothing_but_the_count_of_records() {
 fn a_listing_a_search_and_a_watch_leave_one_record_with_their_prefix() {
     given([granted("ana", "list", "db/*"), added("db/a", 1)])
         .when("ana", list("db/"))
-        .recording(["secret.list production db/ done"])
+        .then_records(["secret.list production db/ done"])
         .when("ana", search("db/x"))
-        .recording(["secret.search production db/x done"])
+        .then_records(["secret.search production db/x done"])
         .when("ana", watch("db/"))
-        .recording(["secret.watch production db/ done"]);
+        .then_records(["secret.watch production db/ done"]);
 }
 
 #[test]
@@ -114,7 +114,7 @@ fn a_watch_of_named_secrets_needs_read_on_each_and_list_only_on_its_folder() {
         Box::new(move |_| Command::WatchPaths { environment, paths, prefix: prefix.map(str::to_owned) })
     };
     given([
-        members::all_understand(node_domain::operation::FOLDERS_LEVEL),
+        members::at_feature_level(node_domain::operation::FOLDERS_LEVEL),
         granted("ana", "read", "db/*"),
         granted("ana", "list", "web/*"),
     ])
@@ -123,7 +123,7 @@ fn a_watch_of_named_secrets_needs_read_on_each_and_list_only_on_its_folder() {
     .when("ana", named(["db/a", "db/b"], Some("db/")))
     .then_denies("ana may not list db/ in production: no rule allows it")
     .when("ana", named(["db/a", "db/b"], Some("web/")))
-    .recording(["secret.watch production db/a done", "secret.watch production web/ done"]);
+    .then_records(["secret.watch production db/a done", "secret.watch production web/ done"]);
 }
 
 #[test]
@@ -163,13 +163,13 @@ fn a_listing_is_denied_where_no_rule_could_show_anything() {
     given([granted("ana", "list", "db/*"), granted_in("staging", "ana", "list", "web/*"), added("web/a", 1)])
         .when("ana", list("web/"))
         .then_denies("ana may not list web/ in production: no rule allows it")
-        .recording(["secret.list production web/ denied"])
+        .then_records(["secret.list production web/ denied"])
         .when("ana", search("web/"))
         .then_denies("ana may not list web/ in production: no rule allows it")
-        .recording(["secret.search production web/ denied"])
+        .then_records(["secret.search production web/ denied"])
         .when("ana", watch("web/"))
         .then_denies("ana may not list web/ in production: no rule allows it")
-        .recording(["secret.watch production web/ denied"])
+        .then_records(["secret.watch production web/ denied"])
         .and(granted("ana", "list", "*"))
         .and(denied("ana", "list", "web/*"))
         .when("ana", list("web/a"))
@@ -225,10 +225,10 @@ fn a_recorded_prefix_is_truncated_at_a_character_boundary() {
 fn history_is_available_for_existing_and_soft_deleted_secrets() {
     given([added("a", 1), done(delete("a"))])
         .when("root", history("a"))
-        .recording(["secret.history production a done"])
+        .then_records(["secret.history production a done"])
         .when("root", history("b"))
         .then_refuses("secret b does not exist")
-        .recording(["secret.history production b refused"]);
+        .then_records(["secret.history production b refused"]);
 }
 
 #[test]

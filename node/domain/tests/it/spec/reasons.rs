@@ -46,7 +46,7 @@ fn recorded_text(asked: &Asked) -> String {
 }
 
 fn outsider(level: u32) -> World {
-    given([members::all_understand(level), granted_in(STAGING, "ana", "read", "*")])
+    given([members::at_feature_level(level), granted_in(STAGING, "ana", "read", "*")])
 }
 
 #[test]
@@ -138,7 +138,7 @@ fn with_an_older_member_the_reply_and_the_record_are_those_of_its_release() {
 #[test]
 fn the_items_of_a_batch_follow_the_level_too() {
     for level in [REASONS_LEVEL - 1, REASONS_LEVEL] {
-        let world = given([members::all_understand(level), granted("ana", "read", "app/*")]);
+        let world = given([members::at_feature_level(level), granted("ana", "read", "app/*")]);
         let asked = world.when("ana", read_many(vec![("db/a", None)]));
         let Ok(node_domain::CommandReply::Readable(items)) = &asked.answer else { panic!("{:?}", asked.answer) };
         assert_eq!(matches!(items[0], Err(Rejection::Reason(_))), level == REASONS_LEVEL);

@@ -1,4 +1,7 @@
 //! Idempotency: a retried request is applied once and gets the same response.
+//!
+//! A *receipt* is the stored outcome of a change, kept under its request id, from which a retry is answered. The *fingerprint* is
+//! a hash of the content of the request. `when_with_id` takes the request id and the fingerprint as its first two arguments.
 
 use super::*;
 use crate::invariants::receipts_are_bounded;
@@ -10,21 +13,25 @@ use node_domain::{CommandReply, Event, limits, testing};
 /// Sends the request twice with the same id and fingerprint, and checks that it is applied once.
 #[track_caller]
 fn assert_done_once<const N: usize>(facts: [Fact; N], request: fn() -> Request) {
-    let first = given(facts).when_under(1, 1, "root", request());
+    let first = given(facts).when_with_id(1, 1, "root", request());
     let answer = first.answer.clone().unwrap();
     let last = first.world.state.revision();
     let what = first.decision.events.last().unwrap().operation();
     let line = first.lines().pop().unwrap();
     let digest = first.world.state.digest();
-    let second = first.and(later_ms(5_000)).when_under(1, 1, "root", request()).then_answers(answer);
+    let second = first.and(later_ms(5_000)).when_with_id(1, 1, "root", request()).then_answers(answer);
     assert_eq!(second.world.state.digest(), digest, "it was done twice");
     let [Event::AnsweredAgain { operation, first, .. }] = second.decision.events.as_slice() else {
         panic!("{:?}", second.decision.events)
     };
     assert_eq!(*first, last, "the record points at the original request");
     assert_eq!(*operation, what);
-    let place = |line: &str| line.split(' ').nth(1).unwrap().to_owned();
-    assert_eq!(place(&second.lines()[0]), place(&line), "a search finds the retry in the same environment as the original");
+    let environment_of = |line: &str| line.split(' ').nth(1).unwrap().to_owned();
+    assert_eq!(
+        environment_of(&second.lines()[0]),
+        environment_of(&line),
+        "a search finds the retry in the same environment as the original"
+    );
     assert_eq!(second.world.state.revision().0, last.0 + 1);
 }
 
@@ -51,16 +58,16 @@ fn a_retried_change_is_applied_once_and_gets_the_same_response() {
 #[test]
 fn a_query_cannot_reuse_the_request_id_of_a_change() {
     // Queries have no fingerprint, and some changes used to have none either.
-    let asked = given([added("a", 1), granted("ana", "update", "a")]).when_under(1, 0, "ana", put("a")).then_writes(2);
-    let asked = asked.when_under(1, 0, "ana", list_tokens());
+    let asked = given([added("a", 1), granted("ana", "update", "a")]).when_with_id(1, 0, "ana", put("a")).then_writes(2);
+    let asked = asked.when_with_id(1, 0, "ana", list_tokens());
     assert!(matches!(asked.answer, Err(node_domain::Rejection::RequestReused(_))), "{:?}", asked.answer);
 }
 
 #[test]
 fn a_retry_does_not_reveal_the_current_state_after_permission_is_lost() {
-    let asked = given([granted("ana", "policies", "*")]).when_under(1, 1, "ana", put_policy("p", vec![]));
+    let asked = given([granted("ana", "policies", "*")]).when_with_id(1, 1, "ana", put_policy("p", vec![]));
     assert!(asked.answer.is_ok(), "{:?}", asked.answer);
-    let asked = asked.and(denied("ana", "policies", "*")).when_under(1, 1, "ana", put_policy("p", vec![]));
+    let asked = asked.and(denied("ana", "policies", "*")).when_with_id(1, 1, "ana", put_policy("p", vec![]));
     assert!(asked.answer.as_ref().is_err_and(node_domain::Rejection::is_denial), "{:?}", asked.answer);
 }
 
@@ -76,8 +83,8 @@ fn a_retry_rejected_by_the_node_does_not_get_the_cached_response() {
             subject: "a".into(),
             rejection,
         });
-        let asked = given([added("a", 1)]).when_under(1, 1, "root", copy("a", "b")).then_writes(1);
-        assert_eq!(asked.when_under(1, 1, "root", refused).rejection(), first_rejection);
+        let asked = given([added("a", 1)]).when_with_id(1, 1, "root", copy("a", "b")).then_writes(1);
+        assert_eq!(asked.when_with_id(1, 1, "root", refused).rejection(), first_rejection);
     }
 }
 
@@ -93,12 +100,12 @@ fn a_retried_transaction_returns_the_same_result_for_each_item() {
 #[test]
 fn a_retry_gets_the_original_response_after_later_writes() {
     given([])
-        .when_under(1, 1, "root", put("a"))
+        .when_with_id(1, 1, "root", put("a"))
         .then_writes(1)
         .and(added("a", 2))
-        .when_under(1, 1, "root", put("a"))
+        .when_with_id(1, 1, "root", put("a"))
         .then_writes(1)
-        .recording(["secret.put production a done"])
+        .then_records(["secret.put production a done"])
         .when("root", put("a"))
         .then_writes(3);
 }
@@ -107,9 +114,9 @@ fn a_retry_gets_the_original_response_after_later_writes() {
 fn the_record_of_a_retry_names_the_original_request() {
     let again = |request: fn() -> Request, line: &str| {
         given([added("a", 1), granted("ana", "read", "*")])
-            .when_under(1, 1, "root", request())
-            .when_under(1, 1, "root", request())
-            .recording([line]);
+            .when_with_id(1, 1, "root", request())
+            .when_with_id(1, 1, "root", request())
+            .then_records([line]);
     };
     again(|| put("a"), "secret.put production a done");
     again(|| copy("a", "b"), "secret.copy production a done");
@@ -121,62 +128,62 @@ fn the_record_of_a_retry_names_the_original_request() {
 
 #[test]
 fn a_request_id_used_for_something_else_is_refused() {
-    let asked = given([]).when_under(1, 1, "root", put("a")).then_writes(1);
+    let asked = given([]).when_with_id(1, 1, "root", put("a")).then_writes(1);
     let at = asked.world.state.revision().0;
     asked
-        .when_under(1, 2, "root", put("b"))
+        .when_with_id(1, 2, "root", put("b"))
         .then_refuses(&format!("this request id was used for another request, at record {at}"))
-        .recording(["secret.put production b refused"])
-        .when_under(1, 3, "root", read("a"))
+        .then_records(["secret.put production b refused"])
+        .when_with_id(1, 3, "root", read("a"))
         .then_refuses(&format!("this request id was used for another request, at record {at}"));
 }
 
 #[test]
 fn the_request_id_of_another_principal_is_refused() {
-    let asked = given([granted("ana", "create", "*")]).when_under(1, 1, "root", put("a")).then_writes(1);
+    let asked = given([granted("ana", "create", "*")]).when_with_id(1, 1, "root", put("a")).then_writes(1);
     let at = asked.world.state.revision().0;
     asked
-        .when_under(1, 1, "ana", put("a"))
+        .when_with_id(1, 1, "ana", put("a"))
         .then_refuses(&format!("this request id was used for another request, at record {at}"))
-        .recording(["secret.put production a refused"])
+        .then_records(["secret.put production a refused"])
         .by("ana")
-        .when_under(1, 1, "nobody", put("a"))
+        .when_with_id(1, 1, "nobody", put("a"))
         .then_is_not_authenticated();
 }
 
 #[test]
 fn another_token_of_the_same_name_cannot_use_a_receipt_to_confirm_a_guessed_value() {
-    use super::members::{announce, see};
-    let before = given([granted("ana", "create", "*")]).when_under(1, 1, "ana", put("a")).then_writes(1);
-    let upgraded = before.when("nobody", see(&[(1, "a", true)])).when("nobody", announce(1, 2));
+    use super::members::{announce, report_members};
+    let before = given([granted("ana", "create", "*")]).when_with_id(1, 1, "ana", put("a")).then_writes(1);
+    let upgraded = before.when("nobody", report_members(&[(1, "a", true)])).when("nobody", announce(1, 2));
     assert_eq!(upgraded.world.state.members().level(), 2);
     // A request from before receipts were bound to tokens still gets its cached response.
-    let asked = upgraded.when_under(1, 1, "ana", put("a")).then_writes(1).when_under(2, 1, "ana", put("b")).then_writes(1);
+    let asked = upgraded.when_with_id(1, 1, "ana", put("a")).then_writes(1).when_with_id(2, 1, "ana", put("b")).then_writes(1);
     let at = asked.world.state.revision().0;
-    let again = asked.when_under(2, 1, "ana", put("b")).then_writes(1);
+    let again = asked.when_with_id(2, 1, "ana", put("b")).then_writes(1);
     let other = again.and(Box::new(|world| world.token_for("root", "ana", vec![policy("of-ana")], 0)));
     other
-        .when_under(2, 1, "ana", put("b"))
+        .when_with_id(2, 1, "ana", put("b"))
         .then_refuses(&format!("this request id was used for another request, at record {at}"));
 }
 
 #[test]
 fn a_refusal_is_not_remembered_while_a_member_of_an_earlier_release_remains() {
-    given([members::all_understand(node_domain::operation::MAINTENANCE_LEVEL)])
-        .when_under(1, 1, "root", patch("a"))
+    given([members::at_feature_level(node_domain::operation::MAINTENANCE_LEVEL)])
+        .when_with_id(1, 1, "root", patch("a"))
         .then_refuses("secret a does not exist")
         .and(added("a", 1))
-        .when_under(1, 1, "root", patch("a"))
+        .when_with_id(1, 1, "root", patch("a"))
         .then_writes(2);
 }
 
 #[test]
 fn a_read_leaves_no_receipt_and_is_decided_anew() {
     given([added("a", 1)])
-        .when_under(1, 1, "root", read("a"))
+        .when_with_id(1, 1, "root", read("a"))
         .then_reads(["a v1"])
         .and(added("a", 2))
-        .when_under(1, 1, "root", read("a"))
+        .when_with_id(1, 1, "root", read("a"))
         .then_reads(["a v2"]);
 }
 
@@ -184,14 +191,14 @@ fn a_read_leaves_no_receipt_and_is_decided_anew() {
 fn a_receipt_expires_after_an_hour() {
     let hour_ms = limits::RECEIPT_AGE_US_MAX / 1_000;
     given([])
-        .when_under(1, 1, "root", put("a"))
+        .when_with_id(1, 1, "root", put("a"))
         .and(later_ms(hour_ms - 10_000))
         .and(added("b", 1))
-        .when_under(1, 1, "root", put("a"))
+        .when_with_id(1, 1, "root", put("a"))
         .then_writes(1)
         .and(later_ms(20_000))
         .and(added("b", 2))
-        .when_under(1, 1, "root", put("a"))
+        .when_with_id(1, 1, "root", put("a"))
         .then_writes(2);
 }
 
@@ -217,16 +224,16 @@ fn the_oldest_receipts_are_evicted_beyond_a_hundred_thousand() {
             .unwrap();
     }
     receipts_are_bounded(&state);
-    let oldest =
-        state.rows().find_map(|piece| if let StateRow::Receipt(receipt) = piece { Some(receipt.fingerprint) } else { None });
+    let oldest = state.rows().find_map(|row| if let StateRow::Receipt(receipt) = row { Some(receipt.fingerprint) } else { None });
     assert_eq!(oldest, Some(4));
 }
 
 #[test]
 fn a_receipt_names_the_last_record_of_what_it_did() {
-    let asked = given([]).when_under(1, 1, "root", transact(vec![putting("a", None), putting("b", None)])).then_versions([1, 1]);
+    let asked =
+        given([]).when_with_id(1, 1, "root", transact(vec![putting("a", None), putting("b", None)])).then_versions([1, 1]);
     let last = asked.world.state.revision();
-    let again = asked.when_under(1, 1, "root", transact(vec![putting("a", None), putting("b", None)]));
+    let again = asked.when_with_id(1, 1, "root", transact(vec![putting("a", None), putting("b", None)]));
     let expected = Event::AnsweredAgain {
         operation: node_domain::operation::Operation::SecretTransact,
         first: last,
@@ -258,17 +265,17 @@ fn the_receipt_index_finds_retained_receipts_and_no_evicted_ones() {
         stamp: Stamp(number * limits::RECEIPT_AGE_US_MAX / 3),
         versions: Vec::new().into(),
     };
-    let mut other_receipts = Receipts::default();
-    testing::remember(&mut other_receipts, receipt(1, 1));
-    let mut head = testing::with_index(other_receipts.clone());
+    let mut unindexed = Receipts::default();
+    testing::remember(&mut unindexed, receipt(1, 1));
+    let mut indexed = testing::with_index(unindexed.clone());
     // The first id is reused, both before and after its eviction.
     for (number, id) in [(2, 2), (3, 1), (4, 3), (5, 4), (6, 2), (7, 1), (8, 5)] {
-        testing::remember(&mut other_receipts, receipt(number, id));
-        testing::remember(&mut head, receipt(number, id));
+        testing::remember(&mut unindexed, receipt(number, id));
+        testing::remember(&mut indexed, receipt(number, id));
         for id in 0..8 {
-            assert_eq!(head.find(&[id; 16]), other_receipts.find(&[id; 16]), "{id} after {number}");
+            assert_eq!(indexed.find(&[id; 16]), unindexed.find(&[id; 16]), "{id} after {number}");
         }
     }
-    assert_eq!(head.iter().map(|receipt| receipt.fingerprint).collect::<Vec<_>>(), [5, 6, 7, 8]);
-    assert_eq!(head.find(&[3; 16]), None);
+    assert_eq!(indexed.iter().map(|receipt| receipt.fingerprint).collect::<Vec<_>>(), [5, 6, 7, 8]);
+    assert_eq!(indexed.find(&[3; 16]), None);
 }

@@ -13,16 +13,16 @@ fn a_pasted_token_appears_in_no_record() {
     let mut asked = given([added("app/db", 1)])
         .when("root", read(PASTED))
         .then_refuses("secret [a token] does not exist")
-        .recording(["secret.read production [a token] refused"])
+        .then_records(["secret.read production [a token] refused"])
         .when("root", list(PASTED_FOLDER))
-        .recording(["secret.list production app/[a token]/ done"])
+        .then_records(["secret.list production app/[a token]/ done"])
         .when("root", search(PASTED_FOLDER))
-        .recording(["secret.search production app/[a token]/ done"])
+        .then_records(["secret.search production app/[a token]/ done"])
         .when("root", query_audit(PASTED))
-        .recording(["audit.query - [a token] done"])
+        .then_records(["audit.query - [a token] done"])
         .when("root", malformed(PASTED, PASTED))
         .then_refuses("[a token]")
-        .recording(["secret.put production [a token] refused"]);
+        .then_records(["secret.put production [a token] refused"]);
     for request in [put(PASTED), put_if_absent(PASTED), copy("app/db", PASTED), rename("app/db", PASTED)] {
         let expected = "the name contains what looks like a token: choose another name, and revoke the token if it is real";
         asked = asked.when("root", request).then_refuses(expected);

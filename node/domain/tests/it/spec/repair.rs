@@ -22,9 +22,9 @@ fn began(found: &str) -> Request {
 fn a_repair_is_journalled_in_the_clusters_name_and_alerted() {
     let asked = given([]).when("nobody", began("a block does not read")).by("holdfast");
     let lines = ["repair.began - node-2 done", "alert.raise - node-2 journal done"];
-    let world = asked.recording(lines).then_is_done();
+    let world = asked.then_records(lines).then_is_done();
     assert_eq!(alerts(&world), ["damage warning node-2 journal ×1"]);
-    let world = world.when("nobody", report(RepairStep::Done)).recording(["repair.done - node-2 done"]).then_is_done();
+    let world = world.when("nobody", report(RepairStep::Done)).then_records(["repair.done - node-2 done"]).then_is_done();
     assert_eq!(alerts(&world), ["damage warning node-2 journal ×1"]);
 }
 

@@ -14,13 +14,13 @@ fn a_role_id_is_masked_in_the_record_of_a_denial_a_violation_and_a_write() {
 
 fn assert_masked_at(level: u32) {
     let world = given([
-        members::all_understand(level),
+        members::at_feature_level(level),
         done(create_environment(VAULT)),
         granted_in(VAULT, "dev", "create update read", "*"),
         granted("outsider", "read", "app/*"),
     ]);
     // One of the invariants expects a record to quote its refusal, which is what masking prevents.
-    let world = world.uncompared();
+    let world = world.without_invariant_checks();
     for who in ["dev", "outsider", "root"] {
         let asked = world.clone().when(who, put_in(VAULT, ENTRY));
         assert!(who == "root" || asked.rejection().to_string().contains(ROLE_ID), "the error for the caller contains the id");

@@ -31,12 +31,12 @@ fn a_role_change_applies_immediately_to_existing_tokens() {
     .then_reads(["a v1"])
     .when("root", put_role("dba", &["listers"]))
     .then_versions([2])
-    .recording(["role.put - dba done"])
+    .then_records(["role.put - dba done"])
     .when("ana", read("a"))
     .then_denies("ana may not read a in production: no rule allows it")
     .when("ana", list(""))
     .when("root", delete_role("dba"))
-    .recording(["role.delete - dba done"])
+    .then_records(["role.delete - dba done"])
     .when("ana", list(""))
     .then_denies("ana may not list  in production: no rule allows it");
 }
@@ -104,15 +104,15 @@ fn changing_roles_needs_the_capability_on_their_names() {
         .when("ana", put_role("team-db", &["p"]))
         .then_versions([1])
         .when("ana", read_role("team-db"))
-        .recording(["role.read - team-db done"])
+        .then_records(["role.read - team-db done"])
         .when("ana", delete_role("team-db"))
         .when("ana", put_role("other", &[]))
         .then_denies("ana may not policies other in the system: no rule allows it")
-        .recording(["role.put - other denied"])
+        .then_records(["role.put - other denied"])
         .when("ana", list_roles())
         .then_denies("ana may not policies  in the system: no rule allows it")
         .when("root", list_roles())
-        .recording(["role.list - - done"]);
+        .then_records(["role.list - - done"]);
 }
 
 #[test]
@@ -151,11 +151,11 @@ fn the_holder_of_a_role_may_read_and_grant_it() {
         holds_roles("ana", &["of-ana"], &["r"]),
     ])
     .when("ana", read_role("r"))
-    .recording(["role.read - r done"])
+    .then_records(["role.read - r done"])
     .when("ana", create_token_with("bob", &[], &["r"]))
-    .recording(["token.create - bob done"])
+    .then_records(["token.create - bob done"])
     .when("ana", create_token_with("bob", &["p"], &[]))
-    .recording(["token.create - bob done"])
+    .then_records(["token.create - bob done"])
     .when("ana", create_token_with("bob", &[], &["s"]))
     .then_denies("ana may not grant role s in the system: only the holder of a role may grant it")
     .when("ana", create_token_with("bob", &[], &["none"]))
@@ -221,7 +221,7 @@ fn managing_policies_and_tokens_does_not_allow_privilege_escalation() {
         .then_denies(&format!("ana may not write role clerk in the system: {why}"))
         .world;
     // A child token cannot change a role that it shares with its parent either.
-    world.hold("ana", first);
+    world.use_token("ana", first);
     world = world.and(done(put_role("aside", &[]))).and(holds_roles("ana", &["of-ana"], &["aside"]));
     world.token_with_roles("ana", "carol", vec![policy("of-ana")], vec![role("aside")], 0);
     world

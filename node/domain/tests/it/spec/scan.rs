@@ -3,7 +3,7 @@
 use super::*;
 use crate::golden::assert_golden;
 use matrix::samples::Sample;
-use matrix::ways::{Takes, Way};
+use matrix::ways::{DisclosurePath, RequiredAccess};
 use node_domain::areas::scan::{Consent, ScanCommand, ScanEvent, Scope};
 use node_domain::areas::{AreaCommand, AreaEvent, AreaRow};
 use node_domain::guard::{AlertKind, Severity};
@@ -15,8 +15,8 @@ use node_domain::{Command, Event};
 use proto_record::codec::{self, Kind};
 use world::HOME;
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
-    let way = |reaches, words| vec![Way { reaches, takes: Takes::Right(Some(HOME), words) }];
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
+    let way = |discloses, words| vec![DisclosurePath { discloses, requires: RequiredAccess::Permission(Some(HOME), words) }];
     let (request, ways) = match operation {
         Operation::ScanExport => (export(""), way("tags that confirm a copy of a value", "scan")),
         Operation::ScanReport => (
@@ -38,7 +38,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
 
 fn ask(command: ScanCommand) -> Request {
     Box::new(|world| {
-        members::all_understand(Operation::ScanExport.level())(world);
+        members::at_feature_level(Operation::ScanExport.level())(world);
         Command::Area(Box::new(AreaCommand::Scan(command)))
     })
 }
@@ -65,7 +65,7 @@ fn withdraw_given(scope: &'static str) -> Request {
 #[test]
 fn an_export_needs_scan_on_something_in_its_folder() {
     let world = given([granted("ci", "scan", "app/*"), granted("ana", "read list", "*")]);
-    world.clone().when("ci", export("")).recording(["scan.export production - done"]);
+    world.clone().when("ci", export("")).then_records(["scan.export production - done"]);
     assert!(world.clone().when("ci", export("db/")).rejection().is_denial());
     assert!(world.when("ana", export("")).rejection().is_denial());
 }
@@ -133,13 +133,13 @@ fn one_folder_cannot_take_all_consents() {
         let command = ScanCommand::Consent(consent(scope));
         Box::new(|_| Command::Area(Box::new(AreaCommand::Scan(command))))
     };
-    let world = given([members::all_understand(Operation::ScanConsent.level())]).uncompared();
+    let world = given([members::at_feature_level(Operation::ScanConsent.level())]).without_invariant_checks();
     let world = (0..8000).fold(world, |world, number| world.when_unchecked("root", give(&format!("ana/{number}/"))));
     let world = world.when("root", give("ana/more/")).then_fails_with("the folder ana/ has 8000 scan consents already");
     world.when("root", give("bob/")).then_is_done();
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixture {
     caps: &["scan-consents"],
     prepare: |_| {},
     create: |world, number| world.establish_all([ask(ScanCommand::Consent(consent(item(number))))]),

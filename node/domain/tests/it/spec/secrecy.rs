@@ -91,7 +91,7 @@ fn a_denied_grant_does_not_reveal_whether_the_policy_exists() {
 #[test]
 fn a_username_taken_from_a_value_is_shown_only_to_readers_of_that_value() {
     let named = |user: &str| {
-        let mut schedule = rotation::sending(rotation::of("db/a"));
+        let mut schedule = rotation::schedule_with_target(rotation::of("db/a"));
         schedule.outside.as_mut().unwrap().user = user.into();
         let facts = [granted("ana", "list", "*"), granted("bob", "read", "*"), added("db/a", 1)];
         let world = given(facts).and(done(rotation::ask(rotation::put_connection(None))));

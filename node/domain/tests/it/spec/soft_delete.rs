@@ -16,14 +16,15 @@ use VersionState::{Deleted, Destroyed, Live};
 
 #[test]
 fn delete_soft_deletes_the_newest_version_until_it_is_undeleted() {
-    let asked = three_versions().when("root", delete("a")).then_versions([3]).recording(["secret.delete production a v3 done"]);
+    let asked =
+        three_versions().when("root", delete("a")).then_versions([3]).then_records(["secret.delete production a v3 done"]);
     assert_eq!(states(&asked.world), [Live, Live, Deleted]);
     asked
         .when("root", read("a"))
         .then_refuses("a v3 is deleted: undelete it, or name another version")
         .when("root", undelete("a"))
         .then_versions([3])
-        .recording(["secret.undelete production a v3 done"])
+        .then_records(["secret.undelete production a v3 done"])
         .when("root", read("a"))
         .then_reads(["a v3"]);
 }
@@ -51,7 +52,7 @@ fn a_soft_deleted_version_cannot_be_deleted_again() {
         .then_refuses("a is at v2 (deleted), not live")
         .when("root", delete_those("a", these(&[1, 2])))
         .then_refuses("a is at v2 (deleted), not live")
-        .recording(["secret.delete production a refused"]);
+        .then_records(["secret.delete production a refused"]);
 }
 
 #[test]
@@ -59,7 +60,7 @@ fn a_live_secret_cannot_be_undeleted() {
     given([added("a", 1)])
         .when("root", undelete("a"))
         .then_refuses("a is at v1 (live), not deleted")
-        .recording(["secret.undelete production a refused"])
+        .then_records(["secret.undelete production a refused"])
         .when("root", undelete_those("a", Selection::All))
         .then_refuses("a is at v1 (live), not deleted");
 }
@@ -69,7 +70,7 @@ fn a_destroyed_version_cannot_be_recovered() {
     given([added("a", 1)])
         .when("root", destroy("a"))
         .then_versions([1])
-        .recording(["secret.destroy production a v1 done"])
+        .then_records(["secret.destroy production a v1 done"])
         .when("root", read("a"))
         .then_refuses("a v1 is destroyed: its value is permanently deleted")
         .when("root", undelete("a"))
@@ -78,7 +79,7 @@ fn a_destroyed_version_cannot_be_recovered() {
         .then_refuses("a is at v1 (destroyed), not live")
         .when("root", destroy("a"))
         .then_refuses("a is at destroyed, not a version with a value")
-        .recording(["secret.destroy production a refused"]);
+        .then_records(["secret.destroy production a refused"]);
 }
 
 #[test]

@@ -27,7 +27,7 @@ const PASSWORD: [u8; 32] = [7; 32];
 
 pub(crate) fn ask(asked: impl FnOnce(&mut World) -> SshCommand + 'static) -> Request {
     Box::new(|world| {
-        members::all_understand(SSH_LEVEL)(world);
+        members::at_feature_level(SSH_LEVEL)(world);
         let command = asked(world);
         Command::Area(Box::new(AreaCommand::Ssh(command)))
     })
@@ -135,7 +135,7 @@ fn password_for(user: &'static str, address: &'static str, hash: [u8; 32]) -> Re
 /// A host verifies a one-time password that a user has entered there.
 pub(crate) fn log_in(hash: [u8; 32]) -> Request {
     Box::new(move |world| {
-        members::all_understand(SSH_LEVEL)(world);
+        members::at_feature_level(SSH_LEVEL)(world);
         let environment = environment(HOME);
         let folder = String::new();
         Command::Login(Box::new(LoginCommand::SshPassword { environment, folder, hash }))
@@ -159,7 +159,7 @@ fn a_key_is_signed_with_the_role_settings_for_a_caller_with_permission() {
     let asked = with_signing_role().when("bob", sign());
     let asked = asked.then_is_not_authenticated().and(granted("bob", "update", "ssh/sign/mail")).when("bob", sign());
     let asked = asked.then_denies("bob may not update ssh/sign/web in production: no rule allows it");
-    let asked = asked.when("ana", sign()).recording(["ssh.sign production ssh/sign/web done"]).that_expires_in(Some(HOUR_MS));
+    let asked = asked.when("ana", sign()).then_records(["ssh.sign production ssh/sign/web done"]).that_expires_in(Some(HOUR_MS));
     let record = asked.world.state.revision().0;
     let [Event::Area(AreaEvent::Ssh(SshEvent::Signed { certificate, .. }))] = asked.decision.events.as_slice() else {
         panic!("{:?}", asked.decision.events)
@@ -281,9 +281,9 @@ fn a_password_works_once_and_is_revoked_with_the_token_that_requested_it() {
     let unknown = "the password is unknown, was used before, or has expired";
     let world = given([done(put_otp_role()), granted("ana", "update", "ssh/creds/door")]);
     let asked = world.when("ana", create_password());
-    let mut world = asked.recording(["ssh-password.create production ssh/creds/door done"]).then_is_done();
+    let mut world = asked.then_records(["ssh-password.create production ssh/creds/door done"]).then_is_done();
     let asked = world.when("nobody", log_in([1; 32])).then_denies(unknown);
-    let asked = asked.when("nobody", log_in_once()).recording(["ssh-password.use production ssh/creds/door done"]);
+    let asked = asked.when("nobody", log_in_once()).then_records(["ssh-password.use production ssh/creds/door done"]);
     world = asked.then_is_done().when("nobody", log_in_once()).then_denies(unknown).world;
     world = world.when("ana", password_for("admin", "10.2.3.4", [2; 32])).then_is_done();
     let asked = world.and(later_ms(HOUR_MS)).when("nobody", log_in([2; 32])).then_denies(unknown);
@@ -330,7 +330,7 @@ fn a_ca_key_is_rewrapped_after_the_environment_key_is_rotated() {
         let request: Request = Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Ssh(kept)))));
         request
     };
-    let asked = world.when("nobody", keep()).recording(["key.rewrap production ssh/config/ca done"]);
+    let asked = world.when("nobody", keep()).then_records(["key.rewrap production ssh/config/ca done"]);
     world = asked.then_is_done();
     let asked = world.when("nobody", keep());
     asked.then_refuses("the certificate authority's key changed while it was being re-encrypted");
@@ -394,8 +394,8 @@ fn bytes_of_every_event_and_row_never_drift() {
     assert_golden("ssh", &[events.to_vec(), rows.to_vec()].concat());
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["ssh-authorities"],
         prepare: |_| {},
         create: |world, number| world.establish_all([put_authority(format!("team-{number}/ca").leak())]),
@@ -406,7 +406,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
             })])
         },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["ssh-roles"],
         prepare: |_| {},
         create: |world, number| world.establish_all([put_role(item(number), signing(for_users()))]),
@@ -417,7 +417,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
             })])
         },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["ssh-passwords", "all-ssh-passwords"],
         prepare: |world| world.establish_all([put_otp_role()]),
         create: |world, _| {

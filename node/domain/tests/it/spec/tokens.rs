@@ -15,10 +15,10 @@ fn a_token_is_created_for_a_principal_with_existing_policies() {
         .when("ana", read("a"))
         .then_reads(["a v1"])
         .when("root", create_token("bob", &["readers"]))
-        .recording(["token.create - bob done"])
+        .then_records(["token.create - bob done"])
         .when("root", create_token("bob", &["writers"]))
         .then_refuses("policy writers does not exist")
-        .recording(["token.create - bob refused"])
+        .then_records(["token.create - bob refused"])
         .when("root", create_token("bob", &[]))
         .then_refuses("a token needs 1 to 256 policies, or a role");
 }
@@ -49,18 +49,18 @@ fn a_token_is_identified_by_its_hash_and_cannot_be_created_twice() {
 fn creating_tokens_needs_the_capability_on_the_principal() {
     given([granted("ana", "tokens", "ci-*")])
         .when("ana", create_token("ci-build", &["of-ana"]))
-        .recording(["token.create - ci-build done"])
+        .then_records(["token.create - ci-build done"])
         .by("ana")
         .when("ana", create_token("bob", &["of-ana"]))
         .then_denies("ana may not tokens bob in the system: no rule allows it")
-        .recording(["token.create - bob denied"]);
+        .then_records(["token.create - bob denied"]);
 }
 
 #[test]
 fn permission_on_token_create_allows_tokens_only_in_the_callers_own_name() {
-    given([members::all_understand(ENTITIES_LEVEL), granted_in("vault", "ana", "tokens", "token/create")])
+    given([members::at_feature_level(ENTITIES_LEVEL), granted_in("vault", "ana", "tokens", "token/create")])
         .when("ana", create_token("ana", &["of-ana"]))
-        .recording(["token.create - ana done"])
+        .then_records(["token.create - ana done"])
         .by("ana")
         .when("ana", create_token("bob", &["of-ana"]))
         .then_denies("ana may not tokens bob in the system: no rule allows it")
@@ -74,7 +74,7 @@ fn a_caller_cannot_grant_a_policy_they_do_not_hold() {
     given([granted("ana", "tokens", "*"), granted("bob", "read", "*")])
         .when("ana", create_token("carol", &["of-bob"]))
         .then_denies("ana may not grant policy of-bob in the system: only the holder of a policy may grant it")
-        .recording(["token.create - carol denied"])
+        .then_records(["token.create - carol denied"])
         .when("ana", create_token("carol", &["of-ana", "root"]))
         .then_denies("ana may not grant policy root in the system: only the holder of a policy may grant it")
         .when("ana", create_token("carol", &["of-ana"]))
@@ -145,12 +145,12 @@ fn a_holder_of_root_can_grant_any_policy() {
 #[test]
 fn a_token_is_valid_until_its_expiry_time() {
     let world = given([granted("x", "read", "*"), added("a", 1), holds_token("ana", &["of-x"], 60_000)]);
-    let end = world.end_of_token("ana").unwrap();
+    let end = world.token_expiry("ana").unwrap();
     let mut world = world;
     world.now.0 = end.0 - 1_001;
     let mut world = world.when("ana", read("a")).then_reads(["a v1"]).by("ana").world;
     world.now.0 = end.0 - 1_000;
-    world.when("ana", read("a")).then_is_not_authenticated().recording(["secret.read production a denied"]);
+    world.when("ana", read("a")).then_is_not_authenticated().then_records(["secret.read production a denied"]);
 }
 
 #[test]
@@ -166,7 +166,7 @@ fn a_clock_that_goes_back_does_not_revive_an_expired_token() {
 #[test]
 fn a_token_never_outlives_its_parent() {
     let world = given([granted("x", "tokens", "*"), holds_token("ana", &["of-x"], 60_000)]);
-    let end = world.end_of_token("ana");
+    let end = world.token_expiry("ana");
     for ttl_ms in [0, 60_001, u64::MAX] {
         let hash = [9; 32];
         let created = Command::CreateToken(Box::new(TokenSpec::plain(hash, principal("bob"), vec![policy("of-x")], ttl_ms)));
@@ -174,44 +174,44 @@ fn a_token_never_outlives_its_parent() {
         let world = world.when("ana", Box::new(|_| created)).then_is_done();
         assert_eq!(
             world.state.token_by_accessor(&Accessor::from_hash(&hash)).unwrap().expires,
-            world.end_of_token("ana"),
+            world.token_expiry("ana"),
             "{ttl_ms}"
         );
     }
     let mut world = world;
     world.token_for("ana", "bob", vec![policy("of-x")], 1_000);
-    assert!(world.end_of_token("bob") < end);
+    assert!(world.token_expiry("bob") < end);
 }
 
 #[test]
 fn a_non_expiring_token_can_create_a_non_expiring_token() {
     let world = given([granted("ana", "tokens", "*")]);
-    assert_eq!(world.end_of_token("ana"), None);
+    assert_eq!(world.token_expiry("ana"), None);
 }
 
 #[test]
 fn a_revoked_token_is_rejected() {
     given([granted("ana", "read", "*"), added("a", 1)])
         .when("root", revoke("ana"))
-        .recording(["token.revoke - ana done"])
+        .then_records(["token.revoke - ana done"])
         .when("ana", read("a"))
         .then_is_not_authenticated();
 }
 
 #[test]
 fn any_caller_can_revoke_their_own_token() {
-    given([granted("ana", "read", "*")]).when("ana", revoke("ana")).recording(["token.revoke - ana done"]).by("ana");
+    given([granted("ana", "read", "*")]).when("ana", revoke("ana")).then_records(["token.revoke - ana done"]).by("ana");
 }
 
 #[test]
 fn revoking_another_token_needs_the_capability_on_its_principal() {
     given([granted("ana", "tokens", "ci-*"), granted("ci-build", "read", "*"), granted("bob", "read", "*")])
         .when("ana", revoke("ci-build"))
-        .recording(["token.revoke - ci-build done"])
+        .then_records(["token.revoke - ci-build done"])
         .when("ana", revoke("bob"))
         .and(granted("carol", "tokens", "*"))
         .when("carol", revoke("bob"))
-        .recording(["token.revoke - bob done"]);
+        .then_records(["token.revoke - bob done"]);
 }
 
 #[test]
@@ -220,24 +220,24 @@ fn a_missing_token_cannot_be_revoked() {
     given([])
         .when("root", Box::new(move |_| Command::RevokeToken { accessor }))
         .then_refuses("token 030303030303030303030303 does not exist")
-        .recording(["token.revoke - 030303030303030303030303 refused"]);
+        .then_records(["token.revoke - 030303030303030303030303 refused"]);
 }
 
 #[test]
 fn any_caller_can_look_up_their_own_token_and_the_record_names_it() {
     let world = given([granted("ana", "read", "db/*")]);
     let accessor = world.accessor("ana");
-    world.when("ana", lookup_self()).recording([&format!("token.lookup-self - {accessor} done")]);
+    world.when("ana", lookup_self()).then_records([&format!("token.lookup-self - {accessor} done")]);
 }
 
 #[test]
 fn listing_tokens_needs_the_capability_on_all_of_them() {
     given([granted("ana", "tokens", "*"), granted("bob", "tokens", "ci-*")])
         .when("ana", list_tokens())
-        .recording(["token.list - - done"])
+        .then_records(["token.list - - done"])
         .when("bob", list_tokens())
         .then_denies("bob may not tokens  in the system: no rule allows it")
-        .recording(["token.list - - denied"]);
+        .then_records(["token.list - - denied"]);
 }
 
 #[test]
@@ -245,7 +245,7 @@ fn the_principal_name_of_the_cluster_is_reserved() {
     given([granted("ana", "tokens", "*")])
         .when("root", create_token("holdfast", &["root"]))
         .then_refuses("the principal holdfast is reserved for the cluster itself: choose another name")
-        .recording(["token.create - holdfast refused"])
+        .then_records(["token.create - holdfast refused"])
         .when("ana", create_token("holdfast", &["of-ana"]))
         .then_refuses("the principal holdfast is reserved for the cluster itself: choose another name")
         .and(granted("bob", "tokens", "ci-*"))
@@ -258,11 +258,11 @@ fn only_a_holder_of_the_root_policy_can_create_a_token_named_root() {
     given([granted("ana", "tokens", "*"), holds_token("bob", &["root"], 0)])
         .when("ana", create_token("root", &["of-ana"]))
         .then_denies("ana may not tokens root in the system: only a holder of the policy root may create a token for root")
-        .recording(["token.create - root denied"])
+        .then_records(["token.create - root denied"])
         .when("bob", create_token("root", &["of-ana"]))
         .then_refuses("a token with the name root must have the policy root: choose another name")
         .when("bob", create_token("root", &["root"]))
-        .recording(["token.create - root done"])
+        .then_records(["token.create - root done"])
         .by("bob");
 }
 
@@ -276,7 +276,7 @@ fn with_expired_tokens(count: usize) -> World {
 
 #[test]
 fn creating_a_token_removes_expired_tokens() {
-    let asked = with_expired_tokens(2).when("root", create_token("new", &["of-x"])).recording([
+    let asked = with_expired_tokens(2).when("root", create_token("new", &["of-x"])).then_records([
         "token.revoke - late done",
         "token.revoke - late done",
         "token.create - new done",
@@ -286,7 +286,7 @@ fn creating_a_token_removes_expired_tokens() {
     let mut names: Vec<_> = asked.world.state.tokens().map(|token| token.principal.to_string()).collect();
     names.sort();
     assert_eq!(names, ["living", "new", "root", "x"]);
-    asked.when("root", create_token("newer", &["of-x"])).recording(["token.create - newer done"]);
+    asked.when("root", create_token("newer", &["of-x"])).then_records(["token.create - newer done"]);
 }
 
 #[test]

@@ -18,7 +18,7 @@ fn a_transaction_does_all_its_changes_and_answers_item_by_item() {
             ]),
         )
         .then_versions([2, 2, 1, 1])
-        .recording([
+        .then_records([
             "secret.transact production a v2 done",
             "secret.transact production c done",
             "secret.delete production b v1 done",
@@ -34,7 +34,7 @@ fn a_transaction_does_nothing_when_one_item_is_refused() {
     let world = given([added("a", 1), added("b", 1)])
         .when("root", transact(vec![putting("a", None), putting("b", Some(Version(7)))]))
         .then_refuses("b is at v1, not v7")
-        .recording(["secret.transact production a refused"])
+        .then_records(["secret.transact production a refused"])
         .when("root", transact(vec![putting("a", None), checking("b", Some(Absent))]))
         .then_refuses("b is at v1, not absent")
         .when("root", transact(vec![putting("a", None), deleting("none")]))
@@ -56,7 +56,7 @@ fn a_transaction_does_nothing_when_one_item_is_denied() {
         .then_denies("ana may not delete web in production: no rule allows it")
         .when("ana", transact(vec![putting("db/a", None), checking("other", None)]))
         .then_denies("ana may not list other in production: no rule allows it")
-        .recording(["secret.transact production db/a denied"]);
+        .then_records(["secret.transact production db/a denied"]);
     assert!(asked.world.secret_in("production", "db/a").is_none());
     asked.when("ana", transact(vec![checking("web", None), putting("db/a", None)])).then_versions([1, 1]);
 }
@@ -66,7 +66,7 @@ fn a_transaction_of_only_checks_returns_the_current_versions() {
     given([added("a", 3 - 2)])
         .when("root", transact(vec![checking("a", Some(Version(1))), checking("none", Some(Absent))]))
         .then_versions([1, 0])
-        .recording(["secret.transact production a done", "secret.transact production none done"]);
+        .then_records(["secret.transact production a done", "secret.transact production none done"]);
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn a_transaction_has_1_to_128_items_and_names_no_path_twice() {
     given([])
         .when("root", transact(vec![]))
         .then_refuses("a transaction must have 1 to 128 items")
-        .recording(["secret.transact production - refused"])
+        .then_records(["secret.transact production - refused"])
         .when("root", puts(limits::TRANSACTION_ITEMS_MAX + 1))
         .then_refuses("a transaction must have 1 to 128 items")
         .when("root", transact(vec![putting("a", None), checking("b", None), deleting("a")]))
@@ -115,5 +115,5 @@ fn a_transaction_in_a_missing_environment_is_refused() {
             }),
         )
         .then_refuses("environment nowhere does not exist")
-        .recording(["secret.transact nowhere a refused"]);
+        .then_records(["secret.transact nowhere a refused"]);
 }

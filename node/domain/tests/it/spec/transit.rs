@@ -22,7 +22,7 @@ type CommandBuilder = Box<dyn FnOnce(&mut World) -> TransitCommand>;
 /// Raises the cluster to the feature level of transit keys before the command.
 pub(crate) fn ask(asked: impl FnOnce(&mut World) -> TransitCommand + 'static) -> Request {
     Box::new(|world| {
-        members::all_understand(TRANSIT_LEVEL)(world);
+        members::at_feature_level(TRANSIT_LEVEL)(world);
         let command = asked(world);
         Command::Area(Box::new(AreaCommand::Transit(command)))
     })
@@ -57,7 +57,7 @@ pub(crate) fn create(key: &'static str, terms: KeySettings) -> Request {
 }
 
 /// Creates the key `cards` with these settings, then sends the command.
-pub(crate) fn of_key(terms: KeySettings, build: CommandBuilder) -> Request {
+pub(crate) fn with_transit_key(terms: KeySettings, build: CommandBuilder) -> Request {
     Box::new(|world| {
         let create = create("cards", terms)(world);
         world.establish(create);
@@ -115,7 +115,7 @@ fn each_key_operation_needs_its_own_permission_and_export_is_off_by_default() {
     ]);
     let asked = world
         .when("shop", cards(uses(KeyOperation::Encrypt)))
-        .recording(["transit.encrypt production transit/encrypt/cards v1 done"]);
+        .then_records(["transit.encrypt production transit/encrypt/cards v1 done"]);
     let asked = asked.when("shop", cards(uses(KeyOperation::Decrypt)));
     let asked = asked.then_denies("shop may not read transit/decrypt/cards in production: no rule allows it");
     let asked = asked.when("bank", cards(uses(KeyOperation::Decrypt))).then_versions([1]);
@@ -125,7 +125,7 @@ fn each_key_operation_needs_its_own_permission_and_export_is_off_by_default() {
         .when("root", cards(configure(KeySettingsChange { exportable: true, ..KeySettingsChange::default() })))
         .then_is_done();
     let asked = world.when("eve", cards(uses(KeyOperation::ExportEncryptionKey)));
-    let asked = asked.recording(["transit.export production transit/export/encryption-key/cards v1 done"]);
+    let asked = asked.then_records(["transit.export production transit/export/encryption-key/cards v1 done"]);
     asked.when("eve", cards(uses(KeyOperation::Backup))).then_refuses("plaintext backup is disallowed on the policy");
 }
 
@@ -205,7 +205,7 @@ fn the_leader_rotates_due_keys_and_rewraps_them_with_the_newest_environment_key(
     let mut world = world.when("nobody", early).then_refuses("the key is not due for rotation yet").world;
     let due = auto_rotate(&mut world, 2);
     let asked = world.and(later_ms(DAY_MS)).when("nobody", due).by("holdfast");
-    let mut world = asked.recording(["transit.rotate production transit/keys/cards/rotate v2 done"]).then_is_done();
+    let mut world = asked.then_records(["transit.rotate production transit/keys/cards/rotate v2 done"]).then_is_done();
     let sealed_by_first = |world: &World| world.state.areas().sealed_by(&environment(HOME), 1);
     assert_eq!(sealed_by_first(&world), Some("a transit key"));
     let key = world.state.areas().transit.key(&environment(HOME), &path("cards")).unwrap().clone();
@@ -218,7 +218,7 @@ fn the_leader_rotates_due_keys_and_rewraps_them_with_the_newest_environment_key(
     let kept = TransitSystemCommand::Keep { environment: environment(HOME), key: path("cards"), versions };
     world = world
         .when("nobody", system_command(kept.clone()))
-        .recording(["key.rewrap production transit/keys/cards done"])
+        .then_records(["key.rewrap production transit/keys/cards done"])
         .then_is_done();
     assert_eq!(sealed_by_first(&world), None);
     world.when("nobody", system_command(kept)).then_refuses("the key's versions changed while they were being re-encrypted");
@@ -242,7 +242,7 @@ fn an_imported_key_accepts_imported_versions_and_its_missing_private_half() {
             is_public,
         })
     };
-    let world = given([members::all_understand(ENTITIES_LEVEL)]).when("root", import).then_is_done();
+    let world = given([members::at_feature_level(ENTITIES_LEVEL)]).when("root", import).then_is_done();
     let own = "the key was imported without allow_rotation: import its next version instead of rotating it";
     let asked = world.when("root", ask(rotate(2))).then_refuses(own).when("root", next(1, false));
     let world = asked.then_is_done().when("root", next(2, true)).then_is_done();
@@ -299,8 +299,8 @@ fn an_operation_maps_to_the_path_of_its_key_operation() {
     assert_eq!(KeyOperation::path_for(Operation::TransitExport, "no name"), "transit/keys/no name");
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["transit-keys"],
         prepare: |_| {},
         create: |world, number| world.establish_all([create(item(number), KeySettings { deletion_allowed: true, ..aes() })]),
@@ -309,7 +309,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
             world.establish_all([ask(|_| TransitCommand::Delete { environment: environment(HOME), key, even_so: false })]);
         },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["transit-versions"],
         prepare: |world| world.establish_all([create("cards", aes())]),
         create: |world, number| world.establish_all([cards(rotate(number + 1))]),

@@ -1,8 +1,8 @@
 //! Actions that only the Vault API has are recorded as what the user did.
 
 use super::matrix::samples::Sample;
-use super::matrix::ways::Way;
-use super::vault_settings::{VAULT, say};
+use super::matrix::ways::DisclosurePath;
+use super::vault_settings::{VAULT, set_custom_metadata};
 use super::*;
 use node_domain::Command;
 use node_domain::command::Selection;
@@ -22,7 +22,7 @@ const ENTRIES: [(&str, &str); 9] = [
     ("namespace", "namespaces/a"),
 ];
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     let (world, request) = if operation == Operation::LoginLdap {
         (at_level(RECOVERY_LEVEL), failed_login())
     } else {
@@ -30,14 +30,14 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
         let (_, at) = ENTRIES.into_iter().find(|(known, _)| *known == kind)?;
         (
             at_level(RECOVERY_LEVEL).and(added_in(VAULT, at, 1)),
-            if verb == "put" { say(at, [("description", "x")]) } else { remove(at) },
+            if verb == "put" { set_custom_metadata(at, [("description", "x")]) } else { remove(at) },
         )
     };
-    Some((Sample::Beside(Box::new(world), request), Vec::new()))
+    Some((Sample::SideEffectOf(Box::new(world), request), Vec::new()))
 }
 
 fn at_level(level: u32) -> World {
-    given([members::all_understand(level), done(create_environment(VAULT))])
+    given([members::at_feature_level(level), done(create_environment(VAULT))])
 }
 
 fn remove(at: &'static str) -> Request {

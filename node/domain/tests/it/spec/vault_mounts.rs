@@ -1,7 +1,7 @@
 //! Vault mounts: which paths they may have, which folder stores them, and which permissions apply to them.
 
-use super::vault_settings::{VAULT, say};
-use super::world::founding_of;
+use super::vault_settings::{VAULT, set_custom_metadata};
+use super::world::bootstrap_spec;
 use super::*;
 use node_domain::Command;
 use node_domain::areas::transit::CreationMode;
@@ -12,7 +12,7 @@ const FOLDER_IN_USE: &str = "only a holder of the policy root may give it a fold
 
 /// A mount of secrets with versions.
 fn mounted(at: &'static str, folder: &'static str) -> [Fact; 2] {
-    [added_in(VAULT, at, 1), done(say(at, [("at", folder), ("version", "2")]))]
+    [added_in(VAULT, at, 1), done(set_custom_metadata(at, [("at", folder), ("version", "2")]))]
 }
 
 fn disable(at: &'static str) -> Request {
@@ -50,7 +50,7 @@ fn permissions_on_a_removed_mount_do_not_apply_to_a_new_mount() {
     assert_eq!(folder(&world, "team", ("version", "1")).unwrap(), "kv/team~2/", "paths in policies mean something else there");
 
     let world = with(world, mount_manager("eve")).and(added_in(VAULT, "mounts/team/hr", 1));
-    let point_at = |at| say("mounts/team/hr", [("at", at), ("version", "2")]);
+    let point_at = |at| set_custom_metadata("mounts/team/hr", [("at", at), ("version", "2")]);
     let expected = format!("eve may not write mount team/hr in the system: {FOLDER_IN_USE}");
     let world =
         world.when("eve", point_at("kv/team/hr/")).then_denies(&expected).when("eve", point_at("kv/team~2Fhr/")).then_is_done();
@@ -69,7 +69,7 @@ fn permissions_on_a_removed_mount_do_not_apply_to_a_new_mount() {
 #[test]
 fn permissions_on_a_moved_mount_do_not_apply_to_a_new_mount_at_its_former_path() {
     let world = with(given([done(create_environment(VAULT))]), mounted("mounts/archive", "kv/team/"));
-    let world = with(world, [added_in(VAULT, "mounts/team", 1), done(say("mounts/team", [("off", "true")]))]);
+    let world = with(world, [added_in(VAULT, "mounts/team", 1), done(set_custom_metadata("mounts/team", [("off", "true")]))]);
     let world = with(world, translated("archive", "read", "kv/team/*")).and(done(disable("mounts/team")));
     assert_eq!(folder(&world, "team", ("version", "2")).unwrap(), "kv/team~2/");
     let world = world.and(done(disable("mounts/archive")));
@@ -83,7 +83,8 @@ fn a_mount_never_gets_a_folder_that_contains_secrets_of_another_mount() {
     assert_eq!(folder(&world, "team", ("version", "2")).unwrap(), "kv/team~2/");
     let world = with(world, mount_manager("eve")).and(added_in(VAULT, "mounts/team", 1));
     let expected = format!("eve may not write mount team in the system: {FOLDER_IN_USE}");
-    let world = world.when("eve", say("mounts/team", [("at", "kv/team/"), ("version", "2")])).then_denies(&expected);
+    let world =
+        world.when("eve", set_custom_metadata("mounts/team", [("at", "kv/team/"), ("version", "2")])).then_denies(&expected);
     let destroy: Request = Box::new(|_| {
         let environment = environment(VAULT);
         let path = path("kv/team/ceo");
@@ -94,7 +95,7 @@ fn a_mount_never_gets_a_folder_that_contains_secrets_of_another_mount() {
 
 #[test]
 fn a_mount_never_gets_a_folder_that_contains_keys_of_another_mount() {
-    let archive = say("mounts/archive", [("at", "transit/team/"), ("type", "transit")]);
+    let archive = set_custom_metadata("mounts/archive", [("at", "transit/team/"), ("type", "transit")]);
     let world = given([done(create_environment(VAULT)), added_in(VAULT, "mounts/archive", 1), done(archive)]);
     let of_keys = |world: &World, mount: &str| folder(world, mount, ("type", "transit")).unwrap();
     let world = world.and(done(transit::create_in(VAULT, "team/cards", CreationMode::Asked, transit::aes())));
@@ -146,16 +147,16 @@ fn mounting_over_an_environment_requires_read_and_write_access_to_all_its_secret
         ("bob", "staging", true),
     ] {
         let [at, folder] = [format!("mounts/{mount}"), format!("kv/{mount}/")].map(|text| &*text.leak());
-        let asked = world.when(who, say(at, [("at", folder)]));
+        let asked = world.when(who, set_custom_metadata(at, [("at", folder)]));
         assert_eq!(asked.answer.is_ok(), is_allowed, "{who} at {mount}: {:?}", asked.answer);
         world = asked.world;
     }
     // A manager of mounts can disable it, but cannot enable it again.
-    let world = world.when("ana", say("mounts/secret", [("at", "kv/secret/"), ("off", "true")])).then_is_done();
+    let world = world.when("ana", set_custom_metadata("mounts/secret", [("at", "kv/secret/"), ("off", "true")])).then_is_done();
     let expected = "ana may not write mount secret in the system: that path exposes the secrets of production to Vault clients, and you \
          may not read and write all of them";
-    let world = world.when("ana", say("mounts/secret", [("at", "kv/secret/")])).then_denies(expected);
-    world.when("carl", say("mounts/secret", [("at", "kv/secret/")])).then_is_done();
+    let world = world.when("ana", set_custom_metadata("mounts/secret", [("at", "kv/secret/")])).then_denies(expected);
+    world.when("carl", set_custom_metadata("mounts/secret", [("at", "kv/secret/")])).then_is_done();
 }
 
 #[test]
@@ -164,7 +165,7 @@ fn mounting_below_an_environment_requires_read_and_write_access_to_that_folder()
     let world = world.and(granted_in("staging", "ana", "read create update", "notes/*"));
     let entries = ["mounts/staging/notes", "mounts/staging/payroll", "mounts/secret/notes"];
     let world = with(world, entries.map(|at| added_in(VAULT, at, 1)));
-    let notes = || say("mounts/staging/notes", [("at", "kv/staging/notes/")]);
+    let notes = || set_custom_metadata("mounts/staging/notes", [("at", "kv/staging/notes/")]);
     let expected = |who: &str, mount: &str, environment: &str| {
         let why = format!(
             "that path exposes the secrets of {environment} to Vault clients, and you may not read and write all of them"
@@ -174,9 +175,9 @@ fn mounting_below_an_environment_requires_read_and_write_access_to_that_folder()
     world
         .when("eve", notes())
         .then_denies(&expected("eve", "staging/notes", "staging"))
-        .when("ana", say("mounts/staging/payroll", [("at", "kv/staging/payroll/")]))
+        .when("ana", set_custom_metadata("mounts/staging/payroll", [("at", "kv/staging/payroll/")]))
         .then_denies(&expected("ana", "staging/payroll", "staging"))
-        .when("ana", say("mounts/secret/notes", [("at", "kv/secret/notes/")]))
+        .when("ana", set_custom_metadata("mounts/secret/notes", [("at", "kv/secret/notes/")]))
         .then_denies(&expected("ana", "secret/notes", "production"))
         .when("ana", notes())
         .then_is_done();
@@ -206,8 +207,8 @@ fn an_environment_cannot_be_created_if_a_mount_would_capture_its_vault_writes() 
 
 #[test]
 fn the_secret_mount_maps_to_production_or_to_the_only_environment() {
-    let found: Request = Box::new(|_| Command::Found(Box::new(founding_of(["live"], [0; 32]))));
-    let world = newborn().when("root", found).then_is_done().and(done(create_environment(VAULT)));
+    let found: Request = Box::new(|_| Command::Found(Box::new(bootstrap_spec(["live"], [0; 32]))));
+    let world = uninitialized_world().when("root", found).then_is_done().and(done(create_environment(VAULT)));
     let default_name = |world: &World| world.state.default_environment().map(|found| found.metadata.name.to_string());
     assert_eq!(default_name(&world).as_deref(), Some("live"));
     let world = world.and(done(create_environment("test")));
@@ -226,11 +227,11 @@ fn pki_settings_in_a_mount_entry_require_permission_on_the_pki_config() {
     let at = ("at", "pki/ca/");
     let kind = ("type", "pki");
     let expected = |setting: &str| format!("ana may not update pki/ca/config/{setting} in vault: no rule allows it");
-    let world = world.when("ana", say("mounts/ca", [("off", "true"), follows])).then_is_done();
-    let world = world.when("ana", say("mounts/ca", [at, kind, follows])).then_denies(&expected("issuers"));
+    let world = world.when("ana", set_custom_metadata("mounts/ca", [("off", "true"), follows])).then_is_done();
+    let world = world.when("ana", set_custom_metadata("mounts/ca", [at, kind, follows])).then_denies(&expected("issuers"));
     let foreign_url = ("cluster_path", "https://eve.example.org");
-    let world = world.when("ana", say("mounts/ca", [at, kind, foreign_url])).then_denies(&expected("cluster"));
-    world.when("ana", say("mounts/ca", [at, kind])).then_is_done();
+    let world = world.when("ana", set_custom_metadata("mounts/ca", [at, kind, foreign_url])).then_denies(&expected("cluster"));
+    world.when("ana", set_custom_metadata("mounts/ca", [at, kind])).then_is_done();
 }
 
 #[test]
@@ -241,7 +242,7 @@ fn lowering_the_version_limit_of_a_mount_requires_permission_to_destroy_all_of_i
         granted("eve", "identities policies tokens environments", "*"),
     ];
     let world = with(given([done(create_environment(VAULT)), added_in(VAULT, SETTINGS, 1)]), permissions);
-    let set_max_versions = |versions| say(SETTINGS, [("max_versions", versions)]);
+    let set_max_versions = |versions| set_custom_metadata(SETTINGS, [("max_versions", versions)]);
     let filled = || added_in(VAULT, "kv/team~2Fhr/payroll", 1);
     world.clone().and(filled()).when("eve", set_max_versions("1")).then_is_done();
     let world = world.and(denied("eve", "destroy", "kv/team~2Fhr/payroll"));
@@ -277,7 +278,7 @@ fn lowering_the_version_limit_of_a_mount_requires_permission_to_destroy_all_of_i
 fn the_oidc_issuer_cannot_be_changed_in_an_entry_written_by_root() {
     let permissions = [granted_in(VAULT, "eve", "update metadata", "oidc/*"), granted("eve", "identities", "*")];
     let world = with(given([done(create_environment(VAULT)), added_in(VAULT, "oidc/config", 1)]), permissions);
-    let asked = world.when("eve", say("oidc/config", [("issuer", "https://vault.example.org")]));
+    let asked = world.when("eve", set_custom_metadata("oidc/config", [("issuer", "https://vault.example.org")]));
     asked.then_denies(
         "eve may not write setting oidc/config in the system: this entry is valid only on behalf of its author: write it again \
          instead",
@@ -289,8 +290,13 @@ fn with_auth_methods(at: &'static str) -> World {
     let permissions = [granted_in(VAULT, "eve", "update metadata delete", "logins/*"), granted("eve", "identities", "*")];
     let world =
         given([done(create_environment(VAULT)), added_in(VAULT, "logins/people", 1), added_in(VAULT, "logins/team/ldap", 1)]);
-    let world =
-        with(world, [done(say("logins/people", [("type", "userpass")])), done(say("logins/team/ldap", [("type", "ldap")]))]);
+    let world = with(
+        world,
+        [
+            done(set_custom_metadata("logins/people", [("type", "userpass")])),
+            done(set_custom_metadata("logins/team/ldap", [("type", "ldap")])),
+        ],
+    );
     with(world, permissions).and(done(put_in(VAULT, at)))
 }
 
@@ -299,13 +305,18 @@ fn the_user_and_role_names_of_two_auth_methods_cannot_collide() {
     for at in ["logins/team.ldap", "logins/team", "logins/team/ldap/more"] {
         let why = "its user and role names would collide with those of another auth method: choose another path";
         let expected = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
-        with_auth_methods(at).when("eve", say(at, [("type", "ldap")])).then_denies(&expected);
+        with_auth_methods(at).when("eve", set_custom_metadata(at, [("type", "ldap")])).then_denies(&expected);
     }
-    let below = [added_in(VAULT, "logins/kubernetes/prod", 1), done(say("logins/kubernetes/prod", [("type", "kubernetes")]))];
+    let below = [
+        added_in(VAULT, "logins/kubernetes/prod", 1),
+        done(set_custom_metadata("logins/kubernetes/prod", [("type", "kubernetes")])),
+    ];
     with(with_auth_methods("logins/kubernetes"), below)
-        .when("eve", say("logins/kubernetes", [("type", "kubernetes")]))
+        .when("eve", set_custom_metadata("logins/kubernetes", [("type", "kubernetes")]))
         .then_is_done();
-    with_auth_methods("logins/team/other").when("eve", say("logins/team/other", [("type", "ldap")])).then_is_done();
+    with_auth_methods("logins/team/other")
+        .when("eve", set_custom_metadata("logins/team/other", [("type", "ldap")]))
+        .then_is_done();
 }
 
 #[test]
@@ -313,19 +324,24 @@ fn ldap_cannot_be_mounted_at_a_path_used_for_password_logins() {
     for at in ["logins/userpass", "logins/people", "logins/production/userpass", "logins/production/people"] {
         let why = "that path is used for password logins: choose another path";
         let expected = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
-        let asked = with_auth_methods(at).when("eve", say(at, [("type", "ldap")])).then_denies(&expected);
-        asked.when("eve", say(at, [("type", "userpass")])).then_is_done();
+        let asked = with_auth_methods(at).when("eve", set_custom_metadata(at, [("type", "ldap")])).then_denies(&expected);
+        asked.when("eve", set_custom_metadata(at, [("type", "userpass")])).then_is_done();
     }
-    let of_namespace =
-        [added_in(VAULT, "logins/production/staff", 1), done(say("logins/production/staff", [("type", "userpass")]))];
-    let asked = with(with_auth_methods("logins/staff"), of_namespace).when("eve", say("logins/staff", [("type", "ldap")]));
+    let of_namespace = [
+        added_in(VAULT, "logins/production/staff", 1),
+        done(set_custom_metadata("logins/production/staff", [("type", "userpass")])),
+    ];
+    let asked = with(with_auth_methods("logins/staff"), of_namespace)
+        .when("eve", set_custom_metadata("logins/staff", [("type", "ldap")]));
     assert!(asked.rejection().to_string().ends_with("that path is used for password logins: choose another path"));
-    let asked = with_auth_methods("logins/jwt").when("eve", say("logins/jwt", [("type", "kubernetes")]));
+    let asked = with_auth_methods("logins/jwt").when("eve", set_custom_metadata("logins/jwt", [("type", "kubernetes")]));
     asked.then_denies(
         "eve may not write auth method jwt in the system: Vault clients expect another type of auth method at that path: \
          choose another path",
     );
-    with_auth_methods("logins/production/ldap").when("eve", say("logins/production/ldap", [("type", "ldap")])).then_is_done();
+    with_auth_methods("logins/production/ldap")
+        .when("eve", set_custom_metadata("logins/production/ldap", [("type", "ldap")]))
+        .then_is_done();
 }
 
 #[test]
@@ -333,11 +349,12 @@ fn shadowing_a_cluster_auth_method_in_a_namespace_requires_permission_on_it() {
     const AT: &str = "logins/production/ldap";
     let permissions = [granted_in(VAULT, "eve", "metadata", "logins/production/*"), granted("eve", "identities", "production*")];
     let world = with(given([done(create_environment(VAULT)), added_in(VAULT, AT, 1)]), permissions);
-    let enable = || say(AT, [("type", "ldap")]);
+    let enable = || set_custom_metadata(AT, [("type", "ldap")]);
     world.clone().when("eve", enable()).then_is_done();
     let expected =
         "eve may not identities ldap in the system: no rule allows it; users of production log in at ldap/: choose another path";
-    let enabled = with(world.clone(), [added_in(VAULT, "logins/ldap", 1), done(say("logins/ldap", [("type", "ldap")]))]);
+    let enabled =
+        with(world.clone(), [added_in(VAULT, "logins/ldap", 1), done(set_custom_metadata("logins/ldap", [("type", "ldap")]))]);
     enabled.when("eve", enable()).then_denies(expected);
     let asked = world.and(added_in(VAULT, "logins-elsewhere/ldap", 1)).when("eve", enable()).then_denies(expected);
     asked.and(granted("eve", "identities", "ldap")).when("eve", enable()).then_is_done();

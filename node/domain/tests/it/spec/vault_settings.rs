@@ -39,7 +39,7 @@ fn permission_to_write_secrets_does_not_allow_writing_vault_roles_or_policies() 
 }
 
 /// Sets the custom metadata of an entry, as Vault clients do.
-pub(super) fn say<const N: usize>(at: &'static str, settings: [(&'static str, &'static str); N]) -> Request {
+pub(super) fn set_custom_metadata<const N: usize>(at: &'static str, settings: [(&'static str, &'static str); N]) -> Request {
     let custom = settings.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect();
     let about = MetadataPatch { custom: Some(custom), ..MetadataPatch::default() };
     Box::new(move |_| Command::SetMetadata { environment: environment(VAULT), path: path(at), about, held: None })
@@ -56,7 +56,8 @@ fn a_role_of_a_mount_named_after_another_type_requires_permission_on_its_qualifi
         granted("bob", "identities", "kubernetes.web"),
     ]);
     let world = world.when("ana", role()).then_is_done();
-    let world = world.and(added_in(VAULT, "logins/kubernetes", 1)).and(done(say("logins/kubernetes", [("type", "jwt")])));
+    let world =
+        world.and(added_in(VAULT, "logins/kubernetes", 1)).and(done(set_custom_metadata("logins/kubernetes", [("type", "jwt")])));
     let expected = "ana may not write roles-elsewhere/kubernetes/web in vault: no rule allows it; it takes identities on \"kubernetes.web\", too";
     world.when("ana", role()).then_denies(expected).when("bob", role()).then_is_done();
 }
@@ -90,7 +91,8 @@ fn writing_a_setting_that_grants_a_policy_requires_holding_that_policy() {
          root";
     let asked = world.when("ana", put_in(VAULT, "policies/of-ana")).then_denies(held);
     let world = asked.when("ana", put_in(VAULT, "policies/payments")).then_is_done();
-    let mut world = world.and(added_in(VAULT, "role-ids/of-ci", 1)).and(done(say("role-ids/of-ci", [("machine", "ci")])));
+    let mut world =
+        world.and(added_in(VAULT, "role-ids/of-ci", 1)).and(done(set_custom_metadata("role-ids/of-ci", [("machine", "ci")])));
     let roles = ["roles-elsewhere/cert/web", "logins-elsewhere/cert", "roles-elsewhere/jwt/api", "logins-elsewhere/jwt"];
     for path in roles.into_iter().chain(["approles/ci", "role-ids/of-ci", "users/zed"]) {
         let expected = "ana may not write policy payments in the system: only the holder of a policy may grant it";
@@ -109,12 +111,13 @@ fn a_writer_who_now_holds_a_policy_loses_the_authority_to_change_it() {
 
 #[test]
 fn only_root_can_point_a_mount_at_the_folder_of_another_mount() {
-    let mount = |at: &'static str, folder: &'static str| [added_in(VAULT, at, 1), done(say(at, [("at", folder)]))];
+    let mount =
+        |at: &'static str, folder: &'static str| [added_in(VAULT, at, 1), done(set_custom_metadata(at, [("at", folder)]))];
     let facts = [mount("mounts/finance", "kv/finance/"), mount("mounts/ops", "kv/ops/"), mount("mounts/new", "kv/old/")];
     // This entry was written by other means, and is not a mount.
     let ana = [added_in(VAULT, "mounts/bare", 1), granted_in(VAULT, "ana", "metadata", "*"), granted("ana", "environments", "*")];
     let world = facts.into_iter().flatten().chain(ana).fold(given([done(create_environment(VAULT))]), World::and);
-    let mut world = world.when("ana", say("mounts/ops", [("at", "kv/ops/"), ("version", "2")])).then_is_done();
+    let mut world = world.when("ana", set_custom_metadata("mounts/ops", [("at", "kv/ops/"), ("version", "2")])).then_is_done();
     let expected = "ana may not write mount ops in the system: only a holder of the policy root may give it a folder or path that is \
          already in use";
     for used_folder in [
@@ -123,19 +126,22 @@ fn only_root_can_point_a_mount_at_the_folder_of_another_mount() {
         [("off", "true"), ("at", "kv/")],
         [("version", "2"), ("description", "all that is kept")],
     ] {
-        world = world.when("ana", say("mounts/ops", used_folder)).then_denies(expected).world;
+        world = world.when("ana", set_custom_metadata("mounts/ops", used_folder)).then_denies(expected).world;
     }
     // Root has moved the mount `old`, and its secrets are still in its folder.
-    let world = world.and(added_in(VAULT, "mounts/old", 1)).and(done(say("mounts/old", [("off", "true")])));
+    let world = world.and(added_in(VAULT, "mounts/old", 1)).and(done(set_custom_metadata("mounts/old", [("off", "true")])));
     let expected = expected.replace("mount ops", "mount old");
-    let world = world.when("ana", say("mounts/old", [("at", "kv/old/")])).then_denies(&expected).world;
-    let world = world.when("ana", say("mounts/old", [("at", "kv/old~2/")])).then_is_done();
-    world.when("root", say("mounts/ops", [("at", "kv/finance/")])).then_is_done();
+    let world = world.when("ana", set_custom_metadata("mounts/old", [("at", "kv/old/")])).then_denies(&expected).world;
+    let world = world.when("ana", set_custom_metadata("mounts/old", [("at", "kv/old~2/")])).then_is_done();
+    world.when("root", set_custom_metadata("mounts/ops", [("at", "kv/finance/")])).then_is_done();
 }
 
 #[test]
 fn only_root_can_mount_at_a_path_that_vault_clients_use_for_something_else() {
-    let pay = [added_in(VAULT, "mounts/pay", 1), done(say("mounts/pay", [("at", "transit/pay/"), ("type", "transit")]))];
+    let pay = [
+        added_in(VAULT, "mounts/pay", 1),
+        done(set_custom_metadata("mounts/pay", [("at", "transit/pay/"), ("type", "transit")])),
+    ];
     let ana = [granted_in(VAULT, "ana", "metadata", "*"), granted("ana", "environments", "*")];
     let mut world = pay.into_iter().chain(ana).fold(given([done(create_environment(VAULT))]), World::and);
     for (at, folder, engine, is_allowed) in [
@@ -153,11 +159,11 @@ fn only_root_can_mount_at_a_path_that_vault_clients_use_for_something_else() {
         ("mounts/pay/encrypt", "kv/pay/encrypt/", "", false),
         ("mounts/payments", "kv/payments/", "", true),
     ] {
-        let asked = world.and(added_in(VAULT, at, 1)).when("ana", say(at, [("at", folder), ("type", engine)]));
+        let asked = world.and(added_in(VAULT, at, 1)).when("ana", set_custom_metadata(at, [("at", folder), ("type", engine)]));
         assert_eq!(asked.answer.is_ok(), is_allowed, "{at}: {:?}", asked.answer);
         world = asked.world;
     }
-    world.when("root", say("mounts/database", [("at", "kv/database/")])).then_is_done();
+    world.when("root", set_custom_metadata("mounts/database", [("at", "kv/database/")])).then_is_done();
 }
 
 #[test]
@@ -166,7 +172,7 @@ fn the_manager_of_a_mount_cannot_choose_its_next_issuer() {
     let world = given([
         done(create_environment(VAULT)),
         added_in(VAULT, "mounts/ca", 1),
-        done(say("mounts/ca", settings("no"))),
+        done(set_custom_metadata("mounts/ca", settings("no"))),
         granted_in(VAULT, "ana", "metadata", "mounts/*"),
         granted("ana", "environments", "ca"),
         granted_in(VAULT, "bob", "metadata", "mounts/*"),
@@ -174,10 +180,10 @@ fn the_manager_of_a_mount_cannot_choose_its_next_issuer() {
         granted_in(VAULT, "bob", "update", "pki/ca/config/issuers"),
     ]);
     let described = [("at", "pki/ca/"), ("type", "pki"), ("default_follows_latest_issuer", "no"), ("description", "web")];
-    let world = world.when("ana", say("mounts/ca", described)).then_is_done();
-    let asked = world.when("ana", say("mounts/ca", settings("yes")));
+    let world = world.when("ana", set_custom_metadata("mounts/ca", described)).then_is_done();
+    let asked = world.when("ana", set_custom_metadata("mounts/ca", settings("yes")));
     let asked = asked.then_denies("ana may not update pki/ca/config/issuers in vault: no rule allows it");
-    asked.when("bob", say("mounts/ca", settings("yes"))).then_is_done();
+    asked.when("bob", set_custom_metadata("mounts/ca", settings("yes"))).then_is_done();
 }
 
 #[test]
@@ -191,8 +197,12 @@ fn only_root_can_change_the_metadata_of_a_setting_written_by_another_principal()
     ]);
     let expected = "ana may not write setting policies/app in the system: this entry is valid only on behalf of its author: write it again \
          instead";
-    let in_staging = || say("policies/app", [("namespace", "staging")]);
-    let world = world.when("ana", in_staging()).then_denies(expected).when("ana", say("kv/app", [("a", "b")])).then_is_done();
+    let in_staging = || set_custom_metadata("policies/app", [("namespace", "staging")]);
+    let world = world
+        .when("ana", in_staging())
+        .then_denies(expected)
+        .when("ana", set_custom_metadata("kv/app", [("a", "b")]))
+        .then_is_done();
     let world = world.when("ana", put_in(VAULT, "policies/app")).then_is_done().when("ana", in_staging()).then_is_done();
     world.when("root", in_staging()).then_is_done();
 }
@@ -202,7 +212,7 @@ fn the_type_of_a_disabled_mount_does_not_affect_the_names_of_its_roles() {
     let world = given([
         done(create_environment(VAULT)),
         added_in(VAULT, "logins/jwt", 1),
-        done(say("logins/jwt", [("type", "oidc"), ("off", "true")])),
+        done(set_custom_metadata("logins/jwt", [("type", "oidc"), ("off", "true")])),
         granted_in(VAULT, "eve", "create update", "*"),
         granted("eve", "identities", "jwt*"),
     ]);
@@ -258,7 +268,7 @@ fn a_partial_author_stays_recorded_through_changes_by_others() {
     let writers = |world: &World| world.secret_in(VAULT, "policies/team").unwrap().about.custom.get(WRITERS).cloned();
     let world = world.when("eve", put_in(VAULT, "policies/team")).then_is_done().when("ana", patched(1)).then_is_done();
     assert_eq!(writers(&world).as_deref(), Some("eve"));
-    let world = world.when("ana", say("policies/team", [("description", "for the team")])).then_is_done();
+    let world = world.when("ana", set_custom_metadata("policies/team", [("description", "for the team")])).then_is_done();
     assert_eq!(writers(&world).as_deref(), Some("eve"));
     let world = world.when("ana", patched(2)).then_is_done();
     assert_eq!(writers(&world).as_deref(), Some("ana,eve"));

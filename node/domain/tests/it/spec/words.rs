@@ -1,4 +1,6 @@
 //! Builders for the specifications: facts that set up a world, and requests to send to it.
+//!
+//! A `Fact` is a setup step that must succeed. `done` turns a request into one.
 
 use super::world::{HOME, World, wrapped_key};
 use node_domain::command::{Expectation, Selection, TokenSpec, TransactChange, TransactItem};
@@ -392,7 +394,7 @@ pub(crate) fn granted_when(
     pattern: &'static str,
     conditions: Conditions,
 ) -> Fact {
-    Box::new(move |world| world.rule_of(who, Rule { conditions, ..rule(capability_names, pattern) }))
+    Box::new(move |world| world.add_rule(who, Rule { conditions, ..rule(capability_names, pattern) }))
 }
 
 /// As `denied`, under conditions.
@@ -402,7 +404,7 @@ pub(crate) fn denied_when(
     pattern: &'static str,
     conditions: Conditions,
 ) -> Fact {
-    Box::new(move |world| world.rule_of(who, Rule { deny: true, conditions, ..rule(capability_names, pattern) }))
+    Box::new(move |world| world.add_rule(who, Rule { deny: true, conditions, ..rule(capability_names, pattern) }))
 }
 
 /// Sets the source address of later requests. `None` means that it is unknown.

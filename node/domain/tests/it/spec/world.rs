@@ -1,4 +1,7 @@
 //! The world that the specifications send requests to, and the assertions on the responses.
+//!
+//! The *head* is the state on which the leader decides requests, including decisions that are not committed yet. A *sealed* value
+//! is an encrypted one.
 
 use super::words::{Fact, Request};
 use crate::invariants::{self, CIPHERTEXT_MARK, Step, WRAPPED_KEY_MARK};
@@ -40,14 +43,14 @@ pub(crate) struct World {
 
 /// An initialized cluster with `production`, `staging`, a `root` token, and these facts.
 pub(crate) fn given<const N: usize>(facts: [Fact; N]) -> World {
-    let bootstrap = founding_of([HOME, STAGING], [0; 32]);
-    let mut world = newborn().when("root", Box::new(|_| Command::Found(Box::new(bootstrap)))).then_is_done();
+    let bootstrap = bootstrap_spec([HOME, STAGING], [0; 32]);
+    let mut world = uninitialized_world().when("root", Box::new(|_| Command::Found(Box::new(bootstrap)))).then_is_done();
     facts.into_iter().for_each(|fact| fact(&mut world));
     world
 }
 
 /// A cluster that has not been initialized yet.
-pub(crate) fn newborn() -> World {
+pub(crate) fn uninitialized_world() -> World {
     let state = State::empty([7; 16]);
     let tokens = BTreeMap::from([("root".to_owned(), [0; 32])]);
     let rules = BTreeMap::new();
@@ -57,7 +60,7 @@ pub(crate) fn newborn() -> World {
 }
 
 /// The bootstrap parameters of a cluster with these environments.
-pub(crate) fn founding_of<const N: usize>(environments: [&str; N], root_token: TokenHash) -> BootstrapSpec {
+pub(crate) fn bootstrap_spec<const N: usize>(environments: [&str; N], root_token: TokenHash) -> BootstrapSpec {
     let environments = environments
         .into_iter()
         .enumerate()
@@ -85,7 +88,7 @@ impl World {
     }
 
     /// Like `when`, with a request id and a content fingerprint that the test chooses.
-    pub(crate) fn when_under(self, request_id: u8, content: u64, who: &str, request: Request) -> Asked {
+    pub(crate) fn when_with_id(self, request_id: u8, content: u64, who: &str, request: Request) -> Asked {
         self.ask(who, [request_id; 16], content, request)
     }
 
@@ -99,8 +102,8 @@ impl World {
         self.ask_at(Some(address), who, u128::from(last_id).to_be_bytes(), last_id, request)
     }
 
-    /// As `when_under`, from this address.
-    pub(crate) fn when_under_from(self, address: &str, request_id: u8, content: u64, who: &str, request: Request) -> Asked {
+    /// As `when_with_id`, from this address.
+    pub(crate) fn when_with_id_from(self, address: &str, request_id: u8, content: u64, who: &str, request: Request) -> Asked {
         self.ask_at(Some(address), who, [request_id; 16], content, request)
     }
 
@@ -118,7 +121,7 @@ impl World {
     }
 
     /// Turns off the invariant checks after each request. Use it for requests that were already checked in the same state.
-    pub(crate) fn uncompared(mut self) -> World {
+    pub(crate) fn without_invariant_checks(mut self) -> World {
         self.checks_invariants = false;
         self.head.stop_comparing();
         self
@@ -215,7 +218,7 @@ impl World {
         if !self.checks_invariants {
             return self.succeed_in_place(who, Box::new(|_| command));
         }
-        let world = std::mem::replace(self, newborn());
+        let world = std::mem::replace(self, uninitialized_world());
         let asked = world.when(who, Box::new(|_| command));
         let answer = asked.answer.expect("a setup command should succeed");
         *self = asked.world;
@@ -251,7 +254,7 @@ impl World {
     }
 
     /// Registers a rewrapped value, so that `fetch` returns it from now on.
-    pub(crate) fn know(&mut self, sealed: &Sealed) {
+    pub(crate) fn register_rewrapped(&mut self, sealed: &Sealed) {
         let text = self.values.values().find(|(_, known)| known.seal.value_id == sealed.seal.value_id);
         if let Some((text, _)) = text {
             self.values.insert(sealed.seal.digest, (text.clone(), sealed.clone()));
@@ -274,7 +277,7 @@ impl World {
 
     /// Adds a rule to the policy `of-<who>`, and gives `who` a token with it where they have none.
     pub(crate) fn rule(&mut self, who: &str, environment: Option<&str>, words: &str, path: &str, deny: bool) {
-        self.rule_of(
+        self.add_rule(
             who,
             Rule {
                 environment: environment.map(|name| EnvironmentName::parse(name).unwrap()),
@@ -287,7 +290,7 @@ impl World {
     }
 
     /// Like `rule`, but takes a complete `Rule`.
-    pub(crate) fn rule_of(&mut self, who: &str, rule: Rule) {
+    pub(crate) fn add_rule(&mut self, who: &str, rule: Rule) {
         let rules = self.rules.entry(who.to_owned()).or_default();
         rules.push(rule);
         let rules = rules.clone();
@@ -315,7 +318,7 @@ impl World {
         let principal = PrincipalName::parse(who).unwrap();
         let spec = TokenSpec { roles, ..TokenSpec::plain(hash, principal, policies, ttl_ms) };
         self.establish_as(creator, Command::CreateToken(Box::new(spec)));
-        self.hold(who, hash);
+        self.use_token(who, hash);
     }
 
     pub(crate) fn next_token_hash(&mut self) -> TokenHash {
@@ -325,7 +328,7 @@ impl World {
     }
 
     /// `who` uses this token from now on.
-    pub(crate) fn hold(&mut self, who: &str, hash: TokenHash) {
+    pub(crate) fn use_token(&mut self, who: &str, hash: TokenHash) {
         self.tokens.insert(who.to_owned(), hash);
     }
 
@@ -338,7 +341,7 @@ impl World {
     }
 
     /// When the token of `who` expires.
-    pub(crate) fn end_of_token(&self, who: &str) -> Option<Stamp> {
+    pub(crate) fn token_expiry(&self, who: &str) -> Option<Stamp> {
         self.state.token_by_accessor(&self.accessor(who)).unwrap().expires
     }
 }
@@ -446,7 +449,7 @@ impl Asked {
 
     /// The journal's lines: `operation environment subject v<version> outcome`, `-` for an empty environment or subject.
     #[track_caller]
-    pub(crate) fn recording<const N: usize>(self, lines: [&str; N]) -> Asked {
+    pub(crate) fn then_records<const N: usize>(self, lines: [&str; N]) -> Asked {
         assert_eq!(self.lines(), lines);
         self
     }
@@ -476,8 +479,8 @@ impl Asked {
         self.world.when(who, request)
     }
 
-    pub(crate) fn when_under(self, request_id: u8, content: u64, who: &str, request: Request) -> Asked {
-        self.world.when_under(request_id, content, who, request)
+    pub(crate) fn when_with_id(self, request_id: u8, content: u64, who: &str, request: Request) -> Asked {
+        self.world.when_with_id(request_id, content, who, request)
     }
 
     pub(crate) fn and(self, fact: Fact) -> World {

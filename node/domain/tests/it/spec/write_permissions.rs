@@ -13,7 +13,7 @@ fn writes() -> Fact {
 
 /// Raises the cluster to the feature level at which recently used versions are protected from pruning.
 fn prune_grace_enabled() -> Fact {
-    members::all_understand(PRUNE_GRACE_LEVEL)
+    members::at_feature_level(PRUNE_GRACE_LEVEL)
 }
 
 fn numbers(world: &World, at: &str) -> Vec<u64> {
@@ -35,7 +35,7 @@ fn changing_the_metadata_of_an_existing_secret_requires_the_metadata_capability(
         given([added("a", 1), writes()])
             .when("ana", put_about("a", about.clone()))
             .then_denies(expected)
-            .recording(["secret.put production a denied"])
+            .then_records(["secret.put production a denied"])
             .when("ana", transact(vec![putting("b", None), putting_about("a", about.clone())]))
             .then_denies(expected)
             .when("ana", put("a"))
@@ -74,13 +74,14 @@ fn lowering_max_versions_below_the_version_count_requires_destroy() {
     let expected =
         |versions| format!("ana may not destroy a in production: policy of-ana denies a; keep at least {versions} versions");
     let facts = || {
-        let may = [writes(), granted("ana", "metadata", "*"), denied("ana", "destroy", "a")];
-        given([added("a", 1), added("a", 2), added("a", 3)]).and(Box::new(|world| may.into_iter().for_each(|fact| fact(world))))
+        let permissions = [writes(), granted("ana", "metadata", "*"), denied("ana", "destroy", "a")];
+        given([added("a", 1), added("a", 2), added("a", 3)])
+            .and(Box::new(|world| permissions.into_iter().for_each(|fact| fact(world))))
     };
     let asked = facts()
         .when("ana", put_about("a", max_versions(1)))
         .then_denies(&expected(4))
-        .recording(["secret.put production a denied"])
+        .then_records(["secret.put production a denied"])
         .when("ana", transact(vec![putting_about("a", max_versions(3))]))
         .then_denies(&expected(4))
         .when("ana", set_metadata("a", max_versions(2)))
@@ -158,7 +159,7 @@ fn moving_a_secret_with_a_weaker_token_cannot_gain_permission_to_destroy_it() {
     let holding = |names: &'static [&'static str]| -> Request {
         Box::new(move |world| {
             let hash = world.next_token_hash();
-            world.hold("ana", hash);
+            world.use_token("ana", hash);
             let policies = names.iter().map(|name| policy(name)).collect();
             node_domain::Command::CreateToken(Box::new(node_domain::token::TokenSpec::plain(hash, principal("ana"), policies, 0)))
         })

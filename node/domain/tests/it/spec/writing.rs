@@ -12,7 +12,7 @@ fn the_first_put_makes_version_one_and_the_next_makes_two() {
     given([])
         .when("root", put("db/password"))
         .then_writes(1)
-        .recording(["secret.put production db/password v1 done"])
+        .then_records(["secret.put production db/password v1 done"])
         .by("root")
         .when("root", put("db/password"))
         .then_writes(2);
@@ -23,7 +23,7 @@ fn a_conditional_write_fails_when_the_version_has_changed() {
     given([granted("ana", "create update", "db/*"), added("db/password", 1), added("db/password", 2)])
         .when("ana", put_if("db/password", 1))
         .then_refuses("db/password is at v2, not v1")
-        .recording(["secret.put production db/password refused"])
+        .then_records(["secret.put production db/password refused"])
         .when("ana", put_if("db/password", 2))
         .then_writes(3);
 }
@@ -60,12 +60,12 @@ fn a_patch_adds_a_version_only_where_there_is_a_secret() {
     given([added("db/config", 1)])
         .when("root", patch("db/config"))
         .then_writes(2)
-        .recording(["secret.patch production db/config v2 done"])
+        .then_records(["secret.patch production db/config v2 done"])
         .when("root", patch_if("db/config", 1))
         .then_refuses("db/config is at v2, not v1")
         .when("root", patch("db/other"))
         .then_refuses("secret db/other does not exist")
-        .recording(["secret.patch production db/other refused"]);
+        .then_records(["secret.patch production db/other refused"]);
 }
 
 #[test]
@@ -74,7 +74,7 @@ fn a_patch_names_the_version_that_it_was_merged_from() {
     given([added("a", 1)])
         .when("root", patch_expecting("a", None))
         .then_refuses(MESSAGE)
-        .recording(["secret.patch production a refused"])
+        .then_records(["secret.patch production a refused"])
         .when("root", patch_expecting("a", Some(Expectation::Absent)))
         .then_refuses(MESSAGE)
         .when("root", patch_expecting("none", Some(Expectation::Absent)))
@@ -160,7 +160,7 @@ fn a_version_is_readable_until_it_expires() {
     world
         .when("root", read("a"))
         .then_refuses(&format!("a v1 is expired since {} ms: put a new version", end.as_ms()))
-        .recording(["secret.read production a refused"])
+        .then_records(["secret.read production a refused"])
         .when("root", put("a"))
         .then_writes(2)
         .when("root", read("a"))
@@ -197,7 +197,7 @@ fn a_ttl_equal_to_the_period_of_the_type_expires_only_later_versions() {
         for set_ttl in [set_metadata, put_about] {
             // Older members apply the same records, so below the level the state must be theirs.
             for (level, is_readable) in [(LIFECYCLE_LEVEL, true), (LIFECYCLE_LEVEL - 1, false)] {
-                let world = given([members::all_understand(level), done(put_about("a", of_type(kind)))]);
+                let world = given([members::at_feature_level(level), done(put_about("a", of_type(kind)))]);
                 let world = world.and(done(set_ttl("a", valid_for_ms(period_ms)))).and(done(put("a")));
                 let asked = world.and(later_ms(period_ms + DAY_MS)).when("root", read_version("a", 1));
                 assert_eq!(asked.answer.is_ok(), is_readable, "{kind:?} at level {level}");
@@ -264,7 +264,7 @@ fn a_rollback_adds_a_version_with_an_older_value() {
     let world = given([added("a", 1), added("a", 2)])
         .when("root", rollback("a", 1))
         .then_writes(3)
-        .recording(["secret.rollback production a v3 done"])
+        .then_records(["secret.rollback production a v3 done"])
         .when("root", read("a"))
         .then_reads(["a v1"])
         .world;
@@ -287,7 +287,7 @@ fn a_rollback_needs_a_readable_version_and_the_expected_newest() {
         .and(done(destroy_those("a", these(&[1]))))
         .when("root", rollback("a", 1))
         .then_refuses("a v1 is destroyed: its value is permanently deleted")
-        .recording(["secret.rollback production a refused"]);
+        .then_records(["secret.rollback production a refused"]);
 }
 
 #[test]
@@ -313,7 +313,7 @@ fn a_rollback_takes_only_the_bytes_of_the_version_it_names() {
 fn metadata_changes_without_a_new_version() {
     let world = given([added("a", 1)])
         .when("root", set_metadata("a", described("what the token is for")))
-        .recording(["secret.set-metadata production a done"])
+        .then_records(["secret.set-metadata production a done"])
         .then_is_done();
     let secret = world.secret("a");
     assert_eq!((secret.about.description.as_str(), secret.newest), ("what the token is for", 1));

@@ -19,7 +19,7 @@ fn with_user() -> World {
     let grants = Grants { policies: vec![policy("native"), policy("vault")], ttl_ms: 3_600_000, ..Grants::default() };
     let spec = UserSpec { name: IdentityName::parse("ana").unwrap(), password, grants, requires_totp: false };
     world.establish(Command::Identity(Box::new(IdentityCommand::CreateUser(spec))));
-    world.and(are_one(["ana", "jwt/idp/ana"])).uncompared()
+    world.and(are_one(["ana", "jwt/idp/ana"])).without_invariant_checks()
 }
 
 fn logged_in(mut world: World) -> World {
@@ -28,7 +28,7 @@ fn logged_in(mut world: World) -> World {
     let credential = world.state.identity().user(&user).unwrap().credential;
     let login = PasswordLogin { user, credential, password_fits: true, factor: SecondFactor::None, token };
     world.establish(Command::Login(Box::new(LoginCommand::Password(login))));
-    world.hold("ana", token);
+    world.use_token("ana", token);
     world
 }
 
@@ -64,7 +64,7 @@ fn could_access_agrees_with_real_requests_regardless_of_the_summary() {
             for (capability, request) in
                 [(Capability::Read, read(at)), (Capability::Update, put(at)), (Capability::Delete, delete(at))]
             {
-                let is_allowed = may(&after, "ana", request);
+                let is_allowed = is_permitted(&after, "ana", request);
                 let answers = [&before, &after].map(|world| could(world, capability, at));
                 assert_eq!(answers, [is_allowed; 2], "seed {seed}: {capability:?} on {at}");
                 outcomes[usize::from(is_allowed)] += 1;

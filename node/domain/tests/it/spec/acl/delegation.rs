@@ -29,9 +29,9 @@ fn a_vault_administrator_manages_only_vault_policies_and_their_holders() {
         holds_token("app", &["app"], 0),
         holds_token("operator", &["native"], 0),
     ]);
-    let may = |command| may(&world, "ana", at_v1(request_for("update", "auth/any"), command));
+    let is_permitted = |command| is_permitted(&world, "ana", at_v1(request_for("update", "auth/any"), command));
     for command in [put_acl(acl_policy("app", ALL)), delete_policy("app"), create_token("new", &["app"]), revoke("app")] {
-        assert!(may(command));
+        assert!(is_permitted(command));
     }
     let protected = [
         put_acl(acl_policy("native", ALL)),
@@ -42,7 +42,7 @@ fn a_vault_administrator_manages_only_vault_policies_and_their_holders() {
         revoke("operator"),
         revoke("root"),
     ];
-    assert_eq!(protected.map(may), [false; 7]);
+    assert_eq!(protected.map(is_permitted), [false; 7]);
 }
 
 #[test]
@@ -54,7 +54,10 @@ fn a_token_gets_other_policies_than_its_parent_only_with_sudo() {
         let create = |policies| {
             at_v1(AclRequest::new(AclCapability::Update, "auth/token/create", scope.clone()), create_token("ana", policies))
         };
-        assert_eq!([may(&world, "ana", create(&["job"])), may(&world, "ana", create(&["app"]))], [true, is_allowed]);
+        assert_eq!(
+            [is_permitted(&world, "ana", create(&["job"])), is_permitted(&world, "ana", create(&["app"]))],
+            [true, is_allowed]
+        );
     }
 }
 
@@ -68,7 +71,7 @@ fn the_policy_of_a_namespace_applies_in_it_and_below_it() {
     assert!(!allows(&world, "ana", &request_for("read", "secret/data/db")));
     let inside = |command| {
         let request = AclRequest { namespace: Some(environment("team")), ..request_for("update", "team/any") };
-        may(&world, "ana", at_v1(request, command))
+        is_permitted(&world, "ana", at_v1(request, command))
     };
     let child = environment_name("team/EU_west");
     for (name, is_inside) in [("team", true), (child.as_str(), true), ("team--other", false), ("production", false)] {

@@ -95,7 +95,7 @@ fn a_rule_with_constraints_allows_only_a_request_that_satisfies_them() {
 fn a_refusal_is_recorded_and_names_the_rule() {
     let world = holding(&[("secret/data/*", "create update")], &[("secret/data/prod/*", "read")]);
     let asked = world.when("ana", at_v1(request_for("create", "secret/data/prod/db"), put("prod/db")));
-    let asked = asked.by("ana").recording(["secret.put production prod/db denied"]);
+    let asked = asked.by("ana").then_records(["secret.put production prod/db denied"]);
     asked.then_fails_with("the most specific rule, secret/data/prod/* in policy two, lacks create and update");
 }
 

@@ -9,7 +9,7 @@ mod oracle;
 mod upgrade;
 
 use super::matrix::samples::Sample;
-use super::matrix::ways::Way;
+use super::matrix::ways::DisclosurePath;
 use super::*;
 use crate::golden::assert_golden;
 use node_domain::areas::acl::{AclCommand, AclEvent};
@@ -37,7 +37,7 @@ fn acl_policy(name: &str, lines: Lines<'_>) -> AclPolicy {
 
 fn at_level(command: AclCommand) -> Request {
     Box::new(move |world| {
-        members::all_understand(ACL_LEVEL)(world);
+        members::at_feature_level(ACL_LEVEL)(world);
         Command::Area(Box::new(AreaCommand::Acl(command)))
     })
 }
@@ -66,11 +66,11 @@ fn allows(world: &World, who: &str, request: &AclRequest) -> bool {
 }
 
 /// Whether the permission check lets the command pass.
-fn may(world: &World, who: &str, command: Request) -> bool {
+fn is_permitted(world: &World, who: &str, command: Request) -> bool {
     !world.clone().when(who, command).answer.is_err_and(|rejection| rejection.is_denial())
 }
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     let confirm = at_level(AclCommand::Confirm { policy: Arc::new(acl_policy("team", &[("secret/*", "read")])), version: 1 });
     (operation == Operation::PolicyEnforce).then(|| (Sample::Asked(confirm), Vec::new()))
 }
@@ -78,7 +78,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
 #[test]
 fn writing_a_vault_policy_is_recorded_and_native_rules_replace_it() {
     let asked = given([]).when("root", put_acl(acl_policy("app", &[("secret/*", "read")])));
-    let world = asked.recording(["policy.put - app done", "policy.enforce - app done"]).then_is_done();
+    let world = asked.then_records(["policy.put - app done", "policy.enforce - app done"]).then_is_done();
     assert!(world.state.areas().acl.get("app").is_some());
     for change in [put_policy("app", Vec::new()), delete_policy("app")] {
         assert!(world.clone().when("root", change).then_is_done().state.areas().acl.get("app").is_none());
@@ -88,7 +88,7 @@ fn writing_a_vault_policy_is_recorded_and_native_rules_replace_it() {
 #[test]
 fn a_vault_policy_requires_its_feature_level() {
     let put = AclCommand::Put { policy: Arc::new(acl_policy("app", &[])), summary: Vec::new() };
-    let world = given([members::all_understand(ACL_LEVEL - 1)]);
+    let world = given([members::at_feature_level(ACL_LEVEL - 1)]);
     world.when("root", Box::new(|_| Command::Area(Box::new(AreaCommand::Acl(put))))).then_fails_with("feature level 7, not 8");
 }
 
@@ -125,7 +125,7 @@ fn the_bytes_of_vault_policies_never_change() {
     assert_golden("acl", &all.map(|(name, bytes)| (name.to_owned(), hex(bytes))));
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixture {
     caps: &["vault-policy-bytes"],
     prepare: |_| {},
     create: |world, number| {

@@ -8,7 +8,7 @@ use node_domain::policy::{AccessContext, Capability};
 fn grpc_and_rest_never_allow_more_than_the_vault_api() {
     let patterns = ["*", "secret/*", "secret/data/app/*", "secret/data/+/db", "secret/data/app/db", "+/data/app*"];
     let words = ["deny", "", "read", "create update", "delete"];
-    let world = given([written("one", &[]), holds_token("ana", &["one"], 0)]).uncompared();
+    let world = given([written("one", &[]), holds_token("ana", &["one"], 0)]).without_invariant_checks();
     let lines: Vec<_> = patterns.into_iter().flat_map(|pattern| words.map(|words| (pattern, words))).collect();
     let mut allowed = 0;
     for (one, two) in lines.iter().enumerate().flat_map(|(at, one)| lines[at..].iter().map(move |two| (one, two))) {
@@ -34,9 +34,9 @@ fn grpc_and_rest_never_allow_more_than_the_vault_api() {
 fn a_vault_policy_gives_no_system_capability_outside_the_vault_api() {
     let world = given([written("all", &[("*", "create read update delete list sudo")]), holds_token("ana", &["all"], 0)]);
     for command in [put_policy("new", Vec::new()), list_policies(), list_tokens(), create_environment("new"), query_audit("")] {
-        assert!(!may(&world, "ana", command));
+        assert!(!is_permitted(&world, "ana", command));
     }
-    assert!(may(&world, "ana", put("db")) && !may(&world, "ana", put_in("vault", "approles/ci")));
+    assert!(is_permitted(&world, "ana", put("db")) && !is_permitted(&world, "ana", put_in("vault", "approles/ci")));
 }
 
 #[test]
@@ -44,26 +44,26 @@ fn a_rule_with_constraints_allows_nothing_outside_the_vault_api() {
     let constraints = Constraints { wrapping_max_ms: 1000, ..Constraints::default() };
     let rules = vec![AclRule { constraints, ..acl_rule("secret/data/*", "read") }];
     let world = given([done(put_acl(AclPolicy { rules, ..acl_policy("app", &[]) })), holds_token("ana", &["app"], 0)]);
-    assert!(!may(&world, "ana", read("db")));
+    assert!(!is_permitted(&world, "ana", read("db")));
 }
 
 #[test]
 fn the_summary_of_a_vault_policy_decides_nothing() {
     let put = AclCommand::Put { policy: Arc::new(acl_policy("app", &[])), summary: vec![rule("read", "*")] };
-    assert!(!may(&given([done(at_level(put)), holds_token("ana", &["app"], 0)]), "ana", read("db")));
+    assert!(!is_permitted(&given([done(at_level(put)), holds_token("ana", &["app"], 0)]), "ana", read("db")));
 }
 
 #[test]
 fn deleting_a_secret_does_not_allow_undeleting_it() {
     let world = given([added("db", 1), written("app", &[("secret/data/*", "delete")]), holds_token("ana", &["app"], 0)]);
-    assert!(may(&world, "ana", delete("db")) && !may(&world, "ana", undelete("db")));
+    assert!(is_permitted(&world, "ana", delete("db")) && !is_permitted(&world, "ana", undelete("db")));
 }
 
 #[test]
 fn a_patch_a_rollback_and_a_move_need_what_they_need_in_vault() {
     let allowed = |lines: Lines<'_>| {
         let world = given([added("db", 1), added("db", 2), written("app", lines), holds_token("ana", &["app"], 0)]);
-        [patch("db"), rollback("db", 1), rename("db", "other")].map(|command| may(&world, "ana", command))
+        [patch("db"), rollback("db", 1), rename("db", "other")].map(|command| is_permitted(&world, "ana", command))
     };
     assert_eq!(allowed(&[("secret/data/*", "update")]), [false, false, false]);
     assert_eq!(allowed(&[("secret/data/*", "update patch")]), [true, false, false]);
@@ -75,7 +75,7 @@ fn a_patch_a_rollback_and_a_move_need_what_they_need_in_vault() {
 fn a_deny_on_revoking_the_own_token_applies_in_every_api() {
     for (words, is_allowed) in [("update", true), ("deny", false)] {
         let world = given([written("app", &[("auth/token/revoke-self", words)]), holds_token("ana", &["app"], 0)]);
-        assert_eq!(may(&world, "ana", revoke("ana")), is_allowed, "{words}");
+        assert_eq!(is_permitted(&world, "ana", revoke("ana")), is_allowed, "{words}");
     }
 }
 
@@ -88,7 +88,11 @@ fn a_deny_of_either_kind_overrides_a_policy_of_the_other() {
     ]);
     for name in ["app/db", "app/hidden", "native/db", "native/hidden"] {
         let by_path = at_v1(request_for("read", &format!("secret/data/{name}")), read(name));
-        assert_eq!([read(name), by_path].map(|command| may(&world, "ana", command)), [name.ends_with("db"); 2], "{name}");
+        assert_eq!(
+            [read(name), by_path].map(|command| is_permitted(&world, "ana", command)),
+            [name.ends_with("db"); 2],
+            "{name}"
+        );
     }
 }
 
@@ -98,9 +102,13 @@ fn an_environment_binding_still_applies() {
     let hash = world.next_token_hash();
     let spec = TokenSpec::plain(hash, principal("ana"), vec![policy("all")], 0);
     world.establish(Command::CreateToken(Box::new(TokenSpec { environments: vec![environment("staging")], ..spec })));
-    world.hold("ana", hash);
+    world.use_token("ana", hash);
     for (place, is_allowed) in [("staging", true), ("production", false)] {
         let by_path = at_v1(request_for("read", &format!("{place}/data/db")), read_in(place, "db"));
-        assert_eq!([read_in(place, "db"), by_path].map(|command| may(&world, "ana", command)), [is_allowed; 2], "{place}");
+        assert_eq!(
+            [read_in(place, "db"), by_path].map(|command| is_permitted(&world, "ana", command)),
+            [is_allowed; 2],
+            "{place}"
+        );
     }
 }

@@ -21,7 +21,7 @@ fn translated(name: &'static str, rules: &[(&str, &str)]) -> Fact {
 }
 
 fn before_upgrade<const N: usize>(facts: [Fact; N]) -> World {
-    facts.into_iter().fold(given([done(create_environment("vault")), members::all_understand(ACL_LEVEL)]), World::and)
+    facts.into_iter().fold(given([done(create_environment("vault")), members::at_feature_level(ACL_LEVEL)]), World::and)
 }
 
 fn confirm(policy: AclPolicy, version: u64) -> Request {
@@ -45,13 +45,13 @@ fn a_token_gains_nothing_until_its_policy_is_confirmed_or_written_again() {
     let text = || acl_policy("app", &[("secret/data/app/*", "read"), ("sys/policies/acl/*", "list")]);
     let world = before_upgrade([translated("app", &[("app/*", "read")]), holds_token("ana", &["app"], 0), written("other", &[])]);
     let list = || at_v1(request_for("list", "sys/policies/acl/"), list_policies());
-    assert!(may(&world, "ana", read("app/db")) && !may(&world, "ana", list()));
+    assert!(is_permitted(&world, "ana", read("app/db")) && !is_permitted(&world, "ana", list()));
     assert_eq!(world.state.translated_policies().map(|stored| stored.text_path).collect::<Vec<_>>(), ["policies/app"]);
     assert_eq!(differences(&world, &[text()]), ["app gains list sys/policies/acl/*"]);
-    assert!(!may(&world, "ana", confirm(text(), 1)));
+    assert!(!is_permitted(&world, "ana", confirm(text(), 1)));
     for change in [confirm(text(), 1), put_acl(text())] {
         let world = world.clone().when("root", change).then_is_done();
-        assert!(may(&world, "ana", read("app/db")) && may(&world, "ana", list()));
+        assert!(is_permitted(&world, "ana", read("app/db")) && is_permitted(&world, "ana", list()));
         assert_eq!(world.state.translated_policies().count(), 0);
     }
 }

@@ -1,4 +1,6 @@
 //! From a request to its activation. Approvals are counted per person, not per login.
+//!
+//! Break-glass is emergency access that two other people approve. A *profile* defines it, and a *grant* is an activated request.
 
 use super::*;
 use node_domain::CommandReply;
@@ -99,10 +101,10 @@ fn one_denial_or_a_withdrawal_is_final() {
 
 #[test]
 fn an_unanswered_request_sends_reminders_and_expires_unapproved() {
-    let world = (0..2).fold(pending(), |world, _| world.and(later_ms(5 * MINUTE_MS)).and(settled()));
+    let world = (0..2).fold(pending(), |world, _| world.and(later_ms(5 * MINUTE_MS)).and(due_steps_done()));
     let world =
         world.and(later_ms(50 * MINUTE_MS)).when("ben", approve()).then_fails_with("expired (it was not approved in time)");
-    assert_eq!(alerts(&world.and(settled())), ["requested", "reminder 1", "reminder 2", "expired"]);
+    assert_eq!(alerts(&world.and(due_steps_done())), ["requested", "reminder 1", "reminder 2", "expired"]);
     let world = pending().and(by("ben", approve())).and(by("cat", approve())).and(later_ms(15 * MINUTE_MS));
     world.when("ana", activate()).then_fails_with("it was not activated in time");
 }
@@ -146,12 +148,13 @@ fn a_drill_grants_nothing_and_needs_no_review() {
 
 #[test]
 fn a_retried_request_returns_the_same_id_and_a_retried_activation_starts_nothing() {
-    let world = with_profile(profile()).when_under(1, 1, "ana", request()).then_is_done();
+    let world = with_profile(profile()).when_with_id(1, 1, "ana", request()).then_is_done();
     let id = newest(&world).id();
-    let world = world.when_under(1, 1, "ana", request()).then_answers(CommandReply::Written { version: id, expires: None }).world;
-    let world = world.and(by("ben", approve())).and(by("cat", approve())).when_under(2, 2, "ana", activate()).then_is_done();
+    let world =
+        world.when_with_id(1, 1, "ana", request()).then_answers(CommandReply::Written { version: id, expires: None }).world;
+    let world = world.and(by("ben", approve())).and(by("cat", approve())).when_with_id(2, 2, "ana", activate()).then_is_done();
     let grant = newest(&world).grant.clone();
     let tokens = world.state.token_count();
-    let world = world.when_under(2, 2, "ana", activate()).then_is_done();
+    let world = world.when_with_id(2, 2, "ana", activate()).then_is_done();
     assert_eq!((&newest(&world).grant, world.state.token_count()), (&grant, tokens));
 }

@@ -1,4 +1,6 @@
 //! A grant never exceeds the permissions or duration of its profile, and every use of it is recorded.
+//!
+//! Break-glass is emergency access that two other people approve. A *profile* defines it, and a *grant* is an activated request.
 
 use super::*;
 use node_domain::areas::break_glass::{Effect, audit_tag};
@@ -51,7 +53,7 @@ fn child_tokens_wrappings_and_leases_are_revoked_however_the_grant_ends() {
         let world = world.when("grant", read("db/password")).then_is_not_authenticated().world;
         let world = world.when("nobody", unwrap([77; 32])).then_fails_with("unknown or has expired");
         assert!(world.state.revocation_reason(world.state.areas().leases.all().next().unwrap(), world.now).is_some());
-        let world = world.and(settled());
+        let world = world.and(due_steps_done());
         assert_eq!(status(&world), Status::Ended);
         assert!(world.state.token(&world.credential("child")).is_none() && newest(&world).cleaned_up.is_some());
     }
@@ -63,7 +65,7 @@ fn a_grant_cannot_be_renewed_and_neither_can_its_children_beyond_it() {
     let world =
         active().and(by("grant", child_token("child", false))).when("grant", renew()).then_fails_with("cannot be renewed");
     let world = world.and(later_ms(30 * MINUTE_MS)).and(by("child", renew()));
-    assert_eq!(world.end_of_token("child"), world.end_of_token("grant"));
+    assert_eq!(world.token_expiry("child"), world.token_expiry("grant"));
 }
 
 #[test]
@@ -130,7 +132,7 @@ fn a_grant_with_a_full_report_can_only_be_ended() {
         Box::new(move |_| Command::List { environment: environment(HOME), prefix: format!("{index}/") })
     };
     let world = (0..limits::BREAK_GLASS_ENTRIES_MAX).fold(active(), |world, index| world.when_unchecked("grant", list(index)));
-    let world = world.uncompared().when("grant", read("db/password")).then_fails_with("is full with 4096 entries");
+    let world = world.without_invariant_checks().when("grant", read("db/password")).then_fails_with("is full with 4096 entries");
     assert_eq!((activity(&world).exposures.len(), newest(&world).omitted), (0, 1));
     world.when("grant", end()).then_is_done();
 }

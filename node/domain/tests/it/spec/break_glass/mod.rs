@@ -1,4 +1,6 @@
 //! Break-glass. `ana` requests; `ben`, `cat` and `dan` approve; the holder `grant` presents the token of the newest grant.
+//!
+//! Break-glass is emergency access that two other people approve. A *profile* defines it, and a *grant* is an activated request.
 
 mod approvals;
 mod cleanup;
@@ -12,7 +14,7 @@ mod samples;
 mod shared_limits;
 mod token_ids;
 
-pub(super) use samples::{BY_NAME, of_operation};
+pub(super) use samples::{BY_NAME, matrix_sample};
 
 use super::world::HOME;
 use super::*;
@@ -76,7 +78,7 @@ pub(super) fn logged_in(who: &'static str) -> Fact {
         let credential = world.state.identity().user(&name(who)).unwrap().credential;
         let login = PasswordLogin { user: name(who), credential, password_fits: true, factor: SecondFactor::None, token };
         world.establish(Command::Login(Box::new(LoginCommand::Password(login))));
-        world.hold(who, token);
+        world.use_token(who, token);
     })
 }
 
@@ -94,7 +96,7 @@ pub(super) fn people() -> Fact {
 
 fn people_at(level: u32) -> Fact {
     Box::new(move |world| {
-        members::all_understand(level)(world);
+        members::at_feature_level(level)(world);
         world.establish_all([
             put_policy("basic", vec![rule("read", "public/*")]),
             put_policy("user-admin", vec![rule("identities", "*")]),
@@ -141,9 +143,9 @@ pub(super) fn activated() -> Fact {
 }
 
 /// A secret is read under a grant, which ends and is cleaned up.
-pub(super) fn exposing(world: World, at: &'static str) -> World {
+pub(super) fn expose_by_grant(world: World, at: &'static str) -> World {
     let world = world.and(people()).and(done(put_profile(profile()))).and(activated());
-    world.and(by("grant", read(at))).and(by("ana", end())).and(settled())
+    world.and(by("grant", read(at))).and(by("ana", end())).and(due_steps_done())
 }
 
 fn active() -> World {
@@ -190,7 +192,7 @@ fn withdraw() -> Request {
 fn activate() -> Request {
     Box::new(|world| {
         let token = world.next_token_hash();
-        world.hold("grant", token);
+        world.use_token("grant", token);
         command(BreakGlassCommand::Activate { id: newest(world).id(), token })
     })
 }
@@ -212,7 +214,7 @@ fn advance() -> Request {
 }
 
 /// The leader takes every step that is due.
-pub(super) fn settled() -> Fact {
+pub(super) fn due_steps_done() -> Fact {
     Box::new(|world| {
         for _ in 0..20 {
             let due: Vec<u64> = world.state.break_glass_due(world.now.max(world.state.stamp())).collect();
@@ -231,7 +233,7 @@ pub(super) fn settled() -> Fact {
 fn child_token(holder: &'static str, orphan: bool) -> Request {
     Box::new(move |world| {
         let hash = world.next_token_hash();
-        world.hold(holder, hash);
+        world.use_token(holder, hash);
         let spec = TokenSpec::plain(hash, principal("ana"), vec![policy("emergency")], 9 * HOUR_MS);
         Command::CreateToken(Box::new(TokenSpec { orphan, renewal_ms: 9 * HOUR_MS, ..spec }))
     })
@@ -252,8 +254,8 @@ fn alerts(world: &World) -> Vec<String> {
     world.state.guard().outbox.alerts().filter_map(|alert| alert.subject.strip_prefix(&start).map(str::to_owned)).collect()
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["break-glass-profiles"],
         prepare: |world| people()(world),
         create: |world, number| world.establish_all([put_profile(Profile { name: name(item(number)), ..profile() })]),
@@ -261,9 +263,9 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
             world.establish(command(BreakGlassCommand::DeleteProfile { name: name(item(number)) }));
         },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["break-glass-requests"],
-        prepare: |world| *world = with_profile(profile()).uncompared(),
+        prepare: |world| *world = with_profile(profile()).without_invariant_checks(),
         create: |world, _| {
             later_ms(3 * MINUTE_MS)(world);
             logged_in("ana")(world);

@@ -1,4 +1,6 @@
 //! Which profiles are accepted, and who sees them.
+//!
+//! Break-glass is emergency access that two other people approve. A *profile* defines it, and a *grant* is an activated request.
 
 use super::*;
 
@@ -69,8 +71,8 @@ fn a_request_appears_not_to_exist_to_unrelated_callers() {
 
 #[test]
 fn a_retry_shows_nothing_to_a_caller_who_has_lost_the_permission() {
-    let world = active().and(granted("gus", "governance", "*")).when_under(1, 1, "gus", end()).then_is_done();
-    world.and(denied("gus", "governance", "*")).when_under(1, 1, "gus", end()).then_fails_with("does not exist");
+    let world = active().and(granted("gus", "governance", "*")).when_with_id(1, 1, "gus", end()).then_is_done();
+    world.and(denied("gus", "governance", "*")).when_with_id(1, 1, "gus", end()).then_fails_with("does not exist");
 }
 
 #[test]

@@ -44,7 +44,7 @@ struct Walk {
 
 impl Walk {
     fn ask(&mut self, who: &str, request: Request) -> Option<(CommandReply, Vec<Event>)> {
-        let asked = std::mem::replace(&mut self.world, newborn()).when(who, request);
+        let asked = std::mem::replace(&mut self.world, uninitialized_world()).when(who, request);
         self.world = asked.world;
         Some((asked.answer.ok()?, asked.decision.events))
     }
@@ -74,7 +74,7 @@ impl Walk {
             22..35 => self.use_grant(),
             35 => assert!(self.ask(holder, read("db/password")).is_none() || person == "root", "{holder} read without a grant"),
             36 => self.world.now = self.world.now.plus_ms(*self.rng.pick(&[MINUTE_MS, 5 * MINUTE_MS, 20 * MINUTE_MS])),
-            37 => settled()(&mut self.world),
+            37 => due_steps_done()(&mut self.world),
             38 => done(put("api/key"))(&mut self.world),
             _ if self.rng.once_in(3) => {
                 done(put_policy("emergency", vec![rule(EMERGENCY, "*")]))(&mut self.world);
@@ -136,7 +136,7 @@ impl Walk {
         let secret = *self.rng.pick(&SECRETS);
         let known = &self.requests[&id];
         let reused = if earlier.is_empty() { hash } else { *self.rng.pick(&earlier) };
-        self.world.hold("grant", *self.rng.pick(&known.tokens));
+        self.world.use_token("grant", *self.rng.pick(&known.tokens));
         let child = |hash, orphan| -> Request {
             let spec = TokenSpec::plain(hash, principal(known.requester), vec![policy("emergency")], HOUR_MS);
             Box::new(move |_| Command::CreateToken(Box::new(TokenSpec { orphan, renewal_ms: HOUR_MS, ..spec })))
@@ -203,17 +203,18 @@ fn no_grant_without_two_people_no_use_after_its_end_and_no_read_outside_its_repo
     let mut start = given([added("db/password", 1), added("api/key", 1), added("tls/key", 1), people(), leases::with_role(None)]);
     let spec = TokenSpec::plain([66; 32], principal("cat"), vec![policy("basic")], 0);
     start.establish(Command::CreateToken(Box::new(spec)));
-    start.hold("forged", [66; 32]);
+    start.use_token("forged", [66; 32]);
     let start = start.and(by("ana", create_user("puppet", &["basic"]))).and(logged_in("puppet")).and(done(put_profile(profile)));
     let mut seen = BTreeMap::new();
     for seed in 0..SEEDS {
         println!("seed {seed}");
-        let mut walk = Walk { rng: Rng::new(seed), world: start.clone().uncompared(), requests: BTreeMap::new(), seen };
+        let mut walk =
+            Walk { rng: Rng::new(seed), world: start.clone().without_invariant_checks(), requests: BTreeMap::new(), seen };
         for _ in 0..STEPS {
             walk.step();
             walk.check();
         }
-        let world = walk.world.and(later_ms(2 * HOUR_MS)).and(settled());
+        let world = walk.world.and(later_ms(2 * HOUR_MS)).and(due_steps_done());
         crate::invariants::incremental_digest_equals_recomputed(&world.state);
         crate::invariants::encoded_rows_round_trip(&world.state);
         let mut incidents = world.state.areas().break_glass.incidents();

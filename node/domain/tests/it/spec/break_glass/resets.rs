@@ -42,7 +42,7 @@ impl Flow {
                 world.establish_as(who, Command::Guard(Box::new(plan)));
             }
             Flow::Emergency => {
-                rotation::emergency::asked_for(world, who);
+                rotation::emergency::request_emergency_rotation(world, who);
                 world.establish(Command::Rotation(Box::new(RotationCommand::SetApprovals {
                     environment: environment(HOME),
                     approvals: 2,
@@ -69,7 +69,7 @@ impl Flow {
 /// `creator` has created the requester and the approvers. `hal` administers users.
 fn team_of(creator: &'static str) -> World {
     let world = given([
-        members::all_understand(NEWEST_LEVEL),
+        members::at_feature_level(NEWEST_LEVEL),
         added("live", 1),
         added_in("staging", "new", 1),
         done(put_policy("staff", vec![rule("read update promote approve tokens identities", "*")])),
@@ -157,7 +157,7 @@ fn credentials_created_by_a_reset_login_stay_linked_to_the_resetter_after_a_rese
         let mut world = team_of("root").and(reset_password("ben")).and(by("ben", create_user("bot", &["staff"])));
         let spec = TokenSpec::plain([77; 32], principal("ben"), vec![policy("staff")], HOUR_MS);
         world.establish_as("ben", Command::CreateToken(Box::new(TokenSpec { orphan: true, ..spec })));
-        world.hold("orphan", [77; 32]);
+        world.use_token("orphan", [77; 32]);
         let world = world.and(done(set_password("ben"))).and(logged_in("bot")).and(flow.requested_by("hal"));
         let world = world.when("bot", flow.approve()).then_fails_with("hal created the login of bot");
         world.when("orphan", flow.approve()).then_fails_with("hal reset the credentials of ben");
@@ -177,7 +177,7 @@ fn only_the_reset_of_an_approver_raises_an_alert() {
 fn a_reset_that_was_recorded_before_the_upgrade_still_applies() {
     let world = given([people_at(CONTROLS_LEVEL - 1), done(put_profile(profile())), by("ana", set_password("dan"))]);
     assert!(world.state.areas().credentials.history(&principal("dan")).is_none());
-    let world = world.and(members::all_understand(CONTROLS_LEVEL)).and(by("ana", request())).and(logged_in("dan"));
+    let world = world.and(members::at_feature_level(CONTROLS_LEVEL)).and(by("ana", request())).and(logged_in("dan"));
     let world = world.when("dan", approve()).then_fails_with("ana reset the credentials of dan");
     world.and(done(set_password("dan"))).and(logged_in("dan")).when("dan", approve()).then_is_done();
 }

@@ -2,7 +2,7 @@
 
 use super::*;
 use matrix::samples::Sample;
-use matrix::ways::Way;
+use matrix::ways::DisclosurePath;
 use node_domain::keys::KeysSystemCommand;
 
 /// Operations that a profile allows by name. No capability is enough for them, or none is needed, so the matrix shows that even root
@@ -23,7 +23,7 @@ pub(in crate::spec) const BY_NAME: &[Operation] = &[
     Operation::ApprovalList,
 ];
 
-pub(in crate::spec) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(in crate::spec) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     use BreakGlassCommand as C;
     use Operation as O;
     let fixed = |asked: BreakGlassCommand| -> Request { Box::new(|_| command(asked)) };
@@ -55,13 +55,15 @@ pub(in crate::spec) fn of_operation(operation: Operation) -> Option<(Sample, Vec
         }
         O::BreakGlassPasswordReset => {
             let world = given([people_at(CONTROLS_LEVEL - 1), done(put_profile(profile()))]);
-            Sample::Beside(Box::new(world.uncompared()), set_password("ben"))
+            Sample::SideEffectOf(Box::new(world.without_invariant_checks()), set_password("ben"))
         }
-        O::UserCredentials => Sample::Beside(Box::new(with_profile(profile()).uncompared()), set_password("ben")),
+        O::UserCredentials => {
+            Sample::SideEffectOf(Box::new(with_profile(profile()).without_invariant_checks()), set_password("ben"))
+        }
         O::BreakGlassUse => {
             let mut world = active();
-            world.hold("root", world.credential("grant"));
-            Sample::Beside(Box::new(world), read("db/password"))
+            world.use_token("root", world.credential("grant"));
+            Sample::SideEffectOf(Box::new(world), read("db/password"))
         }
         _ => return None,
     };

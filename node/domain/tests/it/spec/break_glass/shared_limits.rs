@@ -1,4 +1,6 @@
 //! One requester or profile cannot exhaust the limits that all of them share.
+//!
+//! Break-glass is emergency access that two other people approve. A *profile* defines it, and a *grant* is an activated request.
 
 use super::*;
 
@@ -10,7 +12,7 @@ fn request_with(profile: &str) -> Request {
 }
 
 fn two_profiles() -> World {
-    with_profile(profile()).and(done(put_profile(Profile { name: name("web"), ..profile() }))).uncompared()
+    with_profile(profile()).and(done(put_profile(Profile { name: name("web"), ..profile() }))).without_invariant_checks()
 }
 
 fn withdrawn(world: World) -> World {

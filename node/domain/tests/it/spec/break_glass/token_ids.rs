@@ -12,7 +12,7 @@ const CHOSEN: TokenHash = [88; 32];
 /// The holder `script` presents the token from now on.
 fn token_with_id(hash: TokenHash, orphan: bool) -> Request {
     Box::new(move |world| {
-        world.hold("script", hash);
+        world.use_token("script", hash);
         let spec = TokenSpec::plain(hash, principal("ana"), vec![policy("emergency")], HOUR_MS);
         Command::CreateToken(Box::new(TokenSpec { orphan, ..spec }))
     })
@@ -22,7 +22,7 @@ fn token_with_id(hash: TokenHash, orphan: bool) -> Request {
 fn second_grant() -> (World, u64) {
     let world = with_profile(Profile { allow_lasting_credentials: true, ..profile() }).and(activated());
     let first = newest(&world).id();
-    let world = world.and(by("grant", token_with_id(CHOSEN, false))).and(by("ana", end())).and(settled());
+    let world = world.and(by("grant", token_with_id(CHOSEN, false))).and(by("ana", end())).and(due_steps_done());
     (world.and(later_ms(10 * MINUTE_MS)).and(activated()), first)
 }
 

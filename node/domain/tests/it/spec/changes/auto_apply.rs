@@ -9,7 +9,7 @@ pub(super) fn automatic_rule(folder: &str) -> ChangeRule {
 }
 
 pub(super) fn automatic() -> World {
-    given([members::all_understand(AUTO_APPLY_LEVEL), added("pay/key", 1), team(), done(turn_on("pay/"))])
+    given([members::at_feature_level(AUTO_APPLY_LEVEL), added("pay/key", 1), writer_and_approvers(), done(turn_on("pay/"))])
 }
 
 fn turn_on(folder: &str) -> Request {
@@ -48,7 +48,7 @@ fn every_rule_that_covers_a_request_must_have_the_option() {
 
 #[test]
 fn turning_the_option_on_needs_approval_and_does_not_affect_earlier_requests() {
-    let world = protected(1).and(members::all_understand(AUTO_APPLY_LEVEL)).and(by("paul", propose_put("pay/key")));
+    let world = protected(1).and(members::at_feature_level(AUTO_APPLY_LEVEL)).and(by("paul", propose_put("pay/key")));
     let earlier = newest(&world).clone();
     let world = world.when("paul", turn_on("pay/")).then_fails_with("weakening the rule");
     let world = world.and(by("paul", propose_rule(Some(automatic_rule("pay/"))))).and(by("bea", approve()));
@@ -68,5 +68,5 @@ fn the_option_exempts_nobody() {
 
 #[test]
 fn the_option_is_refused_while_a_member_could_not_decode_it() {
-    given([members::all_understand(AUTO_APPLY_LEVEL - 1)]).when("root", turn_on("pay/")).then_fails_with("level");
+    given([members::at_feature_level(AUTO_APPLY_LEVEL - 1)]).when("root", turn_on("pay/")).then_fails_with("level");
 }

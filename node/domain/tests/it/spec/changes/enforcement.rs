@@ -10,7 +10,7 @@ const REFUSED: &str = "requires approval";
 
 #[test]
 fn no_operation_changes_a_protected_secret() {
-    let full = matrix::full_world().uncompared();
+    let full = matrix::full_world().without_invariant_checks();
     let secrets =
         |world: &World| world.state.environment(&environment(HOME)).unwrap().secrets.values().cloned().collect::<Vec<_>>();
     for operation in Operation::ALL.iter().filter(|operation| operation.effect() != Effect::Query) {
@@ -109,7 +109,7 @@ fn a_generated_value_is_not_rotated_without_a_schedule() {
     let mut generator = Box::new(rotation::schedule(rotation::of("pay/key"), When::Never).generator);
     generator.kind = Some(GeneratorKind::Password);
     let set = RotationCommand::SetGenerator { environment: environment.clone(), path: at.clone(), version: 1, generator };
-    let world = given([members::all_understand(MAINTENANCE_LEVEL), added("pay/key", 1), done(rotation::ask(set))]);
+    let world = given([members::at_feature_level(MAINTENANCE_LEVEL), added("pay/key", 1), done(rotation::ask(set))]);
     let now = RotationCommand::Now { environment, paths: vec![at], reason: String::new(), is_emergency: false };
     world.and(done(protect("pay/", 1, &[]))).when("root", rotation::ask(now)).then_fails_with(REFUSED);
 }
@@ -138,7 +138,7 @@ fn an_environment_with_a_rule_cannot_be_deleted() {
 #[test]
 fn the_gauge_of_protected_folders_is_full_at_the_first_refusal() {
     let cap = node_domain::capacity::caps().find(|cap| cap.name == "protected-folders").unwrap();
-    let mut world = given([]).uncompared();
+    let mut world = given([]).without_invariant_checks();
     world.establish_all((0..cap.max).map(|number| protect(&format!("pay/{number}/"), 1, &[])));
     world.when("root", protect("pay/more/", 1, &[])).then_fails_with("is reserved for others");
 }

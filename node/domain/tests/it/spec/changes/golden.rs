@@ -47,7 +47,7 @@ fn with_every_step() -> ChangeRequest {
 #[test]
 fn events_and_rows_keep_their_bytes() {
     let rule = folder_rule("pay/", 2, &["ana", "schedule:pay/", "route:rds"]);
-    let sealed = newborn().seal("v");
+    let sealed = uninitialized_world().seal("v");
     let request = || RequestRef::to(&with_every_step());
     let login = ProposingLogin { accessor: Accessor([3; 12]), address: Some([10, 0, 0, 7].into()) };
     let events = [

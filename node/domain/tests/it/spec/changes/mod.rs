@@ -9,7 +9,7 @@ mod requests;
 use super::break_glass::by;
 use super::*;
 use matrix::samples::Sample;
-use matrix::ways::Way;
+use matrix::ways::DisclosurePath;
 use node_domain::Command;
 use node_domain::areas::changes::{
     Change, ChangeItem, ChangeRequest, ChangeRule, ChangesCommand, ChangesSystemCommand, Exception, PreparedItem, ReviewedState,
@@ -24,7 +24,7 @@ use node_domain::secret::MetadataPatch;
 use world::HOME;
 
 /// Permission for these operations depends on the request or rule. Callers without it are told that it does not exist.
-pub(super) const BY_REQUEST: &[Operation] = &[
+pub(super) const AUTHORIZED_PER_REQUEST: &[Operation] = &[
     Operation::ChangeRuleList,
     Operation::ChangePropose,
     Operation::ChangeRead,
@@ -35,11 +35,11 @@ pub(super) const BY_REQUEST: &[Operation] = &[
     Operation::ChangeReveal,
 ];
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     use Operation as O;
     let proposed = |more: Vec<Fact>, request: Request| -> Request {
         Box::new(move |world| {
-            [team(), by("paul", propose_put("pay/new"))].into_iter().chain(more).for_each(|fact| fact(world));
+            [writer_and_approvers(), by("paul", propose_put("pay/new"))].into_iter().chain(more).for_each(|fact| fact(world));
             request(world)
         })
     };
@@ -53,34 +53,34 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
         O::ChangeCancel => Sample::Asked(proposed(vec![], cancel())),
         O::ChangeApply => Sample::Asked(proposed(vec![by("bea", approve())], apply())),
         O::ChangeReveal => Sample::Asked(proposed(vec![], reveal())),
-        O::ChangeSeen => Sample::Beside(Box::new(protected(1).and(by("paul", propose_put("pay/new")))), reveal()),
-        O::ChangeAutoApply => Sample::Beside(Box::new(auto_apply::automatic()), propose_put("pay/new")),
+        O::ChangeSeen => Sample::SideEffectOf(Box::new(protected(1).and(by("paul", propose_put("pay/new")))), reveal()),
+        O::ChangeAutoApply => Sample::SideEffectOf(Box::new(auto_apply::automatic()), propose_put("pay/new")),
         O::ChangeExpire => Sample::Itself(proposed(vec![later_ms(limits::CHANGE_AGE_MS + 1000)], expire())),
         O::ChangeRewrap => Sample::Itself(proposed(vec![done(keys::rotate(HOME, 2))], rewrap())),
         O::ChangeRuleRemove => {
-            Sample::Beside(Box::new(protected(1).and(by("paul", propose_rule(None))).and(by("bea", approve()))), apply())
+            Sample::SideEffectOf(Box::new(protected(1).and(by("paul", propose_rule(None))).and(by("bea", approve()))), apply())
         }
-        O::ChangeException => Sample::Beside(Box::new(given([done(protect("pay/", 1, &["root"]))])), put("pay/key")),
+        O::ChangeException => Sample::SideEffectOf(Box::new(given([done(protect("pay/", 1, &["root"]))])), put("pay/key")),
         O::ChangeBypass => {
             let mut world = under_a_grant();
-            world.hold("root", world.credential("grant"));
-            Sample::Beside(Box::new(world), put("pay/key"))
+            world.use_token("root", world.credential("grant"));
+            Sample::SideEffectOf(Box::new(world), put("pay/key"))
         }
         _ => return None,
     };
     Some((sample, Vec::new()))
 }
 
-pub(super) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(super) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["open-change-requests"],
         prepare: |_| {},
         create: |world, _| world.establish_all([propose_put("pay/new")]),
         delete: |world, _| world.establish_all([cancel()]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["protected-folders"],
-        prepare: |world| team()(world),
+        prepare: |world| writer_and_approvers()(world),
         create: |world, _| world.establish_all([protect("pay/", 1, &[])]),
         delete: |world, _| {
             for step in [by("paul", propose_rule(None)), by("bea", approve()), by("paul", apply())] {
@@ -90,7 +90,7 @@ pub(super) const TURNOVERS: &[Turnover] = &[
     },
 ];
 
-fn team() -> Fact {
+fn writer_and_approvers() -> Fact {
     Box::new(|world| {
         world.rule("paul", Some(HOME), "read create update delete governance", "*", false);
         ["bea", "bo"].into_iter().for_each(|who| world.rule(who, Some(HOME), "approve", "*", false));
@@ -98,7 +98,7 @@ fn team() -> Fact {
 }
 
 fn protected(approvals: u32) -> World {
-    given([added("pay/key", 1), team(), done(protect("pay/", approvals, &[]))])
+    given([added("pay/key", 1), writer_and_approvers(), done(protect("pay/", approvals, &[]))])
 }
 
 fn under_a_grant() -> World {
@@ -108,7 +108,7 @@ fn under_a_grant() -> World {
 
 fn ask(command: ChangesCommand) -> Request {
     Box::new(|world| {
-        members::all_understand(MAINTENANCE_LEVEL)(world);
+        members::at_feature_level(MAINTENANCE_LEVEL)(world);
         Command::Area(Box::new(AreaCommand::Changes(command)))
     })
 }
@@ -152,7 +152,7 @@ pub(super) fn approve() -> Request {
 
 fn reveal() -> Request {
     Box::new(|world| {
-        members::all_understand(APPROVALS_LEVEL)(world);
+        members::at_feature_level(APPROVALS_LEVEL)(world);
         on_newest(|id| ChangesCommand::Reveal { id })(world)
     })
 }

@@ -25,7 +25,7 @@ fn a_request_needs_different_people_and_is_applied_once() {
     let world = world.when("paul", apply()).then_fails_with("1 of 2 approvals").and(by("bo", approve()));
     assert_eq!((allowed(&world, "paul"), allowed(&world, "bea")), (vec!["cancel", "apply"], vec!["reject"]));
     let world = world.when("bea", apply()).then_fails_with("may not write");
-    let world = world.when_under(1, 1, "paul", apply()).when_under(1, 1, "paul", apply()).then_is_done();
+    let world = world.when_with_id(1, 1, "paul", apply()).when_with_id(1, 1, "paul", apply()).then_is_done();
     let world = world.when("paul", apply()).then_fails_with("applied");
     assert_eq!((world.secret("pay/key").newest, has_value(&world)), (2, false));
 }
@@ -40,16 +40,16 @@ fn a_second_token_of_the_requester_does_not_approve() {
 
 #[test]
 fn a_repeated_proposal_returns_the_same_request() {
-    let first = protected(1).when_under(1, 1, "paul", propose_put("pay/key"));
+    let first = protected(1).when_with_id(1, 1, "paul", propose_put("pay/key"));
     let answer = first.answer.clone().unwrap();
-    let again = first.when_under(1, 1, "paul", propose_put("pay/key")).then_answers(answer);
+    let again = first.when_with_id(1, 1, "paul", propose_put("pay/key")).then_answers(answer);
     assert_eq!(again.world.state.areas().changes.requests().count(), 1);
 }
 
 #[test]
 fn any_change_of_the_reviewed_secret_makes_it_stale() {
     for change in [put("pay/key"), delete("pay/key"), set_metadata("pay/key", max_versions(1)), rename("pay/key", "out")] {
-        let world = given([added("pay/key", 1), team(), done(protect("pay/", 1, &["root"]))]);
+        let world = given([added("pay/key", 1), writer_and_approvers(), done(protect("pay/", 1, &["root"]))]);
         let world = world.and(by("paul", propose_put("pay/key"))).and(by("bea", approve())).and(done(change));
         assert_eq!(world.state.change_status(newest(&world), world.now).word(), "stale");
         world.when("paul", apply()).then_fails_with("propose the change again");
@@ -58,9 +58,9 @@ fn any_change_of_the_reviewed_secret_makes_it_stale() {
 
 #[test]
 fn an_approver_who_loses_the_permission_neither_counts_nor_sees_it() {
-    let world = pending(1).when_under(1, 1, "bea", approve()).and(denied("bea", "approve", "*"));
+    let world = pending(1).when_with_id(1, 1, "bea", approve()).and(denied("bea", "approve", "*"));
     let world = world.when("paul", apply()).then_fails_with("no longer has permission");
-    world.when_under(1, 1, "bea", approve()).then_fails_with("does not exist");
+    world.when_with_id(1, 1, "bea", approve()).then_fails_with("does not exist");
 }
 
 #[test]
@@ -84,7 +84,7 @@ fn a_pending_value_keeps_its_key_in_use_until_it_is_re_encrypted() {
 
 #[test]
 fn open_requests_are_limited_and_closed_ones_are_evicted() {
-    let mut world = protected(1).uncompared();
+    let mut world = protected(1).without_invariant_checks();
     for _ in 0..limits::CHANGE_REQUESTS_MAX {
         world = world.when_unchecked("paul", propose_put("pay/key")).when_unchecked("paul", cancel());
     }
@@ -115,7 +115,7 @@ fn a_value_revealed_to_an_approver_is_tracked_as_known_to_them_once_applied() {
 fn promote_is_enough_to_propose_a_value_but_not_to_apply_it() {
     let world = protected(1).and(granted("dina", "list promote approve", "pay/*"));
     let world = world.when("dina", propose_put("pay/key")).then_fails_with("may not write");
-    let world = world.and(members::all_understand(APPROVALS_LEVEL));
+    let world = world.and(members::at_feature_level(APPROVALS_LEVEL));
     let world = world.when("dina", propose_put("other/key")).then_fails_with("may not write");
     let world = world.when("bea", propose_put("pay/key")).then_fails_with("may not write");
     let world = world.and(by("dina", propose_put("pay/key"))).when("paul", apply()).then_fails_with("0 of 1 approvals");

@@ -1,4 +1,7 @@
 //! Changes that cause a secret to be forwarded by a sync route or a rotation connection.
+//!
+//! A *store* is an external secrets manager. A *route* pushes secrets to it or pulls them from it. A *connection* is an external
+//! system, such as a database, whose credentials are rotated.
 
 use super::matrix::under_grant;
 use super::*;
@@ -13,18 +16,18 @@ const TO_STORE: &str = "this change would send its value to store/bao";
 const TO_WEBHOOK: &str = "this change would send its value to connection/orders-db";
 
 fn without_read<const N: usize>(requests: [Request; N]) -> World {
-    let mut world = team().and(ana_has([]));
+    let mut world = world_with_destinations().and(ana_has([]));
     world.establish_all(requests);
     world
 }
 
 fn webhook_for(target: Target) -> Request {
-    rotation::ask(rotation::put_schedule(rotation::sending(target)))
+    rotation::ask(rotation::put_schedule(rotation::schedule_with_target(target)))
 }
 
 #[test]
 fn a_route_records_each_secret_once_under_its_author() {
-    let asked = team().when("ana", stores::put_route(apps())).by("ana");
+    let asked = world_with_destinations().when("ana", stores::put_route(apps())).by("ana");
     assert!(asked.lines().contains(&"secret.forward production app/db v1 done".to_owned()), "{:?}", asked.lines());
     let again = asked.when("ana", stores::put_route(Route { every_ms: 120_000, ..apps() }));
     assert!(again.answer.is_ok() && again.decision.events.iter().all(|event| event.disclosed().is_none()));
@@ -83,8 +86,9 @@ fn a_grant_forwards_nothing_unless_its_profile_allows_lasting_credentials() {
 
 #[test]
 fn the_clean_up_after_a_grant_sends_no_replacement_to_the_grants_own_webhook() {
-    let world = under_grant(team(), true).when("ana", schedule()).when("ana", break_glass::end()).then_is_done();
-    let world = world.and(break_glass::settled());
+    let world =
+        under_grant(world_with_destinations(), true).when("ana", schedule()).when("ana", break_glass::end()).then_is_done();
+    let world = world.and(break_glass::due_steps_done());
     let states: Vec<_> = break_glass::activity(&world).exposures.values().map(|exposure| exposure.state).collect();
     assert_eq!(states, [ExposureState::NeedsReplacement]);
     assert!(world.state.rotation().environment(&environment(HOME)).queued.is_empty());
@@ -92,7 +96,7 @@ fn the_clean_up_after_a_grant_sends_no_replacement_to_the_grants_own_webhook() {
 
 #[test]
 fn a_canary_with_a_protective_action_blocks_the_route_and_suspends_its_author() {
-    let world = team().and(added("app/bait", 1)).and(protection::trap(&[Action::Suspend]));
+    let world = world_with_destinations().and(added("app/bait", 1)).and(protection::canary_with_actions(&[Action::Suspend]));
     let world = world.when("ana", stores::put_route(apps())).then_fails_with("the detection rule canary");
     assert!(world.state.areas().stores.of(&environment(HOME)).routes.is_empty());
     world.when("ana", read(SECRET)).then_fails_with("suspended");
@@ -100,7 +104,7 @@ fn a_canary_with_a_protective_action_blocks_the_route_and_suspends_its_author() 
 
 #[test]
 fn a_large_folder_has_a_bounded_number_of_records_that_include_its_canaries() {
-    let mut world = team().uncompared();
+    let mut world = world_with_destinations().without_invariant_checks();
     for number in 0..limits::FORWARDED_RECORDS_MAX + 2 {
         let mut command = put(SECRET)(&mut world);
         if let Command::Put { path: at, .. } = &mut command {

@@ -1,7 +1,7 @@
-//! Tests each disclosure channel (`Way`) against each control. A control must be effective unless `exception` cites the threat model.
+//! Tests each disclosure channel (`Channel`) against each control. A control must be effective unless `exception` cites the threat model.
 
 use super::super::matrix::{full_world, samples::sample};
-use super::ways::{Way, listed, wrap};
+use super::ways::{Channel, listed, wrap};
 use super::*;
 use node_domain::Event;
 use node_domain::areas::break_glass::Profile;
@@ -15,8 +15,8 @@ listed!(Control: Deny Condition Revocation Suspension Disabling Seal ProtectiveS
 
 /// No arm has a wildcard, so a new channel or control does not compile until its combinations are listed.
 #[rustfmt::skip]
-fn exception(way: Way, control: Control) -> Option<&'static str> {
-    use {Control::*, Way::*};
+fn exception(way: Channel, control: Control) -> Option<&'static str> {
+    use {Control::*, Channel::*};
     Some(match (way, control) {
         (
             Get | GetMany | CopySecret | Promote | StoreCredential | ConnectionAdmin | PutRoute | Tag | MoveUnderRoute | RedirectStore
@@ -50,8 +50,10 @@ impl Control {
 
     fn apply(self, world: World) -> World {
         let measure = |world: World, action| {
-            let change =
-                RuleChange { reads_per_minute: (action == Action::RateLimit).then_some(1), ..protection::acting(&[action]) };
+            let change = RuleChange {
+                reads_per_minute: (action == Action::RateLimit).then_some(1),
+                ..protection::with_actions(&[action])
+            };
             world
                 .and(done(protection::set(RuleKind::Volume, change)))
                 .and(done(protection::report(RuleKind::Volume, Some("ana"))))
@@ -64,7 +66,9 @@ impl Control {
             Control::Disabling => world.and(done(break_glass::disable("ana"))),
             Control::Seal => world.and(done(keys::seal(HOME))),
             Control::ProtectiveSeal => measure(world, Action::Seal),
-            Control::DistinctLimit => world.and(protection::limited_to(1)).when("ana", read("stores/login")).then_is_done(),
+            Control::DistinctLimit => {
+                world.and(protection::distinct_secrets_limit(1)).when("ana", read("stores/login")).then_is_done()
+            }
             Control::RateLimit => measure(world, Action::RateLimit).when("ana", read("other/key")).then_is_done(),
             Control::Destruction => world.and(done(destroy(SECRET))),
             Control::Canary => world.and(done(protection::add_canary(SECRET))),
@@ -79,12 +83,12 @@ pub(super) fn under_grant(mut world: World, allow_lasting_credentials: bool) -> 
     let profile = Profile { allow_permission_changes: true, allow_lasting_credentials, ..break_glass::profile() };
     world.establish_all([put_policy("emergency", vec![rule(OBTAIN, "*"), rule(MANAGE, "*")]), break_glass::put_profile(profile)]);
     break_glass::activated()(&mut world);
-    world.hold("ana", world.credential("grant"));
+    world.use_token("ana", world.credential("grant"));
     world
 }
 
 /// Runs all steps of a channel. Returns the last result, and whether a record names `ana` as a recipient.
-fn take(way: Way, mut world: World, before_last: Option<Control>) -> (Asked, bool) {
+fn take(way: Channel, mut world: World, before_last: Option<Control>) -> (Asked, bool) {
     let mut steps = way.steps().into_iter().peekable();
     let mut names_ana = false;
     loop {
@@ -106,12 +110,12 @@ fn is_recorded(asked: &Asked) -> bool {
     asked.decision.events.iter().filter_map(Event::released).any(|(_, path, ..)| path.as_str() == SECRET)
 }
 
-fn was_disclosed(way: Way, asked: &Asked) -> bool {
+fn was_disclosed(way: Channel, asked: &Asked) -> bool {
     let World { state, now, .. } = &asked.world;
     match way {
         _ if asked.answer.is_err() => false,
-        Way::Unwrap => true,
-        Way::Scan => {
+        Channel::Unwrap => true,
+        Channel::Scan => {
             let token = state.token(&asked.world.credential("ana")).unwrap();
             let secret = asked.world.secret(SECRET);
             let context = AccessContext::at(token, *now);
@@ -121,7 +125,7 @@ fn was_disclosed(way: Way, asked: &Asked) -> bool {
     }
 }
 
-fn is_effective(way: Way, control: Control, world: World) -> bool {
+fn is_effective(way: Channel, control: Control, world: World) -> bool {
     if !control.only_reports() {
         return !was_disclosed(way, &take(way, world, Some(control)).0);
     }
@@ -136,13 +140,13 @@ fn is_effective(way: Way, control: Control, world: World) -> bool {
     }
 }
 
-fn cells() -> impl Iterator<Item = (Way, Control)> {
-    Way::ALL.iter().flat_map(|way| Control::ALL.iter().map(|control| (*way, *control)))
+fn cells() -> impl Iterator<Item = (Channel, Control)> {
+    Channel::ALL.iter().flat_map(|way| Control::ALL.iter().map(|control| (*way, *control)))
 }
 
 #[test]
 fn every_control_is_effective_for_every_channel_unless_an_exception_is_stated() {
-    let world = team().uncompared();
+    let world = world_with_destinations().without_invariant_checks();
     let wrong: Vec<_> = cells()
         .filter(|&(way, control)| is_effective(way, control, world.clone()) != exception(way, control).is_none())
         .collect();
@@ -160,14 +164,14 @@ fn each_exception_is_one_line_of_the_threat_model() {
 
 #[test]
 fn every_operation_that_discloses_a_value_is_in_the_matrix() {
-    let team = team().uncompared();
-    let full = full_world().uncompared();
-    let events = Way::ALL.iter().flat_map(|way| take(*way, team.clone(), None).0.decision.events);
+    let base_world = world_with_destinations().without_invariant_checks();
+    let full = full_world().without_invariant_checks();
+    let events = Channel::ALL.iter().flat_map(|way| take(*way, base_world.clone(), None).0.decision.events);
     let covered: Vec<_> = events.map(|event| event.operation()).collect();
     let discloses = |operation: &&Operation| {
         let asked = match sample(**operation) {
             Sample::Asked(request) | Sample::Open(request) | Sample::Itself(request) => full.clone().when("root", request),
-            Sample::Beside(world, request) => world.when("root", request),
+            Sample::SideEffectOf(world, request) => world.when("root", request),
             Sample::Offline => return false,
         };
         // Counters and alerts only accompany a read.
@@ -189,15 +193,17 @@ fn every_measure_and_every_rule_of_the_gate_is_in_the_matrix() {
 
 #[test]
 fn a_rewrapped_secret_still_depends_on_the_access_of_its_first_creator() {
-    let rewrapped =
-        take(Way::Unwrap, team().and(granted("courier", "list", "*")), None).0.when("courier", wrap([6; 32])).then_is_done();
+    let rewrapped = take(Channel::Unwrap, world_with_destinations().and(granted("courier", "list", "*")), None)
+        .0
+        .when("courier", wrap([6; 32]))
+        .then_is_done();
     rewrapped.clone().when("nobody", break_glass::unwrap([6; 32])).then_is_done();
     rewrapped.and(ana_has([])).when("nobody", break_glass::unwrap([6; 32])).then_fails_with("no longer have permission");
 }
 
 #[test]
 fn a_wrapping_outlives_the_token_that_created_it() {
-    let world = team().and(granted("job", "read", "*")).when("job", wrap([6; 32])).and(done(revoke("job")));
+    let world = world_with_destinations().and(granted("job", "read", "*")).when("job", wrap([6; 32])).and(done(revoke("job")));
     // An unrelated token of the same name never had that access.
     let world = world.and(holds_token("job", &["user-admin"], 0));
     world.when("nobody", break_glass::unwrap([6; 32])).then_is_done();

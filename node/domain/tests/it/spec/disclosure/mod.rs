@@ -1,4 +1,7 @@
 //! The disclosure gate. The user `ana` has the policy `basic`, `bao` is a store, and `orders-db` is a webhook.
+//!
+//! The *gate* is the set of checks that a request must pass before a value leaves the cluster, whichever channel it uses: a read,
+//! a copy, a push to an external store or a webhook call.
 
 mod forwarding;
 mod matrix;
@@ -15,16 +18,16 @@ const SECRET: &str = "app/db";
 const OBTAIN: &str = "read scan";
 const MANAGE: &str = "list create update delete metadata governance promote identities policies";
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<super::matrix::ways::Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<super::matrix::ways::DisclosurePath>)> {
     let sample = match operation {
-        Operation::SecretForward => Sample::Beside(Box::new(team()), stores::put_route(apps())),
+        Operation::SecretForward => Sample::SideEffectOf(Box::new(world_with_destinations()), stores::put_route(apps())),
         Operation::SecretCompare => guard::comparisons::sample(),
         _ => return None,
     };
     Some((sample, Vec::new()))
 }
 
-fn team() -> World {
+fn world_with_destinations() -> World {
     let mut world = given([added(SECRET, 1), added("other/key", 1), added("stores/login", 1), break_glass::people()]);
     let store = stores::put_store(stores::store("bao", StoreKind::Vault));
     world.establish_all([store, rotation::ask(rotation::put_connection(None))]);
@@ -45,5 +48,5 @@ fn by_tag() -> Route {
 }
 
 fn schedule() -> Request {
-    rotation::ask(rotation::put_schedule(rotation::sending(rotation::of(SECRET))))
+    rotation::ask(rotation::put_schedule(rotation::schedule_with_target(rotation::of(SECRET))))
 }

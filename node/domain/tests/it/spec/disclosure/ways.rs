@@ -1,4 +1,4 @@
-//! The disclosure channels (`Way`): the requests by which `ana` gets the value of `app/db` out of the cluster.
+//! The disclosure channels (`Channel`): the requests by which `ana` gets the value of `app/db` out of the cluster.
 
 use super::*;
 use node_domain::Command;
@@ -22,47 +22,53 @@ macro_rules! listed {
 
 pub(super) use listed;
 
-listed!(Way: Get GetMany CopySecret Promote StoreCredential ConnectionAdmin PutRoute Tag MoveUnderRoute RedirectStore PutSchedule
+listed!(Channel: Get GetMany CopySecret Promote StoreCredential ConnectionAdmin PutRoute Tag MoveUnderRoute RedirectStore PutSchedule
     RedirectWebhook Unwrap Scan FirstPush LaterPush WebhookCall PipelineRun);
 
-impl Way {
+impl Channel {
     /// The callers and their requests, in order. The last step discloses the value.
     pub(super) fn steps(self) -> Vec<(&'static str, Request)> {
         let route = |who, route| (who, stores::put_route(route));
         let send = || ("nobody", stores::update("bao", SECRET, CopyStep::Sending, |_, _| {}));
         let store = |name| stores::store(name, StoreKind::Vault);
         match self {
-            Way::Get => vec![("ana", read(SECRET))],
-            Way::GetMany => vec![("ana", read_many(vec![(SECRET, None)]))],
-            Way::CopySecret => vec![("ana", copy(SECRET, "mine/db"))],
-            Way::Promote => vec![("root", without_approvals()), ("ana", plan()), ("ana", apply())],
-            Way::StoreCredential => vec![("ana", stores::put_store(Store { credential: Some(path(SECRET)), ..store("mine") }))],
-            Way::ConnectionAdmin => vec![("ana", rotation::ask(rotation::check_connection(Some(SECRET))))],
-            Way::PutRoute => vec![route("ana", apps())],
-            Way::Tag => vec![route("root", by_tag()), ("ana", set_metadata(SECRET, tagged(&["partner"])))],
-            Way::MoveUnderRoute => vec![route("root", stores::push("out", "out/", "bao")), ("ana", rename(SECRET, "out/db"))],
-            Way::RedirectStore => {
+            Channel::Get => vec![("ana", read(SECRET))],
+            Channel::GetMany => vec![("ana", read_many(vec![(SECRET, None)]))],
+            Channel::CopySecret => vec![("ana", copy(SECRET, "mine/db"))],
+            Channel::Promote => vec![("root", without_approvals()), ("ana", plan()), ("ana", apply())],
+            Channel::StoreCredential => {
+                vec![("ana", stores::put_store(Store { credential: Some(path(SECRET)), ..store("mine") }))]
+            }
+            Channel::ConnectionAdmin => vec![("ana", rotation::ask(rotation::check_connection(Some(SECRET))))],
+            Channel::PutRoute => vec![route("ana", apps())],
+            Channel::Tag => vec![route("root", by_tag()), ("ana", set_metadata(SECRET, tagged(&["partner"])))],
+            Channel::MoveUnderRoute => vec![route("root", stores::push("out", "out/", "bao")), ("ana", rename(SECRET, "out/db"))],
+            Channel::RedirectStore => {
                 let options = [("endpoint".to_owned(), "https://other.example.org".to_owned())].into();
                 vec![route("root", apps()), ("ana", stores::put_store(Store { options, ..store("bao") }))]
             }
-            Way::PutSchedule => vec![("ana", schedule())],
-            Way::RedirectWebhook => {
+            Channel::PutSchedule => vec![("ana", schedule())],
+            Channel::RedirectWebhook => {
                 let connection =
                     Box::new(Connection { address: "https://other.example.org".into(), ..*rotation::connection(None) });
                 let put = RotationCommand::PutConnection { environment: environment(HOME), connection };
                 vec![("root", schedule()), ("ana", rotation::ask(put))]
             }
-            Way::Unwrap => vec![("ana", read(SECRET)), ("ana", wrap([5; 32])), ("nobody", break_glass::unwrap([5; 32]))],
-            Way::Scan => vec![("ana", scan::export(""))],
-            Way::FirstPush => vec![route("ana", apps()), send()],
-            Way::LaterPush => {
+            Channel::Unwrap => vec![("ana", read(SECRET)), ("ana", wrap([5; 32])), ("nobody", break_glass::unwrap([5; 32]))],
+            Channel::Scan => vec![("ana", scan::export(""))],
+            Channel::FirstPush => vec![route("ana", apps()), send()],
+            Channel::LaterPush => {
                 let confirm =
                     stores::update("bao", SECRET, CopyStep::Confirmed, |_, update| update.copy.remote = Some("1".into()));
                 vec![route("ana", apps()), ("nobody", confirm), send()]
             }
-            Way::WebhookCall => vec![("ana", schedule()), ("nobody", call_webhook())],
-            Way::PipelineRun => {
-                vec![("ana", pipelines::put_pipeline(pipelines::shop())), ("nobody", pipelines::begin(1)), ("job", read(SECRET))]
+            Channel::WebhookCall => vec![("ana", schedule()), ("nobody", call_webhook())],
+            Channel::PipelineRun => {
+                vec![
+                    ("ana", pipelines::put_pipeline(pipelines::shop_pipeline())),
+                    ("nobody", pipelines::begin(1)),
+                    ("job", read(SECRET)),
+                ]
             }
         }
     }

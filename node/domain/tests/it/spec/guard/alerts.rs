@@ -1,4 +1,6 @@
 //! Alerts are kept until they are delivered, are counted when they repeat, and use bounded memory.
+//!
+//! A *sink* is a destination for alerts, such as a webhook.
 
 use super::*;
 use node_domain::guard::EnvironmentChange;
@@ -34,7 +36,7 @@ fn an_alert_is_pending_for_every_sink_that_accepts_its_severity_until_delivered(
     assert_eq!(pending_sinks(&world), ["chat", "pager"]);
     let id = newest(&world).id;
     let asked = world.when("nobody", delivered(id, "chat")).by("holdfast");
-    let world = asked.recording([&format!("alert.deliver - chat v{id} done")]).then_is_done();
+    let world = asked.then_records([&format!("alert.deliver - chat v{id} done")]).then_is_done();
     assert_eq!(pending_sinks(&world), ["pager"]);
     // A second report of the same delivery finds nothing to mark.
     world.when("nobody", delivered(id, "chat")).then_refuses(&format!("alert {id} pending for chat does not exist"));
@@ -101,11 +103,12 @@ fn unauthenticated_refusals_raise_a_burst_alert_by_address() {
 fn the_first_address_of_a_principal_is_recorded_and_a_second_one_raises_an_alert() {
     let world = given([granted("ana", "read", "*"), added("a", 1)]);
     let asked = world.when_from("192.0.2.1", "ana", read("a"));
-    let world = asked.recording(["secret.read production a v1 done", "address.seen - ana done"]).world;
+    let world = asked.then_records(["secret.read production a v1 done", "address.seen - ana done"]).world;
     assert!(alerts(&world).is_empty());
-    let asked = world.when_from("192.0.2.1", "ana", read("a")).recording(["secret.read production a v1 done"]);
+    let asked = world.when_from("192.0.2.1", "ana", read("a")).then_records(["secret.read production a v1 done"]);
     let asked = asked.world.when_from("192.0.2.2", "ana", read("a"));
-    let world = asked.recording(["secret.read production a v1 done", "address.seen - ana done", "alert.raise - ana done"]).world;
+    let world =
+        asked.then_records(["secret.read production a v1 done", "address.seen - ana done", "alert.raise - ana done"]).world;
     assert_eq!(alerts(&world), ["new-address note ana ×1"]);
 }
 
@@ -117,22 +120,24 @@ fn replicas_beyond_the_remembered_addresses_write_no_extra_records_and_a_new_net
     }
     world = world.and(later_ms(limits::ALERT_REPEAT_MS));
     for last in 0..30 {
-        world =
-            world.when_from(&format!("192.0.2.{last}"), "ana", read("a")).recording(["secret.read production a v1 done"]).world;
+        world = world
+            .when_from(&format!("192.0.2.{last}"), "ana", read("a"))
+            .then_records(["secret.read production a v1 done"])
+            .world;
     }
     world = world.when_from("198.51.100.7", "ana", read("a")).world;
     assert_eq!(newest(&world).text, "ana connected from 198.51.100.7 for the first time");
     let known = world.state.guard().addresses.get(&principal("ana")).unwrap();
     assert_eq!(known.addresses.len(), limits::KNOWN_ADDRESSES_MAX);
     assert!(!known.addresses.contains(&"192.0.2.0".parse().unwrap()));
-    world.when_from("203.0.113.7", "ana", read("a")).recording(["secret.read production a v1 done"]);
+    world.when_from("203.0.113.7", "ana", read("a")).then_records(["secret.read production a v1 done"]);
 }
 
 #[test]
 fn a_retried_read_from_a_new_address_still_returns_the_value() {
     let world = given([granted("ana", "read", "*"), added("a", 1)]);
-    let world = world.when_under_from("192.0.2.1", 9, 0, "ana", read("a")).world;
-    let asked = world.when_under_from("192.0.2.9", 9, 0, "ana", read("a"));
+    let world = world.when_with_id_from("192.0.2.1", 9, 0, "ana", read("a")).world;
+    let asked = world.when_with_id_from("192.0.2.9", 9, 0, "ana", read("a"));
     assert!(matches!(asked.answer, Ok(CommandReply::Readable(_))), "{:?}", asked.answer);
 }
 
@@ -161,7 +166,7 @@ fn a_full_outbox_evicts_delivered_alerts_first_then_the_oldest_and_counts_the_lo
 #[test]
 fn only_a_dropped_warning_leaves_a_gap_and_only_up_to_its_own_time() {
     use node_domain::operation::{EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
-    let at_level = crate::spec::members::all_understand;
+    let at_level = crate::spec::members::at_feature_level;
     let gap = |world: &World| world.state.guard().outbox.incomplete_until();
     let note = |world: World| world.when_unchecked("root", test_alert(Severity::Note));
     let flood = |world: World| (0..=limits::ALERTS_MAX).fold(world, |world, _| note(world));
@@ -219,7 +224,7 @@ fn many_alerts_of_one_kind_do_not_evict_the_only_alert_of_another() {
 #[test]
 fn the_alerts_capability_allows_reading_and_acknowledging_alerts_and_managing_sinks() {
     let world = given([granted("ana", "alerts", "*"), granted("bob", "read", "*")]);
-    let world = world.when("ana", sink("chat", Severity::Note)).recording(["sink.put - chat done"]).then_is_done();
+    let world = world.when("ana", sink("chat", Severity::Note)).then_records(["sink.put - chat done"]).then_is_done();
     let asked = world.when("ana", test_alert(Severity::Note));
     let world = asked.then_is_done();
     let id = newest(&world).id;
@@ -236,7 +241,7 @@ fn the_alerts_capability_allows_reading_and_acknowledging_alerts_and_managing_si
         .then_denies("bob may not alerts mine in the system: no rule allows it")
         .when("ana", guard(GuardCommand::ListSinks))
         .when("ana", guard(GuardCommand::DeleteSink { name: sink_name("chat") }))
-        .recording(["sink.delete - chat done"])
+        .then_records(["sink.delete - chat done"])
         .when("ana", guard(GuardCommand::DeleteSink { name: sink_name("chat") }))
         .then_refuses("sink chat does not exist");
 }
@@ -279,7 +284,7 @@ fn routed(name: &'static str, kind: SinkKind, kinds: &[AlertKind]) -> Request {
 #[test]
 fn a_routed_sink_gets_only_its_kinds_until_it_is_replaced() {
     let world = given([
-        crate::spec::members::all_understand(node_domain::operation::SINK_ROUTING_LEVEL),
+        crate::spec::members::at_feature_level(node_domain::operation::SINK_ROUTING_LEVEL),
         done(sink("all", Severity::Note)),
         done(routed("security", SinkKind::Slack, &[AlertKind::Violation])),
         done(routed("tests", SinkKind::PagerDuty, &[AlertKind::Test, AlertKind::Seal, AlertKind::Test])),
@@ -297,7 +302,7 @@ fn a_routed_sink_gets_only_its_kinds_until_it_is_replaced() {
 
 #[test]
 fn a_test_alert_reaches_routed_sinks_too() {
-    let level = crate::spec::members::all_understand(node_domain::operation::SINK_ROUTING_LEVEL);
+    let level = crate::spec::members::at_feature_level(node_domain::operation::SINK_ROUTING_LEVEL);
     let world = given([level, done(routed("security", SinkKind::Slack, &[AlertKind::Violation]))]);
     assert_eq!(pending_sinks(&world.when("root", test_alert(Severity::Note)).then_is_done()), ["security"]);
 }
@@ -313,7 +318,7 @@ fn new_sinks_and_routing_wait_until_every_node_can_read_them() {
 }
 
 fn with_sinks() -> World {
-    let level = crate::spec::members::all_understand(node_domain::operation::MAINTENANCE_LEVEL);
+    let level = crate::spec::members::at_feature_level(node_domain::operation::MAINTENANCE_LEVEL);
     given([level, done(sink("chat", Severity::Warning)), done(sink("pager", Severity::Critical))])
 }
 
@@ -394,7 +399,7 @@ fn a_sink_that_names_violations_gets_their_notes_once_every_node_routes_them() {
     };
     for (level, expected) in [(APPROVALS_LEVEL - 1, ""), (APPROVALS_LEVEL, "security")] {
         let world = given([
-            crate::spec::members::all_understand(level),
+            crate::spec::members::at_feature_level(level),
             done(sink("chat", Severity::Warning)),
             naming("pager", Severity::Critical),
             naming("security", Severity::Warning),

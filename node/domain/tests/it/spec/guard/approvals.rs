@@ -1,4 +1,6 @@
 //! An approval is valid for as long as the approver could still give it.
+//!
+//! A *promotion* is an approved copy of values to another environment.
 
 use super::promotions::{apply, approve, planned, require_approvals};
 use super::*;
@@ -23,7 +25,7 @@ fn an_approval_lapses_when_the_approver_has_no_valid_token() {
         .and(done(revoke("bob")))
         .when("ana", apply(id))
         .then_refuses(&lapsed(id, "bob"))
-        .recording([&format!("promotion.apply - promotion-{id} refused")])
+        .then_records([&format!("promotion.apply - promotion-{id} refused")])
         .when("carol", approve(id))
         .when("ana", apply(id))
         .then_versions([2, 1]);
@@ -115,7 +117,7 @@ fn an_approver_cannot_approve_again_as_a_user_they_created() {
     let logs_in: Request = Box::new(move |world| {
         let token = world.next_token_hash();
         let credential = world.state.identity().user(&name()).unwrap().credential;
-        world.hold("zed", token);
+        world.use_token("zed", token);
         let login = PasswordLogin { user: name(), credential, password_fits: true, factor: SecondFactor::None, token };
         Command::Login(Box::new(LoginCommand::Password(login)))
     });

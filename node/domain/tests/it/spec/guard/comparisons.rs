@@ -1,7 +1,7 @@
 //! A comparison is recorded as a read only if its answer can confirm a value, and a hidden value changes no answer.
 
 use super::promotions::{apply, plan, plan_kinds, plan_with_difference, require_approvals};
-use super::rules::{self, checked, looking, put_rule, rollback_checked};
+use super::rules::{self, checked, put_rule, regex_rule, rollback_checked};
 use super::*;
 use crate::spec::matrix::samples::Sample;
 use crate::spec::world::{Asked, HOME, STAGING};
@@ -23,13 +23,13 @@ const SECRET: u8 = 1;
 const OTHER: u8 = 2;
 
 pub(in crate::spec) fn sample() -> Sample {
-    Sample::Beside(Box::new(team(COMPARISONS_LEVEL)), plan(&[("app/db", "app/db")]))
+    Sample::SideEffectOf(Box::new(world_with_two_copies(COMPARISONS_LEVEL)), plan(&[("app/db", "app/db")]))
 }
 
 /// Both environments have `app/db`. Ana may read only staging, and otto both. Promotions need no approval.
-fn team(level: u32) -> World {
+fn world_with_two_copies(level: u32) -> World {
     given([
-        members::all_understand(level),
+        members::at_feature_level(level),
         done(require_approvals(0)),
         granted_in(STAGING, "ana", "promote read create update", "*"),
         granted_in(HOME, "ana", "promote update", "*"),
@@ -101,7 +101,7 @@ fn plans() -> [(&'static str, Request, bool); 6] {
 
 #[test]
 fn a_plan_is_a_read_only_if_its_diff_can_confirm_the_value() {
-    let world = team(COMPARISONS_LEVEL);
+    let world = world_with_two_copies(COMPARISONS_LEVEL);
     for (who, request, confirms) in plans() {
         let operation = if confirms { "secret.read" } else { "secret.compare" };
         assert_eq!(uses(&world.clone().when(who, request)), [format!("{operation} production app/db v1 done")], "{who}");
@@ -110,7 +110,8 @@ fn a_plan_is_a_read_only_if_its_diff_can_confirm_the_value() {
 
 #[test]
 fn applying_a_promotion_and_planning_it_again_are_not_reads() {
-    let asked = team(COMPARISONS_LEVEL).when("ana", plan_showing(DifferenceKind::Changed)).when("ana", apply_value(9));
+    let asked =
+        world_with_two_copies(COMPARISONS_LEVEL).when("ana", plan_showing(DifferenceKind::Changed)).when("ana", apply_value(9));
     assert_eq!(uses(&asked), ["secret.compare staging app/db v1 done"]);
     let again = asked.when("ana", plan_showing(DifferenceKind::Same));
     assert_eq!(uses(&again), ["secret.compare production app/db v2 done"]);
@@ -119,7 +120,7 @@ fn applying_a_promotion_and_planning_it_again_are_not_reads() {
 
 #[test]
 fn planning_over_a_canary_raises_no_alert() {
-    let world = team(COMPARISONS_LEVEL).and(done(protection::add_canary("app/db")));
+    let world = world_with_two_copies(COMPARISONS_LEVEL).and(done(protection::add_canary("app/db")));
     let trips = |who, kind| {
         let world = world.clone().when(who, plan_showing(kind)).then_is_done();
         world.state.guard().outbox.alerts().any(|alert| alert.kind == AlertKind::Canary)
@@ -138,7 +139,7 @@ fn the_promotions_of_older_members_are_recognized_in_their_records() {
         let leaves = (0..count).map(|at| asked.decision.leaf(at, Revision(first + at as u64), asked.world.state.cluster(), 1));
         leaves.filter_map(|leaf| reads.push(&Leaf::decode(&leaf).unwrap())).count()
     };
-    let world = team(COMPARISONS_LEVEL - 1);
+    let world = world_with_two_copies(COMPARISONS_LEVEL - 1);
     for (who, request, confirms) in plans() {
         assert_eq!(recognized(&world.clone().when(who, request)), usize::from(!confirms), "{who}");
     }
@@ -161,7 +162,7 @@ fn a_proposal_is_a_read_only_if_its_diff_can_confirm_the_value() {
             Command::Area(Box::new(AreaCommand::Changes(ChangesCommand::Propose { change, reason: String::new(), prepared })))
         })
     };
-    let world = team(COMPARISONS_LEVEL);
+    let world = world_with_two_copies(COMPARISONS_LEVEL);
     for (request, operation) in [
         (propose("app/db", Step::Put(MetadataPatch::default()), DifferenceKind::Changed), "secret.compare"),
         (propose("app/db", Step::Put(MetadataPatch::default()), DifferenceKind::Same), "secret.read"),
@@ -174,9 +175,9 @@ fn a_proposal_is_a_read_only_if_its_diff_can_confirm_the_value() {
 #[test]
 fn an_inspection_is_a_read_only_if_the_rule_can_match_one_value() {
     for (rule, operation) in
-        [(ValueRule { length_min: 3, ..rules::rule("strong") }, "secret.compare"), (looking("strong"), "secret.read")]
+        [(ValueRule { length_min: 3, ..rules::rule("strong") }, "secret.compare"), (regex_rule("strong"), "secret.read")]
     {
-        let world = team(COMPARISONS_LEVEL).and(done(put_rule(rule)));
+        let world = world_with_two_copies(COMPARISONS_LEVEL).and(done(put_rule(rule)));
         for broken in [None, Some("strong")] {
             assert_eq!(
                 uses(&world.clone().when("otto", rollback_checked(broken))),
@@ -188,14 +189,15 @@ fn an_inspection_is_a_read_only_if_the_rule_can_match_one_value() {
 
 #[test]
 fn a_refusal_of_reuse_is_a_read_of_the_value_that_it_confirms() {
-    let world = team(COMPARISONS_LEVEL).and(done(put_rule(ValueRule { reuse: Reuse::Refuse, ..rules::rule("own") })));
+    let world =
+        world_with_two_copies(COMPARISONS_LEVEL).and(done(put_rule(ValueRule { reuse: Reuse::Refuse, ..rules::rule("own") })));
     assert_eq!(uses(&world.clone().when("ana", write(STAGING, "guess", SECRET))), ["secret.read production app/db v1 done"]);
     assert!(uses(&world.when("ana", write(STAGING, "guess", OTHER))).is_empty());
 }
 
 #[test]
 fn reuse_is_reported_only_to_a_caller_who_may_read_both_secrets() {
-    let world = team(COMPARISONS_LEVEL).and(done(write(STAGING, "guess", SECRET)));
+    let world = world_with_two_copies(COMPARISONS_LEVEL).and(done(write(STAGING, "guess", SECRET)));
     let guess = world.secret_in(STAGING, "guess").unwrap();
     let is_reported = |who| {
         let access = AccessContext::at(world.state.token(&world.credential(who)).unwrap(), world.now);
@@ -221,7 +223,7 @@ fn a_check_for_reuse_counts_what_it_could_not_compare_whatever_the_values_are() 
 #[test]
 fn a_hidden_secret_takes_no_place_among_those_that_a_date_is_inherited_from() {
     let hidden = (0..8).map(|number| done(write(HOME, format!("copy/{number}").leak(), SECRET)));
-    let world = hidden.fold(team(COMPARISONS_LEVEL), World::and);
+    let world = hidden.fold(world_with_two_copies(COMPARISONS_LEVEL), World::and);
     for guess in [SECRET, OTHER] {
         let world = world.clone().when("ana", write(STAGING, "first", guess)).when("ana", write(STAGING, "second", guess)).world;
         assert_eq!(origin(&world, STAGING, "first"), None);
@@ -246,14 +248,14 @@ fn the_date_of_a_patch_does_not_confirm_a_guess_of_the_fields_that_it_keeps() {
             }
         })
     };
-    let world = team(COMPARISONS_LEVEL).when("ana", write(STAGING, "guess", SECRET)).then_is_done();
+    let world = world_with_two_copies(COMPARISONS_LEVEL).when("ana", write(STAGING, "guess", SECRET)).then_is_done();
     let inherits = |who| origin(&world.clone().when(who, patch()).then_is_done(), HOME, "app/db").is_some();
     assert_eq!(["ana", "otto"].map(inherits), [false, true]);
 }
 
 #[test]
 fn the_date_of_a_write_that_a_reader_applies_does_not_confirm_the_guess_of_its_requester() {
-    let world = team(COMPARISONS_LEVEL).when("ana", write(STAGING, "app/db", SECRET)).then_is_done();
+    let world = world_with_two_copies(COMPARISONS_LEVEL).when("ana", write(STAGING, "app/db", SECRET)).then_is_done();
     let written = world.secret("app/db").created;
     let keeps_age = |requester| {
         let applied = world.clone().when(requester, plan_showing(DifferenceKind::Changed)).when("otto", apply_value(SECRET));

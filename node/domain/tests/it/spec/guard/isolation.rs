@@ -15,7 +15,7 @@ fn violated(words: &'static str, request: Request) -> Asked {
 fn reading_from_an_environment_without_any_access_is_a_violation_and_raises_an_alert() {
     let asked = violated("read list", read("db/other"))
         .then_denies("ana has no business in production (db/other): this attempt is recorded as a violation")
-        .recording(["secret.read production db/other violation", "alert.raise - ana in production done"])
+        .then_records(["secret.read production db/other violation", "alert.raise - ana in production done"])
         .by("ana");
     assert_eq!(alerts(&asked.world), [format!("violation critical {AT_STAGING} ×1")]);
 }
@@ -64,7 +64,7 @@ fn every_kind_of_request_to_an_isolated_environment_is_a_violation() {
 #[test]
 fn reads_of_many_secrets_raise_one_alert() {
     let asked =
-        given([granted_in("staging", "ana", "read", "*")]).when("ana", read_many(vec![("a", None), ("b", None)])).recording([
+        given([granted_in("staging", "ana", "read", "*")]).when("ana", read_many(vec![("a", None), ("b", None)])).then_records([
             "secret.read production a violation",
             "secret.read production b violation",
             "alert.raise - ana in production done",
@@ -89,7 +89,7 @@ fn a_caller_with_some_access_to_the_environment_is_denied_without_a_violation() 
 fn a_read_with_only_list_permission_gets_a_hint_and_a_note_but_another_folder_is_only_denied() {
     let attempt = |words: &'static str| {
         given([
-            crate::spec::members::all_understand(node_domain::operation::APPROVALS_LEVEL),
+            crate::spec::members::at_feature_level(node_domain::operation::APPROVALS_LEVEL),
             granted_in("staging", "ana", "read", "*"),
             granted_in("production", "ana", words, "web/*"),
             added_in("staging", "db/password", 1),
@@ -132,14 +132,14 @@ fn a_denial_in_the_api_layer_is_also_a_violation() {
         },
     });
     violated("read", denied_by_api)
-        .recording(["secret.patch production db/password violation", "alert.raise - ana in production done"]);
+        .then_records(["secret.patch production db/password violation", "alert.raise - ana in production done"]);
 }
 
 #[test]
 fn a_violation_retried_with_the_same_request_id_is_still_a_violation() {
     given([granted_in("staging", "ana", "create", "*")])
-        .when_under(9, 1, "ana", put("db/password"))
-        .when_under(9, 1, "ana", put("db/password"))
+        .when_with_id(9, 1, "ana", put("db/password"))
+        .when_with_id(9, 1, "ana", put("db/password"))
         .then_denies("ana has no business in production (db/password): this attempt is recorded as a violation");
 }
 

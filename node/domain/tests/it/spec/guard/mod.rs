@@ -47,20 +47,20 @@ pub(super) fn alerts(world: &World) -> Vec<String> {
 
 use super::world::wrapped_key;
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["alert-sinks"],
         prepare: |_| {},
         create: |world, number| world.establish_all([sink(item(number), Severity::Note)]),
         delete: |world, number| world.establish_all([guard(GuardCommand::DeleteSink { name: sink_name(item(number)) })]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["value-rules"],
         prepare: |_| {},
         create: |world, number| world.establish_all([rules::put_rule(rules::rule(item(number)))]),
         delete: |world, number| world.establish_all([guard(GuardCommand::DeleteRule { name: rules::rule(item(number)).name })]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["open-promotions"],
         prepare: |world| world.establish_all([put_in("staging", "app")]),
         create: |world, _| world.establish_all([promotions::plan(&[("app", "app")])]),

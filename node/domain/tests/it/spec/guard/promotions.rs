@@ -78,12 +78,13 @@ fn status(world: &World, id: u64) -> &'static str {
 fn an_approved_plan_writes_all_versions_atomically_and_the_journal_records_both_sides() {
     let (world, id) = planned();
     assert_eq!(status(&world, id), "open");
-    let world = world.when("bob", approve(id)).recording([&format!("promotion.approve production promotion v{id} done")]).world;
+    let world =
+        world.when("bob", approve(id)).then_records([&format!("promotion.approve production promotion v{id} done")]).world;
     assert_eq!(status(&world, id), "approved");
     let world = world
         .when("ana", apply(id))
         .then_versions([2, 1])
-        .recording([
+        .then_records([
             "secret.read staging app/db v2 done",
             "promotion.apply production app/db v2 done",
             "secret.read staging app/key v1 done",
@@ -104,9 +105,9 @@ fn an_approved_plan_writes_all_versions_atomically_and_the_journal_records_both_
 
 #[test]
 fn a_plan_refused_by_a_rule_records_reads_up_to_the_refused_item() {
-    use super::rules::{checked, looking, put_rule};
+    use super::rules::{checked, put_rule, regex_rule};
     let (world, id) = planned();
-    let world = world.when("bob", approve(id)).and(done(put_rule(looking("strong"))));
+    let world = world.when("bob", approve(id)).and(done(put_rule(regex_rule("strong"))));
     let apply_checked = move |broken: [Option<&'static str>; 2]| -> Request {
         Box::new(move |world| {
             let seal = |broken| {
@@ -133,8 +134,8 @@ fn a_plan_refused_by_a_rule_records_reads_up_to_the_refused_item() {
 #[test]
 fn retrying_an_approval_does_not_reveal_the_promotion_after_permission_is_lost() {
     let (world, id) = planned();
-    let world = world.when_under(1, 1, "bob", approve(id)).when_under(1, 1, "bob", approve(id)).then_is_done();
-    let asked = world.and(denied("bob", "approve", "*")).when_under(1, 1, "bob", approve(id));
+    let world = world.when_with_id(1, 1, "bob", approve(id)).when_with_id(1, 1, "bob", approve(id)).then_is_done();
+    let asked = world.and(denied("bob", "approve", "*")).when_with_id(1, 1, "bob", approve(id));
     asked.then_refuses(&format!("promotion {id} does not exist"));
 }
 
@@ -187,7 +188,7 @@ fn the_creator_of_the_requesting_token_cannot_approve_even_after_it_is_revoked()
     let world = world.when("root", approve(id)).then_denies(&expected(id, "root")).world;
     let world = world.when("ana", revoke("zoe")).then_is_done();
     let world = world.when("ana", approve(id)).then_denies(&expected(id, "ana")).world;
-    world.when("bob", approve(id)).recording([&format!("promotion.approve production promotion v{id} done")]);
+    world.when("bob", approve(id)).then_records([&format!("promotion.approve production promotion v{id} done")]);
 }
 
 #[test]
@@ -213,7 +214,7 @@ fn the_requester_cannot_approve_as_a_user_they_created() {
     let log_in: Request = Box::new(move |world| {
         let token = world.next_token_hash();
         let credential = world.state.identity().user(&name()).unwrap().credential;
-        world.hold("zed", token);
+        world.use_token("zed", token);
         let login = PasswordLogin { user: name(), credential, password_fits: true, factor: SecondFactor::None, token };
         Command::Login(Box::new(LoginCommand::Password(login)))
     });
@@ -227,19 +228,19 @@ fn the_requester_cannot_approve_as_a_user_they_created() {
 
 #[test]
 fn an_approval_by_what_may_be_the_same_person_raises_an_alert() {
-    let world = with_zoe().and(members::all_understand(ENTITIES_LEVEL));
+    let world = with_zoe().and(members::at_feature_level(ENTITIES_LEVEL));
     let world = world.and(granted_in("vault", "ana", "identities", "token/create-orphan"));
     // The alert is also raised when yan's token is an orphan.
     for orphan in [false, true] {
         let yan: Request = Box::new(move |world| {
             let spec = TokenSpec::plain(world.next_token_hash(), principal("yan"), vec![policy("of-ana")], 60_000);
-            world.hold("yan", spec.hash);
+            world.use_token("yan", spec.hash);
             Command::CreateToken(Box::new(TokenSpec { orphan, ..spec }))
         });
         let asked = world.clone().when("ana", yan).when("zoe", plan(&[("app/db", "app/db")]));
         let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
         let approved = format!("promotion.approve production promotion v{id} done");
-        let world = asked.when("yan", approve(id)).recording([approved.as_str(), "alert.raise - yan done"]).world;
+        let world = asked.when("yan", approve(id)).then_records([approved.as_str(), "alert.raise - yan done"]).world;
         let alert = world.state.guard().outbox.alerts().next_back().unwrap().text.clone();
         assert!(
             alert.ends_with("yan approved it, and ana created the tokens of both: check that they are two different people"),
@@ -381,7 +382,7 @@ fn promoting_a_value_requires_read_permission_on_its_source() {
         Command::Guard(Box::new(GuardCommand::PlanPromotion { from, to, items }))
     });
     let asked = world().when("ana", down).then_denies("ana may not read app/db in production: no rule allows it");
-    let asked = asked.recording(["promotion.plan production app/db denied"]);
+    let asked = asked.then_records(["promotion.plan production app/db denied"]);
     asked.when("ana", plan(&[("app/db", "app/db")])).then_is_done();
 }
 
@@ -419,7 +420,7 @@ fn a_plan_reveals_the_target_value_only_with_read_permission_and_is_recorded_as_
     let asked = world().when("ana", plan_with_difference(DifferenceKind::Changed));
     let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
     let planned = format!("promotion.plan production promotion v{id} done");
-    let asked = asked.recording([&planned, &planned, "secret.read production app/db v1 done"]).by("ana");
+    let asked = asked.then_records([&planned, &planned, "secret.read production app/db v1 done"]).by("ana");
     assert_eq!(difference_of(&asked.world), Difference { kind: DifferenceKind::Changed, from_bytes: 7, ..Difference::default() });
     // Asking again with another guess about the same versions is the same plan.
     let expected = format!("the same plan of ana, promotion {id}, exists already");
@@ -458,7 +459,7 @@ fn a_plan_appears_not_to_exist_to_an_unrelated_caller() {
         .when("dan", apply(id))
         .then_refuses(&expected)
         .when("bob", guard(GuardCommand::ReadPromotion { id }))
-        .recording([&format!("promotion.read production promotion-{id} done")]);
+        .then_records([&format!("promotion.read production promotion-{id} done")]);
 }
 
 #[test]
@@ -575,9 +576,9 @@ fn promotions_are_bounded_and_finished_ones_are_evicted() {
 
 #[test]
 fn a_retried_plan_request_creates_only_one_plan() {
-    let asked = world().when_under(7, 7, "ana", plan(&[("app/db", "app/db")]));
+    let asked = world().when_with_id(7, 7, "ana", plan(&[("app/db", "app/db")]));
     let Ok(node_domain::CommandReply::Versions(first)) = asked.answer.clone() else { panic!("{:?}", asked.answer) };
-    let again = asked.when_under(7, 7, "ana", plan(&[("app/db", "app/db")]));
+    let again = asked.when_with_id(7, 7, "ana", plan(&[("app/db", "app/db")]));
     assert_eq!(again.answer, Ok(node_domain::CommandReply::Versions(first)));
     assert_eq!(again.world.state.guard().promotions.plans().count(), 1);
 }
@@ -596,7 +597,7 @@ fn environment_settings_need_governance_permission_and_are_validated() {
         .then_refuses("name at least one setting to change")
         .when("root", require_approvals(0))
         // Allowing promotions without any approval raises an alert.
-        .recording(["environment.set production - done", "alert.raise - promotions to production done"]);
+        .then_records(["environment.set production - done", "alert.raise - promotions to production done"]);
 }
 
 #[test]
@@ -616,10 +617,10 @@ fn a_plan_that_needs_approval_notifies_people_and_pages_nobody() {
     };
     let before_upgrade = world().and(done(sink("chat", Severity::Warning))).and(done(sink("on-call", Severity::Critical)));
     assert!(notified(before_upgrade.clone()).is_empty());
-    let upgraded = before_upgrade.and(members::all_understand(MAINTENANCE_LEVEL));
+    let upgraded = before_upgrade.and(members::at_feature_level(MAINTENANCE_LEVEL));
     let upgraded = upgraded.and(pager("pager", Vec::new())).and(pager("opted-in", vec![AlertKind::Approval]));
     assert_eq!(notified(upgraded.clone()), ["chat", "opted-in"]);
-    let newest = upgraded.clone().and(members::all_understand(node_domain::operation::APPROVALS_LEVEL));
+    let newest = upgraded.clone().and(members::at_feature_level(node_domain::operation::APPROVALS_LEVEL));
     let newest = newest.and(pager("outcomes", vec![AlertKind::ApprovalOutcome]));
     let sinks = newest.state.guard().outbox.sinks_for(AlertKind::ApprovalOutcome, Severity::Note);
     assert_eq!(sinks.map(|sink| sink.name.to_string()).collect::<Vec<_>>(), ["outcomes"]);
@@ -633,7 +634,7 @@ fn a_promotion_is_cancelled_when_its_requester_leaves() {
         [(APPROVALS_LEVEL, "ana", "cancelled"), (APPROVALS_LEVEL, "bob", "open"), (CREDENTIALS_LEVEL, "ana", "open")]
     {
         let (world, id) = planned();
-        let world = world.and(crate::spec::members::all_understand(level));
+        let world = world.and(crate::spec::members::at_feature_level(level));
         let world = world.and(done(create_user(leaver, &["of-bob"]))).and(done(disable(leaver)));
         assert_eq!(status(&world, id), state);
     }

@@ -56,7 +56,7 @@ fn a_value_that_breaks_a_rule_is_refused_recorded_and_reported_without_revealing
     let asked = given([done(put_rule(rule("strong")))])
         .when("root", put_checked("production", "db/password", 1, Some("strong")))
         .then_refuses("rule strong refuses the value of db/password in production: the value must contain a digit")
-        .recording(["secret.put production db/password refused", "alert.raise - root: rule strong done"]);
+        .then_records(["secret.put production db/password refused", "alert.raise - root: rule strong done"]);
     assert_eq!(alerts(&asked.world), ["governance note root: rule strong ×1"]);
     asked.when("root", put_checked("production", "db/password", 1, None)).then_writes(1);
 }
@@ -212,7 +212,7 @@ fn rules_need_governance_permission_and_are_versioned_and_bounded() {
     let mut world = world
         .when("ana", put_rule(rule("strong")))
         .then_versions([1])
-        .recording(["rule.put - strong done"])
+        .then_records(["rule.put - strong done"])
         .when("ana", put_rule(rule("strong")))
         .then_versions([2])
         .when("bob", put_rule(rule("weak")))
@@ -220,9 +220,9 @@ fn rules_need_governance_permission_and_are_versioned_and_bounded() {
         .when("bob", guard(GuardCommand::ListRules))
         .then_denies("bob may not governance  in the system: no rule allows it")
         .when("ana", guard(GuardCommand::CheckRules { environment: Some(environment("production")) }))
-        .recording(["rule.check production - done"])
+        .then_records(["rule.check production - done"])
         .when("ana", guard(GuardCommand::DeleteRule { name: RuleName::parse("strong").unwrap() }))
-        .recording(["rule.delete - strong done"])
+        .then_records(["rule.delete - strong done"])
         .when("ana", guard(GuardCommand::DeleteRule { name: RuleName::parse("strong").unwrap() }))
         .then_refuses("rule for values strong does not exist")
         .when("ana", put_rule(ValueRule { environment: Some(environment("nowhere")), ..rule("x") }))
@@ -250,7 +250,7 @@ fn move_checked(to: &'static str, broken: Option<&'static str>) -> Request {
     })
 }
 
-pub(crate) fn retype_held(broken: Option<&'static str>) -> Request {
+pub(crate) fn retype_stored_value(broken: Option<&'static str>) -> Request {
     Box::new(move |world| {
         let held = stored_value_check(world, SecretType::Password, broken);
         let about = of_type(SecretType::Password);
@@ -284,14 +284,14 @@ fn a_move_checks_soft_deleted_versions_against_the_rules_but_not_destroyed_ones(
 #[test]
 fn changing_the_type_of_a_secret_checks_the_rules_for_the_new_type() {
     given([added("app/db", 1), done(put_rule(rule("strong")))])
-        .when("root", retype_held(Some("strong")))
+        .when("root", retype_stored_value(Some("strong")))
         .then_refuses("rule strong refuses the value of app/db in production: the value must contain a digit")
         .when("root", set_metadata("app/db", described("as before")))
-        .when("root", retype_held(None))
-        .recording(["secret.set-metadata production app/db done"]);
+        .when("root", retype_stored_value(None))
+        .then_records(["secret.set-metadata production app/db done"]);
 }
 
-pub(crate) fn looking(name: &str) -> ValueRule {
+pub(crate) fn regex_rule(name: &str) -> ValueRule {
     ValueRule { regex: Some("[a-m].*".into()), ..rule(name) }
 }
 
@@ -319,7 +319,7 @@ fn triggering_a_rule_that_inspects_a_value_requires_read_permission_and_is_recor
     let world = || {
         given([
             added("app/db", 1),
-            done(put_rule(looking("strong"))),
+            done(put_rule(regex_rule("strong"))),
             granted("eve", "governance metadata update create delete", "*"),
             granted("ana", "metadata update create delete read", "*"),
         ])
@@ -328,7 +328,7 @@ fn triggering_a_rule_that_inspects_a_value_requires_read_permission_and_is_recor
         "eve may not read app/db in production: no rule allows it, and the value rule strong inspects the value stored there";
     for broken in [None, Some("strong")] {
         world()
-            .when("eve", retype_held(broken))
+            .when("eve", retype_stored_value(broken))
             .then_denies(expected)
             .when("eve", patch_checked(broken))
             .then_denies(expected)
@@ -336,16 +336,16 @@ fn triggering_a_rule_that_inspects_a_value_requires_read_permission_and_is_recor
             .then_denies(expected);
     }
     let read = "secret.read production app/db v1 done";
-    world().when("ana", retype_held(None)).recording([read, "secret.set-metadata production app/db done"]);
-    world().when("ana", patch_checked(None)).recording([read, "secret.patch production app/db v2 done"]);
-    world().when("ana", rollback_checked(None)).recording([read, "secret.rollback production app/db v2 done"]);
-    world().when("ana", move_checked("db/main", None)).recording([read, "secret.move production app/db done"]);
+    world().when("ana", retype_stored_value(None)).then_records([read, "secret.set-metadata production app/db done"]);
+    world().when("ana", patch_checked(None)).then_records([read, "secret.patch production app/db v2 done"]);
+    world().when("ana", rollback_checked(None)).then_records([read, "secret.rollback production app/db v2 done"]);
+    world().when("ana", move_checked("db/main", None)).then_records([read, "secret.move production app/db done"]);
     // A refusal also reveals something about the value.
     let alert = "alert.raise - ana: rule strong done";
     let refused = |request, word: &str| {
-        world().when("ana", request).recording([&format!("secret.{word} production app/db refused"), read, alert]);
+        world().when("ana", request).then_records([&format!("secret.{word} production app/db refused"), read, alert]);
     };
-    refused(retype_held(Some("strong")), "set-metadata");
+    refused(retype_stored_value(Some("strong")), "set-metadata");
     refused(patch_checked(Some("strong")), "patch");
     refused(rollback_checked(Some("strong")), "rollback");
     refused(move_checked("db/main", Some("strong")), "move");
@@ -355,6 +355,6 @@ fn triggering_a_rule_that_inspects_a_value_requires_read_permission_and_is_recor
 fn a_rule_that_inspects_no_value_does_not_require_read_permission() {
     let short = ValueRule { reuse: Reuse::Alert, ..rule("short") };
     given([added("app/db", 1), done(put_rule(short)), granted("eve", "metadata update", "*")])
-        .when("eve", retype_held(None))
-        .recording(["secret.set-metadata production app/db done"]);
+        .when("eve", retype_stored_value(None))
+        .then_records(["secret.set-metadata production app/db done"]);
 }

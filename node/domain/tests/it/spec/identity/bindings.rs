@@ -1,4 +1,6 @@
 //! Creating an issuer or certificate role that admits more people than intended causes a warning.
+//!
+//! An *issuer* is an identity provider whose JWTs are accepted for login.
 
 use super::*;
 use node_domain::identity::{CertRole, Issuer, IssuerKeys, NONCE, NameGlob, OIDC_ONLY};

@@ -1,61 +1,74 @@
 //! How to create and delete the items that count towards each capacity limit for identities.
 
 use super::*;
-use crate::spec::capacity::{Turnover, item};
+use crate::spec::capacity::{CapacityFixture, item};
 use node_domain::areas::entities::Action;
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["users"],
         prepare: |_| {},
-        create: |world, number| world.establish_all([create_user(item(number), gives(&["root"]))]),
-        delete: |world, number| world.establish_all([asks(IdentityCommand::DeleteUser { name: called(item(number)) })]),
+        create: |world, number| world.establish_all([create_user(item(number), login_grants(&["root"]))]),
+        delete: |world, number| {
+            world.establish_all([identity_request(IdentityCommand::DeleteUser { name: called(item(number)) })])
+        },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["machines"],
         prepare: |_| {},
         create: |world, number| world.establish_all([machine(item(number), u128::from(number).to_be_bytes())]),
-        delete: |world, number| world.establish_all([asks(IdentityCommand::DeleteMachine { name: called(item(number)) })]),
+        delete: |world, number| {
+            world.establish_all([identity_request(IdentityCommand::DeleteMachine { name: called(item(number)) })])
+        },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["cert-roles"],
         prepare: |_| {},
         create: |world, number| {
             let name = called(item(number));
             let common_names = vec!["web".to_owned()];
-            let grants = gives(&["root"]);
-            world.establish_all([asks(IdentityCommand::PutCertRole { name, names: Vec::new(), common_names, grants })]);
+            let grants = login_grants(&["root"]);
+            world.establish_all([identity_request(IdentityCommand::PutCertRole {
+                name,
+                names: Vec::new(),
+                common_names,
+                grants,
+            })]);
         },
-        delete: |world, number| world.establish_all([asks(IdentityCommand::DeleteCertRole { name: called(item(number)) })]),
+        delete: |world, number| {
+            world.establish_all([identity_request(IdentityCommand::DeleteCertRole { name: called(item(number)) })])
+        },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["issuers"],
         prepare: |world| world.establish_all([put_policy("readers", vec![])]),
         create: |world, number| world.establish_all([groups::issuer(item(number), None)]),
-        delete: |world, number| world.establish_all([asks(IdentityCommand::DeleteIssuer { name: called(item(number)) })]),
+        delete: |world, number| {
+            world.establish_all([identity_request(IdentityCommand::DeleteIssuer { name: called(item(number)) })])
+        },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["secret-ids", "all-secret-ids"],
         prepare: |world| world.establish_all([machine("ci", logins::ROLE_ID)]),
         create: |world, number| world.establish_all([logins::issue(hash_of(number), 0, 0)]),
         delete: |world, number| {
             let accessor = Accessor::from_hash(&hash_of(number));
-            world.establish_all([asks(IdentityCommand::RevokeSecretId { machine: called("ci"), accessor })]);
+            world.establish_all([identity_request(IdentityCommand::RevokeSecretId { machine: called("ci"), accessor })]);
         },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["logins"],
         prepare: |world| world.establish_all([machine("ci", logins::ROLE_ID), logins::issue([1; 32], 0, 0)]),
         create: |world, _| world.establish_all([logins::machine_logs_in(logins::ROLE_ID, [1; 32])]),
         delete: |world, _| later_ms(60_000)(world),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["entities"],
         prepare: |_| {},
         create: |world, number| world.establish_all([groups::put_entity(item(number), &[])]),
         delete: |world, number| world.establish_all([groups::named(item(number), Action::DeleteEntity)]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["group-members"],
         prepare: |_| {},
         create: |world, number| {
@@ -63,30 +76,30 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
         },
         delete: |world, number| world.establish_all([groups::named(item(number), Action::DeleteEntity)]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["cubbyhole-values", "cubbyhole-bytes", "all-cubbyhole-values", "all-cubbyhole-bytes"],
         prepare: |_| {},
         create: |world, number| world.establish_all([cubbyholes::write_cubbyhole(item(number), 4096)]),
         delete: |world, number| world.establish_all([cubbyholes::delete_cubbyhole(item(number))]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["wrappings", "wrapped-bytes", "all-wrappings", "all-wrapped-bytes"],
         prepare: |_| {},
         create: |world, number| {
             let hash = hash_of(number);
             let payload = vec![0; 4096].into();
             let spec = WrapSpec { hash, payload, about: String::new(), ttl_ms: 60_000, of: None };
-            world.establish_all([asks(IdentityCommand::Wrap(spec))]);
+            world.establish_all([identity_request(IdentityCommand::Wrap(spec))]);
         },
         delete: |world, _| later_ms(60_000)(world),
     },
 ];
 
 fn machine(name: &str, role_id: [u8; 16]) -> Request {
-    asks(IdentityCommand::CreateMachine {
+    identity_request(IdentityCommand::CreateMachine {
         name: called(name),
         role_id,
-        grants: gives(&["root"]),
+        grants: login_grants(&["root"]),
         secret_ttl_ms: 0,
         secret_uses: 0,
     })

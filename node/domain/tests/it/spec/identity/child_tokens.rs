@@ -7,7 +7,7 @@ use node_domain::operation::NEWEST_LEVEL;
 use node_domain::policy::{AccessRequest, Conditions, Rule, TestedCaller};
 
 /// Ana has logged in. She may read `recent` for 10 seconds, `strict` with a second factor, and `db` through the group `ops`.
-fn team() -> World {
+fn world_with_login() -> World {
     let recent = Conditions { token_age_ms_max: Some(10_000), ..Conditions::default() };
     let strict = Conditions { mfa: true, ..Conditions::default() };
     let own = vec![
@@ -16,13 +16,13 @@ fn team() -> World {
         Rule { conditions: strict, ..rule("read", "strict") },
     ];
     given([
-        members::all_understand(NEWEST_LEVEL),
+        members::at_feature_level(NEWEST_LEVEL),
         added("recent", 1),
         added("strict", 1),
         added("db", 1),
         done(put_policy("own", own)),
         done(put_policy("db", vec![rule("read", "db")])),
-        done(create_user("ana", gives(&["own"]))),
+        done(create_user("ana", login_grants(&["own"]))),
         done(put_entity("ana", &[])),
         done(link("ana", "ana")),
         done(internal("ops", &["db"], &["ana"], &[])),
@@ -36,7 +36,7 @@ fn with_token(mut world: World, creator: &str, holder: &str, orphan: bool) -> Wo
     let hash = world.next_token_hash();
     let spec = TokenSpec { orphan, ..TokenSpec::plain(hash, principal(holder), vec![policy("own"), policy("db")], 50_000) };
     world.establish_as(creator, Command::CreateToken(Box::new(spec)));
-    world.hold(holder, hash);
+    world.use_token(holder, hash);
     world
 }
 
@@ -54,7 +54,7 @@ fn without_group(world: World) -> World {
 
 #[test]
 fn descendants_are_as_old_as_their_login_and_have_its_second_factor() {
-    let world = with_descendants(team().and(later_ms(8_000)));
+    let world = with_descendants(world_with_login().and(later_ms(8_000)));
     let later = world.clone().and(later_ms(3_000));
     for who in ["ana", "child", "grandchild"] {
         assert!(may_read(&world, who, "recent"), "{who}");
@@ -65,7 +65,7 @@ fn descendants_are_as_old_as_their_login_and_have_its_second_factor() {
 
 #[test]
 fn orphans_and_tokens_from_root_have_their_own_age_and_keep_their_policies() {
-    let world = team().and(done(create_environment("vault"))).and(later_ms(11_000));
+    let world = world_with_login().and(done(create_environment("vault"))).and(later_ms(11_000));
     let world = without_group(with_token(with_token(world, "ana", "orphan", true), "root", "issued", false));
     for who in ["orphan", "issued"] {
         assert!(may_read(&world, who, "recent") && may_read(&world, who, "db"), "{who}");
@@ -76,7 +76,7 @@ fn orphans_and_tokens_from_root_have_their_own_age_and_keep_their_policies() {
 
 #[test]
 fn a_policy_test_can_assume_another_age_for_a_child() {
-    let world = with_descendants(team().and(later_ms(11_000)));
+    let world = with_descendants(world_with_login().and(later_ms(11_000)));
     let child = world.state.token_by_accessor(&world.accessor("child")).unwrap();
     for (token_age_ms, expected) in [(None, false), (Some(1_000), true)] {
         let request = AccessRequest { token_age_ms, ..question(TestedCaller::Oneself, "recent") };
@@ -86,7 +86,7 @@ fn a_policy_test_can_assume_another_age_for_a_child() {
 
 #[test]
 fn descendants_have_the_policy_of_a_group_only_while_their_login_does() {
-    let world = with_descendants(team());
+    let world = with_descendants(world_with_login());
     let lost = without_group(world.clone());
     let regained = lost.clone().and(done(internal("ops", &["db"], &["ana"], &[])));
     for who in ["ana", "child", "grandchild"] {
@@ -98,18 +98,20 @@ fn descendants_have_the_policy_of_a_group_only_while_their_login_does() {
 
 #[test]
 fn a_lost_policy_cannot_be_granted_or_regained_as_an_orphan() {
-    let world = without_group(with_descendants(team().and(done(create_environment("vault")))));
+    let world = without_group(with_descendants(world_with_login().and(done(create_environment("vault")))));
     let world = world.when("child", create_token("other", &["db"])).then_fails_with("only the holder of a policy may grant it");
     let accessor = world.accessor("ana");
-    world.when("ana", asks(IdentityCommand::RevokeAlone { accessor })).then_fails_with("would give it back");
+    world.when("ana", identity_request(IdentityCommand::RevokeAlone { accessor })).then_fails_with("would give it back");
 }
 
 #[test]
 fn a_client_cannot_declare_policies_as_inherited() {
-    let mut world = team();
+    let mut world = world_with_login();
     let hash = world.next_token_hash();
     let mut note = TokenAttributes::new(Accessor::from_hash(&hash));
     note.metadata.insert(TokenAttributes::INHERITED.to_owned(), "own".to_owned());
     let spec = TokenSpec::plain(hash, principal("child"), vec![policy("own")], 1_000);
-    world.when("ana", asks(IdentityCommand::CreateToken(Box::new(VaultTokenSpec { spec, note })))).then_fails_with("is reserved");
+    world
+        .when("ana", identity_request(IdentityCommand::CreateToken(Box::new(VaultTokenSpec { spec, note }))))
+        .then_fails_with("is reserved");
 }

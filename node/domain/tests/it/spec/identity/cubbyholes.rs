@@ -1,15 +1,17 @@
 //! A token's cubbyhole is private to that token and is deleted with it.
+//!
+//! A *cubbyhole* is Vault's name for per-token storage.
 
 use super::*;
 use node_domain::identity::CubbyholeCommand;
 
 pub(super) fn write_cubbyhole(at: &str, bytes: usize) -> Request {
     let payload = [b"<<ciphertext>>".to_vec(), vec![0; bytes]].concat().into();
-    asks(IdentityCommand::Cubbyhole(CubbyholeCommand::Write { path: path(at), payload }))
+    identity_request(IdentityCommand::Cubbyhole(CubbyholeCommand::Write { path: path(at), payload }))
 }
 
 pub(super) fn delete_cubbyhole(at: &str) -> Request {
-    asks(IdentityCommand::Cubbyhole(CubbyholeCommand::Delete { path: path(at) }))
+    identity_request(IdentityCommand::Cubbyhole(CubbyholeCommand::Delete { path: path(at) }))
 }
 
 fn stored_paths(world: &World, who: &str) -> Vec<String> {
@@ -19,7 +21,7 @@ fn stored_paths(world: &World, who: &str) -> Vec<String> {
 #[test]
 fn each_token_has_a_private_cubbyhole_that_is_deleted_with_it() {
     let world = given([at_cubbyhole_level(), holds_token("ana", &["root"], 0), holds_token("bob", &["root"], 0)]);
-    let asked = world.when("ana", write_cubbyhole("note", 1)).recording(["cubbyhole.write - note done"]);
+    let asked = world.when("ana", write_cubbyhole("note", 1)).then_records(["cubbyhole.write - note done"]);
     let world =
         asked.when("ana", write_cubbyhole("a/b", 1)).then_is_done().when("bob", write_cubbyhole("note", 2)).then_is_done();
     assert_eq!(

@@ -9,13 +9,13 @@ use node_domain::policy::Rule;
 
 /// Writes an LDAP role at this mount for users who have the claim, or for all users if there is no claim.
 fn put_ldap_role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy: &str) -> Request {
-    asks(IdentityCommand::PutIssuer(Box::new(Issuer {
+    identity_request(IdentityCommand::PutIssuer(Box::new(Issuer {
         name: called(name),
         url: "ldaps://dc1.example.org".into(),
         audience: "-".into(),
         keys: IssuerKeys::for_ldap(mount),
         bound_claims: claim.into_iter().map(|(claim, wanted)| (claim.to_owned(), wanted.to_owned())).collect(),
-        grants: gives(&[policy]),
+        grants: login_grants(&[policy]),
         version: 0,
         updated: Stamp(0),
     })))
@@ -27,7 +27,7 @@ pub(super) fn role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy:
 
 fn directory() -> World {
     let policies = ["staff", "ops", "hers", "admin"].map(|name| done(put_policy(name, vec![rule("read", "*")])));
-    let world = policies.into_iter().fold(given([members::all_understand(LDAP_LEVEL)]), World::and);
+    let world = policies.into_iter().fold(given([members::at_feature_level(LDAP_LEVEL)]), World::and);
     let roles = [
         role("ldap.people", "ldap", None, "staff"),
         role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "ops"),
@@ -42,7 +42,7 @@ fn directory() -> World {
 fn ldap_login(issuer: &'static str, name: &'static str, roles: &'static [&'static str]) -> Request {
     Box::new(move |world| {
         let token = world.next_token_hash();
-        world.hold(name, token);
+        world.use_token(name, token);
         let version = world.state.identity().issuer(&called(issuer)).map_or(0, |issuer| issuer.version);
         let expires = world.now.plus_ms(30_000).as_clock_time();
         let person = JwtLogin { issuer: called(issuer), version, subject: name.into(), id: String::new(), expires, token };
@@ -68,7 +68,7 @@ fn a_user_gets_the_policies_of_the_directory_their_groups_and_their_user_entry()
 
 #[test]
 fn ldap_login_requires_its_feature_level() {
-    let world = given([members::all_understand(LDAP_LEVEL - 1)]);
+    let world = given([members::at_feature_level(LDAP_LEVEL - 1)]);
     world
         .when("nobody", ldap_login("ldap.people", "ana", &[]))
         .then_refuses("the cluster is at feature level 5, not 6, which LDAP login needs: let every node run this release first");
@@ -85,7 +85,7 @@ fn a_user_cannot_remove_a_denial_that_comes_from_their_directory_group() {
     let held = "you cannot change a policy that you hold, unless you hold the policy root";
     let refused = format!("jwt/ldap.people/ana may not remove policy no-a in the system: {held}");
     let without = put_ldap_role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "keepers");
-    let delete_role = asks(IdentityCommand::DeleteIssuer { name: called("ldap.groups.ops") });
+    let delete_role = identity_request(IdentityCommand::DeleteIssuer { name: called("ldap.groups.ops") });
     let asked = world.when("ana", without).then_denies(&refused).when("ana", delete_role).then_denies(&refused);
     asked.and(role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "keepers"));
 }
@@ -113,13 +113,13 @@ fn a_user_cannot_write_a_policy_that_a_directory_group_may_grant_them() {
 
 #[test]
 fn a_jwt_issuer_does_not_accept_ldap_logins() {
-    let jwt_issuer = done(asks(IdentityCommand::PutIssuer(Box::new(Issuer {
+    let jwt_issuer = done(identity_request(IdentityCommand::PutIssuer(Box::new(Issuer {
         name: called("ci"),
         url: "https://ci.example.org".into(),
         audience: "holdfast".into(),
         keys: IssuerKeys::Inline("{}".into()),
         bound_claims: Default::default(),
-        grants: gives(&["staff"]),
+        grants: login_grants(&["staff"]),
         version: 0,
         updated: Stamp(0),
     }))));

@@ -1,4 +1,6 @@
 //! Entities and groups: what their policies add to the tokens of logins, and who may change them.
+//!
+//! An *entity* is one person or application across its logins. An *alias* links one login to it.
 
 use super::mounts::{JWT, issuer, settings};
 use super::*;
@@ -34,7 +36,7 @@ pub(in crate::spec) fn look(operation: Operation) -> Request {
 
 fn read_entry(operation: Operation, subject: &'static str, entry: Option<EntityId>) -> Request {
     Box::new(move |world| {
-        members::all_understand(ENTITIES_LEVEL)(world);
+        members::at_feature_level(ENTITIES_LEVEL)(world);
         let subject = subject.to_owned();
         Command::Area(Box::new(AreaCommand::Entities(EntitiesCommand::Look { operation, subject, entry })))
     })
@@ -47,7 +49,7 @@ pub(in crate::spec) fn change(
 ) -> Request {
     let subject = subject.to_owned();
     Box::new(move |world| {
-        members::all_understand(ENTITIES_LEVEL)(world);
+        members::at_feature_level(ENTITIES_LEVEL)(world);
         let changes = changes(world);
         Command::Area(Box::new(AreaCommand::Entities(EntitiesCommand::Change { operation, subject, changes })))
     })
@@ -60,7 +62,7 @@ pub(in crate::spec) fn meet(name: &'static str) -> Request {
 /// Reports that the principal `who` has logged in at a mount with the alias `name`.
 pub(super) fn report_alias_login(mount: &'static str, who: &'static str, name: &'static str) -> Request {
     Box::new(move |world| {
-        members::all_understand(ENTITIES_LEVEL)(world);
+        members::at_feature_level(ENTITIES_LEVEL)(world);
         let ids = [EntityId([8; 16]), EntityId([9; 16])];
         let alias_login = AliasLogin { principal: principal(who), mount: mount.into(), name: name.into(), ids };
         Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Entities(EntitiesSystemCommand::Meet(alias_login)))))
@@ -206,7 +208,7 @@ fn a_caller_cannot_give_an_entity_a_policy_they_do_not_hold() {
         proven: None,
     });
     let world = world
-        .when("ida", asks(change))
+        .when("ida", identity_request(change))
         .then_denies("ida may not grant policy readers in the system: only the holder of a policy may grant it");
     let world = world.when("root", puts(1, entity(&["root"]))).then_refuses("policies cannot contain root").world;
     world.when("nobody", puts(1, entity(&[]))).then_is_not_authenticated();
@@ -217,7 +219,7 @@ fn put_cert_role(policies: &[&str]) -> Request {
     let name = called("web");
     let names = Vec::new();
     let common_names = vec!["web".to_owned()];
-    asks(IdentityCommand::PutCertRole { name, names, common_names, grants: gives(policies) })
+    identity_request(IdentityCommand::PutCertRole { name, names, common_names, grants: login_grants(policies) })
 }
 
 #[test]
@@ -252,7 +254,8 @@ fn a_denial_on_one_entity_does_not_apply_to_everyone_a_login_role_admits() {
 #[test]
 fn the_manager_of_one_entity_cannot_attach_the_login_of_another_to_it() {
     let boss = Entity { name: "boss".into(), ..Entity::default() };
-    let mut world = with_ana().and(done(create_user("boss", gives(&["readers"])))).and(done(puts(6, EntryBody::Entity(boss))));
+    let mut world =
+        with_ana().and(done(create_user("boss", login_grants(&["readers"])))).and(done(puts(6, EntryBody::Entity(boss))));
     world = world.and(granted("eve", "identities", "entity/ana")).and(granted("eve", "identities", "group/ops"));
     let member = group("ops", &[], &[EntityId([6; 16])], &[]);
     for (id, about) in [(4, login("boss", &["boss"])), (4, login("boss", &[])), (2, member)] {
@@ -272,7 +275,7 @@ fn a_deny_on_an_entity_name_also_applies_to_lookups_by_id_or_other_case() {
         world.clone().when("eve", read_entry(Operation::EntityRead, called, Some(ANA))).then_denies(expected);
     }
     let asked = world.when("eve", read_entry(Operation::EntityRead, "entity/nobody", None));
-    asked.recording(["entity.read - entity/nobody done"]);
+    asked.then_records(["entity.read - entity/nobody done"]);
 }
 
 #[test]
@@ -300,7 +303,7 @@ fn a_user_with_a_denial_may_remove_other_members_who_lose_no_denial() {
     let ops = |members: &[EntityId]| puts(2, group("ops", &["keepers", "no-a"], members, &[]));
     let all = |members: &[EntityId]| puts(3, group("all", &["no-a"], members, &[]));
     let world = with_ana().and(done(put_policy("keepers", vec![rule("identities", "*")])));
-    let world = world.and(done(put_policy("no-a", vec![denial]))).and(done(create_user("boss", gives(&["readers"]))));
+    let world = world.and(done(put_policy("no-a", vec![denial]))).and(done(create_user("boss", login_grants(&["readers"]))));
     let world = world.and(done(puts(6, EntryBody::Entity(boss)))).and(done(puts(7, alias))).and(done(ops(&[ANA, BOSS])));
     let refused = "ana may not remove policy no-a in the system: you cannot change a policy that you hold, unless you hold the policy \
          root";
@@ -309,7 +312,7 @@ fn a_user_with_a_denial_may_remove_other_members_who_lose_no_denial() {
     let world = world.and(done(all(&[BOSS]))).when("ana", ops(&[ANA])).then_is_done();
     let world = world.when("ana", all(&[])).then_denies(refused).world;
     // The boss's user is deleted.
-    let world = world.and(done(asks(IdentityCommand::DeleteUser { name: called("boss") })));
+    let world = world.and(done(identity_request(IdentityCommand::DeleteUser { name: called("boss") })));
     world.when("ana", all(&[])).then_is_done();
 }
 
@@ -328,7 +331,7 @@ fn concurrently_changed_entries_are_not_overwritten() {
 
 #[test]
 fn a_login_is_linked_to_an_entity_by_its_alias_at_the_mount() {
-    let world = given(a_user()).when("nobody", meet("ana")).by("holdfast").recording(["entity.met - ana done"]).then_is_done();
+    let world = given(a_user()).when("nobody", meet("ana")).by("holdfast").then_records(["entity.met - ana done"]).then_is_done();
     let entities = &world.state.areas().entities;
     let (entry, _) = entities.entity_for(&principal("ana")).unwrap();
     assert_eq!((entry.id, entities.count()), (EntityId([8; 16]), 2));
@@ -402,10 +405,14 @@ fn jwt_subjects_and_certificate_uris_that_differ_in_case_are_different_people() 
     let world = world.when("nobody", report_alias_login(JWT.as_str(), "jwt/jobs/app:main", "App:Main")).then_is_done();
     assert_eq!(world.state.areas().entities.entity_for(&principal("jwt/jobs/app:main")).unwrap().0.id, ANA);
     let names = vec![NameGlob::parse("spiffe://shop/*").unwrap()];
-    let role =
-        IdentityCommand::PutCertRole { name: called("mesh"), names, common_names: Vec::new(), grants: gives(&["readers"]) };
+    let role = IdentityCommand::PutCertRole {
+        name: called("mesh"),
+        names,
+        common_names: Vec::new(),
+        grants: login_grants(&["readers"]),
+    };
     let known = login_at("cert_1", ANA, "spiffe://shop/web", &["cert/mesh/spiffe://shop/web"]);
-    let world = world.and(done(asks(role))).and(done(puts(6, known)));
+    let world = world.and(done(identity_request(role))).and(done(puts(6, known)));
     let refused = "\"spiffe://shop/web\" is already the name of another user at that mount";
     let world = world
         .when("nobody", report_alias_login("cert_1", "cert/mesh/spiffe://shop/Web", "spiffe://shop/Web"))
@@ -418,8 +425,8 @@ fn jwt_subjects_and_certificate_uris_that_differ_in_case_are_different_people() 
 fn the_same_name_in_certificates_of_two_authorities_is_two_people() {
     let role = |name: &str, authority: &str| {
         let names = vec![NameGlob::parse(authority).unwrap()];
-        let grants = gives(&["readers"]);
-        done(asks(IdentityCommand::PutCertRole { name: called(name), names, common_names: Vec::new(), grants }))
+        let grants = login_grants(&["readers"]);
+        done(identity_request(IdentityCommand::PutCertRole { name: called(name), names, common_names: Vec::new(), grants }))
     };
     let world = with_ana().and(role("people", "signed-by:aa")).and(role("admins", "signed-by:aa"));
     let world = world.and(role("partners", "signed-by:bb")).and(done(puts(1, entity(&["writers"]))));

@@ -26,7 +26,7 @@ pub(super) fn named(name: &'static str, action: Action) -> Request {
 }
 
 pub(super) fn put_entity(name: &'static str, policies: &[&str]) -> Request {
-    named(name, Action::PutEntity(EntitySettings { policies: gives(policies).policies, ..EntitySettings::default() }))
+    named(name, Action::PutEntity(EntitySettings { policies: login_grants(policies).policies, ..EntitySettings::default() }))
 }
 
 pub(super) fn link(name: &'static str, login: &str) -> Request {
@@ -35,13 +35,16 @@ pub(super) fn link(name: &'static str, login: &str) -> Request {
 
 pub(super) fn internal(name: &'static str, policies: &[&str], members: &[&str], subgroups: &[&str]) -> Request {
     let [members, subgroups] = [members, subgroups].map(|names| names.iter().map(|name| (*name).to_owned()).collect());
-    named(name, Action::PutGroup(GroupSettings { policies: gives(policies).policies, members, subgroups, ..Default::default() }))
+    named(
+        name,
+        Action::PutGroup(GroupSettings { policies: login_grants(policies).policies, members, subgroups, ..Default::default() }),
+    )
 }
 
 /// An external group for the group `alias` at the issuer `idp`.
 fn external(name: &'static str, policies: &[&str], alias: &str) -> Request {
     let alias = Some((Provider::Issuer(called("idp")), alias.to_owned()));
-    named(name, Action::PutGroup(GroupSettings { policies: gives(policies).policies, alias, ..Default::default() }))
+    named(name, Action::PutGroup(GroupSettings { policies: login_grants(policies).policies, alias, ..Default::default() }))
 }
 
 pub(super) fn issuer(name: &str, groups_claim: Option<&str>) -> Request {
@@ -51,11 +54,11 @@ pub(super) fn issuer(name: &str, groups_claim: Option<&str>) -> Request {
         audience: "holdfast".into(),
         keys: IssuerKeys::Inline("{}".into()),
         bound_claims: [].into(),
-        grants: gives(&["readers"]),
+        grants: login_grants(&["readers"]),
         version: 0,
         updated: Stamp(0),
     });
-    asks(match groups_claim {
+    identity_request(match groups_claim {
         Some(claim) => IdentityCommand::PutIssuerWithGroups { issuer, groups_claim: claim.into() },
         None => IdentityCommand::PutIssuer(issuer),
     })
@@ -69,7 +72,7 @@ fn login_with_groups(at: &'static str, groups: Option<&'static [&'static str]>) 
         let expires = world.now.plus_ms(30_000).as_clock_time();
         let login = JwtLogin { issuer: called(at), version, subject: "ana".into(), id: String::new(), expires, token };
         world.establish_as("nobody", Command::Login(Box::new(LoginCommand::Jwt(login))));
-        world.hold("ana", token);
+        world.use_token("ana", token);
         let sync = GroupSync {
             principal: principal(&format!("jwt/{at}/ana")),
             token: Accessor::from_hash(&token),
@@ -84,7 +87,7 @@ fn login_with_groups(at: &'static str, groups: Option<&'static [&'static str]>) 
 /// A sample for the matrix of operations.
 pub(in crate::spec) fn syncs_groups() -> Request {
     Box::new(|world| {
-        members::all_understand(ACL_LEVEL)(world);
+        members::at_feature_level(ACL_LEVEL)(world);
         world.establish_all([put_policy("readers", vec![]), issuer("idp", Some("groups")), external("ops", &[], "ops")]);
         login_with_groups("idp", Some(&["ops"]))(world)
     })
@@ -103,7 +106,7 @@ fn identity_policies(world: &World) -> Vec<String> {
 /// The issuer `idp` has a groups claim, and Ida manages identities and holds `readers`.
 fn with_provider() -> World {
     given([
-        members::all_understand(ACL_LEVEL),
+        members::at_feature_level(ACL_LEVEL),
         added("a", 1),
         done(put_policy("readers", vec![rule("read", "*")])),
         done(put_policy("writers", vec![rule("update", "*")])),
@@ -119,7 +122,7 @@ fn each_login_updates_the_external_groups_of_its_user() {
     let world = with_provider().and(done(external("ops", &["writers"], "Platform"))).and(done(external("dev", &[], "dev")));
     let world = world.and(done(internal("all", &["keepers"], &[], &["dev"])));
     let asked = world.when("nobody", login_with_groups("idp", Some(&["platform", "unmapped"])));
-    let world = asked.by("holdfast").recording(["group.sync - jwt/idp/ana done"]).when("ana", put("a")).then_writes(2).world;
+    let world = asked.by("holdfast").then_records(["group.sync - jwt/idp/ana done"]).when("ana", put("a")).then_writes(2).world;
     let world = after_login(world, &["dev"]);
     assert_eq!(identity_policies(&world), ["keepers"]);
     assert!(identity_policies(&after_login(world, &[])).is_empty());
@@ -190,10 +193,11 @@ fn a_member_cannot_escape_the_deny_rule_of_an_external_group_by_changing_its_ali
 
 #[test]
 fn a_linked_login_has_the_policies_of_its_entity_until_it_is_unlinked() {
-    let world = with_provider().and(done(create_user("ana", gives(&["readers"])))).and(done(put_entity("Ana", &["writers"])));
+    let world =
+        with_provider().and(done(create_user("ana", login_grants(&["readers"])))).and(done(put_entity("Ana", &["writers"])));
     let world = world.when("nobody", with_password("ana")).then_is_done();
     let world = world.when("root", link("ana", "bob")).then_refuses("login bob does not exist").world;
-    let world = world.when("root", link("ana", "ana")).recording(["entity.put - entity/Ana done"]).then_is_done();
+    let world = world.when("root", link("ana", "ana")).then_records(["entity.put - entity/Ana done"]).then_is_done();
     assert_eq!(identity_policies(&world), ["writers"]);
     let world = world.when("ana", named("ANA", Action::ReadEntity)).then_is_done();
     let world = world.and(done(named("ana", Action::Unlink(AliasRef::Principal(principal("ana"))))));
@@ -251,7 +255,7 @@ fn lists_are_sorted_case_insensitively_and_continue_after_a_name() {
 
 #[test]
 fn groups_claims_and_native_commands_wait_for_all_members() {
-    let world = given([members::all_understand(ACL_LEVEL - 1), done(put_policy("readers", vec![]))]);
+    let world = given([members::at_feature_level(ACL_LEVEL - 1), done(put_policy("readers", vec![]))]);
     for request in [issuer("idp", Some("groups")), put_entity("ana", &[])] {
         let refused = world.clone().when("root", request).rejection().to_string();
         assert!(refused.contains("let every node run this release first"), "{refused}");

@@ -3,7 +3,7 @@
 use super::*;
 use crate::golden::{assert_golden, hex};
 use crate::spec::matrix::samples::Sample;
-use crate::spec::matrix::ways::Way;
+use crate::spec::matrix::ways::DisclosurePath;
 use node_domain::Event;
 use node_domain::areas::lockout::{LockoutCommand, LockoutEvent, LockoutRow};
 use node_domain::areas::{AreaCommand, AreaEvent, AreaRow};
@@ -14,7 +14,7 @@ use proto_record::codec::{self, Kind};
 
 const MINUTE_MS: u64 = 60_000;
 
-pub(in crate::spec) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(in crate::spec) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     let request = match operation {
         Operation::LockoutSet => set_period(30 * MINUTE_MS),
         Operation::LockoutRead => of_lockout(LockoutCommand::Read),
@@ -48,7 +48,7 @@ fn set_period(period_ms: u64) -> Request {
 
 fn of_lockout(command: LockoutCommand) -> Request {
     Box::new(|world| {
-        members::all_understand(Operation::LockoutSet.level())(world);
+        members::at_feature_level(Operation::LockoutSet.level())(world);
         Command::Area(Box::new(AreaCommand::Lockout(command)))
     })
 }

@@ -19,21 +19,21 @@ fn machine(secret_ttl_ms: u64, secret_uses: u32) -> World {
 
 fn machine_with(policy: &str, secret_ttl_ms: u64, secret_uses: u32) -> World {
     let name = called("ci");
-    let grants = gives(&[policy]);
+    let grants = login_grants(&[policy]);
     given([
         granted("bob", "read", "*"),
-        done(asks(IdentityCommand::CreateMachine { name, role_id: ROLE_ID, grants, secret_ttl_ms, secret_uses })),
+        done(identity_request(IdentityCommand::CreateMachine { name, role_id: ROLE_ID, grants, secret_ttl_ms, secret_uses })),
     ])
 }
 
 pub(super) fn issue(hash: TokenHash, ttl_ms: u64, uses: u32) -> Request {
-    asks(IdentityCommand::IssueSecretId { machine: called("ci"), hash, ttl_ms, uses })
+    identity_request(IdentityCommand::IssueSecretId { machine: called("ci"), hash, ttl_ms, uses })
 }
 
 pub(super) fn machine_logs_in(role_id: [u8; 16], secret: TokenHash) -> Request {
     Box::new(move |world| {
         let token = world.next_token_hash();
-        world.hold("ci", token);
+        world.use_token("ci", token);
         Command::Login(Box::new(LoginCommand::Machine(MachineLogin { role_id, secret, token })))
     })
 }
@@ -64,7 +64,7 @@ fn not_logged_in(asked: Asked) -> World {
 fn a_secret_id_allows_only_its_number_of_uses() {
     let world = machine(0, 2).and(done(issue([1; 32], 0, 0)));
     let asked = world.when("nobody", machine_logs_in(ROLE_ID, [1; 32]));
-    let asked = asked.recording(["login.machine - ci done", "token.create - machine/ci done"]).by("machine/ci");
+    let asked = asked.then_records(["login.machine - ci done", "token.create - machine/ci done"]).by("machine/ci");
     let world = asked.when("nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
     assert_eq!(world.state.token_by_accessor(&world.accessor("ci")).unwrap().login, Login::Machine);
     not_logged_in(world.when("nobody", machine_logs_in(ROLE_ID, [1; 32])));
@@ -81,7 +81,7 @@ fn a_secret_id_cannot_exceed_the_limits_of_its_machine_and_expires_by_log_time()
     // Issuing another secret ID removes the expired ones.
     let asked = world.when("root", issue([3; 32], 0, 0));
     let revoked = "machine.revoke-secret-id - ci done";
-    asked.recording([revoked, revoked, "machine.secret-id - ci done"]);
+    asked.then_records([revoked, revoked, "machine.secret-id - ci done"]);
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn wrong_role_and_secret_ids_get_the_same_error_and_a_revoked_id_is_invalid() {
     let asked = not_logged_in(asked).when("nobody", machine_logs_in(ROLE_ID, [2; 32]));
     assert_eq!(asked.rejection(), first_error);
     let accessor = Accessor::from_hash(&[1; 32]);
-    let world = asked.world.and(done(asks(IdentityCommand::RevokeSecretId { machine: called("ci"), accessor })));
+    let world = asked.world.and(done(identity_request(IdentityCommand::RevokeSecretId { machine: called("ci"), accessor })));
     not_logged_in(world.when("nobody", machine_logs_in(ROLE_ID, [1; 32])));
 }
 
@@ -100,7 +100,7 @@ fn wrong_role_and_secret_ids_get_the_same_error_and_a_revoked_id_is_invalid() {
 fn deleting_a_machine_revokes_its_secret_ids_and_tokens() {
     let world = machine(0, 0).and(done(issue([1; 32], 0, 0)));
     let world = world.when("nobody", machine_logs_in(ROLE_ID, [1; 32])).then_is_done();
-    let world = world.and(done(asks(IdentityCommand::DeleteMachine { name: called("ci") })));
+    let world = world.and(done(identity_request(IdentityCommand::DeleteMachine { name: called("ci") })));
     assert_eq!(world.state.identity().counts()[..3], [0, 0, 0]);
     let world = world.when("ci", lookup_self()).then_is_not_authenticated().world;
     not_logged_in(world.when("nobody", machine_logs_in(ROLE_ID, [1; 32])));
@@ -111,10 +111,15 @@ fn the_networks_of_a_secret_id_restrict_its_logins_and_their_tokens() {
     let issue = |hash, networks: &[&str]| {
         let networks = networks.iter().map(|network| network.parse().unwrap()).collect();
         let terms = SecretIdOptions { hash, networks, metadata: [("team".to_owned(), "a".to_owned())].into() };
-        asks(IdentityCommand::IssueSecretIdWith(Box::new(SecretIdSpec { machine: called("ci"), ttl_ms: 0, uses: 2, terms })))
+        identity_request(IdentityCommand::IssueSecretIdWith(Box::new(SecretIdSpec {
+            machine: called("ci"),
+            ttl_ms: 0,
+            uses: 2,
+            terms,
+        })))
     };
-    let grants = Grants { networks: vec!["10.0.0.0/8".parse().unwrap()], ..gives(&["root"]) };
-    let grant = asks(IdentityCommand::SetMachineGrants { name: called("ci"), grants });
+    let grants = Grants { networks: vec!["10.0.0.0/8".parse().unwrap()], ..login_grants(&["root"]) };
+    let grant = identity_request(IdentityCommand::SetMachineGrants { name: called("ci"), grants });
     let world = machine(0, 0).and(at_cubbyhole_level()).and(done(grant));
     let asked = world.when("root", issue([1; 32], &["192.0.2.0/24"]));
     let asked = asked.then_refuses("192.0.2.0/24 is not within the networks of machine ci");
@@ -147,10 +152,10 @@ fn vault_login_networks_restrict_machine_logins_but_not_the_use_of_their_tokens(
 
 #[test]
 fn the_vault_no_default_policy_setting_removes_the_default_permissions_of_a_machine_token() {
-    let world =
-        with_vault_setting(machine_with("of-bob", 0, 0), "no_default_policy", "yes").and(members::all_understand(ENTITIES_LEVEL));
+    let world = with_vault_setting(machine_with("of-bob", 0, 0), "no_default_policy", "yes")
+        .and(members::at_feature_level(ENTITIES_LEVEL));
     let asked = world.when("nobody", machine_logs_in(ROLE_ID, [1; 32]));
-    let asked = asked.recording(["login.machine - ci done", "token.create - machine/ci done"]).by("machine/ci");
+    let asked = asked.then_records(["login.machine - ci done", "token.create - machine/ci done"]).by("machine/ci");
     assert!(asked.when("ci", lookup_self()).rejection().is_denial());
 }
 
@@ -182,7 +187,7 @@ fn one_principal_cannot_exhaust_the_token_limit() {
         .when("nobody", machine_logs_in(ROLE_ID, [1; 32]))
         .then_refuses("machine/ci has reached the limit of 10000 login tokens: `holdfast machine update ci --policy …` revokes them all; have each run \
              revoke its own with `holdfast token revoke --self`")
-        .when("root", create_user("ana", gives(&["root"])))
+        .when("root", create_user("ana", login_grants(&["root"])))
         .then_is_done()
         .when("nobody", with_password("ana"))
         .then_is_done()
@@ -204,7 +209,7 @@ fn a_weaker_token_of_the_same_name_cannot_grant_more_than_its_own_policies() {
     let own = world.credential("ana");
     let world = world.and(holds_token("ana", &["logins"], 0));
     let of_script = world.credential("ana");
-    let could = |token, name| world.state.could_grant_by_role(world.state.token(token).unwrap(), None, &gives(&[name]));
+    let could = |token, name| world.state.could_grant_by_role(world.state.token(token).unwrap(), None, &login_grants(&[name]));
     assert!(could(&own, "of-ana") && !could(&of_script, "of-ana") && could(&of_script, "logins"));
 }
 
@@ -219,7 +224,7 @@ fn a_login_retried_with_the_same_token_gets_the_same_response() {
     };
     let asked = world.when("nobody", login()).then_is_done().when("nobody", login());
     let accessor = Accessor::from_hash(&[7; 32]);
-    asked.recording([&format!("login.machine - {accessor} done")]).then_is_done();
+    asked.then_records([&format!("login.machine - {accessor} done")]).then_is_done();
 }
 
 pub(super) fn certificate(name: &'static str, common_name: &'static str, ttl_ms: u64) -> Request {
@@ -231,7 +236,7 @@ fn certificate_for(names: &[&str], common_name: &'static str, ttl_ms: u64) -> Re
     let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
     Box::new(move |world| {
         let token = world.next_token_hash();
-        world.hold("cert", token);
+        world.use_token("cert", token);
         let login = CertificateLogin {
             role: None,
             names,
@@ -247,8 +252,8 @@ fn certificate_for(names: &[&str], common_name: &'static str, ttl_ms: u64) -> Re
 fn cert_role() -> Fact {
     let names = vec![NameGlob::parse("*.ci.example.org").unwrap()];
     let common_names = vec!["backup".to_owned()];
-    let grants = gives(&["root"]);
-    done(asks(IdentityCommand::PutCertRole { name: called("ci"), names, common_names, grants }))
+    let grants = login_grants(&["root"]);
+    done(identity_request(IdentityCommand::PutCertRole { name: called("ci"), names, common_names, grants }))
 }
 
 #[test]
@@ -256,13 +261,13 @@ fn a_certificate_logs_in_by_its_names_and_its_token_never_outlives_it() {
     let asked = given([cert_role()]).when("nobody", certificate("a.ci.example.org", "", 30_000));
     let asked = asked
         .by("cert/ci/a.ci.example.org")
-        .recording(["login.certificate - a.ci.example.org done", "token.create - cert/ci/a.ci.example.org done"]);
-    let end = asked.world.end_of_token("cert").unwrap();
+        .then_records(["login.certificate - a.ci.example.org done", "token.create - cert/ci/a.ci.example.org done"]);
+    let end = asked.world.token_expiry("cert").unwrap();
     assert!(end < asked.decision.stamp.plus_ms(30_001));
     let world = asked.when("nobody", certificate("elsewhere.org", "backup", 30_000)).then_is_done();
     let world = not_logged_in(world.when("nobody", certificate("a.ci.example.com", "backup2", 30_000)));
     let world = not_logged_in(world.when("nobody", certificate("a.ci.example.org", "", 0)));
-    let world = world.and(done(asks(IdentityCommand::DeleteCertRole { name: called("ci") })));
+    let world = world.and(done(identity_request(IdentityCommand::DeleteCertRole { name: called("ci") })));
     world.when("cert", lookup_self()).then_is_not_authenticated();
 }
 
@@ -286,8 +291,10 @@ fn certificates_and_jwts_expire_by_the_clock_while_log_time_is_ahead() {
 #[test]
 fn a_login_matched_by_its_ca_is_named_after_its_certificate() {
     let names = vec![NameGlob::parse("signed-by:aa").unwrap()];
-    let role = IdentityCommand::PutCertRole { name: called("all"), names, common_names: Vec::new(), grants: gives(&["root"]) };
-    let asked = given([done(asks(role))]).when("nobody", certificate("signed-by:aa", "ana", 30_000)).by("cert/all/ana");
+    let role =
+        IdentityCommand::PutCertRole { name: called("all"), names, common_names: Vec::new(), grants: login_grants(&["root"]) };
+    let asked =
+        given([done(identity_request(role))]).when("nobody", certificate("signed-by:aa", "ana", 30_000)).by("cert/all/ana");
     asked.when("nobody", certificate("signed-by:aa", "bob", 30_000)).by("cert/all/bob");
 }
 
@@ -296,8 +303,8 @@ fn certificate_uri_paths_are_case_sensitive_except_in_roles_from_older_releases(
     let mesh = |names| {
         let name = called("mesh");
         let common_names = Vec::new();
-        let grants = gives(&["root"]);
-        given([done(asks(IdentityCommand::PutCertRole { name, names, common_names, grants }))])
+        let grants = login_grants(&["root"]);
+        given([done(identity_request(IdentityCommand::PutCertRole { name, names, common_names, grants }))])
     };
     let log_in = |world: World, uri| world.when("nobody", certificate_for(&["other.example.org", uri], "", 30_000));
     let exact = "spiffe://CLUSTER/sa/Deploy";
@@ -319,10 +326,10 @@ fn tokens_are_revoked_when_their_role_or_issuer_changes() {
     let put = |glob: &str, grants: Grants| {
         let name = called("ci");
         let names = vec![NameGlob::parse(glob).unwrap()];
-        done(asks(IdentityCommand::PutCertRole { name, names, common_names: vec!["backup".to_owned()], grants }))
+        done(identity_request(IdentityCommand::PutCertRole { name, names, common_names: vec!["backup".to_owned()], grants }))
     };
-    let fewer = Grants { ttl_ms: 1000, ..gives(&["root"]) };
-    for changed in [put("*.ci.example.com", gives(&["root"])), put("*.ci.example.org", fewer)] {
+    let fewer = Grants { ttl_ms: 1000, ..login_grants(&["root"]) };
+    for changed in [put("*.ci.example.com", login_grants(&["root"])), put("*.ci.example.org", fewer)] {
         world().and(changed).when("cert", lookup_self()).then_is_not_authenticated();
     }
     let world = given([done(put_issuer("holdfast"))]).when("nobody", jwt(None, 30_000)).then_is_done();
@@ -331,13 +338,13 @@ fn tokens_are_revoked_when_their_role_or_issuer_changes() {
 }
 
 fn put_issuer(audience: &str) -> Request {
-    asks(IdentityCommand::PutIssuer(Box::new(Issuer {
+    identity_request(IdentityCommand::PutIssuer(Box::new(Issuer {
         name: called("github"),
         url: "https://issuer".into(),
         audience: audience.into(),
         keys: IssuerKeys::Inline("{}".into()),
         bound_claims: [("repository".to_owned(), "org/app".to_owned())].into(),
-        grants: gives(&["root"]),
+        grants: login_grants(&["root"]),
         version: 0,
         updated: Stamp(0),
     })))
@@ -347,7 +354,7 @@ fn jwt(version: Option<u64>, ttl_ms: u64) -> Request {
     Box::new(move |world| {
         let issuer = world.state.identity().issuer(&called("github")).map_or(0, |issuer| issuer.version);
         let token = world.next_token_hash();
-        world.hold("jwt", token);
+        world.use_token("jwt", token);
         let login = JwtLogin {
             issuer: called("github"),
             version: version.unwrap_or(issuer),
@@ -365,13 +372,13 @@ fn a_jwt_login_requires_the_issuer_version_that_verified_it() {
     let asked = given([done(put_issuer("holdfast"))]).when("nobody", jwt(None, 30_000));
     let asked = asked
         .by("jwt/github/repo:org/app")
-        .recording(["login.jwt - repo:org/app done", "token.create - jwt/github/repo:org/app done"]);
+        .then_records(["login.jwt - repo:org/app done", "token.create - jwt/github/repo:org/app done"]);
     let verified = asked.world.state.identity().issuer(&called("github")).unwrap().version;
     let world = asked.world.and(done(put_issuer("another")));
     let asked = world.when("nobody", jwt(Some(verified), 30_000));
     assert!(matches!(asked.rejection(), Rejection::Conflict { .. }), "the JWT was verified against an outdated issuer");
     let world = not_logged_in(asked.when("nobody", jwt(None, 0)));
-    let world = world.and(done(asks(IdentityCommand::DeleteIssuer { name: called("github") })));
+    let world = world.and(done(identity_request(IdentityCommand::DeleteIssuer { name: called("github") })));
     let world = world.when("jwt", lookup_self()).then_is_not_authenticated().world;
     not_logged_in(world.when("nobody", jwt(None, 30_000)));
 }
@@ -397,19 +404,20 @@ fn the_reason_for_rejecting_a_jwt_is_recorded_but_not_returned_to_the_caller() {
 }
 
 fn update(update: RoleUpdate) -> Request {
-    asks(IdentityCommand::UpdateRole(Box::new(update)))
+    identity_request(IdentityCommand::UpdateRole(Box::new(update)))
 }
 
 #[test]
 fn a_user_who_is_updated_keeps_tokens_but_cannot_renew_them_with_other_policies() {
     let change = |grants| update(RoleUpdate::User { name: called("ana"), grants });
-    let renew = || asks(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 });
-    let world = given(a_user()).and(members::all_understand(ACL_LEVEL));
+    let renew = || identity_request(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 });
+    let world = given(a_user()).and(members::at_feature_level(ACL_LEVEL));
     let world = world.when("nobody", with_password("ana")).then_is_done();
-    let asked = world.when("ana", change(gives(&["root"])));
+    let asked = world.when("ana", change(login_grants(&["root"])));
     assert!(asked.rejection().is_denial());
-    let world = asked.and(done(change(Grants { ttl_ms: 1000, ..gives(&["readers"]) }))).when("ana", renew()).then_is_done();
-    let world = world.and(done(change(gives(&["root"])))).when("ana", lookup_self()).then_is_done();
+    let world =
+        asked.and(done(change(Grants { ttl_ms: 1000, ..login_grants(&["readers"]) }))).when("ana", renew()).then_is_done();
+    let world = world.and(done(change(login_grants(&["root"])))).when("ana", lookup_self()).then_is_done();
     world.when("ana", renew()).then_refuses("policies have changed, not renewing: log in again");
 }
 
@@ -422,7 +430,7 @@ fn an_issuer_that_is_updated_keeps_its_tokens_unless_its_keys_change() {
             update(RoleUpdate::Issuer(issuer))(world)
         })
     };
-    let world = given([members::all_understand(ACL_LEVEL), done(put_issuer("holdfast"))]);
+    let world = given([members::at_feature_level(ACL_LEVEL), done(put_issuer("holdfast"))]);
     let world = world.when("nobody", jwt(None, 30_000)).then_is_done();
     let world = world.and(done(change("{}"))).when("jwt", lookup_self()).then_is_done();
     world.and(done(change("{ }"))).when("jwt", lookup_self()).then_is_not_authenticated();
@@ -432,14 +440,16 @@ fn an_issuer_that_is_updated_keeps_its_tokens_unless_its_keys_change() {
 fn an_added_policy_keeps_tokens_renewable_unless_it_denies_something() {
     let add = |policies: &'static [&'static str]| -> Request {
         Box::new(move |world| {
-            let command = asks(IdentityCommand::SetUserGrants { name: called("ana"), grants: gives(policies) })(world);
+            let command =
+                identity_request(IdentityCommand::SetUserGrants { name: called("ana"), grants: login_grants(policies) })(world);
             command.preserve_tokens(&world.state)
         })
     };
     let denial = node_domain::policy::Rule { deny: true, ..rule("read", "*") };
-    let world = given(a_user()).and(members::all_understand(ACL_LEVEL));
+    let world = given(a_user()).and(members::at_feature_level(ACL_LEVEL));
     let world = world.and(done(put_policy("mail", vec![rule("read", "mail/*")]))).and(done(put_policy("fence", vec![denial])));
     let world = world.when("nobody", with_password("ana")).then_is_done().and(done(add(&["readers", "mail"])));
-    let world = world.when("ana", asks(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 })).then_is_done();
+    let world =
+        world.when("ana", identity_request(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 })).then_is_done();
     world.and(done(add(&["readers", "mail", "fence"]))).when("ana", lookup_self()).then_is_not_authenticated();
 }

@@ -38,11 +38,11 @@ fn hashed(seed: u8) -> PasswordHash {
     PasswordHash { salt: [seed; 16], hash: [seed; 32], memory_kib: 64, passes: 1, lanes: 1 }
 }
 
-fn asks(command: IdentityCommand) -> Request {
+fn identity_request(command: IdentityCommand) -> Request {
     Box::new(|_| Command::Identity(Box::new(command)))
 }
 
-fn gives(policies: &[&str]) -> Grants {
+fn login_grants(policies: &[&str]) -> Grants {
     Grants {
         policies: policies.iter().map(|name| policy(name)).collect(),
         ttl_ms: 60_000,
@@ -53,16 +53,21 @@ fn gives(policies: &[&str]) -> Grants {
 
 /// Raises all members to the feature level for cubbyholes and per-secret-ID options.
 fn at_cubbyhole_level() -> Fact {
-    members::all_understand(CUBBYHOLE_LEVEL)
+    members::at_feature_level(CUBBYHOLE_LEVEL)
 }
 
 fn create_user(name: &str, grants: Grants) -> Request {
-    asks(IdentityCommand::CreateUser(UserSpec { name: called(name), password: hashed(1), grants, requires_totp: false }))
+    identity_request(IdentityCommand::CreateUser(UserSpec {
+        name: called(name),
+        password: hashed(1),
+        grants,
+        requires_totp: false,
+    }))
 }
 
 /// A user `ana` who may read everything.
 fn a_user() -> [Fact; 2] {
-    [done(put_policy("readers", vec![rule("read list", "*")])), done(create_user("ana", gives(&["readers"])))]
+    [done(put_policy("readers", vec![rule("read list", "*")])), done(create_user("ana", login_grants(&["readers"])))]
 }
 
 /// Logs in as a user, who holds the token if the login succeeds. `factor` is called when the request is sent.
@@ -71,7 +76,7 @@ fn logs_in(name: &'static str, is_correct: bool, factor: impl FnOnce(&World) -> 
         let token = world.next_token_hash();
         let credential = world.state.identity().user(&called(name)).map_or(0, |user| user.credential);
         let factor = factor(world);
-        world.hold(name, token);
+        world.use_token(name, token);
         let login = PasswordLogin { user: called(name), credential, password_fits: is_correct, factor, token };
         Command::Login(Box::new(LoginCommand::Password(login)))
     })
@@ -97,7 +102,7 @@ fn with_code(name: &'static str, offset: i64) -> Request {
 
 pub(super) fn enrol(name: &str) -> Request {
     let recovery = (0..10).map(|at| [at; 32]).collect();
-    asks(IdentityCommand::EnrolTotp(TotpSpec {
+    identity_request(IdentityCommand::EnrolTotp(TotpSpec {
         name: called(name),
         sealed: b"<<ciphertext>> of a secret".to_vec().into(),
         recovery,

@@ -1,4 +1,6 @@
 //! Aliases at a Vault auth mount belong to users whose tokens are signed by the keys in the mount's settings.
+//!
+//! An *alias* links a login to an entity (one person or application). An *issuer* is an identity provider.
 
 use super::entities::{entity, login_at, puts, report_alias_login};
 use super::*;
@@ -10,6 +12,7 @@ use std::sync::LazyLock;
 
 const ANA: EntityId = EntityId([1; 16]);
 const VAULT: &str = "vault";
+/// `logins-elsewhere/` is the released name of the folder that stores the settings of external auth mounts, such as JWT.
 const SETTINGS: &str = "logins-elsewhere/jwt";
 
 /// The default issuer URL, which most Kubernetes clusters share.
@@ -26,13 +29,13 @@ pub(super) fn issuer(name: &str, keys: &str) -> Request {
 }
 
 fn issuer_giving(name: &str, keys: &str, policy: &str) -> Request {
-    asks(IdentityCommand::PutIssuer(Box::new(Issuer {
+    identity_request(IdentityCommand::PutIssuer(Box::new(Issuer {
         name: called(name),
         url: URL.into(),
         audience: "holdfast".into(),
         keys: IssuerKeys::Inline(keys.into()),
         bound_claims: [("a".to_owned(), "b".to_owned())].into(),
-        grants: gives(&[policy]),
+        grants: login_grants(&[policy]),
         version: 0,
         updated: Stamp(0),
     })))
@@ -80,7 +83,7 @@ fn the_editor_of_one_role_cannot_set_keys_that_impersonate_another_user() {
     // Another mount, which Eve controls, accepts tokens signed by her keys.
     let world = world.and(done(alias("ana", &BOTH))).and(settings_at("logins-elsewhere/eve", Some("2")));
     let asked = world.when("eve", put_eve_role("2")).then_denies(NOT_THESE_KEYS).when("eve", put_eve_role("1"));
-    let delete_role = asks(IdentityCommand::DeleteIssuer { name: called("eve") });
+    let delete_role = identity_request(IdentityCommand::DeleteIssuer { name: called("eve") });
     let world = asked.then_is_done().when("eve", delete_role).then_is_done();
     let asked = world.when("eve", put_eve_role("2")).then_denies(NOT_THESE_KEYS).when("eve", put_eve_role("1"));
     // Root may set any keys. Afterwards Eve can change the rest of the role, but not the keys.
@@ -131,17 +134,17 @@ fn an_alias_stays_valid_when_its_role_gets_other_keys() {
 #[test]
 fn a_new_auth_mount_cannot_shadow_the_mount_of_existing_issuers_or_user_names() {
     let entries = ["logins/production/kubernetes", "logins/ana"].map(|at| added_in(VAULT, at, 1));
-    let may = [
+    let permissions = [
         granted_in(VAULT, "eve", "metadata", "logins/*"),
         granted("eve", "identities", "production*"),
         granted("eve", "identities", "ana"),
     ];
-    let facts = [done(create_environment(VAULT))].into_iter().chain(a_user()).chain(entries).chain(may);
+    let facts = [done(create_environment(VAULT))].into_iter().chain(a_user()).chain(entries).chain(permissions);
     let world = facts.fold(given([]), World::and);
-    let enable = |at, kind| crate::spec::vault_settings::say(at, [("type", kind)]);
+    let enable = |at, kind| crate::spec::vault_settings::set_custom_metadata(at, [("type", kind)]);
     for (at, kind, fact) in [
         ("logins/production/kubernetes", "kubernetes", issuer("web", "{}")),
-        ("logins/ana", "userpass", create_user("ana.smith", gives(&["readers"]))),
+        ("logins/ana", "userpass", create_user("ana.smith", login_grants(&["readers"]))),
     ] {
         world.clone().when("eve", enable(at, kind)).then_is_done();
         let message = world.clone().and(done(fact)).when("eve", enable(at, kind)).rejection().to_string();
@@ -151,12 +154,16 @@ fn a_new_auth_mount_cannot_shadow_the_mount_of_existing_issuers_or_user_names() 
 
 #[test]
 fn an_auth_mount_cannot_be_removed_while_it_has_users_or_take_over_more_privileged_issuers() {
-    let set_field = |at, name, text| crate::spec::vault_settings::say(at, [(name, text)]);
+    let set_field = |at, name, text| crate::spec::vault_settings::set_custom_metadata(at, [(name, text)]);
     let entries = ["logins/production/jwt", "logins/people"].map(|at| added_in(VAULT, at, 1));
-    let may = [granted_in(VAULT, "eve", "metadata delete", "logins/*"), granted("eve", "identities", "*")];
-    let setup =
-        [set_field("logins/people", "type", "userpass"), create_user("people.ana", gives(&["readers"])), issuer("web", "{}")];
-    let facts = [done(create_environment(VAULT))].into_iter().chain(a_user()).chain(entries).chain(may).chain(setup.map(done));
+    let permissions = [granted_in(VAULT, "eve", "metadata delete", "logins/*"), granted("eve", "identities", "*")];
+    let setup = [
+        set_field("logins/people", "type", "userpass"),
+        create_user("people.ana", login_grants(&["readers"])),
+        issuer("web", "{}"),
+    ];
+    let facts =
+        [done(create_environment(VAULT))].into_iter().chain(a_user()).chain(entries).chain(permissions).chain(setup.map(done));
     let world = facts.fold(given([]), World::and);
     let delete: Request = Box::new(|_| Command::Delete {
         environment: environment(VAULT),

@@ -7,7 +7,7 @@ use node_domain::identity::{TokenAttributes, VaultTokenSpec, token_principal};
 use node_domain::operation::ENTITIES_LEVEL;
 
 fn entities_supported() -> Fact {
-    members::all_understand(ENTITIES_LEVEL)
+    members::at_feature_level(ENTITIES_LEVEL)
 }
 
 /// Creates a token with attributes. It has the policy root unless `change` sets others.
@@ -17,14 +17,14 @@ fn create_with_attributes(who: &'static str, change: impl FnOnce(&mut VaultToken
         let spec = TokenSpec::plain(hash, principal(who), vec![policy("root")], 0);
         let mut token_spec = VaultTokenSpec { spec, note: TokenAttributes::new(Accessor::from_hash(&hash)) };
         change(&mut token_spec);
-        world.hold(who, hash);
-        asks(IdentityCommand::CreateToken(Box::new(token_spec)))(world)
+        world.use_token(who, hash);
+        identity_request(IdentityCommand::CreateToken(Box::new(token_spec)))(world)
     })
 }
 
 /// Revokes the token of `owner`, but not its children.
 fn revoke_alone(whose: &'static str) -> Request {
-    Box::new(move |world| asks(IdentityCommand::RevokeAlone { accessor: world.accessor(whose) })(world))
+    Box::new(move |world| identity_request(IdentityCommand::RevokeAlone { accessor: world.accessor(whose) })(world))
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn a_token_without_the_default_policy_or_a_batch_token_is_restricted() {
         token_spec.note.is_bare = true;
     });
     let asked = given([entities_supported(), added("a", 1), granted("bob", "read", "*")]).when("root", bare);
-    let asked = asked.recording(["token.create - ana done"]).when("ana", lookup_self());
+    let asked = asked.then_records(["token.create - ana done"]).when("ana", lookup_self());
     assert!(asked.rejection().is_denial(), "{}", asked.rejection());
     let asked = asked.and(granted("bob", "tokens", "ana")).when("ana", lookup_self()).then_is_done();
     let asked = asked
@@ -108,7 +108,8 @@ fn creating_a_token_with_an_alias_requires_permission_for_that_name() {
     let world =
         world.when("eve", job("job", "ci-1")).then_denies("eve may not tokens ci-1 in the system: no rule allows it").world;
     // A token of that entity can create others.
-    let asked = world.when("root", job("build", "ci-1")).when("build", job("job", "ci-1")).recording(["token.create - job done"]);
+    let asked =
+        world.when("root", job("build", "ci-1")).when("build", job("job", "ci-1")).then_records(["token.create - job done"]);
     let asked = asked.when("build", job("job", "ci-2"));
     let asked = asked.then_denies("build may not tokens ci-2 in the system: no rule allows it");
     asked.and(granted("eve", "tokens", "ci-*")).when("eve", job("job", "ci-2")).then_is_done();
@@ -142,7 +143,7 @@ fn with_the_orphan_permission_a_token_can_be_revoked_without_its_children() {
     let denied = "eve may not orphan ana in the system: creating an orphan token requires the policy root, or the capability identities \
          on token/create-orphan in vault";
     let asked = world.when("eve", revoke_alone("ana")).then_denies(denied).when("max", revoke_alone("ana"));
-    let asked = asked.recording(["token.revoke - ana done"]).when("ana", lookup_self()).then_is_not_authenticated();
+    let asked = asked.then_records(["token.revoke - ana done"]).when("ana", lookup_self()).then_is_not_authenticated();
     let world = asked.when("bob", lookup_self()).by("bob").world;
     let bob = world.accessor("bob");
     assert_eq!(world.state.token_by_accessor(&bob).unwrap().terms.parent, None);
@@ -161,8 +162,8 @@ fn an_orphan_token_lasts_no_longer_than_a_login_unless_root_creates_it() {
     };
     let world = permissions.into_iter().fold(given([entities_supported()]), World::and);
     let world = world.when("max", alone("left")).when("root", alone("kept")).then_is_done();
-    let end = world.end_of_token("left").unwrap();
-    assert!(end <= world.now.plus_ms(limits::LOGIN_TTL_MS_MAX) && world.end_of_token("kept").is_none());
+    let end = world.token_expiry("left").unwrap();
+    assert!(end <= world.now.plus_ms(limits::LOGIN_TTL_MS_MAX) && world.token_expiry("kept").is_none());
     let made = world
         .when("max", create_with_attributes("max", |token_spec| token_spec.spec.policies = vec![policy("of-max")]))
         .then_is_done();

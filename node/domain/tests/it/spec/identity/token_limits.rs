@@ -9,13 +9,13 @@ fn token_with(who: &'static str, change: impl FnOnce(&mut TokenSpec) + 'static) 
         let hash = world.next_token_hash();
         let mut spec = TokenSpec::plain(hash, principal(who), vec![policy("root")], 0);
         change(&mut spec);
-        world.hold(who, hash);
+        world.use_token(who, hash);
         Command::CreateToken(Box::new(spec))
     })
 }
 
 fn renew_own(increment_ms: u64) -> Request {
-    asks(IdentityCommand::RenewToken { accessor: None, increment_ms })
+    identity_request(IdentityCommand::RenewToken { accessor: None, increment_ms })
 }
 
 fn from(world: World, who: &str, address: Option<&str>, command: Command) -> Asked {
@@ -43,14 +43,14 @@ fn a_renewal_extends_from_now_up_to_the_maximum_ttl() {
         )
         .then_is_done();
     let made = world.state.token_by_accessor(&world.accessor("ana")).unwrap().created;
-    assert_eq!(world.end_of_token("ana"), Some(made.plus_ms(60_000)));
-    let asked = world.and(later_ms(30_000)).when("ana", renew_own(0)).recording(["token.renew - ana done"]).by("ana");
-    assert_eq!(asked.world.end_of_token("ana"), Some(asked.decision.stamp.plus_ms(60_000)));
+    assert_eq!(world.token_expiry("ana"), Some(made.plus_ms(60_000)));
+    let asked = world.and(later_ms(30_000)).when("ana", renew_own(0)).then_records(["token.renew - ana done"]).by("ana");
+    assert_eq!(asked.world.token_expiry("ana"), Some(asked.decision.stamp.plus_ms(60_000)));
     let asked = asked.and(later_ms(50_000)).when("ana", renew_own(10_000));
-    assert_eq!(asked.world.end_of_token("ana"), Some(asked.decision.stamp.plus_ms(10_000)), "the requested increment applies");
+    assert_eq!(asked.world.token_expiry("ana"), Some(asked.decision.stamp.plus_ms(10_000)), "the requested increment applies");
     let world = asked.when("ana", renew_own(999_999)).then_is_done().and(later_ms(50_000));
     let world = world.when("ana", renew_own(0)).then_is_done();
-    assert_eq!(world.end_of_token("ana"), Some(made.plus_ms(150_000)), "the maximum TTL applies");
+    assert_eq!(world.token_expiry("ana"), Some(made.plus_ms(150_000)), "the maximum TTL applies");
     world.and(later_ms(30_000)).when("ana", renew_own(0)).then_is_not_authenticated();
 }
 
@@ -70,10 +70,10 @@ fn renewal_needs_a_renewable_token_and_permission_for_other_tokens() {
     let asked = world.when("ana", renew_own(0)).then_refuses(&format!("token {accessor} cannot be renewed: create a new one"));
     let world = asked.when("root", token_with("ana", |spec| spec.renewal_ms = 60_000)).then_is_done();
     let accessor = Some(world.accessor("ana"));
-    let of_ana = || asks(IdentityCommand::RenewToken { accessor, increment_ms: 0 });
+    let of_ana = || identity_request(IdentityCommand::RenewToken { accessor, increment_ms: 0 });
     let asked = world.when("bob", of_ana());
     assert!(asked.rejection().is_denial());
-    asked.when("root", of_ana()).recording(["token.renew - ana done"]).by("root");
+    asked.when("root", of_ana()).then_records(["token.renew - ana done"]).by("root");
 }
 
 #[test]
@@ -81,9 +81,9 @@ fn retrying_a_renewal_does_not_reveal_the_token_after_permission_is_lost() {
     let renewable = token_with("ana", |spec| spec.renewal_ms = 60_000);
     let world = given([granted("bob", "tokens", "*")]).when("root", renewable).then_is_done();
     let accessor = Some(world.accessor("ana"));
-    let of_ana = || asks(IdentityCommand::RenewToken { accessor, increment_ms: 0 });
-    let world = world.when_under(1, 1, "bob", of_ana()).when_under(1, 1, "bob", of_ana()).then_is_done();
-    let asked = world.and(denied("bob", "tokens", "*")).when_under(1, 1, "bob", of_ana());
+    let of_ana = || identity_request(IdentityCommand::RenewToken { accessor, increment_ms: 0 });
+    let world = world.when_with_id(1, 1, "bob", of_ana()).when_with_id(1, 1, "bob", of_ana()).then_is_done();
+    let asked = world.and(denied("bob", "tokens", "*")).when_with_id(1, 1, "bob", of_ana());
     assert!(asked.rejection().is_denial());
 }
 
@@ -92,7 +92,7 @@ fn a_child_is_never_renewed_beyond_its_parent() {
     let world = given([]).when("root", token_with("ana", |spec| spec.ttl_ms = 60_000)).then_is_done();
     let world = world.when("ana", token_with("bob", |spec| spec.renewal_ms = 50_000)).then_is_done();
     let world = world.and(later_ms(40_000)).when("bob", renew_own(0)).then_is_done();
-    assert_eq!(world.end_of_token("bob"), world.end_of_token("ana"));
+    assert_eq!(world.token_expiry("bob"), world.token_expiry("ana"));
 }
 
 #[test]
@@ -101,11 +101,11 @@ fn every_request_consumes_a_use_even_if_refused_and_the_last_use_invalidates_the
         .when("root", token_with("ana", |spec| spec.uses_max = 3))
         .when("ana", read("a"))
         .then_reads(["a v1"])
-        .recording(["secret.read production a v1 done", "token.use - ana done"])
+        .then_records(["secret.read production a v1 done", "token.use - ana done"])
         .when("ana", read("nothing"))
-        .recording(["secret.read production nothing refused", "token.use - ana done"])
+        .then_records(["secret.read production nothing refused", "token.use - ana done"])
         .when("ana", read("a"))
-        .recording(["secret.read production a v1 done", "token.use - ana done"])
+        .then_records(["secret.read production a v1 done", "token.use - ana done"])
         .when("ana", read("a"))
         .then_is_not_authenticated();
 }
@@ -117,7 +117,7 @@ fn a_token_with_a_use_limit_cannot_create_tokens_but_can_revoke_itself() {
         .when("ana", create_token("bob", &["root"]))
         .then_refuses("a token with a use limit cannot create tokens: use a token without one")
         .when("ana", revoke("ana"))
-        .recording(["token.revoke - ana done", "token.use - ana done"])
+        .then_records(["token.revoke - ana done", "token.use - ana done"])
         .when("ana", lookup_self())
         .then_is_not_authenticated();
 }
@@ -157,7 +157,7 @@ fn a_token_bound_to_networks_cannot_create_a_login_for_other_networks() {
     let ask = |networks: &[&str]| {
         let networks = networks.iter().map(|text| text.parse().unwrap()).collect();
         let password = hashed(1);
-        let grants = Grants { networks, ..gives(&["root"]) };
+        let grants = Grants { networks, ..login_grants(&["root"]) };
         let spec = UserSpec { name: called("zed"), password, grants, requires_totp: false };
         let world = world.clone();
         from(world, "ana", Some("10.1.2.3"), Command::Identity(Box::new(IdentityCommand::CreateUser(spec))))
@@ -180,8 +180,8 @@ fn a_network_bound_token_cannot_configure_logins_that_are_allowed_from_anywhere(
     let world = given([done(create_environment("vault")), done(all)]);
     let world = world.and(super::directories::role("ldap.people", "ldap", None, "all")).when("root", bound).then_is_done();
     let name = called("ci");
-    let grants = gives(&["all"]);
-    let world = world.and(done(asks(IdentityCommand::CreateMachine {
+    let grants = login_grants(&["all"]);
+    let world = world.and(done(identity_request(IdentityCommand::CreateMachine {
         name,
         role_id: [4; 16],
         grants,
@@ -213,7 +213,7 @@ fn revoking_a_token_revokes_all_its_descendants() {
         .when("ana", token_with("dora", |_| ()))
         .when("root", token_with("else", |_| ()))
         .then_is_done();
-    let world = world.when("root", revoke("bob")).recording(["token.revoke - bob done"]).then_is_done();
+    let world = world.when("root", revoke("bob")).then_records(["token.revoke - bob done"]).then_is_done();
     let world = world.when("carol", lookup_self()).then_is_not_authenticated().world;
     let world = world.when("dora", lookup_self()).by("dora").then_is_done();
     let world = world.when("root", revoke("ana")).then_is_done();
@@ -230,7 +230,7 @@ fn child_tokens_expire_with_their_parent() {
     let world = world.and(later_ms(60_000)).when("bob", lookup_self()).then_is_not_authenticated().world;
     // Both tokens are removed by a single record for the parent.
     let world =
-        world.when("root", create_token("new", &["root"])).recording(["token.revoke - ana done", "token.create - new done"]);
+        world.when("root", create_token("new", &["root"])).then_records(["token.revoke - ana done", "token.create - new done"]);
     assert_eq!(world.world.state.tokens().count(), 2);
 }
 
@@ -273,21 +273,21 @@ fn tokens_can_be_nested_at_most_eight_deep() {
 fn a_lookup_by_accessor_without_permission_does_not_reveal_whether_the_token_exists() {
     let world = given([granted("ana", "read", "*"), granted("bob", "read", "*")]);
     let accessor = world.accessor("bob");
-    let lookup = |accessor| asks(IdentityCommand::LookupToken { accessor });
+    let lookup = |accessor| identity_request(IdentityCommand::LookupToken { accessor });
     let asked = world.when("ana", lookup(accessor));
     let message = asked.rejection().to_string().replace(&accessor.to_string(), "X");
     let asked = asked.when("ana", lookup(Accessor([3; 12])));
     assert_eq!(asked.rejection().to_string().replace(&Accessor([3; 12]).to_string(), "X"), message);
     let asked = asked.when("bob", lookup(accessor)).by("bob");
-    let asked = asked.when("root", lookup(accessor)).recording([&format!("token.lookup - {accessor} done")]);
+    let asked = asked.when("root", lookup(accessor)).then_records([&format!("token.lookup - {accessor} done")]);
     asked.when("root", lookup(Accessor([3; 12]))).then_refuses("token 030303030303030303030303 does not exist");
 }
 
 #[test]
 fn counting_a_use_does_not_create_a_receipt() {
     let world = given([added("a", 1)]).when("root", token_with("ana", |spec| spec.uses_max = 9)).then_is_done();
-    let asked = world.when_under(7, 7, "ana", read("a")).then_reads(["a v1"]);
-    let asked = asked.when_under(7, 7, "ana", read("a")).then_reads(["a v1"]);
+    let asked = world.when_with_id(7, 7, "ana", read("a")).then_reads(["a v1"]);
+    let asked = asked.when_with_id(7, 7, "ana", read("a")).then_reads(["a v1"]);
     assert!(!asked.decision.events.iter().any(|event| matches!(event, Event::AnsweredAgain { .. })));
 }
 
@@ -303,7 +303,7 @@ fn catching_up_and_wrapping_a_response_consume_no_uses() {
     let wrap = |number: u8| -> Request {
         let payload = b"<<ciphertext>> of a value".to_vec().into();
         let about = "secret production:a".into();
-        asks(IdentityCommand::Wrap(WrapSpec { hash: [number; 32], payload, about, ttl_ms: 60_000, of: None }))
+        identity_request(IdentityCommand::Wrap(WrapSpec { hash: [number; 32], payload, about, ttl_ms: 60_000, of: None }))
     };
     let world = world.when("ana", read("a")).when("ana", wrap(1)).then_is_done();
     assert_eq!(left(&world), Some(1));
@@ -311,7 +311,7 @@ fn catching_up_and_wrapping_a_response_consume_no_uses() {
     let given = |number: u8| -> Request {
         let payload = b"<<ciphertext>> of a note".to_vec().into();
         let about = "bytes: a note".into();
-        asks(IdentityCommand::WrapGiven(WrapSpec { hash: [number; 32], payload, about, ttl_ms: 60_000, of: None }))
+        identity_request(IdentityCommand::WrapGiven(WrapSpec { hash: [number; 32], payload, about, ttl_ms: 60_000, of: None }))
     };
     let spent = world.clone().when("ana", given(7)).then_is_done();
     assert_eq!(left(&spent), Some(0));

@@ -40,7 +40,7 @@ fn denied_as(who: &str, world: World, named: &str, why: &str) {
 
 /// `creator` has created the user `name`, who may write policies and has logged in.
 fn user_created_by(creator: &str, name: &'static str, world: World) -> World {
-    let world = world.when(creator, create_user(name, gives(&["vouching"]))).then_is_done();
+    let world = world.when(creator, create_user(name, login_grants(&["vouching"]))).then_is_done();
     world.when("nobody", with_password(name)).then_is_done()
 }
 
@@ -48,9 +48,9 @@ fn user_created_by(creator: &str, name: &'static str, world: World) -> World {
 /// `uses` logins, or for any number if that is 0.
 fn machine_created_by(creator: &str, uses: u32) -> World {
     let name = called("ci");
-    let grants = gives(&["vouching"]);
+    let grants = login_grants(&["vouching"]);
     let machine = IdentityCommand::CreateMachine { name, role_id: ROLE_ID, grants, secret_ttl_ms: 0, secret_uses: 0 };
-    let world = world().when(creator, asks(machine)).then_is_done();
+    let world = world().when(creator, identity_request(machine)).then_is_done();
     let world = world.when("dora", issue([5; 32], 0, uses)).then_is_done();
     world.when("nobody", machine_logs_in(ROLE_ID, [5; 32])).then_is_done()
 }
@@ -66,7 +66,7 @@ fn a_token_with_a_new_name_cannot_write_a_policy_that_its_creator_holds_through_
 
 #[test]
 fn a_caller_cannot_write_a_policy_held_by_an_orphan_that_descends_from_their_token() {
-    let mut world = world().and(members::all_understand(ENTITIES_LEVEL));
+    let mut world = world().and(members::at_feature_level(ENTITIES_LEVEL));
     world.token_for("dora", "between", vec![policy("vouching"), policy("ops")], 0);
     let spec = TokenSpec::plain(world.next_token_hash(), principal("left"), vec![policy("ops")], 60_000);
     let left: Request = Box::new(move |_| Command::CreateToken(Box::new(TokenSpec { orphan: true, ..spec })));
@@ -87,7 +87,7 @@ fn a_user_cannot_write_a_policy_that_a_login_of_its_creator_grants() {
     let world = given([
         done(put_policy("vouching", vec![rule("policies identities", "*")])),
         done(put_policy("ops", vec![rule("read", "app/*")])),
-        done(create_user("dora", gives(&["ops"]))),
+        done(create_user("dora", login_grants(&["ops"]))),
         holds_token("dora", &["vouching"], 0),
     ]);
     denied_as("zed", user_created_by("dora", "zed", world), "zed", GRANTED_BY_RELATED_LOGIN);
@@ -109,15 +109,16 @@ fn after_a_secret_id_is_used_up_its_machine_cannot_write_a_policy_of_any_possibl
 fn a_user_created_by_a_deleted_machine_cannot_write_a_policy_of_the_machine_creator() {
     let world = user_created_by("ci", "zed", machine_created_by("dora", 0));
     denied("zed", world.clone(), "zed");
-    let world = world.when("dora", asks(IdentityCommand::DeleteMachine { name: called("ci") })).then_is_done();
+    let world = world.when("dora", identity_request(IdentityCommand::DeleteMachine { name: called("ci") })).then_is_done();
     denied_as("zed", world, "zed", HELD_BY_LOGIN_ADMIN);
 }
 
 #[test]
 fn a_certificate_login_cannot_write_a_policy_held_by_anyone_who_controls_such_logins() {
     let names = vec![NameGlob::parse("*.ci.example.org").unwrap()];
-    let role = IdentityCommand::PutCertRole { name: called("ci"), names, common_names: Vec::new(), grants: gives(&["vouching"]) };
-    let world = world().when("dora", asks(role)).then_is_done();
+    let role =
+        IdentityCommand::PutCertRole { name: called("ci"), names, common_names: Vec::new(), grants: login_grants(&["vouching"]) };
+    let world = world().when("dora", identity_request(role)).then_is_done();
     let world = world.when("nobody", certificate("a.ci.example.org", "", 30_000)).then_is_done();
     denied_as("cert", world.clone(), "cert/ci/a.ci.example.org", HELD_BY_LOGIN_ADMIN);
     // It can write a policy that no manager of logins holds.
@@ -127,7 +128,7 @@ fn a_certificate_login_cannot_write_a_policy_held_by_anyone_who_controls_such_lo
 #[test]
 fn an_independently_created_administrator_can_write_the_policy() {
     world().when("bob", widen()).then_versions([2]);
-    let world = world().and(done(create_user("zed", gives(&["vouching"]))));
+    let world = world().and(done(create_user("zed", login_grants(&["vouching"]))));
     let world = world.when("nobody", with_password("zed")).then_is_done();
     world.when("zed", widen()).then_versions([2]);
 }
@@ -138,7 +139,8 @@ fn a_caller_cannot_write_a_policy_held_by_another_login_of_their_entity() {
     // An additional login through an issuer does not put Bob under another principal's control.
     world().and(are_one(["bob", "jwt/idp/bob"])).when("bob", widen()).then_versions([2]);
     let names = vec![NameGlob::parse("bob.example.org").unwrap()];
-    let role = IdentityCommand::PutCertRole { name: called("web"), names, common_names: Vec::new(), grants: gives(&["ops"]) };
-    let world = world().and(done(asks(role))).and(are_one(["bob", "cert/web/bob.example.org"]));
+    let role =
+        IdentityCommand::PutCertRole { name: called("web"), names, common_names: Vec::new(), grants: login_grants(&["ops"]) };
+    let world = world().and(done(identity_request(role))).and(are_one(["bob", "cert/web/bob.example.org"]));
     denied_as("bob", world, "bob", GRANTED_BY_RELATED_LOGIN);
 }

@@ -27,7 +27,7 @@ fn with_second_factor() -> World {
 #[test]
 fn a_login_creates_a_token_with_the_grants_of_the_user() {
     let asked = given(a_user()).and(added("a", 1)).when("nobody", with_password("ana"));
-    let asked = asked.recording(["login.password - ana done", "token.create - ana done"]).by("ana");
+    let asked = asked.then_records(["login.password - ana done", "token.create - ana done"]).by("ana");
     let accessor = asked.world.accessor("ana");
     assert_eq!(asked.decision.accessor, Some(accessor), "the record names the token that was created");
     let token = asked.world.state.token_by_accessor(&accessor).unwrap().clone();
@@ -78,17 +78,17 @@ fn a_caller_with_permission_can_unlock_a_user() {
     for _ in 0..5 {
         world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
     }
-    let unlock = || asks(IdentityCommand::UnlockUser { name: called("ana") });
+    let unlock = || identity_request(IdentityCommand::UnlockUser { name: called("ana") });
     let asked = world.and(granted("bob", "read", "*")).when("bob", unlock());
     assert!(asked.rejection().is_denial());
-    asked.when("root", unlock()).recording(["user.unlock - ana done"]).when("nobody", with_password("ana")).by("ana");
+    asked.when("root", unlock()).then_records(["user.unlock - ana done"]).when("nobody", with_password("ana")).by("ana");
 }
 
 #[test]
 fn a_disabled_or_deleted_user_has_no_tokens_and_gets_none() {
     for command in [IdentityCommand::DisableUser { name: called("ana") }, IdentityCommand::DeleteUser { name: called("ana") }] {
         let world = given(a_user()).when("nobody", with_password("ana")).then_is_done();
-        let world = world.when("root", asks(command.clone())).then_is_done();
+        let world = world.when("root", identity_request(command.clone())).then_is_done();
         let world = world.when("ana", lookup_self()).then_is_not_authenticated().world;
         let expected =
             if matches!(command, IdentityCommand::DeleteUser { .. }) { LoginFailure::Unknown } else { LoginFailure::Disabled };
@@ -101,7 +101,7 @@ fn a_second_factor_is_enabled_once_its_first_code_is_confirmed() {
     let world = given(a_user()).and(done(enrol("ana")));
     let world = world.when("nobody", with_password("ana")).then_is_done();
     let asked = world.when("root", confirm("ana", 2)).then_refuses("the code is wrong or has expired: try the next one");
-    let world = asked.when("root", confirm("ana", 0)).recording(["user.totp-confirm - ana done"]).then_is_done();
+    let world = asked.when("root", confirm("ana", 0)).then_records(["user.totp-confirm - ana done"]).then_is_done();
     let world = fails(world.when("nobody", with_password("ana")), LoginFailure::NoCode);
     let world = world.and(later_ms(60_000)).when("nobody", with_code("ana", 0)).then_is_done();
     assert!(world.state.token_by_accessor(&world.accessor("ana")).unwrap().mfa);
@@ -135,21 +135,21 @@ fn a_recovery_code_logs_in_once() {
 
 #[test]
 fn a_user_who_requires_a_second_factor_cannot_log_in_without_one() {
-    let spec = UserSpec { name: called("bob"), password: hashed(1), grants: gives(&["readers"]), requires_totp: true };
-    let world = given(a_user()).and(done(asks(IdentityCommand::CreateUser(spec))));
+    let spec = UserSpec { name: called("bob"), password: hashed(1), grants: login_grants(&["readers"]), requires_totp: true };
+    let world = given(a_user()).and(done(identity_request(IdentityCommand::CreateUser(spec))));
     let world = fails(world.when("nobody", with_password("bob")), LoginFailure::NoCode);
     let world = world.and(done(enrol("bob"))).and(done(confirm("bob", 0))).and(later_ms(60_000));
     world.when("nobody", with_code("bob", 0)).by("bob");
 }
 
 fn require_totp(required: bool) -> Request {
-    asks(IdentityCommand::RequireTotp { name: called("ana"), required })
+    identity_request(IdentityCommand::RequireTotp { name: called("ana"), required })
 }
 
 #[test]
 fn a_user_of_whom_a_second_factor_is_required_later_can_enrol_in_their_session_but_not_log_in_before() {
-    let world = given(a_user()).and(members::all_understand(PEOPLE_LEVEL)).when("nobody", with_password("ana")).then_is_done();
-    let world = world.when("root", require_totp(true)).recording(["user.require-totp - ana done"]).then_is_done();
+    let world = given(a_user()).and(members::at_feature_level(PEOPLE_LEVEL)).when("nobody", with_password("ana")).then_is_done();
+    let world = world.when("root", require_totp(true)).then_records(["user.require-totp - ana done"]).then_is_done();
     fails(world.clone().when("nobody", with_password("ana")), LoginFailure::NoCode);
     let world = world.when("ana", enrol("ana")).when("ana", confirm("ana", 0)).then_is_done().and(later_ms(60_000));
     world.when("nobody", with_code("ana", 0)).by("ana");
@@ -159,8 +159,8 @@ fn a_user_of_whom_a_second_factor_is_required_later_can_enrol_in_their_session_b
 fn a_password_alone_cannot_enrol_the_second_factor_that_a_policy_requires() {
     let mut strict = rule("read", "*");
     strict.conditions.mfa = true;
-    for grants in [gives(&["strict"]), Grants { roles: vec![role("on-call")], ..gives(&[]) }] {
-        let mut world = given([members::all_understand(PEOPLE_LEVEL)]);
+    for grants in [login_grants(&["strict"]), Grants { roles: vec![role("on-call")], ..login_grants(&[]) }] {
+        let mut world = given([members::at_feature_level(PEOPLE_LEVEL)]);
         world.establish_all([
             put_policy("strict", vec![strict.clone()]),
             put_role("on-call", &["strict"]),
@@ -174,7 +174,7 @@ fn a_password_alone_cannot_enrol_the_second_factor_that_a_policy_requires() {
 
 #[test]
 fn lifting_the_requirement_needs_the_users_policies_and_is_a_reset() {
-    let world = given(a_user()).and(members::all_understand(PEOPLE_LEVEL)).and(granted("eve", "identities", "*"));
+    let world = given(a_user()).and(members::at_feature_level(PEOPLE_LEVEL)).and(granted("eve", "identities", "*"));
     let world = world.when("eve", require_totp(true)).then_is_done();
     assert!(world.state.areas().credentials.history(&principal("ana")).is_none());
     let asked = world.when("eve", require_totp(false));
@@ -189,13 +189,13 @@ fn lifting_the_requirement_needs_the_users_policies_and_is_a_reset() {
 
 #[test]
 fn users_cannot_lift_their_own_requirement() {
-    let world = given(a_user()).and(members::all_understand(PEOPLE_LEVEL)).when("nobody", with_password("ana")).then_is_done();
+    let world = given(a_user()).and(members::at_feature_level(PEOPLE_LEVEL)).when("nobody", with_password("ana")).then_is_done();
     assert!(world.and(done(require_totp(true))).when("ana", require_totp(false)).rejection().is_denial());
 }
 
 #[test]
 fn the_requirement_cannot_be_changed_until_all_nodes_are_upgraded() {
-    let world = given(a_user()).and(members::all_understand(PEOPLE_LEVEL - 1));
+    let world = given(a_user()).and(members::at_feature_level(PEOPLE_LEVEL - 1));
     world.when("root", require_totp(true)).then_fails_with("let every node run this release first");
 }
 
@@ -227,7 +227,7 @@ fn users_change_their_own_password_by_proving_the_current_one() {
     assert!(asked.rejection().is_denial(), "another user cannot change the password");
     let asked = asked.when("ana", change(false));
     assert!(asked.rejection().is_denial(), "the current password is required");
-    let world = asked.when("ana", change(true)).recording(["user.password - ana done"]).then_is_done();
+    let world = asked.when("ana", change(true)).then_records(["user.password - ana done"]).then_is_done();
     assert_eq!(world.state.identity().user(&called("ana")).unwrap().password, Some(hashed(2)));
     let world = world.when("ana", lookup_self()).then_is_not_authenticated().world;
     world.when("root", change(false)).then_is_done();
@@ -236,19 +236,19 @@ fn users_change_their_own_password_by_proving_the_current_one() {
 #[test]
 fn a_caller_cannot_create_a_user_with_policies_they_do_not_hold() {
     given([granted("eve", "identities", "*"), granted("bob", "read", "*")])
-        .when("eve", create_user("x", gives(&["of-bob"])))
+        .when("eve", create_user("x", login_grants(&["of-bob"])))
         .then_denies("eve may not grant policy of-bob in the system: only the holder of a policy may grant it")
-        .when("eve", create_user("root", gives(&["of-eve"])))
+        .when("eve", create_user("root", login_grants(&["of-eve"])))
         .then_refuses("the name root is reserved in the journal: choose another")
-        .when("eve", create_user("x", gives(&["of-eve"])))
-        .recording(["user.create - x done"])
-        .when("eve", create_user("x", gives(&["of-eve"])))
+        .when("eve", create_user("x", login_grants(&["of-eve"])))
+        .then_records(["user.create - x done"])
+        .when("eve", create_user("x", login_grants(&["of-eve"])))
         .then_refuses("user x exists already");
 }
 
 #[test]
 fn journal_records_contain_no_password_hash_or_totp_secret() {
-    let asked = given([]).when("root", create_user("ana", gives(&["root"])));
+    let asked = given([]).when("root", create_user("ana", login_grants(&["root"])));
     let Event::Identity(event) = &asked.decision.events[0] else { panic!("{:?}", asked.decision.events) };
     let Some(IdentityEvent::UserCreated { user }) = event.without_payload() else { panic!("it has no payload") };
     assert_eq!(user.password, None);
@@ -257,33 +257,33 @@ fn journal_records_contain_no_password_hash_or_totp_secret() {
 }
 
 fn set_grants(name: &str, grants: Grants) -> Request {
-    asks(IdentityCommand::SetUserGrants { name: called(name), grants })
+    identity_request(IdentityCommand::SetUserGrants { name: called(name), grants })
 }
 
 #[test]
 fn changing_grants_revokes_existing_tokens_and_applies_at_the_next_login() {
     let world = given(a_user()).and(done(put_policy("writers", vec![rule("read create", "*")])));
     let world = world.when("nobody", with_password("ana")).then_is_done();
-    let asked = world.when("root", set_grants("ana", gives(&["writers"]))).recording(["user.grant - ana done"]);
+    let asked = world.when("root", set_grants("ana", login_grants(&["writers"]))).then_records(["user.grant - ana done"]);
     let Event::Identity(IdentityEvent::UserGrantsSet { before, after, .. }) = &asked.decision.events[0] else {
         panic!("{:?}", asked.decision.events)
     };
-    assert_eq!((&**before, &**after), (&gives(&["readers"]), &gives(&["writers"])), "the journal has both");
+    assert_eq!((&**before, &**after), (&login_grants(&["readers"]), &login_grants(&["writers"])), "the journal has both");
     let world = asked.when("ana", lookup_self()).then_is_not_authenticated().world;
     let world = world.when("nobody", with_password("ana")).then_is_done();
     world.when("ana", put("x")).then_writes(1);
 }
 
 fn a_machine() -> [Fact; 3] {
-    let grants = gives(&["readers"]);
+    let grants = login_grants(&["readers"]);
     let machine =
         IdentityCommand::CreateMachine { name: called("ci"), role_id: [5; 16], grants, secret_ttl_ms: 0, secret_uses: 0 };
     let issue = IdentityCommand::IssueSecretId { machine: called("ci"), hash: [6; 32], ttl_ms: 0, uses: 0 };
-    [done(put_policy("none", vec![])), done(asks(machine)), done(asks(issue))]
+    [done(put_policy("none", vec![])), done(identity_request(machine)), done(identity_request(issue))]
 }
 
 fn set_machine(policies: &[&str]) -> Request {
-    asks(IdentityCommand::SetMachineGrants { name: called("ci"), grants: gives(policies) })
+    identity_request(IdentityCommand::SetMachineGrants { name: called("ci"), grants: login_grants(policies) })
 }
 
 #[test]
@@ -292,22 +292,22 @@ fn a_caller_cannot_grant_a_user_or_machine_policies_they_do_not_hold() {
     let world = given(a_user()).and(granted("eve", "identities", "*"));
     let world = a_machine().into_iter().fold(world, World::and);
     world
-        .when("eve", set_grants("ana", gives(&["readers", "of-eve"])))
+        .when("eve", set_grants("ana", login_grants(&["readers", "of-eve"])))
         .then_is_done()
-        .and(done(set_grants("ana", gives(&["of-eve"]))))
-        .when("eve", set_grants("ana", gives(&["readers"])))
+        .and(done(set_grants("ana", login_grants(&["of-eve"]))))
+        .when("eve", set_grants("ana", login_grants(&["readers"])))
         .then_denies(expected)
         .and(done(set_machine(&["none"])))
         .when("eve", set_machine(&["readers"]))
         .then_denies(expected)
-        .when("eve", set_grants("zoe", gives(&["of-eve"])))
+        .when("eve", set_grants("zoe", login_grants(&["of-eve"])))
         .then_refuses("user zoe does not exist")
-        .when("eve", set_grants("ana", Grants { ttl_ms: 0, ..gives(&["of-eve"]) }))
+        .when("eve", set_grants("ana", Grants { ttl_ms: 0, ..login_grants(&["of-eve"]) }))
         .then_refuses(&format!("the TTL of a login must be 1 to {} ms, renewals included", limits::LOGIN_TTL_MS_MAX))
-        .when("eve", set_grants("ana", gives(&["of-eve"])))
-        .recording(["user.grant - ana done"])
+        .when("eve", set_grants("ana", login_grants(&["of-eve"])))
+        .then_records(["user.grant - ana done"])
         .when("eve", set_machine(&["of-eve"]))
-        .recording(["machine.grant - ci done"]);
+        .then_records(["machine.grant - ci done"]);
 }
 
 #[test]
@@ -315,7 +315,7 @@ fn a_machine_can_log_in_with_its_existing_secret_id_after_its_grants_change() {
     fn log_in() -> Request {
         Box::new(|world| {
             let token = world.next_token_hash();
-            world.hold("ci", token);
+            world.use_token("ci", token);
             Command::Login(Box::new(LoginCommand::Machine(MachineLogin { role_id: [5; 16], secret: [6; 32], token })))
         })
     }

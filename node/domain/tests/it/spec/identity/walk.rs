@@ -130,7 +130,7 @@ impl Walk {
     }
 
     fn renew(world: World, model: &mut Model, owner: usize) -> World {
-        let asked = world.when(NAMES[owner], asks(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 }));
+        let asked = world.when(NAMES[owner], identity_request(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 }));
         let now = asked.decision.stamp.0;
         let Some(at) = model.valid_token_of(owner, now) else {
             assert!(asked.answer.is_err());
@@ -168,7 +168,7 @@ impl Walk {
             let uses = (uses > 0).then_some(uses);
             model.tokens.push(ModelToken { parent, end, uses, renewal: renewal_s * 1_000_000, is_revoked: false });
             model.token_by_owner.insert(owner, model.tokens.len() - 1);
-            world.hold(NAMES[owner], hash);
+            world.use_token(NAMES[owner], hash);
         } else if let Some(at) = parent {
             model.consume_use(at);
         }

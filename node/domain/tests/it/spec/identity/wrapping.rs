@@ -1,4 +1,6 @@
 //! A wrapped value can be unwrapped once, and never without leaving a trace.
+//!
+//! *Wrapping* (response wrapping) exchanges a value for a single-use token.
 
 use super::*;
 use node_domain::identity::{IdentityReply, WrapSource};
@@ -8,7 +10,7 @@ use node_domain::{CommandReply, Rejection};
 
 fn wrap(hash: TokenHash, ttl_ms: u64) -> Request {
     let payload = b"<<ciphertext>> of a token".to_vec().into();
-    asks(IdentityCommand::Wrap(WrapSpec { hash, payload, about: "token of ana".into(), ttl_ms, of: None }))
+    identity_request(IdentityCommand::Wrap(WrapSpec { hash, payload, about: "token of ana".into(), ttl_ms, of: None }))
 }
 
 fn unwrap(hash: TokenHash) -> Request {
@@ -29,13 +31,13 @@ fn payload(asked: &Asked) -> Vec<u8> {
 fn a_second_unwrap_fails_and_raises_an_interception_alert() {
     let asked = given([done(wrap([1; 32], 60_000))]).when("nobody", lookup([1; 32]));
     assert!(payload(&asked).is_empty(), "a lookup does not return the payload");
-    let asked = asked.recording(["wrap.lookup - token of ana done"]).when("nobody", unwrap([1; 32]));
+    let asked = asked.then_records(["wrap.lookup - token of ana done"]).when("nobody", unwrap([1; 32]));
     assert_eq!(payload(&asked), b"<<ciphertext>> of a token");
     let at = asked.decision.stamp;
-    let asked = asked.recording(["wrap.unwrap - token of ana done"]).when("nobody", unwrap([1; 32]));
+    let asked = asked.then_records(["wrap.unwrap - token of ana done"]).when("nobody", unwrap([1; 32]));
     assert_eq!(asked.rejection(), Rejection::UnwrappedBefore { at_ms: at.as_ms() });
     let raised = "alert.raise - wrapped by root done".to_owned();
-    let asked = asked.recording(["wrap.unwrap - - denied", &raised]);
+    let asked = asked.then_records(["wrap.unwrap - - denied", &raised]);
     assert_eq!(asked.world.state.identity().counts()[3..5], [1, 0], "the token is remembered, but its payload is deleted");
 }
 
@@ -45,7 +47,7 @@ fn an_expired_wrapping_token_is_refused_and_removed_by_the_next_wrap() {
     let asked = world.when("nobody", unwrap([1; 32]));
     assert!(matches!(asked.rejection(), Rejection::NotLoggedIn(_)));
     let asked =
-        asked.when("root", wrap([2; 32], 60_000)).recording(["wrap.end - token of ana done", "wrap.wrap - token of ana done"]);
+        asked.when("root", wrap([2; 32], 60_000)).then_records(["wrap.end - token of ana done", "wrap.wrap - token of ana done"]);
     assert_eq!(asked.world.state.identity().counts()[3], 1);
 }
 
@@ -53,7 +55,7 @@ fn an_expired_wrapping_token_is_refused_and_removed_by_the_next_wrap() {
 fn the_size_and_ttl_of_wrapped_data_are_limited() {
     let wrap_bytes = |bytes: usize, ttl_ms| {
         let payload = vec![0; bytes].into();
-        asks(IdentityCommand::Wrap(WrapSpec { hash: [1; 32], payload, about: String::new(), ttl_ms, of: None }))
+        identity_request(IdentityCommand::Wrap(WrapSpec { hash: [1; 32], payload, about: String::new(), ttl_ms, of: None }))
     };
     given([])
         .when("root", wrap_bytes(limits::WRAPPED_BYTES_MAX + 1, 1))
@@ -73,7 +75,7 @@ fn wrap_value(hash: TokenHash) -> Request {
         let of = Some((environment("production"), secret.id, secret.newest));
         let payload = b"<<ciphertext>> of a value".to_vec().into();
         let about = "secret production:db/password".into();
-        asks(IdentityCommand::Wrap(WrapSpec { hash, payload, about, ttl_ms: 60_000, of }))(world)
+        identity_request(IdentityCommand::Wrap(WrapSpec { hash, payload, about, ttl_ms: 60_000, of }))(world)
     })
 }
 
@@ -101,7 +103,7 @@ fn other_data_cannot_be_unwrapped_while_its_environment_is_sealed() {
         let of = Some((environment("production"), WrapSource::NO_SECRET, 0));
         let payload = b"<<ciphertext>> of a key".to_vec().into();
         let about = "answer to transit/backup/cards".into();
-        asks(IdentityCommand::Wrap(WrapSpec { hash, payload, about, ttl_ms: 60_000, of }))
+        identity_request(IdentityCommand::Wrap(WrapSpec { hash, payload, about, ttl_ms: 60_000, of }))
     };
     let keys = |command| -> Request { Box::new(move |_| Command::Keys(Box::new(command))) };
     let environment = environment("production");
@@ -149,7 +151,7 @@ fn one_principal_cannot_exhaust_the_wrapping_quota() {
         let mut hash = [9; 32];
         hash[..2].copy_from_slice(&number.to_be_bytes());
         let payload = vec![0; limits::WRAPPED_BYTES_MAX].into();
-        asks(IdentityCommand::Wrap(WrapSpec { hash, payload, about: "much".into(), ttl_ms: 60_000, of: None }))
+        identity_request(IdentityCommand::Wrap(WrapSpec { hash, payload, about: "much".into(), ttl_ms: 60_000, of: None }))
     };
     let max_count = u16::try_from(limits::OWN_WRAPPED_BYTES_MAX / limits::WRAPPED_BYTES_MAX).unwrap();
     let mut world = given([granted("ana", "read", "*")]);

@@ -1,6 +1,6 @@
 //! Bootstrapping a cluster records the seal that protects the root key, and stores the system key.
 
-use super::super::world::founding_of;
+use super::super::world::bootstrap_spec;
 use super::super::*;
 use super::wrapped;
 use node_domain::Command;
@@ -11,8 +11,8 @@ use node_domain::keys::{BootstrapKeys, SealMetadata};
 fn bootstrap_stores_the_system_key_and_the_seal_metadata() {
     let seal = SealMetadata { kind: "shamir".into(), shares: 5, threshold: 3, set: "0011".into(), generation: 1 };
     let keys = Some(BootstrapKeys { system_key: wrapped("system"), seal: seal.clone() });
-    let spec = BootstrapSpec { keys, ..founding_of(["production"], [0; 32]) };
-    let asked = newborn().when("nobody", Box::new(|_| Command::Found(Box::new(spec)))).recording([
+    let spec = BootstrapSpec { keys, ..bootstrap_spec(["production"], [0; 32]) };
+    let asked = uninitialized_world().when("nobody", Box::new(|_| Command::Found(Box::new(spec)))).then_records([
         "cluster.found - - done",
         "seal.init - shamir v1 done",
         "key.rotate-system - - v1 done",

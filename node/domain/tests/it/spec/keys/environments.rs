@@ -10,12 +10,12 @@ const SEALED_ERROR: &str = "environment production is sealed: run holdfast env u
 fn in_a_sealed_environment_nothing_is_read_written_or_listed_not_even_by_root() {
     let world = given([added("a", 1), added("a", 2)])
         .when("root", seal(HOME))
-        .recording(["environment.seal production - done", "alert.raise - production sealed done"])
+        .then_records(["environment.seal production - done", "alert.raise - production sealed done"])
         .then_is_done();
     let asked = world
         .when("root", read("a"))
         .then_refuses(SEALED_ERROR)
-        .recording(["secret.read production a refused"])
+        .then_records(["secret.read production a refused"])
         .when("root", put("a"))
         .then_refuses(SEALED_ERROR)
         .when("root", put("new"))
@@ -60,7 +60,7 @@ fn unsealing_restores_access() {
     given([added("a", 1)])
         .when("root", seal(HOME))
         .when("root", unseal(HOME))
-        .recording(["environment.unseal production - done", "alert.raise - production unsealed done"])
+        .then_records(["environment.unseal production - done", "alert.raise - production unsealed done"])
         .when("root", put("a"))
         .then_writes(2);
 }

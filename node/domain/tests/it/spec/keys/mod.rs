@@ -57,7 +57,7 @@ pub(super) fn rewrap(key: u32, items: &[(&'static str, u64)]) -> Request {
             let sealed = world.fetch(HOME, at, Some(*version));
             let secret = world.secret_in(HOME, at).map_or(node_domain::ids::SecretId(999), |secret| secret.id);
             let sealed = under(&sealed, key);
-            world.know(&sealed);
+            world.register_rewrapped(&sealed);
             Rewrap { path: path(at), secret, version: *version, sealed }
         });
         let rewrap = KeysSystemCommand::Rewrap { environment: environment(HOME), items: rewrapped.collect() };
@@ -74,8 +74,8 @@ fn retire(version: u32) -> Request {
     system_command(KeysSystemCommand::RetireEnvironmentKey { environment: environment(HOME), version })
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["environment-key-versions"],
         prepare: |_| {},
         create: |world, number| world.establish_all([rotate(HOME, number + 1)]),
@@ -84,7 +84,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
             world.establish_all([retire(number)]);
         },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["environments"],
         prepare: |_| {},
         create: |world, number| world.establish_all([create_environment(item(number))]),

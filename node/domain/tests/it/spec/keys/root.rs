@@ -37,7 +37,7 @@ fn a_new_root_key_wraps_every_key_of_the_state() {
         .when("root", ask(KeysCommand::RotateSystem { version: 1, wrapped_key: wrapped("system") }))
         .when("root", seal(STAGING))
         .when("holdfast", rotate_root(2, |_| {}))
-        .recording(["key.rotate-root - - v2 done", "alert.raise - the root key v2 done"])
+        .then_records(["key.rotate-root - - v2 done", "alert.raise - the root key v2 done"])
         .by("holdfast");
     assert!(warns_of_outdated_backup(&asked.world));
     let state = &asked.world.state;
@@ -63,7 +63,7 @@ fn a_missing_or_extra_key_postpones_the_root_key_rotation() {
         .when("holdfast", rotate_root(2, |wrapped| wrapped.environments.reverse()))
         .then_refuses(message)
         .when("holdfast", rotate_root(2, |_| {}))
-        .recording(["key.rotate-root - - v2 done", "alert.raise - the root key v2 done"]);
+        .then_records(["key.rotate-root - - v2 done", "alert.raise - the root key v2 done"]);
 }
 
 #[test]
@@ -73,7 +73,7 @@ fn root_key_versions_are_consecutive_and_a_repeated_rotation_is_idempotent() {
         .then_refuses("the root key is at v1, not v2")
         .when("holdfast", rotate_root(2, |_| {}))
         .when("holdfast", rotate_root(2, |_| {}))
-        .recording(["key.rotate-root - - v2 done"])
+        .then_records(["key.rotate-root - - v2 done"])
         .when("holdfast", rotate_root(1, |_| {}))
         .then_refuses("the root key is at v2, not v0");
 }
@@ -83,7 +83,7 @@ fn key_queries_need_the_capability_and_are_journalled() {
     let about = |operation| ask(KeysCommand::Ask { operation, subject: "root".into() });
     given([granted("ana", "keys", "root")])
         .when("ana", about(Operation::KeyRotateRoot))
-        .recording(["key.rotate-root - root done"])
+        .then_records(["key.rotate-root - root done"])
         .when("ana", about(Operation::SecretRead))
         .then_refuses("secret.read is not a key query")
         .when("eve", about(Operation::KeyStatus))
@@ -99,7 +99,7 @@ fn rekeying_needs_the_root_policy_as_well_as_the_capability() {
             "ana may not keys seal in the system: this gives access to everything, so only a holder of the policy root may do it",
         )
         .when("root", rekey())
-        .recording(["seal.rekey - seal done"])
+        .then_records(["seal.rekey - seal done"])
         .when("eve", rekey())
         .then_is_not_authenticated();
     given([granted("ana", "tokens", "*")])
@@ -115,7 +115,7 @@ fn seal_changes_are_ordered_by_generation() {
     };
     let asked = given([])
         .when("holdfast", changed(4, "0011"))
-        .recording(["seal.rekey - shamir v4 done", "alert.raise - the seal, generation 4 done"]);
+        .then_records(["seal.rekey - shamir v4 done", "alert.raise - the seal, generation 4 done"]);
     assert_eq!(asked.world.state.keys().seal().map(|seal| seal.generation), Some(4));
     let refused = asked.when("holdfast", changed(3, "0011")).then_refuses("the seal is at generation 4, not generation 3");
     let same = refused.when("holdfast", changed(5, "0011")).then_is_done();
@@ -128,16 +128,16 @@ fn seal_changes_are_ordered_by_generation() {
 fn sealing_and_unsealing_a_node_are_recorded() {
     given([])
         .when("holdfast", system_command(KeysSystemCommand::NodeUnsealed { node: 2, kind: "shamir".into() }))
-        .recording(["seal.unseal - node-2 done", "alert.raise - node-2 unsealed done"])
+        .then_records(["seal.unseal - node-2 done", "alert.raise - node-2 unsealed done"])
         .by("holdfast")
         .when("root", ask(KeysCommand::SealNode { node: 2 }))
-        .recording(["seal.seal - node-2 done", "alert.raise - node-2 sealed done"])
+        .then_records(["seal.seal - node-2 done", "alert.raise - node-2 sealed done"])
         .by("root");
     let world = given([granted("ana", "keys", "*")]);
     let alone = KeysSystemCommand::NodeSealedAlone { node: 3, accessor: world.accessor("ana"), at_ms: 1_790_000_000_000 };
     world
         .when("holdfast", system_command(alone))
-        .recording(["seal.seal - node-3 done", "alert.raise - node-3 sealed alone done"])
+        .then_records(["seal.seal - node-3 done", "alert.raise - node-3 sealed alone done"])
         .by("holdfast");
     given([granted("ana", "keys", "node-1")])
         .when("ana", ask(KeysCommand::SealNode { node: 2 }))
@@ -148,11 +148,11 @@ fn sealing_and_unsealing_a_node_are_recorded() {
 fn the_seal_holder_can_create_a_root_token_after_the_first_is_revoked() {
     let first = given([added("a", 1)]).when("root", revoke("root")).then_is_done();
     let mut world = first.when("root", read("a")).then_is_not_authenticated().world;
-    world.hold("root", [8; 32]);
+    world.use_token("root", [8; 32]);
     let accessor = world.accessor("root");
     let asked = world
         .when("holdfast", system_command(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 3_600_000 }))
-        .recording([
+        .then_records([
             &format!("seal.root - {accessor} done"),
             "token.create - root done",
             &format!("alert.raise - root token {accessor} done"),

@@ -19,7 +19,7 @@ fn a_rotation_adds_a_version_and_every_value_stays_readable() {
     let asked = given([added("db/password", 1)])
         .when("root", rotate(HOME, 2))
         .then_answers(CommandReply::Keys(Box::new(KeysReply::Version(2))))
-        .recording(["key.rotate production - v2 done", "alert.raise - the key of production v2 done"])
+        .then_records(["key.rotate production - v2 done", "alert.raise - the key of production v2 done"])
         .by("root");
     assert_eq!(versions(&asked.world), [1, 2]);
     let asked = asked.when("root", read("db/password"));
@@ -41,9 +41,9 @@ fn rotating_needs_the_capability_on_the_name_of_the_environment() {
     given([granted("ana", "keys", "staging")])
         .when("ana", rotate(HOME, 2))
         .then_denies("ana may not keys production in the system: no rule allows it")
-        .recording(["key.rotate production - denied"])
+        .then_records(["key.rotate production - denied"])
         .when("ana", rotate("staging", 2))
-        .recording(["key.rotate staging - v2 done", "alert.raise - the key of staging v2 done"]);
+        .then_records(["key.rotate staging - v2 done", "alert.raise - the key of staging v2 done"]);
 }
 
 #[test]
@@ -85,7 +85,7 @@ fn a_rewrapped_value_is_the_same_version_of_the_same_value() {
     let before = world.secret("db/password");
     let asked = world
         .when("holdfast", rewrap(2, &[("db/password", 1), ("db/password", 2)]))
-        .recording(["key.rewrap production - v2 done"])
+        .then_records(["key.rewrap production - v2 done"])
         .by("holdfast");
     let after = asked.world.secret("db/password");
     for (old, new) in before.versions.iter().zip(&after.versions) {
@@ -133,13 +133,13 @@ fn a_key_is_retired_when_no_value_needs_it() {
         .when("root", destroy_those("a", these(&[1])))
         .when("holdfast", rewrap(2, &[("b", 1)]))
         .when("holdfast", retire(1))
-        .recording(["key.retire production - v1 done"]);
+        .then_records(["key.retire production - v1 done"]);
     assert_eq!(versions(&asked.world), [2]);
     asked
         .when("root", put_under("c", 1))
         .then_refuses("the value is encrypted with a key that the environment does not have")
         .when("root", rotate(HOME, 3))
-        .recording(["key.rotate production - v3 done", "alert.raise - the key of production v3 done"]);
+        .then_records(["key.rotate production - v3 done", "alert.raise - the key of production v3 done"]);
 }
 
 #[test]
@@ -176,9 +176,9 @@ fn the_system_has_a_key_of_its_own() {
         .when("root", rotate(2))
         .then_refuses("the key of the system is at v0, not v1")
         .when("root", rotate(1))
-        .recording(["key.rotate-system - - v1 done"])
+        .then_records(["key.rotate-system - - v1 done"])
         .when("root", rotate(2))
-        .recording(["key.rotate-system - - v2 done", "alert.raise - the key of the system v2 done"]);
+        .then_records(["key.rotate-system - - v2 done", "alert.raise - the key of the system v2 done"]);
     assert_eq!(asked.world.state.keys().system().map(|(version, _)| version).collect::<Vec<_>>(), [1, 2]);
     given([granted("ana", "keys", "production")])
         .when("ana", rotate(1))

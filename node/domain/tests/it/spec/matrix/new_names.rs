@@ -47,7 +47,7 @@ const NAMING: &[Operation] = &[
 
 #[test]
 fn a_token_pasted_as_a_name_appears_in_no_record() {
-    let world = full_world().uncompared();
+    let world = full_world().without_invariant_checks();
     for operation in Operation::ALL {
         let Sample::Asked(request) = sample(*operation) else { continue };
         let mut world = world.clone();

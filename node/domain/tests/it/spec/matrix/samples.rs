@@ -9,7 +9,7 @@ use super::super::recovery;
 use super::super::rotation;
 use super::super::ssh;
 use super::super::transit;
-use super::super::world::{HOME, founding_of, wrapped_key};
+use super::super::world::{HOME, bootstrap_spec, wrapped_key};
 use super::*;
 use node_domain::Command;
 use node_domain::areas::leases::{LeaseSelector, LeasesCommand, LeasesSystemCommand};
@@ -40,24 +40,24 @@ pub(crate) enum Sample {
     /// Requested by the cluster itself.
     Itself(Request),
     /// Recorded as a side effect of this request by `root`.
-    Beside(Box<World>, Request),
+    SideEffectOf(Box<World>, Request),
     /// Written offline, as the first record of a timeline.
     Offline,
 }
 
-use Sample::{Asked as By, Beside, Itself, Offline, Open};
+use Sample::{Asked as By, Itself, Offline, Open, SideEffectOf};
 
 /// Defines `sample`. Operations that are not listed get their sample from their area.
 macro_rules! samples {
     ($($operation:ident => $sample:expr,)*) => {
         pub(crate) fn sample(operation: Operation) -> Sample {
-            match operation { $(Operation::$operation => $sample,)* _ => of_area(operation).0 }
+            match operation { $(Operation::$operation => $sample,)* _ => area_sample(operation).0 }
         }
     };
 }
 
 samples! {
-    Found => By(Box::new(|_| Command::Found(Box::new(founding_of(["production"], [8; 32]))))),
+    Found => By(Box::new(|_| Command::Found(Box::new(bootstrap_spec(["production"], [8; 32]))))),
     SecretPut => By(put("new")),
     SecretPatch => By(patch("live")),
     SecretRead => By(read("live")),
@@ -77,7 +77,7 @@ samples! {
     CatchUp => By(Box::new(|_| Command::CatchUp)),
     EnvironmentCreate => By(create_environment("new")),
     EnvironmentDelete => By(Box::new(|world| {
-        super::super::members::all_understand(Operation::EnvironmentDelete.level())(world);
+        super::super::members::at_feature_level(Operation::EnvironmentDelete.level())(world);
         world.establish_all([create_environment("unused")]);
         Command::Keys(Box::new(KeysCommand::DeleteEnvironment { environment: environment("unused") }))
     })),
@@ -97,7 +97,7 @@ samples! {
         identity(IdentityCommand::RenewToken { accessor, increment_ms: 0 })
     })),
     TokenLookup => By(Box::new(|world| identity(IdentityCommand::LookupToken { accessor: world.accessor("somebody") }))),
-    TokenUse => Beside(Box::new(with_a_limited_token()), read("live")),
+    TokenUse => SideEffectOf(Box::new(with_a_limited_token()), read("live")),
     PolicyPut => By(put_policy("team", vec![rule("read", "*")])),
     PolicyRead => By(read_policy("team")),
     PolicyList => By(list_policies()),
@@ -116,7 +116,7 @@ samples! {
     AuditSeen => By(audit_as(Operation::AuditSeen)),
     AuditTotals => By(audit_as(Operation::AuditTotals)),
     AuditAccess => By(Box::new(|world| {
-        members::all_understand(Operation::AuditAccess.level())(world);
+        members::at_feature_level(Operation::AuditAccess.level())(world);
         audit_as(Operation::AuditAccess)(world)
     })),
     ClusterStatus => By(cluster_as(Operation::ClusterStatus)),
@@ -134,14 +134,14 @@ samples! {
     StandbyMarked => Itself(members::with_standby(members::mark_standbys(&[1], true))),
     StandbyUnmarked => Itself(members::with_standby(members::mark_standbys(&[2], false))),
     MemberAutoPromote => Itself(members::auto_promote_at(Operation::MemberAutoPromote.level(), 2)),
-    MemberSeen => Itself(members::see(&[(1, "a", true)])),
+    MemberSeen => Itself(members::report_members(&[(1, "a", true)])),
     MemberLeft => Itself(Box::new(|world| {
-        let both = members::see(&[(1, "a", true), (2, "b", true)])(world);
+        let both = members::report_members(&[(1, "a", true), (2, "b", true)])(world);
         world.establish(both);
-        members::see(&[(1, "a", true)])(world)
+        members::report_members(&[(1, "a", true)])(world)
     })),
     MemberAnnounced => Itself(members::announce(1, 1)),
-    LevelRaised => Beside(Box::new(full_world().and(done(members::see(&[(1, "a", true)])))), members::announce(1, 1)),
+    LevelRaised => SideEffectOf(Box::new(full_world().and(done(members::report_members(&[(1, "a", true)])))), members::announce(1, 1)),
     SnapshotSave => By(snapshots_as(Operation::SnapshotSave)),
     SnapshotSaved => Itself(recovery::system_command(RecoverySystemCommand::Saved(recovery::saved(None, 4)))),
     SnapshotFailed => Itself(recovery::system_command(RecoverySystemCommand::Failed { to: "s3://backups".into(), why: "full".into() })),
@@ -159,9 +159,9 @@ samples! {
     BranchUpload => By(recovery::failback::promoted(recovery::ask(RecoveryCommand::UploadBranch))),
     BranchKept => Itself(recovery::failback::promoted(recovery::system_command(RecoverySystemCommand::KeepBranch(recovery::failback::branch(1, 3, 30))))),
     BranchClose => By(recovery::failback::promoted(recovery::ask(RecoveryCommand::CloseBranch { epoch: 1 }))),
-    SealInit => Beside(Box::new(newborn()), Box::new(|_| {
+    SealInit => SideEffectOf(Box::new(uninitialized_world()), Box::new(|_| {
         let keys = BootstrapKeys { system_key: wrapped_key("system"), seal: SealMetadata::default() };
-        Command::Found(Box::new(BootstrapSpec { keys: Some(keys), ..founding_of(["production"], [0; 32]) }))
+        Command::Found(Box::new(BootstrapSpec { keys: Some(keys), ..bootstrap_spec(["production"], [0; 32]) }))
     })),
     SealUnseal => Itself(keys::system_command(KeysSystemCommand::NodeUnsealed { node: 2, kind: "shamir".into() })),
     RootMint => Itself(keys::system_command(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })),
@@ -198,7 +198,7 @@ samples! {
     })),
     UserTotpRemove => By(of_user(|name| IdentityCommand::RemoveTotp { name })),
     UserRequireTotp => By(Box::new(|world| {
-        members::all_understand(Operation::UserRequireTotp.level())(world);
+        members::at_feature_level(Operation::UserRequireTotp.level())(world);
         of_user(|name| IdentityCommand::RequireTotp { name, required: true })(world)
     })),
     UserUnlock => By(of_user(|name| IdentityCommand::UnlockUser { name })),
@@ -230,7 +230,7 @@ samples! {
             token: world.next_token_hash(),
         })))
     })),
-    LoginFailed => Beside(Box::new(full_world()), log_in(false)),
+    LoginFailed => SideEffectOf(Box::new(full_world()), log_in(false)),
     MachineCreate => By(Box::new(|_| identity(create_machine()))),
     MachineList => By(Box::new(|_| identity(IdentityCommand::ListMachines))),
     MachineDelete => By(of_machine(|name| IdentityCommand::DeleteMachine { name })),
@@ -251,7 +251,7 @@ samples! {
         world.establish(identity(wrap([9; 32])));
         Command::Login(Box::new(LoginCommand::LookupWrapped { hash: [9; 32] }))
     })),
-    WrapEnd => Beside(
+    WrapEnd => SideEffectOf(
         Box::new(full_world().and(done(Box::new(|_| identity(wrap([9; 32]))))).and(later_ms(DAY_MS))),
         Box::new(|_| identity(wrap([10; 32]))),
     ),
@@ -279,7 +279,7 @@ samples! {
         let digest = world.state.digest();
         Command::System(Box::new(SystemCommand::Repair(RepairSystemCommand::CheckState { revision, digest })))
     })),
-    AlertRaise => Beside(Box::new(full_world()), keys::seal(HOME)),
+    AlertRaise => SideEffectOf(Box::new(full_world()), keys::seal(HOME)),
     AlertList => By(guard(GuardCommand::ListAlerts)),
     AlertAcknowledge => By(Box::new(|world| {
         let alert = with_an_alert(world);
@@ -296,7 +296,7 @@ samples! {
         guard(GuardCommand::DeleteSink { name: SinkName::parse("chat").unwrap() }),
     )),
     SinkList => By(guard(GuardCommand::ListSinks)),
-    AddressSeen => Beside(Box::new(full_world().and(calling_from(Some("192.0.2.1")))), read("live")),
+    AddressSeen => SideEffectOf(Box::new(full_world().and(calling_from(Some("192.0.2.1")))), read("live")),
     PromotionPlan => By(plan()),
     PromotionRead => By(of_plan(|id| GuardCommand::ReadPromotion { id })),
     PromotionApprove => By(of_plan(|id| GuardCommand::ApprovePromotion { id })),
@@ -338,10 +338,10 @@ samples! {
         is_emergency: false,
     }))),
     RotationStatus => By(rotation::ask(RotationCommand::Status { environment: environment(HOME), prefix: String::new() })),
-    RotationResume => By(rotation::under_way(with_root(rotation::step("under-way", rotation::failed()), Box::new(|_| {
+    RotationResume => By(rotation::with_running_rotation(with_root(rotation::step("under-way", rotation::failed()), Box::new(|_| {
         Command::Rotation(Box::new(RotationCommand::Resume { environment: environment(HOME), path: path("under-way") }))
     })))),
-    RotationCancel => By(rotation::under_way(Box::new(|_| {
+    RotationCancel => By(rotation::with_running_rotation(Box::new(|_| {
         Command::Rotation(Box::new(RotationCommand::Cancel { environment: environment(HOME), path: path("under-way") }))
     }))),
     RotationApprove => By(of_emergency(|emergency| RotationCommand::Approve { environment: environment(HOME), emergency })),
@@ -351,8 +351,8 @@ samples! {
         reason: String::new(),
     })),
     RotationBegin => Itself(with_root(rotation::ask(rotation::put_schedule(every_day())), rotation::begin("live", "next"))),
-    RotationFail => Itself(rotation::under_way(rotation::step("under-way", rotation::failed()))),
-    RotationUndo => Itself(rotation::under_way(with_root(
+    RotationFail => Itself(rotation::with_running_rotation(rotation::step("under-way", rotation::failed()))),
+    RotationUndo => Itself(rotation::with_running_rotation(with_root(
         rotation::step("under-way", RunStep::Refused { why: "no".into() }),
         rotation::step("under-way", RunStep::Undone),
     ))),
@@ -364,7 +364,7 @@ samples! {
     RotationKeyRequest => Itself(rotation::issuing::begun(rotation::issuing::requested())),
     RotationKeyIssue => Itself(rotation::issuing::begun(with_root(rotation::issuing::requested(), rotation::issuing::issued()))),
     RotationKeyRevoke => Itself(rotation::issuing::begun(rotation::issuing::revoked())),
-    RotationRead => Beside(
+    RotationRead => SideEffectOf(
         Box::new(full_world().and(done(rotation::ask(rotation::put_schedule(rotation::schedule(
             rotation::of("live"),
             When::AfterRead(1),
@@ -409,21 +409,21 @@ samples! {
     UserGrant => By(of_user(|name| IdentityCommand::SetUserGrants { name, grants: grants() })),
     MachineGrant => By(of_machine(|name| IdentityCommand::SetMachineGrants { name, grants: grants() })),
     TransitCreate => By(transit::create("new", transit::aes())),
-    TransitRead => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Read))),
+    TransitRead => By(transit::with_transit_key(transit::aes(), transit::uses(KeyOperation::Read))),
     TransitList => By(transit::ask(|_| TransitCommand::List { environment: environment(HOME), prefix: String::new() })),
-    TransitConfigure => By(transit::of_key(transit::aes(), transit::configure(KeySettingsChange::default()))),
-    TransitRotate => By(transit::of_key(transit::aes(), transit::rotate(2))),
-    TransitTrim => By(transit::of_key(KeySettings { min_encryption: 1, ..transit::aes() }, transit::trim(1))),
-    TransitDelete => By(transit::of_key(KeySettings { deletion_allowed: true, ..transit::aes() }, transit::delete())),
-    TransitEncrypt => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Encrypt))),
-    TransitDecrypt => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Decrypt))),
-    TransitRewrap => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Rewrap))),
-    TransitDataKey => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::DataKey))),
-    TransitSign => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Sign))),
-    TransitVerify => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Verify))),
-    TransitHmac => By(transit::of_key(transit::aes(), transit::uses(KeyOperation::Hmac))),
-    TransitExport => By(transit::of_key(transit::open(), transit::uses(KeyOperation::ExportEncryptionKey))),
-    TransitBackup => By(transit::of_key(transit::open(), transit::uses(KeyOperation::Backup))),
+    TransitConfigure => By(transit::with_transit_key(transit::aes(), transit::configure(KeySettingsChange::default()))),
+    TransitRotate => By(transit::with_transit_key(transit::aes(), transit::rotate(2))),
+    TransitTrim => By(transit::with_transit_key(KeySettings { min_encryption: 1, ..transit::aes() }, transit::trim(1))),
+    TransitDelete => By(transit::with_transit_key(KeySettings { deletion_allowed: true, ..transit::aes() }, transit::delete())),
+    TransitEncrypt => By(transit::with_transit_key(transit::aes(), transit::uses(KeyOperation::Encrypt))),
+    TransitDecrypt => By(transit::with_transit_key(transit::aes(), transit::uses(KeyOperation::Decrypt))),
+    TransitRewrap => By(transit::with_transit_key(transit::aes(), transit::uses(KeyOperation::Rewrap))),
+    TransitDataKey => By(transit::with_transit_key(transit::aes(), transit::uses(KeyOperation::DataKey))),
+    TransitSign => By(transit::with_transit_key(transit::aes(), transit::uses(KeyOperation::Sign))),
+    TransitVerify => By(transit::with_transit_key(transit::aes(), transit::uses(KeyOperation::Verify))),
+    TransitHmac => By(transit::with_transit_key(transit::aes(), transit::uses(KeyOperation::Hmac))),
+    TransitExport => By(transit::with_transit_key(transit::open(), transit::uses(KeyOperation::ExportEncryptionKey))),
+    TransitBackup => By(transit::with_transit_key(transit::open(), transit::uses(KeyOperation::Backup))),
     TransitRestore => By(transit::create_as("new", CreationMode::Restored, transit::aes())),
     SshAuthorityPut => By(ssh::put_authority("ca")),
     SshAuthorityRead => By(ssh::after([ssh::put_authority("ca")], ssh::ask(|_| {
@@ -465,7 +465,7 @@ fn of_emergency(ask: impl FnOnce(u64) -> RotationCommand + 'static) -> Request {
     Box::new(|world| {
         world.rule("ines", Some(HOME), "update", "*", false);
         has_logged_in(world, "ines");
-        Command::Rotation(Box::new(ask(rotation::emergency::asked_for(world, "ines"))))
+        Command::Rotation(Box::new(ask(rotation::emergency::request_emergency_rotation(world, "ines"))))
     })
 }
 
@@ -483,7 +483,7 @@ fn with_a_limited_token() -> World {
     let spec = TokenSpec::plain(world.next_token_hash(), principal("root"), vec![policy("root")], 0);
     let hash = spec.hash;
     world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: 3, ..spec })));
-    world.hold("root", hash);
+    world.use_token("root", hash);
     world
 }
 
@@ -548,7 +548,7 @@ pub(super) fn has_logged_in(world: &mut World, who: &str) {
     world.establish(identity(IdentityCommand::CreateUser(spec)));
     let token = world.next_token_hash();
     world.establish(password_login(world, who, true, token));
-    world.hold(who, token);
+    world.use_token(who, token);
 }
 
 fn create_machine() -> IdentityCommand {
@@ -574,7 +574,7 @@ fn of_machine(ask: impl FnOnce(IdentityName) -> IdentityCommand + 'static) -> Re
 /// Raises all members to the feature level of cubbyholes, and builds a command for the caller's cubbyhole.
 fn of_cubbyhole(ask: impl FnOnce(SecretPath) -> CubbyholeCommand + 'static) -> Request {
     Box::new(|world| {
-        members::all_understand(CUBBYHOLE_LEVEL)(world);
+        members::at_feature_level(CUBBYHOLE_LEVEL)(world);
         identity(IdentityCommand::Cubbyhole(ask(path("note"))))
     })
 }

@@ -1,9 +1,9 @@
-//! Every way in which a value, or part of one, can reach a caller, and the permission that it requires.
+//! Every way (`DisclosurePath`) in which a value, or part of one, can reach a caller, and the permission that it requires.
 //!
 //! An operation without a line fails the tests, unless its area lists its ways. `tests/golden/ways.txt` is the table. The test below
 //! tries each line with every permission except the one that the line names.
 
-use super::super::guard::rules::{looking, patch_checked, put_rule, retype_held, rollback_checked};
+use super::super::guard::rules::{patch_checked, put_rule, regex_rule, retype_stored_value, rollback_checked};
 use super::super::leases;
 use super::super::rotation;
 use super::super::ssh;
@@ -17,27 +17,27 @@ use node_domain::identity::LoginCommand;
 use node_domain::policy::AccessContext;
 
 /// One way in which an operation discloses information.
-pub(crate) struct Way {
+pub(crate) struct DisclosurePath {
     /// What is disclosed to the caller, or to a recipient that they choose.
-    pub(crate) reaches: &'static str,
-    pub(crate) takes: Takes,
+    pub(crate) discloses: &'static str,
+    pub(crate) requires: RequiredAccess,
 }
 
 /// What a disclosure requires.
-pub(crate) enum Takes {
+pub(crate) enum RequiredAccess {
     /// One of these capabilities, in that environment or in the system. Without them, the operation's sample is denied.
-    Right(Place, &'static str),
-    /// Like `Right`, but for this request instead of the sample.
-    RightFor(Place, &'static str, fn() -> Request),
-    /// Like `Right`, but without the capabilities the request succeeds and reveals less.
-    RightToKnow(Place, &'static str, fn(&Asked, &str) -> bool),
+    Permission(Place, &'static str),
+    /// Like `Permission`, but for this request instead of the sample.
+    PermissionFor(Place, &'static str, fn() -> Request),
+    /// Like `Permission`, but without the capabilities the request succeeds and reveals less.
+    PermissionToSee(Place, &'static str, fn(&Asked, &str) -> bool),
     /// No token, but a credential handed over by an authorized caller. This request lacks it and is denied.
-    Gift(&'static str, fn() -> Request),
+    HandedCredential(&'static str, fn() -> Request),
 }
 
 type Place = Option<&'static str>;
 
-use Takes::{Gift, Right, RightFor, RightToKnow};
+use RequiredAccess::{HandedCredential, Permission, PermissionFor, PermissionToSee};
 
 const HOME: Place = Some("production");
 const SOURCE: Place = Some("staging");
@@ -45,12 +45,12 @@ const SYSTEM: Place = None;
 
 /// Defines `ways`. Operations that are not listed get their ways from their area.
 macro_rules! ways {
-    (nothing { $($none:ident)* } $($operation:ident { $($reaches:literal: $takes:expr,)* })*) => {
-        fn ways(operation: Operation) -> Vec<Way> {
+    (nothing { $($none:ident)* } $($operation:ident { $($discloses:literal: $requires:expr,)* })*) => {
+        fn ways(operation: Operation) -> Vec<DisclosurePath> {
             match operation {
                 $(Operation::$none)|* => Vec::new(),
-                $(Operation::$operation => vec![$(Way { reaches: $reaches, takes: $takes }),*],)*
-                _ => of_area(operation).1,
+                $(Operation::$operation => vec![$(DisclosurePath { discloses: $discloses, requires: $requires }),*],)*
+                _ => area_sample(operation).1,
             }
         }
     };
@@ -99,75 +99,75 @@ ways! {
         SshAuthorityPut SshAuthorityRead SshAuthorityDelete SshRolePut SshRoleRead SshRoleList SshRoleDelete SshPasswordList
         SshPasswordRevoke
     }
-    SecretRead { "the value": Right(HOME, "read"), }
-    SecretCopy { "the value, at another path": Right(HOME, "read"), }
-    SecretMove { "the value, at another path": Right(HOME, "read"), }
+    SecretRead { "the value": Permission(HOME, "read"), }
+    SecretCopy { "the value, at another path": Permission(HOME, "read"), }
+    SecretMove { "the value, at another path": Permission(HOME, "read"), }
     SecretPut {
-        "whether another environment has the value that is put, where a rule refuses it": Right(HOME, "create"),
-        "a login to an outside system, by the password that is put while that changes": RightFor(HOME, "read", || {
-            rotation::under_way(put("under-way"))
+        "whether another environment has the value that is put, where a rule refuses it": Permission(HOME, "create"),
+        "a login to an outside system, by the password that is put while that changes": PermissionFor(HOME, "read", || {
+            rotation::with_running_rotation(put("under-way"))
         }),
     }
     SecretTransact {
-        "whether another environment has the value that is put, where a rule refuses it": Right(HOME, "update"),
+        "whether another environment has the value that is put, where a rule refuses it": Permission(HOME, "update"),
     }
     SecretPatch {
-        "whether the value has fields": Right(HOME, "update"),
-        "whether the rest of the value fits a rule": RightFor(HOME, "read", || under_a_rule(patch_checked(None))),
+        "whether the value has fields": Permission(HOME, "update"),
+        "whether the rest of the value fits a rule": PermissionFor(HOME, "read", || under_a_rule(patch_checked(None))),
     }
     SecretRollback {
-        "whether an older value fits a rule": RightFor(HOME, "read", || under_a_rule(rollback_checked(None))),
+        "whether an older value fits a rule": PermissionFor(HOME, "read", || under_a_rule(rollback_checked(None))),
     }
     SecretSetMetadata {
-        "whether the value fits a rule for another type": RightFor(HOME, "read", || under_a_rule(retype_held(None))),
+        "whether the value fits a rule for another type": PermissionFor(HOME, "read", || under_a_rule(retype_stored_value(None))),
     }
-    SecretHistory { "how long each version is, and whether it has fields": Right(HOME, "list"), }
-    SecretList { "that there is a value, and when it was written": Right(HOME, "list"), }
-    SecretSearch { "that there is a value, and when it was written": Right(HOME, "list"), }
-    SecretWatch { "that the value changes": Right(HOME, "list"), }
+    SecretHistory { "how long each version is, and whether it has fields": Permission(HOME, "list"), }
+    SecretList { "that there is a value, and when it was written": Permission(HOME, "list"), }
+    SecretSearch { "that there is a value, and when it was written": Permission(HOME, "list"), }
+    SecretWatch { "that the value changes": Permission(HOME, "list"), }
     PromotionPlan {
-        "how long the value is, and whether another environment has it": Right(SOURCE, "read"),
-        "names of fields that differ, and how long the value is that stands at the target": RightToKnow(HOME, "read", knows_fields),
+        "how long the value is, and whether another environment has it": Permission(SOURCE, "read"),
+        "names of fields that differ, and how long the value is that stands at the target": PermissionToSee(HOME, "read", knows_fields),
     }
     PromotionRead {
-        "names of fields that differ, in the plan of somebody else": RightToKnow(HOME, "read approve", sees_changed_fields),
+        "names of fields that differ, in the plan of somebody else": PermissionToSee(HOME, "read approve", sees_changed_fields),
     }
-    PromotionApprove { "names of fields that differ": Right(HOME, "approve"), }
-    PromotionReject { "names of fields that differ": Right(HOME, "approve"), }
-    PromotionApply { "the value, in another environment": Right(SOURCE, "read"), }
-    AlertList { "which environments have the same value, where a rule says so": Right(SYSTEM, "alerts"), }
-    SinkPut { "which environments have the same value, where a rule says so": Right(SYSTEM, "alerts"), }
-    RuleCheck { "which environments have the same value": Right(SYSTEM, "governance"), }
-    RulePut { "whether values that others put from now on fit the rule": Right(SYSTEM, "governance"), }
-    PolicySimulate { "who read what": Right(SYSTEM, "audit"), }
-    AuditQuery { "that a value was read or changed": Right(SYSTEM, "audit"), }
-    AuditTail { "that a value was read or changed": Right(SYSTEM, "audit"), }
-    AuditExport { "how long each version is, and names of fields in plans": Right(SYSTEM, "audit"), }
-    AuditReaders { "who read the value": Right(HOME, "audit"), }
-    AuditSeen { "that a value was read": Right(SYSTEM, "audit"), }
-    AuditTotals { "how often a value was read or changed": Right(SYSTEM, "audit"), }
-    KeyStatus { "the keys of all values, sealed": Right(SYSTEM, "keys"), }
-    SnapshotSave { "all values, sealed": Right(SYSTEM, "cluster"), }
+    PromotionApprove { "names of fields that differ": Permission(HOME, "approve"), }
+    PromotionReject { "names of fields that differ": Permission(HOME, "approve"), }
+    PromotionApply { "the value, in another environment": Permission(SOURCE, "read"), }
+    AlertList { "which environments have the same value, where a rule says so": Permission(SYSTEM, "alerts"), }
+    SinkPut { "which environments have the same value, where a rule says so": Permission(SYSTEM, "alerts"), }
+    RuleCheck { "which environments have the same value": Permission(SYSTEM, "governance"), }
+    RulePut { "whether values that others put from now on fit the rule": Permission(SYSTEM, "governance"), }
+    PolicySimulate { "who read what": Permission(SYSTEM, "audit"), }
+    AuditQuery { "that a value was read or changed": Permission(SYSTEM, "audit"), }
+    AuditTail { "that a value was read or changed": Permission(SYSTEM, "audit"), }
+    AuditExport { "how long each version is, and names of fields in plans": Permission(SYSTEM, "audit"), }
+    AuditReaders { "who read the value": Permission(HOME, "audit"), }
+    AuditSeen { "that a value was read": Permission(SYSTEM, "audit"), }
+    AuditTotals { "how often a value was read or changed": Permission(SYSTEM, "audit"), }
+    KeyStatus { "the keys of all values, sealed": Permission(SYSTEM, "keys"), }
+    SnapshotSave { "all values, sealed": Permission(SYSTEM, "cluster"), }
     SnapshotRestore {
-        "which secrets have another value than then, and how long both are": Right(HOME, "list create update"),
-        "an older value, at its path": Right(SYSTEM, "cluster"),
+        "which secrets have another value than then, and how long both are": Permission(HOME, "list create update"),
+        "an older value, at its path": Permission(SYSTEM, "cluster"),
     }
     ConnectionPut {
-        "the password of an administrator, at an address that somebody chooses": RightFor(HOME, "read", || {
+        "the password of an administrator, at an address that somebody chooses": PermissionFor(HOME, "read", || {
             rotation::ask(rotation::put_connection(Some("live")))
         }),
-        "values of today and new ones, at an address that somebody chooses": RightFor(HOME, "read", || redirect_webhook()),
-        "what readers get from now on": RightFor(HOME, "update", || redirect_webhook()),
+        "values of today and new ones, at an address that somebody chooses": PermissionFor(HOME, "read", || redirect_webhook()),
+        "what readers get from now on": PermissionFor(HOME, "update", || redirect_webhook()),
     }
     ConnectionCheck {
-        "the password of an administrator, at an address that somebody chooses": RightFor(HOME, "read", || {
+        "the password of an administrator, at an address that somebody chooses": PermissionFor(HOME, "read", || {
             rotation::ask(rotation::check_connection(Some("live")))
         }),
     }
     SchedulePut {
-        "new values, at an address that somebody chooses": RightFor(HOME, "read", || schedule_webhook()),
-        "what readers get from now on": RightFor(HOME, "update", || schedule_webhook()),
-        "the password of whomever the administrator of an outside system may change": RightFor(HOME, "read", || {
+        "new values, at an address that somebody chooses": PermissionFor(HOME, "read", || schedule_webhook()),
+        "what readers get from now on": PermissionFor(HOME, "update", || schedule_webhook()),
+        "the password of whomever the administrator of an outside system may change": PermissionFor(HOME, "read", || {
             Box::new(|world| {
                 let command = rotation::ask(rotation::put_connection(Some("live")))(world);
                 world.establish(command);
@@ -175,9 +175,9 @@ ways! {
             })
         }),
     }
-    RotationStatus { "that the value changes, and when": Right(HOME, "list"), }
+    RotationStatus { "that the value changes, and when": Permission(HOME, "list"), }
     CredsRolePut {
-        "what the administrator of a database could do there": RightFor(HOME, "read", || {
+        "what the administrator of a database could do there": PermissionFor(HOME, "read", || {
             Box::new(|world| {
                 let command = rotation::ask(rotation::put_connection(Some("live")))(world);
                 world.establish(command);
@@ -185,15 +185,15 @@ ways! {
             })
         }),
     }
-    CredsCreate { "a new user of a database": Right(HOME, "read"), }
-    TransitDecrypt { "what somebody has encrypted by the key": Right(HOME, "read"), }
-    TransitExport { "the key by which values elsewhere are encrypted, where its terms allow that": Right(HOME, "read"), }
-    TransitBackup { "the key by which values elsewhere are encrypted, where its terms allow that": Right(HOME, "read"), }
+    CredsCreate { "a new user of a database": Permission(HOME, "read"), }
+    TransitDecrypt { "what somebody has encrypted by the key": Permission(HOME, "read"), }
+    TransitExport { "the key by which values elsewhere are encrypted, where its terms allow that": Permission(HOME, "read"), }
+    TransitBackup { "the key by which values elsewhere are encrypted, where its terms allow that": Permission(HOME, "read"), }
     TransitRestore {
-        "what others encrypt by the key from then on": RightFor(HOME, "read", || {
+        "what others encrypt by the key from then on": PermissionFor(HOME, "read", || {
             transit::create_as("new", CreationMode::Restored, transit::aes())
         }),
-        "the same, by a key in the place of theirs": RightFor(HOME, "destroy", || {
+        "the same, by a key in the place of theirs": PermissionFor(HOME, "destroy", || {
             Box::new(|world| {
                 let command = transit::create("cards", transit::aes())(world);
                 world.establish(command);
@@ -201,16 +201,16 @@ ways! {
             })
         }),
     }
-    SshSign { "a certificate that hosts let in": Right(HOME, "update"), }
-    SshPasswordCreate { "a password that logs in to a host": Right(HOME, "update"), }
-    SshPasswordUse { "whom the password logs in": Gift("the password", || ssh::log_in([1; 32])), }
+    SshSign { "a certificate that hosts let in": Permission(HOME, "update"), }
+    SshPasswordCreate { "a password that logs in to a host": Permission(HOME, "update"), }
+    SshPasswordUse { "whom the password logs in": HandedCredential("the password", || ssh::log_in([1; 32])), }
     Unwrap {
-        "the value that somebody wrapped who read it": Gift("the wrapping token", || {
+        "the value that somebody wrapped who read it": HandedCredential("the wrapping token", || {
             Box::new(|_| Command::Login(Box::new(LoginCommand::Unwrap { hash: [1; 32] })))
         }),
     }
     WrapLookup {
-        "which secret somebody wrapped": Gift("the wrapping token", || {
+        "which secret somebody wrapped": HandedCredential("the wrapping token", || {
             Box::new(|_| Command::Login(Box::new(LoginCommand::LookupWrapped { hash: [1; 32] })))
         }),
     }
@@ -221,7 +221,7 @@ fn schedule_webhook() -> Request {
     Box::new(|world| {
         let command = rotation::ask(rotation::put_connection(None))(world);
         world.establish(command);
-        rotation::ask(rotation::put_schedule(rotation::sending(rotation::of("live"))))(world)
+        rotation::ask(rotation::put_schedule(rotation::schedule_with_target(rotation::of("live"))))(world)
     })
 }
 
@@ -237,7 +237,7 @@ fn redirect_webhook() -> Request {
 /// Creates `app/db` in production, and a rule that inspects its value.
 fn under_a_rule(request: Request) -> Request {
     Box::new(|world| {
-        world.establish_all([put("app/db"), put_rule(looking("strong"))]);
+        world.establish_all([put("app/db"), put_rule(regex_rule("strong"))]);
         request(world)
     })
 }
@@ -299,37 +299,37 @@ fn every_disclosure_is_denied_to_a_caller_who_lacks_only_its_permission() {
     let unrestricted = all_but(world.clone(), SYSTEM, "");
     let mut lines = Vec::new();
     for operation in Operation::ALL {
-        for (at, Way { reaches, takes }) in ways(*operation).into_iter().enumerate() {
+        for (at, DisclosurePath { discloses, requires }) in ways(*operation).into_iter().enumerate() {
             let named =
                 |words: &str, place: Place| format!("{} in {}", words.replace(' ', " or "), place.unwrap_or("the system"));
             let lacks = |place, words| all_but(world.clone(), place, words);
-            let what = format!("{}: {reaches}", operation.word());
+            let what = format!("{}: {discloses}", operation.word());
             let assert_denied = |asked: Asked| assert!(asked.rejection().is_denial(), "{what}: {}", asked.rejection());
             let assert_allowed = |asked: Asked| assert!(asked.answer.is_ok(), "{what}: {:?}", asked.answer);
-            let right = match takes {
-                Right(place, words) => {
+            let right = match requires {
+                Permission(place, words) => {
                     assert_denied(lacks(place, words).when("eve", request_of(*operation)));
                     assert_allowed(unrestricted.clone().when("eve", request_of(*operation)));
                     named(words, place)
                 }
-                RightFor(place, words, request) => {
+                PermissionFor(place, words, request) => {
                     assert_denied(lacks(place, words).when("eve", request()));
                     assert_allowed(unrestricted.clone().when("eve", request()));
                     named(words, place)
                 }
-                RightToKnow(place, words, knows) => {
+                PermissionToSee(place, words, knows) => {
                     assert!(!knows(&lacks(place, words).when("eve", request_of(*operation)), "eve"), "{what}");
                     assert!(knows(&unrestricted.clone().when("eve", request_of(*operation)), "eve"), "{what}");
                     named(words, place)
                 }
-                Gift(gift, without) => {
+                HandedCredential(gift, without) => {
                     assert_denied(unrestricted.clone().when("eve", without()));
                     assert_allowed(unrestricted.clone().when("nobody", request_of(*operation)));
                     gift.to_owned()
                 }
             };
             let nth = if at == 0 { String::new() } else { format!(" ({})", at + 1) };
-            lines.push((format!("{}{nth}", operation.word()), format!("{reaches} <- {right}")));
+            lines.push((format!("{}{nth}", operation.word()), format!("{discloses} <- {right}")));
         }
     }
     assert_golden("ways", &lines);

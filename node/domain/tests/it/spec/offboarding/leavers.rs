@@ -12,7 +12,7 @@ const SELF_ENABLING: &str = "ana is disabled and could be using this token";
 fn orphan(label: &'static str, whom: &'static str) -> Request {
     Box::new(move |world| {
         let hash = world.next_token_hash();
-        world.hold(label, hash);
+        world.use_token(label, hash);
         Command::CreateToken(Box::new(TokenSpec {
             orphan: true,
             ..TokenSpec::plain(hash, principal(whom), vec![policy("admin")], 0)
@@ -91,7 +91,7 @@ fn during_an_upgrade_tokens_of_a_disabled_user_are_listed_and_cannot_enable_the_
     let world = with_credentials(CONTROLS_LEVEL - 1).and(done(disable("ana")));
     assert!(inventory(&world).contains(&"tokens:ana".to_owned()));
     let world = world.when("own", enable()).then_fails_with(SELF_ENABLING);
-    let world = world.and(members::all_understand(CONTROLS_LEVEL)).and(done(disable("ana")));
+    let world = world.and(members::at_feature_level(CONTROLS_LEVEL)).and(done(disable("ana")));
     world.when("own", read("app/db")).then_is_not_authenticated();
 }
 

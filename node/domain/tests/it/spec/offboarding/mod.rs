@@ -7,7 +7,7 @@ mod objects;
 use super::break_glass::{by, create_user, disable, identity, logged_in};
 use super::*;
 use matrix::samples::Sample;
-use matrix::ways::Way;
+use matrix::ways::DisclosurePath;
 use node_domain::Command;
 use node_domain::areas::AreaCommand;
 use node_domain::areas::offboarding::{Action, ItemId, OffboardingCommand};
@@ -17,8 +17,8 @@ use node_domain::operation::{CONTROLS_LEVEL, Operation};
 
 const PIPELINE: &str = "pipeline:shop";
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
-    let beside = |action| Sample::Beside(Box::new(given([people(), by("ana", put_shop())])), apply(PIPELINE, action));
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
+    let beside = |action| Sample::SideEffectOf(Box::new(given([people(), by("ana", put_shop())])), apply(PIPELINE, action));
     let sample = match operation {
         Operation::OffboardRead => Sample::Asked(ask(OffboardingCommand::Read { name: principal("leaver") })),
         Operation::OffboardApply => Sample::Asked(Box::new(|world| {
@@ -38,7 +38,7 @@ fn people() -> Fact {
 
 fn people_at(level: u32) -> Fact {
     Box::new(move |world| {
-        members::all_understand(level)(world);
+        members::at_feature_level(level)(world);
         let all = rule("read list create update delete governance identities tokens policies", "*");
         world.establish_all([put_policy("admin", vec![all]), put("app/db")]);
         for who in ["ana", "ben"] {
@@ -62,7 +62,7 @@ fn to(owner: &str) -> Action {
 
 fn ask(command: OffboardingCommand) -> Request {
     Box::new(|world| {
-        members::all_understand(CONTROLS_LEVEL)(world);
+        members::at_feature_level(CONTROLS_LEVEL)(world);
         Command::Area(Box::new(AreaCommand::Offboarding(command)))
     })
 }
@@ -72,7 +72,7 @@ fn apply(item: &str, action: Action) -> Request {
 }
 
 fn put_shop() -> Request {
-    pipelines::put_pipeline(pipelines::shop())
+    pipelines::put_pipeline(pipelines::shop_pipeline())
 }
 
 fn delete_ana() -> Request {

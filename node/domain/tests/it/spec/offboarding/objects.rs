@@ -42,7 +42,7 @@ fn objects_outlive_their_owner_and_never_pass_to_a_new_user_of_that_name() {
 
 #[test]
 fn an_object_of_an_earlier_release_has_no_owner_until_it_is_written_unless_it_names_its_writer() {
-    let world = with_objects(CONTROLS_LEVEL - 1).and(members::all_understand(CONTROLS_LEVEL));
+    let world = with_objects(CONTROLS_LEVEL - 1).and(members::at_feature_level(CONTROLS_LEVEL));
     assert_eq!(owners(&world)[..3], [" unknown"; 3]);
     assert_eq!(owners(&world)[3..], ["ana active"; 4]);
     let world = world.and(by("ben", put_shop()));
@@ -64,7 +64,7 @@ fn a_transfer_changes_only_the_owner() {
         world = world.when("ben", apply(ROUTE, to(owner))).then_fails_with(why);
     }
     let recorded = ["offboard.apply - ana done", "offboard.transfer production route apps to ben done"];
-    world = world.when("ben", apply(ROUTE, to("ben"))).recording(recorded).world;
+    world = world.when("ben", apply(ROUTE, to("ben"))).then_records(recorded).world;
     for item in inventory(&world) {
         world = world.when("ben", apply(&item, to("ben"))).then_is_done();
     }

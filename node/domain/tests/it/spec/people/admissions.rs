@@ -12,8 +12,8 @@ const JOB: &str = "jwt/ci/job";
 const ADMIT: &str = "`holdfast user confirm issuer/ci --propose`";
 
 /// `ida` and `max` administer, and `uma` and everyone at the provider develop. The policy `jobs` cannot approve.
-fn team_at(level: u32) -> World {
-    let mut world = company().and(members::all_understand(level)).and(added_in("staging", "app/db", 1));
+fn world_with_staff_at(level: u32) -> World {
+    let mut world = company().and(members::at_feature_level(level)).and(added_in("staging", "app/db", 1));
     world.establish_all([
         put_policy("basic", vec![rule("read list promote approve", "*")]),
         put_policy("admin", vec![rule("identities policies tokens", "*")]),
@@ -25,8 +25,8 @@ fn team_at(level: u32) -> World {
     ["ida", "max", "uma"].into_iter().fold(world, |world, who| world.and(logged_in(who)))
 }
 
-fn team() -> World {
-    team_at(ADMISSIONS_LEVEL)
+fn world_with_staff() -> World {
+    world_with_staff_at(ADMISSIONS_LEVEL)
 }
 
 fn ci_role(repository: &str, gives: &str) -> Request {
@@ -60,12 +60,12 @@ fn unlink_ana() -> Request {
 
 /// The single sign-on `ana` is a second login of `ida`.
 fn linked() -> World {
-    team().and(done(sso("ana"))).and(done(on_entity(ANA, Action::Link(principal("ida")))))
+    world_with_staff().and(done(sso("ana"))).and(done(on_entity(ANA, Action::Link(principal("ida")))))
 }
 
 #[test]
 fn a_workload_that_the_root_token_defined_approves_after_harmless_edits() {
-    let world = team().and(done(ci_role("shop", "basic"))).and(job_logs_in());
+    let world = world_with_staff().and(done(ci_role("shop", "basic"))).and(job_logs_in());
     approval(&world, "uma", "job").then_is_done();
     let world = world.and(by("ida", ci_role("shop", "basic"))).and(done(ci_role("store", "basic"))).and(job_logs_in());
     approval(&world, "uma", "job").then_is_done();
@@ -73,7 +73,7 @@ fn a_workload_that_the_root_token_defined_approves_after_harmless_edits() {
 
 #[test]
 fn a_policy_that_one_administrator_adds_does_not_make_a_job_an_approver() {
-    let world = team().and(done(ci_role("shop", "jobs")));
+    let world = world_with_staff().and(done(ci_role("shop", "jobs")));
     let by_role = world.clone().and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
     let by_entity = world
         .and(job_logs_in())
@@ -122,7 +122,7 @@ fn a_user_invited_after_the_first_protected_folder_approves_for_a_job_only_if_ol
 
 #[test]
 fn an_admission_stays_lapsed_after_the_change_is_undone() {
-    let world = team().and(done(ci_role("shop", "basic"))).and(by("ida", ci_role("hers", "basic")));
+    let world = world_with_staff().and(done(ci_role("shop", "basic"))).and(by("ida", ci_role("hers", "basic")));
     let world = world.and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
     assert_refused(&approval(&world, "uma", "job"), "has changed since it was admitted");
 }
@@ -130,7 +130,7 @@ fn an_admission_stays_lapsed_after_the_change_is_undone() {
 #[test]
 fn two_people_admit_a_workload_for_its_later_logins() {
     let workload = Workload::parse("issuer/ci").unwrap();
-    let world = team().and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
+    let world = world_with_staff().and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
     let alone = AreaCommand::Administration(AdministrationCommand::Admit(workload.clone()));
     assert_refused(&world.clone().when("ida", Box::new(|_| Command::Area(Box::new(alone)))), ADMIT);
     let request = Change::Admin(AdminRequest::Admit { workload, description: String::new() }.into());
@@ -145,10 +145,10 @@ fn two_people_admit_a_workload_for_its_later_logins() {
 
 #[test]
 fn the_upgrade_admits_the_workloads_that_can_approve() {
-    let mut world = team_at(ADMISSIONS_LEVEL - 1).and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
+    let mut world = world_with_staff_at(ADMISSIONS_LEVEL - 1).and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
     world.token_for("ida", "old", vec![policy("basic")], 60_000);
     world.token_for("ida", "reader", vec![policy("jobs")], 60_000);
-    let mut world = world.and(members::all_understand(ADMISSIONS_LEVEL));
+    let mut world = world.and(members::at_feature_level(ADMISSIONS_LEVEL));
     assert_eq!(world.state.unreviewed_workloads().count(), 2);
     for approver in ["job", "old"] {
         approval(&world, "uma", approver).then_is_done();
@@ -166,7 +166,7 @@ fn a_job_is_approved_by_a_developer_but_by_no_login_of_an_administrator() {
 
 #[test]
 fn a_user_whom_a_job_reset_cannot_approve_for_an_administrator() {
-    let mut world = team().and(done(put_policy("jobs", vec![rule("identities", "*")])));
+    let mut world = world_with_staff().and(done(put_policy("jobs", vec![rule("identities", "*")])));
     world.establish_all([create_user("dan", &["jobs"]), ci_role("shop", "jobs")]);
     let password = world.state.identity().user(&called("dan")).unwrap().password.clone().unwrap();
     let reset = identity(IdentityCommand::SetPassword(PasswordChange { name: called("dan"), password, proven: None }));

@@ -12,7 +12,7 @@ const POLICIES: [&str; 4] = ["approver", "strict", "fence", "basic"];
 const NIGHT_MS: u64 = 12 * 3_600_000;
 
 /// Paul writes and creates users. The LDAP group `ops` approves, and each of `POLICIES` has an SSO group.
-fn team() -> World {
+fn world_with_staff() -> World {
     let mut world = company().and(with_mfa_claims());
     let with_mfa = Conditions { mfa: true, ..Conditions::default() };
     world.establish_all([
@@ -58,10 +58,10 @@ fn populate(world: &mut World, rng: &mut Rng) -> Vec<&'static str> {
 
 #[test]
 fn the_list_contains_exactly_those_who_can_approve_even_after_their_tokens_expire() {
-    let team = team();
+    let base_world = world_with_staff();
     let mut approvals = 0;
     for seed in 0..12 {
-        let mut world = team.clone();
+        let mut world = base_world.clone();
         let mut rng = Rng::new(seed);
         let mut able = populate(&mut world, &mut rng);
         world = proposed(world);
@@ -83,7 +83,7 @@ fn the_list_contains_exactly_those_who_can_approve_even_after_their_tokens_expir
 #[test]
 fn approvals_through_groups_outlast_their_tokens_but_not_the_membership() {
     let ana = sso_as("ana", "people", Attributes { groups: Some(vec!["approver".into()]), ..stated("ana") });
-    let world = proposed(team().and(done(ana)).and(done(ldap("lea", &["ops"], "lea@example.org"))));
+    let world = proposed(world_with_staff().and(done(ana)).and(done(ldap("lea", &["ops"], "lea@example.org"))));
     let world = world.and(by("ana", approve())).and(by("lea", approve())).and(later_ms(NIGHT_MS));
     assert_eq!(world.state.change_status(newest(&world), world.now).word(), "approved");
     assert!(world.state.has_enough_approvers(world.state.areas().changes.rules().next().unwrap(), world.now));
@@ -96,6 +96,7 @@ fn an_approver_is_listed_outside_their_hours_and_network() {
     let addresses = vec!["10.0.0.0/8".parse().unwrap()];
     let hours = Some(Hours::parse("tue/08:00-08:01").unwrap());
     let office = Rule { conditions: Conditions { addresses, hours, ..Conditions::default() }, ..rule("approve", "*") };
-    let world = proposed(team().and(done(put_policy("office", vec![office]))).and(done(create_user("uma", &["office"]))));
+    let world =
+        proposed(world_with_staff().and(done(put_policy("office", vec![office]))).and(done(create_user("uma", &["office"]))));
     assert!(listed(&world).contains(&principal("uma")));
 }

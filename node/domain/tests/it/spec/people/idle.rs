@@ -9,7 +9,7 @@ use node_domain::limits::{GROUP_MEMBERS_MAX, IDENTITY_IDLE_MS};
 use node_domain::operation::MAINTENANCE_LEVEL;
 use node_domain::policy::Rule;
 
-/// Jobs log in for an hour by the role `ci`, and their group `shop` gives the policy `db`.
+/// Jobs log in for an hour by the role `ci`, and their group `shop_pipeline` gives the policy `db`.
 fn before_upgrade() -> World {
     let ci = role("oidc.ci", PROVIDER, IssuerKeys::Url(format!("{PROVIDER}/keys")), None, "basic");
     let world = company().and(setting("roles-elsewhere/oidc/ci", &[]));
@@ -17,7 +17,7 @@ fn before_upgrade() -> World {
 }
 
 fn with_ci() -> World {
-    before_upgrade().and(members::all_understand(MAINTENANCE_LEVEL))
+    before_upgrade().and(members::at_feature_level(MAINTENANCE_LEVEL))
 }
 
 fn member(who: &'static str, role: &'static str) -> Fact {
@@ -54,7 +54,7 @@ fn an_idle_job_leaves_its_group_and_returns_with_its_entity_while_people_and_act
 #[test]
 fn idle_time_counts_from_the_upgrade() {
     let world = before_upgrade().and(member("main", "ci")).and(later_ms(2 * IDENTITY_IDLE_MS)).and(member("main", "ci"));
-    let world = world.and(members::all_understand(MAINTENANCE_LEVEL)).and(swept_after(DAY_MS));
+    let world = world.and(members::at_feature_level(MAINTENANCE_LEVEL)).and(swept_after(DAY_MS));
     assert_eq!(in_shop(&world).len(), 1);
     assert_eq!(in_shop(&world.and(swept_after(IDENTITY_IDLE_MS))), []);
 }
@@ -87,7 +87,7 @@ mod slow {
 
     #[test]
     fn a_subject_for_each_job_never_fills_a_group() {
-        let mut world = with_ci().uncompared();
+        let mut world = with_ci().without_invariant_checks();
         for number in (1..).take(GROUP_MEMBERS_MAX + 100) {
             world = world.and(member(item(number), "ci"));
             if number % 100 == 0 {

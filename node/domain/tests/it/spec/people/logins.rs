@@ -40,7 +40,7 @@ fn the_first_login_records_the_entity_the_groups_and_the_profile_and_the_next_on
 fn a_login_without_groups_leaves_the_last_group() {
     let in_ops = sso_as("ana", "people", Attributes { groups: Some(vec!["ops".into()]), ..stated("ana") });
     let mut world = company().and(done(external_group("ops", "db"))).and(done(in_ops));
-    world.hold("earlier", world.credential("ana"));
+    world.use_token("earlier", world.credential("ana"));
     assert!(world.and(done(sso("ana"))).when("earlier", read("db/password")).rejection().is_denial());
 }
 
@@ -179,7 +179,7 @@ fn a_review_counts_what_an_ldap_user_has_used_while_they_are_logged_out() {
 
 #[test]
 fn nothing_about_people_is_recorded_while_an_older_node_is_a_member() {
-    let world = given([members::all_understand(STANDBY_LEVEL), done(put_policy("basic", vec![]))]);
+    let world = given([members::at_feature_level(STANDBY_LEVEL), done(put_policy("basic", vec![]))]);
     let asked = world.when("root", oidc_role("people", PROVIDER));
     assert!(!operations(&asked.decision.events).contains(&"issuer.history"));
     let asked = asked.when("nobody", sso("ana"));
@@ -191,7 +191,7 @@ fn nothing_about_people_is_recorded_while_an_older_node_is_a_member() {
 fn deleting_a_disabled_entity_is_remembered_until_the_person_is_enabled() {
     let readmitted = |world: &World| Vec::from_iter(world.state.areas().offboarding.readmitted().map(ToString::to_string));
     let delete = || done(on_entity(ANA, Action::DeleteEntity));
-    let world = company().and(members::all_understand(APPROVALS_LEVEL)).and(done(sso("ana"))).and(delete());
+    let world = company().and(members::at_feature_level(APPROVALS_LEVEL)).and(done(sso("ana"))).and(delete());
     assert!(readmitted(&world).is_empty());
     let world = world.and(done(sso("ana"))).and(done(disable_entity(ANA))).and(delete()).and(done(sso("ana")));
     assert_eq!(readmitted(&world), [ANA]);

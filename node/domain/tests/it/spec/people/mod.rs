@@ -12,7 +12,7 @@ mod resolver;
 
 use super::break_glass::{by, create_user, identity, logged_in};
 use super::matrix::samples::Sample;
-use super::matrix::ways::Way;
+use super::matrix::ways::DisclosurePath;
 use super::*;
 use node_domain::Command;
 use node_domain::areas::AreaCommand;
@@ -31,18 +31,18 @@ const PROVIDER: &str = "https://idp.example.org";
 const ANA: &str = "jwt/oidc.people/00uana";
 const LEA: &str = "jwt/ldap.people/lea";
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
-    let beside = |request| Sample::Beside(Box::new(company()), request);
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
+    let beside = |request| Sample::SideEffectOf(Box::new(company()), request);
     let sample = match operation {
         Operation::PersonUpdate => beside(sso("ana")),
         Operation::LoginCause => beside(refused_by_node("the token has expired")),
         Operation::IssuerHistory => beside(oidc_role("other", PROVIDER)),
         Operation::PersonDuplicates => Sample::Asked(Box::new(|world| {
-            members::all_understand(PEOPLE_LEVEL)(world);
+            members::at_feature_level(PEOPLE_LEVEL)(world);
             people_command(PeopleCommand::ListDuplicates)(world)
         })),
         Operation::PersonDistinct => Sample::Asked(Box::new(|world| {
-            members::all_understand(PEOPLE_LEVEL)(world);
+            members::at_feature_level(PEOPLE_LEVEL)(world);
             world.establish_all([put_policy("basic", vec![]), create_user("twin", &["basic"]), create_user("Twin", &["basic"])]);
             distinct("twin", "Twin")(world)
         })),
@@ -54,7 +54,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
 /// A mount `oidc` whose role `people` names users by their email address, and a mount `ldap` whose group `ops` gives the policy `db`.
 fn company() -> World {
     given([
-        members::all_understand(PEOPLE_LEVEL),
+        members::at_feature_level(PEOPLE_LEVEL),
         added("db/password", 1),
         done(put_policy("basic", vec![rule("read", "public/*")])),
         done(put_policy("db", vec![rule("read", "db/*")])),
@@ -169,7 +169,7 @@ fn refused_by_node(cause: &'static str) -> Request {
 fn jwt_login(world: &mut World, holder: &str, issuer: &str, subject: String) -> JwtLogin {
     let issuer = called(issuer);
     let token = world.next_token_hash();
-    world.hold(holder, token);
+    world.use_token(holder, token);
     let version = world.state.identity().issuer(&issuer).unwrap().version;
     JwtLogin { issuer, version, subject, id: String::new(), expires: world.now.plus_ms(30_000).as_clock_time(), token }
 }

@@ -10,8 +10,8 @@ const OTHER: &str = "https://other.example.org";
 const TIED: &str = "ida changed who can log in through oidc.people";
 
 /// Everyone administers access, except `uma`, who approves one folder. She and `ida` have passwords.
-fn team() -> World {
-    let mut world = company().and(members::all_understand(APPROVALS_LEVEL));
+fn world_with_staff() -> World {
+    let mut world = company().and(members::at_feature_level(APPROVALS_LEVEL));
     world.establish_all([
         put_policy("basic", vec![rule("identities policies approve", "*")]),
         put_policy("reviewers", vec![rule("approve", "db/*")]),
@@ -62,7 +62,7 @@ fn assert_refused(world: &World, approver: &'static str, why: &str) {
 
 #[test]
 fn writing_a_role_again_or_adding_one_for_the_same_provider_ties_nobody() {
-    let world = moved(team(), PROVIDER);
+    let world = moved(world_with_staff(), PROVIDER);
     assert_independent(&world);
     let world =
         world.and(setting("roles-elsewhere/oidc/more", &[("named_by", "email")])).and(by("ida", oidc_role("more", PROVIDER)));
@@ -71,7 +71,7 @@ fn writing_a_role_again_or_adding_one_for_the_same_provider_ties_nobody() {
 
 #[test]
 fn the_author_of_another_provider_cannot_act_alone() {
-    let world = moved(team(), OTHER);
+    let world = moved(world_with_staff(), OTHER);
     for (requester, approver) in [("ida", "ana"), ("ana", "ida"), ("ana", "ben")] {
         for request in [propose_grant(), propose_confirmation()] {
             assert_refused(&world.clone().and(by(requester, request)), approver, TIED);
@@ -81,7 +81,7 @@ fn the_author_of_another_provider_cannot_act_alone() {
 
 #[test]
 fn any_independent_approver_confirms_a_provider_as_it_was_proposed() {
-    let world = moved(team(), OTHER).and(by("ida", propose_confirmation()));
+    let world = moved(world_with_staff(), OTHER).and(by("ida", propose_confirmation()));
     assert_refused(&world.clone().and(by("ida", oidc_role("people", "https://third.example.org"))), "uma", "propose it again");
     let apply = on_newest(|id| ChangesCommand::Apply { id, prepared: Vec::new() });
     assert_independent(&world.and(by("uma", approve())).and(by("ida", apply)));
@@ -89,14 +89,14 @@ fn any_independent_approver_confirms_a_provider_as_it_was_proposed() {
 
 #[test]
 fn undoing_the_change_ends_the_tie_for_later_requests() {
-    let world = moved(moved(team(), OTHER).and(by("ana", propose_grant())), PROVIDER);
+    let world = moved(moved(world_with_staff(), OTHER).and(by("ana", propose_grant())), PROVIDER);
     assert_refused(&world, "ida", "cannot approve it");
     assert_independent(&world);
 }
 
 #[test]
 fn a_confirmation_lists_the_approvers_of_single_environments() {
-    let mut world = moved(team(), OTHER);
+    let mut world = moved(world_with_staff(), OTHER);
     let mut in_production = rule("approve", "*");
     in_production.environment = Some(environment("production"));
     world.establish_all([put_policy("reviewers", vec![in_production])]);
@@ -107,25 +107,29 @@ fn a_confirmation_lists_the_approvers_of_single_environments() {
 
 #[test]
 fn an_undone_change_cannot_be_confirmed() {
-    let asked = moved(moved(team(), OTHER), PROVIDER).when("ida", propose_confirmation());
+    let asked = moved(moved(world_with_staff(), OTHER), PROVIDER).when("ida", propose_confirmation());
     assert!(asked.rejection().to_string().contains("nothing to confirm"), "{}", asked.rejection());
 }
 
 #[test]
 fn a_confirmation_shows_the_user_claim() {
-    let world = moved(team(), OTHER).and(by("ida", propose_confirmation()));
+    let world = moved(world_with_staff(), OTHER).and(by("ida", propose_confirmation()));
     let summary = world.state.areas().changes.requests().last().unwrap().change.summary();
     assert!(summary.contains("user claim email"), "{summary}");
 }
 
 #[test]
 fn an_administrator_approves_for_an_ldap_user() {
-    team().and(done(ldap("lea", &[], "lea@example.org"))).and(by("lea", propose_grant())).when("ida", approve()).then_is_done();
+    world_with_staff()
+        .and(done(ldap("lea", &[], "lea@example.org")))
+        .and(by("lea", propose_grant()))
+        .when("ida", approve())
+        .then_is_done();
 }
 
 /// `una` is an unrestricted administrator.
 fn with_una() -> World {
-    team().and(done(create_user("una", &["root"]))).and(logged_in("una"))
+    world_with_staff().and(done(create_user("una", &["root"]))).and(logged_in("una"))
 }
 
 fn requiring_approvals(mut world: World) -> World {

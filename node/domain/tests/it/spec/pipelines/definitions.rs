@@ -1,4 +1,6 @@
 //! Which pipelines are accepted, and which jobs they accept.
+//!
+//! A *pipeline* binds the identity tokens of a CI system to a deployment target. A *run* is the access of one job.
 
 use super::*;
 
@@ -12,9 +14,9 @@ fn a_binding_that_could_accept_anyones_repository_is_refused() {
         provider: Provider::Other,
         url: "https://ci.example.org".into(),
         bound_claims: binding(claims),
-        ..shop()
+        ..shop_pipeline()
     };
-    let github = |claims| Pipeline { bound_claims: binding(claims), ..shop() };
+    let github = |claims| Pipeline { bound_claims: binding(claims), ..shop_pipeline() };
     let cases = [
         (github(&[]), "bind repository_id or repository_owner_id"),
         (github(&[("environment", "production"), ("ref", "refs/heads/main")]), "anyone's repository"),
@@ -25,10 +27,10 @@ fn a_binding_that_could_accept_anyones_repository_is_refused() {
         (Pipeline { provider: Provider::Other, ..github(&[("sub", "x")]) }, "belongs to the issuer github"),
         (other(&[("sub", "repo:*")]), "anyone's repository"),
         (other(&[("/aud", "holdfast"), ("ref_protected", "true"), ("run_attempt", "1")]), "anyone's repository"),
-        (Pipeline { read_folders: Vec::new(), write_folders: Vec::new(), ..shop() }, "grants nothing"),
-        (Pipeline { read_folders: vec!["app/+/".into()], ..shop() }, "is a pattern"),
-        (Pipeline { ttl_ms: 25 * 60 * MINUTE_MS, ..shop() }, "1 second to 24 hours"),
-        (Pipeline { policies: vec![policy("missing")], ..shop() }, "policy missing does not exist"),
+        (Pipeline { read_folders: Vec::new(), write_folders: Vec::new(), ..shop_pipeline() }, "grants nothing"),
+        (Pipeline { read_folders: vec!["app/+/".into()], ..shop_pipeline() }, "is a pattern"),
+        (Pipeline { ttl_ms: 25 * 60 * MINUTE_MS, ..shop_pipeline() }, "1 second to 24 hours"),
+        (Pipeline { policies: vec![policy("missing")], ..shop_pipeline() }, "policy missing does not exist"),
     ];
     for (pipeline, cause) in cases {
         assert_eq!(given([]).when("root", put_pipeline(pipeline)).then_fails_with(cause).state.areas().pipelines.all().len(), 0);
@@ -38,8 +40,10 @@ fn a_binding_that_could_accept_anyones_repository_is_refused() {
 
 #[test]
 fn a_refusal_names_the_claim_but_not_the_value_that_is_expected() {
-    let tags =
-        Pipeline { bound_claims: binding(&[("repository_id", "4711"), ("ref", "refs/tags/v*|refs/heads/main")]), ..shop() };
+    let tags = Pipeline {
+        bound_claims: binding(&[("repository_id", "4711"), ("ref", "refs/tags/v*|refs/heads/main")]),
+        ..shop_pipeline()
+    };
     let job = admit(&tags, &[("repository_id", "4711"), ("ref", "refs/tags/v1.2"), ("sha", "abc"), ("actor", "ana")]).unwrap();
     assert_eq!((job.git_ref.as_str(), job.commit.as_str(), job.actor.as_str()), ("refs/tags/v1.2", "abc", "ana"));
     let refusal = |claims| admit(&tags, claims).unwrap_err();
@@ -70,20 +74,20 @@ fn a_job_that_a_pull_request_started_is_refused_unless_the_pipeline_allows_it() 
     ];
     for sign in signs {
         let claims = [("repository_id", "4711"), sign];
-        assert!(admit(&shop(), &claims).unwrap_err().contains("does not allow pull requests"), "{sign:?}");
-        assert!(admit(&Pipeline { allow_pull_requests: true, ..shop() }, &claims).is_ok());
+        assert!(admit(&shop_pipeline(), &claims).unwrap_err().contains("does not allow pull requests"), "{sign:?}");
+        assert!(admit(&Pipeline { allow_pull_requests: true, ..shop_pipeline() }, &claims).is_ok());
     }
 }
 
 #[test]
 fn an_event_for_any_commit_needs_a_protected_or_bound_ref() {
     let binding = |claim: &str, pattern: &str| {
-        let mut pipeline = shop();
+        let mut pipeline = shop_pipeline();
         pipeline.bound_claims.insert(claim.to_owned(), vec![pattern.to_owned()]);
         pipeline
     };
     for event in ["deployment", "deployment_status", "registry_package"] {
-        let pipelines = [shop(), binding("ref", "*"), binding("event_name", event)];
+        let pipelines = [shop_pipeline(), binding("ref", "*"), binding("event_name", event)];
         for (git_ref, protected, expected) in
             [("", "false", [false; 3]), ("refs/heads/a", "false", [false, true, true]), ("refs/heads/a", "true", [true; 3])]
         {
@@ -100,10 +104,10 @@ fn the_author_of_a_pipeline_must_have_all_that_it_grants_without_conditions() {
         world.rule("ana", None, "identities policies", "*", false);
         world
     };
-    let reads = || put_pipeline(Pipeline { write_folders: Vec::new(), ..shop() });
+    let reads = || put_pipeline(Pipeline { write_folders: Vec::new(), ..shop_pipeline() });
     administrator().and(granted("ana", "read list", "app/db/*")).when("ana", reads()).then_fails_with("may not read");
     let reader = administrator().and(granted("ana", "read list", "app/*"));
-    reader.clone().when("ana", put_pipeline(shop())).then_fails_with("may not create");
+    reader.clone().when("ana", put_pipeline(shop_pipeline())).then_fails_with("may not create");
     reader.clone().and(denied("ana", "read", "app/root")).when("ana", reads()).then_fails_with("may not read");
     reader.when("ana", reads()).then_is_done();
     let at_the_office = administrator().and(granted_when("ana", "read list", "app/*", within(&["127.0.0.0/8"])));
@@ -113,8 +117,8 @@ fn the_author_of_a_pipeline_must_have_all_that_it_grants_without_conditions() {
 #[test]
 fn the_policy_of_a_pipeline_changes_only_with_the_pipeline() {
     let existing = given([done(put_policy("pipeline-shop", vec![]))]);
-    existing.when("root", put_pipeline(shop())).then_fails_with("would replace the existing policy");
-    let world = given([done(put_pipeline(shop()))]);
+    existing.when("root", put_pipeline(shop_pipeline())).then_fails_with("would replace the existing policy");
+    let world = given([done(put_pipeline(shop_pipeline()))]);
     let world = world
         .when("root", put_policy("pipeline-shop", vec![rule("read", "*")]))
         .then_fails_with("is generated from pipeline shop");

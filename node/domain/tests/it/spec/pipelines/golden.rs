@@ -39,7 +39,7 @@ fn the_bytes_of_pipeline_events_and_rows_never_change() {
         networks: vec!["10.0.0.0/8".parse().unwrap()],
         version: 4,
         updated: Stamp(2),
-        ..shop()
+        ..shop_pipeline()
     };
     let mut events = vec![
         ("Deleted".to_owned(), E::Deleted { subject: subject(), name: name("shop") }),

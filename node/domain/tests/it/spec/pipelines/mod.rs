@@ -1,4 +1,6 @@
 //! CI pipelines. The holder `job` presents the token of the newest run.
+//!
+//! A *pipeline* binds the identity tokens of a CI system to a deployment target. A *run* is the access of one job.
 
 mod definitions;
 mod golden;
@@ -7,7 +9,7 @@ mod runs;
 use super::world::HOME;
 use super::*;
 use matrix::samples::Sample;
-use matrix::ways::{Takes, Way};
+use matrix::ways::{DisclosurePath, RequiredAccess};
 use node_domain::Command;
 use node_domain::areas::pipelines::{
     BeginRun, Deployment, DeploymentResult, IdentityToken, Job, Outcome, Pipeline, PipelinesCommand, PipelinesSystemCommand,
@@ -22,14 +24,17 @@ use node_domain::operation::Operation;
 const MINUTE_MS: u64 = 60_000;
 
 /// No capability is enough for these: they need the token of the run.
-pub(super) const BY_RUN: &[Operation] = &[Operation::PipelineDeploy];
+pub(super) const NEEDS_RUN_TOKEN: &[Operation] = &[Operation::PipelineDeploy];
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     use Operation as O;
     let sample = match operation {
         O::PipelinePut => {
-            let way = Way { reaches: "values of its folders, to CI jobs", takes: Takes::Right(Some(HOME), "read") };
-            return Some((Sample::Asked(put_pipeline(shop())), vec![way]));
+            let way = DisclosurePath {
+                discloses: "values of its folders, to CI jobs",
+                requires: RequiredAccess::Permission(Some(HOME), "read"),
+            };
+            return Some((Sample::Asked(put_pipeline(shop_pipeline())), vec![way]));
         }
         O::PipelineList => Sample::Asked(ask(PipelinesCommand::List)),
         O::PipelineDelete => Sample::Asked(after([], delete_pipeline())),
@@ -48,7 +53,7 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
 /// Creates the pipeline and applies these facts, then builds the request.
 fn after<const N: usize>(facts: [Fact; N], request: Request) -> Request {
     Box::new(|world| {
-        done(put_pipeline(shop()))(world);
+        done(put_pipeline(shop_pipeline()))(world);
         facts.into_iter().for_each(|fact| fact(world));
         request(world)
     })
@@ -62,7 +67,7 @@ fn binding(claims: &[(&str, &str)]) -> std::collections::BTreeMap<String, Vec<St
     claims.iter().map(|(name, wanted)| ((*name).to_owned(), wanted.split('|').map(str::to_owned).collect())).collect()
 }
 
-pub(super) fn shop() -> Pipeline {
+pub(super) fn shop_pipeline() -> Pipeline {
     Pipeline {
         name: name("shop"),
         provider: Provider::GitHub,
@@ -85,7 +90,7 @@ pub(super) fn shop() -> Pipeline {
 
 fn ask(command: PipelinesCommand) -> Request {
     Box::new(|world| {
-        members::all_understand(Operation::PipelinePut.level())(world);
+        members::at_feature_level(Operation::PipelinePut.level())(world);
         Command::Area(Box::new(AreaCommand::Pipelines(command)))
     })
 }
@@ -116,7 +121,7 @@ fn begin_with(identity: u8, change: impl FnOnce(&mut BeginRun) + 'static) -> Req
             token: world.next_token_hash(),
         };
         change(&mut asked);
-        world.hold("job", asked.token);
+        world.use_token("job", asked.token);
         Command::Login(Box::new(LoginCommand::Pipeline(Box::new(asked))))
     })
 }
@@ -153,16 +158,16 @@ fn expire() -> Request {
     })
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["pipelines"],
         prepare: |_| {},
-        create: |world, number| world.establish_all([put_pipeline(Pipeline { name: name(item(number)), ..shop() })]),
+        create: |world, number| world.establish_all([put_pipeline(Pipeline { name: name(item(number)), ..shop_pipeline() })]),
         delete: |world, number| world.establish_all([ask(PipelinesCommand::Delete { name: name(item(number)) })]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["open-pipeline-runs"],
-        prepare: |world| world.establish_all([put_pipeline(shop())]),
+        prepare: |world| world.establish_all([put_pipeline(shop_pipeline())]),
         create: |world, number| {
             let digest = u128::from(number).to_be_bytes();
             world.establish_all([begin_with(0, move |run| run.verdict.as_mut().unwrap().0.digest = digest)]);

@@ -1,10 +1,12 @@
 //! The life of a run.
+//!
+//! A *pipeline* binds the identity tokens of a CI system to a deployment target. A *run* is the access of one job.
 
 use super::*;
 use node_domain::identity::IdentityCommand;
 
 fn with_shop() -> World {
-    given([added("app/key", 1), added("other/key", 1), done(put_pipeline(shop()))])
+    given([added("app/key", 1), added("other/key", 1), done(put_pipeline(shop_pipeline()))])
 }
 
 fn running() -> World {
@@ -47,13 +49,13 @@ fn the_leader_refuses_what_was_checked_against_an_older_pipeline_or_has_expired_
     with_shop()
         .when("nobody", begin_with(1, |asked| asked.pipeline = name("shpo")))
         .then_fails_with("pipeline shpo does not exist");
-    let bound = given([done(put_pipeline(Pipeline { networks: vec!["10.0.0.0/8".parse().unwrap()], ..shop() }))]);
+    let bound = given([done(put_pipeline(Pipeline { networks: vec!["10.0.0.0/8".parse().unwrap()], ..shop_pipeline() }))]);
     bound.when_from("127.0.0.1", "nobody", begin(1)).then_fails_with("does not accept jobs from this address");
 }
 
 #[test]
 fn the_token_and_the_leases_of_a_run_end_with_it_however_it_ends() {
-    let with_leases = Pipeline { policies: vec![policy("leases")], ..shop() };
+    let with_leases = Pipeline { policies: vec![policy("leases")], ..shop_pipeline() };
     let world = given([added("app/key", 1), leases::with_role(None), done(put_policy("leases", vec![rule("read", "*")]))]);
     let mut world = world.and(done(put_pipeline(with_leases))).and(begun(1));
     let create = leases::ask(leases::create())(&mut world);
@@ -90,7 +92,7 @@ fn a_run_with_a_heartbeat_is_abandoned_when_its_runner_falls_silent() {
 fn heartbeats_stop_at_the_ttl_but_a_hold_goes_beyond_it() {
     let world = with_shop().and(done(begin_with(1, |asked| asked.heartbeat_ms = 18 * MINUTE_MS))).and(later_ms(17 * MINUTE_MS));
     let world = world.when("job", renew()).then_is_done();
-    assert_eq!(world.end_of_token("job"), Some(newest(&world).expires_latest));
+    assert_eq!(world.token_expiry("job"), Some(newest(&world).expires_latest));
     let world = world.when("job", end(Outcome::Failed)).then_is_done().and(later_ms(9 * MINUTE_MS));
     world.when("job", read("app/key")).then_is_done();
 }
@@ -111,11 +113,11 @@ fn a_failed_run_is_held_for_reading_only_and_for_no_longer_than_its_pipeline_say
 
 #[test]
 fn a_run_creates_no_token_and_ends_no_other_run() {
-    let wide = Pipeline { environment: environment(HOME), policies: vec![policy("root")], ..shop() };
+    let wide = Pipeline { environment: environment(HOME), policies: vec![policy("root")], ..shop_pipeline() };
     let world = given([done(put_pipeline(wide)), begun(1)]);
     assert!(world.when("job", create_token("child", &["pipeline-shop"])).rejection().is_denial());
     let mut world = running();
-    world.hold("first", world.credential("job"));
+    world.use_token("first", world.credential("job"));
     world.and(begun(2)).when("first", end(Outcome::Failed)).then_fails_with("may not");
 }
 

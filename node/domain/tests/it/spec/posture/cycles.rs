@@ -1,4 +1,6 @@
 //! The phases of a PDCA (plan, do, check, act) cycle.
+//!
+//! A cycle fixes security findings automatically. A *standing* action is one that stays allowed because it helped.
 
 use super::*;
 use node_domain::CommandReply;
@@ -30,7 +32,7 @@ fn states(world: &World) -> Vec<&'static str> {
     newest(world).tasks.iter().map(|task| task.state.word()).collect()
 }
 
-fn standing(world: &World) -> Vec<Action> {
+fn standing_actions(world: &World) -> Vec<Action> {
     world.state.areas().posture.pdca().standing.keys().copied().collect()
 }
 
@@ -65,14 +67,14 @@ fn an_action_that_helped_becomes_a_standing_rule_and_one_that_fails_is_undone_dr
         world.and(done(plan(true, ROTATE, on_secret(Action::RotateOverdue, "key")))).and(done(carry_out(&[]))).and(done(check()));
     assert_eq!(states(&world), ["pending"], "a request is not a result");
     let world = world.and(done(rotation::begin("key", "fresh"))).and(done(check())).and(done(act()));
-    assert_eq!((states(&world), standing(&world), guard::alerts(&world).len()), (vec!["fixed"], ROTATE.to_vec(), 0));
+    assert_eq!((states(&world), standing_actions(&world), guard::alerts(&world).len()), (vec!["fixed"], ROTATE.to_vec(), 0));
 
     let world = world.and(done(plan(true, &[], on_secret(Action::RotateOverdue, "other")))).and(done(carry_out(&[])));
     let world = world.and(failed_to_begin("other")).and(done(check()));
     assert_eq!((states(&world), newest(&world).tasks[0].note.as_str()), (vec!["failed"], "no password field"));
     let world = world.and(done(act()));
     assert_eq!(
-        (states(&world), standing(&world), newest(&world).escalation.as_str()),
+        (states(&world), standing_actions(&world), newest(&world).escalation.as_str()),
         (vec!["undone"], vec![], "failed tasks: 1")
     );
     assert!(!world.state.rotation().environment(&environment(HOME)).runs.contains_key(&world.secret("other").id));
@@ -86,7 +88,7 @@ fn a_dry_run_and_an_action_that_is_not_allowed_change_nothing() {
             .and(done(plan(apply, allow, on_secret(Action::RotateOverdue, "key"))))
             .when("root", carry_out(&[]));
         assert_eq!((asked.decision.events.len(), states(&asked.world)), (1, vec![state]));
-        assert_eq!(standing(&asked.world.and(done(check())).and(done(act()))), []);
+        assert_eq!(standing_actions(&asked.world.and(done(check())).and(done(act()))), []);
     }
 }
 
@@ -172,14 +174,14 @@ fn only_a_caller_who_could_take_an_action_everywhere_may_allow_it() {
 
 #[test]
 fn phases_are_recorded_in_order_and_a_repeated_plan_opens_no_second_cycle() {
-    let asked = given([current()]).when_under(1, 1, "root", plan(false, &[], |_| Vec::new()));
+    let asked = given([current()]).when_with_id(1, 1, "root", plan(false, &[], |_| Vec::new()));
     let id = newest(&asked.world).id;
     let asked = asked
-        .when_under(1, 1, "root", plan(false, &[], |_| Vec::new()))
+        .when_with_id(1, 1, "root", plan(false, &[], |_| Vec::new()))
         .then_answers(CommandReply::Written { version: id, expires: None });
     let mut world = asked.when("root", act()).then_fails_with("is at phase plan, not the phase before act");
     for (request, word) in [(carry_out(&[]), "do"), (check(), "check"), (check(), "check"), (act(), "act")] {
-        world = world.when("root", request).recording([&format!("pdca.{word} - pdca/cycles/{id} done")]).world;
+        world = world.when("root", request).then_records([&format!("pdca.{word} - pdca/cycles/{id} done")]).world;
     }
     let world = world.when("root", carry_out(&[])).then_fails_with("is at phase act");
     assert_eq!(world.state.areas().posture.cycles().len(), 1);

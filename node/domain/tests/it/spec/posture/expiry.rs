@@ -18,7 +18,7 @@ fn thirty_days_before_expiry_a_generated_value_is_rotated_and_any_other_gets_a_n
     assert_eq!((step(&world, "ours"), step(&world, "theirs")), (Some(Rotate), Some(Notify(Stage::Expiring))));
     let world = world.when("root", rotate_expiring("theirs")).then_fails_with("does not exist");
     let asked = world.when("root", rotate_expiring("ours")).by("holdfast");
-    let asked = asked.recording(["expiry.rotate production - done", "rotation.now production ours done"]);
+    let asked = asked.then_records(["expiry.rotate production - done", "rotation.now production ours done"]);
     assert_eq!(step(&asked.world, "ours"), None, "it is requested once");
 }
 
@@ -45,7 +45,7 @@ fn a_notice_waits_until_it_would_not_be_merged_into_an_earlier_alert() {
 
 #[test]
 fn an_upgraded_cluster_only_notifies_until_an_operator_agrees() {
-    let from_a_release = given([members::all_understand(6)]);
+    let from_a_release = given([members::at_feature_level(6)]);
     let from_before_levels = given([days(1)]);
     for world in [from_a_release, from_before_levels] {
         let world = world.and(generated("key")).and(days(61));
@@ -57,14 +57,14 @@ fn an_upgraded_cluster_only_notifies_until_an_operator_agrees() {
 
 /// A cluster of version 0.1.0 between the two entries that raise its level.
 fn rising() -> World {
-    let asked = given([members::all_understand(6)]).when("nobody", members::announce(1, 8));
-    asked.recording(["member.announced - node-1 done", "level.raised - features v7 done"]).then_is_done()
+    let asked = given([members::at_feature_level(6)]).when("nobody", members::announce(1, 8));
+    asked.then_records(["member.announced - node-1 done", "level.raised - features v7 done"]).then_is_done()
 }
 
 #[test]
 fn nothing_is_rotated_while_the_level_rises_however_that_ends() {
-    let same = members::see(&[(1, "a", true)]);
-    let joined = members::see(&[(1, "a", true), (2, "b", false)]);
+    let same = members::report_members(&[(1, "a", true)]);
+    let joined = members::report_members(&[(1, "a", true), (2, "b", false)]);
     for (next, level) in [(same, 8), (members::announce(1, 8), 8), (joined, 7), (members::announce(1, 7), 7)] {
         let world = rising().and(generated("key")).and(days(61));
         assert_eq!(step(&world, "key"), None);
@@ -76,7 +76,7 @@ fn nothing_is_rotated_while_the_level_rises_however_that_ends() {
 
 #[test]
 fn what_an_operator_sets_while_the_level_rises_is_kept() {
-    let finished = |change| rising().and(done(change)).and(done(members::see(&[(1, "a", true)])));
+    let finished = |change| rising().and(done(change)).and(done(members::report_members(&[(1, "a", true)])));
     assert_eq!(finished(set_automatic(true)).state.areas().posture.expiry().automatic, Some(true));
     let world = finished(set_periods(SecretType::Password, Some(10), Some(1)));
     let settings = world.state.areas().posture.expiry();
@@ -85,7 +85,7 @@ fn what_an_operator_sets_while_the_level_rises_is_kept() {
 
 #[test]
 fn a_cluster_that_began_with_expiry_keeps_rotating_at_the_next_level() {
-    let world = given([current(), members::all_understand(8), generated("key"), days(61)]);
+    let world = given([current(), members::at_feature_level(8), generated("key"), days(61)]);
     assert_eq!(step(&world, "key"), Some(Rotate));
 }
 

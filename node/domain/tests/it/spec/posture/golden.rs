@@ -1,4 +1,7 @@
 //! The stored bytes of expiry, cycles and maintenance windows.
+//!
+//! A PDCA (plan, do, check, act) cycle fixes security findings automatically. Its `standing` rules are the actions that stay
+//! allowed because they helped, each with the id of the cycle that added it.
 
 use super::*;
 use crate::golden::assert_golden;

@@ -24,7 +24,7 @@ fn a_window_needs_one_line_of_text_and_a_duration_of_at_most_a_week() {
 #[test]
 fn windows_are_bounded_and_cancelled_or_past_ones_are_evicted() {
     let announced = |world: World| world.when("root", announce("a", DAY_MS));
-    let world = (0..WINDOWS_MAX).fold(given([]).uncompared(), |world, _| announced(world).then_is_done());
+    let world = (0..WINDOWS_MAX).fold(given([]).without_invariant_checks(), |world, _| announced(world).then_is_done());
     let world = announced(world).then_fails_with("the limit of 32 maintenance windows is reached");
     let world = announced(world.and(done(cancel_maintenance()))).then_is_done();
     assert_eq!(world.state.areas().posture.windows().count(), WINDOWS_MAX);

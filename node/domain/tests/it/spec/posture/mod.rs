@@ -1,4 +1,7 @@
 //! Expiry, the PDCA cycle, maintenance announcements and the access review.
+//!
+//! *Posture* is the report of what weakens the cluster's security. A PDCA (plan, do, check, act) cycle fixes security findings
+//! automatically.
 
 mod cycles;
 mod expiry;
@@ -9,7 +12,7 @@ mod review;
 use super::world::HOME;
 use super::*;
 use matrix::samples::Sample;
-use matrix::ways::{Takes, Way};
+use matrix::ways::{DisclosurePath, RequiredAccess};
 use node_domain::Command;
 use node_domain::areas::posture::limits::DAY_MS;
 use node_domain::areas::posture::{
@@ -25,12 +28,15 @@ use node_domain::secret::SecretType;
 /// Any token may ask for these. They change nothing, so each answer is computed anew from what the caller may see then.
 pub(super) const OPEN: &[Operation] = &[Operation::PostureReport, Operation::ExpiryStatus, Operation::MaintenanceList];
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     use Operation as O;
     let dry_run = || done(plan(false, &[], |_| Vec::new()));
     let sample = match operation {
         O::PostureInspect => {
-            let way = Way { reaches: "whether its values keep the value rules", takes: Takes::Right(Some(HOME), "read") };
+            let way = DisclosurePath {
+                discloses: "whether its values keep the value rules",
+                requires: RequiredAccess::Permission(Some(HOME), "read"),
+            };
             return Some((Sample::Asked(ask(PostureCommand::Inspect { environment: environment(HOME) })), vec![way]));
         }
         O::PostureReport => Sample::Asked(ask(PostureCommand::Report { environment: None })),
@@ -64,7 +70,7 @@ fn after<const N: usize>(facts: [Fact; N], request: Request) -> Request {
 }
 
 fn current() -> Fact {
-    members::all_understand(Operation::PostureReport.level())
+    members::at_feature_level(Operation::PostureReport.level())
 }
 
 fn days(count: u64) -> Fact {
@@ -107,12 +113,12 @@ fn rotate_expiring(at: &'static str) -> Request {
 }
 
 /// Advances the clock until a password is about to expire, and lets the leader try to rotate it.
-pub(super) fn expiring(world: World, at: &'static str) -> World {
+pub(super) fn attempt_expiry_rotation(world: World, at: &'static str) -> World {
     world.and(done(set_automatic(true))).and(days(61)).when("root", rotate_expiring(at)).world
 }
 
 /// Runs the plan and do phases of a cycle that rotates a secret.
-pub(super) fn improving(world: World, at: &'static str) -> World {
+pub(super) fn attempt_pdca_rotation(world: World, at: &'static str) -> World {
     let tasks = cycles::on_secret(Action::RotateExposed, at);
     world.and(done(plan(true, &[Action::RotateExposed], tasks))).and(done(carry_out(&[])))
 }
@@ -181,7 +187,7 @@ fn cancel_maintenance() -> Request {
     })
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixture {
     caps: &["maintenance-windows"],
     prepare: |_| {},
     create: |world, number| world.establish_all([announce(item(number), DAY_MS)]),

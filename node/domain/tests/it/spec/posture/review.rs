@@ -1,4 +1,6 @@
 //! The access review. Its proposals are evaluated with the real rules: what was used still works, and nothing new does.
+//!
+//! The review compares a policy with the audit log. Its *proposal* is the policy without the permissions that were not used.
 
 use super::*;
 use crate::spec::world::{Asked, STAGING};
@@ -78,8 +80,9 @@ fn requests_of_principals_without_a_token_or_login_are_counted_separately() {
 
 #[test]
 fn a_rule_that_is_used_in_many_folders_stays_small() {
-    let history = (0..100)
-        .fold(History(wide().0.uncompared(), Vec::new()), |history, at| history.when("ana", put(format!("f{at}/a").leak())));
+    let history = (0..100).fold(History(wide().0.without_invariant_checks(), Vec::new()), |history, at| {
+        history.when("ana", put(format!("f{at}/a").leak()))
+    });
     assert_eq!(
         Vec::from_iter(history.proposal("wide").unwrap().iter().map(text)),
         ["allow production:*:create", "deny *:app/root:read"]
@@ -87,7 +90,7 @@ fn a_rule_that_is_used_in_many_folders_stays_small() {
 }
 
 #[test]
-fn permissions_that_records_do_not_name_are_kept() {
+fn a_proposal_keeps_a_rule_when_the_audit_record_does_not_show_which_permission_was_used() {
     let every = Capability::ALL.map(|(_, word)| word).join(" ");
     for (operation, environment, subject, kept) in [
         (Operation::PolicyTest, HOME, "offline-cache", rule("read", "offline-cache")),
@@ -110,7 +113,7 @@ fn permissions_that_records_do_not_name_are_kept() {
 /// A new operation that needs a permission which its record does not name fails here until `review/needs.rs` lists it.
 #[test]
 fn after_its_proposal_is_stored_every_operation_that_was_used_is_still_allowed() {
-    let mut world = matrix::full_world().uncompared();
+    let mut world = matrix::full_world().without_invariant_checks();
     // A single rule that allows everything would be kept whole after a grant.
     world.establish_all([put_policy("of-eve", Vec::from(Capability::ALL.map(|(_, word)| rule(word, "*"))))]);
     world.token_for("root", "eve", vec![policy("of-eve"), policy("shared")], 0);

@@ -4,7 +4,7 @@ use super::*;
 use node_domain::{CommandReply, Rejection};
 
 fn at_the_limit() -> World {
-    given([secrets(), limited_to(2), by("mal", read("app/a")), by("mal", read("app/b"))])
+    given([secrets(), distinct_secrets_limit(2), by("mal", read("app/a")), by("mal", read("app/b"))])
 }
 
 #[test]
@@ -21,7 +21,7 @@ fn the_read_beyond_the_limit_is_denied_and_suspends_in_the_same_decision() {
 #[test]
 fn a_bulk_read_gets_exactly_the_limit() {
     let items = ["app/a", "app/a", "app/missing", "app/b", "app/c", "app/b"].map(|at| (at, None)).to_vec();
-    let asked = given([secrets(), limited_to(2)]).when("mal", read_many(items));
+    let asked = given([secrets(), distinct_secrets_limit(2)]).when("mal", read_many(items));
     let Ok(CommandReply::Readable(items)) = &asked.answer else { panic!("{:?}", asked.answer) };
     assert_eq!(items.iter().map(Result::is_ok).collect::<Vec<_>>(), [true, true, false, true, false, true]);
     assert_eq!(active(&asked.world), [(Action::Suspend, "mal")]);
@@ -68,13 +68,13 @@ fn a_silence_exempts_from_the_limit_until_it_expires() {
 
 #[test]
 fn without_the_limit_a_read_is_one_record() {
-    let world = given([secrets(), trap(&[Action::Suspend])]);
-    world.when("mal", read("app/a")).recording(["secret.read production app/a v1 done"]);
+    let world = given([secrets(), canary_with_actions(&[Action::Suspend])]);
+    world.when("mal", read("app/a")).then_records(["secret.read production app/a v1 done"]);
 }
 
 #[test]
 fn a_rate_limit_counts_every_item_and_starts_again_each_minute() {
-    let slow = RuleChange { reads_per_minute: Some(2), ..acting(&[Action::RateLimit]) };
+    let slow = RuleChange { reads_per_minute: Some(2), ..with_actions(&[Action::RateLimit]) };
     let world = given([secrets(), done(set(RuleKind::Volume, slow)), done(report(RuleKind::Volume, Some("mal")))]);
     let asked = world.and(by("mal", read("app/a"))).when("mal", read_many(vec![("app/a", None), ("app/b", None)]));
     assert!(

@@ -1,10 +1,13 @@
 //! Canaries, the effect of each protective action, and the principals that are exempt from them.
+//!
+//! A *canary* is a decoy secret (honeytoken): every read of it raises an alert. A protective *measure* is an automated response
+//! that a detection rule imposes: a rate limit, suspension, rotation or seal.
 
 use super::*;
 use node_domain::guard::{AlertKind, Severity};
 
 fn trapped(actions: &[Action]) -> World {
-    given([secrets(), trap(actions), by("mal", read("app/bait"))])
+    given([secrets(), canary_with_actions(actions), by("mal", read("app/bait"))])
 }
 
 #[test]
@@ -53,8 +56,12 @@ fn a_rotation_starts_for_what_holdfast_can_rotate_and_names_the_rest() {
 #[test]
 fn an_alert_that_nobody_acknowledges_is_escalated_once_with_its_actions() {
     let escalating = RuleChange { escalate_actions: Some(vec![Action::Suspend]), ..RuleChange::default() };
-    let world =
-        given([secrets(), trap(&[Action::RateLimit]), done(set(RuleKind::Canary, escalating)), by("mal", read("app/bait"))]);
+    let world = given([
+        secrets(),
+        canary_with_actions(&[Action::RateLimit]),
+        done(set(RuleKind::Canary, escalating)),
+        by("mal", read("app/bait")),
+    ]);
     let steps = |world: &World| world.state.protection_due(world.now).count();
     assert_eq!(steps(&world), 0);
     for handled in [world.clone().and(done(acknowledge())).and(done(due())), world.clone().and(done(lift()))] {
@@ -67,7 +74,7 @@ fn an_alert_that_nobody_acknowledges_is_escalated_once_with_its_actions() {
 
 #[test]
 fn the_last_administrator_is_not_suspended() {
-    let world = given([secrets(), trap(&[Action::Suspend]), by("root", read("app/bait"))]);
+    let world = given([secrets(), canary_with_actions(&[Action::Suspend]), by("root", read("app/bait"))]);
     assert!(last_alert(&world).text.contains("root is the last administrator"), "{}", last_alert(&world).text);
     assert_eq!(active(&world), []);
 
@@ -79,15 +86,19 @@ fn the_last_administrator_is_not_suspended() {
 
 #[test]
 fn a_suspension_stops_applying_to_the_last_remaining_administrator() {
-    let world =
-        given([secrets(), trap(&[Action::Suspend]), holds_token("ops", &["root"], MINUTE_MS), by("root", read("app/bait"))]);
+    let world = given([
+        secrets(),
+        canary_with_actions(&[Action::Suspend]),
+        holds_token("ops", &["root"], MINUTE_MS),
+        by("root", read("app/bait")),
+    ]);
     let world = world.when("root", read("app/a")).then_fails_with("suspended");
     world.and(later_ms(MINUTE_MS)).when("root", lift()).then_is_done();
 }
 
 #[test]
 fn an_unauthenticated_client_causes_no_measure() {
-    let mut world = given([secrets(), trap(Action::ALL), limited_to(1)]);
+    let mut world = given([secrets(), canary_with_actions(Action::ALL), distinct_secrets_limit(1)]);
     for at in ["app/bait", "app/a", "app/b"] {
         world = world.when("nobody", read(at)).then_is_not_authenticated().world;
     }
@@ -96,8 +107,11 @@ fn an_unauthenticated_client_causes_no_measure() {
 
 #[test]
 fn a_finding_of_several_principals_imposes_nothing() {
-    let world =
-        given([secrets(), done(set(RuleKind::SecretReads, acting(Action::ALL))), done(report(RuleKind::SecretReads, None))]);
+    let world = given([
+        secrets(),
+        done(set(RuleKind::SecretReads, with_actions(Action::ALL))),
+        done(report(RuleKind::SecretReads, None)),
+    ]);
     assert_eq!((active(&world), last_alert(&world).kind), (Vec::new(), AlertKind::Anomaly));
 }
 

@@ -1,4 +1,6 @@
 //! Detection rules and protective measures. `mal` may read everything below `app/`, and `app/bait` is a canary where a test says so.
+//!
+//! A protective *measure* is an automated response that a detection rule imposes: a rate limit, suspension, rotation or seal.
 
 mod golden;
 mod limits;
@@ -8,7 +10,7 @@ mod settings;
 use super::world::HOME;
 use super::*;
 use matrix::samples::Sample;
-use matrix::ways::Way;
+use matrix::ways::DisclosurePath;
 use node_domain::Command;
 use node_domain::areas::protection::{
     Action, Finding, Measure, ProtectionCommand, ProtectionSystemCommand, RuleChange, RuleKind,
@@ -21,12 +23,12 @@ use node_domain::operation::Operation;
 const MINUTE_MS: u64 = 60_000;
 const HOUR_MS: u64 = 60 * MINUTE_MS;
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     use Operation as O;
-    let trapped = |action| [secrets(), trap(&[action]), by("mal", read("app/bait"))];
+    let trapped = |action| [secrets(), canary_with_actions(&[action]), by("mal", read("app/bait"))];
     let sample = match operation {
         O::DetectionList => Sample::Asked(ask(ProtectionCommand::ListRules)),
-        O::DetectionSet => Sample::Asked(set(RuleKind::Volume, acting(&[Action::Suspend]))),
+        O::DetectionSet => Sample::Asked(set(RuleKind::Volume, with_actions(&[Action::Suspend]))),
         O::DetectionSilence => Sample::Asked(silence(RuleKind::Volume, "mal", "")),
         O::DetectionUnsilence => Sample::Asked(after([done(silence(RuleKind::Volume, "mal", ""))], unsilence())),
         O::DetectionReplay => Sample::Asked(ask(ProtectionCommand::Replay)),
@@ -38,10 +40,12 @@ pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
         O::CanaryList => Sample::Asked(ask(ProtectionCommand::ListCanaries)),
         O::ProtectionList => Sample::Asked(ask(ProtectionCommand::ListMeasures)),
         O::ProtectionLift => Sample::Asked(after(trapped(Action::Suspend), lift())),
-        O::ProtectionImpose => Sample::Beside(Box::new(given([secrets(), trap(&[Action::RateLimit])])), read("app/bait")),
+        O::ProtectionImpose => {
+            Sample::SideEffectOf(Box::new(given([secrets(), canary_with_actions(&[Action::RateLimit])])), read("app/bait"))
+        }
         O::ProtectionEnd => Sample::Itself(after(trapped(Action::Suspend), after([later_ms(HOUR_MS)], end()))),
         O::ProtectionRotate => Sample::Itself(after(trapped(Action::Rotate), rotate(&[]))),
-        O::ProtectionCount => Sample::Beside(Box::new(given([secrets(), limited_to(2)])), read("app/a")),
+        O::ProtectionCount => Sample::SideEffectOf(Box::new(given([secrets(), distinct_secrets_limit(2)])), read("app/a")),
         _ => return None,
     };
     Some((sample, Vec::new()))
@@ -69,22 +73,22 @@ fn secrets() -> Fact {
 }
 
 /// Makes `app/bait` a canary that triggers these actions when it is read.
-pub(super) fn trap(actions: &[Action]) -> Fact {
-    let change = acting(actions);
+pub(super) fn canary_with_actions(actions: &[Action]) -> Fact {
+    let change = with_actions(actions);
     Box::new(|world| world.establish_all([add_canary("app/bait"), set(RuleKind::Canary, change)]))
 }
 
-pub(super) fn limited_to(threshold: u32) -> Fact {
+pub(super) fn distinct_secrets_limit(threshold: u32) -> Fact {
     done(set(RuleKind::DistinctSecrets, RuleChange { enabled: Some(true), threshold: Some(threshold), ..RuleChange::default() }))
 }
 
-pub(super) fn acting(actions: &[Action]) -> RuleChange {
+pub(super) fn with_actions(actions: &[Action]) -> RuleChange {
     RuleChange { actions: Some(actions.to_vec()), ..RuleChange::default() }
 }
 
 fn ask(command: ProtectionCommand) -> Request {
     after(
-        [members::all_understand(Operation::DetectionSet.level())],
+        [members::at_feature_level(Operation::DetectionSet.level())],
         Box::new(|_| Command::Area(Box::new(AreaCommand::Protection(command)))),
     )
 }
@@ -92,7 +96,7 @@ fn ask(command: ProtectionCommand) -> Request {
 fn system_command(step: impl FnOnce(&World) -> ProtectionSystemCommand + 'static) -> Request {
     let command: Request =
         Box::new(|world| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Protection(step(world))))));
-    after([members::all_understand(Operation::DetectionSet.level())], command)
+    after([members::at_feature_level(Operation::DetectionSet.level())], command)
 }
 
 pub(super) fn set(rule: RuleKind, change: RuleChange) -> Request {
@@ -148,8 +152,8 @@ fn rotate(paths: &'static [&'static str]) -> Request {
 }
 
 /// A measure against `mal` rotates the newest version of a secret, if it can.
-pub(super) fn responding(world: World, at: &'static str) -> World {
-    let world = world.and(secrets()).and(trap(&[Action::Rotate])).and(by("mal", read("app/bait")));
+pub(super) fn attempt_protective_rotation(world: World, at: &'static str) -> World {
+    let world = world.and(secrets()).and(canary_with_actions(&[Action::Rotate])).and(by("mal", read("app/bait")));
     let secret = world.secret(at);
     let secrets = vec![(environment(HOME), secret.id, secret.newest)];
     world.and(done(system_command(|world| ProtectionSystemCommand::Rotate {
@@ -187,25 +191,25 @@ fn last_alert(world: &World) -> &Alert {
 }
 
 pub(super) fn with_every_action() -> Fact {
-    done(set(RuleKind::Canary, acting(Action::ALL)))
+    done(set(RuleKind::Canary, with_actions(Action::ALL)))
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["silences"],
         prepare: |_| {},
         create: |world, number| world.establish_all([silence(RuleKind::Volume, item(number), "")]),
         delete: |world, _| world.establish_all([unsilence()]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["canaries"],
         prepare: |_| {},
         create: |world, number| world.establish_all([put(item(number)), add_canary(item(number))]),
         delete: |world, number| world.establish_all([remove_canary(item(number))]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["protective-measures"],
-        prepare: |world| world.establish_all([set(RuleKind::Volume, acting(&[Action::RateLimit]))]),
+        prepare: |world| world.establish_all([set(RuleKind::Volume, with_actions(&[Action::RateLimit]))]),
         create: |world, number| world.establish_all([report(RuleKind::Volume, Some(item(number)))]),
         delete: |world, _| world.establish_all([lift()]),
     },

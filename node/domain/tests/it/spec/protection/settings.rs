@@ -12,11 +12,15 @@ fn a_setting_without_effect_is_refused() {
         (RuleKind::Denials, RuleChange { factor: Some(3), ..none() }, "has no factor"),
         (RuleKind::Denials, RuleChange { learning_ms: Some(HOUR_MS), ..none() }, "has no learning time"),
         (RuleKind::Volume, RuleChange { duration_ms: Some(HOUR_MS), ..none() }, "for a duration to apply"),
-        (RuleKind::Volume, RuleChange { reads_per_minute: Some(5), ..acting(&[Action::Suspend]) }, "needs the action rate-limit"),
+        (
+            RuleKind::Volume,
+            RuleChange { reads_per_minute: Some(5), ..with_actions(&[Action::Suspend]) },
+            "needs the action rate-limit",
+        ),
         (RuleKind::Volume, RuleChange { escalate_actions: Some(vec![Action::Seal]), ..none() }, "after which it escalates"),
-        (RuleKind::Denials, acting(&[Action::Seal]), "cannot seal"),
+        (RuleKind::Denials, with_actions(&[Action::Seal]), "cannot seal"),
         (RuleKind::Volume, RuleChange { window_ms: Some(1000), ..none() }, "between 1m and 1d"),
-        (RuleKind::Volume, RuleChange { duration_ms: Some(8 * DAY_MS), ..acting(&[Action::Seal]) }, "between 1s and 7d"),
+        (RuleKind::Volume, RuleChange { duration_ms: Some(8 * DAY_MS), ..with_actions(&[Action::Seal]) }, "between 1s and 7d"),
         (RuleKind::DistinctSecrets, RuleChange { threshold: Some(0), ..none() }, "between 1 and 100000"),
     ] {
         given([]).when("root", set(rule, change)).then_fails_with(message);
@@ -63,8 +67,12 @@ fn a_silence_that_could_match_nothing_is_refused() {
 
 #[test]
 fn a_silence_expires_automatically() {
-    let world =
-        given([secrets(), trap(&[Action::Suspend]), done(silence(RuleKind::Canary, "mal", "")), by("mal", read("app/bait"))]);
+    let world = given([
+        secrets(),
+        canary_with_actions(&[Action::Suspend]),
+        done(silence(RuleKind::Canary, "mal", "")),
+        by("mal", read("app/bait")),
+    ]);
     assert_eq!(active(&world), []);
     let world = world.and(later_ms(HOUR_MS)).and(done(silence(RuleKind::Volume, "", ""))).and(by("mal", read("app/bait")));
     assert_eq!(active(&world), [(Action::Suspend, "mal")]);
@@ -72,7 +80,7 @@ fn a_silence_expires_automatically() {
 
 #[test]
 fn one_person_cannot_take_all_canaries_or_silences() {
-    let mut world = given([secrets(), added("bait", 1), granted("eve", "governance", "*")]).uncompared();
+    let mut world = given([secrets(), added("bait", 1), granted("eve", "governance", "*")]).without_invariant_checks();
     for number in 0..800 {
         let at: &str = format!("eve/{number}").leak();
         world = world.when_unchecked("root", put(at)).when_unchecked("eve", add_canary(at));

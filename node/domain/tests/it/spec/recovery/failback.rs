@@ -1,4 +1,6 @@
 //! What the state knows of an old primary after a promotion.
+//!
+//! Here, a *promotion* makes a standby take over from the primary.
 
 use super::*;
 use node_domain::operation::STANDBY_LEVEL;
@@ -17,9 +19,10 @@ pub(crate) fn branch(node: u64, term: u64, index: u64) -> Branch {
 /// A request to a cluster whose standbys were promoted.
 pub(crate) fn promoted(request: Request) -> Request {
     Box::new(move |world| {
-        members::all_understand(STANDBY_LEVEL)(world);
+        members::at_feature_level(STANDBY_LEVEL)(world);
         if world.state.recovery().failbacks().is_empty() {
-            *world = std::mem::replace(world, super::super::world::newborn()).recorded(vec![Event::Recovery(promotion())]);
+            *world =
+                std::mem::replace(world, super::super::world::uninitialized_world()).recorded(vec![Event::Recovery(promotion())]);
         }
         request(world)
     })

@@ -1,4 +1,6 @@
 //! Snapshots, and the timelines that start from them.
+//!
+//! A *timeline* is the history of a cluster since its bootstrap or its latest restore or recovery.
 
 pub(crate) mod failback;
 mod golden;
@@ -79,7 +81,7 @@ fn timeline_decision(state: &State, event: RecoveryEvent) -> Decision {
 }
 
 /// The first record of a timeline that starts from this state.
-pub(crate) fn begun_anew(state: &State) -> Decision {
+pub(crate) fn new_timeline_decision(state: &State) -> Decision {
     timeline_decision(state, RecoveryEvent::Restored(Box::new(restored(state))))
 }
 

@@ -7,7 +7,7 @@ use node_domain::operation::EMERGENCIES_LEVEL;
 /// Sets the number of approvals that an emergency rotation requires.
 fn require_approvals(approvals: u32) -> Request {
     Box::new(move |world| {
-        members::all_understand(EMERGENCIES_LEVEL)(world);
+        members::at_feature_level(EMERGENCIES_LEVEL)(world);
         command(RotationCommand::SetApprovals { environment: environment(HOME), approvals })
     })
 }
@@ -33,7 +33,7 @@ fn newest(world: &World) -> u64 {
 }
 
 /// `who` requests an emergency rotation of the secret `live`, which needs approval. Returns the id of the request.
-pub(crate) fn asked_for(world: &mut World, who: &str) -> u64 {
+pub(crate) fn request_emergency_rotation(world: &mut World, who: &str) -> u64 {
     world.establish_all([require_approvals(1), ask(put_schedule(schedule(of("live"), When::Never)))]);
     let asked = emergency("live")(world);
     world.establish_as(who, asked);
@@ -137,7 +137,7 @@ fn a_change_of_a_secret_voids_the_approvals_of_its_emergency_rotation() {
     let asked = people.into_iter().fold(world, World::and).when("ana", emergency("db/a"));
     let id = newest(&asked.world);
     let before_upgrade = asked.when("bob", approve(id)).then_is_done();
-    let world = before_upgrade.clone().and(members::all_understand(node_domain::operation::COMPARISONS_LEVEL));
+    let world = before_upgrade.clone().and(members::at_feature_level(node_domain::operation::COMPARISONS_LEVEL));
     let approvals = |world: World| {
         world.state.rotation().environment(&environment(HOME)).emergencies.get(&id).map(|pending| pending.approved_by.len())
     };
@@ -153,7 +153,7 @@ fn a_change_of_a_secret_voids_the_approvals_of_its_emergency_rotation() {
 #[test]
 fn an_emergency_rotation_does_not_pass_to_the_next_secret_at_its_path() {
     let folder = put_schedule(schedule(Target::Folder("db/".into()), When::Never));
-    let world = given([members::all_understand(node_domain::operation::COMPARISONS_LEVEL), done(require_approvals(1))]);
+    let world = given([members::at_feature_level(node_domain::operation::COMPARISONS_LEVEL), done(require_approvals(1))]);
     let world = world.and(added("db/a", 1)).and(done(ask(folder))).when("root", emergency("db/a")).then_is_done();
     let pending = |world: &World| world.state.rotation().environment(&environment(HOME)).emergencies.len();
     assert_eq!(pending(&world), 1);
@@ -190,15 +190,15 @@ fn a_normal_rotation_cannot_replace_an_emergency_rotation() {
 fn knowing_a_request_id_does_not_reveal_an_emergency() {
     let people = [granted("ana", "update", "db/*"), granted("bob", "approve", "db/*"), granted("eve", "update", "db/*")];
     let world = people.into_iter().fold(given([done(require_approvals(2)), added("db/a", 1), daily("db/a")]), World::and);
-    let asked = world.when_under(7, 7, "ana", emergency("db/a"));
+    let asked = world.when_with_id(7, 7, "ana", emergency("db/a"));
     let id = newest(&asked.world);
     let home = environment(HOME);
     let found = |who: &str| asked.world.state.emergency_of(&principal(who), &home, &[7; 16]).map(|known| known.id);
     assert_eq!((found("ana"), found("eve")), (Some(id), None));
     // An approver who has since lost permission cannot see it either.
-    let asked = asked.when_under(8, 8, "bob", approve(id)).when_under(8, 8, "bob", approve(id));
+    let asked = asked.when_with_id(8, 8, "bob", approve(id)).when_with_id(8, 8, "bob", approve(id));
     let world = asked.then_answers(CommandReply::Done).world.and(denied("bob", "approve", "*"));
-    world.when_under(8, 8, "bob", approve(id)).then_refuses(&format!("emergency {id} does not exist"));
+    world.when_with_id(8, 8, "bob", approve(id)).then_refuses(&format!("emergency {id} does not exist"));
 }
 
 #[test]
@@ -210,12 +210,12 @@ fn approvals_of_promotions_and_of_emergencies_are_set_by_one_record_or_not_at_al
         let home = environment(HOME);
         (world.state.guard().settings.get(&home).approvals, world.state.rotation().environment(&home).approvals)
     };
-    let world = given([members::all_understand(EMERGENCIES_LEVEL), granted("ana", "governance", "*")]);
+    let world = given([members::at_feature_level(EMERGENCIES_LEVEL), granted("ana", "governance", "*")]);
     let before = needed(&world);
     let refused = world.when("ana", set(3, 1000));
     assert!(refused.answer.is_err());
     assert_eq!(needed(&refused.world), before, "neither of them has changed");
-    let asked = refused.when("ana", set(3, 2)).recording(["environment.set production - done"]);
+    let asked = refused.when("ana", set(3, 2)).then_records(["environment.set production - done"]);
     assert_eq!(needed(&asked.world), (3, 2));
     let world = asked.when("ana", set(0, 0)).then_is_done();
     for expected in [
@@ -247,7 +247,7 @@ fn an_emergency_that_ends_without_a_new_value_raises_an_alert_and_an_ordinary_ro
 
 #[test]
 fn unfinished_rotations_do_not_block_an_emergency_rotation() {
-    let all = put_schedule(sending(Target::Folder("db/".into())));
+    let all = put_schedule(schedule_with_target(Target::Folder("db/".into())));
     let mut world = given([done(ask(put_connection(None))), done(ask(all)), added("db/a", 1)]);
     for number in 0..node_domain::limits::UNFINISHED_RUNS_MAX {
         let at: &'static str = format!("db/{number}").leak();
@@ -257,7 +257,7 @@ fn unfinished_rotations_do_not_block_an_emergency_rotation() {
     refused.when("root", emergency("db/a")).then_is_done().when("nobody", begin("db/a", "drawn")).then_is_done();
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixture {
     caps: &["emergency-rotations"],
     prepare: |world| {
         added("db/a", 1)(world);

@@ -4,7 +4,7 @@ use super::*;
 
 /// New values of `at` are the password of this user.
 pub(crate) fn of_user(at: &str, user: &str) -> RotationCommand {
-    let mut schedule = sending(of(at));
+    let mut schedule = schedule_with_target(of(at));
     schedule.outside.as_mut().unwrap().user = user.into();
     put_schedule(schedule)
 }
@@ -45,8 +45,12 @@ fn a_deny_rule_applies_to_a_connection_by_name_or_by_path() {
 fn a_folder_or_type_schedule_never_applies_to_a_database_admin_secret() {
     const ADMIN: &str = "~connections/orders-db";
     let everything = Target::Kind(SecretType::Generic);
-    let world =
-        given([added("db/a", 1), added(ADMIN, 1), done(ask(put_connection(None))), done(ask(put_schedule(sending(everything))))]);
+    let world = given([
+        added("db/a", 1),
+        added(ADMIN, 1),
+        done(ask(put_connection(None))),
+        done(ask(put_schedule(schedule_with_target(everything)))),
+    ]);
     let changes = |world: &World, at: &str| world.state.may_rotate_now(&environment(HOME), &path(at), false).is_ok();
     assert!(changes(&world, "db/a") && !changes(&world, ADMIN));
     let folder = Target::Folder("~connections/".into());
@@ -65,7 +69,7 @@ fn a_refused_rotation_restarts_after_a_new_value_is_written_and_rotation_is_requ
     let paths = vec![path("db/a")];
     let now = RotationCommand::Now { environment: environment.clone(), paths, reason: String::new(), is_emergency: false };
     let asked = world.when("root", put("db/a")).when("root", ask(now));
-    let asked = asked.recording(["rotation.cancel production db/a done", "rotation.now production db/a done"]);
+    let asked = asked.then_records(["rotation.cancel production db/a done", "rotation.now production db/a done"]);
     let home = asked.world.state.rotation().environment(&environment);
     assert_eq!((home.runs.len(), home.queued.len()), (0, 1), "it begins with the new value");
 }
@@ -105,7 +109,7 @@ fn saving_an_unchecked_connection_is_audited_as_a_read_of_its_admin_secret() {
     };
     let world = given([added("db/admin", 1), granted("eve", "governance read", "*")]);
     let asked = world.clone().when("eve", unchecked());
-    asked.recording(["secret.read production db/admin v1 done", "connection.put production orders-db v1 done"]).then_is_done();
+    asked.then_records(["secret.read production db/admin v1 done", "connection.put production orders-db v1 done"]).then_is_done();
     let refused = world.and(done(delete("db/admin"))).when("eve", unchecked());
     assert!(matches!(refused.rejection(), node_domain::Rejection::NotReadable { .. }), "{}", refused.rejection());
 }

@@ -190,7 +190,7 @@ fn the_bytes_of_every_event_of_rotation_never_drift() {
 #[test]
 fn the_encoding_of_rotation_rows_never_changes() {
     let place = || environment(HOME);
-    let world = given([]).when("root", under_way(read("under-way"))).then_is_done();
+    let world = given([]).when("root", with_running_rotation(read("under-way"))).then_is_done();
     let run = self::run(&world, "under-way");
     let run = Run { beginning: beginning(), ..run };
     let spec = QueuedRotation { secret: SecretId(70_000), asked: example_cause(), since: Stamp(5) };

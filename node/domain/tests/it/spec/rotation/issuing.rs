@@ -14,7 +14,7 @@ fn put_issuer(kind: SystemKind) -> RotationCommand {
 }
 
 fn connected(level: u32) -> World {
-    given([members::all_understand(level), added("vendor-admin", 1), added(AT, 1)])
+    given([members::at_feature_level(level), added("vendor-admin", 1), added(AT, 1)])
 }
 
 pub(super) fn ledger() -> KeyLedger {
@@ -38,9 +38,9 @@ pub(crate) fn revoked() -> Request {
 /// A rotation through a key webhook has begun, and has requested nothing yet.
 pub(crate) fn begun(request: Request) -> Request {
     Box::new(|world| {
-        members::all_understand(ISSUED_KEYS_LEVEL)(world);
+        members::at_feature_level(ISSUED_KEYS_LEVEL)(world);
         let connect = ask(put_issuer(SystemKind::KeyWebhook));
-        world.establish_all([put("vendor-admin"), put(AT), connect, ask(put_schedule(sending(of(AT))))]);
+        world.establish_all([put("vendor-admin"), put(AT), connect, ask(put_schedule(schedule_with_target(of(AT))))]);
         let mut command = begin(AT, "unused")(world);
         let Command::System(system) = &mut command else { panic!("expected a system command") };
         let SystemCommand::Rotation(begin) = &mut **system else { panic!("expected a rotation command") };
@@ -69,9 +69,12 @@ fn a_key_issuing_connection_needs_its_feature_level_and_cannot_change_kind() {
 fn schedule_options_that_an_issuing_target_would_ignore_are_refused() {
     let world = connected(ISSUED_KEYS_LEVEL).when("root", ask(put_issuer(SystemKind::AwsIam))).then_is_done();
     let cases = [
-        (sending(of(AT)), "name its IAM user"),
-        (Schedule { strategy: Strategy::TwoUsers, ..sending(of(AT)) }, "use the strategy graceful"),
-        (Schedule { generator: Generator { length: 40, ..Generator::default() }, ..sending(of(AT)) }, "generates nothing"),
+        (schedule_with_target(of(AT)), "name its IAM user"),
+        (Schedule { strategy: Strategy::TwoUsers, ..schedule_with_target(of(AT)) }, "use the strategy graceful"),
+        (
+            Schedule { generator: Generator { length: 40, ..Generator::default() }, ..schedule_with_target(of(AT)) },
+            "generates nothing",
+        ),
     ];
     for (schedule, why) in cases {
         let refused = world.clone().when("root", ask(put_schedule(schedule))).rejection().to_string();
@@ -81,7 +84,7 @@ fn schedule_options_that_an_issuing_target_would_ignore_are_refused() {
 
 #[test]
 fn the_ledger_follows_a_key_from_its_request_until_readers_have_it() {
-    let asked = given([]).when("nobody", begun(requested())).recording(["rotation.key-requested production vendor-key done"]);
+    let asked = given([]).when("nobody", begun(requested())).then_records(["rotation.key-requested production vendor-key done"]);
     assert_eq!(run(&asked.world, AT).failures, 0, "beginning without a value is no failure");
     let mut world = asked.when("nobody", issued()).then_is_done();
     let generated = RunStep::Drawn { account: account(), candidate: Box::new(world.seal("issued")) };

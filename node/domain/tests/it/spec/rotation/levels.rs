@@ -1,4 +1,6 @@
 //! Cancelling rotations, with and without a cluster member that runs an earlier release.
+//!
+//! A feature *level* is the cluster version: the newest record formats that all members understand.
 
 use super::*;
 use node_domain::rotation::RotationEvent;
@@ -8,7 +10,7 @@ const PREVIOUS_LEVEL: u32 = ROTATION_CANCEL_LEVEL - 1;
 
 /// A cluster at this feature level in which `db/a` is being rotated, so the target may already have the new value.
 fn rotating_at_level(level: u32) -> World {
-    let world = given([members::all_understand(level), added("db/a", 1), daily_with_target("db/a")]);
+    let world = given([members::at_feature_level(level), added("db/a", 1), daily_with_target("db/a")]);
     world.when("nobody", begin("db/a", "drawn")).then_is_done()
 }
 
@@ -47,7 +49,7 @@ fn a_cancellation_is_recorded_in_a_format_that_every_member_can_read() {
 fn a_rotation_request_keeps_the_meaning_it_had_at_the_level_of_its_record() {
     let world = rotating_at_level(PREVIOUS_LEVEL).when("root", cancel()).when("root", rotate_now()).then_is_done();
     assert!(run(&world, "db/a").beginning.asked.is_some(), "the request is merged into the abandoned rotation");
-    let upgraded = world.clone().and(members::all_understand(ROTATION_CANCEL_LEVEL));
+    let upgraded = world.clone().and(members::at_feature_level(ROTATION_CANCEL_LEVEL));
     assert_eq!([world, upgraded.clone()].map(left_after), [(0, 0), (0, 0)]);
     assert_eq!(left_after(upgraded.when("root", rotate_now()).then_is_done()), (0, 1));
 }
@@ -55,10 +57,10 @@ fn a_rotation_request_keeps_the_meaning_it_had_at_the_level_of_its_record() {
 #[test]
 fn a_concurrent_write_cancels_a_running_rotation_from_the_cancel_level_on() {
     let now = "rotation.now production db/a done";
-    let asked = rotating_at_level(PREVIOUS_LEVEL).when("root", put("db/a")).when("root", rotate_now()).recording([now]);
+    let asked = rotating_at_level(PREVIOUS_LEVEL).when("root", put("db/a")).when("root", rotate_now()).then_records([now]);
     assert!(!run(&asked.world, "db/a").is_given_up);
     let asked = rotating_at_level(ROTATION_CANCEL_LEVEL).when("root", put("db/a")).when("root", rotate_now());
-    let asked = asked.recording(["rotation.cancel production db/a done", now]);
+    let asked = asked.then_records(["rotation.cancel production db/a done", now]);
     assert!(run(&asked.world, "db/a").is_given_up);
 }
 
@@ -71,7 +73,7 @@ fn a_generated_value_rotates_without_a_schedule_once_every_member_can_read_that(
         ask(RotationCommand::SetGenerator { environment: environment(HOME), path: path("db/a"), version, generator })
     };
     let written = |level| {
-        given([members::all_understand(level), granted("ana", "update", "db/*")]).when("root", put("db/a")).then_is_done()
+        given([members::at_feature_level(level), granted("ana", "update", "db/*")]).when("root", put("db/a")).then_is_done()
     };
     assert!(written(GENERATORS_LEVEL - 1).when("root", set(1)).answer.is_err());
     let world = written(GENERATORS_LEVEL);

@@ -1,4 +1,6 @@
 //! Automatic rotation of secrets. `model_check` checks the state machine against every interleaving of events.
+//!
+//! A *connection* is an external system, such as a database, whose credentials are rotated.
 
 mod connections;
 mod custody;
@@ -30,15 +32,15 @@ fn command(command: RotationCommand) -> Command {
 }
 
 /// Raises the cluster to the feature level of rotation before the request.
-pub(crate) fn understood(request: Request) -> Request {
+pub(crate) fn at_rotation_level(request: Request) -> Request {
     Box::new(|world| {
-        members::all_understand(ROTATION_LEVEL)(world);
+        members::at_feature_level(ROTATION_LEVEL)(world);
         request(world)
     })
 }
 
 pub(crate) fn ask(asked: RotationCommand) -> Request {
-    understood(Box::new(|_| command(asked)))
+    at_rotation_level(Box::new(|_| command(asked)))
 }
 
 fn connection_name() -> ConnectionName {
@@ -104,7 +106,7 @@ pub(crate) fn daily(at: &'static str) -> Fact {
 }
 
 /// A daily schedule that sends new values to a rotation target.
-pub(crate) fn sending(target: Target) -> Schedule {
+pub(crate) fn schedule_with_target(target: Target) -> Schedule {
     let outside = TargetBinding { connection: connection_name(), user: String::new(), second_user: String::new() };
     Schedule { outside: Some(outside), ..schedule(target, When::Every(DAY_MS)) }
 }
@@ -112,7 +114,7 @@ pub(crate) fn sending(target: Target) -> Schedule {
 /// Schedules a daily rotation of `at` that also updates a rotation target.
 fn daily_with_target(at: &'static str) -> Fact {
     Box::new(move |world| {
-        world.establish_all([put_connection(None), put_schedule(sending(of(at)))].map(ask));
+        world.establish_all([put_connection(None), put_schedule(schedule_with_target(of(at)))].map(ask));
     })
 }
 
@@ -176,10 +178,10 @@ pub(crate) fn failed() -> RunStep {
 }
 
 /// Starts a rotation of the secret `under-way`, which has a rotation target, before the request.
-pub(crate) fn under_way(request: Request) -> Request {
+pub(crate) fn with_running_rotation(request: Request) -> Request {
     Box::new(|world| {
         if world.secret_in(HOME, "under-way").is_none() {
-            let scheduled = ask(put_schedule(sending(of("under-way"))));
+            let scheduled = ask(put_schedule(schedule_with_target(of("under-way"))));
             world.establish_all([put("under-way"), ask(put_connection(None)), scheduled, begin("under-way", "next")]);
         }
         request(world)
@@ -189,7 +191,7 @@ pub(crate) fn under_way(request: Request) -> Request {
 #[test]
 fn rotation_commands_are_refused_below_their_feature_level() {
     let asked = given([added("db/a", 1)]).when("root", Box::new(|_| command(put_schedule(schedule(of("db/a"), When::Never)))));
-    let asked = asked.recording(["environment.set production db/a refused"]);
+    let asked = asked.then_records(["environment.set production db/a refused"]);
     asked.then_refuses(
         "the cluster is at feature level 0, not 3, which schedule.put needs: let every node run this release first",
     );
@@ -199,12 +201,12 @@ fn rotation_commands_are_refused_below_their_feature_level() {
 fn a_value_without_a_target_rotates_immediately_and_the_old_one_is_deleted_after_the_grace_period() {
     let world = given([added("db/a", 1), daily("db/a")]);
     let asked = world.when("nobody", begin("db/a", "drawn")).by("holdfast");
-    let asked = asked.recording(["rotation.began production db/a v1 done", "rotation.finished production db/a v2 done"]);
+    let asked = asked.then_records(["rotation.began production db/a v1 done", "rotation.finished production db/a v2 done"]);
     let asked =
         asked.when("root", read("db/a")).then_reads(["drawn"]).when("root", read_version("db/a", 1)).then_reads(["db/a v1"]);
     assert_eq!(run(&asked.world, "db/a").phase, Phase::Grace);
     let asked = asked.when("nobody", step("db/a", RunStep::Ended));
-    let asked = asked.recording(["secret.delete production db/a v1 done", "rotation.ended production db/a done"]);
+    let asked = asked.then_records(["secret.delete production db/a v1 done", "rotation.ended production db/a done"]);
     assert_eq!(asked.world.secret("db/a").versions[0].state, VersionState::Deleted);
     asked.when("root", read("db/a")).then_reads(["drawn"]);
 }
@@ -226,9 +228,9 @@ fn a_rotation_leaves_the_same_path_in_another_environment_unchanged() {
 #[test]
 fn readers_get_the_new_value_only_after_the_rotation_target_has_it() {
     let world = given([added("db/a", 1), daily_with_target("db/a")]);
-    let asked = world.when("nobody", begin("db/a", "drawn")).recording(["rotation.began production db/a v1 done"]);
+    let asked = world.when("nobody", begin("db/a", "drawn")).then_records(["rotation.began production db/a v1 done"]);
     let asked = asked.when("root", read("db/a")).then_reads(["db/a v1"]);
-    let asked = asked.when("nobody", finish("db/a")).recording(["rotation.finished production db/a v2 done"]);
+    let asked = asked.when("nobody", finish("db/a")).then_records(["rotation.finished production db/a v2 done"]);
     let asked = asked.when("root", read("db/a")).then_reads(["drawn"]);
     assert_eq!(run(&asked.world, "db/a").beginning.candidate, None, "it is a version now");
     let asked = asked.when("nobody", step("db/a", RunStep::Ending)).when("nobody", step("db/a", RunStep::Ended));
@@ -317,7 +319,7 @@ fn scheduling_rotation_to_a_target_requires_read_and_write_access_to_all_affecte
         granted("eve", everything, "*"),
         denied("eve", "read", "db/hr/*"),
     ]);
-    let sends = |target: Target| ask(put_schedule(sending(target)));
+    let sends = |target: Target| ask(put_schedule(schedule_with_target(target)));
     let folder = || Target::Folder("db/".into());
     assert!(world.clone().when("ana", sends(of("db/a"))).rejection().is_denial());
     assert!(world.clone().when("ana", sends(folder())).rejection().is_denial());
@@ -356,7 +358,7 @@ fn a_request_to_rotate_several_secrets_has_a_result_for_each() {
         ask(RotationCommand::Now { environment: environment(HOME), paths, reason: reason.into(), is_emergency })
     };
     let asked = world.when("ana", now(&["db/a", "db/b"], "", false));
-    let asked = asked.recording(["rotation.now production db/a done", "rotation.now production db/b refused"]);
+    let asked = asked.then_records(["rotation.now production db/a done", "rotation.now production db/b refused"]);
     let asked = asked.when("ana", now(&["db/b"], "", false));
     let asked = asked.then_refuses("rotation schedule for db/b does not exist");
     let asked =
@@ -436,10 +438,10 @@ fn an_expired_value_stays_readable_while_its_rotation_is_running() {
 
 #[test]
 fn the_value_of_a_cancelled_rotation_is_kept_until_the_next_rotation_begins() {
-    let world = given([members::all_understand(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_with_target("db/a")]);
+    let world = given([members::at_feature_level(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_with_target("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done();
     let cancel = ask(RotationCommand::Cancel { environment: environment(HOME), path: path("db/a") });
-    let world = world.when("root", cancel).recording(["rotation.cancel production db/a done"]).then_is_done();
+    let world = world.when("root", cancel).then_records(["rotation.cancel production db/a done"]).then_is_done();
     let kept = |world: &World| {
         let secret = world.secret("db/a").id;
         world.state.rotation().environment(&environment(HOME)).cancelled.get(&secret).map(|(version, _)| *version)
@@ -453,7 +455,7 @@ fn the_value_of_a_cancelled_rotation_is_kept_until_the_next_rotation_begins() {
 
 #[test]
 fn a_rotation_requested_during_a_rollback_of_the_target_runs_afterwards() {
-    let world = given([members::all_understand(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_with_target("db/a")]);
+    let world = given([members::at_feature_level(ROTATION_CANCEL_LEVEL), added("db/a", 1), daily_with_target("db/a")]);
     let world = world.when("nobody", begin("db/a", "drawn")).then_is_done();
     let ended = |world: World| {
         let reason = "a laptop is gone".into();
@@ -473,9 +475,9 @@ fn the_first_read_of_a_version_is_recorded_for_an_after_read_schedule() {
     let after_read = |at: &'static str| done(ask(put_schedule(schedule(of(at), When::AfterRead(60_000)))));
     let world = given([added("db/a", 1), added("db/b", 1), after_read("db/a")]);
     let asked = world.when("root", read("db/a"));
-    let asked = asked.recording(["secret.read production db/a v1 done", "rotation.read production db/a v1 done"]);
-    let asked = asked.when("root", read("db/a")).recording(["secret.read production db/a v1 done"]);
-    let asked = asked.when("root", read("db/b")).recording(["secret.read production db/b v1 done"]);
+    let asked = asked.then_records(["secret.read production db/a v1 done", "rotation.read production db/a v1 done"]);
+    let asked = asked.when("root", read("db/a")).then_records(["secret.read production db/a v1 done"]);
+    let asked = asked.when("root", read("db/b")).then_records(["secret.read production db/b v1 done"]);
     let asked = asked.when("root", put("db/a")).when("root", read_many(vec![("db/a", None), ("db/a", None)]));
     assert_eq!(asked.lines().iter().filter(|line| line.starts_with("rotation.read")).count(), 1);
 }
@@ -501,7 +503,7 @@ fn a_key_cannot_be_retired_while_it_encrypts_a_pending_value() {
 fn after_a_restore_rotation_targets_are_paused_until_an_operator_resumes_them() {
     let mut world = given([added("db/a", 1), daily_with_target("db/a")]);
     let mut state = world.state.clone();
-    state.apply(&recovery::begun_anew(&state)).unwrap();
+    state.apply(&recovery::new_timeline_decision(&state)).unwrap();
     assert_eq!(state.check_digest(), Ok(()));
     let paused =
         |state: &node_domain::State| state.rotation().environment(&environment(HOME)).connections[&connection_name()].is_paused;
@@ -539,8 +541,8 @@ fn example_cause() -> RotationCause {
     RotationCause { by: principal("ana"), reason: "a laptop is gone".into(), is_emergency: true }
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["connections"],
         prepare: |_| {},
         create: |world, number| {
@@ -552,7 +554,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
             world.establish(command(RotationCommand::DeleteConnection { environment: environment(HOME), name }));
         },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["rotation-schedules"],
         prepare: |_| {},
         create: |world, number| {
@@ -566,7 +568,7 @@ pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
             })])
         },
     },
-    Turnover {
+    CapacityFixture {
         caps: &["failing-rotations"],
         prepare: |world| {
             added("db/a", 1)(world);

@@ -1,4 +1,6 @@
 //! Who may write stores and routes, and which route applies.
+//!
+//! A *store* is an external secrets manager. A *route* pushes secrets to it or pulls them from it.
 
 use super::*;
 use node_domain::secret::SecretType;
@@ -18,7 +20,7 @@ fn a_route_needs_read_on_all_that_it_covers_and_governance_on_its_stores() {
     denies(&world, "ana", put_route(Route { direction: Direction::Pull, ..web() }));
     denies(&world, "ana", put_route(Route { on_drift: OnDrift::Overwrite, ..web() }));
     denies(&world, "ana", put_route(Route { on_delete: OnDelete::Remove, ..web() }));
-    world.when("ana", put_route(web())).recording(["route.put production routes/web done"]);
+    world.when("ana", put_route(web())).then_records(["route.put production routes/web done"]);
 }
 
 #[test]
@@ -28,7 +30,7 @@ fn redirecting_a_store_requires_permission_to_write_its_routes() {
     denies(&world, "ana", put("stores/login"));
     denies(&world, "ana", put_store(Store { credential: None, node_identity: true, ..store("new", StoreKind::Aws) }));
     let asked = world.when("ana", put_store(store("new", StoreKind::Aws)));
-    asked.recording(["secret.read production stores/login v1 done", "store.put production stores/new done"]);
+    asked.then_records(["secret.read production stores/login v1 done", "store.put production stores/new done"]);
 }
 
 #[test]
@@ -76,7 +78,7 @@ fn settings_without_an_effect_are_refused() {
 #[test]
 fn after_a_restore_nothing_is_synced_until_the_store_has_been_checked() {
     let world = given([routes()]);
-    let events = recovery::begun_anew(&world.state).events;
+    let events = recovery::new_timeline_decision(&world.state).events;
     let mut world = world.recorded(events);
     assert!(home(&world).stores.values().all(|store| store.is_paused));
     assert_eq!(world.state.check_digest(), Ok(()));

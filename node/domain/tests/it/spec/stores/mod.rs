@@ -1,4 +1,6 @@
 //! External stores. `bao` and `aws` are stores, `apps` pushes `app/` to `bao`, and `rds` pulls `rds/` from `aws`.
+//!
+//! A *store* is an external secrets manager. A *route* pushes secrets to it or pulls them from it.
 
 mod definitions;
 mod golden;
@@ -9,7 +11,7 @@ mod restore;
 use super::world::HOME;
 use super::*;
 use matrix::samples::Sample;
-use matrix::ways::{Takes, Way};
+use matrix::ways::{DisclosurePath, RequiredAccess};
 use node_domain::Command;
 use node_domain::areas::stores::{
     CopyStep, CopyUpdate, Direction, Drift, DriftKind, EnvironmentStores, Keep, OnDelete, OnDrift, Route, RouteAction,
@@ -22,10 +24,10 @@ use node_domain::operation::Operation;
 
 const MINUTE_MS: u64 = 60_000;
 
-pub(super) fn of_operation(operation: Operation) -> Option<(Sample, Vec<Way>)> {
+pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     use Operation as O;
     let environment = environment(HOME);
-    let reading = |reaches| vec![Way { reaches, takes: Takes::Right(Some(HOME), "read") }];
+    let reading = |discloses| vec![DisclosurePath { discloses, requires: RequiredAccess::Permission(Some(HOME), "read") }];
     let (request, ways) = match operation {
         O::StorePut => {
             (put_store(store("new", StoreKind::Vault)), reading("its credential, at an address that the caller chooses"))
@@ -58,7 +60,7 @@ fn of_leader(operation: Operation) -> Option<Sample> {
     use Operation as O;
     let itself = |request| Sample::Itself(after([routes()], request));
     // These are recorded under the name of the store.
-    let by_store = |request| Sample::Beside(Box::new(given([routes()])), request);
+    let by_store = |request| Sample::SideEffectOf(Box::new(given([routes()])), request);
     let step = |step| by_store(after([synced("app/db")], update("bao", "app/db", step, |_, _| {})));
     Some(match operation {
         O::StoreDown | O::RouteFailover => itself(set_breaker("aws", true)),
@@ -151,7 +153,7 @@ fn rds() -> Route {
 
 fn ask(command: StoresCommand) -> Request {
     Box::new(|world| {
-        members::all_understand(Operation::StorePut.level())(world);
+        members::at_feature_level(Operation::StorePut.level())(world);
         Command::Area(Box::new(AreaCommand::Stores(command)))
     })
 }
@@ -271,14 +273,14 @@ pub(super) fn pull(at: &'static str) -> Request {
     update("aws", at, CopyStep::Pulled, |world, update| update.values.push(world.seal("pulled")))
 }
 
-pub(in crate::spec) const TURNOVERS: &[Turnover] = &[
-    Turnover {
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
+    CapacityFixture {
         caps: &["stores"],
         prepare: |world| world.establish_all([put("stores/login")]),
         create: |world, number| world.establish_all([put_store(store(item(number), StoreKind::Vault))]),
         delete: |world, number| world.establish_all([delete_store(item(number))]),
     },
-    Turnover {
+    CapacityFixture {
         caps: &["routes"],
         prepare: |world| world.establish_all([put("stores/login"), put_store(store("bao", StoreKind::Vault))]),
         create: |world, number| world.establish_all([put_route(push(item(number), &format!("app/{number}/"), "bao"))]),

@@ -1,4 +1,6 @@
 //! Pulled secrets have a single writer, and readers learn how stale they may be.
+//!
+//! A *store* is an external secrets manager. A *route* pushes secrets to it or pulls them from it.
 
 use super::*;
 
@@ -9,7 +11,7 @@ fn is_stale(world: &World) -> bool {
 #[test]
 fn a_pulled_value_is_a_version_that_the_store_wrote() {
     let asked = given([routes()]).when("nobody", pull("rds/main")).by("store/aws");
-    let asked = asked.recording(["secret.put production rds/main v1 done", "sync.pull production rds/main v1 done"]);
+    let asked = asked.then_records(["secret.put production rds/main v1 done", "sync.pull production rds/main v1 done"]);
     asked.when("root", read("rds/main")).then_reads(["pulled"]);
 }
 
@@ -78,5 +80,5 @@ fn only_a_pulled_secret_is_rotated_by_its_store() {
         is_emergency: false,
     };
     let world = world.when("root", rotation::ask(now)).then_fails_with("--by-store");
-    world.when("root", rotate("rds/main")).recording(["route.rotate production rds/main v1 done"]);
+    world.when("root", rotate("rds/main")).then_records(["route.rotate production rds/main v1 done"]);
 }

@@ -1,4 +1,6 @@
 //! What the leader records while it pushes.
+//!
+//! A *store* is an external secrets manager. A *route* pushes secrets to it or pulls them from it.
 
 use super::*;
 use node_domain::areas::stores::CopyState;
@@ -19,7 +21,7 @@ fn each_send_is_a_read_by_the_store_and_an_outdated_one_does_not_stop_its_batch(
         "secret.read production app/key v1 done",
         "sync.send production stores/bao done",
     ];
-    let world = asked.recording(lines).world;
+    let world = asked.then_records(lines).world;
     assert!(lacks(&world, "app/api"), "a send is not a confirmation");
     assert!(!lacks(&world.and(synced("app/api")), "app/api"));
 }

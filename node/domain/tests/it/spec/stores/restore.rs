@@ -1,4 +1,6 @@
 //! A restore keeps routes deleted or paused, and never gives a secret a new destination.
+//!
+//! A *store* is an external secrets manager. A *route* pushes secrets to it or pulls them from it.
 
 use super::*;
 use node_domain::decide::after_restore::{AfterRestore, Restore};
