@@ -70,7 +70,7 @@ pub(super) struct Cluster {
 struct Host {
     disk: MemoryDisk,
     /// The current incarnation's handle to the disk.
-    booted: MemoryDisk,
+    disk_handle: MemoryDisk,
     latency: DiskLatency,
     /// Whether a disk fault was injected that allows the node to exit or fail to start.
     has_disk_fault: bool,
@@ -134,13 +134,13 @@ impl Clock for NodeClock {
 
 impl Host {
     fn new(disk: MemoryDisk, feature_level: u32) -> Host {
-        let booted = disk.boot();
+        let disk_handle = disk.boot();
         let latency = DiskLatency::default();
         let clock_offset_ms = Arc::default();
         let incarnation = Incarnation::default();
         Host {
             disk,
-            booted,
+            disk_handle,
             latency,
             has_disk_fault: false,
             is_leaving: false,
@@ -247,8 +247,8 @@ impl Cluster {
         host.incarnation = Incarnation::default();
         host.disk.set_faults(Faults::default());
         host.has_disk_fault = false;
-        host.booted = host.disk.boot();
-        let data = node_dir.join(format!("life{}", host.start_count));
+        host.disk_handle = host.disk.boot();
+        let data = node_dir.join(format!("boot{}", host.start_count));
         let failed = |error: std::io::Error| format!("create the data directory of node {id}: {error}");
         std::fs::create_dir_all(&data).map_err(failed)?;
         // The node reads the bootstrap file from the real directory, but deletes it from the simulated disk.
@@ -260,7 +260,7 @@ impl Cluster {
         let config =
             Config::load(&node_dir.join("holdfast.toml"), std::iter::empty(), &settings).map_err(|error| error.to_string())?;
         let platform = Platform {
-            disk: Arc::new(NodeDisk::new(host.booted.clone(), &data, host.latency.clone())),
+            disk: Arc::new(NodeDisk::new(host.disk_handle.clone(), &data, host.latency.clone())),
             clock: Arc::new(NodeClock { started_at, offset_ms: host.clock_offset_ms.clone() }),
             build: Build { level: host.feature_level, version: format!("simulated {}", host.feature_level) },
             peers: network.for_node(id, &host.incarnation),
@@ -290,7 +290,7 @@ impl Cluster {
                     host.incarnation.kill();
                     Err(failed.map_or_else(
                         |error| error.to_string(),
-                        |booted| booted.err().map_or(String::new(), |reason| reason.to_string()),
+                        |started| started.err().map_or(String::new(), |reason| reason.to_string()),
                     ))
                 }
             };
@@ -346,7 +346,7 @@ impl Cluster {
     pub(super) fn reap_exited(&mut self) -> Vec<NodeExit> {
         let mut exits = Vec::new();
         for (id, host) in &mut self.hosts {
-            let lost_power = !matches!(host.state, State::Down) && !host.booted.has_power();
+            let lost_power = !matches!(host.state, State::Down) && !host.disk_handle.has_power();
             let reason = match &mut host.state {
                 _ if lost_power => Some("its power was cut during a write".to_owned()),
                 State::Up(node) => match replication_stop_reason(node) {
@@ -427,7 +427,7 @@ impl Cluster {
 
     /// Whether a disk fault, a power cut or its removal allows a node to exit or fail to start.
     pub(super) fn may_fail(&self, id: u64) -> bool {
-        self.hosts.get(&id).is_some_and(|host| host.has_disk_fault || host.is_leaving || !host.booted.has_power())
+        self.hosts.get(&id).is_some_and(|host| host.has_disk_fault || host.is_leaving || !host.disk_handle.has_power())
     }
 
     /// The feature level that a node's build supports.

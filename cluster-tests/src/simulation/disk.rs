@@ -66,9 +66,9 @@ pub(super) struct NodeDisk {
 }
 
 impl NodeDisk {
-    /// `booted` is this incarnation's handle to the disk.
-    pub(super) fn new(booted: MemoryDisk, data_dir: &Path, latency: DiskLatency) -> NodeDisk {
-        NodeDisk { disk: booted, data_dir: data_dir.to_owned(), latency }
+    /// `disk_handle` is this incarnation's handle to the disk.
+    pub(super) fn new(disk_handle: MemoryDisk, data_dir: &Path, latency: DiskLatency) -> NodeDisk {
+        NodeDisk { disk: disk_handle, data_dir: data_dir.to_owned(), latency }
     }
 
     fn relative_path<'a>(&self, path: &'a Path) -> &'a Path {

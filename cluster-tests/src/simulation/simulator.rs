@@ -55,6 +55,7 @@ pub(super) struct Simulator {
 /// Creates a cluster, takes the random steps, heals all faults and runs the final checks.
 pub(super) async fn run(options: RunOptions, trace: Trace) -> Result<RunResult, String> {
     let feature_level = if options.rotations { rotation_workload::FEATURE_LEVEL } else { FIRST_FEATURE_LEVEL };
+    // From this level on, the cluster remembers refused and no-op changes, so a delayed attempt of one cannot be applied later.
     let feature_level = if options.late_attempts { node_domain::operation::FINAL_ANSWERS_LEVEL } else { feature_level };
     let mut sim = Simulator::new(options.nodes, feature_level, options.excluded, trace).await?;
     let rotations = if options.rotations { Some(RotationWorkload::set_up(&mut sim).await?) } else { None };
@@ -284,12 +285,13 @@ impl Simulator {
         }
     }
 
-    fn spawn_request(&mut self, folder: u64) -> bool {
+    /// Sends a random request for a key under `sim/<key_set>/`. The run moves to a new set every `STEPS_PER_KEY_SET` steps.
+    fn spawn_request(&mut self, key_set: u64) -> bool {
         if self.calls.len() >= CONCURRENT_CALLS_MAX {
             return false;
         }
         let nodes = self.cluster.ids();
-        let (Some(node), key) = (rng::choose(&nodes), format!("sim/{folder:04}/k{}", rng::in_range(0..=ACTIVE_KEYS - 1))) else {
+        let (Some(node), key) = (rng::choose(&nodes), format!("sim/{key_set:04}/k{}", rng::in_range(0..=ACTIVE_KEYS - 1))) else {
             return false;
         };
         let call = match rng::in_range(1..=100) {

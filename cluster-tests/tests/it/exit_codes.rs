@@ -10,7 +10,7 @@ async fn each_class_of_error_has_its_own_exit_code() {
     let folder = path("");
     let file = path("a.env");
     let token = path("token");
-    let list_only_token = path("weak");
+    let list_only_token = path("list-only-token");
     std::fs::write(&file, "A=1\n").unwrap();
     std::fs::write(&token, "hf_unknown").unwrap();
     fixture.stdout_of(&["import", &file, "-e", "development"]);

@@ -31,9 +31,9 @@ fn a_lost_trait_is_found() {
 
 fn lost(released: &str, current: &BTreeMap<String, Vec<&str>>) -> Vec<String> {
     let lines = released.lines().map(|line| line.split_once(": ").expect("a golden line is `type: traits`"));
-    let promised = lines.flat_map(|(name, traits)| traits.split(' ').map(move |one| (name, one)));
-    let lost = promised.filter(|(name, one)| !current.get(*name).is_some_and(|traits| traits.contains(one)));
-    lost.map(|(name, one)| format!("{name}: {one}")).collect()
+    let promised = lines.flat_map(|(name, traits)| traits.split(' ').map(move |trait_name| (name, trait_name)));
+    let lost = promised.filter(|(name, trait_name)| !current.get(*name).is_some_and(|traits| traits.contains(trait_name)));
+    lost.map(|(name, trait_name)| format!("{name}: {trait_name}")).collect()
 }
 
 /// The field-dependent traits of each type in generated code.
@@ -51,7 +51,7 @@ fn derived(code: &str) -> BTreeMap<String, Vec<&'static str>> {
         if line.starts_with("#[derive(") || !(derive.is_empty() || derive.ends_with(")]")) {
             derive.push_str(line);
         } else if let Some(rest) = line.strip_prefix("pub struct ").or(line.strip_prefix("pub enum ")) {
-            let is_derived = |name: &&str| derive.split(|sign: char| !sign.is_alphanumeric()).any(|word| word == *name);
+            let is_derived = |name: &&str| derive.split(|character: char| !character.is_alphanumeric()).any(|word| word == *name);
             let traits: Vec<&str> = FIELD_DEPENDENT.into_iter().filter(is_derived).collect();
             if !traits.is_empty() {
                 types.insert(format!("{module}{}", rest.split([' ', '<']).next().unwrap_or(rest)), traits);

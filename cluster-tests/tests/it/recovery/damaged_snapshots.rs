@@ -1,4 +1,6 @@
 //! Damaged snapshots fail verification, with or without the seal keys, and a restore refuses them before it writes anything.
+//!
+//! An *increment* is an incremental snapshot, which can only be restored together with the full snapshot that it builds on.
 
 use super::*;
 

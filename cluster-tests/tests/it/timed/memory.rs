@@ -81,6 +81,7 @@ fn cluster_keys(cluster: &ProcessCluster) -> Vec<Canary> {
     struct Bootstrap {
         #[allow(dead_code)]
         members: BTreeMap<u64, raft::Member>,
+        /// The initial environments, keys and root token. The file format fixes the name of this field.
         founding: BootstrapSpec,
     }
     let home = cluster.home(0);

@@ -193,10 +193,10 @@ async fn conforms(settings: &[&str]) {
     assert!(kept.contains("user app_next off ") && !kept.contains("second-user-password"), "{kept}");
     let plain =
         connect(Endpoint { tls: Tls::Off, ..self::endpoint(&[server.server.port]) }, login("holdfast", PASSWORD), http_context());
-    let lost = plain.test(&login("app", "any-password")).await;
+    let without_tls = plain.test(&login("app", "any-password")).await;
     assert!(
-        matches!(&lost, Err(node_adapters::TargetError::Unavailable(message)) if message.contains("whether it requires TLS")),
-        "{lost:?}"
+        matches!(&without_tls, Err(node_adapters::TargetError::Unavailable(message)) if message.contains("whether it requires TLS")),
+        "{without_tls:?}"
     );
     let message = expect_refused(server.target().set_password(&login("two words", "some-password"), Some("app")).await);
     assert!(message.contains("spaces"), "{message}");
@@ -208,9 +208,9 @@ async fn one_password_works_after_any_redis_disconnect_and_survives_a_restart() 
     for setting in [["--aclfile", "users"].as_slice(), &["settings"]] {
         let Some(mut server) = Redis::start(setting) else { return };
         let proxy = Proxy::to(server.server.port).await;
-        let broken = connect(endpoint(&[proxy.port]), login("holdfast", PASSWORD), http_context());
+        let through_proxy = connect(endpoint(&[proxy.port]), login("holdfast", PASSWORD), http_context());
         let direct = server.target();
-        a_retry_recovers_from_every_disconnect(&proxy, &*broken, &*direct, None).await;
+        a_retry_recovers_from_every_disconnect(&proxy, &*through_proxy, &*direct, None).await;
         let last = login("app", "before the crash");
         direct.set_password(&last, None).await.unwrap();
         crate::servers::crash_during_call(&mut server.server, &*direct).await;
