@@ -193,10 +193,10 @@ async fn conforms(settings: &[&str]) {
     assert!(kept.contains("user app_next off ") && !kept.contains("second-user-password"), "{kept}");
     let plain =
         connect(Endpoint { tls: Tls::Off, ..self::endpoint(&[server.server.port]) }, login("holdfast", PASSWORD), http_context());
-    let without_tls = plain.test(&login("app", "any-password")).await;
+    let result = plain.test(&login("app", "any-password")).await;
     assert!(
-        matches!(&without_tls, Err(node_adapters::TargetError::Unavailable(message)) if message.contains("whether it requires TLS")),
-        "{without_tls:?}"
+        matches!(&result, Err(node_adapters::TargetError::Unavailable(message)) if message.contains("whether it requires TLS")),
+        "{result:?}"
     );
     let message = expect_refused(server.target().set_password(&login("two words", "some-password"), Some("app")).await);
     assert!(message.contains("spaces"), "{message}");

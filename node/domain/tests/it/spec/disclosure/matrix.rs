@@ -1,4 +1,4 @@
-//! Tests each disclosure channel (`Channel`) against each control. A control must be effective unless `exception` cites the threat model.
+//! Tests each disclosure channel against each control. A control must be effective unless `exception` cites the threat model.
 
 use super::super::matrix::{full_world, samples::sample};
 use super::ways::{Channel, listed, wrap};

@@ -22,8 +22,8 @@ macro_rules! listed {
 
 pub(super) use listed;
 
-listed!(Channel: Get GetMany CopySecret Promote StoreCredential ConnectionAdmin PutRoute Tag MoveUnderRoute RedirectStore PutSchedule
-    RedirectWebhook Unwrap Scan FirstPush LaterPush WebhookCall PipelineRun);
+listed!(Channel: Get GetMany CopySecret Promote StoreCredential ConnectionAdmin PutRoute Tag MoveUnderRoute RedirectStore
+    PutSchedule RedirectWebhook Unwrap Scan FirstPush LaterPush WebhookCall PipelineRun);
 
 impl Channel {
     /// The callers and their requests, in order. The last step discloses the value.
