@@ -213,7 +213,7 @@ fn a_check_for_reuse_counts_what_it_could_not_compare_whatever_the_values_are() 
             let access = AccessContext::at(world.state.token(&world.credential(who)).unwrap(), world.now);
             world.state.count_unchecked_for_reuse(Some(&access), Some(&environment(STAGING)))
         };
-        let world = team(COMPARISONS_LEVEL).and(done(write(STAGING, "guess", guess)));
+        let world = world_with_two_copies(COMPARISONS_LEVEL).and(done(write(STAGING, "guess", guess)));
         assert_eq!(unchecked(&world, "ana"), 0, "no rule restricts reuse");
         let world = world.and(done(put_rule(ValueRule { reuse: Reuse::Refuse, ..rules::rule("own") })));
         assert_eq!(["ana", "otto"].map(|who| unchecked(&world, who)), [2, 0]);

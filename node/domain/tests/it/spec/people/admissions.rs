@@ -89,7 +89,7 @@ fn a_policy_that_one_administrator_adds_does_not_make_a_job_an_approver() {
 
 #[test]
 fn a_token_of_root_does_not_approve_with_a_permission_that_one_administrator_added() {
-    let mut world = team();
+    let mut world = world_with_staff();
     world.token_for("root", "bot", vec![policy("jobs")], 60_000);
     world.token_for("root", "reviewer", vec![policy("basic")], 60_000);
     let world = world.and(by("ida", put_policy("jobs", vec![rule("read approve", "*")])));
@@ -100,7 +100,8 @@ fn a_token_of_root_does_not_approve_with_a_permission_that_one_administrator_add
 
 #[test]
 fn invited_users_approve_for_the_administrators_and_jobs_that_did_not_invite_them() {
-    let world = team().and(done(put_policy("jobs", vec![rule("read list promote approve", "*"), rule("identities", "*")])));
+    let world =
+        world_with_staff().and(done(put_policy("jobs", vec![rule("read list promote approve", "*"), rule("identities", "*")])));
     let world = world.and(done(ci_role("shop", "jobs"))).and(job_logs_in());
     let world = world.and(by("job", create_user("dan", &["jobs"]))).and(logged_in("dan"));
     approval(&world, "ida", "dan").then_is_done();
@@ -111,9 +112,9 @@ fn invited_users_approve_for_the_administrators_and_jobs_that_did_not_invite_the
 #[test]
 fn a_user_invited_after_the_first_protected_folder_approves_for_a_job_only_if_older_than_the_upgrade() {
     let invite = |world: World, name: &'static str| world.and(by("ida", create_user(name, &["basic"]))).and(logged_in(name));
-    let world = team_at(ADMISSIONS_LEVEL - 1).and(done(ci_role("shop", "basic"))).and(job_logs_in());
+    let world = world_with_staff_at(ADMISSIONS_LEVEL - 1).and(done(ci_role("shop", "basic"))).and(job_logs_in());
     let world = invite(world.and(done(crate::spec::changes::protect("pay/", 1, &[]))), "dan")
-        .and(members::all_understand(ADMISSIONS_LEVEL));
+        .and(members::at_feature_level(ADMISSIONS_LEVEL));
     approval(&world, "job", "dan").then_is_done();
     let world = invite(world, "eve");
     assert_refused(&approval(&world, "job", "eve"), "holdfast user confirm eve --propose");
