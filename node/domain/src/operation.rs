@@ -57,6 +57,7 @@ use serde::{Deserialize, Serialize};
 
 pub use effect::{Effect, GrantClass};
 pub use levels::COMPARISONS_LEVEL;
+pub use levels::DEPARTURES_LEVEL;
 pub use levels::GENERATORS_LEVEL;
 pub use levels::LIFECYCLE_LEVEL;
 pub use levels::MAINTENANCE_LEVEL;

@@ -7,6 +7,7 @@ mod bootstrap;
 mod comparisons;
 pub(crate) mod concurrent_edits;
 mod conditional;
+mod departure;
 mod describe;
 pub(crate) mod disclosure;
 mod eligibility;

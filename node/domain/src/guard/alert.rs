@@ -68,6 +68,8 @@ words! {
         Approval "approval",
         /// A request was approved, rejected or applied, or has expired.
         ApprovalOutcome "approval-outcome",
+        /// A person's access has ended without an administrator's action, and their offboarding is open.
+        Offboarding "offboarding",
     }
 }
 

@@ -18,3 +18,5 @@ pub const LISTED_DUPLICATES_MAX: usize = 1_000;
 pub const FORMER_LOGINS_MAX: usize = 256;
 /// Most bytes of admissions that one decision records. That is enough for about 10,000 workloads.
 pub const ADMISSION_RECORDS_BYTES_MAX: usize = 2 << 20;
+/// A login's last activity is updated at most once in this many milliseconds, so that a busy client does not rewrite it with each request.
+pub const ACTIVITY_RESOLUTION_MS: u64 = 1_000;

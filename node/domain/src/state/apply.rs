@@ -63,6 +63,7 @@ impl State {
             self.stamp = stamp;
         }
         self.remember_receipt(decision);
+        self.track_activity(decision);
         Ok(())
     }
 

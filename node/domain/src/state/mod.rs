@@ -19,6 +19,7 @@
 //! every token.
 
 pub mod acl;
+mod activity;
 mod alias_mounts;
 mod apply;
 mod authorization;
@@ -51,9 +52,11 @@ mod tokens;
 mod vault_mounts;
 mod vault_settings;
 
+use activity::Activity;
 use final_answers::FinalAnswers;
 use mount_index::MountIndex;
 
+pub use activity::ActivityRow;
 pub use alias_mounts::{AliasMount, has_groups};
 pub use apply::ApplyError;
 pub use exposures::{CredentialStatus, ExposedCredential, ExposureView, ValueLocation};
@@ -128,6 +131,7 @@ pub struct State {
     pub(crate) reuse: ReuseIndex,
     pub(crate) receipts: Receipts,
     pub(crate) final_answers: FinalAnswers,
+    pub(crate) activity: Activity,
     pub(crate) digest: Digest,
 }
 
@@ -273,6 +277,7 @@ impl State {
             reuse: ReuseIndex::default(),
             receipts: Receipts::default(),
             final_answers: FinalAnswers::default(),
+            activity: Activity::default(),
             digest: Digest::default(),
         }
     }

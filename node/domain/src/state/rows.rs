@@ -1,6 +1,6 @@
 //! Converts the state to and from a stream of bounded rows, for snapshots.
 
-use super::{Environment, EnvironmentMetadata, FinalAnswer, PathTombstone, Receipt, State};
+use super::{ActivityRow, Environment, EnvironmentMetadata, FinalAnswer, PathTombstone, Receipt, State};
 use crate::areas::AreaRow;
 use crate::guard::GuardRow;
 use crate::identity::IdentityRow;
@@ -51,6 +51,7 @@ pub enum StateRow {
     Reserved(EnvironmentName, SecretPath, PathTombstone),
     /// Oldest first.
     FinalAnswer(Box<FinalAnswer>),
+    Activity(ActivityRow),
 }
 
 /// Why rows could not be loaded as a state.
@@ -111,6 +112,7 @@ impl State {
             .chain(self.rotation.rows().map(StateRow::Rotation))
             .chain(self.receipts.iter().map(|receipt| StateRow::Receipt(receipt.clone())))
             .chain(self.final_answers.iter().map(|answer| StateRow::FinalAnswer(Box::new(answer.clone()))))
+            .chain(self.activity.rows().map(StateRow::Activity))
     }
 
     /// Creates a state from its header row.
@@ -161,6 +163,7 @@ impl State {
             StateRow::Rotation(row) => self.rotation.load_row(row),
             StateRow::Receipt(receipt) => self.receipts.remember(receipt),
             StateRow::FinalAnswer(answer) => self.final_answers.remember(*answer),
+            StateRow::Activity(row) => self.activity.load_row(row),
             StateRow::Reserved(name, path, lost) => {
                 self.environments.get_mut(&name).ok_or(LoadStateError::OutOfOrder)?.reserved.load(path, lost);
             }

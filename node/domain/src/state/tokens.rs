@@ -26,6 +26,12 @@ impl State {
         accessors.filter_map(move |accessor| self.token_by_accessor(accessor))
     }
 
+    /// Whether any stored token has this principal, or this alias of Vault's token mount.
+    pub(crate) fn has_tokens(&self, principal: &PrincipalName) -> bool {
+        self.tokens_of(principal).next().is_some()
+            || (principal.as_str().starts_with("token/") && self.tokens_named(principal).next().is_some())
+    }
+
     /// The token with this accessor.
     #[must_use]
     pub fn token_by_accessor(&self, accessor: &Accessor) -> Option<&Token> {

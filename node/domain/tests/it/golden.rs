@@ -513,6 +513,7 @@ fn row_name(row: &StateRow) -> &'static str {
         StateRow::Policy(_) => "Policy",
         StateRow::Receipt(_) => "Receipt",
         StateRow::FinalAnswer(_) => "FinalAnswer",
+        StateRow::Activity(_) => "Activity",
         StateRow::Role(_) => "Role",
         StateRow::Keys(_) => "Keys",
         StateRow::Identity(_) => "Identity",

@@ -4,6 +4,7 @@
 //! group. To prevent privilege escalation, the policies that an entity gains, directly or through groups, are checked like those
 //! of a new token.
 
+mod disabling;
 mod external_groups;
 mod idle;
 mod issuers;
@@ -11,6 +12,7 @@ mod logins;
 mod native_api;
 mod provider_logins;
 
+pub(in crate::decide) use disabling::disable_entities;
 pub(in crate::decide) use provider_logins::AuthenticatedUser;
 
 use crate::areas::administration::Grantee;

@@ -24,7 +24,7 @@ mod ssh;
 pub(super) mod stores;
 mod transit;
 
-pub(super) use entities::AuthenticatedUser;
+pub(super) use entities::{AuthenticatedUser, disable_entities};
 pub(super) use ssh::redeem_otp;
 
 use super::{Context, DecideResult, RequestContext};

@@ -62,6 +62,7 @@ pub(super) fn classify(row: &StateRow) -> RowFingerprint {
         | StateRow::Reserved(..)
         | StateRow::Receipt(_)
         | StateRow::FinalAnswer(_)
+        | StateRow::Activity(_)
         | StateRow::Keys(_)
         | StateRow::Recovery(_)
         | StateRow::Members(_)
