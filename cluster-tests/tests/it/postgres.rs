@@ -74,11 +74,17 @@ impl Postgres {
         panic!("PostgreSQL did not start in time");
     }
 
-    /// Logs in and runs `sql`. Returns the output, or the error message.
-    pub(super) fn query(&self, user: &str, password: &str, sql: &str) -> Result<String, String> {
+    /// The command that logs in and runs `sql`.
+    pub(super) fn client(&self, user: &str, password: &str, sql: &str) -> Command {
         let mut psql = Command::new("psql");
         psql.args(["-X", "-q", "-A", "-t", "-h", "127.0.0.1", "-d", "postgres", "-U", user, "-p", &self.port.to_string()]);
-        let output = psql.args(["-c", sql]).env("PGPASSWORD", password).output().unwrap();
+        psql.args(["-c", sql]).env("PGPASSWORD", password);
+        psql
+    }
+
+    /// Logs in and runs `sql`. Returns the output, or the error message.
+    pub(super) fn query(&self, user: &str, password: &str, sql: &str) -> Result<String, String> {
+        let output = self.client(user, password, sql).output().unwrap();
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
         if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
     }

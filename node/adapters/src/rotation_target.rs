@@ -56,6 +56,9 @@ pub trait RotationTarget: Send + Sync {
     }
 
     /// Tests `login` by logging in. Returns false if the password is wrong or the user is locked.
+    ///
+    /// A connection limit is not a wrong password: the result is true if the server checked the password before the limit, and
+    /// otherwise an error.
     fn test<'a>(&'a self, login: &'a Login) -> TargetFuture<'a, bool>;
 
     /// Ensures that `login`, which works now, still works after a restart of the system. A `set_password` that failed may have

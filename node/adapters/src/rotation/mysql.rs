@@ -18,7 +18,7 @@ mod session;
 
 use crate::dialer::Dialer;
 use crate::generate::PasswordPolicy;
-use crate::rotation::login_error::is_accepted;
+use crate::rotation::login_error::{is_accepted, wait_for_authentication, wait_for_session};
 use crate::rotation::replicas;
 use crate::{Endpoint, Login, Privileges, RotationTarget, TargetError, TargetFuture};
 use accounts::Account;
@@ -50,7 +50,7 @@ impl Mysql {
 
     /// Opens an administrator session without selecting a database.
     async fn connect(&self) -> Result<Session, TargetError> {
-        let session = Session::open(&self.dialer, &self.administrator, "").await;
+        let session = wait_for_session(|| Session::open(&self.dialer, &self.administrator, "")).await;
         session.map_err(|error| error.into_admin_error(&self.administrator.user, &self.dialer))
     }
 
@@ -171,7 +171,7 @@ impl RotationTarget for Mysql {
 
     fn test<'a>(&'a self, login: &'a Login) -> TargetFuture<'a, bool> {
         Box::pin(async move {
-            match is_accepted(Session::open(&self.dialer, login, &self.database).await) {
+            match is_accepted(wait_for_authentication(|| Session::open(&self.dialer, login, &self.database)).await) {
                 // To hide that a user does not exist, MySQL asks for a random plugin, which may be unsupported or not even loaded.
                 Err(TargetError::Refused(_)) if self.exists(&login.user).await == Ok(Some(false)) => Ok(false),
                 result => result,

@@ -14,7 +14,7 @@ use jiff::Timestamp;
 use postgres_protocol::escape::{escape_identifier as name, escape_literal as text};
 
 use crate::dialer::Dialer;
-use crate::rotation::login_error::is_accepted;
+use crate::rotation::login_error::{LoginError, is_accepted, wait_for_authentication, wait_for_session};
 use crate::rotation::replicas;
 use crate::rotation_target::LONG_NAME_ADVICE;
 use crate::{Endpoint, Login, Privileges, RotationTarget, TargetError, TargetFuture};
@@ -24,6 +24,8 @@ use session::Session;
 const PORT: u16 = 5432;
 /// The database that every server has.
 const DEFAULT_DATABASE: &str = "postgres";
+/// Where the administrator logs in if the connection's database is at its limit.
+const FALLBACK_DATABASES: [&str; 2] = [DEFAULT_DATABASE, "template1"];
 /// The server silently truncates longer names.
 const NAME_BYTES_MAX: usize = 63;
 /// Begins a write transaction, with timeouts so that it does not continue after Holdfast has stopped waiting.
@@ -53,20 +55,36 @@ impl Postgres {
         })
     }
 
-    /// Opens an administrator session.
-    async fn connect(&self, database: &str) -> Result<Session, TargetError> {
-        let session = Session::open(&self.dialer, &self.administrator, database).await;
+    /// Opens an administrator session in one database.
+    async fn connect_to(&self, database: &str) -> Result<Session, TargetError> {
+        let session = wait_for_session(|| Session::open(&self.dialer, &self.administrator, database)).await;
         session.map_err(|error| error.into_admin_error(&self.administrator.user, &self.dialer))
+    }
+
+    /// Opens an administrator session for work on users and their sessions, which all databases share.
+    async fn connect(&self) -> Result<Session, TargetError> {
+        let session = wait_for_session(|| self.open_in_any_database()).await;
+        session.map_err(|error| error.into_admin_error(&self.administrator.user, &self.dialer))
+    }
+
+    async fn open_in_any_database(&self) -> Result<Session, LoginError> {
+        let limited = match Session::open(&self.dialer, &self.administrator, &self.database).await {
+            Err(limited @ LoginError::Limited(_)) => limited,
+            result => return result,
+        };
+        for database in FALLBACK_DATABASES {
+            if database != self.database
+                && let Ok(session) = Session::open(&self.dialer, &self.administrator, database).await
+            {
+                return Ok(session);
+            }
+        }
+        Err(limited)
     }
 
     /// Opens an administrator session for changing users. Fails on a standby.
     async fn connect_primary(&self) -> Result<Session, TargetError> {
-        let session = self.connect(&self.database).await?;
-        if privileges::is_standby(&session).await? {
-            Err(TargetError::Refused(privileges::STANDBY.to_owned()))
-        } else {
-            Ok(session)
-        }
+        require_primary(self.connect().await?).await
     }
 
     async fn apply_password(&self, login: &Login, template: Option<&str>) -> Result<(), TargetError> {
@@ -93,7 +111,8 @@ impl Postgres {
     /// Creates the user of a lease, with the permissions of a role or of statements.
     async fn create_leased(&self, login: &Login, privileges: &Privileges, until_unix: u64) -> Result<(), TargetError> {
         let user = check_name_length(&login.user)?;
-        let session = self.connect_primary().await?;
+        // The statements name objects of the connection's database.
+        let session = require_primary(self.connect_to(&self.database).await?).await?;
         let statements = privileges.statements(user);
         let role = statements.is_none().then_some(privileges.role.as_str());
         let state = RoleState::load(&session, user, role).await?;
@@ -114,6 +133,10 @@ impl Postgres {
     }
 }
 
+async fn require_primary(session: Session) -> Result<Session, TargetError> {
+    if privileges::is_standby(&session).await? { Err(TargetError::Refused(privileges::STANDBY.to_owned())) } else { Ok(session) }
+}
+
 /// A statement that fails if `user` is a member of another role that can log in, directly or not. A member may change the role's password.
 ///
 /// The failing cast quotes the role's name. It aborts the transaction without needing a procedural language.
@@ -129,8 +152,10 @@ fn login_role_guard(user: &str) -> String {
 impl RotationTarget for Postgres {
     fn check<'a>(&'a self, users: &'a [&'a str]) -> TargetFuture<'a, Vec<String>> {
         Box::pin(async move {
-            let session = self.connect(&self.database).await?;
+            let session = self.connect().await?;
             let mut missing = privileges::rotation_problems(&session, users).await?;
+            // The logins below may need its connection.
+            drop(session);
             for user in users {
                 if Session::opens_without_password(&self.dialer, user, &self.database).await? {
                     missing.push(format!(
@@ -148,15 +173,11 @@ impl RotationTarget for Postgres {
     }
 
     fn missing_privileges(&self) -> TargetFuture<'_, Vec<String>> {
-        Box::pin(
-            async move { Ok(privileges::missing_privileges(&self.connect(&self.database).await?).await?.unwrap_or_default()) },
-        )
+        Box::pin(async move { Ok(privileges::missing_privileges(&self.connect().await?).await?.unwrap_or_default()) })
     }
 
     fn exists<'a>(&'a self, user: &'a str) -> TargetFuture<'a, Option<bool>> {
-        Box::pin(async move {
-            Ok(Some(RoleState::load(&self.connect(&self.database).await?, user, None).await?.can_log_in.is_some()))
-        })
+        Box::pin(async move { Ok(Some(RoleState::load(&self.connect().await?, user, None).await?.can_log_in.is_some())) })
     }
 
     fn requires_password<'a>(&'a self, user: &'a str) -> TargetFuture<'a, bool> {
@@ -165,14 +186,14 @@ impl RotationTarget for Postgres {
 
     fn can_alternate<'a>(&'a self, user: &'a str, other: &'a str) -> TargetFuture<'a, Option<bool>> {
         Box::pin(async move {
-            let session = self.connect(&self.database).await?;
+            let session = self.connect().await?;
             Ok(Some(RoleState::load(&session, user, Some(other)).await?.can_alternate()))
         })
     }
 
     fn test<'a>(&'a self, login: &'a Login) -> TargetFuture<'a, bool> {
         Box::pin(async move {
-            let session = Session::open(&self.dialer, login, &self.database).await;
+            let session = wait_for_authentication(|| Session::open(&self.dialer, login, &self.database)).await;
             if let Ok(session) = &session {
                 session.query("SELECT 1", "run a query").await?;
             }

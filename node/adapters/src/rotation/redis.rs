@@ -10,7 +10,7 @@ mod topology;
 use std::time::Duration;
 
 use crate::dialer::Dialer;
-use crate::rotation::login_error::is_accepted;
+use crate::rotation::login_error::{LoginError, is_accepted, wait_for_authentication, wait_for_session};
 use crate::{Endpoint, Login, Privileges, RotationTarget, TargetError, TargetFuture};
 use session::Session;
 use topology::ServerRole;
@@ -33,7 +33,7 @@ impl Redis {
     }
 
     async fn connect(&self, dialer: &Dialer) -> Result<Session, TargetError> {
-        let session = Session::open(dialer, &self.administrator).await;
+        let session = wait_for_session(|| Session::open(dialer, &self.administrator)).await;
         session.map_err(|error| error.into_admin_error(&self.administrator.user, dialer))
     }
 
@@ -80,12 +80,13 @@ impl Redis {
     /// Saves the users of one server, provided that it accepts `login`.
     async fn persist_on(&self, dialer: &Dialer, login: &Login) -> Result<(), TargetError> {
         let administrator = if login.user == self.administrator.user { login } else { &self.administrator };
-        // Connect before the test: a restart after it then breaks this session, which would otherwise save the old password.
-        let session = Session::open(dialer, administrator).await;
-        let mut session = session.map_err(|error| error.into_admin_error(&administrator.user, dialer))?;
-        if !is_accepted(Session::open(dialer, login).await)? {
-            return Err(TargetError::Unavailable(format!("{dialer} no longer accepts it")));
-        }
+        // One connection for the test and the save: a restart between them then breaks it, instead of saving the old password.
+        let mut session = match wait_for_session(|| Session::open(dialer, login)).await {
+            Ok(session) => session,
+            Err(LoginError::Denied(_)) => return Err(TargetError::Unavailable(format!("{dialer} no longer accepts it"))),
+            Err(error) => return Err(error.into_admin_error(&administrator.user, dialer)),
+        };
+        session.authenticate(administrator).await.map_err(|error| error.into_admin_error(&administrator.user, dialer))?;
         // A server without a file for its users is never changed, so it has nothing to save.
         session.try_save().await.map(drop)
     }
@@ -181,7 +182,7 @@ impl RotationTarget for Redis {
     fn test<'a>(&'a self, login: &'a Login) -> TargetFuture<'a, bool> {
         Box::pin(async move {
             for dialer in &self.servers {
-                if !is_accepted(Session::open(dialer, login).await)? {
+                if !is_accepted(wait_for_authentication(|| Session::open(dialer, login)).await)? {
                     return Ok(false);
                 }
             }

@@ -11,6 +11,7 @@
 mod cases;
 mod end_state;
 mod fake;
+mod limits;
 mod manual;
 mod mysql;
 mod mysql_family;

@@ -6,6 +6,7 @@ use node_adapters::{Endpoint, Privileges, Tls, connect};
 
 use crate::cases::{Client, Fixture, assert_no_password_logged, expect_refused, login, run_all};
 use crate::end_state::{a_replica_is_refused, a_replica_refuses_to_create_remove_or_lock_users, check_end_state};
+use crate::limits::{LEAKED, USER, a_full_server_gives_no_verdict, a_user_at_a_limit_is_rotated_and_removed};
 use crate::manual::PASSWORD;
 use crate::proxy::{Proxy, a_retry_recovers_from_every_disconnect};
 use crate::servers::{free_port, wait_until};
@@ -19,7 +20,12 @@ macro_rules! on_both {
     };
 }
 
-on_both!(conforms_with_default_settings, conforms_with_hardened_settings, works_with_common_production_setups);
+on_both!(
+    conforms_with_default_settings,
+    conforms_with_hardened_settings,
+    works_with_common_production_setups,
+    a_connection_limit_is_not_a_wrong_password
+);
 
 async fn conforms(server: &Database) {
     let endpoint = endpoint(server.server.port);
@@ -41,6 +47,36 @@ async fn conforms_with_default_settings(flavor: Flavor) {
     let Some(server) = Database::start(flavor, &[]) else { return };
     conforms(&server).await;
     check_end_state(&*server.target("holdfast", PASSWORD), &server.shell()).await;
+}
+
+async fn a_connection_limit_is_not_a_wrong_password(flavor: Flavor) {
+    let Some(server) = Database::start(flavor, &["--max-user-connections=50"]) else { return };
+    let shell = server.shell();
+    let target = server.target("holdfast", PASSWORD);
+    for limit in ["MAX_USER_CONNECTIONS 1", "MAX_CONNECTIONS_PER_HOUR 1", "MAX_QUERIES_PER_HOUR 6"] {
+        let reach_limit = || {
+            shell.run_as_owner(&format!("FLUSH USER_RESOURCES; ALTER USER {USER} WITH {limit}"));
+            let session = shell.open_session(USER, LEAKED);
+            shell.runs(USER, LEAKED, &"SELECT 1;".repeat(6));
+            Vec::from_iter(session)
+        };
+        a_user_at_a_limit_is_rotated_and_removed(&*target, &shell, reach_limit).await;
+    }
+    let open_ten = |user, password| (0..10).filter_map(|_| shell.open_session(user, password)).collect::<Vec<_>>();
+    for variable in ["max_user_connections", "max_connections"] {
+        let reach_limit = || {
+            shell.run_as_owner("FLUSH USER_RESOURCES; SET GLOBAL max_user_connections = 50");
+            let sessions = open_ten(USER, LEAKED);
+            shell.run_as_owner(&format!("SET GLOBAL {variable} = 10"));
+            sessions
+        };
+        a_user_at_a_limit_is_rotated_and_removed(&*target, &shell, reach_limit).await;
+    }
+    // An eleventh session takes the connection that is reserved for administrators.
+    shell.run_as_owner("SET GLOBAL max_connections = 50");
+    let _sessions = (open_ten("app", "set by hand"), shell.open_session("app", "set by hand"));
+    shell.run_as_owner("SET GLOBAL max_connections = 10");
+    a_full_server_gives_no_verdict(&*target).await;
 }
 
 async fn conforms_with_hardened_settings(flavor: Flavor) {

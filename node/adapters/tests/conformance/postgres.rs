@@ -7,6 +7,9 @@ use node_adapters::{Endpoint, Kind, Privileges, RotationTarget, Tls, connect};
 
 use crate::cases::{Client, Fixture, Session, assert_no_password_logged, expect_refused, login, run_all};
 use crate::end_state::{Owner, a_replica_is_refused, a_replica_refuses_to_create_remove_or_lock_users, check_end_state};
+use crate::limits::{
+    LEAKED, USER, a_full_server_gives_no_verdict, a_user_at_a_limit_is_rotated_and_removed, expect_no_free_connection,
+};
 use crate::manual::{PASSWORD, commands};
 use crate::proxy::{Proxy, a_delayed_change_is_not_applied, a_retry_recovers_from_every_disconnect};
 use crate::servers::{Server, as_nobody, chown_to_server_user, folder, free_port, install_cached, installed, run, wait_until};
@@ -200,6 +203,44 @@ async fn postgresql_conforms_with_hardened_settings() {
         ALTER DATABASE postgres SET idle_in_transaction_session_timeout = '5s'";
     server.psql().run_as_owner("postgres", hardening);
     conforms(&server).await;
+}
+
+#[tokio::test]
+async fn a_connection_limit_of_postgresql_is_not_a_wrong_password() {
+    let Some(mut server) = Postgres::start() else { return };
+    let psql = server.psql();
+    let target = server.target("holdfast", PASSWORD);
+    for object in ["ROLE busy", "DATABASE postgres"] {
+        let reach_limit = || {
+            let session = psql.open_session(USER, LEAKED);
+            psql.run_as_owner("postgres", &format!("ALTER {object} CONNECTION LIMIT 1"));
+            Vec::from_iter(session)
+        };
+        a_user_at_a_limit_is_rotated_and_removed(&*target, &psql, reach_limit).await;
+    }
+    psql.run_as_owner("postgres", "ALTER DATABASE postgres CONNECTION LIMIT -1; ALTER ROLE app CONNECTION LIMIT 0");
+    let trusting = connect(endpoint(server.server.port, "trusting"), login("holdfast", PASSWORD), http_context());
+    assert_eq!((trusting.requires_password("app").await, target.requires_password("app").await), (Ok(false), Ok(true)));
+
+    // This leaves 4 of the 40 connections to ordinary users.
+    psql.run_as_owner("postgres", "ALTER SYSTEM SET superuser_reserved_connections = 36");
+    psql.run_as_owner("postgres", "ALTER ROLE holdfast SUPERUSER");
+    server.server.kill();
+    server.server.restart();
+    server.wait();
+    let open_as_owner =
+        || open_session(psql.command("postgres").args(["-c", "SELECT 'here'", "-c", "SELECT pg_sleep(600)"]), "here");
+    let mut others = Vec::new();
+    let reach_limit = || {
+        let session = psql.open_session(USER, LEAKED);
+        others.extend((0..4).map(|_| open_as_owner()));
+        Vec::from_iter(session)
+    };
+    a_user_at_a_limit_is_rotated_and_removed(&*target, &psql, reach_limit).await;
+    psql.run_as_owner("postgres", "ALTER ROLE holdfast NOSUPERUSER");
+    expect_no_free_connection(target.end_sessions("app").await);
+    others.extend((0..36).map(|_| open_as_owner()));
+    a_full_server_gives_no_verdict(&*target).await;
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@ use node_adapters::{Endpoint, Kind, RotationTarget, Tls, connect};
 
 use crate::cases::{Client, Fixture, Session, expect_refused, login, run_all};
 use crate::end_state::{Owner, a_replica_is_refused, check_end_state};
+use crate::limits::a_full_server_gives_no_verdict;
 use crate::manual::{PASSWORD, commands};
 use crate::proxy::{Proxy, a_retry_recovers_from_every_disconnect};
 use crate::servers::{Server, as_nobody, chown_to_server_user, folder, free_port, installed, run, wait_until};
@@ -138,6 +139,26 @@ async fn redis_conforms_with_default_settings() {
 async fn redis_conforms_with_hardened_settings() {
     conforms(&["--aclfile", "users", "--rename-command", "CONFIG", "", "--rename-command", "INFO", "", "--maxclients", "32"])
         .await;
+}
+
+#[tokio::test]
+async fn a_rotation_waits_for_one_free_redis_connection_and_needs_no_second() {
+    let Some(server) = Redis::start(&["--aclfile", "users"]) else { return };
+    let target = server.target();
+    let mut leaked = server.shell().open_session("app", "initial-password").unwrap();
+    let other = server.shell().open_session("app", "initial-password");
+    server.shell().run_as_owner("CONFIG SET maxclients 2");
+    a_full_server_gives_no_verdict(&*target).await;
+
+    let next = login("app", "next-password");
+    let leave = async {
+        tokio::time::sleep(std::time::Duration::from_millis(200)).await;
+        drop(other);
+    };
+    let (changed, ()) = tokio::join!(target.set_password(&next, None), leave);
+    assert_eq!((changed, target.test(&next).await, target.persist(&next).await), (Ok(()), Ok(true), Ok(())));
+    target.end_sessions("app").await.unwrap();
+    wait_until("the session ends", || leaked.has_ended());
 }
 
 #[tokio::test]

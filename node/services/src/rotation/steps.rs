@@ -18,7 +18,7 @@ use node_domain::decide::Purpose;
 use node_domain::ids::{ConnectionName, Stamp};
 use node_domain::rotation::{
     Account, Action, Connection, EnvironmentRotations, ObservedKeys, Phase, RotationSystemCommand, Run, RunStep, Schedule,
-    SecretFacts, TargetObservations, WhichPassword, next_action,
+    SecretFacts, SystemKind, TargetObservations, WhichPassword, next_action,
 };
 use node_domain::sealed::Sealed;
 use node_domain::secret::{Secret, Version};
@@ -193,6 +193,16 @@ impl Rotator {
     ) -> Result<(), StepError> {
         let path = job.secret.path.as_str();
         let target = self.target(job, connection).await.map_err(StepError::Unsent)?;
+        if ends_sessions_first(run, connection.kind, observed) {
+            for user in [&account.other, &account.user] {
+                if user.is_empty() {
+                    continue;
+                }
+                // A failure must not keep the password from changing. The last step ends the sessions again, and reports it.
+                let _ = self.send("rotation: ending sessions first", path, target.end_sessions(user)).await;
+            }
+            observed.have_sessions_ended = true;
+        }
         match effect {
             Action::Test(which) => {
                 let login = self.login(job, run, account, which).await.map_err(StepError::Unsent)?;
@@ -456,6 +466,18 @@ fn may_be_unsaved(run: &Run, observed: &TargetObservations) -> bool {
     !observed.was_set && (run.phase == Phase::Setting || run.failed > run.since)
 }
 
+/// Whether an emergency terminates its users' sessions before it changes the password, because they may hold every connection.
+///
+/// It does not once the target has refused a password: each retry would disconnect the application, and revoke nothing.
+fn ends_sessions_first(run: &Run, kind: SystemKind, observed: &TargetObservations) -> bool {
+    let follows_refusal = run.failures > 0 && run.failed < run.since;
+    run.is_emergency()
+        && run.phase == Phase::Setting
+        && kind != SystemKind::Webhook
+        && !follows_refusal
+        && !observed.have_sessions_ended
+}
+
 /// Returns the users to disconnect when `disabled` is locked out. In an emergency an attacker may hold a session, even as the
 /// other user, from when it was last active.
 fn exposed_users<'a>(run: &Run, account: &'a Account, disabled: &str) -> Vec<&'a str> {
@@ -536,6 +558,19 @@ mod tests {
             assert!(!may_be_unsaved(&first, &found));
             assert!(may_be_unsaved(&Run { failed: Stamp(1), ..first }, &found));
         }
+    }
+
+    #[test]
+    fn only_an_emergency_ends_sessions_first_and_not_after_a_refusal() {
+        let ends = |run: &Run| ends_sessions_first(run, SystemKind::Postgres, &TargetObservations::default());
+        let mut run = run(Phase::Setting, "");
+        assert!(!ends(&run));
+        run.beginning.asked =
+            Some(RotationCause { by: PrincipalName::parse("ana").unwrap(), reason: "leak".into(), is_emergency: true });
+        assert!(ends(&run) && !ends_sessions_first(&run, SystemKind::Webhook, &TargetObservations::default()));
+        assert!(ends(&Run { failures: 1, failed: Stamp(1), ..run.clone() }), "the target was busy");
+        assert!(!ends(&Run { failures: 1, since: Stamp(1), ..run.clone() }), "it refused the previous password");
+        assert!(!ends(&Run { phase: Phase::Undoing, ..run }));
     }
 
     #[test]

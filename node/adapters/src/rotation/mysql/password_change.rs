@@ -8,6 +8,7 @@ use super::passwords::{AuthMethod, PasswordForm, identified_sql, native_hash};
 use super::quoting::literal;
 use super::session::{NOT_ALLOWED, Session, parsec_refusal};
 use crate::generate::PasswordPolicy;
+use crate::rotation::login_error::is_accepted;
 use crate::{Login, TargetError};
 
 /// `ER_PASSWD_LENGTH`: the hash belongs to another plugin.
@@ -77,9 +78,9 @@ impl Session {
         let dialer = &server.dialer;
         // The password history rejected the password. A newly generated one is never in the history, so this is a retry, or the
         // rollback of a failed rotation.
-        if Session::open(dialer, login, "").await.is_ok() {
+        if is_accepted(Session::open(dialer, login, "").await) == Ok(true) {
             self.execute(&format!("{}ALTER USER {discards}", self.deadline_guard()), "discard secondary passwords").await?;
-            if Session::open(dialer, login, "").await.is_ok() {
+            if is_accepted(Session::open(dialer, login, "").await) == Ok(true) {
                 return Ok(());
             }
         }

@@ -26,19 +26,37 @@ pub(super) async fn remove(server: &Mysql, user: &str) -> Result<(), TargetError
     session.end_sessions(user).await?;
     // Before the user is dropped, so that a failure is retried.
     server.end_replica_sessions(user, None).await?;
+    let dependents = dependents_of(session, user, &accounts).await?;
+    if !dependents.is_empty() {
+        return Err(TargetError::Refused(format!(
+            "{user} is locked but was not dropped, because these objects depend on it: {}. Recreate them as another user",
+            Vec::from_iter(dependents).join(", ")
+        )));
+    }
+    let names = accounts.iter().map(Account::name).collect::<Vec<_>>().join(", ");
+    server.connect_primary().await?.execute(&format!("DROP USER IF EXISTS {names}"), &format!("remove {user}")).await
+}
+
+/// Lists the objects that depend on the user.
+///
+/// Closes the session, because `SET ROLE` deactivates the roles that the administrator's privileges may come from. A second one
+/// is not opened beside it, because a full server has only one connection for administrators.
+async fn dependents_of(mut session: Session, user: &str, accounts: &[Account]) -> Result<BTreeSet<String>, TargetError> {
+    // MySQL itself refuses to drop a definer, and on MariaDB an administrator with global SELECT sees every object.
+    let may_skip_roles = !session.is_mariadb || session.own_grants().await?.has("SELECT");
     let mut dependents = BTreeSet::new();
-    for account in &accounts {
+    let mut definers = Vec::new();
+    for account in accounts {
         let definer = format!("{user}@{}", account.host);
         dependents.extend(defined_by(&mut session, &definer).await?);
-        // The administrator sees only objects on which it has a privilege. With the user's roles it sees all that the user could create.
-        for role in session.grants(&account.name()).await?.roles() {
-            // Use a separate session: SET ROLE deactivates the roles that the administrator's privileges may come from.
-            let mut with_role = server.connect().await?;
-            match with_role.execute(&format!("SET ROLE {role}"), "activate a role").await {
-                Ok(()) => dependents.extend(defined_by(&mut with_role, &definer).await?),
-                // Safe to skip: MySQL itself refuses to drop a definer, and on MariaDB an administrator with global SELECT has
-                // already seen every object.
-                Err(TargetError::Refused(_)) if !session.is_mariadb || session.own_grants().await?.has("SELECT") => {}
+        definers.push((definer, session.grants(&account.name()).await?));
+    }
+    // The administrator sees only objects on which it has a privilege. With the user's roles it sees all that the user could create.
+    for (definer, grants) in &definers {
+        for role in grants.roles() {
+            match session.execute(&format!("SET ROLE {role}"), "activate a role").await {
+                Ok(()) => dependents.extend(defined_by(&mut session, definer).await?),
+                Err(TargetError::Refused(_)) if may_skip_roles => {}
                 Err(TargetError::Refused(_)) => {
                     let admin = session.current_user();
                     let role = display_sql(role);
@@ -51,14 +69,7 @@ pub(super) async fn remove(server: &Mysql, user: &str) -> Result<(), TargetError
             }
         }
     }
-    if !dependents.is_empty() {
-        return Err(TargetError::Refused(format!(
-            "{user} is locked but was not dropped, because these objects depend on it: {}. Recreate them as another user",
-            Vec::from_iter(dependents).join(", ")
-        )));
-    }
-    let names = accounts.iter().map(Account::name).collect::<Vec<_>>().join(", ");
-    session.execute(&format!("DROP USER IF EXISTS {names}"), &format!("remove {user}")).await
+    Ok(dependents)
 }
 
 async fn defined_by(session: &mut Session, definer: &str) -> Result<Vec<String>, TargetError> {

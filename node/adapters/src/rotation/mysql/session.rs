@@ -8,7 +8,7 @@ use super::grants::Grants;
 use super::passwords::{AuthMethod, PARSEC};
 use super::quoting::{literal, quote_account};
 use crate::dialer::Dialer;
-use crate::rotation::login_error::LoginError;
+use crate::rotation::login_error::{LoginError, wait_for_session};
 use crate::rotation_target::LONG_NAME_ADVICE;
 use crate::{Login, TargetError, panics};
 
@@ -33,6 +33,13 @@ const ANY_NAME: &str = "NotValidForName.invalid";
 /// Error codes for a denied login: wrong password, denied without a password, account locked, password expired, or blocked after
 /// failed logins.
 const DENIED: [u16; 8] = [1045, 1698, 3118, 4151, 1820, 1862, 3955, 4150];
+/// Error codes for the limits of an account, which the server checks after the password and the account's lock:
+/// `max_user_connections`, and the account's own limits on sessions and on connections or queries per hour.
+const ACCOUNT_LIMITS: [u16; 2] = [1203, 1226];
+/// `max_connections` is reached. While the extra connection for administrators is free, the server authenticates first. Otherwise
+/// it sends this error instead of its greeting, and so without the SQL state.
+const SERVER_FULL: u16 = 1040;
+const SERVER_FULL_STATE: &str = "08004";
 /// Transient error codes: too many connections (three), shutdown or kill (two), lock timeout, deadlock, and a failed
 /// `deadline_guard`.
 const TRANSIENT: [u16; 8] = [1040, 1203, 1226, 1053, 1927, 1205, 1213, 1690];
@@ -163,16 +170,21 @@ impl Session {
         match self.query_raw(&statement).await {
             Ok(_) => Ok(()),
             // Setting it for another user needs write access to the system tables, but users can set their own.
-            Err(Error::Server(refused)) if NOT_ALLOWED.contains(&refused.code) => match Session::open(dialer, login, "").await {
-                Ok(mut session) if session.account == account => {
-                    session.execute(&format!("SET DEFAULT ROLE {role}"), &action).await
+            Err(Error::Server(refused)) if NOT_ALLOWED.contains(&refused.code) => {
+                match wait_for_session(|| Session::open(dialer, login, "")).await {
+                    Ok(mut session) if session.account == account => {
+                        session.execute(&format!("SET DEFAULT ROLE {role}"), &action).await
+                    }
+                    Err(LoginError::Limited(why) | LoginError::Full(why)) => {
+                        Err(TargetError::Unavailable(format!("{dialer} could not {action} now ({why}): it will be retried")))
+                    }
+                    _ => Err(TargetError::Refused(format!(
+                        "{} may not {action}: run `{}` as its owner",
+                        self.current_user(),
+                        display_sql(&statement)
+                    ))),
                 }
-                _ => Err(TargetError::Refused(format!(
-                    "{} may not {action}: run `{}` as its owner",
-                    self.current_user(),
-                    display_sql(&statement)
-                ))),
-            },
+            }
             Err(error) => Err(self.classify_error(&action, &error).await),
         }
     }
@@ -271,6 +283,12 @@ fn login_error(dialer: &Dialer, user: &str, database: &str, error: &Error) -> Lo
             let tls =
                 if dialer.ca_certs().is_none() { "; the server gives the same error for accounts that require TLS" } else { "" };
             LoginError::Denied(format!("{}{tls}", cause.message))
+        }
+        Error::Server(cause) if cause.code == SERVER_FULL && cause.state != SERVER_FULL_STATE => {
+            LoginError::Full(cause.message.clone())
+        }
+        Error::Server(cause) if cause.code == SERVER_FULL || ACCOUNT_LIMITS.contains(&cause.code) => {
+            LoginError::Limited(cause.message.clone())
         }
         Error::Server(cause) if TRANSIENT.contains(&cause.code) => dialer.unavailable(&cause.message).into(),
         Error::Server(cause) => match cause.code {

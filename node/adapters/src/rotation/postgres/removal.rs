@@ -26,7 +26,7 @@ pub(super) async fn remove(server: &Postgres, user: &str) -> Result<(), TargetEr
     let mut blockers = Vec::new();
     for database in databases(&session, user).await? {
         let cleared = async {
-            let db_session = server.connect(&database).await?;
+            let db_session = server.connect_to(&database).await?;
             db_session.execute(&clear, &format!("reassign the objects that {user} owns in {database}"), &[user]).await
         };
         match cleared.await {

@@ -18,7 +18,7 @@ impl ReplicaSetMember for Postgres {
 
     fn replication(&self) -> TargetFuture<'_, Replication> {
         Box::pin(async move {
-            let rows = self.connect(&self.database).await?.query(STATUS_QUERY, "list its replicas").await?;
+            let rows = self.connect().await?.query(STATUS_QUERY, "list its replicas").await?;
             let column = |index: usize| rows.first().and_then(|row| row.get(index));
             Ok(Replication {
                 followers: column(0).and_then(|count| count.parse().ok()).unwrap_or(0),
@@ -28,12 +28,10 @@ impl ReplicaSetMember for Postgres {
     }
 
     fn can_log_in<'a>(&'a self, user: &'a str) -> TargetFuture<'a, bool> {
-        Box::pin(
-            async move { Ok(RoleState::load(&self.connect(&self.database).await?, user, None).await?.can_log_in == Some(true)) },
-        )
+        Box::pin(async move { Ok(RoleState::load(&self.connect().await?, user, None).await?.can_log_in == Some(true)) })
     }
 
     fn end_local_sessions<'a>(&'a self, user: &'a str) -> TargetFuture<'a, ()> {
-        Box::pin(async move { self.connect(&self.database).await?.end_sessions(user).await })
+        Box::pin(async move { self.connect().await?.end_sessions(user).await })
     }
 }

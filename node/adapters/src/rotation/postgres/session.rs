@@ -8,7 +8,7 @@ use tokio_postgres::{Client, Config, NoTls, SimpleQueryMessage, SimpleQueryRow};
 
 use super::{name, text};
 use crate::dialer::Dialer;
-use crate::rotation::login_error::LoginError;
+use crate::rotation::login_error::{LoginError, is_accepted, wait_for_authentication};
 use crate::{Login, TargetError};
 
 /// The `SSLRequest` message: its length and the code 80877103.
@@ -22,6 +22,9 @@ const SESSION_MAX: Duration = TargetError::TIMEOUT.saturating_add(Duration::from
 const VERSION_MIN: u32 = 10;
 /// From this version on, an administrator needs the admin option on each role that it changes.
 const ADMIN_OPTION_VERSION: u32 = 16;
+/// The server's routines that enforce the connection limits of a role, a database and the reserved connections. All run after
+/// authentication and after the check for `NOLOGIN`. Unlike messages, their names are not translated.
+const LIMIT_ROUTINES: [&str; 3] = ["InitializeSessionUserId", "CheckMyDatabase", "InitPostgres"];
 
 /// A database connection, closed on drop.
 pub(super) struct Session {
@@ -42,8 +45,13 @@ impl Session {
     pub(super) async fn opens_without_password(dialer: &Dialer, user: &str, database: &str) -> Result<bool, TargetError> {
         let mut config = Config::new();
         config.user(user).dbname(database).application_name("holdfast");
+        is_accepted(wait_for_authentication(|| Session::open_without_password(dialer, &config)).await)
+    }
+
+    async fn open_without_password(dialer: &Dialer, config: &Config) -> Result<Session, LoginError> {
         // The server logs nothing when a client disconnects at the password prompt, as its own tools do.
-        Ok(Session::connect(dialer, &config).await?.is_ok())
+        let result = Session::connect(dialer, config).await?;
+        result.map_err(|error| error.as_db_error().and_then(limit_error).unwrap_or_else(|| LoginError::Denied(error.to_string())))
     }
 
     async fn connect(dialer: &Dialer, config: &Config) -> Result<Result<Session, tokio_postgres::Error>, TargetError> {
@@ -179,6 +187,9 @@ impl Session {
 
 fn login_error(dialer: &Dialer, user: &str, database: &str, error: &tokio_postgres::Error) -> LoginError {
     let Some(db_error) = error.as_db_error() else { return dialer.unavailable(error).into() };
+    if let Some(limit) = limit_error(db_error) {
+        return limit;
+    }
     let refused = |help: String| {
         LoginError::Other(TargetError::Refused(format!("{dialer} refused {user} ({}): {help}", db_error.message())))
     };
@@ -199,6 +210,17 @@ fn login_error(dialer: &Dialer, user: &str, database: &str, error: &tokio_postgr
     } else {
         refused("check the server's log".to_owned())
     }
+}
+
+/// Classifies a login that a connection limit prevented.
+fn limit_error(db_error: &DbError) -> Option<LoginError> {
+    let message = db_error.message();
+    if db_error.code() != &SqlState::TOO_MANY_CONNECTIONS {
+        // pgbouncer's `max_client_conn`.
+        return message.starts_with("no more connections allowed").then(|| LoginError::Full(message.to_owned()));
+    }
+    let is_authenticated = db_error.routine().is_some_and(|routine| LIMIT_ROUTINES.contains(&routine));
+    Some(if is_authenticated { LoginError::Limited(message.to_owned()) } else { LoginError::Full(message.to_owned()) })
 }
 
 /// Whether a retry may succeed: connection errors (08), conflicts (40), insufficient resources (53), operator intervention (57),

@@ -12,7 +12,7 @@ use crate::{Login, TargetError};
 /// The ACL rules that the administrator needs.
 const ADMIN_ACL: &str = "+acl|setuser +acl|getuser +acl|list +acl|deluser +acl|save +config|rewrite +client|list +client|kill";
 /// Prefixes of transient errors.
-const TRANSIENT: [&str; 6] = ["LOADING", "BUSY", "TRYAGAIN", "MASTERDOWN", "CLUSTERDOWN", "ERR max number of clients"];
+const TRANSIENT: [&str; 5] = ["LOADING", "BUSY", "TRYAGAIN", "MASTERDOWN", "CLUSTERDOWN"];
 /// Commands that persist users to the ACL file, and to the configuration file.
 const SAVE_FILE: &[&[u8]] = &[b"ACL", b"SAVE"];
 const SAVE_CONFIG: &[&[u8]] = &[b"CONFIG", b"REWRITE"];
@@ -28,12 +28,26 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) async fn open(dialer: &Dialer, login: &Login) -> Result<Session, LoginError> {
-        let stream = BufReader::new(dialer.wrap_tls(dialer.dial_no_linger().await?).await?);
-        let mut session = Session { stream, server: dialer.to_string(), user: login.user.clone() };
-        match session.call(&[b"AUTH", login.user.as_bytes(), login.password.expose()]).await? {
-            Reply::Text(_) => Ok(session),
+        let stream = dialer.wrap_tls(dialer.dial_no_linger().await?).await.map_err(|error| match error {
+            // At `maxclients`, the server closes a TLS connection without a message.
+            TargetError::Unavailable(_) => {
+                LoginError::Full(format!("{dialer} closed the TLS handshake, as it does at `maxclients`"))
+            }
+            refused @ TargetError::Refused(_) => refused.into(),
+        })?;
+        let mut session = Session { stream: BufReader::new(stream), server: dialer.to_string(), user: String::new() };
+        session.authenticate(login).await?;
+        Ok(session)
+    }
+
+    /// Logs in, or switches to another user.
+    pub(super) async fn authenticate(&mut self, login: &Login) -> Result<(), LoginError> {
+        self.user.clone_from(&login.user);
+        match self.call(&[b"AUTH", login.user.as_bytes(), login.password.expose()]).await? {
+            Reply::Text(_) => Ok(()),
             Reply::Error(message) if message.starts_with("WRONGPASS") => Err(LoginError::Denied(message)),
-            other => Err(session.classify_error("authenticate users", &other).into()),
+            Reply::Error(message) if message.starts_with("ERR max number of clients") => Err(LoginError::Full(message)),
+            other => Err(self.classify_error("authenticate users", &other).into()),
         }
     }
 

@@ -20,13 +20,14 @@ pub(super) const EXEMPTIONS: &[Exemption] = &[
     allow(
         "node/adapters/src/rotation/postgres/session.rs",
         "PostgreSQL's and pgbouncer's errors",
-        &["authentication failed", "no such user", "tuple concurrently"],
+        &["authentication failed", "no more connections allowed", "no such user", "tuple concurrently"],
     ),
     allow(
         "node/adapters/src/rotation/redis/session.rs",
         "Redis's errors",
         &[
             "WRONGPASS",
+            "ERR max number of clients",
             "NOPERM",
             "prefix",
             "not configured to use an ACL file",
