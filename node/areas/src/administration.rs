@@ -62,7 +62,7 @@ impl AdministrationService {
     async fn list_grants(&self, call: Call<v1::ListPolicyGrantsRequest>) -> Reply<v1::ListPolicyGrantsResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicyGrantList);
         let committed = self.0.submit(&caller, &message, Ok(command(AdministrationCommand::ListGrants))).await?;
-        let grants = committed.view.state.areas().administration.grants().filter_map(to_proto).collect();
+        let grants = committed.view.state.effective_grants().filter_map(to_proto).collect();
         Ok(v1::ListPolicyGrantsResponse { grants, index: committed.index })
     }
 

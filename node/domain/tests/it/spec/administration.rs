@@ -80,6 +80,16 @@ fn a_temporary_grant_is_removed_with_its_tokens_when_it_expires_and_not_before()
     assert_eq!(world.state.areas().administration.grants().count(), 0);
 }
 
+#[test]
+fn a_temporary_grant_whose_policy_was_removed_is_no_longer_listed() {
+    let world = with_temporary_grants();
+    assert_eq!(world.state.effective_grants().count(), 3);
+    let mut grants = world.state.identity().user(&guest()).unwrap().grants.clone();
+    grants.policies.retain(|name| *name == policy("extra"));
+    let world = world.and(done(identity(IdentityCommand::SetUserGrants { name: guest(), grants })));
+    assert_eq!(world.state.effective_grants().map(|record| record.policy.as_str()).collect::<Vec<_>>(), ["extra"]);
+}
+
 fn end_grant(grantee: Option<&str>, policies: &[&str]) -> Request {
     let grantee = grantee.map(|text| Grantee::parse(text).unwrap());
     let command = AdministrationCommand::EndGrant { grantee, policies: policies.iter().map(|name| policy(name)).collect() };

@@ -18,6 +18,15 @@ use proto_time::duration;
 use std::collections::BTreeSet;
 
 impl State {
+    /// The records of grants, except temporary ones whose policy was removed early. Those are kept until they expire, to revoke
+    /// any token that still has the policy.
+    pub fn effective_grants(&self) -> impl Iterator<Item = &GrantRecord> {
+        self.areas.administration.grants().filter(|record| {
+            !matches!(record.term, GrantTerms::Temporary { .. })
+                || Holder::from_record(self, record).is_some_and(|holder| holder.policies().contains(&record.policy))
+        })
+    }
+
     /// The records that the leader has to remove.
     #[must_use]
     pub fn due_grants(&self, now: Stamp) -> Vec<&GrantRecord> {
