@@ -14,6 +14,7 @@ mod visibility;
 pub(super) use system_command::system_command;
 
 use super::{CommandReply, DecideResult, RequestContext};
+use crate::areas::exposures::ExposureCause;
 use crate::decide::quota;
 use crate::event::Event;
 use crate::ids::{ConnectionName, EnvironmentName, SecretPath};
@@ -24,7 +25,7 @@ use crate::redaction::contains_token;
 use crate::rejection::{ObjectKind, Rejection};
 use crate::rotation::{Connection, Phase, RotationCommand, RotationEvent, Run, RunStep, Schedule, Target, TargetBinding};
 use crate::secret::{Secret, SecretMetadata};
-use crate::state::State;
+use crate::state::{ExposureView, State};
 use custody::{Custody, Origin};
 use std::sync::Arc;
 
@@ -418,7 +419,8 @@ impl State {
     ///
     /// # Errors
     /// If it has no value or schedule, is pulled from a store or protected, or has lost its connection. For a normal rotation,
-    /// also during a grace period or an emergency rotation.
+    /// also during an emergency rotation or a grace period. A value that a leaver knows is accepted during a grace period, and
+    /// its rotation starts when that ends.
     pub fn may_rotate_now(
         &self,
         environment: &EnvironmentName,
@@ -446,7 +448,7 @@ impl State {
             });
         }
         let run = rotation.runs.get(&secret.id).filter(|run| run.is_published() && !is_emergency);
-        match run {
+        match run.filter(|_| !self.is_known_to_leaver(environment, secret)) {
             None => Ok(secret),
             Some(run) => Err(Rejection::Conflict {
                 path: path.to_string(),
@@ -454,6 +456,14 @@ impl State {
                 expected: "past the grace period: only an emergency rotation ends it early".into(),
             }),
         }
+    }
+
+    /// Whether an offboarding has an open exposure of the current value.
+    fn is_known_to_leaver(&self, environment: &EnvironmentName, secret: &Secret) -> bool {
+        let exposures = ExposureView::unrestricted(self).for_secret(environment, secret);
+        exposures.iter().any(|exposed| {
+            matches!(exposed.cause, ExposureCause::Leaver(_)) && exposed.is_open() && exposed.location.is_current()
+        })
     }
 }
 

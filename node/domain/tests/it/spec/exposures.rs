@@ -14,6 +14,7 @@ use node_domain::command::SystemCommand;
 use node_domain::identity::IdentityCommand;
 use node_domain::ids::{ConnectionName, IdentityName, Revision, SecretId, Stamp};
 use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
+use node_domain::rotation::{RotationCommand, RunStep};
 use node_domain::secret::OptionalStamp;
 use node_domain::secret::fingerprints::{Fingerprints, GeneratedFor, Origin, ValueKind};
 use node_domain::{Command, Event};
@@ -106,6 +107,29 @@ fn withdrawing_the_exposure_of_a_comparison_keeps_other_versions_and_causes() {
     let world = world.and(members::at_feature_level(node_domain::operation::COMPARISONS_LEVEL)).and(done(withdraw()));
     let open = open(&world);
     assert_eq!(["compared", "leaked", "read"].map(|at| open.contains(at)), [false, true, true]);
+}
+
+#[test]
+fn a_value_that_a_leaver_knows_is_queued_for_rotation_during_a_grace_period() {
+    let world = given([upgraded(), added("a", 1), rotation::daily("a"), done(rotation::begin("a", "new"))]);
+    let known = |world: World, number| {
+        let versions = vec![(VersionId { secret: world.secret("a").id, number }, Access::Read)];
+        let opened = ExposuresEvent::Opened { cause: ExposureCause::Leaver(principal("ana")), versions };
+        world.recorded(vec![Event::Area(AreaEvent::Exposures(opened))])
+    };
+    let rotate = || {
+        let reason = "offboarding of ana".to_owned();
+        rotation::ask(RotationCommand::Now {
+            environment: environment("production"),
+            paths: vec![path("a")],
+            reason,
+            is_emergency: false,
+        })
+    };
+    let world = known(world, 1).when("root", rotate()).then_fails_with("grace period");
+    let world = known(world, 2).when("root", rotate()).then_is_done();
+    let world = world.and(done(rotation::step("a", RunStep::Ended)));
+    assert!(world.state.rotation().environment(&environment("production")).queued.contains_key(&world.secret("a").id));
 }
 
 #[test]

@@ -167,7 +167,8 @@ fn advance(state: &State, incident: &Incident, key: &ExposureKey, exposure: &Exp
     if !should_rotate || secret.live().is_none() || !state.may_replace(Trigger::BreakGlass, environment, secret) {
         return Some((ExposureState::NeedsReplacement, None));
     }
-    let can_start = run.is_none() && state.keys.check_unsealed(environment).is_ok();
+    // During the grace period of an earlier rotation, the request is queued until that ends.
+    let can_start = run.is_none_or(|run| run.is_published()) && state.keys.check_unsealed(environment).is_ok();
     can_start.then(|| (ExposureState::Rotating, Some(rotation_event(incident, key, secret))))
 }
 

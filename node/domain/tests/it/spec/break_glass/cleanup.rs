@@ -39,6 +39,16 @@ fn a_scheduled_secret_is_rotated_and_resolved_once_the_old_value_is_revoked() {
 }
 
 #[test]
+fn a_secret_in_its_grace_period_is_rotated_when_that_ends() {
+    let world = after_reading(scheduled().and(done(rotation::begin("db/password", "read"))));
+    assert_eq!(states(&world), [ExposureState::Rotating]);
+    let world = world.and(done(rotation::step("db/password", RunStep::Ended)));
+    assert!(world.state.rotation().environment(&environment(HOME)).queued.contains_key(&world.secret("db/password").id));
+    let world = world.and(done(rotation::begin("db/password", "new"))).and(done(rotation::step("db/password", RunStep::Ended)));
+    assert_eq!(states(&world.and(due_steps_done())), [ExposureState::Rotated]);
+}
+
+#[test]
 fn a_rotation_waits_for_a_sealed_environment() {
     let world = scheduled().and(activated()).and(by("grant", read("db/password"))).and(done(keys::seal(HOME)));
     let world = world.and(by("ana", end())).and(due_steps_done());
