@@ -185,7 +185,15 @@ fn write_plan(out: &mut dyn Write, plan: &v1::Promotion) -> io::Result<()> {
         let fields = changed_fields(&item.fields_added, &item.fields_removed, &item.fields_changed);
         [item.kind.clone(), from, to, sizes(item), fields, time::local(item.from_created_at_ms)]
     };
-    table::rows(out, &["CHANGE", "FROM", "TO", "BYTES", "FIELDS", "CREATED"], plan.items.iter().map(row))
+    table::rows(out, &["CHANGE", "FROM", "TO", "BYTES", "FIELDS", "CREATED"], plan.items.iter().map(row))?;
+    match plan.items.first().filter(|_| plan.state() == Some(v1::RequestState::Open)) {
+        Some(item) => writeln!(
+            out,
+            "\nTo check a value before you approve, read its source: `holdfast get {}:{} --version {}`.",
+            plan.from, item.from, item.from_version
+        ),
+        None => Ok(()),
+    }
 }
 
 /// The size before and after. The server sends 0 for a size that it withholds, so 0 is shown only if the target's value is known.
