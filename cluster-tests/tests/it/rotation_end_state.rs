@@ -6,6 +6,7 @@ use crate::postgres::{PASSWORD, Postgres};
 use cluster_tests::processes::ProcessCluster;
 use cluster_tests::wait::{poll_for, until};
 use serde_json::{Value, json};
+use std::process::Stdio;
 
 struct Fixture {
     cli: CliFixture,
@@ -31,6 +32,8 @@ async fn rotations_are_verified_and_commands_report_their_effect_on_the_database
     restoring_an_old_value_prints_a_warning(&fixture).await;
     an_emergency_changes_the_leaked_field_or_fails(&fixture).await;
     a_generated_value_rotates_without_a_schedule(&fixture).await;
+    a_schedule_keeps_the_form_of_a_value_unless_it_names_one(&fixture).await;
+    an_emergency_revokes_a_user_whose_sessions_use_all_its_connections(&fixture).await;
     commands_that_affect_leases_print_a_warning(&fixture);
     an_emergency_stays_open_while_the_old_password_logs_in(&fixture).await;
     assert!(fixture.succeeds("rotate schedule old/key --before-expiry 30d").contains("is rotated now"));
@@ -133,6 +136,38 @@ async fn a_generated_value_rotates_without_a_schedule(fixture: &Fixture) {
     }
     fixture.put("keys/session", &json!("issued by somebody else"));
     assert_eq!(fixture.run("rotate now keys/session").0, Some(3));
+}
+
+async fn a_schedule_keeps_the_form_of_a_value_unless_it_names_one(fixture: &Fixture) {
+    for (folder, options, length) in [("kept", "", 64), ("length", " --length 32", 32), ("letters", " --alphabet letters", 32)] {
+        let path = format!("{folder}/key");
+        fixture.succeeds(&format!("put {path} --generate 64,hex"));
+        fixture.succeeds(&format!("rotate schedule {folder}/ --every monthly{options}"));
+        fixture.succeeds(&format!("rotate schedule update {folder}/ --every weekly"));
+        fixture.rotate(&path).await;
+        let value = fixture.succeeds(&format!("get {path} -o raw"));
+        assert_eq!((value.len(), value.bytes().all(|byte| byte.is_ascii_hexdigit())), (length, length == 64), "{folder}");
+    }
+}
+
+async fn an_emergency_revokes_a_user_whose_sessions_use_all_its_connections(fixture: &Fixture) {
+    fixture.create_user("busy");
+    fixture.put("app/busy", &json!({"username": "busy", "password": "old-one"}));
+    fixture.sql("ALTER ROLE busy CONNECTION LIMIT 1");
+    let mut session = fixture.database.client("busy", "old-one", "SELECT pg_sleep(600)").stderr(Stdio::null()).spawn().unwrap();
+    let sessions = "SELECT count(*) FROM pg_stat_activity WHERE usename = 'busy' AND state = 'active'";
+    until("the session is open", async || fixture.sql(sessions) == "1").await;
+    fixture.succeeds("rotate now app/busy --emergency --reason leaked --yes");
+    until("the rotation ends", async || {
+        let status = fixture.status("app/busy");
+        assert_eq!(status["failures"], 0, "{status}");
+        status["version"] == 2 && status["state"] == "waiting"
+    })
+    .await;
+    assert!(!session.wait().unwrap().success());
+    assert!(fixture.database.query("busy", "old-one", "SELECT 1").unwrap_err().contains("authentication failed"));
+    let password = fixture.succeeds("get app/busy --field password -o raw");
+    until("the new password logs in", async || fixture.logs_in("busy", &password)).await;
 }
 
 fn commands_that_affect_leases_print_a_warning(fixture: &Fixture) {

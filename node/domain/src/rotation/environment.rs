@@ -4,7 +4,7 @@ use super::connection::{Connection, SystemKind};
 use super::emergency::Emergency;
 use super::ledger::KeyLedger;
 use super::run::{RotationCause, Run, RunStart};
-use super::schedule::{Schedule, Target, When};
+use super::schedule::{Generator, Schedule, Target, When};
 use super::state::{KIND, RotationRow as Row};
 use crate::ids::{ConnectionName, EnvironmentName, SecretId, SecretPath, Stamp};
 use crate::policy::vault_settings::ADMINISTRATORS;
@@ -116,6 +116,12 @@ impl EnvironmentRotations {
     pub fn generator_of(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
         let is_copy = || secret.versions.last().is_some_and(|newest| newest.inherited_generator() == GeneratedFor::Elsewhere);
         self.stored_generator(secret).filter(|_| !is_copy())
+    }
+
+    /// The generator of the current value, if `schedule` says nothing about new values and so keeps their form.
+    #[must_use]
+    pub fn kept_generator(&self, schedule: &Schedule, secret: &Secret) -> Option<&Generator> {
+        self.stored_generator(secret).filter(|_| schedule.generator == Generator::default()).map(|stored| &stored.generator)
     }
 
     /// The connection to the system that accepts the secret's values.

@@ -112,15 +112,40 @@ words! {
     }
 }
 
-words! {
-    /// The characters of a generated token.
-    Alphabet, "an alphabet" {
-        /// Letters and digits.
-        Letters "letters",
-        /// `0` to `9` and `a` to `f`.
-        Hex "hex",
-        /// Letters, digits, `-` and `_`.
-        Url "url",
+/// From this feature level on, a schedule records that it named the default alphabet.
+pub const EXPLICIT_ALPHABET_LEVEL: u32 = 19;
+
+/// The characters of a generated token.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub enum Alphabet {
+    /// Letters and digits. It is the default.
+    Letters,
+    /// `0` to `9` and `a` to `f`.
+    Hex,
+    /// Letters, digits, `-` and `_`.
+    Url,
+    /// Letters and digits, as the only option that a schedule names. Unlike the default, it overrides the form of the value.
+    ExplicitLetters,
+}
+
+impl Alphabet {
+    /// The user-facing name.
+    #[must_use]
+    pub fn word(self) -> &'static str {
+        match self {
+            Alphabet::Letters | Alphabet::ExplicitLetters => "letters",
+            Alphabet::Hex => "hex",
+            Alphabet::Url => "url",
+        }
+    }
+
+    /// Parses a name.
+    ///
+    /// # Errors
+    /// If the name is unknown.
+    pub fn parse(word: &str) -> Result<Alphabet, Rejection> {
+        let found = [Alphabet::Letters, Alphabet::Hex, Alphabet::Url].into_iter().find(|known| known.word() == word);
+        found.ok_or_else(|| Rejection::invalid("an alphabet must be one of letters, hex, url"))
     }
 }
 
@@ -318,6 +343,16 @@ impl Default for Generator {
 }
 
 impl Generator {
+    /// Whether it differs from the default. Naming the default alphabet makes no difference here.
+    pub(crate) fn has_options(&self) -> bool {
+        !self.is_equivalent(&Generator::default())
+    }
+
+    /// Whether both have the same options, named or by default.
+    pub(crate) fn is_equivalent(&self, other: &Generator) -> bool {
+        self.alphabet.word() == other.alphabet.word() && *self == Generator { alphabet: self.alphabet, ..other.clone() }
+    }
+
     /// Rejects options that have no effect for `kind`.
     fn check_options(&self, kind: GeneratorKind) -> Result<(), Rejection> {
         use GeneratorKind::{Password, SshKey, Tls, Token};
@@ -325,7 +360,7 @@ impl Generator {
             (self.length > 0, "length", &[Password, Token]),
             (self.classes != CharacterClasses::default(), "classes", &[Password]),
             (!self.prefix.is_empty(), "prefix", &[Token]),
-            (self.alphabet != Alphabet::Letters, "alphabet", &[Token]),
+            (matches!(self.alphabet, Alphabet::Hex | Alphabet::Url), "alphabet", &[Token]),
             (self.authority.is_some(), "ca", &[Tls]),
             (!self.names.is_empty(), "name", &[SshKey, Tls]),
             (self.valid_days > 0, "days", &[Tls]),

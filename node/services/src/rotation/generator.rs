@@ -104,7 +104,7 @@ impl ValueGenerator {
         let length = self.length as usize;
         if self.kind == GeneratorKind::Token {
             let alphabet = match self.generator.alphabet {
-                Alphabet::Letters => generate::Alphabet::Letters,
+                Alphabet::Letters | Alphabet::ExplicitLetters => generate::Alphabet::Letters,
                 Alphabet::Hex => generate::Alphabet::Hex,
                 Alphabet::Url => generate::Alphabet::Url,
             };

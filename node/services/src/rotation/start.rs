@@ -179,8 +179,8 @@ impl Rotator {
         let rules = &job.view.state.guard().rules;
         let environment = &job.item.environment;
         let path = &job.secret.path;
-        let applicable = rules.rules_for(environment, path, kind).map(|rule| &**rule);
-        let mut generator = ValueGenerator::new(&schedule.generator, kind, applicable);
+        let applicable = || rules.rules_for(environment, path, kind).map(|rule| &**rule);
+        let mut generator = ValueGenerator::new(&schedule.generator, kind, applicable());
         if account.is_some() && !generator.is_password() {
             return Err("a rotation target accepts a password or a token, not a key".to_owned());
         }
@@ -196,13 +196,17 @@ impl Rotator {
             None if is_emergency && generator.is_password() => current.check_single()?,
             _ => {}
         }
+        // The current form gives way to the target's password policy, and below to a value rule that rejects it.
+        let kept =
+            job.rotation.kept_generator(schedule, job.secret).filter(|_| generator.is_password() && generator.policy.is_none());
+        let kept = kept.map(|kept| ValueGenerator::new(kept, kind, applicable()));
         let authority = self.read_ca(job, schedule).await?;
         let entropy = self.engine.barrier.entropy();
         // A clock jump can make a rotation due. Its certificate must still be valid when the clock is corrected.
         let from_unix = self.clock.retention_time().as_ms() / 1000;
         let now_unix = self.clock.now().as_ms() / 1000;
         let mut violation = String::new();
-        for _ in 0..GENERATE_ATTEMPTS {
+        for generator in kept.iter().chain([&generator]).flat_map(|generator| std::iter::repeat_n(generator, GENERATE_ATTEMPTS)) {
             let (plaintext, structured) = generator.renew(&current, user, authority.as_ref(), entropy, from_unix, now_unix)?;
             let candidate = Candidate { environment, path, kind, plaintext: &plaintext, structured };
             let checked = self.rules.check(rules, &candidate);

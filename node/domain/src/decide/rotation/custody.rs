@@ -8,7 +8,7 @@
 use crate::decide::SYSTEM_PRINCIPAL;
 use crate::ids::EnvironmentName;
 use crate::rejection::Rejection;
-use crate::rotation::{EnvironmentRotations, Generator, RotationCause, Schedule, When};
+use crate::rotation::{EnvironmentRotations, RotationCause, Schedule, When};
 use crate::secret::fingerprints::GeneratedFor;
 use crate::secret::{Secret, Version};
 use crate::state::State;
@@ -201,7 +201,7 @@ impl EnvironmentRotations {
             Some(schedule) if schedule.outside.is_some() => Custody::Connected,
             _ if self.belongs_to_target(secret) => return Custody::External(Origin::Disconnected),
             _ if has_own_interval => Custody::Generated,
-            Some(schedule) if schedule.generator != Generator::default() => Custody::Generated,
+            Some(schedule) if schedule.generator.has_options() => Custody::Generated,
             Some(_) if self.is_generated(secret) || inherited == Some(GeneratedFor::Here) => Custody::Generated,
             _ if self.generator_of(secret).is_some() => Custody::Generated,
             _ => return Custody::External(Origin::Entered),

@@ -12,7 +12,8 @@ use node_domain::ids::{ConnectionName, EnvironmentName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::rotation::{
-    Alphabet, Generator, GeneratorKind, RotationCommand, Schedule, Strategy, Target, TargetBinding, When, Window,
+    Alphabet, EXPLICIT_ALPHABET_LEVEL, Generator, GeneratorKind, RotationCommand, Schedule, Strategy, Target, TargetBinding,
+    When, Window,
 };
 use node_domain::secret::SecretType;
 use node_domain::{Rejection, State, limits};
@@ -40,7 +41,9 @@ served! { schedules_server::Schedules for SchedulesService }
 impl SchedulesService {
     async fn put(&self, call: Call<v1::Schedule>) -> Reply<v1::Schedule> {
         let (caller, message) = self.0.receive_change(call, Operation::SchedulePut);
-        let parsed = parse(&message);
+        let level = self.0.view().state.members().level();
+        let parsed =
+            parse(&message).map(|(environment, schedule)| (environment, with_explicit_alphabet(schedule, &message, level)));
         let command = parsed
             .clone()
             .map(|(environment, schedule)| rotation(RotationCommand::PutSchedule { environment, schedule: Box::new(schedule) }));
@@ -145,6 +148,15 @@ fn parse(message: &v1::Schedule) -> Result<(EnvironmentName, Schedule), Rejectio
         return Err(kind.unsupported_option("alphabet", &[GeneratorKind::Token]));
     }
     Ok((EnvironmentName::parse(&message.environment)?, schedule))
+}
+
+/// Marks a schedule whose only option is the default alphabet, because one without options keeps the form of its values.
+fn with_explicit_alphabet(mut schedule: Schedule, message: &v1::Schedule, level: u32) -> Schedule {
+    let is_named = message.generator.as_ref().is_some_and(|generator| !generator.alphabet.is_empty() && !generator.keeps_form);
+    if is_named && schedule.generator == Generator::default() && level >= EXPLICIT_ALPHABET_LEVEL {
+        schedule.generator.alphabet = Alphabet::ExplicitLetters;
+    }
+    schedule
 }
 
 fn grace_bounds(strategy: Strategy, min: u64, max: u64) -> (u64, u64) {
@@ -270,6 +282,7 @@ fn generator_to_proto(schedule: &Schedule) -> v1::ValueGenerator {
         ca: generator.authority.as_ref().map(ToString::to_string).unwrap_or_default(),
         names: generator.names.clone(),
         valid_days: generator.valid_days,
+        keeps_form: *generator == Generator::default(),
     }
 }
 
@@ -338,6 +351,22 @@ mod tests {
             let (environment, schedule) =
                 parse(&v1::Schedule { generator: Some(generator), ..asked(ProtoWhen::Every("daily".into())) }).unwrap();
             assert_eq!(parse(&to_proto(&environment, &schedule)).unwrap().1, schedule);
+        }
+    }
+
+    #[test]
+    fn naming_the_default_alphabet_survives_a_round_trip_and_so_does_naming_none() {
+        let stored = |message: &v1::Schedule, level| with_explicit_alphabet(parse(message).unwrap().1, message, level);
+        let environment = EnvironmentName::parse("production").unwrap();
+        for (alphabet, expected) in [("", Alphabet::Letters), ("letters", Alphabet::ExplicitLetters)] {
+            let generator = Some(v1::ValueGenerator { alphabet: alphabet.into(), ..Default::default() });
+            let message = v1::Schedule { generator, ..asked(ProtoWhen::Every("daily".into())) };
+            let schedule = stored(&message, EXPLICIT_ALPHABET_LEVEL);
+            assert_eq!(schedule.generator.alphabet, expected);
+            let shown = to_proto(&environment, &schedule);
+            assert_eq!(shown.generator.as_ref().unwrap().alphabet, "letters");
+            assert_eq!(stored(&shown, EXPLICIT_ALPHABET_LEVEL), schedule);
+            assert_eq!(stored(&message, EXPLICIT_ALPHABET_LEVEL - 1).generator, Generator::default(), "older members decode it");
         }
     }
 

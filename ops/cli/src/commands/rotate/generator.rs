@@ -4,7 +4,7 @@ use clap::Args;
 use proto_client::v1;
 use serde_json::{Value, json};
 
-/// Settings for the values that a schedule generates. Defaults depend on the secret's type.
+/// Settings for the values that a schedule generates. Without any, a generated value keeps its form, and others get the default of their type.
 #[derive(Args)]
 #[command(next_help_heading = "New values")]
 pub(super) struct GeneratorFlags {
@@ -46,6 +46,7 @@ impl GeneratorFlags {
             ca,
             names: self.names,
             valid_days: self.days.unwrap_or(0),
+            keeps_form: false,
         };
         (generator != v1::ValueGenerator::default()).then_some(generator)
     }

@@ -74,7 +74,7 @@ pub(super) fn kept_warning(given: &v1::Schedule, merged: &v1::Schedule) -> Optio
     };
     let generator = |schedule: &v1::Schedule| {
         let current = schedule.generator.clone().unwrap_or_default();
-        v1::ValueGenerator { alphabet: given_or(current.alphabet, "letters".to_owned()), ..current }
+        v1::ValueGenerator { alphabet: given_or(current.alphabet, "letters".to_owned()), keeps_form: false, ..current }
     };
     let options = [
         ("--unset window", given.window != merged.window),
@@ -100,6 +100,7 @@ fn merge_generator(given: v1::ValueGenerator, old: v1::ValueGenerator) -> v1::Va
     let is_tls = applies(&["tls"]);
     let keeps_names = applies(&["tls", "ssh-key"]) && (old.kind.is_empty() || applies(&[old.kind.as_str()]));
     v1::ValueGenerator {
+        keeps_form: old.keeps_form && given.alphabet.is_empty(),
         kind: given_or(given.kind, old.kind),
         length: given_or(given.length, keep_if(is_password || is_token, old.length)),
         classes: given_or(given.classes, keep_if(is_password, old.classes)),
@@ -148,6 +149,7 @@ mod tests {
                 ca: "ca".into(),
                 names: vec!["a".into()],
                 valid_days: 7,
+                keeps_form: false,
             }),
             version: 0,
             updated_at_ms: 0,
