@@ -63,7 +63,7 @@ pub use exposures::{CredentialStatus, ExposedCredential, ExposureView, ValueLoca
 pub use final_answers::FinalAnswer;
 pub use listing::ListFilter;
 pub use loader::StateLoader;
-pub use people::{Duplicate, FoundPerson, NameMatch};
+pub use people::{Duplicate, FoundPerson, NameMatch, group_name, is_group_reference};
 pub use receipts::{Receipt, ReceiptVersions, Receipts};
 pub use rows::{LoadStateError, StateRow};
 pub(crate) use vault_mounts::AuthMountLimits;

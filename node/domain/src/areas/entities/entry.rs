@@ -8,6 +8,9 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct EntityId(pub [u8; 16]);
 
+/// The start of the name that an entity gets if nobody chooses one. Its id follows.
+pub(crate) const GENERATED_NAME_PREFIX: &str = "entity_";
+
 /// Custom key-value metadata.
 pub(crate) type Metadata = BTreeMap<String, String>;
 

@@ -10,6 +10,7 @@ mod plans;
 mod state;
 
 pub use command::{AliasLogin, Change, EntitiesCommand, EntitiesEvent, EntitiesSystemCommand, GroupSync};
+pub(crate) use entry::GENERATED_NAME_PREFIX;
 pub use entry::{Alias, Entity, EntityId, Entry, EntryBody, Group};
 pub use native_command::{
     Action, AliasRef, ENTITIES_FOLDER, EntitySettings, GROUPS_FOLDER, GroupSettings, NamedCommand, Provider,

@@ -1,11 +1,16 @@
-//! Resolves people by name across auth methods, formats their display names, and detects logins that probably belong to one
+//! Resolves people and groups by name across auth methods, formats their display names, and detects logins that probably belong to one
 //! person.
 
 mod duplicates;
 mod fingerprint;
+mod groups;
+mod labels;
 mod names;
+mod participants;
 mod providers;
 mod resolver;
+mod subjects;
 
 pub use duplicates::Duplicate;
+pub use groups::{group_name, is_group_reference};
 pub use resolver::{FoundPerson, NameMatch};

@@ -3,7 +3,7 @@
 use data_encoding::HEXLOWER;
 
 use super::{apply_changes, changed_result, is_federated, principal_exists};
-use crate::areas::entities::{Alias, AliasLogin, Change, Entities, Entity, EntityId, Entry, EntryBody};
+use crate::areas::entities::{Alias, AliasLogin, Change, Entities, Entity, EntityId, Entry, EntryBody, GENERATED_NAME_PREFIX};
 use crate::decide::{Context, DecideResult};
 use crate::identity::{CertRole, IdentityState, LoginSource, SIGNED_BY, jwt_principal, normalize_case};
 use crate::ids::{EnvironmentName, IdentityName, PrincipalName};
@@ -168,7 +168,7 @@ fn create_entity(state: &State, login: &AliasLogin) -> Vec<Change> {
     let path = state.auth_mount_path(mount).unwrap_or_default();
     let namespace = path.split_once('/').and_then(|(first, _)| EnvironmentName::parse(first).ok());
     let prefix = namespace.filter(|name| state.environment(name).is_ok()).map(|name| format!("{name}/")).unwrap_or_default();
-    let entity = Entity { name: format!("{prefix}entity_{digits}"), ..Entity::default() };
+    let entity = Entity { name: format!("{prefix}{GENERATED_NAME_PREFIX}{digits}"), ..Entity::default() };
     let alias = Alias {
         of: ids[0],
         is_of_group: false,
