@@ -121,7 +121,7 @@ fn changes(state: &State, access: &AccessContext<'_>) -> Vec<v1::ApprovalItem> {
             id: request.id,
             environment: request.change.environment().map(ToString::to_string).unwrap_or_default(),
             requester: request.requested_by.to_string(),
-            summary: request.change.summary(),
+            summary: state.label_text(&request.change.summary()),
             reason: request.reason.clone(),
             requested_at_ms: request.created.as_ms(),
             expires_at_ms: request.expires().as_ms(),

@@ -76,7 +76,7 @@ fn parse(state: &State, message: &v1::PutBreakGlassProfileRequest) -> Result<Pro
         ttl_ms_max: or_default(message.ttl_ms_max, defaults.ttl_ms_max),
         require_mfa: message.require_mfa,
         require_signature: message.require_signature,
-        reviewers: try_flatten(message.reviewers.iter().map(|name| resolve_logins(state, name, Issuer::is_interactive)))?,
+        reviewers: try_flatten(message.reviewers.iter().map(|name| state.participants_named(name, Issuer::is_interactive)))?,
         review_within_ms: or_default(message.review_within_ms, defaults.review_within_ms),
         allow_permission_changes: message.allow_permission_changes,
         allow_lasting_credentials: message.allow_lasting_credentials,
@@ -88,34 +88,16 @@ fn try_flatten<T>(lists: impl Iterator<Item = Result<Vec<T>, Rejection>>) -> Res
     Ok(lists.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
 }
 
-/// Resolves a name to logins. An exact principal or user name is returned unchanged.
-///
-/// Any other name is looked up as a person. The result is their enabled logins that are local users, or come from an issuer that
-/// `qualifies` accepts.
-fn resolve_logins(state: &State, name: &str, qualifies: fn(&Issuer) -> bool) -> Result<Vec<PrincipalName>, Rejection> {
-    if let Some(exact) = people::exact_login(state, name) {
-        return Ok(vec![exact]);
-    }
-    let is_eligible = |login: &PrincipalName| {
-        state.can_log_in(login) && (!login.as_str().contains('/') || state.issuer_of(login).is_some_and(qualifies))
-    };
-    let found: Vec<PrincipalName> = state.person_to_trust(name)?.principals.into_iter().filter(is_eligible).collect();
-    if found.is_empty() {
-        return Err(Rejection::invalid(format!("{name} cannot take part: that needs an enabled user, or an OIDC or LDAP login")));
-    }
-    Ok(found)
-}
-
 fn parse_requester(state: &State, text: &str) -> Result<Vec<Requester>, Rejection> {
     if text.starts_with("role:") {
         return Ok(vec![Requester::parse(text)?]);
     }
-    Ok(resolve_logins(state, text, |_| true)?.into_iter().map(Requester::Person).collect())
+    Ok(state.participants_named(text, |_| true)?.into_iter().map(Requester::from).collect())
 }
 
 fn parse_approver(state: &State, approver: &v1::BreakGlassApprover) -> Result<Vec<Approver>, Rejection> {
     let name = &approver.name;
-    let names = resolve_logins(state, &approver.name, Issuer::is_interactive)?;
+    let names = state.participants_named(&approver.name, Issuer::is_interactive)?;
     // An SSH key must identify exactly one approver, so it cannot be attached to several logins.
     if names.len() > 1 && !approver.ssh_keys.is_empty() {
         return Err(people::ambiguous_name(name, &names));

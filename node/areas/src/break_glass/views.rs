@@ -44,10 +44,13 @@ pub(super) fn to_proto(
     let valid = state.valid_approvals(incident, now);
     let approvers = match (&closure, grant) {
         (None, None) => state.eligible_approvers(incident, now),
-        _ => profile.approvers.iter().map(|approver| &approver.name).filter(|name| **name != request.requester).collect(),
+        _ => {
+            profile.approvers.iter().map(|approver| &approver.name).filter(|name| **name != request.requester).cloned().collect()
+        }
     };
-    let signer =
-        access.map(|access| &access.token.principal).filter(|who| **who != request.requester && profile.approver(who).is_some());
+    let signer = access
+        .map(|access| &access.token.principal)
+        .filter(|who| **who != request.requester && state.profile_approver(profile, who).is_some());
     let actions = access.map(|access| state.break_glass_actions(access, incident)).unwrap_or_default();
     let message = v1::BreakGlassRequest {
         id: request.id,

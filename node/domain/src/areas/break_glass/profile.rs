@@ -4,6 +4,7 @@ use crate::ids::{IdentityName, PolicyName, PrincipalName, RoleName, Stamp};
 use crate::limits;
 use crate::policy::ROOT;
 use crate::rejection::Rejection;
+use crate::state::is_group_reference;
 use crate::token_text::contains_token;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
@@ -20,7 +21,7 @@ pub struct Profile {
     pub requesters: Vec<Requester>,
     /// The policies of the grant.
     pub policies: Vec<PolicyName>,
-    /// Who may approve.
+    /// Who may approve: people, and references to groups.
     pub approvers: Vec<Approver>,
     /// How many different people must approve.
     pub approvals: u32,
@@ -30,7 +31,7 @@ pub struct Profile {
     pub require_mfa: bool,
     /// Whether each approval needs an SSH signature.
     pub require_signature: bool,
-    /// Who may sign off the review. Empty means the approvers.
+    /// Who may sign off the review: people, and references to groups. Empty means the approvers.
     pub reviewers: Vec<PrincipalName>,
     /// Time from the end of a grant until its review is overdue.
     pub review_within_ms: u64,
@@ -53,34 +54,42 @@ pub enum Requester {
     Person(PrincipalName),
     /// Every person whose login has this role.
     Role(RoleName),
+    /// Every member of the group that this refers to.
+    Group(PrincipalName),
 }
 
-/// A person who may approve.
+/// A person who may approve, or a group whose members may.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Approver {
-    /// Their principal.
+    /// Their principal, or `group:NAME`.
     pub name: PrincipalName,
     /// Their SSH public keys in OpenSSH format, without comments, so that equal keys are equal texts.
     pub ssh_keys: Vec<String>,
 }
 
 impl Requester {
-    /// Parses `NAME` or `role:NAME`.
+    /// Parses `NAME`, `role:NAME` or `group:NAME`.
     ///
     /// # Errors
     /// When the name is invalid.
     pub fn parse(text: &str) -> Result<Requester, Rejection> {
         Ok(match text.strip_prefix("role:") {
             Some(role) => Requester::Role(RoleName::parse(role)?),
-            None => Requester::Person(PrincipalName::parse(text)?),
+            None => PrincipalName::parse(text)?.into(),
         })
+    }
+}
+
+impl From<PrincipalName> for Requester {
+    fn from(entry: PrincipalName) -> Requester {
+        if is_group_reference(&entry) { Requester::Group(entry) } else { Requester::Person(entry) }
     }
 }
 
 impl fmt::Display for Requester {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Requester::Person(name) => write!(formatter, "{name}"),
+            Requester::Person(name) | Requester::Group(name) => write!(formatter, "{name}"),
             Requester::Role(role) => write!(formatter, "role:{role}"),
         }
     }
@@ -110,7 +119,7 @@ impl Profile {
         }
     }
 
-    /// The approver with this name.
+    /// The entry that names this approver. `State::profile_approver` also finds the members of groups.
     #[must_use]
     pub fn approver(&self, name: &PrincipalName) -> Option<&Approver> {
         self.approvers.iter().find(|approver| approver.name == *name)
@@ -128,6 +137,16 @@ impl Profile {
             return self.approvers.iter().map(|approver| &approver.name).collect();
         }
         self.reviewers.iter().collect()
+    }
+
+    /// The references to groups in all its lists.
+    pub(crate) fn groups(&self) -> BTreeSet<&PrincipalName> {
+        let requesters = self.requesters.iter().filter_map(|requester| match requester {
+            Requester::Group(group) => Some(group),
+            Requester::Person(_) | Requester::Role(_) => None,
+        });
+        let deciders = self.approvers.iter().map(|approver| &approver.name).chain(&self.reviewers);
+        requesters.chain(deciders.filter(|entry| is_group_reference(entry))).collect()
     }
 
     /// Validates the profile's own fields, without consulting the state.
@@ -159,6 +178,11 @@ impl Profile {
         check_list("reviewer", self.reviewers.iter())?;
         let mut keys = BTreeSet::new();
         for Approver { name, ssh_keys } in &self.approvers {
+            if is_group_reference(name) && (self.require_signature || !ssh_keys.is_empty()) {
+                return Err(Rejection::invalid(format!(
+                    "{name} cannot sign approvals, because an SSH key must identify one person: name each approver"
+                )));
+            }
             let max = limits::BREAK_GLASS_KEYS_MAX;
             let max_bytes = limits::BREAK_GLASS_KEY_BYTES_MAX;
             if ssh_keys.len() > max || ssh_keys.iter().any(|key| key.len() > max_bytes) {

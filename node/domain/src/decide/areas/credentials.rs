@@ -66,7 +66,11 @@ impl State {
         let policies: Vec<_> = user.grants.policies.iter().cloned().chain(self.areas.entities.login_policies(&name)).collect();
         let mut rules = self.policies_of(&policies, &user.grants.roles).flat_map(PolicyView::native_rules);
         rules.any(|rule| !rule.deny && rule.capabilities.has(Capability::Approve))
-            || self.areas.break_glass.profiles().any(|profile| profile.is_approver_or_reviewer(&name))
+            || self
+                .areas
+                .break_glass
+                .profiles()
+                .any(|profile| profile.is_approver_or_reviewer(&name) || self.decides_as_member(profile, &name))
     }
 }
 

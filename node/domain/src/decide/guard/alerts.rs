@@ -40,7 +40,7 @@ pub(crate) fn approval_request(
     if state.members().level() < MAINTENANCE_LEVEL {
         return None;
     }
-    let requester = state.display_name(requester.as_str()).unwrap_or_else(|| requester.to_string());
+    let requester = state.label(requester);
     let reason = if reason.is_empty() { String::new() } else { format!(" Reason: {reason}") };
     let text = format!(
         "{requester} requests approval: {summary}. Review it with `holdfast {noun} get {id}`, then run \

@@ -14,7 +14,7 @@ use crate::{
 
 const PUT_EXAMPLES: &str = "\
 Examples:
-  holdfast break-glass profile put production-db --requester role:on-call --policy db-read --approver ben,cleo,dan
+  holdfast break-glass profile put production-db --requester group:on-call --policy db-read --approver ben,cleo,dan
   holdfast break-glass profile put production-db --requester ana --policy db-read --approver ben,cleo --require-signature --key ben=ben.pub --key cleo=cleo.pub
 
 Replacing a profile ends its open requests and active grants.";
@@ -52,13 +52,13 @@ pub(crate) struct Put {
     /// What the profile is for.
     #[arg(long, value_name = "TEXT")]
     description: Option<String>,
-    /// Who may request access: a person, or role:NAME for everyone with that role.
+    /// Who may request access: a person, group:NAME for its members, or role:NAME for everyone with that role.
     #[arg(long = "requester", value_name = "WHO", value_delimiter = ',', required = true)]
     requesters: Vec<String>,
     /// A policy of the grant.
     #[arg(long = "policy", value_name = "NAME", value_delimiter = ',', required = true)]
     policies: Vec<String>,
-    /// A person who may approve, by user name, LDAP name or email address.
+    /// A person who may approve, by user name, LDAP name or email address, or group:NAME for its members.
     #[arg(long = "approver", value_name = "USER", value_delimiter = ',', required = true)]
     approvers: Vec<String>,
     /// How many different people must approve; at least 2.
@@ -76,7 +76,7 @@ pub(crate) struct Put {
     /// An approver's Ed25519 public keys for signing, one per line of the file.
     #[arg(long = "key", value_name = "NAME=FILE")]
     keys: Vec<String>,
-    /// A person who may sign off the review [default: the approvers].
+    /// A person or group:NAME who may sign off the review [default: the approvers].
     #[arg(long = "reviewer", value_name = "USER", value_delimiter = ',')]
     reviewers: Vec<String>,
     /// Time from the end of a grant until its review is overdue [default: 3d].

@@ -1,6 +1,6 @@
 //! Approves and denies break-glass requests. Several logins of one person give only one approval.
 
-use super::{alerts, check_status, cleanup, parse_line, people, readiness, step_event};
+use super::{alerts, check_status, cleanup, groups, parse_line, people, readiness, step_event};
 use crate::areas::break_glass::{Approval, Approver, ClosureKind, Incident, Signature, Status, Step};
 use crate::decide::two_person::{ApprovalKind, ApprovalRequest};
 use crate::decide::{Approvers, CommandReply, DecideResult, RequestContext};
@@ -24,9 +24,10 @@ impl State {
         let requester = &incident.request.requester;
         let mut valid: Vec<&PrincipalName> = Vec::new();
         for name in given {
-            let is_eligible = |approver: &Approver| readiness::why_ineligible(self, profile, approver, Some(requester)).is_none();
+            let is_eligible = |approver: Approver| readiness::why_ineligible(self, profile, &approver, Some(requester)).is_none();
+            let is_tied = valid.iter().any(|other| groups::why_approvers_tied(self, profile, name, other).is_some());
             let is_another = !valid.iter().copied().chain([requester]).any(|other| self.are_one_person(name, other, now));
-            if is_another && profile.approver(name).is_some_and(is_eligible) {
+            if is_another && !is_tied && self.profile_approver(profile, name).is_some_and(is_eligible) {
                 valid.push(name);
             }
         }
@@ -35,12 +36,14 @@ impl State {
 
     /// Who has validly approved a request that is waiting, or could.
     #[must_use]
-    pub fn eligible_approvers<'a>(&self, incident: &'a Incident, now: Stamp) -> Vec<&'a PrincipalName> {
-        let named = incident.request.profile.approvers.iter().map(|approver| &approver.name);
-        let approvers = Approvers::among(self, named.clone(), now, |_| true);
+    pub fn eligible_approvers(&self, incident: &Incident, now: Stamp) -> Vec<PrincipalName> {
+        let listed = groups::approvers(self, &incident.request.profile);
+        let names: Vec<&PrincipalName> = listed.iter().map(|approver| &approver.name).collect();
+        let approvers = Approvers::among(self, names.iter().copied(), now, |_| true);
         let able = approvers.passing(|_| true, |ctx| check_approve(ctx, incident).is_ok(), usize::MAX);
         let valid = self.valid_approvals(incident, now);
-        named.filter(|name| valid.contains(name) || able.contains(name)).collect()
+        let unlisted = valid.iter().copied().filter(|name| !names.contains(name));
+        names.iter().copied().filter(|name| valid.contains(name) || able.contains(name)).chain(unlisted).cloned().collect()
     }
 }
 
@@ -57,7 +60,12 @@ pub(super) fn approve(
     let approver = check_approve(ctx, incident)?;
     let comment = parse_line("comment", comment)?;
     if signature.is_some_and(|signature| !approver.ssh_keys.contains(&signature.key)) {
-        return Err(people::denial(ctx, "approve", incident, format!("the profile does not list the signing key for {who}")));
+        return Err(people::denial(
+            ctx,
+            "approve",
+            incident,
+            format!("the profile does not list the signing key for {}", state.label(who)),
+        ));
     }
     if signature.is_none() && request.profile.require_signature {
         return Err(people::denial(ctx, "approve", incident, "the profile requires an SSH signature: sign the request's text"));
@@ -82,7 +90,7 @@ pub(super) fn approve(
 }
 
 /// The caller's entry in the profile, if they can approve now.
-pub(super) fn check_approve<'a>(ctx: &RequestContext<'_>, incident: &'a Incident) -> Result<&'a Approver, Rejection> {
+pub(super) fn check_approve(ctx: &RequestContext<'_>, incident: &Incident) -> Result<Approver, Rejection> {
     let state = ctx.state;
     let request = &incident.request;
     let now = ctx.context.stamp;
@@ -103,7 +111,7 @@ pub(super) fn check_approve<'a>(ctx: &RequestContext<'_>, incident: &'a Incident
     };
     let why = people::why_weak_login(ctx.token, &request.profile)
         .map(str::to_owned)
-        .or_else(|| readiness::why_ineligible(state, &request.profile, approver, Some(&request.requester)))
+        .or_else(|| readiness::why_ineligible(state, &request.profile, &approver, Some(&request.requester)))
         .or_else(|| ctx.check_approval(&approval).err().map(|refusal| refusal.to_string()));
     if let Some(why) = why {
         return Err(denied(why));
@@ -111,13 +119,16 @@ pub(super) fn check_approve<'a>(ctx: &RequestContext<'_>, incident: &'a Incident
     if incident.approvals.iter().any(|approval| approval.by == *who) {
         return Err(denied("you have already approved it, and each person counts once".to_owned()));
     }
-    match state.valid_approvals(incident, now).into_iter().find(|other| state.are_one_person(who, other, now)) {
-        Some(other) => Err(denied(format!(
-            "{other} has already approved it, and you count as one person: one created the other's login or token, or both \
-             are logins of one entity"
-        ))),
-        None => Ok(approver),
+    let valid = state.valid_approvals(incident, now);
+    if let Some(other) = valid.iter().find(|other| state.are_one_person(who, other, now)) {
+        return Err(denied(format!(
+            "{} has already approved it, and you count as one person: one created the other's login or token, or both are logins \
+             of one entity",
+            state.label(other)
+        )));
     }
+    let tie = valid.iter().find_map(|other| groups::why_approvers_tied(state, &request.profile, who, other));
+    tie.map_or(Ok(approver), |why| Err(denied(why)))
 }
 
 pub(super) fn deny(ctx: &RequestContext<'_>, incident: &Incident, reason: &str) -> DecideResult {
@@ -133,9 +144,11 @@ pub(super) fn check_deny(ctx: &RequestContext<'_>, incident: &Incident) -> Resul
     check_status(ctx, incident, &[Status::Pending, Status::Approved])
 }
 
-fn named_approver<'a>(ctx: &RequestContext<'_>, incident: &'a Incident, step: &str) -> Result<&'a Approver, Rejection> {
+fn named_approver(ctx: &RequestContext<'_>, incident: &Incident, step: &str) -> Result<Approver, Rejection> {
     let profile = &incident.request.profile;
-    let named = profile.approver(&ctx.token.principal).filter(|_| people::is_approver_or_reviewer(ctx.state, profile, ctx.token));
-    named
+    let who = &ctx.token.principal;
+    let is_absent = profile.approver(who).is_some() && !readiness::is_present(ctx.state, profile, who);
+    let approver = ctx.state.profile_approver(profile, who).filter(|_| people::is_login(ctx.token) && !is_absent);
+    approver
         .ok_or_else(|| people::denial(ctx, step, incident, "only the profile's approvers can, with the token of their own login"))
 }

@@ -2,7 +2,7 @@
 
 use proto_time::duration::single_unit;
 
-use super::{alerts, check_status, cleanup, is_control, people, readiness, requests, step_event};
+use super::{alerts, check_status, cleanup, groups, is_control, people, readiness, requests, step_event};
 use crate::areas::break_glass::{Closure, ClosureKind, Effect, Grant, Incident, RequestKind, Review, Status, Step};
 use crate::decide::identity::admit;
 use crate::decide::{CommandReply, DecideResult, RequestContext};
@@ -161,15 +161,19 @@ fn why_not_reviewer(ctx: &RequestContext<'_>, incident: &Incident) -> Option<&'s
                 || reviewer.why_same_by_reset(&requester.since(request.requested)).is_some()
         }
     };
-    let is_named = profile.all_reviewers().contains(&who) && people::is_approver_or_reviewer(state, profile, token);
+    let is_named = profile.all_reviewers().contains(&who) && readiness::is_present(state, profile, who);
+    let is_reviewer = people::is_login(token) && (is_named || groups::reviews_as_member(state, profile, who, &request.requester));
     if is_requester || state.restricting_grant(&token.accessor).is_some() {
         Some(
             "a person other than the requester must, with a login that the requester did not create and that no reset ties to theirs",
         )
-    } else if state.has_indirect_login(token) && !(people::is_login(token) && readiness::is_present(state, profile, who)) {
+    } else if !is_reviewer
+        && state.has_indirect_login(token)
+        && !(people::is_login(token) && readiness::is_present(state, profile, who))
+    {
         Some("a person must, not a machine")
     } else {
-        (!is_named && !people::governs(ctx, profile))
+        (!is_reviewer && !people::governs(ctx, profile))
             .then_some("only the profile's reviewers and callers with governance on it can")
     }
 }

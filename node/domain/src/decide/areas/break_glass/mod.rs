@@ -3,7 +3,7 @@
 //! | file | decides |
 //! |---|---|
 //! | `profiles`, `readiness` | which profiles are accepted, and whether enough approvers are left |
-//! | `people` | who may see, request, approve and review |
+//! | `people`, `groups` | who may see, request, approve and review |
 //! | `requests`, `approvals`, `grants` | the life of a request |
 //! | `restrictions`, `usage` | what a grant may do, and what its report shows |
 //! | `cleanup` | what the leader does by itself |
@@ -12,6 +12,7 @@ mod alerts;
 mod approvals;
 mod cleanup;
 mod grants;
+mod groups;
 mod outage;
 mod people;
 mod profiles;

@@ -43,9 +43,11 @@ impl State {
         let mut strict = self.areas.break_glass.profiles().filter(|profile| profile.require_mfa);
         strict.find(|profile| {
             profile.is_approver_or_reviewer(&token.principal)
+                || self.decides_as_member(profile, &token.principal)
                 || profile.requesters.iter().any(|requester| match requester {
                     Requester::Person(name) => *name == token.principal,
                     Requester::Role(role) => token.roles.contains(role),
+                    Requester::Group(group) => self.is_referenced_member(group, profile.updated, &token.principal),
                 })
         })
     }
@@ -74,14 +76,15 @@ pub(super) fn is_requester(state: &State, profile: &Profile, token: &Token) -> b
     let is_match = |requester: &Requester| match requester {
         Requester::Person(name) => *name == token.principal && readiness::can_request(state, profile, name),
         Requester::Role(role) => token.roles.contains(role),
+        Requester::Group(group) => state.is_referenced_member(group, profile.updated, &token.principal),
     };
     is_login(token) && profile.requesters.iter().any(is_match)
 }
 
 pub(super) fn is_approver_or_reviewer(state: &State, profile: &Profile, token: &Token) -> bool {
     let who = &token.principal;
-    let is_named = profile.is_approver_or_reviewer(who);
-    is_named && is_login(token) && readiness::is_present(state, profile, who)
+    let is_named = profile.is_approver_or_reviewer(who) && readiness::is_present(state, profile, who);
+    is_login(token) && (is_named || state.decides_as_member(profile, who))
 }
 
 /// Whether its holder logged in as a person. Anyone with `tokens` can create a token in another name, so such a token proves nothing.

@@ -8,6 +8,7 @@ use crate::guard::{AlertKind, Severity};
 use crate::ids::IdentityName;
 use crate::policy::Capability;
 use crate::rejection::{ObjectKind, Rejection};
+use crate::state::is_group_reference;
 use std::sync::Arc;
 
 pub(super) fn put(ctx: &RequestContext<'_>, profile: &Profile) -> DecideResult {
@@ -61,10 +62,15 @@ pub(super) fn not_found(name: &IdentityName) -> Rejection {
 /// Refuses a profile that names someone who cannot take part, or with which a request could not succeed.
 fn check_people(ctx: &RequestContext<'_>, profile: &Profile) -> Result<(), Rejection> {
     let state = ctx.state;
+    for group in profile.groups() {
+        state.check_group_references()?;
+        state.referenced_group(group, profile.updated).ok_or_else(|| Rejection::missing(ObjectKind::Group, group))?;
+    }
     let mut deciders = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.reviewers);
-    if let Some(name) = deciders.find(|name| !readiness::is_present(state, profile, name)) {
+    if let Some(name) = deciders.find(|name| !is_group_reference(name) && !readiness::is_present(state, profile, name)) {
         return Err(Rejection::invalid(format!(
-            "{name} cannot approve or review: that needs an enabled user, or an OIDC or LDAP login"
+            "{} cannot approve or review: that needs an enabled user, or an OIDC or LDAP login",
+            state.label(name)
         )));
     }
     readiness::check_threshold(state, profile, None)?;
@@ -77,9 +83,14 @@ fn check_people(ctx: &RequestContext<'_>, profile: &Profile) -> Result<(), Rejec
                 )));
             }
             Requester::Person(name) if profile.reviewers == std::slice::from_ref(name) => {
-                return Err(Rejection::invalid(format!("{name} cannot review their own request: add another reviewer")));
+                return Err(Rejection::invalid(format!(
+                    "{} cannot review their own request: add another reviewer",
+                    state.label(name)
+                )));
             }
             Requester::Person(name) => readiness::check_threshold(state, profile, Some(name))?,
+            // Its members change, so one who cannot get enough approvals is only a warning.
+            Requester::Group(_) => {}
         }
     }
     Ok(())

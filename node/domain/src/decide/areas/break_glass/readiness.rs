@@ -1,12 +1,14 @@
 //! Checks whether a break-glass (emergency access) profile is usable: whether the people it names can still log in, and whether
 //! each requester has enough independent approvers.
 
+use super::groups;
 use crate::areas::administration::Grantee;
 use crate::areas::break_glass::{Approver, Profile, Requester};
-use crate::identity::{LoginSource, user_principal};
-use crate::ids::PrincipalName;
+use crate::identity::{Issuer, LoginSource, user_principal};
+use crate::ids::{PrincipalName, RoleName};
+use crate::limits;
 use crate::rejection::Rejection;
-use crate::state::{NameMatch, State};
+use crate::state::{NameMatch, State, is_group_reference};
 use std::collections::BTreeSet;
 
 impl State {
@@ -15,14 +17,11 @@ impl State {
     pub fn break_glass_warnings(&self, profile: &Profile) -> Vec<String> {
         let missing = profile.policies.iter().filter(|name| self.policy(name).is_none());
         let mut warnings: Vec<String> = missing.map(|name| format!("policy {name} does not exist")).collect();
-        warnings.extend(profile.approvers.iter().filter_map(|approver| why_unavailable(self, profile, approver)));
-        let absent = profile.reviewers.iter().filter(|name| !is_present(self, profile, name));
+        let approvers = groups::approvers(self, profile);
+        warnings.extend(approvers.iter().filter_map(|approver| why_unavailable(self, profile, approver)));
+        let absent = profile.reviewers.iter().filter(|name| !is_group_reference(name) && !is_present(self, profile, name));
         warnings.extend(absent.map(|name| why_absent(self, profile, "reviewer", name)));
-        let named = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.reviewers).collect::<BTreeSet<_>>();
-        let is_unseen = |name: &&PrincipalName| {
-            self.find_person(name.as_str()).ok().flatten().is_some_and(|found| found.matched == NameMatch::Unseen)
-        };
-        warnings.extend(named.into_iter().filter(is_unseen).map(|name| format!("{name} has never logged in: check the name")));
+        warnings.extend(unmatched_names(self, profile));
         let external = requesters(self, profile).into_iter().filter(|name| profile.require_mfa && self.issuer_of(name).is_some());
         warnings.extend(
             external
@@ -30,11 +29,12 @@ impl State {
                 .filter(|why| !warnings.contains(why))
                 .collect::<Vec<_>>(),
         );
-        match check_threshold(self, profile, None) {
+        match check_threshold_among(self, profile, &approvers, None) {
             Err(rejection) => warnings.push(rejection.to_string()),
             Ok(()) => {
-                let stuck =
-                    requesters(self, profile).into_iter().filter_map(|name| check_threshold(self, profile, Some(&name)).err());
+                let stuck = requesters(self, profile)
+                    .into_iter()
+                    .filter_map(|name| check_threshold_among(self, profile, &approvers, Some(&name)).err());
                 warnings.extend(stuck.map(|rejection| rejection.to_string()));
             }
         }
@@ -44,11 +44,42 @@ impl State {
     }
 }
 
+/// Warns of each principal, role and group that matches nobody.
+fn unmatched_names(state: &State, profile: &Profile) -> Vec<String> {
+    let mut named: BTreeSet<_> = profile.approvers.iter().map(|approver| &approver.name).chain(&profile.reviewers).collect();
+    let mut warnings = Vec::new();
+    for requester in &profile.requesters {
+        match requester {
+            // The login of a job leaves no trace once its token has expired.
+            Requester::Person(name) if state.issuer_of(name).is_some_and(Issuer::is_interactive) => {
+                named.insert(name);
+            }
+            Requester::Role(role) if !is_role_given(state, role) => warnings.push(format!(
+                "role:{role} matches nobody, because no user or login role has that role. Name a provider's group as group:NAME"
+            )),
+            _ => {}
+        }
+    }
+    let is_unseen = |name: &&PrincipalName| {
+        !is_group_reference(name)
+            && state.find_person(name.as_str()).ok().flatten().is_some_and(|found| found.matched == NameMatch::Unseen)
+    };
+    warnings.extend(named.into_iter().filter(is_unseen).map(|name| format!("{name} has never logged in: check the name")));
+    warnings.extend(profile.groups().into_iter().filter_map(|group| groups::why_empty(state, profile, group)));
+    warnings
+}
+
+fn is_role_given(state: &State, role: &RoleName) -> bool {
+    let identity = &state.identity;
+    identity.users().any(|user| !user.disabled && user.grants.roles.contains(role))
+        || identity.issuers().any(|issuer| issuer.grants.roles.contains(role))
+}
+
 /// Warns of unconfirmed identity provider changes, after which the two-person rule treats new logins through that provider as one
 /// person. This is only a warning, because sessions from before the change are still independent.
 fn unconfirmed_providers(state: &State, profile: &Profile) -> BTreeSet<String> {
     let mut people = requesters(state, profile);
-    people.extend(profile.approvers.iter().map(|approver| approver.name.clone()));
+    people.extend(groups::approvers(state, profile).into_iter().map(|approver| approver.name));
     let changes = people.iter().filter_map(Grantee::from_principal).filter_map(|role| state.unconfirmed_change(&role));
     changes.map(|change| format!("new logins count as one person, because {}", state.explain_provider_change(change))).collect()
 }
@@ -63,11 +94,12 @@ fn unproven_factors(state: &State, profile: &Profile) -> Vec<String> {
     }
     let is_unproven =
         |name: &PrincipalName| state.has_second_factor(name) == Some(false) && why_no_second_factor(state, name).is_none();
-    let mut proven = profile.clone();
+    let approvers = groups::approvers(state, profile);
+    let mut proven = approvers.clone();
     let mut needed = requesters(state, profile);
-    proven.approvers.retain(|approver| !is_unproven(&approver.name));
-    if needed.iter().map(Some).chain([None]).any(|requester| check_threshold(state, &proven, requester).is_err()) {
-        needed.extend(profile.approvers.iter().map(|approver| approver.name.clone()));
+    proven.retain(|approver| !is_unproven(&approver.name));
+    if needed.iter().map(Some).chain([None]).any(|requester| check_threshold_among(state, profile, &proven, requester).is_err()) {
+        needed.extend(approvers.into_iter().map(|approver| approver.name));
     }
     needed.retain(is_unproven);
     let advice = "check that the provider sends the role's mfa_claims";
@@ -94,12 +126,28 @@ pub(super) fn can_request(state: &State, profile: &Profile, name: &PrincipalName
 /// Checks that the profile has enough eligible, independent approvers. If `requester` is given, approvers who may be the same
 /// person as the requester are excluded.
 pub(super) fn check_threshold(state: &State, profile: &Profile, requester: Option<&PrincipalName>) -> Result<(), Rejection> {
+    check_threshold_among(state, profile, &groups::approvers(state, profile), requester)
+}
+
+/// Like `check_threshold`, with only these of the profile's approvers. The named ones come first.
+pub(super) fn check_threshold_among(
+    state: &State,
+    profile: &Profile,
+    approvers: &[Approver],
+    requester: Option<&PrincipalName>,
+) -> Result<(), Rejection> {
     let mut reasons = Vec::new();
-    let mut candidates = Vec::new();
-    for approver in &profile.approvers {
-        match why_ineligible(state, profile, approver, requester) {
+    let mut candidates: Vec<&PrincipalName> = Vec::new();
+    for approver in approvers {
+        let name = &approver.name;
+        // This runs for each requester, so a large group is not examined to its end.
+        if profile.approver(name).is_none() && has_enough(state, profile, &candidates) {
+            break;
+        }
+        let tie = || candidates.iter().find_map(|other| groups::why_tied(state, profile, name, other));
+        match why_ineligible(state, profile, approver, requester).or_else(tie) {
             Some(why) => reasons.push(why),
-            None => candidates.push(&approver.name),
+            None => candidates.push(name),
         }
     }
     let (people, ties) = state.different_people(candidates, profile.approvals as usize);
@@ -107,6 +155,8 @@ pub(super) fn check_threshold(state: &State, profile: &Profile, requester: Optio
     if people.len() >= profile.approvals as usize {
         return Ok(());
     }
+    let named_groups = profile.approvers.iter().map(|approver| &approver.name).filter(|name| is_group_reference(name));
+    reasons.extend(named_groups.filter_map(|group| groups::why_empty(state, profile, group)));
     let request = requester.map_or_else(|| "a request".to_owned(), |name| format!("a request of {}", state.label(name)));
     let reasons = if reasons.is_empty() { String::new() } else { format!(" ({})", reasons.join("; ")) };
     Err(Rejection::invalid(format!(
@@ -117,6 +167,11 @@ pub(super) fn check_threshold(state: &State, profile: &Profile, requester: Optio
     )))
 }
 
+fn has_enough(state: &State, profile: &Profile, candidates: &[&PrincipalName]) -> bool {
+    let needed = profile.approvals as usize;
+    candidates.len() >= needed && state.different_people(candidates.to_vec(), needed).0.len() >= needed
+}
+
 /// Returns the reason why an approver cannot approve, or `None` if they can. Without a `requester`, only the approver's own
 /// login, second factor and SSH keys are checked.
 pub(super) fn why_ineligible(
@@ -125,11 +180,13 @@ pub(super) fn why_ineligible(
     approver: &Approver,
     requester: Option<&PrincipalName>,
 ) -> Option<String> {
-    why_unavailable(state, profile, approver).or_else(|| why_related(state, &approver.name, requester?))
+    why_unavailable(state, profile, approver)
+        .or_else(|| why_related(state, &approver.name, requester?))
+        .or_else(|| groups::why_tied(state, profile, &approver.name, requester?))
 }
 
 fn why_unavailable(state: &State, profile: &Profile, Approver { name, ssh_keys }: &Approver) -> Option<String> {
-    if !is_present(state, profile, name) {
+    if profile.approver(name).is_some() && !is_present(state, profile, name) {
         return Some(why_absent(state, profile, "approver", name));
     }
     let without_mfa = profile.require_mfa.then(|| why_no_second_factor(state, name)).flatten();
@@ -160,7 +217,7 @@ fn why_no_second_factor(state: &State, name: &PrincipalName) -> Option<String> {
 /// Returns the reason why the approver and the requester may be the same person, or `None` if they are independent.
 fn why_related(state: &State, approver: &PrincipalName, requester: &PrincipalName) -> Option<String> {
     if state.areas.entities.all_logins_of(requester).contains(approver) {
-        return Some(format!("{approver} is the requester"));
+        return Some(format!("{} is the requester", state.label(approver)));
     }
     let controls_login = || {
         let token = state.next_login_token(approver).filter(|token| !state.has_root(token))?;
@@ -171,10 +228,14 @@ fn why_related(state: &State, approver: &PrincipalName, requester: &PrincipalNam
     controls_login().or_else(|| state.why_tied_by_name(approver, requester))
 }
 
-/// Returns the requesters whom the profile names directly, and the enabled users who hold one of its requester roles.
+/// Returns the requesters whom the profile names directly, the enabled users who hold one of its requester roles, and the
+/// first members of its groups.
 pub(super) fn requesters(state: &State, profile: &Profile) -> BTreeSet<PrincipalName> {
     let expand = |requester: &Requester| match requester {
         Requester::Person(name) => vec![name.clone()],
+        Requester::Group(group) => {
+            groups::members(state, profile, group).into_iter().take(limits::BREAK_GLASS_PEOPLE_MAX).collect()
+        }
         Requester::Role(role) => {
             let users = state.identity.users().filter(|user| !user.disabled && user.grants.roles.contains(role));
             users.map(|user| user_principal(&user.name)).collect()

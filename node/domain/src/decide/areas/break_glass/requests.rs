@@ -2,7 +2,7 @@
 
 use super::{alerts, check_status, cleanup, parse_line, people, profiles, readiness, step_event, to_event};
 use crate::areas::break_glass::{
-    AccessRequest, BreakGlassEvent, ClosureKind, Grant, Incident, Profile, RequestKind, Status, Step, audit_tag,
+    AccessRequest, BreakGlassEvent, ClosureKind, Grant, Incident, Profile, RequestKind, Requester, Status, Step, audit_tag,
 };
 use crate::decide::{CommandReply, DecideResult, RequestContext, quota};
 use crate::event::Event;
@@ -122,7 +122,9 @@ pub(super) fn check_requester(ctx: &RequestContext<'_>, profile: &Profile, is_dr
     let why = if let Some(why) = people::why_weak_login(ctx.token, profile) {
         why.to_owned()
     } else if !people::is_requester(state, profile, ctx.token) {
-        "the profile does not name you as a requester".to_owned()
+        let has_group = profile.requesters.iter().any(|requester| matches!(requester, Requester::Group(_)));
+        let advice = if has_group { ". If you have just joined one of its groups at your provider, log in again" } else { "" };
+        format!("the profile does not name you as a requester{advice}")
     } else if let Some(id) = state.areas.break_glass.incidents().find(is_overdue).map(|overdue| overdue.id()) {
         format!("the review of your request {id} is overdue: ask a reviewer to run `holdfast break-glass review {id}`")
     } else {
@@ -177,8 +179,9 @@ fn check_quota(ctx: &RequestContext<'_>, profile: &IdentityName) -> Result<(), R
         .count();
     if unused >= limits::BREAK_GLASS_UNUSED_REQUESTS_MAX {
         return Err(Rejection::Limit(format!(
-            "{who} made {unused} requests with profile {profile} within an hour and activated none of them: wait, or let \
-             another requester ask"
+            "{} made {unused} requests with profile {profile} within an hour and activated none of them: wait, or let \
+             another requester ask",
+            state.label(who)
         )));
     }
     let is_unfinished = |incident: &&Arc<Incident>| !is_finished(state, incident, now);

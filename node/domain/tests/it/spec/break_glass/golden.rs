@@ -98,6 +98,7 @@ fn events() -> Vec<(String, BreakGlassEvent)> {
     let subject = || "subject".to_owned();
     let stepped = |step| E::Stepped { subject: subject(), id: 57, step: Box::new(step) };
     let exposures = ExposureState::ALL[..5].iter().map(|state| (key(), *state)).collect();
+    let with_group = Profile { requesters: vec![Requester::Group(principal("group:sre"))], ..profile() };
     let fixed = [
         ("ProfilePut", E::ProfilePut { subject: subject(), profile: full_profile() }),
         ("ProfileDeleted", E::ProfileDeleted { subject: subject(), name: name("db") }),
@@ -111,6 +112,7 @@ fn events() -> Vec<(String, BreakGlassEvent)> {
         ("Reminded", stepped(Step::Reminded)),
         ("CleanedUp", stepped(Step::CleanedUp { exposures, is_complete: true })),
         ("Reviewed", stepped(Step::Reviewed(signed_off()))),
+        ("ProfilePutWithGroup", E::ProfilePut { subject: subject(), profile: Arc::new(with_group) }),
     ];
     let requested = RequestKind::ALL.iter().map(|kind| {
         (format!("Requested{kind:?}"), E::Requested { subject: subject(), request: access_request(*kind), replaces: Some(2) })

@@ -100,7 +100,7 @@ fn a_profile_warns_until_logins_prove_a_second_factor_but_accepts_requests() {
         world.and(proves("ana")).and(by("ana", request())).and(proves("ben")).and(proves("cat")).and(by("ben", approve()));
     assert_eq!(warnings(&world), Vec::<String>::new());
     let incident = world.state.areas().break_glass.incidents().next_back().unwrap();
-    assert_eq!(world.state.eligible_approvers(incident, world.now), [&principal(BEN), &principal(CAT)]);
+    assert_eq!(world.state.eligible_approvers(incident, world.now), [principal(BEN), principal(CAT)]);
 }
 
 #[test]
