@@ -3,8 +3,12 @@
 test_people.py has the controls. These are the other commands, and the names that are hard to resolve.
 """
 
+import json
 import shlex
+import threading
 from dataclasses import replace
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from queue import Queue
 
 import pytest
 from team import ADMIN
@@ -175,6 +179,90 @@ def test_a_profile_says_whether_it_survives_an_outage_of_the_provider(company, o
     local = "--policy ledger --requester cleo --approver approver-password,reviewer-password"
     assert "It works while" in company.sh(ADMIN, f"holdfast break-glass profile put names {local} 2>&1")
     company.sh(ADMIN, "holdfast break-glass profile delete names")
+
+
+@pytest.fixture
+def notifications(company):
+    """The break-glass alerts that a webhook receives."""
+    received = Queue()
+
+    class Handler(BaseHTTPRequestHandler):
+        def do_POST(self):
+            received.put(json.loads(self.rfile.read(int(self.headers["content-length"]))))
+            self.send_response(204)
+            self.end_headers()
+
+    with HTTPServer(("127.0.0.1", 0), Handler) as server:
+        thread = threading.Thread(target=server.serve_forever, args=[0.05])
+        thread.start()
+        sink = f"names --webhook http://127.0.0.1:{server.server_port}/ --kind break-glass --secret-stdin"
+        try:
+            company.sh(ADMIN, f"echo a-signing-key-for-this-test | holdfast alert sink put {sink}")
+            yield received
+            company.sh(ADMIN, "holdfast alert sink delete names --yes")
+        finally:
+            server.shutdown()
+            thread.join()
+
+
+def test_groups_break_glass_and_nobody_is_shown_as_a_raw_principal(company, orla, notifications):
+    groups = "--requester group:ledger --approver group:access-admins --reviewer group:web-leads"
+    company.login("ivy", "max", "lee")
+    assert company.json(ADMIN, f"holdfast break-glass profile put rota --policy ledger {groups}")["warnings"] == []
+    request = company.json(ORLA.name, "holdfast break-glass request rota --reason INC-2")["id"]
+    denials = [
+        output(company, command, DENIED, who=ORLA.name)
+        for command in (f"break-glass approve {request}", "get production:door/key", "get staging:app/key", "user list")
+    ]
+    for approver in ("ivy", "max"):
+        company.sh(approver, f"holdfast break-glass approve {request}")
+    company.sh(ORLA.name, f"holdfast break-glass activate {request} && holdfast break-glass end {request}")
+    output(company, f"break-glass review {request} --notes fine", DENIED, who="ivy")
+    company.sh("lee", f"holdfast break-glass review {request} --notes fine")
+    company.sh(ADMIN, "holdfast break-glass profile delete rota")
+
+    sent = [notifications.get(timeout=30)]
+    while sent[-1]["subject"] != "break-glass profile rota deleted":
+        sent.append(notifications.get(timeout=30))
+    about_request = [alert["text"] for alert in sent if alert["subject"].startswith(f"break-glass {request} ")]
+    assert len(about_request) == 5
+    for text in [*denials, *about_request]:
+        assert SHOWN in text and "jwt/" not in text, text
+    assert "jwt/oidc" not in company.sh(ADMIN, "holdfast alert list")
+    # Programs still get the principal.
+    approved = next(alert for alert in sent if "approved by" in alert["subject"])
+    assert "jwt/" in approved["subject"] and "ivy@example.org" in approved["subject_name"]
+    assert orla in {record["actor"] for record in records(company, f"--actor group:ledger --subject break-glass:{request}")}
+
+
+def records(company, flags):
+    return company.json(ADMIN, f"holdfast audit query {flags}")["records"]
+
+
+def test_a_group_that_matches_nobody_is_refused_and_a_role_is_warned_of(company):
+    put = "break-glass profile put nobody --policy ledger --approver approver-password,reviewer-password --requester"
+    output(company, f"{put} group:nobody", NOT_FOUND)
+    output(company, "audit query --actor group:nobody", NOT_FOUND)
+    company.sh(ADMIN, "holdfast role put nobody --policy ledger")
+    assert "role:nobody matches nobody" in output(company, f"{put} role:nobody", 0)
+    company.sh(ADMIN, "holdfast break-glass profile delete nobody; holdfast role delete nobody --yes")
+
+
+def test_an_auditor_finds_an_offboarding_by_the_address_and_reads_names(company):
+    leaver = Person("raj", "oidc", ["ledger"])
+    join(company, leaver)
+    assert "entity_" not in company.sh(ADMIN, "holdfast group get ledger")
+    company.sh(ADMIN, f"holdfast offboard {leaver.email} --revoke --yes")
+    found = {record["operation"]: record for record in records(company, f"--subject {leaver.email}")}
+    assert found["offboard.apply"]["subject"].startswith("jwt/")
+    assert found["entity.put"]["subject"].startswith("entity/entity_")
+    assert found["entity.put"]["subject_name"] == f"entity of {leaver.email} (oidc)"
+    query = f"audit query --subject {leaver.email} --operation entity.put"
+    assert f"entity of {leaver.email}" in output(company, f"{query} --format csv --names", 0)
+    table = output(company, query, 0)
+    assert f"entity of {leaver.email}" in table and "left out" not in table
+    assert "records of other environments and of the system" in output(company, f"{query} -e production", 0)
+    assert "nobody has the name" in output(company, "audit query --subject rja@example.org", 0)
 
 
 def test_a_simulation_judges_the_requests_of_someone_who_has_logged_out(company):

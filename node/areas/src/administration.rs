@@ -10,7 +10,7 @@ use node_domain::areas::{AreaCommand, AreaSystemCommand};
 use node_domain::ids::{IdentityName, PolicyName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, State};
-use node_services::api::admin_requests;
+use node_services::api::{admin_requests, people};
 use node_services::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use node_services::request::grpc::Routes;
 use node_services::request::{Call, Reply, ServiceContext, gated, served};
@@ -62,15 +62,18 @@ impl AdministrationService {
     async fn list_grants(&self, call: Call<v1::ListPolicyGrantsRequest>) -> Reply<v1::ListPolicyGrantsResponse> {
         let (caller, message) = self.0.receive(call, Operation::PolicyGrantList);
         let committed = self.0.submit(&caller, &message, Ok(command(AdministrationCommand::ListGrants))).await?;
-        let grants = committed.view.state.effective_grants().filter_map(to_proto).collect();
-        Ok(v1::ListPolicyGrantsResponse { grants, index: committed.index })
+        let grants: Vec<v1::ExpiringGrant> = committed.view.state.effective_grants().filter_map(to_proto).collect();
+        let names = grants.iter().flat_map(|grant| [&grant.grantee, &grant.requested_by]);
+        let display_names = people::display_names(&committed.view.state, names);
+        Ok(v1::ListPolicyGrantsResponse { grants, display_names, index: committed.index })
     }
 
     async fn end_grant(&self, call: Call<v1::EndGrantRequest>) -> Reply<v1::AdministrationResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::PolicyGrantEnd);
         // A leader of an earlier release cannot decode the command.
         let supported = self.0.view().state.check_feature(END_GRANT_LEVEL, "ending a temporary grant");
-        let parsed = supported.and_then(|()| parse_end(&message));
+        let grantee = admin_requests::resolve_grantee(&self.0, &caller, &message.grantee).await;
+        let parsed = supported.and(grantee).and_then(|grantee| parse_end(&v1::EndGrantRequest { grantee, ..message.clone() }));
         Ok(v1::AdministrationResponse { index: self.0.submit(&caller, &message, parsed.map(command)).await?.index })
     }
 

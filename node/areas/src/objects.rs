@@ -61,6 +61,7 @@ fn entity(state: &State, key: &ObjectKey) -> Option<v1::Entity> {
 fn group(state: &State, key: &ObjectKey) -> Option<v1::Group> {
     let entry = state.areas().entities.find(true, key.get("name"))?;
     let mut group = v1::Group { member_count: 0, ..entities::views::Views::new(state).group(entry)? };
+    group.display_names.clear();
     // The members of an external group are set by the identity provider, so they are not editable.
     if group.external {
         group.members.clear();

@@ -40,6 +40,7 @@ const fn needs(
 }
 
 const DEPENDENCIES: &[Dependency] = &[
+    needs("audit query", &["names"], &["format=csv"], "without --format csv"),
     needs("alert sink put", &["from", "to", "tls", "user", "oauth-token-url"], &["smtp"], "without --smtp"),
     needs("alert sink put", &["oauth-client-id", "oauth-scope"], &["oauth-token-url"], "without --oauth-token-url"),
     needs(

@@ -5,6 +5,7 @@ use node_domain::areas::entities::{Alias, Entities, EntityId, Entry, Provider};
 use node_domain::areas::people::LoginProfile;
 use node_domain::identity::Attributes;
 use node_domain::mount_names::APPROLE;
+use node_services::api::people;
 use proto::v1;
 use std::collections::BTreeMap;
 use uuid::Uuid;
@@ -45,7 +46,8 @@ impl Views<'_> {
     }
 
     pub(crate) fn group(&self, entry: &Entry) -> Option<v1::Group> {
-        Some(v1::Group { members: self.names(entry.group()?.entities.iter().copied()), ..self.group_summary(entry)? })
+        let members = self.names(entry.group()?.entities.iter().copied());
+        Some(v1::Group { display_names: people::display_names(self.state, &members), members, ..self.group_summary(entry)? })
     }
 
     /// A group without the names of its members.
@@ -62,6 +64,7 @@ impl Views<'_> {
             policies: strings(&group.policies),
             metadata: group.metadata.clone(),
             members: Vec::new(),
+            display_names: BTreeMap::new(),
             member_count: u32::try_from(group.entities.len()).unwrap_or(u32::MAX),
             subgroups: self.names(group.groups.iter().copied()),
             parents: self.parents(entry),

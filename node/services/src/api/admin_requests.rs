@@ -26,6 +26,9 @@ pub fn parse_grant(message: &v1::GrantPoliciesRequest) -> Result<PolicyGrant, Re
 /// # Errors
 /// If the name is ambiguous, or if users can choose it themselves.
 pub async fn resolve_grantee(services: &ServiceContext, caller: &Caller, text: &str) -> Result<String, Rejection> {
+    if let Some(group) = node_domain::state::group_name(text) {
+        return Ok(Grantee::Group(group.to_owned()).to_string());
+    }
     let name = match Grantee::parse(text) {
         Ok(Grantee::Entity(name)) if services.view().state.areas().entities.find(false, &name).is_none() => name,
         Err(_) if !text.is_empty() => text.strip_prefix("user/").unwrap_or(text).to_owned(),

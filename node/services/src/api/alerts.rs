@@ -7,7 +7,7 @@ use node_core::status::Refused;
 use node_domain::guard::{Alert, AlertKind, GuardCommand, Outbox, Severity, Sink, SinkSpec};
 use node_domain::ids::SinkName;
 use node_domain::operation::{MAINTENANCE_LEVEL, Operation};
-use node_domain::{Command, ObjectKind, Rejection, limits};
+use node_domain::{Command, ObjectKind, Rejection, State, limits};
 use proto::v1;
 use std::sync::Arc;
 
@@ -33,7 +33,7 @@ impl AlertsService {
         };
         let limit = if message.limit == 0 { LIMIT_DEFAULT } else { (message.limit as usize).min(limits::ALERTS_MAX) };
         let mut alerts: Vec<_> =
-            outbox.alerts().rev().filter(wanted).take(limit).map(|alert| alert_to_proto(alert, outbox)).collect();
+            outbox.alerts().rev().filter(wanted).take(limit).map(|alert| alert_to_proto(&committed.view.state, alert)).collect();
         alerts.reverse();
         if message.id > 0 && alerts.is_empty() {
             return Err(Rejection::missing(ObjectKind::Alert, message.id).into());
@@ -103,14 +103,17 @@ fn parse_severity(word: &str) -> Result<Severity, Rejection> {
     if word.is_empty() { Ok(Severity::Warning) } else { Severity::parse(word) }
 }
 
-fn alert_to_proto(alert: &Alert, outbox: &Outbox) -> v1::Alert {
+fn alert_to_proto(state: &State, alert: &Alert) -> v1::Alert {
+    let outbox = &state.guard().outbox;
     let (by, at) = alert.acknowledged.as_ref().map(|(by, at)| (by.to_string(), at.as_ms())).unwrap_or_default();
+    let labels = [&alert.subject, &by].map(|text| (text.clone(), state.label_text(text)));
     v1::Alert {
+        display_names: labels.into_iter().filter(|(text, label)| text != label).collect(),
         id: alert.id,
         kind: alert.kind.word().to_owned(),
         severity: alert.severity.word().to_owned(),
         subject: alert.subject.clone(),
-        text: alert.text.clone(),
+        text: state.label_text(&alert.text),
         first_at_ms: alert.first.as_ms(),
         last_at_ms: alert.last.as_ms(),
         count: alert.count,

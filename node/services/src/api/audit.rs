@@ -9,6 +9,7 @@ mod feed;
 mod filter;
 pub(crate) mod lookup;
 mod moves;
+mod names;
 mod reader;
 mod search;
 
@@ -229,10 +230,14 @@ async fn export(
     Ok(())
 }
 
-/// Converts a record and adds the actor's current display name, so that records older than the person's profile get the name too.
+/// Converts a record and adds the current names of its actor and subject, so that records older than a person's profile get them too.
 fn to_proto_with_name(services: &ServiceContext, leaf: &Bytes) -> Reply<v1::AuditRecord> {
     let record = to_proto(leaf)?;
-    Ok(v1::AuditRecord { actor_name: people::display_name(&services.view().state, &record.actor), ..record })
+    let view = services.view();
+    // In an environment, the subject is a path.
+    let label = record.environment.is_empty().then(|| view.state.label_text(&record.subject));
+    let subject_name = label.filter(|label| *label != record.subject).unwrap_or_default();
+    Ok(v1::AuditRecord { actor_name: people::display_name(&view.state, &record.actor), subject_name, ..record })
 }
 
 fn to_proto(leaf: &Bytes) -> Reply<v1::AuditRecord> {
@@ -243,6 +248,7 @@ fn to_proto(leaf: &Bytes) -> Reply<v1::AuditRecord> {
         stamp_ms: leaf.stamp_us / 1000,
         actor: leaf.actor.to_owned(),
         actor_name: String::new(),
+        subject_name: String::new(),
         source: Source { program: "", ..source }.to_string(),
         program: source.program.to_owned(),
         epoch: leaf.epoch,

@@ -8,9 +8,10 @@ use crate::api::audit::coverage::SearchDepth;
 use crate::api::audit::offload_read;
 use crate::request::{Caller, ServiceContext};
 use node_core::archive::{ArchiveSearch, UnrestoredSearch};
+use node_domain::areas::entities::Entry;
 use node_domain::ids::PrincipalName;
 use node_domain::policy::{AccessContext, Capability};
-use node_domain::state::{Duplicate, FoundPerson, NameMatch};
+use node_domain::state::{Duplicate, FoundPerson, NameMatch, group_name};
 use node_domain::{Command, Rejection, State};
 use proto::v1;
 use std::collections::{BTreeMap, BTreeSet};
@@ -21,6 +22,9 @@ use tokio::time::Instant;
 /// How long the archive is searched for a name. It has no index, and a mistyped name must not read years of records.
 const ARCHIVE_SEARCH_MAX: Duration = Duration::from_secs(3);
 
+/// The most logins that a group may stand for in one request. The audit log is searched once for each.
+const GROUP_LOGINS_MAX: usize = 256;
+
 /// The principals that a name resolves to.
 pub type Logins = BTreeSet<PrincipalName>;
 
@@ -29,13 +33,13 @@ pub fn display_name(state: &State, principal: &str) -> String {
     state.display_name(principal).unwrap_or_default()
 }
 
-/// The display names of those principals that have one.
+/// How to show those of these principals, entities and groups whose names mean nothing to people.
 pub fn display_names<'a>(state: &State, principals: impl IntoIterator<Item = &'a String>) -> BTreeMap<String, String> {
-    principals.into_iter().filter_map(|principal| Some((principal.clone(), state.display_name(principal)?))).collect()
+    principals.into_iter().filter_map(|principal| Some((principal.clone(), state.readable_name(principal)?))).collect()
 }
 
-/// Resolves a name for a historical query: the person's logins, and the name itself, which may have been a deleted user's or a
-/// token's.
+/// Resolves a name for a historical query: the logins of the person or of the group's members, and the name itself, which may have
+/// been a deleted user's or a token's.
 ///
 /// # Errors
 /// If the name is ambiguous or unknown, and no record within `depth` has it as its actor.
@@ -50,6 +54,11 @@ pub async fn resolve_logins(
         return Err(Rejection::invalid("name a person or a principal"));
     }
     let literal = PrincipalName::parse(name.trim()).ok();
+    if let Some(group) = group_name(name).and_then(|name| state.find_group(name)) {
+        let mut logins = member_logins(caller, state, group)?;
+        logins.extend(literal);
+        return if logins.is_empty() { Err(Rejection::not_found("a member of", name.trim())) } else { Ok(logins) };
+    }
     let why = match state.person_named(name) {
         Ok(found) if found.matched != NameMatch::Unseen => return Ok(found.principals.into_iter().chain(literal).collect()),
         Ok(_) => FoundPerson::unknown(name),
@@ -67,6 +76,20 @@ pub async fn resolve_logins(
         (Some(false) | None, _) => return Err(why),
     }
     Ok(Logins::from([literal]))
+}
+
+/// The logins of a group's members. The state does not know who was a member earlier, and the caller is told so.
+fn member_logins(caller: &Caller, state: &State, group: &Entry) -> Result<Logins, Rejection> {
+    let logins = state.group_logins(group);
+    let name = group.name();
+    let count = logins.len();
+    if count > GROUP_LOGINS_MAX {
+        return Err(Rejection::Limit(format!(
+            "the group {name} has {count} logins, but one request covers at most {GROUP_LOGINS_MAX}: name a subgroup or a person"
+        )));
+    }
+    caller.warn(format!("this covers only the logins that are in the group {name} today ({count}), and no former members"));
+    Ok(logins)
 }
 
 /// Whether a caller may learn what a name resolves to, or that it is unknown: they audit or manage identities, or it is their
@@ -198,7 +221,7 @@ pub fn as_principal(name: &str) -> Result<PrincipalName, Rejection> {
 
 /// The name itself, if it needs no resolving: it is a user, or a principal with a slash.
 pub fn exact_login(state: &State, name: &str) -> Option<PrincipalName> {
-    PrincipalName::parse(name).ok().filter(|principal| name.contains('/') || state.identity().login_source(principal).is_some())
+    state.exact_login(name)
 }
 
 /// Resolves a name to exactly one login, for a command that grants it a permission or a responsibility.

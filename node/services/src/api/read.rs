@@ -97,7 +97,7 @@ impl ServiceContext {
         for readable in readables {
             let decrypted = match readable {
                 Ok(readable) => self.read_version(&done.view, &environment, readable).await,
-                Err(rejection) => Err(name_missing_environment(rejection, &done.view.state).into()),
+                Err(rejection) => Err(done.view.state.label_denial(name_missing_environment(rejection, &done.view.state)).into()),
             };
             match decrypted {
                 Err(refused) if fails_all(&refused) => return Err(refused),

@@ -46,9 +46,11 @@ impl Caller {
 }
 
 impl ServiceContext {
-    /// Converts a rejection into the caller's error, marking it as final if it is.
+    /// Converts a rejection into the caller's error, which names the caller if it is a denial, and marks it as final if it is.
     pub fn refusal(&self, caller: &Caller, rejection: Rejection) -> Refused {
-        let record = caller.final_record(&self.view().state, &rejection);
+        let view = self.view();
+        let record = caller.final_record(&view.state, &rejection);
+        let rejection = view.state.label_denial(rejection);
         let Some((record, arrival)) = record.zip(caller.revision_at_arrival) else { return rejection.into() };
         let request = uuid::Uuid::from_bytes(caller.meta.request);
         Refused::Final { rejection: Box::new(rejection), request, is_replay: record <= arrival }

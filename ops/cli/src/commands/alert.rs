@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use crate::{
     exit::{ErrorContext, Failure},
     numbers,
-    output::{table, time},
+    output::{display_names, table, time},
     settings::Session,
 };
 
@@ -82,14 +82,15 @@ async fn list(session: &Session, open_only: bool, limit: u32) -> Result<(), Fail
     session.out.show(&body, |out| {
         let row = |alert: &v1::Alert| {
             let state = match (alert.owed.is_empty(), alert.acknowledged_by.is_empty()) {
-                (_, false) => format!("acknowledged by {}", alert.acknowledged_by),
+                (_, false) => format!("acknowledged by {}", display_names::lookup(&alert.display_names, &alert.acknowledged_by)),
                 (false, true) => format!("pending for {}", alert.owed.join(", ")),
                 (true, true) if alert.no_sink => "no sink".to_owned(),
                 (true, true) => "delivered".to_owned(),
             };
             let last = time::local(alert.last_at_ms);
             let count = format!("×{}", alert.count);
-            [alert.id.to_string(), last, alert.severity.clone(), alert.kind.clone(), count, alert.subject.clone(), state]
+            let subject = display_names::lookup(&alert.display_names, &alert.subject);
+            [alert.id.to_string(), last, alert.severity.clone(), alert.kind.clone(), count, subject, state]
         };
         table::rows(out, &["ID", "LAST", "SEVERITY", "KIND", "COUNT", "SUBJECT", "STATE"], response.alerts.iter().map(row))
     })
@@ -102,7 +103,7 @@ async fn show(session: &Session, id: u64) -> Result<(), Failure> {
     session.out.show(&to_json(&alert), |out| {
         let acknowledged = match alert.acknowledged_by.as_str() {
             "" => String::new(),
-            by => format!("{by}, {}", time::local(alert.acknowledged_at_ms)),
+            by => format!("{}, {}", display_names::lookup(&alert.display_names, by), time::local(alert.acknowledged_at_ms)),
         };
         table::key_values(
             out,
@@ -110,7 +111,7 @@ async fn show(session: &Session, id: u64) -> Result<(), Failure> {
                 ("alert", alert.id.to_string()),
                 ("kind", alert.kind.clone()),
                 ("severity", alert.severity.clone()),
-                ("subject", alert.subject.clone()),
+                ("subject", display_names::lookup(&alert.display_names, &alert.subject)),
                 ("text", alert.text.clone()),
                 ("first", time::local(alert.first_at_ms)),
                 ("last", time::local(alert.last_at_ms)),
@@ -137,7 +138,7 @@ async fn test(session: &Session, severity: String, text: String) -> Result<(), F
 }
 
 fn to_json(alert: &v1::Alert) -> Value {
-    json!({
+    let document = json!({
         "id": alert.id,
         "kind": alert.kind,
         "severity": alert.severity,
@@ -150,5 +151,6 @@ fn to_json(alert: &v1::Alert) -> Value {
         "attempts": alert.attempts,
         "acknowledged_by": alert.acknowledged_by,
         "acknowledged": time::utc(alert.acknowledged_at_ms),
-    })
+    });
+    display_names::with_names(document, &alert.display_names)
 }

@@ -8,7 +8,7 @@ use tonic::Code;
 use super::{entity::format_metadata, issuer::parse_claim as pair};
 use crate::{
     exit::{ErrorContext, Failure},
-    output::{table, time},
+    output::{display_names, table, time},
     settings::Session,
 };
 
@@ -172,7 +172,7 @@ fn show(session: &Session, group: &v1::Group) -> Result<(), Failure> {
                 ("id", group.id.clone()),
                 ("type", kind(group)),
                 ("policies", group.policies.join(", ")),
-                ("members", group.members.join(", ")),
+                ("members", display_names::list(&group.display_names, &group.members)),
                 ("subgroups", group.subgroups.join(", ")),
                 ("parents", group.parents.join(", ")),
                 ("metadata", format_metadata(&group.metadata)),
@@ -228,5 +228,5 @@ fn summary_json(group: &v1::Group) -> Value {
 fn to_json(group: &v1::Group) -> Value {
     let mut document = summary_json(group);
     document["members"] = json!(group.members);
-    document
+    display_names::with_names(document, &group.display_names)
 }

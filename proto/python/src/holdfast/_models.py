@@ -121,6 +121,8 @@ class AuditRecord:
     actor_name: str | None = None
     # The error code of a refusal, such as `no-rule`. Empty in other records, and from a server of release 0.5.0 or earlier.
     reason_code: str = ""
+    # Who is behind a subject such as `entity/entity_9f3c…`: `entity of ana@example.org (oidc)`.
+    subject_name: str | None = None
 
 
 @dataclass(frozen=True)

@@ -77,7 +77,7 @@ impl SshService {
             match (self.0.try_submit(&caller, &message, Ok(ssh(command))).await?, role) {
                 // The role was changed meanwhile.
                 (Err(rejection), _) if rejection.kind() == RejectionKind::Conflict && tries > 0 => {}
-                (Err(rejection), _) => return Err(rejection.into()),
+                (Err(rejection), _) => return Err(self.0.view().state.label_denial(rejection).into()),
                 (Ok(committed), Some(role)) => break (role, committed),
                 (Ok(_), None) => {
                     return Err(Refused::internal("the certificate was signed for an SSH role that this node does not know"));

@@ -7,6 +7,7 @@ use node_domain::ids::Accessor;
 use node_domain::operation::Operation;
 use proto::v1;
 use proto_record::leaf::{Leaf, Outcome};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use storage::journal::JournalError;
 use storage::journal_index::{JournalIndex, RecordFilter, Search, Subject};
@@ -17,7 +18,7 @@ const LIMIT_DEFAULT: usize = 1000;
 /// A parsed query.
 pub(super) struct Filter {
     query: v1::QueryRequest,
-    /// One for each actor.
+    /// One for each pair of an actor and a subject.
     filters: Vec<RecordFilter>,
     pub(super) limit: usize,
 }
@@ -58,6 +59,18 @@ impl Filter {
     pub(super) fn set_actors(&mut self, logins: &Logins) {
         let Some(filter) = self.filters.first().filter(|_| !logins.is_empty()).cloned() else { return };
         self.filters = logins.iter().map(|login| RecordFilter { actor: Some(login.to_string()), ..filter.clone() }).collect();
+    }
+
+    /// Also matches the records with these subjects. Call it after `set_actors`.
+    pub(super) fn add_subjects(&mut self, subjects: &BTreeSet<String>) {
+        let with_subject = |filter: &RecordFilter, subject: &String| RecordFilter {
+            subject: Some(Subject::Exact(subject.clone())),
+            ..filter.clone()
+        };
+        let others = subjects.iter().filter(|subject| **subject != self.query.subject);
+        let added: Vec<_> =
+            others.flat_map(|subject| self.filters.iter().map(move |filter| with_subject(filter, subject))).collect();
+        self.filters.extend(added);
     }
 
     /// Whether the oldest records come first.

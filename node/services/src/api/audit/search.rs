@@ -3,23 +3,19 @@
 use super::coverage::{self, SearchDepth};
 use super::filter::{Filter, parse_subject};
 use super::moves::{self, Scope};
+use super::names::{self, Caveats};
 use super::reader::archive_error;
 use super::{AuditService, Records, check_response_allowed, offload_read, spawn_stream, to_proto_with_name};
-use crate::api::people;
 use crate::api::watch::READ_RECORDS;
 use crate::request::streams::OpenStream;
 use crate::request::{Call, Caller, Reply, ServiceContext};
 use bytes::Bytes;
 use node_core::archive::{ArchiveSearch, UnrestoredSearch};
-use node_domain::Rejection;
 use node_domain::operation::Operation;
 use proto::v1;
 use std::sync::Arc;
 use storage::journal_index::Page;
 use tokio::sync::mpsc;
-
-/// The actor of a request without a valid token.
-const UNAUTHENTICATED: &str = "-";
 
 impl AuditService {
     pub(super) async fn query(&self, call: Call<v1::QueryRequest>) -> Reply<Records<v1::AuditRecord>> {
@@ -33,13 +29,13 @@ impl AuditService {
 
     pub(super) async fn search(&self, call: Call<v1::QueryRequest>) -> Reply<Records<v1::AuditSearchEvent>> {
         let (mut request, query, filter) = self.admit_search(call).await?;
-        let actor_gaps = std::mem::take(&mut request.actor_gaps);
+        let caveats = std::mem::take(&mut request.caveats);
         Ok(spawn_stream(|sender| async move {
             let services = request.services.clone();
             let limit = filter.limit;
             // Computed first, because records that are fetched during the search may be missing from its results.
             let mut coverage = coverage::for_query(&services, &query, request.head).await?;
-            actor_gaps.into_iter().for_each(|gap| coverage::add_gap(&mut coverage, gap));
+            caveats.add_to(&mut coverage);
             let wrap = |record| v1::AuditSearchEvent { record: Some(record), coverage: None };
             let mut output = ResultSender { request, remaining: limit, looks_ahead: limit > 0, omitted: None, sender, wrap };
             output.send_all(filter).await?;
@@ -63,28 +59,8 @@ impl AuditService {
         let command = open.as_ref().map(|_| Self::command(caller.operation, &message.subject)).map_err(Clone::clone);
         let done = self.0.submit(&caller, &message, command).await?;
         let mut filter = Filter::parse(message.clone())?;
-        let mut actor_gaps = Vec::new();
-        if !["", UNAUTHENTICATED].contains(&message.actor.as_str()) {
-            let state = &done.view.state;
-            match people::resolve_logins(&self.0, &caller, state, &message.actor, SearchDepth::Archive).await {
-                // The restored cluster does not know principals that were created after its restore point.
-                Err(Rejection::NotFound { .. }) if message.unrestored => {}
-                // Released clients search for actors that may have no record, and expect an empty list rather than an error.
-                Err(why @ Rejection::NotFound { .. }) => {
-                    actor_gaps.push(v1::CoverageGap {
-                        kind: v1::GapKind::UnknownActor.to_string(),
-                        text: why.to_string(),
-                        ..Default::default()
-                    });
-                }
-                logins => {
-                    let logins = logins?;
-                    filter.set_actors(&logins);
-                    actor_gaps = people::duplicate_gaps(state, &logins);
-                }
-            }
-        }
-        Ok((AuthorizedSearch { services: self.0.clone(), caller, head: done.index, actor_gaps, _open: open? }, message, filter))
+        let caveats = names::resolve(&self.0, &caller, &done.view.state, &message, &mut filter).await?;
+        Ok((AuthorizedSearch { services: self.0.clone(), caller, head: done.index, caveats, _open: open? }, message, filter))
     }
 }
 
@@ -94,8 +70,7 @@ struct AuthorizedSearch {
     caller: Caller,
     /// The number of the search's own audit record, which is the last record searched.
     head: u64,
-    /// Coverage gaps which warn that the queried actor is unknown, or may have a duplicate identity.
-    actor_gaps: Vec<v1::CoverageGap>,
+    caveats: Caveats,
     _open: OpenStream,
 }
 

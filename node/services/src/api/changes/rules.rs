@@ -4,6 +4,7 @@ use crate::api::people;
 use node_domain::areas::changes::{ChangeRule, Exception};
 use node_domain::folder::Folder;
 use node_domain::policy::{AccessContext, Capability};
+use node_domain::state::group_name;
 use node_domain::{State, limits};
 use proto::v1;
 
@@ -63,13 +64,17 @@ pub(super) fn resolve_logins(state: &State, mut rule: ChangeRule) -> ChangeRule 
     rule
 }
 
-/// A warning for each email address that is not the name of a login.
+/// A warning for each email address that is not the name of a login, and for each group.
 pub(super) fn unresolved_exceptions(state: &State, rule: &ChangeRule) -> Vec<String> {
     let unresolved = rule.exceptions.iter().filter_map(email_address).filter(|name| people::exact_login(state, name).is_none());
     let warning = |name: &str| {
         format!("the exception {name} matches no login: remove it, and name the principal that their `holdfast whoami` shows")
     };
-    unresolved.map(warning).collect()
+    // A group is not resolved here, because anyone who may edit it could then exempt themselves from approval.
+    let groups = rule.exceptions.iter().map(ToString::to_string).filter(|name| group_name(name).is_some());
+    let about_group =
+        |name: String| format!("the exception {name} matches no login, because a group cannot be exempt: name each person");
+    unresolved.map(warning).chain(groups.map(about_group)).collect()
 }
 
 fn email_address(exception: &Exception) -> Option<&str> {

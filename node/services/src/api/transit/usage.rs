@@ -73,7 +73,7 @@ impl TransitService {
                     Err(rejection) if rejection.kind() == RejectionKind::Invalid => {
                         Ok((results?, self.0.view().state.revision().0))
                     }
-                    Err(other) => Err(other.into()),
+                    Err(other) => Err(self.0.view().state.label_denial(other).into()),
                 };
             }
             speculative = Some((key, results));

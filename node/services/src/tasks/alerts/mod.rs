@@ -105,12 +105,8 @@ impl AlertManager {
         let outcome = match live.and_then(|()| Target::open(&self.engine.barrier, &sink)) {
             Ok(target) => {
                 let url = self.http.link(&link::page_of(&alert));
-                let notification = Notification::new(
-                    self.engine.view().state.cluster(),
-                    &alert,
-                    url,
-                    self.clock.times(&self.engine.view().state),
-                );
+                let notification =
+                    Notification::new(&self.engine.view().state, &alert, url, self.clock.times(&self.engine.view().state));
                 self.sender.deliver(&target, &notification).await
             }
             Err(error) => Err(error),
@@ -143,6 +139,7 @@ fn log_unrouted(state: &State, after: Option<u64>) -> u64 {
     for alert in unrouted_alerts(state, after) {
         let Alert { id, severity, subject, text, .. } = &**alert;
         let severity = severity.word();
+        let text = state.label_text(text);
         tracing::warn!(
             id,
             severity,

@@ -12,8 +12,9 @@ use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS, M
 use lettre::transport::smtp::client::{AsyncSmtpConnection, Certificate, TlsParameters};
 use lettre::transport::smtp::extension::ClientId;
 use node_core::network::host_name;
+use node_domain::State;
 use node_domain::guard::{Alert, AlertKind};
-use node_domain::ids::{ClusterId, Stamp, Times};
+use node_domain::ids::{Stamp, Times};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
 use sha2::Sha256;
@@ -77,8 +78,10 @@ fn format_time(stamp: Stamp) -> String {
 }
 
 impl Notification {
-    pub(super) fn new(cluster: &ClusterId, alert: &Alert, url: Option<String>, times: Times) -> Notification {
-        let cluster = storage_crypto::hex::encode(cluster);
+    pub(super) fn new(state: &State, alert: &Alert, url: Option<String>, times: Times) -> Notification {
+        let cluster = storage_crypto::hex::encode(state.cluster());
+        let subject = state.label_text(&alert.subject);
+        let text = state.label_text(&alert.text);
         let manual = manual_of(alert.kind, &alert.text);
         let repeats =
             if alert.count > 1 { format!(", {} times until {}", alert.count, format_time(alert.last)) } else { String::new() };
@@ -90,8 +93,7 @@ impl Notification {
             _ => format!("Run holdfast alert ack {} to let others know that you are handling it.", alert.id),
         };
         let details = format!(
-            "{}\n\n{open}since    {}{repeats}\nmanual   {manual}\ncluster  {cluster}\n\n{next}",
-            alert.text,
+            "{text}\n\n{open}since    {}{repeats}\nmanual   {manual}\ncluster  {cluster}\n\n{next}",
             format_time(alert.first)
         );
         let mut body = json!({
@@ -101,12 +103,15 @@ impl Notification {
             "kind": alert.kind.word(),
             "severity": alert.severity.word(),
             "subject": alert.subject,
-            "text": alert.text,
+            "text": text,
             "first_at_ms": alert.first.as_ms(),
             "last_at_ms": alert.last.as_ms(),
             "count": alert.count,
             "manual": manual,
         });
+        if subject != alert.subject {
+            body["subject_name"] = subject.as_str().into();
+        }
         if let Some(url) = url {
             body["url"] = url.into();
         }
@@ -114,7 +119,7 @@ impl Notification {
             id: format!("{cluster}-{}", alert.id),
             sent_ms: times.clock.as_ms(),
             age: Duration::from_millis(times.log.as_ms().saturating_sub(alert.first.as_ms())),
-            title: format!("[{}] {}: {}", alert.severity.word(), alert.kind.word(), alert.subject),
+            title: format!("[{}] {}: {subject}", alert.severity.word(), alert.kind.word()),
             details,
             body,
         }

@@ -13,7 +13,7 @@ use crate::{
     settings::Session,
 };
 
-/// The CSV columns, which are also keys of the JSON format. `detail` is appended on request.
+/// The CSV columns, which are also keys of the JSON format. Those of [`Columns`] are appended on request.
 const COLUMNS: [&str; 16] = [
     "seq",
     "time",
@@ -33,6 +33,14 @@ const COLUMNS: [&str; 16] = [
     "epoch",
 ];
 
+/// The optional columns.
+#[derive(Clone, Copy)]
+pub(super) struct Columns {
+    pub(super) detail: bool,
+    /// `actor_name` and `subject_name`, which JSON always has.
+    pub(super) names: bool,
+}
+
 /// A format with one line for each record.
 #[derive(Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub(super) enum LineFormat {
@@ -47,13 +55,14 @@ pub(super) async fn print(
     session: &Session,
     request: v1::QueryRequest,
     format: LineFormat,
-    with_detail: bool,
+    optional: Columns,
     explicit_limit: Option<u32>,
 ) -> Result<(), Failure> {
     if !session.out.is_default_format() {
         return Err(Failure::usage("cannot use both --format and -o", "each of them chooses the output format", "omit -o"));
     }
-    let columns: Vec<&str> = COLUMNS.into_iter().chain(with_detail.then_some("detail")).collect();
+    let names = ["actor_name", "subject_name"].into_iter().filter(|_| optional.names);
+    let columns: Vec<&str> = COLUMNS.into_iter().chain(optional.detail.then_some("detail")).chain(names).collect();
     let mut out = BufWriter::new(io::stdout());
     // A search that is refused prints no header.
     let mut header = if format == LineFormat::Csv { csv_line(&columns) } else { Vec::new() };
@@ -63,7 +72,7 @@ pub(super) async fn print(
         count += 1;
         has_success |= search::is_success(&record);
         out.write_all(&std::mem::take(&mut header))?;
-        let mut document = to_json(&record, with_detail);
+        let mut document = to_json(&record, optional.detail);
         document["epoch"] = record.epoch.into();
         document["program"] = record.program.into();
         match format {

@@ -6,7 +6,7 @@ use proto_record::leaf::Outcome;
 use serde_json::{Value, json};
 
 use super::detail::summary;
-use super::line_format::{self, LineFormat};
+use super::line_format::{self, Columns, LineFormat};
 use super::{location, search};
 use crate::{
     accessor,
@@ -87,15 +87,16 @@ impl Tail {
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast audit query --actor ana --since 2h
+  holdfast audit query --subject ana@example.org
   holdfast audit query --outcome denied --since 2026-11-01 --until 2026-11-08T12:00:00Z
   holdfast audit query -e production --subject db/ --operation secret.read --limit 100 -o json
   holdfast audit query --request 0198f2c1-7d1f-7000-8000-0123456789ab
   holdfast audit query --since 30d --limit 1000000 --oldest-first --format csv > month.csv")]
 pub(crate) struct Query {
-    /// Only requests made by this person or principal.
+    /// Only requests made by this person or principal, or by the members of group:NAME.
     #[arg(long, default_value = "", hide_default_value = true)]
     actor: String,
-    /// Only this path, token, policy or member; a trailing / or * matches a prefix.
+    /// Only this path, person, token, policy or member; a trailing / or * matches a prefix.
     #[arg(long, default_value = "", hide_default_value = true)]
     subject: String,
     /// Only this operation, such as secret.read or secret.put.
@@ -134,6 +135,9 @@ pub(crate) struct Query {
     /// Print one line for each record, as it arrives.
     #[arg(long, value_enum)]
     format: Option<LineFormat>,
+    /// Add the columns with people's names to CSV output.
+    #[arg(long)]
+    names: bool,
     /// After a restore: search the records that the lost cluster wrote after the restore point.
     #[arg(long)]
     unrestored: bool,
@@ -198,7 +202,8 @@ impl Query {
             unrestored: self.unrestored,
         };
         if let Some(format) = self.format {
-            return line_format::print(session, request, format, self.detail, self.limit).await;
+            return line_format::print(session, request, format, Columns { detail: self.detail, names: self.names }, self.limit)
+                .await;
         }
         let (records, coverage) = query_with_fallback(session, &request).await?;
         if !records.iter().any(search::is_success) {
@@ -303,14 +308,16 @@ fn show(session: &Session, mut body: Value, records: &[v1::AuditRecord], with_de
 }
 
 fn row(record: &v1::AuditRecord) -> [String; 11] {
-    let subject = match record.version {
-        0 => record.subject.clone(),
-        version => format!("{}@v{version}", record.subject),
-    };
+    let actor = display_names::label(&record.actor, &record.actor_name);
+    let subject = display_names::label(&record.subject, &record.subject_name);
+    let subject = if record.version == 0 { subject } else { format!("{subject}@v{}", record.version) };
+    // A denial starts with its actor.
+    let reason =
+        record.reason.strip_prefix(record.actor.as_str()).map_or_else(|| record.reason.clone(), |rest| format!("{actor}{rest}"));
     [
         record.seq.to_string(),
         time::local(record.stamp_ms),
-        display_names::label(&record.actor, &record.actor_name),
+        actor,
         record.operation.clone(),
         record.outcome.clone(),
         record.environment.clone(),
@@ -321,7 +328,7 @@ fn row(record: &v1::AuditRecord) -> [String; 11] {
         match offline_at_ms(&record.request_id) {
             Some(at_ms) => format!("used offline at {} {}", time::local(at_ms), record.reason).trim_end().to_owned(),
             None if record.reason.is_empty() => summary(&record.detail),
-            None => record.reason.clone(),
+            None => reason,
         },
     ]
 }
@@ -359,6 +366,9 @@ pub(in crate::commands) fn to_json(record: &v1::AuditRecord, with_detail: bool) 
     }
     if !record.actor_name.is_empty() {
         document["actor_name"] = record.actor_name.as_str().into();
+    }
+    if !record.subject_name.is_empty() {
+        document["subject_name"] = record.subject_name.as_str().into();
     }
     if record.archived {
         document["archived"] = true.into();

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::{
     commands::change::Proposal,
     exit::{ErrorContext, Failure},
-    output::{table, time},
+    output::{display_names, table, time},
     settings::Session,
 };
 
@@ -84,7 +84,8 @@ impl EndGrant {
 
 pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     let response = session.client().await?.administration().list_grants(v1::ListPolicyGrantsRequest {}).await;
-    let grants = response.context(|| "list the temporary grants".to_owned())?.grants;
+    let v1::ListPolicyGrantsResponse { grants, display_names: names, .. } =
+        response.context(|| "list the temporary grants".to_owned())?;
     let document = |grant: &v1::ExpiringGrant| {
         json!({
             "grantee": grant.grantee,
@@ -94,9 +95,12 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
             "expires": time::utc(grant.expires_at_ms),
         })
     };
-    session.out.show(&json!({ "grants": grants.iter().map(document).collect::<Vec<_>>() }), |out| {
+    let body = json!({ "grants": grants.iter().map(document).collect::<Vec<_>>() });
+    session.out.show(&display_names::with_names(body, &names), |out| {
         let row = |grant: v1::ExpiringGrant| {
-            [grant.grantee, grant.policy, grant.kind, grant.requested_by, time::local(grant.expires_at_ms)]
+            let grantee = display_names::lookup(&names, &grant.grantee);
+            let requested_by = display_names::lookup(&names, &grant.requested_by);
+            [grantee, grant.policy, grant.kind, requested_by, time::local(grant.expires_at_ms)]
         };
         table::rows(out, &["GRANTEE", "POLICY", "KIND", "REQUESTED BY", "EXPIRES"], grants.iter().cloned().map(row))
     })
