@@ -42,6 +42,7 @@ pub(crate) struct LoopFs {
 impl LoopFs {
     /// Returns `None` and prints the reason if file systems cannot be mounted here.
     pub(crate) fn create(mebibytes: u64) -> Option<LoopFs> {
+        enter_private_mount_namespace();
         let dir = tempfile::tempdir().unwrap();
         let image = dir.path().join("image");
         let mount = dir.path().join("mount");
@@ -77,6 +78,17 @@ impl LoopFs {
 impl Drop for LoopFs {
     fn drop(&mut self) {
         let _ = self.unmount();
+    }
+}
+
+/// Hides later mounts from other processes. One that copied the mount table would keep a file system alive after its power was
+/// cut, and mounting the image again would return the dead file system. Later threads and children of this thread see the mounts.
+#[allow(unsafe_code)]
+fn enter_private_mount_namespace() {
+    // SAFETY: `unshare` takes no pointers.
+    if unsafe { libc::unshare(libc::CLONE_NEWNS) } == 0 {
+        // Without the privilege for this, the next mount fails too, and reports it.
+        let _ = run("mount", &["--make-rprivate", "/"]);
     }
 }
 
