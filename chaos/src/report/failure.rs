@@ -107,7 +107,7 @@ mod tests {
         let lines = first_violation(&results, &faults).unwrap();
         assert_eq!(lines[..3], ["VIOLATED: first", "  At 7.2 s: first went wrong", "The last faults before it:"]);
         assert!(
-            lines[3].contains("kill node 3") && lines[7].ends_with("kill node 7: killed [active at the violation]"),
+            lines[3].contains("kill (node 3)") && lines[7].ends_with("kill (node 7): killed [active at the violation]"),
             "{lines:?}"
         );
         assert_eq!(lines[8..], ["Also violated: later", "  At 9.0 s: later went wrong"]);
