@@ -158,9 +158,8 @@ impl State {
 
     /// Why one person may control the logins of both an approver and a requester.
     pub(crate) fn why_tied_by_name(&self, approver: &PrincipalName, requester: &PrincipalName) -> Option<String> {
-        let approver = Participant::approver(self, approver, None);
-        let requester = Participant::requester(self, requester, &[], None);
-        self.person(approver.name).why_same(&self.person(requester.name)).or_else(|| approver.why_tied(&requester))
+        let why = self.person(approver).why_same(&self.person(requester));
+        why.or_else(|| Participant::approver(self, approver, None).why_tied(&Participant::requester(self, requester, &[], None)))
     }
 
     /// A token that the root token issued needs no admission. It has one only if someone has widened its policies since.
