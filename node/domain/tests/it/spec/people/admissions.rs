@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::spec::guard::promotions::{approve, plan};
+use crate::spec::world::Asked;
 use node_domain::areas::administration::{ADMISSIONS_LEVEL, AdminRequest, AdministrationCommand, Workload};
 use node_domain::areas::changes::{Change, ChangesCommand};
 use node_domain::areas::entities::AliasRef;
