@@ -91,11 +91,12 @@ fn a_policy_that_one_administrator_adds_does_not_make_a_job_an_approver() {
 #[test]
 fn a_token_of_root_does_not_approve_with_a_permission_that_one_administrator_added() {
     let mut world = world_with_staff();
-    world.token_for("root", "bot", vec![policy("jobs")], 60_000);
-    world.token_for("root", "reviewer", vec![policy("basic")], 60_000);
-    let world = world.and(by("ida", put_policy("jobs", vec![rule("read approve", "*")])));
+    world.establish_all([put_policy("bots", vec![rule("read", "*")]), put_policy("reviews", vec![rule("approve", "*")])]);
+    world.token_for("root", "bot", vec![policy("bots")], 60_000);
+    world.token_for("root", "reviewer", vec![policy("reviews")], 60_000);
+    let world = world.and(by("ida", put_policy("bots", vec![rule("read approve", "*")])));
     assert_refused(&approval(&world, "ida", "bot"), "holdfast user confirm token/");
-    let world = world.and(by("ida", put_policy("basic", vec![rule("read list promote approve", "*"), rule("read", "docs/*")])));
+    let world = world.and(by("ida", put_policy("reviews", vec![rule("read approve", "*")])));
     approval(&world, "ida", "reviewer").then_is_done();
 }
 
