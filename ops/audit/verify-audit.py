@@ -153,6 +153,7 @@ NAMES_TEXT = """
 980:policy.grant 981:policy.grant-end 982:policy.grants 983:user.confirm
 992:change.reveal 993:change.seen
 1015:secret.compare 1020:change.auto-apply
+1045:person.list 1046:person.end-date 1047:person.end 1048:person.sign-out
 """
 NAMES = {int(number): name for number, name in (entry.split(":") for entry in NAMES_TEXT.split())}
 LINK = "report.consistency-proof"  # from checkpoint.txt to the checkpoint of report.tlog-proof; earlier releases wrote none

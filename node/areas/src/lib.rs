@@ -36,6 +36,7 @@ mod entities;
 mod exposures;
 mod feature;
 mod legacy_text;
+mod lifecycle;
 mod lockout;
 mod objects;
 mod offboarding;
@@ -81,6 +82,7 @@ const FEATURES: &[Registration] = &[
     register::<changes::Changes>(),
     register::<access::AccessInventory>(),
     register::<lockout::Lockout>(),
+    register::<lifecycle::Lifecycle>(),
     register::<branches::Branches>(),
 ];
 

@@ -23,6 +23,8 @@ mod entities;
 #[macro_use]
 mod exposures;
 #[macro_use]
+mod lifecycle;
+#[macro_use]
 mod lockout;
 #[macro_use]
 mod offboarding;
@@ -71,7 +73,7 @@ pub use levels::{
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.
-    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys exposures changes administration]
+    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys exposures changes administration lifecycle]
 
     // A row is `Variant = number "name" Capability Effect GrantClass Flag…`. `operation/effect.rs` explains the last three. The
     // capability is `nothing` if any token is allowed, if the request is unauthenticated, or if the cluster writes the record by

@@ -30,6 +30,21 @@ closed_set! {
 }
 
 closed_set! {
+    /// Whether a person can log in.
+    PersonState {
+        /// They can log in, unless their identity provider refuses them.
+        Active "active",
+        /// They have yet to choose a password.
+        Invited "invited",
+        /// Their user or entity is disabled, or their end date has passed.
+        Disabled "disabled",
+        /// The role through which they logged in was deleted.
+        NoLogin "no-login",
+    }
+    ListedPerson.state;
+}
+
+closed_set! {
     /// Why an identity cannot be used.
     BlockedReason {
         /// Its user or entity is disabled.

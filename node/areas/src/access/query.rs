@@ -21,6 +21,7 @@ pub(super) struct Query {
     pub(super) when: When,
     pub(super) limit: usize,
     pub(super) is_full_replay: bool,
+    pub(super) wants_activity: bool,
     kinds: Vec<v1::AccessKind>,
     name: String,
     /// If `name` refers to a person: their logins, and the name of their entity.
@@ -76,6 +77,7 @@ impl Query {
             when,
             limit,
             is_full_replay: request.full_replay,
+            wants_activity: request.with_activity,
             kinds,
             name: request.name.clone(),
             logins: Logins::new(),

@@ -10,7 +10,7 @@ use futures::SinkExt;
 use futures::channel::mpsc;
 use node_core::archive::Baseline;
 use node_core::status::Refused;
-use node_domain::ids::Stamp;
+use node_domain::ids::{PrincipalName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::{Command, Rejection, State};
 use node_services::api::audit::coverage::{self, SearchDepth};
@@ -155,9 +155,17 @@ impl QueryTask {
             }
         }
         for entry in entries {
+            let entry = v1::AccessEntry { last_active_at_ms: self.last_active_ms(&entry), ..entry };
             self.send(v1::ListAccessResponse { entry: Some(entry), ..Default::default() }).await?;
         }
         self.send_summary(covered, count).await
+    }
+
+    /// A replay skips most requests, so only the present state knows the last activity.
+    fn last_active_ms(&self, entry: &v1::AccessEntry) -> u64 {
+        let is_login = matches!(entry.kind(), Some(v1::AccessKind::User | v1::AccessKind::Machine | v1::AccessKind::Entity));
+        let login = PrincipalName::parse(&entry.name).ok().filter(|_| is_login && self.query.wants_activity);
+        login.and_then(|login| self.committed.view.state.last_activity(&login)).map_or(0, Stamp::as_ms)
     }
 
     fn new_replay(&self, start: State) -> Replay {

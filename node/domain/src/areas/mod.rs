@@ -14,6 +14,7 @@ pub mod credentials;
 pub mod entities;
 pub mod exposures;
 pub mod leases;
+pub mod lifecycle;
 pub mod lockout;
 pub mod offboarding;
 pub mod people;
@@ -63,6 +64,7 @@ macro_rules! each_area {
             Exposures exposures: exposures::Exposures;
             Changes changes: changes::Changes;
             Administration administration: administration::Administration;
+            Lifecycle lifecycle: lifecycle::Lifecycle;
         }
     };
 }

@@ -175,6 +175,7 @@ impl Dependents<'_> {
             | AreaRow::Proofs(_)
             | AreaRow::Administration(_)
             | AreaRow::Credentials(_)
+            | AreaRow::Lifecycle(_)
             | AreaRow::Lockout(_)
             | AreaRow::Exposures(_)
             | AreaRow::People(_) => {}

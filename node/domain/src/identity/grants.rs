@@ -23,6 +23,11 @@ pub struct Grants {
 }
 
 impl Grants {
+    /// Whether it has neither policies nor roles.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.policies.is_empty() && self.roles.is_empty()
+    }
+
     /// Adds the policies and roles of `more` that it lacks.
     pub(crate) fn add(&mut self, more: &Grants) {
         add_missing(&mut self.policies, &more.policies);

@@ -20,3 +20,7 @@ pub const FORMER_LOGINS_MAX: usize = 256;
 pub const ADMISSION_RECORDS_BYTES_MAX: usize = 2 << 20;
 /// A login's last activity is updated at most once in this many milliseconds, so that a busy client does not rewrite it with each request.
 pub const ACTIVITY_RESOLUTION_MS: u64 = 1_000;
+/// Most end dates that have not passed. A person has one for their entity, and one for each login.
+pub const END_DATES_MAX: usize = 200_000;
+/// How far in the future an end date can be, in milliseconds: ten years.
+pub const END_DATE_MS_MAX: u64 = 3_653 * 24 * 60 * 60 * 1000;

@@ -135,6 +135,9 @@ impl Requirement {
             | Operation::EnvironmentUnseal
             | Operation::KeyRotate
             | Operation::RuleCheck => in_system(environment),
+            Operation::PersonList => {
+                Requirement::All(vec![Permission::new(&[Capability::Identities, Capability::Audit], None, "")])
+            }
             // The recorded subject is the query, not a path.
             operation if operation.is_journal_query() => in_system(""),
             Operation::AuditProve | Operation::AuditReport => in_system(""),
@@ -162,6 +165,7 @@ impl Requirement {
             | Operation::UserPassword
             | Operation::UserTotpEnrol
             | Operation::UserTotpConfirm
+            | Operation::PersonSignOut
             | Operation::PipelineEnd
             | Operation::PipelineRelease
             | Operation::LeaseRenew

@@ -212,7 +212,7 @@ fn implicit_anywhere(operation: Operation) -> &'static [Capability] {
         O::OffboardRead | O::OffboardApply => &[Capability::Identities, Capability::Tokens, Governance],
         O::StorePut => &[Cluster],
         O::ExposureReport => &[Update],
-        O::AccountSignOff => &[Capability::Identities],
+        O::AccountSignOff | O::PersonEndDate => &[Capability::Identities],
         // These need no one capability: any of several lets a caller see them.
         O::PromotionRead | O::ApprovalList => &[Approve, Promote],
         O::BreakGlassProfileRead | O::BreakGlassProfileList | O::BreakGlassRead | O::BreakGlassList => &[Audit, Governance],

@@ -54,6 +54,17 @@ impl State {
         Some(role.get(USER_CLAIM).map_or("", String::as_str))
     }
 
+    /// The path in the Vault API at which the TTLs of an issuer's logins are set. `None` if it is not the role of a mount.
+    #[must_use]
+    pub fn vault_path_of_role(&self, issuer: &Issuer) -> Option<String> {
+        let path = self.mount_of_role(issuer)?.path;
+        if issuer.is_ldap() {
+            return Some(format!("auth/{path}/config"));
+        }
+        let entry = self.auth_mount(Login::Jwt, issuer.name.as_str())?.role_entry;
+        Some(format!("auth/{path}/role/{}", entry.rsplit('/').next()?))
+    }
+
     /// The values of `Alias::mount` whose group aliases apply to the logins of an issuer.
     pub(crate) fn group_providers(&self, issuer: &Issuer) -> Vec<String> {
         let mount = self.mount_of_role(issuer).map(|mount| mount.accessor());

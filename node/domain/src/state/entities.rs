@@ -2,7 +2,7 @@
 
 use super::State;
 use crate::areas::entities::{Entity, EntryAndBody};
-use crate::ids::{PolicyName, PrincipalName};
+use crate::ids::{PolicyName, PrincipalName, Stamp};
 use crate::operation::ACL_LEVEL;
 use crate::rejection::Rejection;
 use crate::token::Token;
@@ -39,15 +39,22 @@ impl State {
         inherited.into_iter().flatten().filter(|policy| !own.contains(policy)).collect()
     }
 
-    /// Whether a token or one of its parents has the name of a login whose entity is disabled, or comes from a break-glass grant that has ended.
+    /// Whether a token or one of its parents has the name of a login whose entity is disabled or whose end date has passed, or comes
+    /// from a break-glass grant that has ended.
     #[must_use]
     pub fn is_disabled(&self, token: &Token) -> bool {
+        self.is_disabled_at(token, self.stamp)
+    }
+
+    /// As `is_disabled`, for a request at `now`.
+    pub(crate) fn is_disabled_at(&self, token: &Token, now: Stamp) -> bool {
         let is_disabled = |token: &Token| {
             self.entity_of(token).is_some_and(|(_, entity)| entity.disabled)
                 || (self.areas.entities.is_disabled(&token.principal)
                     && self.login_exists_since(&token.principal).is_some_and(|since| since <= token.created))
         };
         (self.areas.entities.has_disabled() && self.lineage(token).any(is_disabled))
+            || self.is_past_end_date(token, now)
             || self.has_grant_ended(&token.accessor, self.stamp)
     }
 }

@@ -131,7 +131,7 @@ impl State {
 
     /// Revokes the principal's tokens created at or after `since`, with their descendants. Wrapping tokens record only the
     /// creating principal, so unused ones are revoked for each affected principal that is left without a login or a valid token.
-    fn revoke_tokens_named(
+    pub(super) fn revoke_tokens_named(
         &mut self,
         principal: &PrincipalName,
         since: Stamp,

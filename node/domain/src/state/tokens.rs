@@ -67,12 +67,16 @@ impl State {
         now: Stamp,
     ) -> Result<&Arc<Token>, Rejection> {
         let token = credential.and_then(|hash| self.tokens.get(hash)).ok_or(Rejection::NotAuthenticated)?;
-        if token.is_usable(address, now) && !self.is_disabled(token) { Ok(token) } else { Err(Rejection::NotAuthenticated) }
+        if token.is_usable(address, now) && !self.is_disabled_at(token, now) {
+            Ok(token)
+        } else {
+            Err(Rejection::NotAuthenticated)
+        }
     }
 
     /// Whether a token is neither expired nor disabled at `now`. Ignores network bindings.
     pub(crate) fn is_active_at(&self, token: &Token, now: Stamp) -> bool {
-        token.is_valid_at(now) && !self.is_disabled(token)
+        token.is_valid_at(now) && !self.is_disabled_at(token, now)
     }
 
     /// Returns the token if it has just spent its last use. Work that belongs to that response is not a further use.

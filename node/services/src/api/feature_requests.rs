@@ -67,6 +67,7 @@ convert::audited_globally! {
 convert::audited_globally! { v1::ListBreakGlassProfilesRequest, v1::ListBreakGlassRequest, v1::ListApprovalsRequest }
 convert::audited_globally! { v1::GrantPoliciesRequest: grantee, v1::ListPolicyGrantsRequest, v1::ConfirmUserRequest: name }
 convert::audited_globally! { v1::EndGrantRequest: grantee }
+convert::audited_globally! { v1::ListPeopleRequest, v1::SetEndDateRequest: name, v1::DeleteEndDateRequest: name, v1::SignOutRequest: name }
 convert::audited_globally! { v1::ListExposuresRequest: person, v1::SignOffAccountRequest: name }
 convert::audited_in_env! { v1::SignOffExposureRequest: path }
 convert::audited_globally! { v1::GetOffboardingRequest: name, v1::ApplyOffboardingRequest: name }

@@ -3,6 +3,7 @@
 mod confirm;
 mod grant;
 mod invitation;
+mod lifecycle;
 
 use std::io::Write;
 
@@ -44,9 +45,13 @@ pub(crate) enum Command {
     Reset(invitation::Reset),
     Accept(invitation::Accept),
     Confirm(confirm::Confirm),
-    /// List users.
-    #[command(after_help = "Examples:\n  holdfast user list")]
-    List,
+    /// List users, or all people.
+    #[command(after_help = "Examples:\n  holdfast user list\n  holdfast user list --all")]
+    List {
+        /// List all people, including those of identity providers, with their end date and last activity. Auditors may do this too.
+        #[arg(long)]
+        all: bool,
+    },
     /// Show a user.
     #[command(after_help = "Examples:\n  holdfast user get ana")]
     Get {
@@ -54,6 +59,8 @@ pub(crate) enum Command {
         name: String,
     },
     Grant(grant::Grant),
+    EndDate(lifecycle::EndDate),
+    SignOut(lifecycle::SignOut),
     /// Disable a user, revoke their tokens and wrapping tokens, and name what remains.
     #[command(after_help = "Examples:\n  holdfast user disable ana")]
     Disable {
@@ -150,7 +157,10 @@ impl Command {
             Command::Reset(command) => command.run(session).await,
             Command::Accept(command) => command.run(session).await,
             Command::Confirm(command) => command.run(session).await,
-            Command::List => list(session).await,
+            Command::List { all: false } => list(session).await,
+            Command::List { all: true } => lifecycle::list(session).await,
+            Command::EndDate(command) => command.run(session).await,
+            Command::SignOut(command) => command.run(session).await,
             Command::Lockout { period } => lockout(session, period).await,
             Command::Get { name } => {
                 let request = v1::UserRequest { name: name.clone() };

@@ -129,9 +129,41 @@ fn parse_time_at(text: &str, now: Timestamp) -> Result<u64, String> {
     u64::try_from(stamp.as_millisecond()).map_err(|_| format!("`{text}` is before 1970"))
 }
 
+/// Parses when something ends into Unix milliseconds: RFC 3339, a local date and time, a duration from now (`30d`), or a date, which
+/// means the end of that day.
+pub(crate) fn parse_end(text: &str) -> Result<u64, String> {
+    parse_end_at(text, Timestamp::now())
+}
+
+fn parse_end_at(text: &str, now: Timestamp) -> Result<u64, String> {
+    let text = text.trim();
+    let advice = || format!("`{text}` is not a future time: write 30d (from now), 2030-11-22 or 2030-11-22T18:00");
+    let now_ms = u64::try_from(now.as_millisecond()).unwrap_or(0);
+    let end_ms = match text.parse::<civil::Date>() {
+        Ok(date) if !text.contains(['T', 't', ' ']) => parse_time_at(&date.tomorrow().map_err(|_| advice())?.to_string(), now)?,
+        // The duration parser would read `18:00:00` as eighteen hours.
+        date if date.is_ok() || text.contains(':') => parse_time_at(text, now).map_err(|_| advice())?,
+        _ => now_ms.saturating_add(parse_duration_ms(text).map_err(|_| advice())?),
+    };
+    if end_ms > now_ms { Ok(end_ms) } else { Err(advice()) }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_end_is_in_the_future_and_a_date_includes_its_day() {
+        let now = Timestamp::from_second(1_790_000_000).unwrap();
+        assert_eq!(parse_end_at("2d", now), Ok(1_790_172_800_000));
+        assert_eq!(parse_end_at("2030-03-31", now), parse_time_at("2030-04-01T00:00", now));
+        for exact in ["2030-03-31T18:00", "2030-03-31 18:00", "2030-03-31T18:00:00Z", "2030-03-31T18:00:00+02:00"] {
+            assert_eq!(parse_end_at(exact, now), Ok(parse_time_at(exact, now).unwrap()), "{exact}");
+        }
+        for bad in ["", "0s", "2d ago", "18:00:00", "2020-01-01", "2030-02-30", "9999-12-31", "soon"] {
+            assert!(parse_end_at(bad, now).is_err(), "{bad}");
+        }
+    }
 
     #[test]
     fn durations_are_written_as_people_write_them() {

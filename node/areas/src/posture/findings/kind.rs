@@ -52,6 +52,8 @@ kinds! {
     LongLivedToken "long-lived-token" None, None;
     LongLivedSecretId "long-lived-secret-id" None, None;
     UnusedToken "unused-token" None, None;
+    LongLivedLogin "long-lived-login" None, None;
+    DormantPerson "dormant-person" None, None;
 }
 
 impl Kind {

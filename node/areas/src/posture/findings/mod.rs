@@ -11,6 +11,7 @@ mod finding;
 mod health;
 mod kind;
 mod offboarding;
+mod people;
 mod policies;
 mod recovery;
 mod secrets;
@@ -79,6 +80,7 @@ pub(super) async fn survey(shared: &PostureContext, viewer: Viewer, scope: Scope
         let mut survey = Survey::default();
         secrets::check(&inputs, &mut survey);
         access::check(&inputs, &mut survey);
+        people::check(&inputs, &mut survey);
         approvers::check(&inputs, &mut survey);
         policies::check(&inputs, &mut survey);
         offboarding::check(&inputs, &mut survey);

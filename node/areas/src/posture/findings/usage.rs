@@ -49,8 +49,8 @@ impl<'a> Usage<'a> {
         self.used.get_or_init(|| self.search()).as_ref().map_err(|why| *why)
     }
 
-    fn search(&self) -> Result<UsedIds, &'static str> {
-        let index = &self.engine.index;
+    /// Checks that this cluster has seen every request of the period.
+    pub(super) fn check_no_gap(&self) -> Result<(), &'static str> {
         let state = self.viewer.state();
         if state.recovery().is_test_copy() {
             return Err(TEST_COPY);
@@ -64,6 +64,13 @@ impl<'a> Usage<'a> {
         if timelines.iter().any(|timeline| timeline.since >= self.since) {
             return Err(RESTORED);
         }
+        Ok(())
+    }
+
+    fn search(&self) -> Result<UsedIds, &'static str> {
+        self.check_no_gap()?;
+        let index = &self.engine.index;
+        let state = self.viewer.state();
         let from = index.first_since(self.since.0).map_err(unreadable)?;
         let check_on_disk = || {
             let first = self.engine.journal.first_seq();

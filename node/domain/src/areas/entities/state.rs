@@ -8,6 +8,7 @@ use crate::record::{Digest, RecordContext, Table};
 use crate::schemas;
 use imbl::{OrdMap, OrdSet};
 use std::collections::BTreeSet;
+use std::ops::Bound;
 use std::sync::Arc;
 
 /// Accessor prefixes of the auth mounts at which Holdfast verifies credentials itself. All other mounts trust an external issuer
@@ -147,6 +148,14 @@ impl Entities {
             _ => None,
         });
         matching.collect()
+    }
+
+    /// The linked principals that come after `after`, in order.
+    pub(crate) fn principals_after(&self, after: Option<&PrincipalName>) -> impl Iterator<Item = &PrincipalName> + use<'_> {
+        // Principals are the last kind of key. The default start comes after the accessor of every mount.
+        let start = after.map_or_else(|| Key::login(true, "\u{10ffff}", ""), |after| Key::Principal(after.clone()));
+        let keys = self.keys.range((Bound::Excluded(start), Bound::Unbounded));
+        keys.filter_map(|(key, _)| if let Key::Principal(principal) = key { Some(principal) } else { None })
     }
 
     /// The aliases of an entity or group.

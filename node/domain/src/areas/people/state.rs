@@ -7,6 +7,7 @@ use crate::areas::credentials::NoRequest;
 use crate::ids::{EnvironmentName, IdentityName, PrincipalName, Stamp};
 use crate::record::{Digest, RecordContext, Table};
 use crate::schemas;
+use std::ops::Bound::{Excluded, Unbounded};
 use std::sync::Arc;
 
 /// Profiles of logins, decisions about duplicates, and the providers of roles.
@@ -39,6 +40,11 @@ impl People {
     /// All profiles, by principal.
     pub fn profiles(&self) -> impl ExactSizeIterator<Item = &LoginProfile> {
         self.profiles.values().map(|profile| &**profile)
+    }
+
+    /// The profiles whose principals come after `after`.
+    pub(crate) fn profiles_after<'a>(&'a self, after: &'a str) -> impl Iterator<Item = &'a LoginProfile> {
+        self.profiles.range::<_, str>((Excluded(after), Unbounded)).map(|(_, profile)| &**profile)
     }
 
     pub(crate) fn distinct_since(&self, first: &PrincipalName, second: &PrincipalName) -> Option<Stamp> {

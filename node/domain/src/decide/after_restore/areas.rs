@@ -13,6 +13,7 @@ use crate::areas::credentials::CredentialsEvent;
 use crate::areas::entities::EntitiesEvent;
 use crate::areas::exposures::{Access, ExposureCause, ExposuresEvent, VersionId};
 use crate::areas::leases::LeasesEvent;
+use crate::areas::lifecycle::{LifecycleEvent, PersonKey};
 use crate::areas::lockout::LockoutEvent;
 use crate::areas::offboarding::OffboardingEvent;
 use crate::areas::people::PeopleEvent;
@@ -36,6 +37,7 @@ impl Restore<'_> {
             A::Pki(event) => self.assess_pki(event).map(A::Pki),
             A::Entities(event) => self.assess_entities(event).map(A::Entities),
             A::Offboarding(event) => self.assess_offboarding(event).map(A::Offboarding),
+            A::Lifecycle(event) => self.assess_lifecycle(event).map(A::Lifecycle),
             A::Stores(event) => self.assess_stores(event).map(A::Stores),
             A::Changes(event) => assess_changes(event).map(A::Changes),
             A::Scan(event) => assess_scan(event).map(A::Scan),
@@ -158,6 +160,28 @@ impl Restore<'_> {
         let versions: Vec<_> = new.map(|version| (version, Access::Read)).collect();
         (!versions.is_empty() && state.members().level() >= MAINTENANCE_LEVEL)
             .then_some(Revocation { event: AreaEvent::Exposures(ExposuresEvent::Opened { cause, versions }), is_complete: false })
+    }
+
+    /// An end date is reapplied unless it prolongs access. The leader acts on a restored one again.
+    fn assess_lifecycle(&self, event: &LifecycleEvent) -> AfterRestore<LifecycleEvent> {
+        use LifecycleEvent as E;
+        let state = self.current;
+        let is_supported = state.check_level(Operation::PersonEndDate).is_ok();
+        let exists = |key: &&PersonKey| match key {
+            PersonKey::Login(login) => state.identity().login_source(login).is_some(),
+            PersonKey::Entity(id) => state.areas().entities.entity(*id).is_some(),
+        };
+        match event {
+            E::EndDateSet { name, keys, ends: Some(ends) }
+                if is_supported && state.pending_end(keys).is_none_or(|old| *ends <= old) =>
+            {
+                let keys: Vec<PersonKey> = keys.iter().filter(exists).cloned().collect();
+                reapply_if(!keys.is_empty(), &E::EndDateSet { name: name.clone(), keys, ends: Some(*ends) }, Lost)
+            }
+            E::EndDateSet { .. } => Review,
+            E::EndDateReached { .. } => Ignore,
+            E::SignedOut { .. } => reapply_if(self.is_promotion && is_supported, event, self.review_after_promotion(Ignore)),
+        }
     }
 
     fn assess_offboarding(&self, event: &OffboardingEvent) -> AfterRestore<OffboardingEvent> {

@@ -11,6 +11,7 @@ pub(super) mod credentials;
 mod entities;
 pub(super) mod exposures;
 mod leases;
+mod lifecycle;
 mod lockout;
 mod offboarding;
 pub(super) mod people;

@@ -5,7 +5,7 @@ use crate::command::TokenSpec;
 use crate::decide::policies::{DELEGATE, PROPOSE, check_counts};
 use crate::decide::{Context, RequestContext};
 use crate::event::Event;
-use crate::identity::{Grants, Issuer};
+use crate::identity::{Grants, Issuer, LoginSource};
 use crate::ids::{Accessor, EnvironmentName, PrincipalName, Stamp, TokenHash};
 use crate::limits;
 use crate::policy::acl::AclRequest;
@@ -99,8 +99,23 @@ impl RequestContext<'_> {
     /// Checks that the caller may grant all that this login gets, including the policies of its entity. The refusal does not say which
     /// policies exist.
     pub(super) fn check_login_grants(&self, grants: &Grants, who: &PrincipalName) -> Result<(), Rejection> {
+        let has_none = matches!(self.state.identity.login_source(who), Some(LoginSource::User(user)) if user.grants.is_empty());
+        self.check_grants_of_login(grants, who, has_none)
+    }
+
+    /// Like `check_login_grants`. With `may_be_empty`, the login need not get any policy.
+    pub(super) fn check_grants_of_login(
+        &self,
+        grants: &Grants,
+        who: &PrincipalName,
+        may_be_empty: bool,
+    ) -> Result<(), Rejection> {
         let policies: Vec<_> = grants.policies.iter().cloned().chain(self.state.areas.entities.login_policies(who)).collect();
-        self.check_grants_to(Grantee::from_principal(who).as_ref(), &policies, &grants.roles, DELEGATE)?;
+        if may_be_empty && policies.is_empty() && grants.roles.is_empty() {
+            self.check_denials_kept(&[], &[], &BTreeSet::new())?;
+        } else {
+            self.check_grants_to(Grantee::from_principal(who).as_ref(), &policies, &grants.roles, DELEGATE)?;
+        }
         self.check_login_limits(grants)
     }
 

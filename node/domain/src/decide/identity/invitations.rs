@@ -17,7 +17,7 @@ use bytes::Bytes;
 
 impl RequestContext<'_> {
     /// The caller gets the link and could use it, so this is decided and recorded as if they chose the password.
-    pub(super) fn invite(&self, invite: Invite) -> DecideResult {
+    pub(in crate::decide) fn invite(&self, invite: Invite, is_without_policy: bool) -> DecideResult {
         self.state.check_feature(RECOVERY_LEVEL, "an invitation")?;
         let Invite { name, placeholder: password, ttl_ms, invitee } = invite;
         let link = WrapSpec {
@@ -28,7 +28,9 @@ impl RequestContext<'_> {
             of: None,
         };
         let mut events = match invitee {
-            Invitee::New { grants, requires_totp } => self.create_user(UserSpec { name, password, grants, requires_totp })?.0,
+            Invitee::New { grants, requires_totp } => {
+                self.create_user(UserSpec { name, password, grants, requires_totp }, is_without_policy)?.0
+            }
             Invitee::Existing { reset_totp } => self.reset_user(PasswordChange { name, password, proven: None }, reset_totp)?,
         };
         events.extend(self.wrap(link)?.0);

@@ -102,6 +102,9 @@ fn check_person(
     report: Option<&ProviderReport>,
     token: &mut Token,
 ) -> Result<Vec<Event>, Rejection> {
+    if state.is_past_end_date(token, context.stamp) {
+        return Err(Rejection::NotLoggedIn("their end date has passed".to_owned()));
+    }
     if state.is_disabled(token) {
         return Err(Rejection::NotLoggedIn("their entity is disabled".to_owned()));
     }

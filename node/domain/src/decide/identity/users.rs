@@ -12,7 +12,8 @@ use crate::rejection::{ObjectKind, Rejection};
 use crate::token::Login;
 
 impl RequestContext<'_> {
-    pub(super) fn create_user(&self, spec: UserSpec) -> DecideResult {
+    /// A user without a policy is usually a mistake, so the caller must ask for that with `is_without_policy`.
+    pub(super) fn create_user(&self, spec: UserSpec, is_without_policy: bool) -> DecideResult {
         let UserSpec { name, password, grants, requires_totp } = spec;
         self.permit_system(Capability::Identities, name.as_str())?;
         if [SYSTEM_PRINCIPAL, ROOT].contains(&name.as_str()) {
@@ -20,7 +21,10 @@ impl RequestContext<'_> {
         }
         let (unlinked, state) = self.without_stale_alias(&user_principal(&name)).unzip();
         let ctx = RequestContext { state: state.as_ref().unwrap_or(self.state), ..*self };
-        ctx.check_login_grants(&grants, &user_principal(&name))?;
+        if is_without_policy && !grants.is_empty() {
+            return Err(Rejection::invalid("a user who is to have no policy cannot be given policies or roles"));
+        }
+        ctx.check_grants_of_login(&grants, &user_principal(&name), is_without_policy)?;
         self.check_can_create("user", self.state.identity.counts()[0], self.state.identity.user(&name).map(|user| &user.name))?;
         let user = User {
             name,

@@ -1,8 +1,9 @@
 //! Applies the Vault-specific settings of auth mounts and roles to login tokens. Vault clients write them, and they are stored as
 //! secrets.
 
-use crate::identity::TokenAttributes;
-use crate::ids::EnvironmentName;
+use crate::decide::Context;
+use crate::identity::{Issuer, TokenAttributes, jwt_principal};
+use crate::ids::{EnvironmentName, Stamp};
 use crate::limits::LOGIN_TTL_MS_MAX;
 use crate::operation::ENTITIES_LEVEL;
 use crate::policy::vault_settings::{MACHINES, NO_DEFAULT_POLICY, TOKEN_USES, USERS, VAULT_ENV};
@@ -10,7 +11,21 @@ use crate::rejection::Rejection;
 use crate::state::{AuthMount, AuthMountLimits, State};
 use crate::token::{Login, Token};
 use std::collections::BTreeMap;
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr};
+
+impl State {
+    /// How long a login through this issuer can last with all its renewals, in milliseconds.
+    #[must_use]
+    pub fn longest_login_ms(&self, issuer: &Issuer) -> u64 {
+        let Ok(principal) = jwt_principal(&issuer.name, "anyone") else { return LOGIN_TTL_MS_MAX };
+        let token = issuer.grants.token([0; 32], principal, Login::Jwt, false, &Context::at(Stamp(0)));
+        let limited = apply_mount_limits(self, Some(Ipv4Addr::UNSPECIFIED.into()), token, None);
+        let end = limited
+            .ok()
+            .and_then(|(token, _)| if token.terms.renewal_ms > 0 { token.terms.expires_latest } else { token.expires });
+        end.map_or(LOGIN_TTL_MS_MAX, Stamp::as_ms)
+    }
+}
 
 /// The Vault settings of a machine or user. `folder` selects the kind.
 pub(super) fn login_settings<'a>(state: &'a State, folder: &str, name: &str) -> Option<&'a BTreeMap<String, String>> {

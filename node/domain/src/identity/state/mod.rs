@@ -17,7 +17,7 @@ use crate::schemas;
 use bytes::Bytes;
 use imbl::{OrdMap, OrdSet};
 use std::collections::BTreeSet;
-use std::ops::Bound::{Included, Unbounded};
+use std::ops::Bound::{Excluded, Included, Unbounded};
 use std::sync::Arc;
 
 /// The identity tables and their indexes. They are persistent collections, so cloning is cheap.
@@ -70,6 +70,11 @@ impl IdentityState {
     #[must_use]
     pub fn user(&self, name: &IdentityName) -> Option<&User> {
         self.users.get(name).map(|user| &**user)
+    }
+
+    /// The users whose names come after `after`.
+    pub(crate) fn users_after<'a>(&'a self, after: &'a str) -> impl Iterator<Item = &'a User> {
+        self.users.range::<_, str>((Excluded(after), Unbounded)).map(|(_, user)| &**user)
     }
 
     /// All users, by name.

@@ -1,6 +1,7 @@
 //! Resolves people and groups by name across auth methods, formats their display names, and detects logins that probably belong to one
 //! person.
 
+mod directory;
 mod duplicates;
 mod fingerprint;
 mod groups;
@@ -11,6 +12,7 @@ mod providers;
 mod resolver;
 mod subjects;
 
+pub use directory::{ListedPerson, PersonStatus};
 pub use duplicates::Duplicate;
 pub use groups::{group_name, is_group_reference};
 pub use resolver::{FoundPerson, NameMatch};

@@ -12,11 +12,13 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use bytes::Bytes;
 use node_core::engine::barrier::{WRAP_PREFIX, new_credential};
 use node_core::status::Refused;
+use node_domain::areas::AreaCommand;
+use node_domain::areas::lifecycle::LifecycleCommand;
 use node_domain::identity::{
     Acceptance, Enrolment, IdentityCommand, Invite, Invitee, LoginCommand, User, Wrapped, user_principal,
 };
-use node_domain::ids::{IdentityName, PrincipalName, TokenHash};
-use node_domain::operation::{Operation, RECOVERY_LEVEL};
+use node_domain::ids::{IdentityName, PrincipalName, Stamp, TokenHash};
+use node_domain::operation::{DEPARTURES_LEVEL, Operation, RECOVERY_LEVEL};
 use node_domain::{Command, Rejection, State, limits};
 use proto::v1;
 use std::sync::Arc;
@@ -70,6 +72,7 @@ impl InvitationsService {
             token: token.to_string(),
             accessor: link.accessor.to_string(),
             expires_at_ms: link.expires.as_ms(),
+            ends_at_ms: message.ends_at_ms,
         })
     }
 
@@ -122,7 +125,15 @@ impl InvitationsService {
         }
         let name = IdentityName::parse(&message.name)?;
         let placeholder = self.0.authn.passwords.placeholder(hash);
-        Ok(identity(IdentityCommand::Invite(Box::new(Invite { name, placeholder, ttl_ms, invitee }))))
+        let invite = Box::new(Invite { name, placeholder, ttl_ms, invitee });
+        let ends = (message.ends_at_ms > 0).then(|| Stamp(0).plus_ms(message.ends_at_ms));
+        if ends.is_none() && !message.no_policy {
+            return Ok(identity(IdentityCommand::Invite(invite)));
+        }
+        // A leader of an earlier release cannot decode the command.
+        self.0.check_feature(DEPARTURES_LEVEL, "an invitation with an end date or without a policy")?;
+        let command = LifecycleCommand::Invite { invite, ends, is_without_policy: message.no_policy };
+        Ok(Command::Area(Box::new(AreaCommand::Lifecycle(command))))
     }
 
     /// The invitation and its user, after the leader has confirmed that it is valid.

@@ -11,6 +11,7 @@ use node_domain::areas::{
     audit_streams::AuditStreamsRow,
     break_glass::BreakGlassRow,
     leases::LeaseRow,
+    lifecycle::{LifecycleRow, PersonKey},
     offboarding::OffboardingRow,
     pipelines::PipelinesRow,
     pki::{PkiItem, PkiRow},
@@ -107,6 +108,12 @@ fn classify_area(row: &AreaRow) -> RowFingerprint {
         AreaRow::Posture(PostureRow::Pdca(settings)) => cluster_setting("PDCA", settings),
         AreaRow::Posture(PostureRow::Window(window)) => cluster_setting("maintenance window", window),
         AreaRow::Lockout(row) => cluster_setting("lockout", row),
+        AreaRow::Lifecycle(LifecycleRow::Pending(PersonKey::Login(login), ends)) => {
+            cluster_object("end dates", Identities, login, ends)
+        }
+        AreaRow::Lifecycle(LifecycleRow::Pending(PersonKey::Entity(id), ends)) => {
+            cluster_object("end dates", Identities, &uuid::Uuid::from_bytes(id.0), ends)
+        }
         // These expire by themselves.
         AreaRow::Ssh(SshRow::Password(_))
         | AreaRow::Leases(LeaseRow::Lease(_))
@@ -123,6 +130,7 @@ fn classify_area(row: &AreaRow) -> RowFingerprint {
         | AreaRow::Proofs(_)
         | AreaRow::Administration(_)
         | AreaRow::Credentials(_)
+        | AreaRow::Lifecycle(LifecycleRow::Reached(..))
         | AreaRow::People(_)
         | AreaRow::Exposures(_)
         | AreaRow::Stores(StoresRow::Copy(..))

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use crate::{
     commands::{confirm, grants, unwrap::extract_token},
-    exit::{ErrorContext, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input,
     output::{Format, time, to_stderr},
     settings::Session,
@@ -17,7 +17,8 @@ use crate::{
 #[command(after_help = "Examples:
   holdfast policy put developer --allow 'development:*:read,list,create,update'
   holdfast user invite ana --policy developer
-  holdfast user invite ana --role developer --require-totp")]
+  holdfast user invite ana --role developer --require-totp
+  holdfast user invite carl --policy developer --expires 90d")]
 pub(crate) struct Invite {
     /// The user name, as the audit log records it.
     name: String,
@@ -26,6 +27,12 @@ pub(crate) struct Invite {
     /// Make the user enrol a second factor.
     #[arg(long)]
     require_totp: bool,
+    /// When the user's access ends: a time, a date (access lasts through that day), or a duration from now.
+    #[arg(long, value_name = "WHEN", value_parser = time::parse_end)]
+    expires: Option<u64>,
+    /// Give the user no policy yet, for example because `policy grant --duration` will.
+    #[arg(long, conflicts_with_all = ["policies", "roles"])]
+    no_policy: bool,
     /// How long the link is valid, at most a week (default: 3d).
     #[arg(long = "link-ttl", alias = "valid-for", value_name = "DURATION", value_parser = time::parse_nonzero_ms)]
     valid_for: Option<u64>,
@@ -68,6 +75,8 @@ impl Invite {
             requires_totp: self.require_totp,
             reset_totp: false,
             ttl_ms: self.valid_for.unwrap_or(0),
+            ends_at_ms: self.expires.unwrap_or(0),
+            no_policy: self.no_policy,
         };
         create(session, "invite", request).await?;
         session.out.note(&format!(
@@ -126,10 +135,24 @@ impl Accept {
 
 async fn create(session: &Session, verb: &str, request: v1::CreateInvitationRequest) -> Result<(), Failure> {
     let name = request.name.clone();
+    let wants_end = request.ends_at_ms > 0;
     let has_ca_file = session.ca_pem()?.is_some();
     let created = session.client().await?.invitations().create(request).await.context(|| format!("{verb} user {name}"))?;
-    let v1::Invitation { token, url, accessor, expires_at_ms } = created;
-    let document = json!({ "name": name, "token": token, "url": url, "accessor": accessor, "expires": time::utc(expires_at_ms) });
+    let v1::Invitation { token, url, accessor, expires_at_ms, ends_at_ms } = created;
+    if wants_end && ends_at_ms == 0 {
+        return Err(Failure::new(
+            Exit::Conflict,
+            format!("cannot give {name} an end date"),
+            "the server is too old for end dates. It has created the user without one, so the link is not shown",
+        )
+        .hint(format!("run `holdfast user delete {name}`, and upgrade the cluster")));
+    }
+    let mut document =
+        json!({ "name": name, "token": token, "url": url, "accessor": accessor, "expires": time::utc(expires_at_ms) });
+    if wants_end {
+        document["ends"] = time::utc(ends_at_ms).into();
+        session.out.note(&format!("the access of {name} ends at {}", time::local(ends_at_ms)));
+    }
     let link = if url.is_empty() { &token } else { &url };
     match session.out.format() {
         Format::Raw => session.out.text(link)?,

@@ -132,6 +132,7 @@ impl Check<'_> {
             | A::Acl(_)
             | A::Offboarding(_)
             | A::Credentials(_)
+            | A::Lifecycle(_)
             | A::Lockout(_)
             | A::Administration(_)
             | A::People(_)

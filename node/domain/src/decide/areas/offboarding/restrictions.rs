@@ -59,7 +59,7 @@ impl RequestContext<'_> {
 
     /// The principals who may be using the caller's token. For a password login, that excludes the user's creator: otherwise no
     /// user could enable the administrator who created all accounts.
-    fn possible_callers(&self) -> BTreeSet<PrincipalName> {
+    pub(in crate::decide) fn possible_callers(&self) -> BTreeSet<PrincipalName> {
         match self.token.login {
             Login::Password => self.state.areas.entities.all_logins_of(&self.token.principal),
             _ => self.state.controllers(self.token),

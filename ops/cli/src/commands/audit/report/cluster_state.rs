@@ -33,7 +33,7 @@ pub(super) async fn fetch(
 ) -> Result<Value, Failure> {
     // No filter, so that identity kinds from a later release are noticed.
     let (mut identities, mut omissions) =
-        match access::fetch(session, v1::ListAccessRequest { at_ms, ..Default::default() }).await {
+        match access::fetch(session, v1::ListAccessRequest { at_ms, with_activity: true, ..Default::default() }).await {
             Ok((identities, summary)) => (identities, gaps(summary.coverage.as_ref())),
             // A cluster that is not fully upgraded has no inventory.
             Err(failure) if failure.exit == Exit::Conflict => {
@@ -114,6 +114,7 @@ fn identity_json(entry: &v1::AccessEntry) -> Value {
             (false, 0) => Some("never".to_owned()),
             (_, expires_at_ms) => time::utc(expires_at_ms),
         },
+        "last_activity": time::utc(entry.last_active_at_ms),
     })
 }
 

@@ -5,8 +5,8 @@ use serde_json::Value;
 use crate::output::{mask::sanitize, spreadsheet::text_cell};
 
 /// Increment this when the same report produces different tables, so that `audit verify` does not flag older ones as edited.
-pub(super) const VERSION: u32 = 2;
-const IDENTITY_COLUMNS: [&str; 15] = [
+pub(super) const VERSION: u32 = 3;
+const IDENTITY_COLUMNS: [&str; 16] = [
     "kind",
     "name",
     "status",
@@ -22,6 +22,7 @@ const IDENTITY_COLUMNS: [&str; 15] = [
     "email",
     "accessor",
     "expires",
+    "last_activity",
 ];
 const CONTROL_COLUMNS: [&str; 11] = [
     "control",
