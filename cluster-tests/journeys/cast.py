@@ -26,6 +26,7 @@ def _team(method: Method) -> dict[str, Person]:
         "reviewer": ["release"],
         "reader": ["ledger"],
         "leaver": ["ledger"],
+        "contractor": ["ledger"],
         "absentee": [f"wide-{method}"],
         "keyholder": ["vault-door"],
         "twin": ["release"],

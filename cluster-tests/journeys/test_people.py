@@ -15,7 +15,7 @@ from types import SimpleNamespace
 import cast
 import pytest
 from team import ADMIN
-from testkit import Person, totp_code
+from testkit import Person, totp_code, until
 from testkit.company import PASSWORD, browser
 
 USAGE, NOT_FOUND, DENIED, NOT_AUTHENTICATED, CONFLICT = 2, 3, 4, 5, 6
@@ -153,6 +153,39 @@ def test_a_report_lists_a_person_with_the_policies_of_their_groups(people, users
         [row] = [row for row in users_csv if known_as(person) in (row["display_name"] or row["name"])]
         assert set(row["policies"].split(" | ")) - {"default"} == set(person.groups), row
         assert row["email"] == ("" if person.method == "password" else person.email)
+        assert list(row)[-1] == "last_activity" and "2000" < row["last_activity"] <= now(), row
+
+
+def test_a_person_is_signed_out_logs_in_again_and_leaves_at_their_end_date(company, people):
+    def listed():
+        # lee may audit, but does not manage identities.
+        [row] = [row for row in company.json("lee", "holdfast user list --all")["people"] if login in row["logins"]]
+        return row
+
+    def has_left():
+        alerts = company.json(ADMIN, "holdfast alert list")["alerts"]
+        return any(alert["kind"] == "offboarding" and f"holdfast offboard {login}" in alert["text"] for alert in alerts)
+
+    contractor = people.contractor
+    login = principal(company, contractor)
+    refusal(company, people.reader.name, f"holdfast user sign-out {known_as(contractor)}", DENIED)
+    refusal(company, people.reader.name, "holdfast user list --all", DENIED)
+    for who in [ADMIN, contractor.name]:
+        company.sh(who, f"holdfast user sign-out {known_as(contractor)}")
+        read(company, contractor, "ledger", NOT_AUTHENTICATED)
+        company.login(contractor.name)
+    read(company, contractor, "ledger")
+    row = listed()
+    assert (row["state"], row["ends"], has_left()) == ("active", None, False) and row["last_activity"], row
+
+    ends = company.json(ADMIN, f"holdfast user end-date {known_as(contractor)} 1s")["ends"]
+    until("the offboarding has opened", has_left)
+    read(company, contractor, "ledger", NOT_AUTHENTICATED)
+    refusal(company, contractor.name, company.login_command(contractor.name), NOT_AUTHENTICATED)
+    row = listed()
+    assert (row["state"], row["ends"]) == ("disabled", ends), row
+    assert "ledger/key" in company.sh(ADMIN, f"holdfast offboard {known_as(contractor)}")
+    assert company.json(ADMIN, "holdfast posture --kind dormant-person,long-lived-login")["findings"] == []
 
 
 def test_past_access_includes_the_time_between_two_logins(company, people):

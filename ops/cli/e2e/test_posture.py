@@ -34,6 +34,7 @@ BY_HAND = [
     ("reused", "shared"),
     ("wide-policy", "wide"),
     ("no-second-factor", "ana"),
+    ("dormant-person", "ana"),
     ("long-lived-token", "forever"),
     ("no-drill", "cluster"),
     ("no-rotation", "plain"),
@@ -44,6 +45,8 @@ OF_ACCESS = [
     *(("outdated-policy", name) for name in ["developer", "application", "direct", "by-role", "script"]),
     ("role-id", "open"),
     ("long-lived-secret-id", "direct"),
+    ("long-lived-login", "ldap.people"),
+    ("long-lived-login", "by-email"),
     ("root-login", "almighty"),
     ("offboarding", "leaver"),
     ("exposed", "locked/key"),
@@ -256,6 +259,12 @@ class PlantedAccess(AdviceCase):
         self.vault("sys/auth/guests", type="userpass")
         self.vault("auth/guests/users/twin", password=self.read("password"), token_policies="little")
         self.vault("auth/guests/login/twin", password=self.read("password"))
+        self.vault("sys/auth/ldap", type="ldap")
+        self.vault("auth/ldap/config", url="ldaps://127.0.0.1:1", userdn="dc=example", token_policies="little")
+        self.vault("auth/jwt/config", bound_issuer="https://127.0.0.1:1", jwks_url="https://127.0.0.1:1/keys")
+        role = {"role_type": "jwt", "bound_audiences": "holdfast", "bound_claims": {"team": "a"}, "token_policies": "little"}
+        self.vault("auth/jwt/role/by-email", user_claim="email", **role)
+        self.vault("auth/jwt/role/workload", user_claim="sub", **role)
         self.sh("""set -e
             export HOLDFAST_YES=true
             holdfast policy update developer --remove-allow vault:token/create:tokens
@@ -296,7 +305,7 @@ class PlantedAccess(AdviceCase):
                 (found,) = self.listed(kind, subject)
                 self.fix(found)
                 self.assertEqual([one for one in self.listed(kind, subject) if one["fix"] == found["fix"]], [])
-        self.assertEqual(self.findings("--kind outdated-policy,wide-policy"), {})
+        self.assertEqual(self.findings("--kind outdated-policy,wide-policy,long-lived-login"), {})
         self.assertRegex(self.sh("holdfast get production:locked/key"), "^[0-9a-f]{40}$")
         self.check_daily_work()
 
@@ -313,6 +322,10 @@ class PlantedAccess(AdviceCase):
                 (current,) = self.listed(finding["kind"], finding["subject"])
                 self.administer(f"APPROVER=user/staff{number + 1}; {current['fix']}")
             self.assertEqual(self.listed(finding["kind"], finding["subject"]), [])
+            return
+        if command.startswith("bao write "):
+            path, *settings = command.split()[2:]
+            self.vault(path, **dict(setting.split("=") for setting in settings))
             return
         if "own choice" in needs:
             self.sh("holdfast login ben --password-file password --out ben")

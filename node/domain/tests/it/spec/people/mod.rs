@@ -8,6 +8,7 @@ mod golden;
 mod groups;
 mod idle;
 mod labels;
+pub(super) mod lifecycle;
 mod logins;
 mod provider_changes;
 mod resolver;

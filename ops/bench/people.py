@@ -1,0 +1,100 @@
+#!/usr/bin/env python3
+"""Measures a page of the list of people as the company grows. people.sh starts the node and runs this.
+
+people.py KIT
+"""
+
+import base64
+import json
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+from load import Connection
+
+SIZES = [500, 5_000]
+PAGE = 500
+REPEATS = 7
+PAGE_SECONDS_MAX = 1.0
+# Lookups in ordered maps take a little longer in a larger one. A scan of everyone would take ten times as long.
+GROWTH_MAX = 2.0
+ISSUER = "https://idp.example.org"
+
+
+def vault(connection: Connection, path: str, **body: object) -> None:
+    connection.http.request("POST", f"/v1/{path}", json.dumps(body), connection.headers)
+    response = connection.http.getresponse()
+    answer = response.read()
+    if response.status >= 300:
+        raise RuntimeError(f"{path}: {response.status} {answer[:300]!r}")
+
+
+def openssl(*arguments: str) -> bytes:
+    return subprocess.run(["openssl", *arguments], check=True, capture_output=True).stdout
+
+
+def encode(data: bytes) -> str:
+    return base64.urlsafe_b64encode(data).decode().rstrip("=")
+
+
+def set_up(connection: Connection) -> None:
+    openssl("genpkey", "-algorithm", "ed25519", "-out", "provider.key")
+    public = openssl("pkey", "-in", "provider.key", "-pubout").decode()
+    connection.send("PUT", "/policies/staff", {"rules": [{"environment": "development", "path": "*", "capabilities": ["list"]}]})
+    vault(connection, "auth/jwt/config", bound_issuer=ISSUER, jwt_validation_pubkeys=[public])
+    vault(connection, "auth/jwt/role/people", role_type="jwt", user_claim="email", bound_audiences="a", token_policies="staff")
+
+
+def hire(connection: Connection, number: int) -> None:
+    """One in five is a local user with an end date. The others log in through a provider."""
+    now = int(time.time())
+    if number % 5 == 0:
+        invitation = {"grants": {"policies": ["staff"], "ttl_ms": 3_600_000}, "ends_at_ms": (now + 86_400) * 1000}
+        connection.send("POST", f"/users/user{number}/invitation", invitation)
+        return
+    claims = {"iss": ISSUER, "aud": "a", "sub": f"00u{number}", "email": f"p{number}@example.org", "iat": now, "exp": now + 60}
+    signed = ".".join(encode(json.dumps(part).encode()) for part in [{"alg": "EdDSA", "typ": "JWT"}, claims])
+    Path("signed").write_text(signed)
+    signature = openssl("pkeyutl", "-sign", "-rawin", "-inkey", "provider.key", "-in", "signed")
+    vault(connection, "auth/jwt/login", role="people", jwt=f"{signed}.{encode(signature)}")
+
+
+def slowest_page_seconds(connection: Connection, people: int, limit: int) -> float:
+    """Each page is read several times, and its fastest time is taken."""
+    cursor = ""
+    names: list[str] = []
+    pages: list[float] = []
+    while cursor or not pages:
+        path = f"/people?limit={limit}&cursor={cursor}"
+        times: list[float] = []
+        for _ in range(REPEATS):
+            began = time.monotonic()
+            connection.send("GET", path)
+            times.append(time.monotonic() - began)
+        pages.append(min(times))
+        page = connection.call("GET", path)
+        names += [person["name"] for person in page["people"]]
+        cursor = page.get("next_cursor", "")
+    if len(names) != people or len(set(names)) != people:
+        raise RuntimeError(f"{len(names)} people are listed instead of {people}")
+    return max(pages)
+
+
+def main() -> int:
+    connection = Connection(Path(sys.argv[1]))
+    set_up(connection)
+    per_person: list[float] = []
+    for first, people in zip([0, *SIZES], SIZES, strict=False):
+        for number in range(first, people):
+            hire(connection, number)
+        per_person.append(slowest_page_seconds(connection, people, PAGE) / PAGE)
+        print(f"{people:,} people: {per_person[-1] * 1e6:.0f} µs per person in the slowest page of {PAGE}")
+    largest = slowest_page_seconds(connection, SIZES[-1], 1_000)
+    growth = per_person[-1] / per_person[0]
+    print(f"a page of 1,000 takes {largest * 1000:.0f} ms; the time per person grew by a factor of {growth:.2f}")
+    return int(largest >= PAGE_SECONDS_MAX or growth > GROWTH_MAX)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
