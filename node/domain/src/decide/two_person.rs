@@ -68,8 +68,8 @@ impl State {
         self.with_all_logins(&self.creator_chain(token))
     }
 
-    /// Whether a person's child token has a policy for approving that their login has lost, as by leaving a group. Tokens of
-    /// earlier releases need this check, because they do not record which policies they inherited.
+    /// Whether a person's child token has a policy for approving that their login has lost, as by leaving a group. A token of
+    /// an earlier release keeps such a policy, because it does not record which ones it inherited.
     pub(crate) fn has_outlived_approval(&self, token: &Token) -> bool {
         let Some(login) = self.lineage(token).skip(1).last() else { return false };
         let approves = |name: &&PolicyName| {
@@ -78,7 +78,7 @@ impl State {
         };
         login.login.is_auth_method()
             && login.principal == token.principal
-            && self.own_policies(token).iter().filter(approves).any(|name| !self.has_policy(login, name))
+            && token.policies.iter().filter(approves).any(|name| !self.has_policy(login, name))
             && !(self.has_root(login) || self.is_unrestricted(login))
     }
 

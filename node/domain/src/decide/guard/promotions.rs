@@ -237,7 +237,8 @@ impl RequestContext<'_> {
     pub(in crate::decide) fn promotion(&self, id: u64) -> Result<&Arc<Promotion>, Rejection> {
         let found = self.state.guard.promotions.plan(id);
         let visible = found.filter(|plan| self.state.is_promotion_party(&self.access(), plan));
-        visible.ok_or_else(|| Rejection::missing(ObjectKind::Promotion, id))
+        visible
+            .ok_or_else(|| self.explain_hidden_request(format!("promotion {id}"), Rejection::missing(ObjectKind::Promotion, id)))
     }
 
     fn open_promotion(&self, id: u64) -> Result<&Arc<Promotion>, Rejection> {

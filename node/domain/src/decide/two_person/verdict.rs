@@ -9,6 +9,7 @@ use crate::areas::changes::{Change, ChangeRequest};
 use crate::decide::RequestContext;
 use crate::decide::areas::administration::requests as admin;
 use crate::ids::{PrincipalName, Stamp};
+use crate::rejection::{Access, Rejection, RejectionKind, SYSTEM};
 use crate::state::State;
 use crate::token::Token;
 
@@ -126,6 +127,17 @@ impl RequestContext<'_> {
         let mut others = std::iter::once(Participant::requester(state, requested_by, creators, Some(created)))
             .chain(earlier.map(|other| Participant::approver(state, other, Some(created))));
         untied(others.find_map(|other| approver.why_tied(&other)))
+    }
+
+    /// Explains a failed lookup of the request `subject`, if the caller cannot see it because they have lost their policy for
+    /// approving. The answer does not depend on whether the request exists.
+    pub(crate) fn explain_hidden_request(&self, subject: String, rejection: Rejection) -> Rejection {
+        if rejection.kind() != RejectionKind::NotFound || !self.state.has_outlived_approval(self.token) {
+            return rejection;
+        }
+        let principal = self.token.principal.to_string();
+        let access = Access { principal, capability: "approve".into(), subject, environment: SYSTEM.into() };
+        Rejection::denied(access, ApprovalRefusal::PolicyLost.to_string())
     }
 }
 

@@ -118,7 +118,9 @@ pub(super) fn check_applicable(ctx: &RequestContext<'_>, request: &ChangeRequest
 
 /// Looks up a request. It is visible only to its requester, to auditors, and to those who may approve or apply it.
 pub(super) fn find_visible<'a>(ctx: &RequestContext<'a>, id: u64) -> Result<&'a ChangeRequest, Rejection> {
-    check_visible(ctx, ctx.state.areas.changes.request(id).ok_or_else(|| Rejection::missing(ObjectKind::ChangeRequest, id))?)
+    let stored = ctx.state.areas.changes.request(id).ok_or_else(|| Rejection::missing(ObjectKind::ChangeRequest, id));
+    let visible = stored.and_then(|request| check_visible(ctx, request));
+    visible.map_err(|rejection| ctx.explain_hidden_request(format!("change request {id}"), rejection))
 }
 
 /// Returns the request if the caller may see it. It need not be in the state.
