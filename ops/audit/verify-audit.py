@@ -152,7 +152,7 @@ NAMES_TEXT = """
 966:change.reject 967:change.cancel 968:change.apply 969:change.expire 970:change.rewrap 971:change.exception 972:change.bypass
 980:policy.grant 981:policy.grant-end 982:policy.grants 983:user.confirm
 992:change.reveal 993:change.seen
-1015:secret.compare 1020:change.auto-apply
+1015:secret.compare 1020:change.auto-apply 1030:offboard.access-ended
 1045:person.list 1046:person.end-date 1047:person.end 1048:person.sign-out
 """
 NAMES = {int(number): name for number, name in (entry.split(":") for entry in NAMES_TEXT.split())}

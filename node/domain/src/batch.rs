@@ -2,6 +2,7 @@
 
 use crate::event::Event;
 use crate::ids::{Accessor, ClusterId, PrincipalName, RequestId, Revision, Stamp};
+use crate::operation::Operation;
 use crate::rejection::audit_text;
 use crate::role_ids;
 use proto_record::codec::{self, Kind};
@@ -41,9 +42,10 @@ pub struct Decision {
 }
 
 /// Whether these events make a change whose result is stored (a receipt), to be replayed to retries with the same request id. A
-/// login has no receipt, because its token is not stored.
+/// login has no receipt, because its token is not stored. Neither has an SSH certificate: a retry signs another.
 pub(crate) fn leaves_receipt(events: &[Event]) -> bool {
-    events.iter().any(|event| event.is_change() && !event.is_accompanying()) && !events.iter().any(Event::is_login)
+    let is_stored = |event: &Event| event.is_change() && !event.is_accompanying() && event.operation() != Operation::SshSign;
+    events.iter().any(is_stored) && !events.iter().any(Event::is_login)
 }
 
 impl Batch {

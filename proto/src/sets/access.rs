@@ -128,6 +128,14 @@ closed_set! {
         ChildName "child-name",
         /// A login that is probably theirs, but is not linked.
         Duplicate "duplicate",
+        /// The logins of a machine that come from their secret id.
+        Machine "machine",
+        /// Their X.509 certificates from one CA.
+        Certificate "certificate",
+        /// Their SSH certificates from one CA.
+        SshCertificate "ssh-certificate",
+        /// A lease that was dropped without removing its database user.
+        ForgottenLease "forgotten-lease",
     }
     OffboardingItem.kind;
 }
@@ -141,6 +149,8 @@ closed_set! {
         Pause "pause",
         /// Gives it a new owner.
         Transfer "transfer",
+        /// Records that the person cannot use it.
+        SignOff "sign-off",
     }
     ApplyOffboardingRequest.action;
 }

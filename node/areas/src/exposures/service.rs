@@ -42,7 +42,7 @@ impl ExposuresService {
             let covered = known_values::coverage_for(&self.0, &logins, 0).await?;
             let mut known = BTreeMap::new();
             for login in &logins {
-                known.insert(login.clone(), known_values::for_principal(&self.0, login, Stamp(0)).await?);
+                known.insert(login.clone(), known_values::for_leaver(&self.0, login, Stamp(0)).await?);
             }
             (covered, Some(known))
         };

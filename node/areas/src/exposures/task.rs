@@ -100,7 +100,7 @@ async fn search_leaver(services: &ServiceContext, leaver: PrincipalName, left: R
     // Without lost records, the search records what it finds but stays pending, because a failback may bring them back.
     let is_complete = journal_index::check_fetched(services).map_err(index_error);
     let names = known_values::principal_names(services, &leaver, Stamp(0)).await?;
-    let mut known = known_values::for_names(services, &names, Stamp(0)).await?;
+    let mut known = known_values::for_leaver(services, &leaver, Stamp(0)).await?;
     unrestored::add_reads(services, &names, &mut known).await;
     let mut rest = known_values::versions_to_record(&services.view().state, &known, &ExposureCause::Leaver(leaver.clone()));
     let mut is_last = false;

@@ -2,6 +2,8 @@
 
 mod metrics;
 mod service;
+mod task;
+mod verdict;
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
 use node_services::prometheus::Metric;
@@ -27,6 +29,6 @@ impl Feature for Offboarding {
     }
 
     fn tasks(&self) -> Vec<BackgroundTask> {
-        vec![Box::pin(metrics::update_gauges(self.0.clone()))]
+        vec![Box::pin(metrics::update_gauges(self.0.clone())), Box::pin(task::record_ended_access(self.0.clone()))]
     }
 }

@@ -1,16 +1,21 @@
 //! The gRPC service `Offboarding`.
 
+use super::verdict;
+use crate::exposures::settled_view;
 use node_domain::areas::AreaCommand;
-use node_domain::areas::offboarding::{Action, ActionKind, Item, ItemId, LISTED_ITEMS_MAX, OffboardingCommand, OwnerState};
+use node_domain::areas::offboarding::{
+    Action, ActionKind, Item, ItemId, LISTED_ITEMS_MAX, Leaver, OffboardingCommand, OwnerState,
+};
 use node_domain::ids::PrincipalName;
-use node_domain::operation::Operation;
+use node_domain::operation::{DEPARTURES_LEVEL, Operation};
 use node_domain::policy::Capability;
 use node_domain::state::FoundPerson;
 use node_domain::{Command, Rejection, State};
 use node_services::api::audit::coverage::SearchDepth;
-use node_services::api::leavers::{is_visible_to, leftover_warning};
+use node_services::api::audit::offload_read;
+use node_services::api::leavers::{is_visible_to, leftover_warning, search_audit_log};
 use node_services::api::people;
-use node_services::request::{Call, Caller, Reply, ServiceContext, served};
+use node_services::request::{Call, Caller, Committed, Reply, ServiceContext, served};
 use proto::v1;
 use std::sync::Arc;
 
@@ -37,6 +42,7 @@ impl OffboardingService {
             person.principals.insert(literal.clone());
             name = literal;
         }
+        let verdict = if message.with_verdict { Some(self.verdict(&caller, &committed, &person).await?) } else { None };
         let all = state.inventory(&person);
         let is_visible = |item: &Item| is_visible_to(&caller, &committed, item);
         let items: Vec<_> = all.iter().filter(|item| is_visible(item)).take(LISTED_ITEMS_MAX).map(to_proto).collect();
@@ -51,7 +57,30 @@ impl OffboardingService {
             unknown_owner,
             remaining: leftover_warning(state, &name, is_visible).unwrap_or_default(),
             index: committed.index,
+            verdict,
         })
+    }
+
+    /// It first waits for the leader's pending searches, which also cover the records that a restore has discarded.
+    async fn verdict(&self, caller: &Caller, committed: &Committed, person: &Leaver) -> Reply<v1::OffboardingVerdict> {
+        let token = caller.token_for_reply(&committed.view)?.clone();
+        let may_audit =
+            committed.view.state.authorize(&caller.access(&committed.view, &token), Capability::Audit, None, "").is_ok();
+        let mut search = None;
+        if may_audit {
+            settled_view(&self.0).await;
+            search = Some(search_audit_log(&self.0, person).await);
+        }
+        // The search may have seen a newer state than the request.
+        let view = self.0.view();
+        let caller = caller.clone();
+        let person = person.clone();
+        offload_read(move || {
+            let access = caller.access(&view, &token);
+            let verdict = view.state.offboarding_verdict(&person, &access, search.as_ref());
+            Ok(verdict::to_proto(&view.state, &person, &verdict, |item| view.state.authorize_item(&access, item).is_ok()))
+        })
+        .await
     }
 
     async fn apply(&self, call: Call<v1::ApplyOffboardingRequest>) -> Reply<v1::ApplyOffboardingResponse> {
@@ -69,10 +98,19 @@ impl OffboardingService {
             view.state.items_of_kind(&view.state.leaver(name), item.kind).iter().any(|listed| listed.id == item)
         };
         let name = literal.filter(|_| !has_item(&main)).filter(has_item).unwrap_or(main);
+        let is_sign_off = message.action() == Some(v1::OffboardingAction::SignOff);
+        if is_sign_off || item.kind.actions().contains(&ActionKind::SignOff) {
+            // An older leader could not decode the command.
+            self.0.view().state.check_feature(DEPARTURES_LEVEL, "signing off an item")?;
+        }
+        if !is_sign_off && !message.reason.is_empty() {
+            return Err(Rejection::invalid("only a sign-off has a reason: omit reason"));
+        }
         let action = match (message.action(), message.new_owner.as_str()) {
             (Some(v1::OffboardingAction::Revoke), "") => Action::Revoke,
             (Some(v1::OffboardingAction::Pause), "") => Action::Pause,
-            (Some(v1::OffboardingAction::Revoke | v1::OffboardingAction::Pause), _) => {
+            (Some(v1::OffboardingAction::SignOff), "") => Action::SignOff { reason: message.reason.clone() },
+            (Some(v1::OffboardingAction::Revoke | v1::OffboardingAction::Pause | v1::OffboardingAction::SignOff), _) => {
                 return Err(Rejection::invalid("only a transfer has a new owner: omit new_owner"));
             }
             (Some(v1::OffboardingAction::Transfer), "") => return Err(Rejection::invalid("a transfer needs new_owner")),
@@ -84,7 +122,7 @@ impl OffboardingService {
                 self.authorize(caller, name.as_str()).await?;
                 Action::Transfer(people::resolve(&self.0, caller, |state| new_owner(state, owner)).await?)
             }
-            _ => return Err(Rejection::invalid("the action must be one of revoke, pause, transfer")),
+            _ => return Err(Rejection::invalid("the action must be one of revoke, pause, transfer, sign-off")),
         };
         Ok(OffboardingCommand::Apply { name, item, action })
     }

@@ -4,7 +4,7 @@
 //! Each check considers every item that its assertion covers. Items that it cannot assess are reported in `not_covered`, so that
 //! they never pass silently.
 
-use super::leavers;
+use super::leavers::{self, Leavers};
 use crate::posture::{ValueDates, rotation_counts};
 use node_domain::areas::break_glass::Incident;
 use node_domain::areas::exposures::ExposureCause;
@@ -25,7 +25,13 @@ const FAILURES_MAX: usize = 20;
 const LOCKOUT_MS_MIN: u64 = 30 * 60 * 1000;
 
 /// Runs all checks. `state` includes the record of this request, so its stamp serves as the current time.
-pub(super) fn run(state: &State, access: &AccessContext<'_>, dates: &ValueDates, period: Range<Stamp>) -> Vec<v1::ControlCheck> {
+pub(super) fn run(
+    state: &State,
+    access: &AccessContext<'_>,
+    dates: &ValueDates,
+    people: &Leavers,
+    period: Range<Stamp>,
+) -> Vec<v1::ControlCheck> {
     let scope = Scope { state, period, now: state.stamp() };
     let exposures = ExposureView::for_caller(state, access);
     vec![
@@ -35,7 +41,7 @@ pub(super) fn run(state: &State, access: &AccessContext<'_>, dates: &ValueDates,
         scope.alert_response(),
         scope.drill(),
         scope.lockout(),
-        leavers::test(state, &exposures),
+        leavers::test(state, access, people),
         scope.rotation(dates),
     ]
 }

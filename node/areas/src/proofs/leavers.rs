@@ -1,39 +1,88 @@
-//! The compliance check `leavers`: whether offboarded people, of any auth method, still have active items or know a value that is
-//! in use.
+//! The compliance check `leavers`: whether the offboarding of each person who has left is complete.
 
 use super::checks::check;
+use node_core::engine::View;
 use node_domain::State;
 use node_domain::areas::exposures::ExposureCause;
 use node_domain::areas::offboarding::{ItemKind, Leaver};
 use node_domain::ids::PrincipalName;
-use node_domain::state::{CredentialStatus, ExposureView};
-use node_services::api::leavers::{self, known_logins, leftover_warning};
+use node_domain::policy::AccessContext;
+use node_domain::state::{AuditSearch, CredentialStatus, ExposureView, OffboardingVerdict};
+use node_domain::token::Token;
+use node_services::api::audit::offload_read;
+use node_services::api::leavers::{self, describe_leftovers, known_logins, search_audit_log};
+use node_services::request::{Caller, Reply, ServiceContext};
 use proto::v1;
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// Maximum leavers tested. Each one needs a pass over all tokens.
 const LEAVERS_MAX: usize = 1_000;
+/// How long the audit log is searched for all of them together, well within the deadline of a call.
+const SEARCH_TIME: Duration = Duration::from_secs(4);
 
-pub(super) fn test(state: &State, exposures: &ExposureView<'_>) -> v1::ControlCheck {
-    let known = known_logins(state);
-    let names = leavers::all(state);
-    let truncated = (names.len() > LEAVERS_MAX).then(|| format!("Only {LEAVERS_MAX} of {} people were tested.", names.len()));
-    let results = names.iter().take(LEAVERS_MAX).map(|name| {
-        let text = leftover_warning(state, name, |_| false)?;
+/// The people to test, each with what the audit log says about them.
+pub(super) struct Leavers {
+    tested: Vec<(PrincipalName, AuditSearch)>,
+    total: usize,
+}
+
+pub(super) async fn search(services: &ServiceContext, view: Arc<View>, caller: Caller, token: Token) -> Reply<Leavers> {
+    let names = offload_read(move || Ok(names(&view.state, &caller.access(&view, &token)))).await?;
+    let deadline = Instant::now() + SEARCH_TIME;
+    let mut leavers = Leavers { tested: Vec::new(), total: names.len() };
+    for name in names.into_iter().take(LEAVERS_MAX) {
+        let search = if Instant::now() < deadline {
+            let person = services.view().state.leaver(&name);
+            search_audit_log(services, &person).await
+        } else {
+            AuditSearch {
+                gaps: vec!["there was no time to search the audit log for all of them".to_owned()],
+                ..AuditSearch::default()
+            }
+        };
+        leavers.tested.push((name, search));
+    }
+    Ok(leavers)
+}
+
+pub(super) fn test(state: &State, access: &AccessContext<'_>, Leavers { tested, total }: &Leavers) -> v1::ControlCheck {
+    let exposures = ExposureView::for_caller(state, access);
+    let mut reasons: BTreeSet<String> =
+        state.exposure_gap().or_else(|| exposures.gap(is_leaver)).map(str::to_owned).into_iter().collect();
+    let mut results = Vec::new();
+    for (name, search) in tested {
+        let verdict = state.offboarding_verdict(&state.leaver(name), access, Some(search));
+        results.push(failure(state, name, &verdict));
+        reasons.extend(verdict.gaps);
+    }
+    let truncated = (*total > LEAVERS_MAX).then(|| format!("Only {LEAVERS_MAX} of {total} people were tested."));
+    let unsearched = reasons.into_iter().map(|why| format!("Leavers may know more values: {why}."));
+    let gaps = truncated.into_iter().chain(provider_gap(state, &known_logins(state))).chain(unsearched);
+    v1::ControlCheck { caveat: caveat(state, &exposures), ..check("leavers", results, gaps) }
+}
+
+/// One login of each leaver. Those with an open exposure come first, and include names that had only tokens.
+fn names(state: &State, access: &AccessContext<'_>) -> Vec<PrincipalName> {
+    let causes = ExposureView::for_caller(state, access).counts(|exposed| exposed.is_open()).into_keys();
+    let exposed = causes.filter_map(|cause| if let ExposureCause::Leaver(name) = cause { Some(name) } else { None });
+    let mut seen = BTreeSet::new();
+    exposed.chain(leavers::all(state)).filter(|name| seen.insert(state.leaver(name).principals)).collect()
+}
+
+fn failure(state: &State, name: &PrincipalName, verdict: &OffboardingVerdict) -> Option<String> {
+    let items = describe_leftovers(name, &verdict.items, |_| false).map(|text| {
         let display = state.display_name(name.as_str()).filter(|display| !text.contains(display.as_str()));
-        Some(format!("{}{text}.", display.map(|display| format!("{display}: ")).unwrap_or_default()))
+        format!("{}{text}.", display.map(|display| format!("{display}: ")).unwrap_or_default())
     });
-    let exposed = exposures.counts(|exposed| exposed.is_open()).into_iter().filter_map(|(cause, count)| {
-        let ExposureCause::Leaver(name) = cause else { return None };
-        let who = state.label(&name);
-        Some(format!(
-            "{who} knows values that are neither replaced nor signed off: {count}. `holdfast offboard {name}` lists them."
-        ))
+    let secrets = (verdict.secrets > 0).then(|| {
+        let who = state.label(name);
+        let count = verdict.secrets;
+        format!("{who} knows values that are neither replaced nor signed off: {count}. `holdfast offboard {name}` lists them.")
     });
-    let unsearched =
-        state.exposure_gap().or_else(|| exposures.gap(is_leaver)).map(|why| format!("Leavers may know more values: {why}."));
-    let gaps = truncated.into_iter().chain(unsearched).chain(provider_gap(state, &known));
-    v1::ControlCheck { caveat: caveat(state, exposures), ..check("leavers", results.chain(exposed.map(Some)), gaps) }
+    items.into_iter().chain(secrets).reduce(|items, secrets| format!("{items} {secrets}"))
 }
 
 fn is_leaver(cause: &ExposureCause) -> bool {

@@ -63,8 +63,9 @@ pub(super) async fn page(
         page.checks_version = checks::VERSION;
         let period = Stamp(counts.period_us.start)..Stamp(to_us);
         let dates = crate::posture::ValueDates::new(services);
+        let people = super::leavers::search(services, view.clone(), caller.clone(), token.clone()).await?;
         (page.copies, page.checks) = offload(move || {
-            (copies::count(&view.state), checks::run(&view.state, &caller.access(&view, &token), &dates, period))
+            (copies::count(&view.state), checks::run(&view.state, &caller.access(&view, &token), &dates, &people, period))
         })
         .await?;
     }

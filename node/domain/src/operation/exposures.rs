@@ -9,7 +9,7 @@ macro_rules! exposures {
             ExposureReport = 951 "exposure.report" Audit Action Allowed,
             /// Accept that the exposed value of a secret stays in use.
             ExposureSignOff = 952 "exposure.sign-off" Governance Action Never,
-            /// Confirm that a leaver cannot use an account that they created or reset.
+            /// Confirm that a leaver cannot use an account, a certificate or another item that Holdfast does not revoke.
             AccountSignOff = 953 "offboard.sign-off" Identities Action Never,
             /// Record what a search of the audit log for readers and writers has found.
             ExposureIndex = 954 "exposure.index" nothing Progress Admin,

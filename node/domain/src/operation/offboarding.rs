@@ -13,6 +13,8 @@ macro_rules! offboarding {
             OffboardPause = 672 "offboard.pause" nothing AccessChange Admin,
             /// Record which object `offboard.apply` has given a new owner.
             OffboardTransfer = 673 "offboard.transfer" nothing Setting Admin,
+            /// Record that a person who has left has no usable credential any more.
+            OffboardAccessEnded = 1030 "offboard.access-ended" nothing Progress Admin,
         }
     };
 }

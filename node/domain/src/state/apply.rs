@@ -111,6 +111,7 @@ impl State {
         let ctx = RecordContext { seq, stamp, actor, level: self.members.level() };
         self.fold_offboarding(event, &ctx)?;
         self.fold_lifecycle(event, &ctx)?;
+        self.fold_holdings(event, &ctx);
         self.fold_exposures(event, &ctx);
         self.fold_pending_emergencies(event, &ctx);
         match event {

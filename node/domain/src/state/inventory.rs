@@ -1,5 +1,6 @@
 //! The offboarding inventory: what a person holds and has set up.
 
+use super::held_items::last_expiry;
 use super::{Duplicate, State};
 use crate::areas::break_glass::{Requester, profile_path};
 use crate::areas::entities::ENTITIES_FOLDER;
@@ -37,6 +38,9 @@ impl State {
         use ItemKind as K;
         let capability = match (item.id.kind, &item.id.environment) {
             (K::Connection, Some(environment)) => return self.authorize_connection(access, environment, &item.subject),
+            (K::Machine | K::Certificate | K::SshCertificate | K::ForgottenLease, _) => {
+                return self.authorize(access, Capability::Identities, None, item.subject.as_str()).map(drop);
+            }
             (K::User | K::Entity | K::SecretId | K::Pipeline | K::Login | K::Account | K::Duplicate, _) => Capability::Identities,
             (K::Tokens | K::OrphanToken | K::Wrapping | K::ChildName, _) => Capability::Tokens,
             (K::Route | K::Store | K::Connection | K::Schedule | K::BreakGlass, _) => Capability::Governance,
@@ -65,6 +69,8 @@ impl State {
             K::Account => self.account_items(person),
             K::ChildName => self.child_name_items(person),
             K::Duplicate => self.duplicate_items(person),
+            K::Machine => self.machine_items(person),
+            K::Certificate | K::SshCertificate | K::ForgottenLease => self.issued_items(person, kind),
         }
     }
 
@@ -102,7 +108,11 @@ impl State {
         let children: usize = tokens.iter().map(|token| self.children_count(&token.accessor)).sum();
         let detail = format!("from logins: {logins}, issued: {}, their children: {children}", tokens.len() - logins);
         let is_active = tokens.iter().any(|token| !self.is_disabled(token));
-        (!tokens.is_empty()).then(|| Item { is_active, ..item(ItemKind::Tokens, name, name, detail) })
+        (!tokens.is_empty()).then(|| Item {
+            is_active,
+            expires: last_expiry(&tokens),
+            ..item(ItemKind::Tokens, name, name, detail)
+        })
     }
 
     fn child_name_items(&self, person: &Leaver) -> Vec<Item> {
@@ -130,7 +140,10 @@ impl State {
         let mut items: Vec<Item> = orphans
             .filter(|token| token.is_valid_at(self.stamp) && !is_leaver(&token.principal))
             .filter(|token| self.lineage_principals(token).into_iter().any(is_leaver))
-            .map(|token| item(ItemKind::OrphanToken, token.accessor, &token.principal, format!("for {}", token.principal)))
+            .map(|token| {
+                let detail = format!("for {}", token.principal);
+                Item { expires: last_expiry(&[token]), ..item(ItemKind::OrphanToken, token.accessor, &token.principal, detail) }
+            })
             .collect();
         items.sort_by(|one, other| one.id.cmp(&other.id));
         items
@@ -139,7 +152,10 @@ impl State {
     fn wrapping_items(&self, person: &Leaver) -> Vec<Item> {
         let unused = self.identity.all_wrapped().filter(|wrapped| wrapped.unwrapped.is_none() && self.stamp < wrapped.expires);
         let owned = unused.filter(|wrapped| person.principals.contains(&wrapped.created_by));
-        owned.map(|wrapped| item(ItemKind::Wrapping, wrapped.accessor, "", "not unwrapped yet")).collect()
+        let detail = "not unwrapped yet";
+        owned
+            .map(|wrapped| Item { expires: Some(wrapped.expires), ..item(ItemKind::Wrapping, wrapped.accessor, "", detail) })
+            .collect()
     }
 
     fn secret_id_items(&self, person: &Leaver) -> Vec<Item> {
@@ -147,6 +163,7 @@ impl State {
         all.filter(|secret| person.principals.contains(&secret.created_by) && secret.expires.is_none_or(|end| self.stamp < end))
             .map(|secret| {
                 let detail = format!("of machine {}; revoking it also ends that machine's current logins", secret.machine);
+                // The logins from a secret id outlast it, so its expiry does not end the item.
                 item(ItemKind::SecretId, secret.accessor, &secret.machine, detail)
             })
             .collect()
@@ -163,17 +180,6 @@ impl State {
             false => return None,
         };
         Some(Item { detail: format!("{}{note}", item.detail), ..item })
-    }
-
-    fn lease_items(&self, person: &Leaver) -> Vec<Item> {
-        let leases = person.principals.iter().flat_map(|name| self.areas.leases.owned_by(name));
-        let items = leases.map(|lease| Item {
-            id: ItemId::within(ItemKind::Lease, &lease.environment, &lease.name),
-            subject: crate::areas::leases::creds_prefix(lease.name.as_str().split('/').next().unwrap_or_default()),
-            is_active: true,
-            detail: "its database user is removed after its token is revoked".to_owned(),
-        });
-        items.collect()
     }
 
     fn profile_items(&self, person: &Leaver) -> Vec<Item> {
@@ -203,5 +209,5 @@ impl State {
 
 /// An active item of the whole cluster.
 fn item(kind: ItemKind, name: impl ToString, subject: impl ToString, detail: impl Into<String>) -> Item {
-    Item { id: ItemId::global(kind, name), subject: subject.to_string(), is_active: true, detail: detail.into() }
+    Item { id: ItemId::global(kind, name), subject: subject.to_string(), is_active: true, detail: detail.into(), expires: None }
 }

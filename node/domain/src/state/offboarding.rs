@@ -79,7 +79,9 @@ impl State {
                 OffboardingEvent::TokensRevoked { principal } => self.revoke_tokens_named(principal, Stamp(0), ctx)?,
                 OffboardingEvent::LoginsRevoked { principal } => self.revoke_logins(principal)?,
                 OffboardingEvent::Paused { item, .. } => self.pause(item)?,
-                OffboardingEvent::Transferred { .. } => {}
+                OffboardingEvent::Transferred { .. }
+                | OffboardingEvent::SignedOff { .. }
+                | OffboardingEvent::AccessEnded { .. } => {}
             },
             event => self.track_owner(event, ctx.actor),
         }

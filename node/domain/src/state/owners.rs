@@ -48,6 +48,7 @@ impl State {
                 id: ItemId::global(kind, &pipeline.name),
                 subject: pipeline_path(pipeline.name.as_str()),
                 is_active: !self.areas.offboarding.is_pipeline_paused(pipeline.name.as_str()),
+                expires: None,
                 detail: format!("gives {} jobs access to {}", pipeline.provider.word(), pipeline.environment),
             });
             return items.collect();
@@ -61,24 +62,28 @@ impl State {
                     id: ItemId::within(kind, environment, &route.name),
                     subject: route_path(route.name.as_str()),
                     is_active: !route.status.is_paused,
+                    expires: None,
                     detail: format!("{} {}*, store {}", route.direction.word(), route.prefix, route.store),
                 })),
                 ItemKind::Store => items.extend(stores.stores.values().map(|store| Item {
                     id: ItemId::within(kind, environment, &store.name),
                     subject: store_path(store.name.as_str()),
                     is_active: !store.is_paused,
+                    expires: None,
                     detail: store.options.get("endpoint").map_or(store.kind.word(), String::as_str).to_owned(),
                 })),
                 ItemKind::Connection => items.extend(rotation.connections.values().map(|connection| Item {
                     id: ItemId::within(kind, environment, &connection.name),
                     subject: connection.name.to_string(),
                     is_active: !connection.is_paused,
+                    expires: None,
                     detail: format!("{} at {}", connection.kind.word(), connection.address),
                 })),
                 ItemKind::Schedule => items.extend(rotation.schedules.values().map(|schedule| Item {
                     id: ItemId::schedule(environment, &schedule.target),
                     subject: schedule.target.prefix().to_owned(),
                     is_active: true,
+                    expires: None,
                     detail: match &schedule.outside {
                         Some(binding) => format!("sends values to connection {}", binding.connection),
                         None => "has no connection".to_owned(),

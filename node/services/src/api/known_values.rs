@@ -25,6 +25,35 @@ pub async fn for_principal(services: &ServiceContext, principal: &PrincipalName,
     for_names(services, &principal_names(services, principal, since).await?, since).await
 }
 
+/// Like [`for_principal`], for an offboarding. It adds what machines have read that logged in with the leaver's secret ids.
+///
+/// A service keeps its name after the leaver has lost their credential for it. So values that were written later are left out.
+///
+/// # Errors
+/// If this node's audit log cannot be searched.
+pub async fn for_leaver(services: &ServiceContext, leaver: &PrincipalName, since: Stamp) -> Reply<KnownValues> {
+    let mut names = principal_names(services, leaver, since).await?;
+    let machines = services.view().state.machines_used_by(&names);
+    let access_ended = services.view().state.access_ended(leaver);
+    let mut known = KnownValues::new();
+    for machine in machines {
+        let read = for_principal(services, &machine.principal, since).await?;
+        known.extend(written_until(services, read, machine.until.or(access_ended)));
+    }
+    if access_ended.is_some() && names.len() > 1 {
+        known.extend(written_until(services, for_names(services, &names, since).await?, access_ended));
+        names.retain(|name| name == leaver);
+    }
+    known.extend(for_names(services, &names, since).await?);
+    Ok(known)
+}
+
+fn written_until(services: &ServiceContext, mut known: KnownValues, until: Option<Stamp>) -> KnownValues {
+    let view = services.view();
+    known.retain(|value, _| until.is_none_or(|until| view.state.may_have_existed_at(*value, until)));
+    known
+}
+
 /// Like [`for_principal`], for a caller that already has the result of [`principal_names`].
 ///
 /// # Errors

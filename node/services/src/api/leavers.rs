@@ -1,13 +1,15 @@
 //! Warnings about what a leaver (a disabled or deleted person) leaves active, and about what a new user inherits through their
 //! name.
 
-use crate::request::{Caller, Committed};
+use crate::api::known_values;
+use crate::request::{Caller, Committed, Reply, ServiceContext};
 use node_domain::State;
 use node_domain::areas::Area;
 use node_domain::areas::offboarding::{Item, ItemKind, Leaver};
 use node_domain::identity::user_principal;
-use node_domain::ids::{IdentityName, PrincipalName};
-use std::collections::BTreeSet;
+use node_domain::ids::{IdentityName, PrincipalName, Stamp};
+use node_domain::state::AuditSearch;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum number of items of one kind that a warning names.
 const NAMED_MAX: usize = 5;
@@ -25,7 +27,8 @@ pub fn known_logins(state: &State) -> BTreeSet<PrincipalName> {
     linked.chain(areas.people.profiles().map(|profile| &profile.principal)).cloned().collect()
 }
 
-/// One login of each person who is disabled or deleted, or whose provider or disabled entity was removed.
+/// One login of each person who is disabled or deleted, or whose provider or disabled entity was removed. A name that had
+/// only tokens is included from its offboarding until it has no usable credential.
 pub fn all(state: &State) -> Vec<PrincipalName> {
     let known = known_logins(state);
     let identity = state.identity();
@@ -38,6 +41,8 @@ pub fn all(state: &State) -> Vec<PrincipalName> {
     };
     let others = known.iter().filter(|name| areas.entities.is_disabled(name) || has_no_login(name)).cloned();
     let others = others.chain(areas.offboarding.readmitted().cloned());
+    let with_access = areas.offboarding.leavers_with_access().map(|(name, _)| name);
+    let others = others.chain(with_access.filter(|name| identity.login_source(name).is_none()).cloned());
     let mut seen = BTreeSet::new();
     disabled.chain(deleted).chain(others).filter(|name| seen.insert(state.leaver(name).principals)).collect()
 }
@@ -47,7 +52,7 @@ pub fn with_active_items(state: &State, names: &[PrincipalName]) -> Vec<(Princip
     // Each inventory scans all tokens, and most leavers have no active items. So check the names as one group, and bisect only if
     // that finds something.
     let group = Leaver { principals: names.iter().flat_map(|name| state.leaver(name).principals).collect(), entity: None };
-    let items = if names.is_empty() { Vec::new() } else { active_items(state, &group) };
+    let items = if names.is_empty() { Vec::new() } else { state.open_items(&group) };
     match names {
         _ if items.is_empty() => Vec::new(),
         [name] => vec![(name.clone(), items)],
@@ -55,20 +60,30 @@ pub fn with_active_items(state: &State, names: &[PrincipalName]) -> Vec<(Princip
     }
 }
 
-fn active_items(state: &State, person: &Leaver) -> Vec<Item> {
-    let mut items = state.inventory(person);
-    // An entity gives access only through its logins, and leases are revoked with their tokens.
-    items.retain(|item| match item.id.kind {
-        ItemKind::Entity | ItemKind::Lease => false,
-        ItemKind::User => PrincipalName::parse(&item.id.name).is_ok_and(|name| state.can_log_in(&name)),
-        _ => item.is_active,
-    });
-    items
+/// Searches the audit log for the values that a person knows. A search that fails is a gap.
+pub async fn search_audit_log(services: &ServiceContext, person: &Leaver) -> AuditSearch {
+    let search = async {
+        let coverage = known_values::coverage_for(services, &person.principals, 0).await?;
+        let mut known = BTreeMap::new();
+        for login in &person.principals {
+            known.insert(login.clone(), known_values::for_leaver(services, login, Stamp(0)).await?);
+        }
+        Reply::Ok(AuditSearch { known, gaps: coverage.gaps.into_iter().map(|gap| gap.text).collect() })
+    };
+    search.await.unwrap_or_else(|why| AuditSearch {
+        gaps: vec![format!("the audit log cannot be searched: {why}")],
+        ..AuditSearch::default()
+    })
 }
 
 /// Returns a warning that lists the items of a disabled or deleted person that are still active.
 pub fn leftover_warning(state: &State, name: &PrincipalName, is_visible: impl Fn(&Item) -> bool) -> Option<String> {
-    let items = summary(&active_items(state, &state.leaver(name)), is_visible)?;
+    describe_leftovers(name, &state.open_items(&state.leaver(name)), is_visible)
+}
+
+/// The text of [`leftover_warning`] for these open items.
+pub fn describe_leftovers(name: &PrincipalName, items: &[Item], is_visible: impl Fn(&Item) -> bool) -> Option<String> {
+    let items = summary(items, is_visible)?;
     Some(format!(
         "{name} leaves these behind, and they stay active: {items}. Run `holdfast offboard {name}` before you rotate secrets"
     ))

@@ -4,6 +4,7 @@
 mod checklist;
 mod reads;
 mod report;
+mod verdict;
 
 use clap::{Args, builder::NonEmptyStringValueParser};
 use proto_client::{Client, v1};
@@ -30,13 +31,14 @@ Without a flag, nothing is changed. All environments are covered. The exit code 
 and 3 if nobody has the name.";
 
 /// Kinds of items through which a person could learn a new value.
-const GIVES_ACCESS: [v1::OffboardingKind; 10] = [
+const GIVES_ACCESS: [v1::OffboardingKind; 11] = [
     v1::OffboardingKind::User,
     v1::OffboardingKind::Login,
     v1::OffboardingKind::Duplicate,
     v1::OffboardingKind::Tokens,
     v1::OffboardingKind::OrphanToken,
     v1::OffboardingKind::SecretId,
+    v1::OffboardingKind::Machine,
     v1::OffboardingKind::Pipeline,
     v1::OffboardingKind::Route,
     v1::OffboardingKind::Store,
@@ -63,7 +65,7 @@ pub(crate) struct Offboard {
     /// Then rotate the secrets whose current values they have read or entered, unless they could still get the new values.
     #[arg(long)]
     rotate: bool,
-    /// Accept this as it is: ENVIRONMENT:PATH, account:NAME, or all open ones with secrets or account; repeatable.
+    /// Accept this as it is: ENVIRONMENT:PATH, an item such as account:NAME, or all open ones with secrets or a kind of item; repeatable.
     #[arg(long, value_name = "ITEM", requires = "reason")]
     sign_off: Vec<String>,
     /// With --sign-off: why that is safe. It is recorded in the audit log.
@@ -80,10 +82,10 @@ pub(crate) struct Offboard {
 impl Offboard {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let mut inventory = self.inventory(&client).await?;
+        let is_change = self.rotate || !self.sign_off.is_empty() || !self.actions().is_empty();
+        let mut inventory = self.inventory(&client, !is_change).await?;
         let other_readers: Vec<String> = inventory.items.iter().filter_map(reads::principal_of).collect();
         let mut steps = Vec::new();
-        let is_change = self.rotate || !self.sign_off.is_empty() || !self.actions().is_empty();
         if is_change {
             self.check_arguments(session, &inventory)?;
             self.check_sign_offs(&client, &inventory).await?;
@@ -92,40 +94,53 @@ impl Offboard {
                 let done = self.apply(&client, &inventory, kind).await;
                 if !done.is_empty() {
                     steps.extend(done);
-                    inventory = match self.inventory(&client).await {
-                        // If the name belonged only to tokens that were never used, the server no longer finds it once they are
-                        // revoked.
-                        Err(failure) if failure.exit == Exit::NotFound => {
-                            v1::OffboardingInventory { items: Vec::new(), remaining: String::new(), ..inventory }
-                        }
-                        listed => listed?,
-                    };
+                    inventory = self.reload(&client, inventory, false).await?;
                 }
             }
             steps.extend(self.impossible_steps(&inventory));
-        }
-        let reads = Reads::fetch(&client, &inventory.principals).await;
-        let mut checklist = Checklist::fetch(&client, &inventory.principals).await;
-        if let Some(reason) = &self.reason {
-            steps.extend(checklist.sign_off(&client, &inventory, &self.sign_off, reason).await);
-            inventory = self.inventory(&client).await?;
-            checklist = Checklist::fetch(&client, &inventory.principals).await;
-        }
-        if self.rotate {
-            match self.rotation_blocker(&inventory) {
-                Some(why) => steps.push(Step::failed(Action::Rotate, "secrets", why)),
-                None => steps.extend(checklist.rotate(session, &client, &self.name).await),
+            if let Some(reason) = &self.reason {
+                let checklist = Checklist::fetch(&client, &inventory.principals).await;
+                steps.extend(checklist.sign_off(&client, &inventory, &self.sign_off, reason).await);
+                inventory = self.reload(&client, inventory, false).await?;
             }
-            checklist = Checklist::fetch(&client, &inventory.principals).await;
+            if self.rotate {
+                match self.rotation_blocker(&inventory) {
+                    Some(why) => steps.push(Step::failed(Action::Rotate, "secrets", why)),
+                    None => {
+                        let checklist = Checklist::fetch(&client, &inventory.principals).await;
+                        steps.extend(checklist.rotate(session, &client, &self.name).await);
+                    }
+                }
+            }
+            inventory = self.reload(&client, inventory, true).await?;
         }
+        // The lists are newer than the verdict, so a rotation that ends in between cannot contradict "complete".
+        let reads = Reads::fetch(&client, &inventory.principals).await;
+        let checklist = Checklist::fetch(&client, &inventory.principals).await;
+        let verdict = inventory.verdict.take().unwrap_or_else(|| verdict::from_lists(&inventory, &checklist));
         let has_failed = steps.iter().any(|step| step.error.is_some());
-        Report { inventory, reads, checklist, steps, other_readers }.show(session)?;
+        Report { inventory, verdict, reads, checklist, steps, other_readers }.show(session)?;
         if has_failed { Err(Failure::silent(Exit::Partial)) } else { Ok(()) }
     }
 
-    async fn inventory(&self, client: &Client) -> Result<v1::OffboardingInventory, Failure> {
-        let request = v1::GetOffboardingRequest { name: self.name.clone() };
+    async fn inventory(&self, client: &Client, with_verdict: bool) -> Result<v1::OffboardingInventory, Failure> {
+        let request = v1::GetOffboardingRequest { name: self.name.clone(), with_verdict };
         client.offboarding().get(request).await.context(|| format!("list what {} holds", self.name))
+    }
+
+    async fn reload(
+        &self,
+        client: &Client,
+        old: v1::OffboardingInventory,
+        with_verdict: bool,
+    ) -> Result<v1::OffboardingInventory, Failure> {
+        match self.inventory(client, with_verdict).await {
+            // If the name belonged only to tokens that were never used, the server no longer finds it once they are revoked.
+            Err(failure) if failure.exit == Exit::NotFound => {
+                Ok(v1::OffboardingInventory { items: Vec::new(), remaining: String::new(), ..old })
+            }
+            listed => listed,
+        }
     }
 
     /// Returns the requested actions in execution order. Pausing precedes the transfer, after which the item belongs to someone
@@ -183,7 +198,9 @@ impl Offboard {
         }
         let checklist = Checklist::fetch(client, &inventory.principals).await;
         let Some(unknown) = self.sign_off.iter().find(|text| !checklist.can_sign_off(inventory, text)) else { return Ok(()) };
-        let why = checklist.error.unwrap_or_else(|| format!("{unknown} names no open secret or account of {name}"));
+        let why = checklist
+            .error
+            .unwrap_or_else(|| format!("{unknown} names no open secret of {name}, and no item that can be signed off"));
         Err(Failure::usage(what, why, format!("`holdfast offboard {name}` lists what is open")))
     }
 
@@ -216,6 +233,7 @@ impl Offboard {
                 item: item.id.clone(),
                 action: action.to_string(),
                 new_owner,
+                reason: String::new(),
             };
             let response = client.offboarding().apply(request).await;
             steps.push(Step::from_result(Action::Apply(action), &item.id, response.context(|| format!("{action} {}", item.id))));
@@ -258,7 +276,7 @@ impl Offboard {
             inventory.items.iter().filter(|item| item.active && item.kind().is_some_and(|kind| GIVES_ACCESS.contains(&kind)));
         let mut open: Vec<&str> = open.filter(|item| !matches_any(item, &self.except)).map(|item| item.id.as_str()).collect();
         open.extend((inventory.omitted > 0).then_some("items that are not listed"));
-        let advice = "revoke, pause or transfer them first, or name them with --exclude";
+        let advice = "revoke, pause, transfer or sign off those first, or name them with --exclude";
         (!open.is_empty()).then(|| format!("{} could get the new values through {}: {advice}", self.name, open.join(", ")))
     }
 }

@@ -201,7 +201,7 @@ impl Command {
         let v1::UserResponse { index, has_remaining } = changed.context(|| format!("change user {name}"))?;
         if has_remaining {
             // This fails for callers who have just disabled themselves, and during an upgrade.
-            let inventory = client.offboarding().get(v1::GetOffboardingRequest { name: name.clone() }).await;
+            let inventory = client.offboarding().get(v1::GetOffboardingRequest { name: name.clone(), with_verdict: false }).await;
             let details = inventory.ok().map(|inventory| inventory.remaining).filter(|text| !text.is_empty());
             let fallback = || format!("{name} leaves active credentials or settings behind: run `holdfast offboard {name}`");
             session.out.warn(&details.unwrap_or_else(fallback));

@@ -23,6 +23,7 @@ pub enum Action {
     Revoke,
     Pause,
     Transfer(PrincipalName),
+    SignOff { reason: String },
 }
 
 impl Action {
@@ -39,13 +40,18 @@ impl Action {
             Action::Revoke => ActionKind::Revoke,
             Action::Pause => ActionKind::Pause,
             Action::Transfer(_) => ActionKind::Transfer,
+            Action::SignOff { .. } => ActionKind::SignOff,
         }
     }
 }
 
-/// Offboarding has no background task.
+/// Commands that the leader issues. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum OffboardingSystemCommand {}
+#[allow(missing_docs)]
+pub enum OffboardingSystemCommand {
+    /// Records that the leaver with this login has no usable credential any more.
+    EndAccess { principal: PrincipalName },
+}
 
 /// An offboarding event. `subject` is the subject of its audit record. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +74,17 @@ pub enum OffboardingEvent {
         item: ItemId,
         owner: PrincipalName,
     },
+    /// An administrator has confirmed that `holders` cannot use what they have of this item.
+    SignedOff {
+        subject: String,
+        item: ItemId,
+        holders: Vec<PrincipalName>,
+        reason: String,
+    },
+    /// The leaver with this login has no usable credential any more.
+    AccessEnded {
+        principal: PrincipalName,
+    },
 }
 
 impl Described for OffboardingCommand {
@@ -81,7 +98,8 @@ impl Described for OffboardingCommand {
 
 impl Described for OffboardingSystemCommand {
     fn describe(&self) -> (Operation, String, String) {
-        match *self {}
+        let OffboardingSystemCommand::EndAccess { principal } = self;
+        (Operation::OffboardAccessEnded, String::new(), principal.to_string())
     }
 }
 
@@ -91,20 +109,30 @@ impl Recorded for OffboardingEvent {
             Self::TokensRevoked { .. } | Self::LoginsRevoked { .. } => Operation::TokenRevoke,
             Self::Paused { .. } => Operation::OffboardPause,
             Self::Transferred { .. } => Operation::OffboardTransfer,
+            Self::SignedOff { .. } => Operation::AccountSignOff,
+            Self::AccessEnded { .. } => Operation::OffboardAccessEnded,
         }
     }
 
     fn audit_target(&self) -> AuditTarget<'_> {
         match self {
-            Self::TokensRevoked { principal } | Self::LoginsRevoked { principal } => AuditTarget::system(principal.as_str()),
-            Self::Paused { subject, item } | Self::Transferred { subject, item, .. } => AuditTarget {
-                environment: item.environment.as_ref().map_or("", EnvironmentName::as_str),
-                ..AuditTarget::system(subject)
-            },
+            Self::TokensRevoked { principal } | Self::LoginsRevoked { principal } | Self::AccessEnded { principal } => {
+                AuditTarget::system(principal.as_str())
+            }
+            Self::Paused { subject, item } | Self::Transferred { subject, item, .. } | Self::SignedOff { subject, item, .. } => {
+                AuditTarget {
+                    environment: item.environment.as_ref().map_or("", EnvironmentName::as_str),
+                    ..AuditTarget::system(subject)
+                }
+            }
         }
     }
 
     fn varying_bytes(&self) -> usize {
         codec::encoded_bytes(self)
+    }
+
+    fn texts(&mut self) -> Vec<&mut String> {
+        if let Self::SignedOff { reason, .. } = self { vec![reason] } else { Vec::new() }
     }
 }

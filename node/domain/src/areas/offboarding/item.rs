@@ -1,7 +1,7 @@
 //! The things that a person can hold or own.
 
 use crate::areas::entities::EntityId;
-use crate::ids::{EnvironmentName, PrincipalName};
+use crate::ids::{EnvironmentName, PrincipalName, Stamp};
 use crate::limits;
 use crate::rejection::Rejection;
 use crate::rotation::Target;
@@ -47,6 +47,14 @@ words! {
         ChildName "child-name",
         /// A login that is probably the person's too, but is not linked to them.
         Duplicate "duplicate",
+        /// The logins of a machine that come from a secret id which the person issued.
+        Machine "machine",
+        /// The X.509 certificates that one CA has issued to the person.
+        Certificate "certificate",
+        /// The SSH certificates that one CA has signed for the person.
+        SshCertificate "ssh-certificate",
+        /// A lease that was dropped without removing its database user.
+        ForgottenLease "forgotten-lease",
     }
 }
 
@@ -63,12 +71,15 @@ impl ItemKind {
             }
             Self::Pipeline | Self::Route | Self::Store | Self::Connection => &[ActionKind::Pause, ActionKind::Transfer],
             Self::Schedule => &[ActionKind::Transfer],
+            // Services may depend on these, or only another system can end them.
+            Self::Machine | Self::Certificate | Self::SshCertificate | Self::ForgottenLease => &[ActionKind::SignOff],
             Self::Login | Self::Lease | Self::BreakGlass | Self::Account | Self::ChildName | Self::Duplicate => &[],
         }
     }
 
     fn has_environment(self) -> bool {
         matches!(self, Self::Route | Self::Store | Self::Connection | Self::Schedule | Self::Lease)
+            || matches!(self, Self::Certificate | Self::SshCertificate | Self::ForgottenLease)
     }
 }
 
@@ -143,6 +154,8 @@ pub struct Item {
     pub is_active: bool,
     /// A human-readable description.
     pub detail: String,
+    /// When it stops working by itself.
+    pub expires: Option<Stamp>,
 }
 
 impl Item {
@@ -172,5 +185,7 @@ words! {
         Pause "pause",
         /// Gives it a new owner.
         Transfer "transfer",
+        /// Records that the person cannot use it, which Holdfast cannot verify.
+        SignOff "sign-off",
     }
 }

@@ -1,9 +1,9 @@
 //! The stored owners. `state/owners.rs` keeps them in step with the objects of other areas.
 
-use super::{ItemId, ItemKind, OffboardingCommand, OffboardingEvent, OffboardingSystemCommand};
+use super::{Holding, Holdings, ItemId, ItemKind, OffboardingCommand, OffboardingEvent, OffboardingSystemCommand};
 use crate::areas::Area;
 use crate::areas::entities::EntityId;
-use crate::ids::{EnvironmentName, PrincipalName};
+use crate::ids::{EnvironmentName, PrincipalName, Stamp};
 use crate::limits;
 use crate::record::{Digest, RecordContext, Set, Table, variant};
 use crate::rejection::Rejection;
@@ -42,14 +42,25 @@ words! {
     }
 }
 
-/// The offboarding state. Invariant: each row except `Readmitted` refers to an existing object or alias, so the limits on those
-/// also bound the number of rows.
+/// A login that was disabled, deleted or offboarded.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Left {
+    /// When that happened, or when the cluster began to record it.
+    pub since: Stamp,
+    /// When the person was found to have no usable credential.
+    pub access_ended: Option<Stamp>,
+}
+
+/// The offboarding state. Invariant: owners, paused pipelines and stale aliases refer to an existing object or alias, so the limits
+/// on those also bound their number.
 #[derive(Clone, Debug, Default)]
 pub struct Offboarding {
     owners: Table<OwnerRows>,
     paused_pipelines: Set<PausedRows>,
     stale_aliases: Set<StaleAliasRows>,
     readmitted: Set<ReadmittedRows>,
+    left: Table<LeftRows>,
+    pub(crate) holdings: Holdings,
 }
 
 /// One row of the state. New kinds are added at the end.
@@ -64,6 +75,12 @@ pub enum OffboardingRow {
     /// A login that is no longer blocked, because its disabled entity was deleted or unlinked. At most `limits::IDENTITIES_MAX`
     /// are stored.
     Readmitted(PrincipalName),
+    /// What a principal has of an item.
+    Holding((PrincipalName, ItemId), Holding),
+    /// Until when people (`true`) or programs may have credentials for which no holding is stored.
+    Untracked(bool, Stamp),
+    /// A leaver. At most `limits::IDENTITIES_MAX` are stored.
+    Left(PrincipalName, Left),
 }
 
 schemas! {
@@ -72,6 +89,9 @@ schemas! {
     PausedRows = |name: &String| variant(1, name);
     StaleAliasRows = |alias: &EntityId| OffboardingRow::StaleAlias(*alias);
     ReadmittedRows = |login: &PrincipalName| OffboardingRow::Readmitted(login.clone());
+    pub(super) HoldingRows = |key: &(PrincipalName, ItemId), holding: &Holding| variant(4, (key, holding));
+    pub(super) UntrackedRows = |is_person: &bool, until: &Stamp| OffboardingRow::Untracked(*is_person, *until);
+    LeftRows = |login: &PrincipalName, left: &Left| OffboardingRow::Left(login.clone(), *left);
 }
 
 impl Offboarding {
@@ -84,6 +104,26 @@ impl Offboarding {
     /// The logins whose disabled entity was deleted or unlinked instead of being enabled.
     pub fn readmitted(&self) -> impl Iterator<Item = &PrincipalName> {
         self.readmitted.iter()
+    }
+
+    /// The leavers who have not been found without a usable credential yet, each with the time at which they left.
+    pub fn leavers_with_access(&self) -> impl Iterator<Item = (&PrincipalName, Stamp)> {
+        self.left.iter().filter(|(_, left)| left.access_ended.is_none()).map(|(login, left)| (login, left.since))
+    }
+
+    pub(crate) fn left(&self, login: &PrincipalName) -> Option<Left> {
+        self.left.get(login).copied()
+    }
+
+    /// Records that a login has left, unless it had already.
+    pub(crate) fn mark_left(&mut self, login: &PrincipalName, since: Stamp, digest: &mut Digest) {
+        if !self.left.contains_key(login) && self.left.len() < limits::IDENTITIES_MAX {
+            self.left.put(login.clone(), Left { since, access_ended: None }, digest);
+        }
+    }
+
+    pub(crate) fn unmark_left(&mut self, login: &PrincipalName, digest: &mut Digest) {
+        self.left.remove(login, digest);
     }
 
     pub(crate) fn ownership(&self, item: &ItemId) -> Option<&Ownership> {
@@ -133,9 +173,15 @@ impl Area for Offboarding {
             OffboardingEvent::Paused { item, .. } if item.kind == ItemKind::Pipeline => {
                 self.set_pipeline_paused(&item.name, true, digest);
             }
-            // These change other parts of the state.
-            OffboardingEvent::Paused { .. } | OffboardingEvent::TokensRevoked { .. } | OffboardingEvent::LoginsRevoked { .. } => {
+            OffboardingEvent::AccessEnded { principal } => {
+                let ended = self.left(principal).map(|left| Left { access_ended: Some(ctx.stamp), ..left });
+                self.left.set(principal.clone(), ended, digest);
             }
+            // These change other parts of the state.
+            OffboardingEvent::Paused { .. }
+            | OffboardingEvent::SignedOff { .. }
+            | OffboardingEvent::TokensRevoked { .. }
+            | OffboardingEvent::LoginsRevoked { .. } => {}
         }
         Ok(())
     }
@@ -144,7 +190,9 @@ impl Area for Offboarding {
         let owners = self.owners.iter().map(|(item, ownership)| OffboardingRow::Owner(item.clone(), ownership.clone()));
         let paused = self.paused_pipelines.iter().cloned().map(OffboardingRow::PausedPipeline);
         let readmitted = self.readmitted.iter().cloned().map(OffboardingRow::Readmitted);
-        owners.chain(paused).chain(self.stale_aliases.iter().copied().map(OffboardingRow::StaleAlias)).chain(readmitted)
+        let stale = self.stale_aliases.iter().copied().map(OffboardingRow::StaleAlias);
+        let left = self.left.iter().map(|(login, left)| OffboardingRow::Left(login.clone(), *left));
+        owners.chain(paused).chain(stale).chain(readmitted).chain(self.holdings.rows()).chain(left)
     }
 
     fn load_row(&mut self, row: OffboardingRow) {
@@ -153,6 +201,11 @@ impl Area for Offboarding {
             OffboardingRow::PausedPipeline(name) => self.paused_pipelines.load(name),
             OffboardingRow::StaleAlias(alias) => self.stale_aliases.load(alias),
             OffboardingRow::Readmitted(login) => self.readmitted.load(login),
+            OffboardingRow::Holding((holder, item), holding) => {
+                self.holdings.put(&holder, &item, holding, &mut Digest::disabled())
+            }
+            OffboardingRow::Untracked(is_person, until) => self.holdings.load_untracked(is_person, until),
+            OffboardingRow::Left(login, left) => self.left.load(login, left),
         }
     }
 

@@ -91,10 +91,6 @@ impl Recorded for SshEvent {
         AuditTarget { environment: target.environment.as_str(), subject: target.subject.as_str(), secret: 0, version }
     }
 
-    fn is_change(&self) -> bool {
-        !matches!(self, SshEvent::Signed { .. })
-    }
-
     fn varying_bytes(&self) -> usize {
         match self {
             SshEvent::AuthorityPut { authority, .. } => authority.key.varying_bytes(),

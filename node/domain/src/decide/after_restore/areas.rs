@@ -190,6 +190,8 @@ impl Restore<'_> {
             E::Paused { .. } => reapply(event),
             E::TokensRevoked { .. } | E::LoginsRevoked { .. } => reapply_if(self.is_promotion, event, Ignore),
             E::Transferred { .. } => Review,
+            E::SignedOff { .. } => Lost,
+            E::AccessEnded { .. } => Ignore,
         }
     }
 }

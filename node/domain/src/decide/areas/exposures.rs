@@ -163,7 +163,7 @@ fn sign_off_account(ctx: &RequestContext<'_>, account: &PrincipalName, leavers: 
 
 /// Rejects a sign-off by the person whom it concerns, even through another login or token. Root is exempt, because it is the
 /// creator of many tokens and not a single person.
-fn check_independent(
+pub(super) fn check_independent(
     ctx: &RequestContext<'_>,
     involved: &PrincipalName,
     environment: &str,
@@ -183,7 +183,7 @@ fn check_independent(
     })
 }
 
-fn parse_reason(reason: &str) -> Result<String, Rejection> {
+pub(super) fn parse_reason(reason: &str) -> Result<String, Rejection> {
     Some(parse_line("reason", reason)?)
         .filter(|line| !line.is_empty())
         .ok_or_else(|| Rejection::invalid("a sign-off needs a reason"))

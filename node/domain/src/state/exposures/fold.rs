@@ -9,13 +9,14 @@ use crate::areas::exposures::{Access, Departure, ExposureCause, ExposuresEvent, 
 use crate::areas::offboarding::OffboardingEvent;
 use crate::areas::{Area, AreaEvent};
 use crate::event::Event;
-use crate::identity::{IdentityEvent, user_principal};
+use crate::identity::{IdentityEvent, LoginSource, user_principal};
 use crate::ids::{PrincipalName, Revision, Stamp};
 use crate::members::MembersEvent;
-use crate::operation::{APPROVALS_LEVEL, CREDENTIALS_LEVEL, MAINTENANCE_LEVEL};
+use crate::operation::{APPROVALS_LEVEL, CREDENTIALS_LEVEL, DEPARTURES_LEVEL, MAINTENANCE_LEVEL};
 use crate::record::RecordContext;
 use crate::rotation::RotationEvent;
 use crate::state::State;
+use std::collections::BTreeSet;
 
 impl State {
     /// Updates the exposures for a record. Runs before the record itself is folded.
@@ -48,7 +49,11 @@ impl State {
                 }
             }
             Event::Area(AreaEvent::Offboarding(OffboardingEvent::TokensRevoked { principal })) => {
-                self.record_departure(principal, ctx)
+                if ctx.level >= DEPARTURES_LEVEL && self.has_enabled_account(principal) {
+                    self.cancel_requests(principal, ctx);
+                } else {
+                    self.record_departure(principal, ctx);
+                }
             }
             Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { changes, .. })) => {
                 changes.iter().for_each(|change| self.follow_entity_status(change, ctx));
@@ -175,10 +180,24 @@ impl State {
         }
     }
 
-    fn record_departure(&mut self, principal: &PrincipalName, ctx: &RecordContext<'_>) {
+    /// Whether a principal has a user or an entity, and neither is disabled. Someone who only loses their tokens has not left.
+    fn has_enabled_account(&self, principal: &PrincipalName) -> bool {
+        let is_user = matches!(self.identity.login_source(principal), Some(LoginSource::User(_)));
+        (is_user || self.areas.entities.entity_for(principal).is_some()) && !self.is_principal_disabled(principal)
+    }
+
+    fn cancel_requests(&mut self, principal: &PrincipalName, ctx: &RecordContext<'_>) {
         self.areas.changes.cancel_all_of(principal, ctx, &mut self.digest);
         if ctx.level >= APPROVALS_LEVEL {
             self.guard.promotions.cancel_all_of(principal, ctx, &mut self.digest);
+        }
+    }
+
+    fn record_departure(&mut self, principal: &PrincipalName, ctx: &RecordContext<'_>) {
+        self.cancel_requests(principal, ctx);
+        if ctx.level >= DEPARTURES_LEVEL {
+            self.areas.offboarding.mark_left(principal, ctx.stamp, &mut self.digest);
+            self.end_unused_machine_access(principal, ctx);
         }
         self.areas.exposures.set_departure(principal, Some(Departure { record: ctx.seq, is_searched: false }), &mut self.digest);
     }
@@ -186,6 +205,7 @@ impl State {
     /// Withdraws the departure and exposures of a re-enabled principal. Exposures caused by an earlier user of the same name
     /// remain.
     fn record_return(&mut self, principal: &PrincipalName) {
+        self.areas.offboarding.unmark_left(principal, &mut self.digest);
         let Some(created) = self.login_exists_since(principal) else { return };
         self.areas.exposures.set_departure(principal, None, &mut self.digest);
         self.areas.exposures.withdraw(&ExposureCause::Leaver(principal.clone()), created, &mut self.digest);
@@ -265,11 +285,15 @@ impl State {
     }
 
     fn search_all_leavers(&mut self, ctx: &RecordContext<'_>) {
+        self.disabled_and_deleted_logins().iter().for_each(|name| self.record_departure(name, ctx));
+    }
+
+    pub(in crate::state) fn disabled_and_deleted_logins(&self) -> BTreeSet<PrincipalName> {
         let entities = self.areas.entities.entries().filter(|entry| entry.entity().is_some_and(|entity| entity.disabled));
         let mut leavers = self.areas.entities.principals_below(entities.map(|entry| entry.id).collect());
         leavers.extend(self.identity.users().filter(|user| user.disabled).map(|user| user_principal(&user.name)));
         let recorded = self.areas.credentials.rows().map(|history| history.user.clone());
         leavers.extend(recorded.filter(|name| self.identity.login_source(name).is_none()));
-        leavers.iter().for_each(|name| self.record_departure(name, ctx));
+        leavers
     }
 }

@@ -153,6 +153,13 @@ impl State {
         Some(self.locate(value)?.versions().next()?.created)
     }
 
+    /// Whether the secret may have had this credential at that time. It may, if the first version with it is no longer kept.
+    #[must_use]
+    pub fn may_have_existed_at(&self, value: ValueId, at: Stamp) -> bool {
+        let first = self.locate(value).and_then(|location| location.secret.version(self.first_version_with(location)?));
+        first.is_none_or(|version| version.created <= at)
+    }
+
     /// The secrets whose newest version contains this credential, oldest first.
     pub(crate) fn secrets_with_credential(&self, credential: Fingerprint) -> impl Iterator<Item = (&EnvironmentName, &Secret)> {
         self.reuse.candidates(credential).filter_map(move |(id, environment)| {

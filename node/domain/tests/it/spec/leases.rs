@@ -108,19 +108,19 @@ fn for_newest_lease(asked: impl FnOnce(LeaseName) -> LeasesSystemCommand + 'stat
     Box::new(|world| system_command(asked(newest(world).name)))
 }
 
-fn confirm_created() -> Request {
+pub(super) fn confirm_created() -> Request {
     for_newest_lease(|lease| LeasesSystemCommand::Made { environment: environment(HOME), lease })
 }
 
-fn expire() -> Request {
+pub(super) fn expire() -> Request {
     for_newest_lease(|lease| LeasesSystemCommand::Expire { environment: environment(HOME), lease })
 }
 
-fn end() -> Request {
+pub(super) fn end() -> Request {
     for_newest_lease(|lease| LeasesSystemCommand::End { environment: environment(HOME), lease })
 }
 
-fn fail(failures: u32) -> Request {
+pub(super) fn fail(failures: u32) -> Request {
     for_newest_lease(move |lease| LeasesSystemCommand::Fail {
         environment: environment(HOME),
         lease,
@@ -149,7 +149,7 @@ fn removable_count(world: &World) -> usize {
     leases.systems_with_removals().map(|system| leases.due_removals(system, world.now).count()).sum()
 }
 
-fn newest(world: &World) -> Lease {
+pub(super) fn newest(world: &World) -> Lease {
     let leases = &world.state.areas().leases;
     Lease::clone(leases.all().max_by_key(|lease| lease.begun).expect("there is a lease"))
 }

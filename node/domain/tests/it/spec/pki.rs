@@ -73,7 +73,7 @@ fn list() -> Request {
     })
 }
 
-fn send_action(wanted: PkiAction) -> Request {
+pub(super) fn send_action(wanted: PkiAction) -> Request {
     ask(Box::new(|_| wanted))
 }
 
@@ -101,7 +101,7 @@ fn add(how: CaSource, key: &'static str, issuer: Option<&'static str>) -> Reques
 }
 
 /// A root that is valid for 30 days.
-fn root() -> Request {
+pub(super) fn root() -> Request {
     add(CaSource::Root { is_exported: false }, "key", Some("root"))
 }
 
@@ -110,7 +110,7 @@ fn import() -> Request {
 }
 
 /// The role `server`, for names below `example.org`.
-fn put_role() -> Request {
+pub(super) fn put_role() -> Request {
     put_role_of("")
 }
 
@@ -158,7 +158,7 @@ fn signing_role(signing: SignMode) -> Option<PkiName> {
     matches!(signing, SignMode::Issued | SignMode::Requested).then(|| name("server"))
 }
 
-fn issue(number: &str, common_name: &str) -> Request {
+pub(super) fn issue(number: &str, common_name: &str) -> Request {
     ask(issuing(SignMode::Issued, number, spec_for(common_name)))
 }
 
@@ -191,7 +191,7 @@ fn read_action(path: &str, lists: bool) -> PkiAction {
     PkiAction::Look { path: path.to_owned(), lists }
 }
 
-fn revoke(number: &str) -> PkiAction {
+pub(super) fn revoke(number: &str) -> PkiAction {
     PkiAction::Revoke { serial: serial(number) }
 }
 

@@ -119,7 +119,7 @@ pub(super) fn warn_of_duplicates(caller: &Caller, done: &Committed, name: &Princ
     for duplicate in state.duplicates_of(&state.leaver(name).principals).into_iter().take(DUPLICATES_NAMED_MAX) {
         let other = &duplicate.logins[1];
         let id = ItemId::global(ItemKind::Duplicate, other);
-        let item = Item { id, subject: other.to_string(), is_active: true, detail: String::new() };
+        let item = Item { id, subject: other.to_string(), is_active: true, detail: String::new(), expires: None };
         let label = if leavers::is_visible_to(caller, done, &item) {
             format!("{} ({})", state.label(other), duplicate.reason)
         } else {

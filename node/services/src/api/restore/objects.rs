@@ -139,7 +139,8 @@ fn classify_area(row: &AreaRow) -> RowFingerprint {
         | AreaRow::Posture(PostureRow::Notice(..) | PostureRow::Cycle(_))
         | AreaRow::Protection(ProtectionRow::CountedRead(_) | ProtectionRow::Progress(_))
         | AreaRow::Offboarding(OffboardingRow::Owner(..) | OffboardingRow::PausedPipeline(_) | OffboardingRow::StaleAlias(_))
-        | AreaRow::Offboarding(OffboardingRow::Readmitted(_))
+        | AreaRow::Offboarding(OffboardingRow::Readmitted(_) | OffboardingRow::Holding(..))
+        | AreaRow::Offboarding(OffboardingRow::Untracked(..) | OffboardingRow::Left(..))
         | AreaRow::BreakGlass(BreakGlassRow::PasswordReset(..) | BreakGlassRow::Incident(_) | BreakGlassRow::Exposure(..))
         | AreaRow::BreakGlass(BreakGlassRow::Action(..) | BreakGlassRow::Credential(..)) => None,
     }

@@ -33,7 +33,11 @@ pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: 
     let exposures = ExposureView::for_caller(state, &access);
     let mut seen = BTreeSet::new();
     for login in &logins {
-        let known = known_values::for_principal(services, login, since).await?;
+        let known = if message.offboarding {
+            known_values::for_leaver(services, login, since).await?
+        } else {
+            known_values::for_principal(services, login, since).await?
+        };
         if message.offboarding {
             seen.extend(select_open(state, &exposures, login, &known));
         } else {

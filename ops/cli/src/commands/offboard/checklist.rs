@@ -58,10 +58,12 @@ impl Checklist {
         self.open_entries().map(|entry| (entry.environment.as_str(), exposed_to(entry))).collect()
     }
 
-    /// Whether this `--sign-off` argument matches an open secret or an account.
+    /// Whether this `--sign-off` argument matches an open secret, or an item that can be signed off.
     pub(super) fn can_sign_off(&self, inventory: &v1::OffboardingInventory, selector: &str) -> bool {
         let selectors = &[selector.to_owned()];
-        self.open_entries().any(|entry| is_selected(entry, selectors)) || !accounts(inventory, selectors).is_empty()
+        self.open_entries().any(|entry| is_selected(entry, selectors))
+            || !accounts(inventory, selectors).is_empty()
+            || !other_items(inventory, selectors).is_empty()
     }
 
     pub(super) async fn sign_off(
@@ -95,6 +97,17 @@ impl Checklist {
                 reason: reason.to_owned(),
             };
             let response = client.exposures().sign_off_account(request).await;
+            steps.push(Step::from_result(Action::SignOff, item, response.context(|| format!("sign off {item}"))));
+        }
+        for item in other_items(inventory, selectors) {
+            let request = v1::ApplyOffboardingRequest {
+                name: inventory.name.clone(),
+                item: item.to_owned(),
+                action: v1::OffboardingAction::SignOff.to_string(),
+                new_owner: String::new(),
+                reason: reason.to_owned(),
+            };
+            let response = client.offboarding().apply(request).await;
             steps.push(Step::from_result(Action::SignOff, item, response.context(|| format!("sign off {item}"))));
         }
         steps
@@ -160,5 +173,13 @@ fn accounts<'a>(inventory: &'a v1::OffboardingInventory, selectors: &[String]) -
         .items
         .iter()
         .filter(|item| item.kind() == Some(v1::OffboardingKind::Account) && super::matches_any(item, selectors));
+    selected.map(|item| item.id.as_str()).collect()
+}
+
+/// The selected items that `Offboarding.Apply` signs off.
+fn other_items<'a>(inventory: &'a v1::OffboardingInventory, selectors: &[String]) -> Vec<&'a str> {
+    let has_action =
+        |item: &&v1::OffboardingItem| item.actions.iter().any(|action| action == v1::OffboardingAction::SignOff.as_str());
+    let selected = inventory.items.iter().filter(has_action).filter(|item| super::matches_any(item, selectors));
     selected.map(|item| item.id.as_str()).collect()
 }

@@ -5,7 +5,7 @@ use std::io::{self, Write};
 use proto_client::v1;
 use serde_json::{Value, json};
 
-use super::{checklist::Checklist, reads::Reads};
+use super::{checklist::Checklist, reads::Reads, verdict};
 use crate::{
     commands::exposure,
     exit::Failure,
@@ -13,11 +13,12 @@ use crate::{
     settings::Session,
 };
 
-const NOT_COVERED: &str = "not covered: issued certificates, and changes to policies, issuers, alert sinks and audit streams";
+const NOT_COVERED: &str = "not covered: certificates from release 0.5.0 or earlier, exported keys, and changes to policies, issuers, alert sinks and audit streams";
 
 pub(super) struct Report {
     /// The inventory after the steps were applied.
     pub(super) inventory: v1::OffboardingInventory,
+    pub(super) verdict: v1::OffboardingVerdict,
     pub(super) reads: Reads,
     pub(super) checklist: Checklist,
     pub(super) steps: Vec<Step>,
@@ -95,7 +96,7 @@ impl Report {
         }
         exposure::warn_of_gaps(session, &self.checklist.list);
         if self.inventory.items.iter().any(|item| !item.actions.is_empty()) {
-            out.note("to act on the items, add --revoke, --pause or --transfer-to; --only and --exclude select some of them");
+            out.note("to act on the items, add --revoke, --pause, --transfer-to or --sign-off; --only and --exclude select some of them");
         }
         if self.checklist.open_entries().next().is_some() && !self.steps.iter().any(|step| step.action == Action::Rotate) {
             out.note(&format!(
@@ -107,11 +108,7 @@ impl Report {
                 ));
             }
         }
-        if self.is_complete() {
-            out.note(&format!("the offboarding of {name} is complete: no item or secret is open"));
-        } else if self.is_closed() {
-            out.note("no listed item or secret is open, but the list has gaps");
-        }
+        verdict::lines(name, &self.verdict).iter().for_each(|line| out.note(line));
         if let count @ 1.. = self.unconfirmed_revocations() {
             out.note(&format!(
                 "replaced or deleted values that Holdfast did not see revoked: {count}. Revoke them where they were issued"
@@ -121,16 +118,8 @@ impl Report {
         Ok(())
     }
 
-    fn is_complete(&self) -> bool {
-        self.is_closed() && self.checklist.list.coverage.iter().all(|covered| covered.gaps.is_empty())
-    }
-
     fn unconfirmed_revocations(&self) -> usize {
         self.checklist.list.exposures.iter().filter(|entry| exposure::may_still_work(entry)).count()
-    }
-
-    fn is_closed(&self) -> bool {
-        self.checklist.error.is_none() && self.inventory.remaining.is_empty() && self.checklist.open_entries().next().is_none()
     }
 
     fn write_tables(&self, out: &mut dyn Write) -> io::Result<()> {
@@ -190,7 +179,11 @@ impl Report {
             "reads_counted_from": time::utc(self.reads.counted_from_ms),
             "reads_coverage": coverage::to_json(self.reads.coverage.as_ref()),
             "exposures": self.checklist.list.exposures.iter().map(exposure::to_json).collect::<Vec<_>>(),
-            "complete": self.is_complete(),
+            "complete": self.verdict.complete,
+            "open": verdict::open_to_json(&self.verdict),
+            "gaps": self.verdict.gaps,
+            "credential_kinds": self.verdict.credential_kinds,
+            "access_ended": time::utc(self.verdict.access_ended_at_ms),
             "not_seen_revoked": self.unconfirmed_revocations(),
             "reads_error": self.reads.error,
             "other_readers": self.other_readers,

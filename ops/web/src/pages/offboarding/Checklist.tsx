@@ -55,7 +55,9 @@ function Values({ inventory, list }: { inventory: Inventory; list: ExposureList 
       path && state !== "rotating" && !manual_reason && may("update", environment, path),
   );
   const unrevoked = list.exposures.filter(mayStillWork).length;
-  const isRotating = open.some(({ state }) => state === "rotating");
+  // A rotation may have ended between the verdict and the list.
+  const isVerdictStale = open.length === 0 && !!inventory.verdict?.open.some(({ id }) => id === "secrets");
+  const isRotating = isVerdictStale || open.some(({ state }) => state === "rotating");
   useEffect(() => {
     // Every request is an audit record, so only a visible tab polls, and only during a rotation.
     const timer = isRotating ? setInterval(() => document.hidden || refresh(), ROTATION_POLL_MS) : undefined;
@@ -63,7 +65,7 @@ function Values({ inventory, list }: { inventory: Inventory; list: ExposureList 
   }, [isRotating]);
   return (
     <div class="stack">
-      {open.length === 0 && !inventory.remaining && !list.coverage && (
+      {inventory.verdict?.complete && (
         <Notice tone="good" title="This offboarding is complete">
           {unrevoked > 0 && <p>Holdfast did not see the old value revoked for {count(unrevoked, "entry", "entries")} below.</p>}
         </Notice>

@@ -12,11 +12,13 @@ import { count, shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { inventoryPath, revokeAll, type HeldItem, type Inventory } from "./inventory";
 import { Checklist } from "./Checklist";
+import { OpenItems } from "./OpenItems";
 
 const ACTIONS = [
   ["revoke", "Revoke", "Revoked"],
   ["pause", "Pause", "Paused"],
   ["transfer", "Transfer", "Transferred"],
+  ["sign-off", "Sign off", "Signed off"],
 ] as const;
 
 function ItemActions({ name, item: { id, detail, actions } }: { name: string; item: HeldItem }) {
@@ -29,7 +31,7 @@ function ItemActions({ name, item: { id, detail, actions } }: { name: string; it
             submit={label}
             isDangerous={action !== "transfer"}
             onSubmit={(form) =>
-              change("POST", inventoryPath(name), { item: id, action, new_owner: form.text("owner") }).then(
+              change("POST", inventoryPath(name), { item: id, action, new_owner: form.text("owner"), reason: form.text("reason") }).then(
                 () => `${done} ${id}.`,
               )
             }
@@ -42,6 +44,10 @@ function ItemActions({ name, item: { id, detail, actions } }: { name: string; it
             )}
             {action === "transfer" && <p>It keeps working as it was set up, so check first where it sends values.</p>}
             {action === "transfer" && <Field label="New owner" name="owner" required />}
+            {action === "sign-off" && <p>You confirm that they cannot use it. Holdfast does not revoke it.</p>}
+            {action === "sign-off" && (
+              <Field label="Reason" name="reason" hint="It is recorded in the audit log with your name." required />
+            )}
           </FormDialog>
         </DialogButton>
       ))}
@@ -140,7 +146,7 @@ function Holdings(inventory: Inventory) {
 }
 
 function Contents({ name, onLabel }: { name: string; onLabel: (label: string) => void }) {
-  const query = useQuery<Inventory>(inventoryPath(name));
+  const query = useQuery<Inventory>(`${inventoryPath(name)}?with_verdict=true`);
   const label = query.data?.display_name || name;
   useEffect(() => onLabel(label), [label]);
   return (
@@ -152,6 +158,7 @@ function Contents({ name, onLabel }: { name: string; onLabel: (label: string) =>
               In the audit log: <Tags items={inventory.principals.filter((principal) => !isGenerated(principal))} />
             </p>
           )}
+          {inventory.verdict?.complete === false && <OpenItems {...inventory.verdict} />}
           <Holdings {...inventory} />
           <Checklist {...inventory} />
         </>

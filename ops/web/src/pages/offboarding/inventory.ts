@@ -11,6 +11,12 @@ export interface HeldItem {
   actions: string[];
 }
 
+export interface Verdict {
+  complete: boolean;
+  open: { id: string; remedy: string; expires_at?: string }[];
+  gaps: string[];
+}
+
 export interface Inventory {
   name: string;
   display_name: string;
@@ -19,12 +25,14 @@ export interface Inventory {
   omitted: number;
   unknown_owner: string[];
   remaining: string;
+  /** Only if it was requested. */
+  verdict?: Verdict | null;
 }
 
 /** Revoking one of these removes other items. */
 const CASCADING = ["user", "entity", "tokens"];
 /** Through these, a person could learn a new value. */
-const GIVES_ACCESS = ["user", "login", "tokens", "orphan-token", "secret-id", "pipeline", "route", "store", "connection"];
+const GIVES_ACCESS = ["user", "login", "tokens", "orphan-token", "secret-id", "machine", "pipeline", "route", "store", "connection"];
 
 export const inventoryPath = (name: string): string => api`/offboarding/${name}`;
 

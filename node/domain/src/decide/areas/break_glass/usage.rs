@@ -175,7 +175,8 @@ fn effect(state: &State, incident: &Incident, event: &Event) -> Effect {
         {
             if operation.effect() == operation::Effect::Query { Effect::Unchanged } else { Effect::Changed }
         }
-        event if event.is_change() => Effect::Changed,
+        // Signing changes only the record of who holds certificates.
+        event if event.is_change() && event.operation() != Operation::SshSign => Effect::Changed,
         _ => Effect::Unchanged,
     }
 }

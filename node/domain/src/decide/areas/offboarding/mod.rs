@@ -1,20 +1,23 @@
-//! Revokes, pauses and transfers the items of a person who is leaving. `restrictions` prevents them from regaining access.
+//! Revokes, pauses, transfers and signs off the items of a person who is leaving. `restrictions` prevents them from regaining access.
 
 mod restrictions;
 
+use super::exposures::{check_independent, parse_reason};
 use super::{entities, pipelines};
 use crate::areas::entities::{Change, EntitiesCommand, Entity, EntryBody};
+use crate::areas::leases::creds_prefix;
 use crate::areas::offboarding::{
     Action, Item, ItemId, ItemKind, Leaver, OffboardingCommand, OffboardingEvent, OffboardingSystemCommand,
 };
-use crate::areas::{AreaEvent, Described};
+use crate::areas::ssh::PathKind;
+use crate::areas::{AreaEvent, Described, pki};
 use crate::decide::{CommandReply, Context, DecideResult, RequestContext, SYSTEM_PRINCIPAL};
 use crate::event::Event;
 use crate::identity::{IdentityCommand, machine_principal};
 use crate::ids::{Accessor, IdentityName, PrincipalName};
 use crate::operation::Operation;
 use crate::policy::{Capability, ROOT};
-use crate::rejection::{ObjectKind, Rejection};
+use crate::rejection::{ObjectKind, Rejection, SYSTEM};
 use crate::state::State;
 
 type Events = Result<Vec<Event>, Rejection>;
@@ -31,8 +34,16 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &OffboardingCommand) -> 
     Ok((events, CommandReply::Done))
 }
 
-pub(super) fn system_command(_state: &State, _context: &Context, system_command: &OffboardingSystemCommand) -> DecideResult {
-    match *system_command {}
+pub(super) fn system_command(state: &State, context: &Context, system_command: &OffboardingSystemCommand) -> DecideResult {
+    state.check_level(Operation::OffboardAccessEnded)?;
+    let OffboardingSystemCommand::EndAccess { principal } = system_command;
+    if state.areas.offboarding.left(principal).is_none_or(|left| left.access_ended.is_some()) {
+        return Err(Rejection::not_found("departure of", principal));
+    }
+    if state.has_usable_credential(&state.leaver(principal), context.stamp) {
+        return Err(Rejection::invalid(format!("{principal} still has a usable credential")));
+    }
+    Ok((vec![to_event(OffboardingEvent::AccessEnded { principal: principal.clone() })], CommandReply::Done))
 }
 
 fn apply(ctx: &RequestContext<'_>, name: &PrincipalName, id: &ItemId, action: &Action) -> Events {
@@ -62,7 +73,29 @@ fn apply(ctx: &RequestContext<'_>, name: &PrincipalName, id: &ItemId, action: &A
             let subject = format!("{subject} to {owner}");
             Ok(vec![to_event(OffboardingEvent::Transferred { subject, item: item.id, owner: owner.clone() })])
         }
+        Action::SignOff { reason } => {
+            permit_sign_off(ctx, name, id)?;
+            let holders = person.principals.iter().filter(|holder| state.areas.offboarding.holdings.get(holder, id).is_some());
+            let holders = holders.cloned().collect();
+            let subject = format!("{subject} of {name}");
+            Ok(vec![to_event(OffboardingEvent::SignedOff { subject, item: item.id, holders, reason: parse_reason(reason)? })])
+        }
     }
+}
+
+/// A sign-off needs another person, who is responsible for what issued the credential.
+fn permit_sign_off(ctx: &RequestContext<'_>, leaver: &PrincipalName, id: &ItemId) -> Result<(), Rejection> {
+    let Some(environment) = &id.environment else {
+        ctx.permit_system(Capability::Identities, &id.name)?;
+        return check_independent(ctx, leaver, SYSTEM, &id.name);
+    };
+    let path = match id.kind {
+        ItemKind::Certificate => format!("{}{}/revoke", pki::FOLDER, id.name),
+        ItemKind::SshCertificate => format!("{}{}", PathKind::Authority.folder(), id.name),
+        _ => creds_prefix(id.name.split('/').next().unwrap_or_default()),
+    };
+    ctx.state.authorize(&ctx.access(), Capability::Governance, Some(environment), path.as_str())?;
+    check_independent(ctx, leaver, environment.as_str(), &path)
 }
 
 fn revoke(ctx: &RequestContext<'_>, person: &Leaver, item: &Item) -> Events {

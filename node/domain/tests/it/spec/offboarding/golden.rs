@@ -4,8 +4,12 @@ use super::*;
 use crate::golden::assert_golden;
 use node_domain::Event;
 use node_domain::areas::entities::EntityId;
-use node_domain::areas::offboarding::{ItemKind, OffboardingEvent as E, OffboardingRow as Row, Ownership};
+use node_domain::areas::offboarding::{
+    Holding, IssuedCredential, IssuedCredentials, ItemKind, Left, MachineAccess, OffboardingEvent as E, OffboardingRow as Row,
+    Ownership,
+};
 use node_domain::areas::{AreaEvent, AreaRow};
+use node_domain::ids::Stamp;
 use node_domain::state::StateRow;
 use proto_record::codec::{self, Kind};
 
@@ -28,5 +32,18 @@ fn events_and_rows_keep_their_bytes() {
     let ownership = Ownership { owner: principal("ana"), editor: principal("ben"), is_owner_deleted: true };
     lines.extend(ItemKind::OWNED.map(|kind| row(kind.word(), Row::Owner(ItemId::global(kind, "a"), ownership.clone()))));
     lines.push(row("Readmitted", Row::Readmitted(principal("jwt/idp/ana"))));
+    let item = id("certificate:production:web");
+    let holders = vec![principal("ana")];
+    let listed = vec![IssuedCredential { name: "0a".into(), expires: Stamp(2) }];
+    let issued = Holding::Issued(IssuedCredentials { listed, others_expire: Some(Stamp(1)) });
+    let machine = Holding::Machine(MachineAccess { first_login: Stamp(1), last_login: Stamp(2), ended: Some(Stamp(3)) });
+    lines.extend([
+        event("SignedOff", E::SignedOff { subject: "s".into(), item: item.clone(), holders, reason: "r".into() }),
+        event("AccessEnded", E::AccessEnded { principal: principal("ana") }),
+        row("Holding/Issued", Row::Holding((principal("ana"), item), issued)),
+        row("Holding/Machine", Row::Holding((principal("ana"), id("machine:ci")), machine)),
+        row("Untracked", Row::Untracked(true, Stamp(1))),
+        row("Left", Row::Left(principal("ana"), Left { since: Stamp(1), access_ended: Some(Stamp(2)) })),
+    ]);
     assert_golden("offboarding", &lines);
 }

@@ -3,17 +3,19 @@
 mod golden;
 mod leavers;
 mod objects;
+mod verdict;
 
 use super::break_glass::{by, create_user, disable, identity, logged_in};
 use super::*;
 use matrix::samples::Sample;
 use matrix::ways::DisclosurePath;
 use node_domain::Command;
-use node_domain::areas::AreaCommand;
-use node_domain::areas::offboarding::{Action, ItemId, OffboardingCommand};
+use node_domain::areas::offboarding::{Action, ItemId, OffboardingCommand, OffboardingSystemCommand};
+use node_domain::areas::{AreaCommand, AreaSystemCommand};
+use node_domain::command::SystemCommand;
 use node_domain::identity::IdentityCommand;
 use node_domain::ids::IdentityName;
-use node_domain::operation::{CONTROLS_LEVEL, Operation};
+use node_domain::operation::{CONTROLS_LEVEL, DEPARTURES_LEVEL, Operation};
 
 const PIPELINE: &str = "pipeline:shop";
 
@@ -27,6 +29,15 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         })),
         Operation::OffboardPause => beside(Action::Pause),
         Operation::OffboardTransfer => beside(to("ben")),
+        Operation::OffboardAccessEnded => Sample::Itself(Box::new(|world| {
+            members::at_feature_level(DEPARTURES_LEVEL)(world);
+            world.establish_all([
+                put_policy("leavers", vec![rule("list", "none")]),
+                create_user("leaver", &["leavers"]),
+                disable("leaver"),
+            ]);
+            end_access("leaver")(world)
+        })),
         _ => return None,
     };
     Some((sample, Vec::new()))
@@ -69,6 +80,11 @@ fn ask(command: OffboardingCommand) -> Request {
 
 fn apply(item: &str, action: Action) -> Request {
     ask(OffboardingCommand::Apply { name: principal("ana"), item: id(item), action })
+}
+
+fn end_access(login: &str) -> Request {
+    let command = AreaSystemCommand::Offboarding(OffboardingSystemCommand::EndAccess { principal: principal(login) });
+    Box::new(|_| Command::System(Box::new(SystemCommand::Area(command))))
 }
 
 fn put_shop() -> Request {
