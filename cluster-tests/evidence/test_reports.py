@@ -145,11 +145,15 @@ class Verdicts(ReportCase):
 
     def run_well(self):
         self.sh("holdfast user lockout --period 30m")
+        self.sh("holdfast policy put reviewer --allow '*:*:identities'")
+        reviewer = self.json("holdfast token create bob --policy reviewer --ttl 1h")["token"]
         self.variables["HOLDFAST_TOKEN"] = self.json("holdfast token create ada --policy root --ttl 1h")["token"]
         since = now()
         self.administer("good")
         self.drill(passed=True)
-        self.sh("set -e; holdfast policy review; holdfast audit checkpoint")
+        self.sh("set -e; holdfast policy review --start; holdfast policy review --keep bob,good,$APP")
+        self.sh("holdfast policy review --keep ada", HOLDFAST_TOKEN=reviewer)
+        self.sh("set -e; holdfast policy review --finish; holdfast audit checkpoint")
         self.sh("holdfast user create left --policy good --password-file - && holdfast user disable left", PASSWORD)
         until("a checkpoint is published", lambda: self.records(f"--operation checkpoint.published --since {since}"))
         until("all alerts are delivered", lambda: not any(one["owed"] for one in self.json("holdfast alert list")["alerts"]))

@@ -122,6 +122,10 @@ class Recounts(Case):
         self.assertEqual(self.report("--controls-of 0.3.0")["controls_digest"][:16], "323ea3a8a21941b1")
         self.both_say("", codes=(0, 0))
 
+    def test_a_report_can_have_the_controls_that_the_verifiers_of_0_5_0_know(self):
+        self.assertEqual(self.report("--controls-of 0.5.0")["controls_digest"][:16], "adb785387a00cb1e")
+        self.both_say("", codes=(0, 0))
+
     def both_say(self, words, codes=(8, 1)):
         for verifier, code in zip(VERIFIERS, codes, strict=True):
             self.fails(code, words, f"{verifier} --keys keys --report report")

@@ -1,5 +1,7 @@
 """Two administrators who are also developers run a company for a year, with the starter policies and without root."""
 
+import csv
+import json
 import secrets
 
 import pytest
@@ -8,7 +10,7 @@ from testkit import Company, Person
 from testkit.company import set_up
 from testkit.company.api import Api
 
-DENIED = 4
+DENIED, NOT_AUTHENTICATED, CONFLICT = 4, 5, 6
 BOTH = ["admins", "engineering"]
 PEOPLE = [*(Person(name, "oidc", BOTH) for name in ("ines", "omar", "nia")), Person("dina", "oidc", ["engineering"])]
 
@@ -69,6 +71,44 @@ def assert_approvals_work(firm, one="ines", other="omar"):
     firm.sh("dina", f"holdfast break-glass activate {drill}")
 
 
+def review_verdict(firm, folder):
+    """Answers "Were permissions reviewed?" as the auditor, with a report that verifies offline."""
+    firm.sh("ines", f"holdfast audit report --framework soc2 --out {folder} --token-file auditor.token")
+    firm.sh("ines", f"holdfast audit verify --report {folder}; python3 {folder}/verify-audit.py --report {folder}")
+    return json.loads((firm.home / folder / "report.json").read_text())["questions"]["access_reviews"]["verdict"]
+
+
+def review_access(firm):
+    """Ines and nia keep each other, and remove dina and a machine."""
+    review, as_auditor = "holdfast policy review", "--token-file auditor.token"
+    firm.sh("ines", "holdfast token create audrey --policy auditor --out auditor.token")
+    firm.sh("ines", f"{review} --start {as_auditor}", DENIED)
+    firm.sh("ines", f"{review} --start; holdfast machine create billing --policy application-staging")
+    firm.sh("ines", f"{review} --keep ines@example.org", DENIED)
+    firm.sh("ines", f"{review} --keep nia@example.org --remove dina@example.org,machine/billing --reason '=left' --yes")
+    firm.sh("dina", "holdfast token lookup", NOT_AUTHENTICATED)
+    pending = firm.json("nia", f"{review} --show --pending")["entries"]
+    assert [(one["kind"], one["display_name"] or one["name"], one["policies"]) for one in pending] == [
+        ("token", "audrey", ["auditor"]),
+        ("person", "ines@example.org (oidc)", ["administrator", "default", "developer"]),
+    ]
+    assert pending[1]["last_used"]
+    firm.sh("ines", f"{review} --finish", CONFLICT)
+    # Listing unused permissions is not a review either.
+    api(firm, "ines").call("GET", "/api/v1/posture/access-review")
+    assert review_verdict(firm, "unreviewed") == "exception"
+
+    firm.sh("nia", f"{review} --keep ines@example.org,audrey; {review} --finish")
+    assert review_verdict(firm, "reviewed") == "pass"
+    firm.sh("ines", f"{review} --show --out review.csv {as_auditor}; {review} --show 1 --out review.json {as_auditor}")
+    with (firm.home / "review.csv").open(encoding="utf-8-sig", newline="") as file:
+        rows = {row["display_name"] or row["name"]: row for row in csv.DictReader(file)}
+    removed = {name: (row["reviewer_display_name"], row["reason"]) for name, row in rows.items() if row["state"] == "removed"}
+    assert removed == dict.fromkeys(["dina@example.org (oidc)", "machine/billing"], ("ines@example.org (oidc)", "'=left"))
+    exported = json.loads((firm.home / "review.json").read_text())
+    assert (exported["kept"], exported["removed"], len(exported["entries"]), len(rows)) == (3, 2, 5, 5)
+
+
 def test_two_administrators_go_through_a_year(firm):
     # The provider knows one client secret, so the second renewal returns to it.
     omar = api(firm, "omar")
@@ -105,6 +145,8 @@ def test_two_administrators_go_through_a_year(firm):
     firm.sh("ines", "holdfast offboard omar@example.org --revoke --yes")
     assert_approvals_work(firm, "ines", "nia")
     assert "can log in" not in firm.sh("nia", "holdfast alert list -o json")
+
+    review_access(firm)
 
 
 def test_a_session_and_a_child_tokens_approval_end_with_the_groups_policy(firm, tmp_path):

@@ -154,6 +154,7 @@ NAMES_TEXT = """
 992:change.reveal 993:change.seen
 1015:secret.compare 1020:change.auto-apply 1030:offboard.access-ended
 1045:person.list 1046:person.end-date 1047:person.end 1048:person.sign-out
+1070:access-review.start 1071:access-review.decide 1072:access-review.finish 1073:access-review.read
 """
 NAMES = {int(number): name for number, name in (entry.split(":") for entry in NAMES_TEXT.split())}
 LINK = "report.consistency-proof"  # from checkpoint.txt to the checkpoint of report.tlog-proof; earlier releases wrote none

@@ -44,6 +44,7 @@ mod pipelines;
 mod posture;
 mod proofs;
 mod protection;
+mod reviews;
 mod scan;
 mod seals;
 mod ssh;
@@ -84,6 +85,7 @@ const FEATURES: &[Registration] = &[
     register::<lockout::Lockout>(),
     register::<lifecycle::Lifecycle>(),
     register::<branches::Branches>(),
+    register::<reviews::Reviews>(),
 ];
 
 /// The metrics of all features.

@@ -93,6 +93,8 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("machine update", &["reason"], &["propose"], "without --propose"),
     needs("policy delete", &["reason"], &["propose"], "without --propose"),
     needs("policy put", &["reason"], &["propose"], "without --propose"),
+    needs("policy review", &["pending", "out"], &["show"], "without --show"),
+    needs("policy review", &["reason"], &["keep", "remove"], "without --keep or --remove"),
     needs("policy update", &["reason"], &["propose"], "without --propose"),
     needs("user update", &["reason"], &["propose"], "without --propose"),
     needs("cluster standby failback", &["ticket"], &["out"], "without --out"),

@@ -81,6 +81,7 @@ object_kinds! {
     User "user" "user",
     ValueRule "value-rule" "rule for values",
     Version "version" "version",
+    AccessReview "access-review" "access review",
 }
 
 impl ObjectKind {

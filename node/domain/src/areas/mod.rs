@@ -26,6 +26,7 @@ pub mod pki;
 pub mod posture;
 pub mod proofs;
 pub mod protection;
+pub mod reviews;
 pub mod scan;
 pub mod ssh;
 pub mod stores;
@@ -65,6 +66,7 @@ macro_rules! each_area {
             Changes changes: changes::Changes;
             Administration administration: administration::Administration;
             Lifecycle lifecycle: lifecycle::Lifecycle;
+            Reviews reviews: reviews::Reviews;
         }
     };
 }

@@ -173,6 +173,7 @@ impl Dependents<'_> {
             | AreaRow::Archive(_)
             | AreaRow::Entities(_)
             | AreaRow::Proofs(_)
+            | AreaRow::Reviews(_)
             | AreaRow::Administration(_)
             | AreaRow::Credentials(_)
             | AreaRow::Lifecycle(_)

@@ -8,6 +8,7 @@
 mod admissions;
 mod person;
 mod provider;
+mod reviewer;
 mod splits;
 mod ties;
 mod verdict;

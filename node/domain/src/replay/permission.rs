@@ -143,6 +143,8 @@ impl Requirement {
             Operation::AuditProve | Operation::AuditReport => in_system(""),
             Operation::KeyRotateSystem => in_system("system"),
             Operation::AlertTest => in_system("test"),
+            // The recorded subject is the person or machine.
+            Operation::AccessReviewDecide => in_system(crate::areas::reviews::PATH),
             // One record for many secrets, or for many leases.
             Operation::PromotionPlan
             | Operation::ChangeRuleSet

@@ -2,9 +2,15 @@
 //!
 //! A request counts as a use of every rule of its principal that allows it. Where a record does not say all that its request needed, the
 //! review assumes more, so that a proposal errs towards keeping a permission.
+//!
+//! `subjects` and `entries` list who must be kept or removed in a recorded review. `areas::reviews` stores those decisions.
 
+mod entries;
 mod needs;
 mod rule_use;
+mod subjects;
+
+pub use entries::{EntryState, ReviewEntry, ReviewProgress};
 
 use crate::areas::pipelines::{PRINCIPAL_PREFIX, Pipeline};
 use crate::decide::SYSTEM_PRINCIPAL;
@@ -14,6 +20,7 @@ use crate::limits;
 use crate::operation::Operation;
 use crate::policy::{Capabilities, Policy, PolicyView, ROOT, Rule};
 use crate::state::State;
+use crate::token::Token;
 use rule_use::RuleUse;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -67,8 +74,7 @@ impl<'a> AccessReview<'a> {
             let holder = holders
                 .entry(principal.clone())
                 .or_insert_with(|| PrincipalUsage::from_login(state, principal).unwrap_or_default());
-            holder.add(state, &state.own_policies(token), &token.roles);
-            holder.add(state, &state.policies_by_entity(token), &[]);
+            holder.add_token(state, token);
         }
         AccessReview { state, holders, uses: BTreeMap::new(), unattributed: 0 }
     }
@@ -159,6 +165,11 @@ impl PrincipalUsage {
         holder.add(state, &grants.policies, &grants.roles);
         holder.add(state, &Vec::from_iter(state.areas.entities.login_policies(principal)), &[]);
         Some(holder)
+    }
+
+    fn add_token(&mut self, state: &State, token: &Token) {
+        self.add(state, &state.own_policies(token), &token.roles);
+        self.add(state, &state.policies_by_entity(token), &[]);
     }
 
     fn add(&mut self, state: &State, policies: &[PolicyName], roles: &[RoleName]) {

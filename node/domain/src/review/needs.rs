@@ -210,6 +210,7 @@ fn implicit_anywhere(operation: Operation) -> &'static [Capability] {
     match operation {
         O::PolicySimulate | O::PolicyReview | O::AuditStreamPut | O::ChangeRead | O::ChangeRuleList => &[Audit],
         O::OffboardRead | O::OffboardApply => &[Capability::Identities, Capability::Tokens, Governance],
+        O::AccessReviewDecide => &[Capability::Identities, Capability::Tokens],
         O::StorePut => &[Cluster],
         O::ExposureReport => &[Update],
         O::AccountSignOff | O::PersonEndDate => &[Capability::Identities],

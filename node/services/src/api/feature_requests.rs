@@ -11,6 +11,7 @@ use node_domain::areas::lockout;
 use node_domain::areas::pipelines::{pipeline_path, run_path};
 use node_domain::areas::posture::{self, cycle_path, maintenance_path};
 use node_domain::areas::protection::{measure_path, rule_path};
+use node_domain::areas::reviews;
 use node_domain::areas::ssh::PathKind;
 use node_domain::areas::stores::{ROUTES_FOLDER, STORES_FOLDER};
 use node_domain::operation::Operation;
@@ -128,6 +129,8 @@ macro_rules! audited_as {
 audited_as! {
     v1::ListDuplicatesRequest: ENTITIES_FOLDER, v1::MarkDistinctRequest: ENTITIES_FOLDER,
     v1::GetLockoutRequest: lockout::PATH, v1::SetLockoutRequest: lockout::PATH,
+    v1::StartReviewRequest: reviews::PATH, v1::ListReviewsRequest: reviews::PATH, v1::ListReviewEntriesRequest: reviews::PATH,
+    v1::DecideReviewRequest: reviews::PATH, v1::FinishReviewRequest: reviews::PATH,
     v1::SetExpiryRequest: posture::EXPIRY_PATH, v1::PlanPdcaRequest: posture::CYCLES_FOLDER, v1::ListPdcaCyclesRequest: posture::CYCLES_FOLDER,
     v1::GetPdcaSettingsRequest: posture::PDCA_SETTINGS_PATH, v1::SetPdcaSettingsRequest: posture::PDCA_SETTINGS_PATH,
     v1::AnnounceMaintenanceRequest: posture::MAINTENANCE_FOLDER, v1::ListMaintenanceRequest: posture::MAINTENANCE_FOLDER,

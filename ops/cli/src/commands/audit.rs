@@ -24,6 +24,7 @@ mod witnesses;
 
 pub(crate) use readers::Readers;
 pub(super) use records::to_json as record_document;
+pub(super) use report::list_to_csv;
 
 use clap::Subcommand;
 

@@ -89,7 +89,7 @@ pub(crate) enum Command {
     /// Replay past requests against a proposed policy, and show what would change.
     #[command(after_help = simulate::EXAMPLES)]
     Simulate(simulate::Simulate),
-    /// List the permissions that were not used, and propose smaller policies (access review).
+    /// Review access: list unused permissions and propose smaller policies, or keep or remove each person and machine.
     Review(review::Review),
     /// List what changes when stored Vault policies are evaluated as Vault does.
     #[command(after_help = "Examples:\n  holdfast policy check-upgrade")]

@@ -49,7 +49,7 @@ pub(crate) enum Cause {
 pub(crate) const LIST_ENVIRONMENTS: &str = "run `holdfast env list` to see what exists";
 
 /// Kinds of objects, each with the command that lists them. For others, the server's hint applies.
-pub(crate) const LIST_COMMANDS: [(ObjectKind, &str); 27] = [
+pub(crate) const LIST_COMMANDS: [(ObjectKind, &str); 28] = [
     (ObjectKind::Secret, "ls"),
     (ObjectKind::Environment, "env list"),
     (ObjectKind::Token, "token list"),
@@ -77,6 +77,7 @@ pub(crate) const LIST_COMMANDS: [(ObjectKind, &str); 27] = [
     (ObjectKind::AuditStream, "audit stream list"),
     (ObjectKind::PdcaCycle, "remediation list"),
     (ObjectKind::PlannedMaintenance, "maintenance list"),
+    (ObjectKind::AccessReview, "policy review --list"),
 ];
 
 impl Cause {

@@ -171,6 +171,7 @@ fn area_credential(row: &AreaRow) -> Option<ItemKind> {
         | AreaRow::Posture(_)
         | AreaRow::Proofs(_)
         | AreaRow::Protection(_)
+        | AreaRow::Reviews(_)
         | AreaRow::Scan(_)
         | AreaRow::Stores(_) => None,
     }

@@ -50,6 +50,8 @@ impl Restore<'_> {
             A::Posture(event) => assess_posture(event).map(A::Posture),
             A::Protection(event) => assess_protection(event).map(A::Protection),
             A::People(event) => assess_people(event).map(A::People),
+            // A removal has its own records, which are reapplied.
+            A::Reviews(_) => Lost,
             A::Acl(AclEvent::Enforced(_)) | A::Lockout(LockoutEvent::PeriodSet { .. }) => Review,
             A::Administration(AdministrationEvent::Granted { .. }) => Review,
             A::Administration(

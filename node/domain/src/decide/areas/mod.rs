@@ -20,6 +20,7 @@ mod pki;
 pub(super) mod posture;
 mod proofs;
 pub(crate) mod protection;
+mod reviews;
 mod scan;
 mod ssh;
 pub(super) mod stores;

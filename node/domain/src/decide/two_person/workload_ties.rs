@@ -93,6 +93,21 @@ impl<'a> Participant<'a> {
         let [own, other] = [self.name, other.name].map(|name| state.label(name));
         Some(format!("{own} and {other} count as one person, because {why}: ask another approver{advice}"))
     }
+
+    /// Why the holder of one of these logins may be acting in this name. Having invited it is not enough.
+    pub(super) fn why_among(&self, logins: &Names) -> Option<String> {
+        let state = self.state;
+        let own = state.label(self.name);
+        let why = match state.common_person(&self.holders, logins) {
+            Some(holder) if holder == self.name => return Some(format!("you are logged in as {own}, who is the same person")),
+            Some(holder) => format!("{} reset your credentials or changed your identity provider", state.label(holder)),
+            None => {
+                let people = logins.iter().filter(|login| state.workload_named(login).is_none()).cloned().collect();
+                state.why_same_runner(&self.holders, &people)?
+            }
+        };
+        Some(format!("{why}, which `holdfast user confirm` can resolve"))
+    }
 }
 
 impl State {

@@ -99,6 +99,11 @@ impl IdentityState {
         self.machines.values().map(|machine| &**machine)
     }
 
+    /// The machines whose names come after `after`.
+    pub(crate) fn machines_after<'a>(&'a self, after: &'a str) -> impl Iterator<Item = &'a Machine> {
+        self.machines.range::<_, str>((Excluded(after), Unbounded)).map(|(_, machine)| &**machine)
+    }
+
     /// The secret id with this hash.
     #[must_use]
     pub fn secret_id(&self, hash: &TokenHash) -> Option<&SecretId> {

@@ -93,4 +93,5 @@ const AREAS: &[matrix::AreaSampler] = &[
     administration::matrix_sample,
     exposures::matrix_sample,
     changes::matrix_sample,
+    people::reviews::matrix_sample,
 ];

@@ -128,6 +128,7 @@ fn classify_area(row: &AreaRow) -> RowFingerprint {
         // History and progress.
         AreaRow::Archive(_)
         | AreaRow::Proofs(_)
+        | AreaRow::Reviews(_)
         | AreaRow::Administration(_)
         | AreaRow::Credentials(_)
         | AreaRow::Lifecycle(LifecycleRow::Reached(..))

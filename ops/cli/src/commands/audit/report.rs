@@ -36,6 +36,7 @@ use cluster_state::Names;
 use counts::Counts;
 use folder::Folder;
 use render::Templates;
+pub(crate) use tables::list_to_csv;
 
 /// Proofs per request. Each may need a file from the archive, so only a few finish within the deadline.
 const PROOFS_PER_CALL: usize = 8;

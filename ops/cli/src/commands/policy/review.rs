@@ -1,4 +1,9 @@
-//! `holdfast policy review`: the permissions that were not used, and smaller policies.
+//! `holdfast policy review`: the permissions that were not used, and smaller policies. `recorded` keeps or removes people and
+//! machines.
+
+mod export;
+mod recorded;
+mod render;
 
 use std::io::{self, Write};
 
@@ -19,9 +24,16 @@ Examples:
   holdfast policy review
   holdfast policy review --principal ci/build --within 30d
   holdfast policy review deploy --apply
+  holdfast policy review --start
+  holdfast policy review --show --pending
+  holdfast policy review --keep ben@example.org,machine/billing --remove raj@example.org --reason 'checked with the team leads'
+  holdfast policy review --finish
+  holdfast policy review --show --out review.csv
 
 A proposal keeps what any holder of the policy has used. It drops other capabilities, and narrows `*` to the environments and top-level
-folders that were used. Each is checked as by `policy simulate`. It requires `policies` and `audit`.";
+folders that were used. Each is checked as by `policy simulate`. It requires `policies` and `audit`.
+In a recorded review, reviewers keep or remove each person and machine. That requires `identities`, and reading it requires `audit`.
+Nobody can review their own access, so it takes two reviewers.";
 
 /// The arguments of `holdfast policy review`.
 #[derive(Args)]
@@ -41,12 +53,17 @@ pub(crate) struct Review {
     /// Replace the policy with its proposal, unless the replay finds a request that it would deny.
     #[arg(long, requires = "name")]
     apply: bool,
+    #[command(flatten)]
+    recorded: recorded::Recorded,
 }
 
 type Simulation<'a> = (&'a v1::PolicyProposal, v1::SimulatePolicyResponse);
 
 impl Review {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
+        if self.recorded.is_requested() {
+            return self.recorded.run(session).await;
+        }
         let client = session.client().await?;
         let policy = self.name.unwrap_or_default();
         let request = v1::ReviewAccessRequest {

@@ -12,6 +12,7 @@ pub(super) mod lifecycle;
 mod logins;
 mod provider_changes;
 mod resolver;
+pub(super) mod reviews;
 
 use super::break_glass::{by, create_user, identity, logged_in};
 use super::matrix::samples::Sample;

@@ -30,12 +30,15 @@ const CHECKS: [&str; 12] = [
 pub(super) enum Release {
     #[value(name = "0.3.0")]
     V0_3,
+    #[value(name = "0.5.0")]
+    V0_5,
 }
 
 impl Release {
     pub(super) fn controls(self) -> &'static str {
         match self {
             Release::V0_3 => include_str!("../../../../report/released/controls-0.3.0.toml"),
+            Release::V0_5 => include_str!("../../../../report/released/controls-0.5.0.toml"),
         }
     }
 }

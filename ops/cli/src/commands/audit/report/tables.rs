@@ -71,7 +71,8 @@ pub(super) fn render(report: &Value) -> Vec<(&'static str, String)> {
     ]
 }
 
-fn list_to_csv(list: &Value, columns: &[&str]) -> String {
+/// Encodes a list of objects as CSV for spreadsheets, with a line of column names.
+pub(crate) fn list_to_csv(list: &Value, columns: &[&str]) -> String {
     to_csv(&std::iter::once(header(columns)).chain(items(list).iter().map(|item| cells(item, columns))).collect::<Vec<_>>())
 }
 
