@@ -68,5 +68,6 @@ class _Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         self.rfile.read(int(self.headers["Content-Length"]))
         status = {"authenticated": True, "user": {"username": _ACCOUNT, "uid": "1"}, "audiences": ["holdfast"]}
-        body = json.dumps({"status": status if self.server.accepts_tokens else {"authenticated": False}})
+        is_accepted = isinstance(self.server, TokenReviewApi) and self.server.accepts_tokens
+        body = json.dumps({"status": status if is_accepted else {"authenticated": False}})
         self.wfile.write(f"HTTP/1.1 201 Created\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())

@@ -134,7 +134,7 @@ class World(ExitStack):
 
     def issuer_role(self, issuer: Issuer, policies: list[str]) -> dict[str, object]:
         keys = {"url": f"{issuer.url}/github", "audience": "holdfast", "jwks": json.dumps(issuer.key_set)}
-        return keys | {"bound_claims": {"repository": "example/shop"}, "grants": grants(policies)}
+        return {**keys, "bound_claims": {"repository": "example/shop"}, "grants": grants(policies)}
 
     def _start_provider(self, client_secret: str = "") -> Provider:
         provider = self.push(Provider(self.certificates, [self.redirect_uri], client_secret))
@@ -164,10 +164,11 @@ class World(ExitStack):
         for name in (*APPROVERS, *OTHER_USERS, "hal"):
             self.call(root, "POST", "users", {"name": name, "password": PASSWORD, "grants": grants(["administrator"])})
         # Because a colleague creates her user, there is always a login whose confirmation she can request.
-        her = {"name": HER_USER, "password": "chosen by her colleague", "grants": grants(POLICIES[self.role])}
+        first_password = "chosen by her colleague"
+        her = {"name": HER_USER, "password": first_password, "grants": grants(POLICIES[self.role])}
         self.call(self.log_in("hal"), "POST", "users", her)
-        passwords = {"current": her["password"], "password": PASSWORD}
-        self.call(self.log_in(HER_USER, her["password"]), "PUT", f"users/{HER_USER}/password", passwords)
+        passwords = {"current": first_password, "password": PASSWORD}
+        self.call(self.log_in(HER_USER, first_password), "PUT", f"users/{HER_USER}/password", passwords)
         self.approver_tokens = [self.log_in(name) for name in APPROVERS]
         self.ben = self.approver_tokens[0]
 
