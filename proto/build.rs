@@ -85,6 +85,7 @@ const SECRETS: &[&str] = &[
     "holdfast.v1.Value.kind",
     "holdfast.v1.Fields",
     "holdfast.v1.CreateTokenResponse",
+    "holdfast.v1.EnableScimResponse",
     "holdfast.v1.ActivateBreakGlassResponse",
     "holdfast.v1.BeginPipelineRunRequest",
     "holdfast.v1.BeginPipelineRunResponse",

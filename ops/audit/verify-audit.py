@@ -155,6 +155,7 @@ NAMES_TEXT = """
 1015:secret.compare 1020:change.auto-apply 1030:offboard.access-ended
 1045:person.list 1046:person.end-date 1047:person.end 1048:person.sign-out
 1070:access-review.start 1071:access-review.decide 1072:access-review.finish 1073:access-review.read
+1055:scim.enable 1056:scim.disable 1057:scim.status 1058:scim.read 1059:scim.write 1060:scim.notice 1061:scim.ambiguous
 """
 NAMES = {int(number): name for number, name in (entry.split(":") for entry in NAMES_TEXT.split())}
 LINK = "report.consistency-proof"  # from checkpoint.txt to the checkpoint of report.tlog-proof; earlier releases wrote none
@@ -539,6 +540,29 @@ def verify_controls(report: dict[str, Any], accepted: str | None) -> None:
     raise ValueError(f"its controls are not the built-in ones; {advice}")
 
 
+def verify_leavers(report: dict[str, Any], records: dict[str, Any]) -> None:
+    """The time for which each leaver kept access follows from the proofs of the provider's notice and of the end."""
+
+    def time_of(record: dict[str, Any]) -> datetime:
+        return datetime.fromisoformat(record["time"].rstrip("Z"))
+
+    late = 0
+    for row in report.get("reported_leavers", []):
+        notice, end = records[str(row["notice"])], records.get(str(row["end"]))
+        proven = [notice[name] for name in ("operation", "outcome", "subject", "time")]
+        is_true = proven == ["scim.notice", "done", row["login"], row["reported_at"]]
+        if end is None:
+            is_true = is_true and row["ended_at"] is None and row["kept_access_ms"] is None
+        else:
+            is_end = [end["operation"], end["outcome"], end["subject"]] == ["offboard.access-ended", "done", row["login"]]
+            is_true = is_true and (notice["version"] == 1 if end is notice else is_end and end["seq"] > notice["seq"])
+            kept_ms = (time_of(end) - time_of(notice)) // timedelta(milliseconds=1)
+            is_true = is_true and [row["ended_at"], row["kept_access_ms"]] == [end["time"], kept_ms]
+        require(is_true, f"its proofs contradict what it says about the leaver of record {notice['seq']}")
+        late += end is None or row["kept_access_ms"] > 86_400_000
+    require(not late or report["checks"]["provider-notices"]["failed"] >= late, "its check provider-notices omits a leaver")
+
+
 def verify_report(folder: Path, keys: Keys | None, controls: str | None = None) -> str:
     keys = keys or Keys(folder / "keys.txt")
     seal, manifest = verify_proof(folder / "report.tlog-proof", keys), (folder / "SHA256SUMS").read_bytes()
@@ -570,6 +594,7 @@ def verify_report(folder: Path, keys: Keys | None, controls: str | None = None) 
         raise NewerReportError(f"it has format {report['format']}, and the newest known one is {REPORT_FORMAT}")
     require(report["checkpoint"]["root"] == checkpoint.root.hex(), "report.json is not for checkpoint.txt")
     verify_controls(report, controls)
+    verify_leavers(report, records)
     return f"{len(listed)} files are as {seal['actor']!a} recorded them at {seal['time']}, and {len(records)} records are proven"
 
 

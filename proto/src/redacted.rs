@@ -57,6 +57,7 @@ macro_rules! redacted {
 redacted! {
     SlackSink;
     TeamsSink;
+    EnableScimResponse shows mount;
     PagerDutySink;
     ApplyEditRequest shows method;
     FieldUpdate shows field, action;

@@ -21,6 +21,7 @@
 //! | `aws-login`, `cloud-credentials` | signed STS requests, their replies, and ARNs; stored credentials of cloud accounts |
 //! | `ping-frames` | HTTP/2 frame headers, as the client follows them |
 //! | `rest` | bodies, query parameters and `If-Match` headers of the REST API |
+//! | `scim` | users, patches, searches and filters of SCIM |
 //! | `vault-patterns`, `vault-settings` | patterns and templates of ACL policies; database URLs, durations and templates of identity tokens |
 //! | `issued-keys` | the replies of a key webhook and of AWS IAM; values that contain an AWS access key |
 //! | `connection-strings` | URLs and `key=value` strings in which a rotation replaces the password |
@@ -55,6 +56,7 @@ mod requests;
 mod rest;
 mod rules;
 mod scan;
+mod scim;
 mod seals;
 mod snapshot_archive;
 mod snapshots;
@@ -122,6 +124,7 @@ pub(crate) const ALL: &[Target] = &[
     target("aws-files", aws_files::run, aws_files::seeds, SMALL),
     target("aws-login", aws_login::run, aws_login::seeds, SMALL),
     target("cloud-credentials", cloud_credentials::run, cloud_credentials::seeds, SMALL),
+    target("scim", scim::run, scim::seeds, SMALL),
     target("forwarded-for", forwarded_for::run, forwarded_for::seeds, SMALL),
     target("proxy-protocol", proxy_protocol::run, proxy_protocol::seeds, SMALL),
     target("ping-frames", ping_frames::run, ping_frames::seeds, SMALL),

@@ -46,6 +46,7 @@ mod proofs;
 mod protection;
 mod reviews;
 mod scan;
+mod scim;
 mod seals;
 mod ssh;
 mod stores;
@@ -86,6 +87,7 @@ const FEATURES: &[Registration] = &[
     register::<lifecycle::Lifecycle>(),
     register::<branches::Branches>(),
     register::<reviews::Reviews>(),
+    register::<scim::Scim>(),
 ];
 
 /// The metrics of all features.

@@ -47,6 +47,8 @@ mod reviews;
 #[macro_use]
 mod scan;
 #[macro_use]
+mod scim;
+#[macro_use]
 mod ssh;
 #[macro_use]
 mod stores;
@@ -75,7 +77,7 @@ pub use levels::{
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.
-    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys exposures changes administration lifecycle reviews]
+    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys exposures changes administration lifecycle reviews scim]
 
     // A row is `Variant = number "name" Capability Effect GrantClass Flag…`. `operation/effect.rs` explains the last three. The
     // capability is `nothing` if any token is allowed, if the request is unauthenticated, or if the cluster writes the record by

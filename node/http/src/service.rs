@@ -16,6 +16,7 @@ use axum::routing::get;
 use node_core::status::problem;
 use node_services::health::endpoints::{self, HealthState};
 use node_services::request::ServiceContext;
+use node_services::scim::{self, ScimError};
 use proto::v1;
 use std::sync::Arc;
 use std::time::Duration;
@@ -80,6 +81,9 @@ impl HttpService {
         let (head, incoming) = request.into_parts();
         let mut response = match body::read(Body::new(incoming)).await {
             Ok(bytes) => self.routes.call(axum::extract::Request::from_parts(head, Body::from(bytes))).await.into_response(),
+            Err(error) if head.uri.path().starts_with(scim::PREFIX) => {
+                ScimError::new(error.code, error.status.message()).into_response()
+            }
             Err(error) => error.into_response(),
         };
         count_request(response.status());

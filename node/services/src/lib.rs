@@ -20,6 +20,7 @@ pub mod pki;
 pub mod prometheus;
 pub mod request;
 pub mod rotation;
+pub mod scim;
 pub mod ssh;
 pub mod tasks;
 pub mod traces;

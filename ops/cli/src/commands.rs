@@ -50,6 +50,7 @@ pub(crate) mod route;
 pub(crate) mod rule;
 pub(crate) mod run;
 pub(crate) mod scan;
+pub(crate) mod scim;
 mod seal_copy;
 pub(crate) mod secret;
 pub(crate) mod session;
@@ -181,6 +182,9 @@ commands! {
     Group(group::Command),
     /// Show what a person holds, set up and has read, and revoke, pause or transfer it.
     Offboard(offboard::Offboard),
+    /// Let an identity provider report who has left, so that their access ends (SCIM 2.0).
+    #[command(subcommand)]
+    Scim(scim::Command),
     /// List values that were leaked or are known to a leaver, and sign them off.
     #[command(subcommand)]
     Exposure(exposure::Command),
@@ -315,6 +319,7 @@ pub(crate) fn dispatch(command: Command, session: &Session, tree: fn() -> clap::
         Command::Issuer(command) => Box::pin(command.run(session)),
         Command::Exposure(command) => Box::pin(command.run(session)),
         Command::Offboard(command) => Box::pin(command.run(session)),
+        Command::Scim(command) => Box::pin(command.run(session)),
         Command::Entity(command) => Box::pin(command.run(session)),
         Command::Group(command) => Box::pin(command.run(session)),
         Command::Policy(command) => Box::pin(command.run(session)),

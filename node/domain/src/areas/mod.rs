@@ -28,6 +28,7 @@ pub mod proofs;
 pub mod protection;
 pub mod reviews;
 pub mod scan;
+pub mod scim;
 pub mod ssh;
 pub mod stores;
 pub mod transit;
@@ -67,6 +68,7 @@ macro_rules! each_area {
             Administration administration: administration::Administration;
             Lifecycle lifecycle: lifecycle::Lifecycle;
             Reviews reviews: reviews::Reviews;
+            Scim scim: scim::Scim;
         }
     };
 }

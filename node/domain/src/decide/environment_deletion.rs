@@ -178,6 +178,7 @@ impl Dependents<'_> {
             | AreaRow::Credentials(_)
             | AreaRow::Lifecycle(_)
             | AreaRow::Lockout(_)
+            | AreaRow::Scim(_)
             | AreaRow::Exposures(_)
             | AreaRow::People(_) => {}
         }

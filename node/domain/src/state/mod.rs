@@ -50,6 +50,7 @@ mod recovery;
 mod replay;
 mod round_trip;
 mod rows;
+mod scim;
 mod secrets;
 mod tokens;
 mod vault_mounts;

@@ -7,6 +7,7 @@ use crate::ids::{Accessor, EnvironmentName, PrincipalName, Stamp};
 use crate::policy::{AccessContext, Capability};
 use crate::rejection::{Access, Reason, Rejection, SYSTEM};
 use crate::token::Token;
+use std::collections::BTreeSet;
 
 impl State {
     /// Whether a token derives from break-glass: from a grant, or from a root token that was generated with the unseal keys.
@@ -49,6 +50,12 @@ impl State {
     /// Whether this principal can lift measures, and every other principal who can is suspended.
     pub(crate) fn is_last_administrator(&self, principal: &PrincipalName, now: Stamp) -> bool {
         !self.has_other_administrator(principal, now) && self.administrators(now).any(|name| name == *principal)
+    }
+
+    /// Whether one of these principals can lift measures, and no other principal can.
+    pub(crate) fn are_last_administrators(&self, principals: &BTreeSet<PrincipalName>, now: Stamp) -> bool {
+        let mut administrators = self.administrators(now).peekable();
+        administrators.peek().is_some() && administrators.all(|name| principals.contains(&name))
     }
 
     /// The measure that suspends this token.

@@ -12,6 +12,7 @@ use node_domain::areas::pipelines::{pipeline_path, run_path};
 use node_domain::areas::posture::{self, cycle_path, maintenance_path};
 use node_domain::areas::protection::{measure_path, rule_path};
 use node_domain::areas::reviews;
+use node_domain::areas::scim::{self, scim_path};
 use node_domain::areas::ssh::PathKind;
 use node_domain::areas::stores::{ROUTES_FOLDER, STORES_FOLDER};
 use node_domain::operation::Operation;
@@ -128,6 +129,7 @@ macro_rules! audited_as {
 
 audited_as! {
     v1::ListDuplicatesRequest: ENTITIES_FOLDER, v1::MarkDistinctRequest: ENTITIES_FOLDER,
+    v1::ScimStatusRequest: scim::FOLDER,
     v1::GetLockoutRequest: lockout::PATH, v1::SetLockoutRequest: lockout::PATH,
     v1::StartReviewRequest: reviews::PATH, v1::ListReviewsRequest: reviews::PATH, v1::ListReviewEntriesRequest: reviews::PATH,
     v1::DecideReviewRequest: reviews::PATH, v1::FinishReviewRequest: reviews::PATH,
@@ -141,6 +143,7 @@ audited_by_field! {
     v1::UnlinkEntityRequest: name by entity_path, v1::MergeEntitiesRequest: name by entity_path,
     v1::PutGroupRequest: name by group_path, v1::GroupRequest: name by group_path,
     v1::ListEntitiesRequest: prefix by entity_path, v1::ListGroupsRequest: prefix by group_path,
+    v1::EnableScimRequest: mount by scim_path, v1::ScimMountRequest: mount by scim_path,
 }
 
 impl RequestScope for v1::PostureReportRequest {

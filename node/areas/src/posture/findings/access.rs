@@ -89,6 +89,10 @@ fn check_token(Inputs { viewer, scope, usage }: &Inputs<'_>, holder: &Holder<'_>
     let state = viewer.state();
     let now = viewer.now;
     let accessor = token.accessor;
+    // A SCIM token only removes access, and is idle while nobody joins or leaves. Revoking it would be the greater risk.
+    if state.areas().scim.owns(token) {
+        return;
+    }
     let found = |kind, severity, what: String| {
         let children = match state.children_count(&accessor) {
             0 => String::new(),

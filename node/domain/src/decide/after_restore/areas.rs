@@ -23,6 +23,7 @@ use crate::areas::posture::PostureEvent;
 use crate::areas::proofs::ProofsEvent;
 use crate::areas::protection::ProtectionEvent;
 use crate::areas::scan::ScanEvent;
+use crate::areas::scim::ScimEvent;
 use crate::areas::ssh::SshEvent;
 use crate::areas::transit::TransitEvent;
 use crate::operation::{Effect, MAINTENANCE_LEVEL, Operation};
@@ -41,6 +42,7 @@ impl Restore<'_> {
             A::Stores(event) => self.assess_stores(event).map(A::Stores),
             A::Changes(event) => assess_changes(event).map(A::Changes),
             A::Scan(event) => assess_scan(event).map(A::Scan),
+            A::Scim(event) => self.assess_scim(event).map(A::Scim),
             A::BreakGlass(event) => {
                 self.exposed_by_grant(event).map_or_else(|| assess_break_glass(event).map(A::BreakGlass), Reapply)
             }
@@ -183,6 +185,19 @@ impl Restore<'_> {
             E::EndDateSet { .. } => Review,
             E::EndDateReached { .. } => Ignore,
             E::SignedOut { .. } => reapply_if(self.is_promotion && is_supported, event, self.review_after_promotion(Ignore)),
+        }
+    }
+
+    /// A deactivated user is reapplied, so that their first login is still refused. Their entity has a record of its own.
+    fn assess_scim(&self, event: &ScimEvent) -> AfterRestore<ScimEvent> {
+        use ScimEvent as E;
+        let is_supported = self.current.members().level() >= Operation::ScimWrite.level();
+        match event {
+            E::Disabled { .. } => reapply_if(is_supported, event, Ignore),
+            E::UserPut { user, .. } if user.deactivation.is_some() => reapply_if(is_supported, event, Review),
+            E::Enabled { .. } => Review,
+            E::UserPut { .. } => Lost,
+            E::UserForgotten { .. } | E::Noticed { .. } | E::Ambiguous { .. } => Ignore,
         }
     }
 

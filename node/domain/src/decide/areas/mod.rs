@@ -22,6 +22,7 @@ mod proofs;
 pub(crate) mod protection;
 mod reviews;
 mod scan;
+mod scim;
 mod ssh;
 pub(super) mod stores;
 mod transit;
@@ -68,6 +69,7 @@ pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &AreaCommand) -> R
         AreaCommand::Posture(command) => return posture::permit(ctx, command),
         AreaCommand::Proofs(_) => return proofs::permit(ctx),
         AreaCommand::Scan(command) => return scan::permit(ctx, command),
+        AreaCommand::Scim(command) => return scim::permit(ctx, command),
         // Callers need no permission to revoke their own passwords, and learn at most their number.
         AreaCommand::Ssh(SshCommand::RevokePasswords { .. }) => return Ok(()),
         _ => {}

@@ -17,6 +17,7 @@ use node_domain::areas::{
     pki::{PkiItem, PkiRow},
     posture::PostureRow,
     protection::ProtectionRow,
+    scim::ScimRow,
     ssh::SshRow,
     stores::StoresRow,
     transit::TransitRow,
@@ -114,6 +115,7 @@ fn classify_area(row: &AreaRow) -> RowFingerprint {
         AreaRow::Lifecycle(LifecycleRow::Pending(PersonKey::Entity(id), ends)) => {
             cluster_object("end dates", Identities, &uuid::Uuid::from_bytes(id.0), ends)
         }
+        AreaRow::Scim(ScimRow::Connection(connection)) => cluster_object("SCIM endpoints", Identities, &connection.mount, ()),
         // These expire by themselves.
         AreaRow::Ssh(SshRow::Password(_))
         | AreaRow::Leases(LeaseRow::Lease(_))
@@ -133,6 +135,7 @@ fn classify_area(row: &AreaRow) -> RowFingerprint {
         | AreaRow::Credentials(_)
         | AreaRow::Lifecycle(LifecycleRow::Reached(..))
         | AreaRow::People(_)
+        | AreaRow::Scim(ScimRow::User(_))
         | AreaRow::Exposures(_)
         | AreaRow::Stores(StoresRow::Copy(..))
         | AreaRow::Pipelines(PipelinesRow::Run(_))

@@ -10,6 +10,7 @@ mod counts;
 pub(super) mod folder;
 mod identities;
 mod model;
+mod notices;
 pub(super) mod recount;
 mod render;
 mod tables;
@@ -119,6 +120,7 @@ impl Report {
         let mut claims = cluster_state::fetch(session, &summary, end_ms, &mut names).await?;
         let mut wanted: BTreeSet<u64> = catalog.questions.values().flat_map(|question| counts.evidence(question)).collect();
         wanted.extend([counts.oldest, checkpoint.last_seq]);
+        wanted.extend(notices::fetch(&client, &catalog, &counts, &request).await?);
         if let Some(until) = self.until {
             // An export of the period ends with this record, so its proof shows that the export and the report come from the same
             // log.
@@ -132,6 +134,7 @@ impl Report {
         claims["layout_digest"] = templates.layout_digest().into();
         claims["checkpoint"] = checkpoint::to_json(&checkpoint);
         claims["keys_fingerprint"] = keys.fingerprint.into();
+        notices::add_to(&mut claims, &catalog, &counts, &records);
         let sources =
             model::Sources { catalog: &catalog, counts: &counts, records: &records, last: checkpoint.last_seq, claims: &claims };
         let mut report = sources.report();

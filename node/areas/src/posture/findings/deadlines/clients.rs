@@ -5,6 +5,7 @@ use crate::posture::deadline::Deadline;
 use crate::posture::findings::{Finding, Kind};
 use crate::posture::viewer::Viewer;
 use node_domain::State;
+use node_domain::areas::scim::{ScimConnection, scim_path};
 use node_domain::guard::Severity;
 use node_domain::identity::{Machine, SecretId};
 use node_domain::ids::Stamp;
@@ -23,7 +24,8 @@ pub(super) fn tokens(viewer: &Viewer) -> Vec<Finding> {
     let now = viewer.now;
     let mut findings = Vec::new();
     let mut by_holder = BTreeMap::<_, Vec<_>>::new();
-    for token in state.tokens().filter(|token| token.login == Login::Token && token.is_valid_at(now)) {
+    let created = state.tokens().filter(|token| token.login == Login::Token && token.is_valid_at(now));
+    for token in created.filter(|token| !state.areas().scim.owns(token)) {
         let end = state.lineage(token).filter_map(final_expiry).min();
         findings.extend(renewal(token, end, now));
         let holder = (&token.principal, &token.policies, &token.roles, &token.terms.environments);
@@ -34,6 +36,24 @@ pub(super) fn tokens(viewer: &Viewer) -> Vec<Finding> {
         .extend(expiring.map(|(token, deadline)| token_finding(token, deadline, token_command(token, deadline)).needs(DELIVERY)));
     findings.retain(|found| viewer.may_see(Capability::Tokens, &found.subject));
     findings
+}
+
+/// Reports the SCIM tokens that expire soon or no longer work. Without one, the provider cannot report who has left.
+pub(super) fn scim_tokens(viewer: &Viewer) -> Vec<Finding> {
+    let state = viewer.state();
+    let finding = |connection: &ScimConnection| {
+        let subject = scim_path(&connection.mount);
+        let fix = format!("holdfast scim enable {}", shell_word(&connection.mount));
+        let found = |detail: String| Finding::new(Kind::TokenExpiring, Severity::Warning, subject.as_str(), detail, fix.clone());
+        let Some(token) = state.scim_token(connection).filter(|token| token.is_valid_at(viewer.now)) else {
+            return Some(found("the SCIM token has expired or was revoked, so leavers keep their access".to_owned()));
+        };
+        let deadline = Deadline::by_log(token.created, token.expires?, viewer.now);
+        deadline.is_near().then(|| found(format!("the SCIM token {}", deadline.describe())).due(deadline.date()))
+    };
+    let findings = state.areas().scim.connections().filter_map(finding);
+    let visible = findings.filter(|found| viewer.may_see(Capability::Tokens, &found.subject));
+    visible.map(|found| found.needs("the new token entered at the identity provider")).collect()
 }
 
 pub(super) fn secret_ids(viewer: &Viewer) -> Vec<Finding> {

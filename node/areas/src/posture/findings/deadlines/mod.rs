@@ -13,6 +13,7 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
     let viewer = inputs.viewer;
     if begin_section(inputs, &[Kind::TokenExpiring], "tokens", Capability::Tokens, survey) {
         survey.findings.extend(clients::tokens(viewer));
+        survey.findings.extend(clients::scim_tokens(viewer));
     }
     if begin_section(inputs, &[Kind::SecretIdExpiring], "logins", Capability::Identities, survey) {
         survey.findings.extend(clients::secret_ids(viewer));

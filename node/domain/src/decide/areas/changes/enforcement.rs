@@ -135,6 +135,7 @@ impl Check<'_> {
             | A::Credentials(_)
             | A::Lifecycle(_)
             | A::Lockout(_)
+            | A::Scim(_)
             | A::Administration(_)
             | A::People(_)
             | A::Exposures(_) => Ok(()),

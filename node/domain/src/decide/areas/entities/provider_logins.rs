@@ -8,7 +8,9 @@ use super::idle::record_login;
 use super::logins::link_login;
 use super::{apply_changes, changed_event};
 use crate::areas::entities::{Alias, AliasLogin, Change, EntityId, EntryAndBody};
+use crate::areas::scim::LoginKeys;
 use crate::decide::Context;
+use crate::decide::areas::scim::check_first_login;
 use crate::event::Event;
 use crate::identity::{Issuer, ProviderAssertion, jwt_principal};
 use crate::ids::PrincipalName;
@@ -56,7 +58,7 @@ impl AuthenticatedUser<'_> {
         Ok(records.map(|(operation, changes)| changed_event(operation, self.principal.as_str(), changes)).collect())
     }
 
-    /// Refuses a login that would get around a disabled entity or a deny rule, by another role, another subject or another provider.
+    /// Refuses a login that would get around a disabled entity, a SCIM deactivation or a deny rule, by another role, another subject or another provider.
     fn check_not_evading(&self, state: &State) -> Result<(), Rejection> {
         let entities = &state.areas.entities;
         let is_of_person = |other: &Issuer| state.identifies_people(self.issuer) || state.identifies_people(other);
@@ -65,10 +67,16 @@ impl AuthenticatedUser<'_> {
         {
             return Err(refused("the entity that they have through another role is disabled"));
         }
-        if entities.alias_for(self.principal).is_some()
-            || !state.identifies_people(self.issuer)
-            || self.alias_by_subject(state).is_some()
-        {
+        if entities.alias_for(self.principal).is_some() || self.alias_by_subject(state).is_some() {
+            return Ok(());
+        }
+        let account = self.statement.alias_name.as_deref().unwrap_or_default();
+        check_first_login(
+            state,
+            self.issuer,
+            LoginKeys { subject: self.subject, account, email: &self.statement.attributes.email },
+        )?;
+        if !state.identifies_people(self.issuer) {
             return Ok(());
         }
         let named = self.named_alias(state).map(|(_, alias)| alias);

@@ -12,7 +12,7 @@ use std::{
 use proto_client::v1;
 
 use super::identities::build_check;
-pub(super) use records::{Record, fetch};
+pub(super) use records::{Record, fetch, query};
 
 pub(super) const CHECK: &str = "change-approvals";
 

@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use crate::exit::Failure;
 
 /// The named checks that a question can use. The server runs the first eight, and the CLI the others.
-const CHECKS: [&str; 12] = [
+const CHECKS: [&str; 13] = [
     "break-glass-reviews",
     "break-glass-exposures",
     "alert-delivery",
@@ -23,6 +23,7 @@ const CHECKS: [&str; 12] = [
     "root-logins",
     "complete-log",
     super::approvals::CHECK,
+    super::notices::CHECK,
 ];
 
 /// An earlier release whose built-in controls differ from the current ones.

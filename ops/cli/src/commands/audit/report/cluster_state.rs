@@ -86,7 +86,8 @@ pub(super) fn referenced_names(report: &Value, names: &Names) -> Value {
     let counted = members("questions").flat_map(|question| question["actors"].as_array().into_iter().flatten());
     let actors = members("evidence").chain(counted).map(|entry| &entry["actor"]);
     let creators = report["identities"].as_array().into_iter().flatten().map(|entry| &entry["created_by"]);
-    let referenced = actors.chain(creators).filter_map(|principal| names.get_key_value(principal.as_str()?));
+    let leavers = report[super::notices::FIELD].as_array().into_iter().flatten().map(|entry| &entry["login"]);
+    let referenced = actors.chain(creators).chain(leavers).filter_map(|principal| names.get_key_value(principal.as_str()?));
     referenced.map(|(principal, name)| (principal.clone(), Value::from(name.as_str()))).collect::<Map<_, _>>().into()
 }
 

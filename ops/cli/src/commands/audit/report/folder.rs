@@ -164,6 +164,7 @@ fn verify_files(
     }
     let records = records.values().filter_map(|record| Some((record["seq"].as_u64()?, record.clone()))).collect();
     let catalog = Catalog::from_report(&report).ok_or_else(|| format!("the controls in {REPORT} are malformed"))?;
+    super::notices::verify(&report, &catalog, &records)?;
     let verified = VerifiedReport { head, unlinked, content: report, catalog, records };
     let proven = verify_presentation(&verified, controls, &listed, &receipt, &checkpoint)?;
     Ok((verified, proven))

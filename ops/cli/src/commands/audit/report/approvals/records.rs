@@ -52,13 +52,13 @@ static BY_NUMBER: LazyLock<BTreeMap<u16, &'static str>> = LazyLock::new(|| {
 /// The record of a successful operation.
 #[derive(Default)]
 pub(crate) struct Record {
-    pub(super) seq: u64,
-    pub(super) time_ms: u64,
+    pub(crate) seq: u64,
+    pub(crate) time_ms: u64,
     pub(super) operation: &'static str,
     pub(super) actor: String,
     pub(super) has_token: bool,
     pub(super) environment: String,
-    pub(super) subject: String,
+    pub(crate) subject: String,
     pub(super) moved_to: Option<String>,
     pub(super) version: u64,
     /// The id of the secret that changed, or 0.
@@ -133,7 +133,8 @@ pub(crate) async fn fetch(client: &Client, period_ms: Range<u64>, oldest: u64, l
     Ok(replay.finish(oldest))
 }
 
-async fn query(client: &Client, operation: &'static str, filter: v1::QueryRequest) -> Result<Vec<Record>, Failure> {
+/// All successful records of one operation that match the filter, oldest first.
+pub(crate) async fn query(client: &Client, operation: &'static str, filter: v1::QueryRequest) -> Result<Vec<Record>, Failure> {
     let mut request = v1::QueryRequest {
         operation: operation.to_owned(),
         outcome: "done".to_owned(),
@@ -168,5 +169,5 @@ async fn query(client: &Client, operation: &'static str, filter: v1::QueryReques
 }
 
 fn error_context() -> String {
-    "read the changes of protected secrets".to_owned()
+    "read the records that the report tests".to_owned()
 }

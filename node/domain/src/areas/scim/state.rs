@@ -1,0 +1,162 @@
+//! The state of SCIM, with its indexes.
+
+use super::{LoginKeys, MatchKind, ScimCommand, ScimConnection, ScimEvent, ScimId, ScimRow, ScimUser};
+use crate::areas::Area;
+use crate::areas::credentials::NoRequest;
+use crate::ids::{EnvironmentName, Stamp};
+use crate::record::{Digest, RecordContext, Table};
+use crate::schemas;
+use crate::token::Token;
+use imbl::{OrdMap, OrdSet, Vector};
+use std::sync::Arc;
+
+/// The mounts that have SCIM, and their users.
+#[derive(Clone, Debug, Default)]
+pub struct Scim {
+    connections: Table<ConnectionRows>,
+    users: Table<UserRows>,
+    /// Invariant: the mount, each of [`ScimUser::names`] and the id of every user.
+    names: OrdSet<(String, String, ScimId)>,
+    /// The users that are not deleted, by mount and oldest first. SCIM pages by position, which a vector finds without a scan.
+    listed: OrdMap<String, Vector<(Stamp, ScimId)>>,
+}
+
+schemas! {
+    kind = Scim::ROWS;
+    ConnectionRows = |_: &String, connection: &ScimConnection| ScimRow::Connection(connection.clone());
+    UserRows = |_: &ScimId, user: &Arc<ScimUser>| ScimRow::User(user.clone());
+}
+
+impl Scim {
+    /// The mounts for which SCIM is enabled.
+    pub fn connections(&self) -> impl Iterator<Item = &ScimConnection> {
+        self.connections.values()
+    }
+
+    /// The settings of a mount, if SCIM is enabled for it.
+    #[must_use]
+    pub fn connection(&self, mount: &str) -> Option<&ScimConnection> {
+        self.connections.get(mount)
+    }
+
+    /// Whether this is the token of a provider.
+    #[must_use]
+    pub fn owns(&self, token: &Token) -> bool {
+        self.connections().any(|connection| connection.token == token.accessor)
+    }
+
+    /// The users of all mounts, including deleted ones.
+    pub fn users(&self) -> impl ExactSizeIterator<Item = &ScimUser> {
+        self.users.values().map(|user| &**user)
+    }
+
+    /// A user of this mount who is not deleted.
+    #[must_use]
+    pub fn user(&self, mount: &str, id: ScimId) -> Option<&ScimUser> {
+        self.users.get(&id).map(|user| &**user).filter(|user| user.mount == mount && !user.is_deleted)
+    }
+
+    /// How many users of this mount are not deleted.
+    #[must_use]
+    pub fn count(&self, mount: &str) -> usize {
+        self.listed.get(mount).map_or(0, Vector::len)
+    }
+
+    /// The users of this mount who are not deleted, oldest first, from position `start`.
+    pub fn listed_from(&self, mount: &str, start: usize) -> impl Iterator<Item = &ScimUser> + use<'_> {
+        let ids = self.listed.get(mount).into_iter().flat_map(move |listed| (start..).map_while(move |index| listed.get(index)));
+        ids.filter_map(|(_, id)| self.users.get(id)).map(|user| &**user)
+    }
+
+    /// The users of this mount, including deleted ones, who have or had this name, address or external id, in any case.
+    pub fn named(&self, mount: &str, name: &str) -> impl Iterator<Item = &ScimUser> + use<'_> {
+        let key = |byte| (mount.to_owned(), name.to_lowercase(), ScimId([byte; 16]));
+        self.names.range(key(0)..=key(u8::MAX)).filter_map(|(_, _, id)| self.users.get(id)).map(|user| &**user)
+    }
+
+    /// The users who match a login, best first. Addresses get reassigned, so a deleted user comes last unless its external id matches.
+    #[must_use]
+    pub fn matching(&self, mount: &str, login: LoginKeys<'_>) -> Vec<(MatchKind, &ScimUser)> {
+        let named = [login.subject, login.account, login.email].into_iter().flat_map(|name| self.named(mount, name));
+        let mut found: Vec<_> = named.filter_map(|user| Some((user.match_kind(login)?, user))).collect();
+        found.sort_by_key(|(kind, user)| (*kind != MatchKind::ExternalId, user.is_deleted, *kind, user.deactivation.is_some()));
+        found
+    }
+
+    fn index(&mut self, user: &ScimUser) {
+        self.names.extend(user.names().map(|name| (user.mount.clone(), name, user.id)));
+        if !user.is_deleted {
+            let listed = self.listed.entry(user.mount.clone()).or_default();
+            if let Err(position) = listed.binary_search(&(user.created, user.id)) {
+                listed.insert(position, (user.created, user.id));
+            }
+        }
+    }
+
+    /// Removes a user. If `next` is to replace it at the same position, it stays listed.
+    fn remove(&mut self, id: ScimId, next: Option<&ScimUser>, digest: &mut Digest) {
+        let Some(user) = self.users.remove(&id, digest) else { return };
+        for name in user.names() {
+            self.names.remove(&(user.mount.clone(), name, id));
+        }
+        if next.is_none_or(|next| next.is_deleted || (&next.mount, next.created) != (&user.mount, user.created))
+            && let Some(listed) = self.listed.get_mut(&user.mount)
+            && let Ok(position) = listed.binary_search(&(user.created, id))
+        {
+            listed.remove(position);
+        }
+    }
+}
+
+impl Area for Scim {
+    type Command = ScimCommand;
+    type SystemCommand = NoRequest;
+    type Event = ScimEvent;
+    type Row = ScimRow;
+
+    const ROWS: u8 = 250;
+
+    fn fold(&mut self, event: &ScimEvent, _ctx: &RecordContext<'_>, digest: &mut Digest) -> Result<(), &'static str> {
+        match event {
+            ScimEvent::Enabled { connection, .. } => {
+                drop(self.connections.put(connection.mount.clone(), connection.clone(), digest))
+            }
+            ScimEvent::Disabled { mount, .. } => drop(self.connections.remove(mount, digest)),
+            ScimEvent::UserPut { user, .. } => {
+                self.remove(user.id, Some(user), digest);
+                self.index(user);
+                self.users.put(user.id, user.clone(), digest);
+            }
+            ScimEvent::UserForgotten { id, .. } => self.remove(*id, None, digest),
+            ScimEvent::Noticed { .. } | ScimEvent::Ambiguous { .. } => {}
+        }
+        Ok(())
+    }
+
+    fn rows(&self) -> impl Iterator<Item = ScimRow> + '_ {
+        let connections = self.connections.values().cloned().map(ScimRow::Connection);
+        connections.chain(self.users.values().cloned().map(ScimRow::User))
+    }
+
+    fn load_row(&mut self, row: ScimRow) {
+        match row {
+            ScimRow::Connection(connection) => self.connections.load(connection.mount.clone(), connection),
+            ScimRow::User(user) => {
+                self.index(&user);
+                self.users.load(user.id, user);
+            }
+        }
+    }
+
+    fn new_names<'a>(&self, event: &'a ScimEvent) -> Vec<&'a str> {
+        match event {
+            ScimEvent::UserPut { user, .. } => user.attributes.texts().map(String::as_str).collect(),
+            ScimEvent::Ambiguous { user_name, .. } => vec![user_name],
+            _ => Vec::new(),
+        }
+    }
+
+    fn sealed_by(&self, _environment: &EnvironmentName, _version: u32) -> Option<&'static str> {
+        None
+    }
+}
