@@ -7,10 +7,14 @@ import json
 import re
 import shutil
 import sys
+import time
+from contextlib import ExitStack
+from subprocess import DEVNULL, Popen
 
 import pytest
 from team import ADMIN
-from testkit import REPOSITORY, Cluster, FakeClock, OpenBao, until
+from testkit import REPOSITORY, Cluster, FakeClock, OpenBao, Person, until
+from testkit.scim import ScimClient
 
 ROTATABLE = ["shop/orders", "shop/session-key"]
 SHOP = [*ROTATABLE, "shop/bank-key"]
@@ -143,6 +147,54 @@ def test_offboard(team, issuer):
     assert_deployment_works(team, issuer)
 
 
+def test_the_provider_reports_a_leaver_while_the_leader_fails(team):
+    company, cluster = team.company, team.company.cluster
+    finn = Person("finn", "oidc", ["analysts"])
+    company.update(finn)
+    team.database.owner("CREATE ROLE analysts; GRANT analysts TO holdfast WITH ADMIN OPTION")
+    team.sh(
+        ADMIN,
+        """holdfast creds role put analyst --connection orders-db --privileges-of analysts --ttl 8h
+        holdfast policy put analysts --allow production:creds/analyst:read --allow 'production:reports/*:list'
+        holdfast group put analysts --policy analysts --alias analysts --mount oidc""",
+    )
+    provider = ScimClient(team.json(ADMIN, "holdfast scim enable oidc"), company.ca_file)
+    user = provider.create(userName=finn.email, externalId=finn.subject)
+    team.login("finn")
+    lease = team.json("finn", "holdfast creds create analyst")
+    sessions = f"SELECT count(*) FROM pg_stat_activity WHERE usename = '{lease['username']}'"
+    with ExitStack() as running:
+
+        def start(*command, **variables):
+            process = running.enter_context(Popen(command, env=company.variables("finn") | variables, stderr=DEVNULL))
+            running.callback(process.kill)
+            return process
+
+        watch = start("holdfast", "watch", "production:reports/")
+        session = start(*team.database.psql(lease["username"], "-c", "SELECT pg_sleep(600)"), PGPASSWORD=lease["password"])
+        until("the session runs", lambda: team.database.owner(sessions).strip() == "1")
+        watches = f"holdfast audit query --actor {finn.email} --operation secret.watch --outcome done"
+        until("the watch runs", lambda: team.json(ADMIN, watches)["records"], pause=0.2)
+        leader = cluster.leader()
+        # Drops wait for this lock, so the leader dies before it has removed the database user.
+        lock = "BEGIN; LOCK pg_authid IN SHARE MODE; SELECT pg_sleep(601)"
+        start(*team.database.psql("postgres", "-c", lock), PGPASSWORD=team.database.password)
+        locker = "FROM pg_stat_activity WHERE query LIKE 'BEGIN; LOCK%' AND wait_event = 'PgSleep'"
+        until("the lock is held", lambda: team.database.owner(f"SELECT pid {locker}"))
+        began = time.monotonic()
+        assert provider.patch(user, {"op": "replace", "value": {"active": False}})[0] == 200
+        cluster.kill(leader)
+        running.callback(cluster.start)
+        team.database.owner(f"SELECT pg_terminate_backend(pid) {locker}")
+        assert (watch.wait(60), session.wait(60)) == (5, 2)
+        until("the user is dropped", lambda: not team.database.logs_in(lease["username"], lease["password"]))
+        assert time.monotonic() - began < 60
+    cluster.settled()
+    team.sh("finn", company.login_command("finn"), code=5)
+    until("the end is recorded", lambda: not team.json(ADMIN, "holdfast scim status")["mounts"][0]["leavers"][0]["has_access"])
+    assert f"holdfast offboard {team.principals['finn']}" in team.sh(ADMIN, "holdfast alert list -o json")
+
+
 def test_lose_the_cluster(team, issuer):
     # No snapshot is saved: the continuous backup must have the revocation.
     team.sh(ADMIN, "holdfast put leaked/key --generate 32; holdfast secret destroy leaked/key --all --yes")
@@ -171,6 +223,7 @@ def test_lose_the_cluster(team, issuer):
         team.company.login(name)
         team.sh(name, "holdfast ls shop/")
     team.sh("dana", team.company.login_command("dana"), code=5)
+    team.sh("finn", team.company.login_command("finn"), code=5)
     team.sh(ADMIN, "holdfast get leaked/key", code=6)
     team.sh(ADMIN, "holdfast connection check orders-db; holdfast store check bao; holdfast rotate now shop/orders")
     assert_rotated(team, ["shop/orders"])
@@ -200,6 +253,8 @@ def test_pass_an_audit(team):
     for verifier in ["holdfast audit verify", f"python3 {REPOSITORY}/ops/audit/verify-audit.py"]:
         team.sh("auditor", f"{verifier} --keys holdfast.keys --report soc2")
         team.sh("auditor", f"{verifier} --keys holdfast.keys --proof since.proof --checkpoint first.checkpoint")
+    (leaver,) = json.loads((team.home / "soc2/report.json").read_text())["reported_leavers"]
+    assert leaver["login"] == team.principals["finn"] and 0 < leaver["kept_access_ms"] < 60_000
     evidence = team.sh("auditor", "find soc2 siem -type f -exec cat {} +; cat node*.log")
     assert not [path for value, path in team.paths.items() if value in evidence]
 

@@ -108,6 +108,7 @@ OPTIONAL: list[Suite] = [
     Pytest("chart", "cluster-tests/kubernetes", needs=["helm"]),
     Pytest("witness", E2E, ["test_witnesses.py"], needs=["litewitness"]),
     Script("terraform", f"{DRILLS}/terraform.sh"),
+    Pytest("scim", "cluster-tests/scim", tools="scim-testers"),
     Pytest("grpc", "cluster-tests/grpc", needs=["grpc"]),
     Script("policies", f"{DRILLS}/vault-policies.sh 10000 1"),
     Script("pipelines", f"{DRILLS}/pipelines.sh"),

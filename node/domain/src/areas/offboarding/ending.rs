@@ -173,6 +173,7 @@ fn area_credential(row: &AreaRow) -> Option<ItemKind> {
         | AreaRow::Protection(_)
         | AreaRow::Reviews(_)
         | AreaRow::Scan(_)
+        | AreaRow::Scim(_)
         | AreaRow::Stores(_) => None,
     }
 }

@@ -89,6 +89,7 @@ const AREAS: &[matrix::AreaSampler] = &[
     identity::lockout::matrix_sample,
     vault_actions::matrix_sample,
     people::matrix_sample,
+    people::scim::matrix_sample,
     people::lifecycle::matrix_sample,
     administration::matrix_sample,
     exposures::matrix_sample,

@@ -13,6 +13,7 @@ mod logins;
 mod provider_changes;
 mod resolver;
 pub(super) mod reviews;
+pub(super) mod scim;
 
 use super::break_glass::{by, create_user, identity, logged_in};
 use super::matrix::samples::Sample;
