@@ -31,7 +31,9 @@ def provider(cluster, enabled):
 
 def run(cluster, program, *arguments, **variables):
     variables = os.environ | {"SSL_CERT_FILE": str(cluster.kit / "ca.pem"), "NO_PROXY": "*"} | variables
-    done = subprocess.run([Path(sys.executable).with_name(program), *arguments], env=variables, input="", capture_output=True, text=True)
+    done = subprocess.run(
+        [Path(sys.executable).with_name(program), *arguments], env=variables, input="", capture_output=True, text=True
+    )
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
@@ -104,7 +106,11 @@ def test_bad_input_gets_a_scim_error_and_changes_nothing(provider):
 
 def test_posture_is_quiet_until_the_token_is_revoked(cluster, enabled, provider):
     def findings():
-        return [found for found in json.loads(cluster.run("posture", "--fail-on", "never", "-o", "json"))["findings"] if "scim" in str(found)]
+        return [
+            found
+            for found in json.loads(cluster.run("posture", "--fail-on", "never", "-o", "json"))["findings"]
+            if "scim" in str(found)
+        ]
 
     assert findings() == []
     cluster.run("token", "revoke", enabled["accessor"])

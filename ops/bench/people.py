@@ -6,6 +6,7 @@ people.py KIT
 
 import base64
 import json
+import statistics
 import subprocess
 import sys
 import time
@@ -81,6 +82,43 @@ def slowest_page_seconds(connection: Connection, people: int, limit: int) -> flo
     return max(pages)
 
 
+def scim(connection: Connection, method: str, path: str, body: object = None) -> tuple[float, bytes]:
+    """Returns the time of the request, and its response."""
+    began = time.monotonic()
+    connection.http.request(method, f"/scim/v2/jwt{path}", None if body is None else json.dumps(body), connection.headers)
+    response = connection.http.getresponse()
+    answer = response.read()
+    if response.status >= 300:
+        raise RuntimeError(f"{path}: {response.status} {answer[:300]!r}")
+    return time.monotonic() - began, answer
+
+
+def scim_page_seconds(connection: Connection, people: int, limit: int) -> float:
+    """Like `slowest_page_seconds`."""
+    paths = [f"/Users?startIndex={start + 1}&count={limit}" for start in range(0, people, limit)]
+    pages = [min(scim(connection, "GET", path) for _ in range(REPEATS)) for path in paths]
+    listed = {user["id"] for _, page in pages for user in json.loads(page)["Resources"]}
+    if len(listed) != people:
+        raise RuntimeError(f"SCIM lists {len(listed)} users instead of {people}")
+    return max(seconds for seconds, _ in pages)
+
+
+def is_scim_fast(connection: Connection) -> bool:
+    connection.send("PUT", "/scim/jwt", {})
+    pages: list[float] = []
+    creations: list[float] = []
+    for first, people in zip([0, *SIZES], SIZES, strict=False):
+        schemas = ["urn:ietf:params:scim:schemas:core:2.0:User"]
+        users = [{"schemas": schemas, "userName": f"p{n}@example.org", "externalId": f"00u{n}"} for n in range(first, people)]
+        creations.append(statistics.median([scim(connection, "POST", "/Users", user)[0] for user in users][-PAGE:]))
+        pages.append(scim_page_seconds(connection, people, PAGE) / PAGE)
+        print(f"SCIM, {people:,} users: {pages[-1] * 1e6:.0f} µs per user in a page, {creations[-1] * 1000:.1f} ms per creation")
+    largest = scim_page_seconds(connection, SIZES[-1], 1_000)
+    growth = max(pages[-1] / pages[0], creations[-1] / creations[0])
+    print(f"a SCIM page of 1,000 takes {largest * 1000:.0f} ms; the time per user grew by a factor of {growth:.2f}")
+    return largest < PAGE_SECONDS_MAX and growth <= GROWTH_MAX
+
+
 def main() -> int:
     connection = Connection(Path(sys.argv[1]))
     set_up(connection)
@@ -93,7 +131,7 @@ def main() -> int:
     largest = slowest_page_seconds(connection, SIZES[-1], 1_000)
     growth = per_person[-1] / per_person[0]
     print(f"a page of 1,000 takes {largest * 1000:.0f} ms; the time per person grew by a factor of {growth:.2f}")
-    return int(largest >= PAGE_SECONDS_MAX or growth > GROWTH_MAX)
+    return int(not is_scim_fast(connection) or largest >= PAGE_SECONDS_MAX or growth > GROWTH_MAX)
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The time of a page of the list of people, with 500 and with 5,000 people on one node. Exits with 1 if a limit is exceeded.
+# The time of a page of the list of people and of SCIM, with 500 and with 5,000 people on one node. Exits with 1 above a limit.
 #
 #   ops/bench/people.sh
 #
