@@ -81,7 +81,7 @@ fn main() -> ExitCode {
 
 fn print_rules(out: &mut impl Write) -> io::Result<()> {
     for rule in rules::ALL {
-        writeln!(out, "{:<11} {}", rule.name, rule.purpose)?;
+        writeln!(out, "{:<15} {}", rule.name, rule.purpose)?;
     }
     Ok(())
 }
@@ -122,10 +122,10 @@ mod tests {
     fn rules_are_chosen_by_name_and_an_unknown_name_is_refused() {
         let named = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
         assert_eq!(select_rules(&[], &[]).unwrap().len(), rules::ALL.len());
-        let two = select_rules(&named(&["size", "edges"]), &[]).unwrap();
-        assert_eq!(two.iter().map(|rule| rule.name).collect::<Vec<_>>(), ["edges", "size"]);
-        let others = select_rules(&[], &named(&["size", "edges"])).unwrap();
-        assert!(others.len() == rules::ALL.len() - 2 && others.iter().all(|rule| !["size", "edges"].contains(&rule.name)));
+        let two = select_rules(&named(&["size", "crate-deps"]), &[]).unwrap();
+        assert_eq!(two.iter().map(|rule| rule.name).collect::<Vec<_>>(), ["crate-deps", "size"]);
+        let others = select_rules(&[], &named(&["size", "crate-deps"])).unwrap();
+        assert!(others.len() == rules::ALL.len() - 2 && others.iter().all(|rule| !["size", "crate-deps"].contains(&rule.name)));
         assert!(select_rules(&named(&["sise"]), &[]).is_err() && select_rules(&[], &named(&["sise"])).is_err());
     }
 

@@ -1,22 +1,22 @@
 //! The rules of `cargo xtask verify`, one per file. Each is a function from the workspace to findings, with a test that it can fail.
 
 mod cargo;
-mod closed_sets;
-mod edges;
+mod crate_deps;
 mod features;
 mod layout;
 mod manual;
 mod messages;
+mod module_cycles;
+mod monitoring;
 mod naming;
-mod order;
-mod places;
 mod rejections;
+mod restricted_apis;
 mod secrecy;
 mod size;
+mod string_enums;
 mod tuples;
 mod unfinished;
 mod vocabulary;
-mod watched;
 
 use crate::{finding::Finding, workspace::Workspace};
 
@@ -30,13 +30,13 @@ pub(crate) struct Rule {
 /// All rules in the order in which they run, with the fast ones first.
 pub(crate) const ALL: &[Rule] = &[
     Rule { name: "layout", purpose: "the repository root contains only the listed entries", check: layout::check },
-    Rule { name: "edges", purpose: "crates have only the allowed dependencies", check: edges::check },
+    Rule { name: "crate-deps", purpose: "crates have only the allowed dependencies", check: crate_deps::check },
     Rule {
         name: "features",
         purpose: "tests enable no extra features, which would recompile dependencies",
         check: features::check,
     },
-    Rule { name: "order", purpose: "the modules of a crate have no dependency cycle", check: order::check },
+    Rule { name: "module-cycles", purpose: "the modules of a crate have no dependency cycle", check: module_cycles::check },
     Rule { name: "size", purpose: "files ≤ 500 lines, functions ≤ 80 lines, without tests", check: size::check },
     Rule { name: "tuples", purpose: "one name per binding, no tuple parameters", check: tuples::check },
     Rule { name: "naming", purpose: "no utils, no handle_, do_, get_", check: naming::check },
@@ -49,11 +49,15 @@ pub(crate) const ALL: &[Rule] = &[
     Rule { name: "secrecy", purpose: "types that hold secrets are not printable", check: secrecy::check },
     Rule { name: "messages", purpose: "no search in the text of our own errors, alerts or hints", check: messages::check },
     Rule {
-        name: "places",
+        name: "restricted-apis",
         purpose: "sled, bincode, tonic, clock, entropy and disk are used only in the allowed files",
-        check: places::check,
+        check: restricted_apis::check,
     },
-    Rule { name: "closed-sets", purpose: "a state or a kind is compared as an enum, not as a string", check: closed_sets::check },
+    Rule {
+        name: "string-enums",
+        purpose: "a state or a kind is compared as an enum, not as a string",
+        check: string_enums::check,
+    },
     Rule {
         name: "unfinished",
         purpose: "no markers of unfinished work, no test that is ignored or never run",
@@ -61,9 +65,9 @@ pub(crate) const ALL: &[Rule] = &[
     },
     Rule { name: "manual", purpose: "generated pages are up to date; referenced pages and tests exist", check: manual::check },
     Rule {
-        name: "watched",
+        name: "monitoring",
         purpose: "dashboards and alert rules refer to metrics and sections that exist",
-        check: watched::check,
+        check: monitoring::check,
     },
     Rule { name: "fmt", purpose: "cargo fmt --check", check: cargo::fmt },
     Rule { name: "clippy", purpose: "cargo clippy, every warning an error", check: cargo::clippy },

@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use crate::{finding::Finding, source::Source, workspace::Workspace};
 
-/// A token sequence (`words`) that, below the folder `within`, only the `allowed` files and folders may contain.
+/// A token sequence that, below the folder `within`, only the `allowed` files and folders may contain.
 struct Restriction {
-    words: &'static [&'static str],
+    tokens: &'static [&'static str],
     within: &'static str,
     allowed: &'static [&'static str],
     advice: &'static str,
@@ -34,41 +34,41 @@ const PROTOCOL_ADVICE: &str =
 const CODEC_ADVICE: &str = "only proto/record/src/codec.rs may serialize with bincode: use its encode and decode";
 
 const RESTRICTIONS: &[Restriction] = &[
-    Restriction { words: &["bincode"], within: "", allowed: &["proto/record/src/codec.rs"], advice: CODEC_ADVICE },
+    Restriction { tokens: &["bincode"], within: "", allowed: &["proto/record/src/codec.rs"], advice: CODEC_ADVICE },
     Restriction {
-        words: &["sled"],
+        tokens: &["sled"],
         within: "",
         allowed: &["storage/"],
         advice: "only the storage crate may use sled: use that crate's types",
     },
-    Restriction { words: &["tonic"], within: "node/services/src/api/", allowed: &[], advice: PROTOCOL_ADVICE },
+    Restriction { tokens: &["tonic"], within: "node/services/src/api/", allowed: &[], advice: PROTOCOL_ADVICE },
     Restriction {
-        words: &["tonic"],
+        tokens: &["tonic"],
         within: "node/services/src/request/",
         allowed: &["node/services/src/request/grpc.rs"],
         advice: PROTOCOL_ADVICE,
     },
-    Restriction { words: &["tonic"], within: "node/areas/", allowed: &[], advice: PROTOCOL_ADVICE },
+    Restriction { tokens: &["tonic"], within: "node/areas/", allowed: &[], advice: PROTOCOL_ADVICE },
     // Nodes use gRPC to talk to each other.
     Restriction {
-        words: &["tonic"],
+        tokens: &["tonic"],
         within: "node/core/src/seal/",
         allowed: &["node/core/src/seal/peers.rs"],
         advice: PROTOCOL_ADVICE,
     },
-    Restriction { words: &["Instant", ":", ":", "now"], within: "node/", allowed: BOOT_FILES, advice: BOOT_ADVICE },
-    Restriction { words: &["SystemTime", ":", ":", "now"], within: "node/", allowed: CLOCK_FILES, advice: BOOT_ADVICE },
-    Restriction { words: &["OsEntropy"], within: "node/", allowed: BOOT_FILES, advice: BOOT_ADVICE },
-    Restriction { words: &["RealDisk"], within: "node/", allowed: BOOT_FILES, advice: BOOT_ADVICE },
-    Restriction { words: &["std", ":", ":", "time"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
-    Restriction { words: &["std", ":", ":", "fs"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { tokens: &["Instant", ":", ":", "now"], within: "node/", allowed: BOOT_FILES, advice: BOOT_ADVICE },
+    Restriction { tokens: &["SystemTime", ":", ":", "now"], within: "node/", allowed: CLOCK_FILES, advice: BOOT_ADVICE },
+    Restriction { tokens: &["OsEntropy"], within: "node/", allowed: BOOT_FILES, advice: BOOT_ADVICE },
+    Restriction { tokens: &["RealDisk"], within: "node/", allowed: BOOT_FILES, advice: BOOT_ADVICE },
+    Restriction { tokens: &["std", ":", ":", "time"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { tokens: &["std", ":", ":", "fs"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
     // The domain may use address types, but not sockets.
-    Restriction { words: &["TcpStream"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
-    Restriction { words: &["TcpListener"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
-    Restriction { words: &["UdpSocket"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
-    Restriction { words: &["ToSocketAddrs"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
-    Restriction { words: &["std", ":", ":", "thread"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
-    Restriction { words: &["std", ":", ":", "env"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { tokens: &["TcpStream"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { tokens: &["TcpListener"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { tokens: &["UdpSocket"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { tokens: &["ToSocketAddrs"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { tokens: &["std", ":", ":", "thread"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
+    Restriction { tokens: &["std", ":", ":", "env"], within: "node/domain/", allowed: &[], advice: DOMAIN_ADVICE },
 ];
 
 /// The number of files under `storage/` that may use sled.
@@ -83,13 +83,14 @@ pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
 fn check_source(source: &Source) -> Vec<Finding> {
     let uses_tokio_clock = TOKIO_CLOCK_IMPORTS.iter().any(|import| !source.lines_with_tokens(import).is_empty());
     let applicable = RESTRICTIONS.iter().filter(|restriction| source.path.starts_with(restriction.within));
-    let applicable = applicable.filter(|restriction| !(uses_tokio_clock && restriction.words[0] == "Instant"));
+    let applicable = applicable.filter(|restriction| !(uses_tokio_clock && restriction.tokens[0] == "Instant"));
     let forbidden = applicable.filter(|restriction| !restriction.allowed.iter().any(|allowed| source.path.starts_with(allowed)));
     forbidden
         .flat_map(|restriction| {
-            let name = restriction.words.concat();
-            let lines = source.lines_with_tokens(restriction.words).into_iter();
-            lines.map(move |line| Finding::new("places", &source.path, line, format!("`{name}`: {}", restriction.advice)))
+            let name = restriction.tokens.concat();
+            let lines = source.lines_with_tokens(restriction.tokens).into_iter();
+            lines
+                .map(move |line| Finding::new("restricted-apis", &source.path, line, format!("`{name}`: {}", restriction.advice)))
         })
         .collect()
 }
@@ -101,7 +102,12 @@ fn check_sled_file_count(workspace: &Workspace) -> Vec<Finding> {
     let extra = paths.into_iter().skip(SLED_FILES_MAX);
     extra
         .map(|path| {
-            Finding::new("places", path, 0, "more than two files use sled: limit it to two, so that it stays replaceable")
+            Finding::new(
+                "restricted-apis",
+                path,
+                0,
+                "more than two files use sled: limit it to two, so that it stays replaceable",
+            )
         })
         .collect()
 }

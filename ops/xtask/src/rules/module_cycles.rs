@@ -38,7 +38,7 @@ fn check_crate<'a>(sources: impl Iterator<Item = &'a Source>, folder: &str) -> V
             let (file, line) = uses[&path[0]][path.get(1).unwrap_or(&path[0])];
             let route = path.iter().chain(path.first()).map(String::as_str).collect::<Vec<_>>().join(" → ");
             Finding::new(
-                "order",
+                "module-cycles",
                 file,
                 line,
                 format!("modules form a dependency cycle: {route}; move the shared code into a module below them"),

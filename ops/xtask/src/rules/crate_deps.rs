@@ -178,7 +178,7 @@ pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
         let location = |dependency: &str| (package.manifest_path.as_str(), line_of(&manifest, dependency));
         for violation in violations_of(package) {
             let (path, line) = location(&violation.dependency);
-            findings.push(Finding::new("edges", path, line, violation.text));
+            findings.push(Finding::new("crate-deps", path, line, violation.text));
         }
         findings.extend(check_package_name(package));
     }
@@ -194,7 +194,7 @@ struct Violation {
 fn violations_of(package: &Package) -> Vec<Violation> {
     let Some((_, allowed)) = ALLOWED.iter().find(|(name, _)| *name == package.name) else {
         let text = format!(
-            "package {} is not in the table of allowed dependencies: add it to ops/xtask/src/rules/edges.rs",
+            "package {} is not in the table of allowed dependencies: add it to ops/xtask/src/rules/crate_deps.rs",
             package.name
         );
         return vec![Violation { dependency: "name".to_owned(), text }];
@@ -245,7 +245,12 @@ fn check_external_dependency(package: &Package, dependency: &Dependency) -> Opti
 fn check_package_name(package: &Package) -> Option<Finding> {
     let expected = package.manifest_path.trim_end_matches("/Cargo.toml").replace('/', "-");
     (expected != package.name).then(|| {
-        Finding::new("edges", &package.manifest_path, 2, format!("a package is named after its path: rename it to {expected}"))
+        Finding::new(
+            "crate-deps",
+            &package.manifest_path,
+            2,
+            format!("a package is named after its path: rename it to {expected}"),
+        )
     })
 }
 

@@ -25,7 +25,7 @@ const ALLOWED: &[&str] = &[
     // The domain stores a seal's kind as a string, and may not depend on `storage-crypto`, which has the enum.
     "node/domain/src/decide/guard/event_alerts.rs",
     // Cargo defines the kinds of dependencies.
-    "ops/xtask/src/rules/edges.rs",
+    "ops/xtask/src/rules/crate_deps.rs",
 ];
 const ADVICE: &str = "a closed set is compared with a string: use an enum, as in `request.state() == Some(v1::RequestState::Open)`; \
                       the API's enums are in proto/src/sets";
@@ -38,7 +38,7 @@ fn check_source(source: &Source) -> Vec<Finding> {
     let words: Vec<&str> = source.tokens.iter().map(|token| token.text.as_str()).collect();
     let found = (0..words.len()).filter(|at| is_comparison(&words[..*at], &words[*at..]));
     let lines = found.map(|at| source.tokens[at].line).filter(|line| !source.is_test_line(*line));
-    lines.map(|line| Finding::new("closed-sets", &source.path, line, ADVICE)).collect()
+    lines.map(|line| Finding::new("string-enums", &source.path, line, ADVICE)).collect()
 }
 
 /// Whether `rest` starts with an operator, keyword or call that compares one of the fields with a string.

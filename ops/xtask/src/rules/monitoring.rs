@@ -34,7 +34,7 @@ pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
             let alert = line.split_once("- alert: ").map(|(_, alert)| alert.trim());
             let untested = alert.filter(|alert| !tests.contains(&format!("alertname=\"{alert}\"")));
             advice.extend(untested.map(|alert| format!("{alert} has no test in {TESTS}")));
-            findings.extend(advice.into_iter().map(|advice| Finding::new("watched", path, index + 1, advice)));
+            findings.extend(advice.into_iter().map(|advice| Finding::new("monitoring", path, index + 1, advice)));
         }
     }
     findings
