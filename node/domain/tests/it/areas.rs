@@ -97,8 +97,8 @@ fn listing_an_area_routes_its_commands_events_and_stored_rows() {
     assert!(areas.new_names(&event).is_empty());
     assert_eq!(areas.fold(&event, &at, &mut digest), Err("it is known already"));
 
-    let home = EnvironmentName::parse("production").unwrap();
-    assert_eq!([1, 2].map(|version| areas.sealed_by(&home, version)), [Some("a word"), None]);
+    let production = EnvironmentName::parse("production").unwrap();
+    assert_eq!([1, 2].map(|version| areas.sealed_by(&production, version)), [Some("a word"), None]);
 
     let mut reloaded = Areas::default();
     areas.rows().for_each(|row| reloaded.load_row(row));

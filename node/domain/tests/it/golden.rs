@@ -144,8 +144,8 @@ fn metadata_patch() -> MetadataPatch {
     }
 }
 
-fn rule(words: &str, pattern: &str, deny: bool) -> Rule {
-    let capabilities = Capabilities::parse(words.split(' ')).unwrap();
+fn rule(capability_names: &str, pattern: &str, deny: bool) -> Rule {
+    let capabilities = Capabilities::parse(capability_names.split(' ')).unwrap();
     Rule {
         environment: deny.then(environment),
         path: PathPattern::parse(pattern).unwrap(),
@@ -155,7 +155,7 @@ fn rule(words: &str, pattern: &str, deny: bool) -> Rule {
     }
 }
 
-fn added(cause: Cause, about: MetadataPatch) -> Event {
+fn version_added(cause: Cause, metadata: MetadataPatch) -> Event {
     Event::SecretVersionAdded {
         environment: environment(),
         path: path("db/password"),
@@ -164,7 +164,7 @@ fn added(cause: Cause, about: MetadataPatch) -> Event {
         sealed: sealed(),
         expires: Some(Stamp(1_790_000_000_000_000)),
         oldest_kept: 3,
-        about,
+        about: metadata,
         cause,
     }
 }
@@ -245,31 +245,31 @@ fn events() -> Vec<(String, Event)> {
     let description = "where it counts".to_owned();
     add("", Event::environment_created(name, [0xE1; 16], description, vec![0xDD; 6].into()));
     for cause in causes() {
-        add(kinds::cause::name(&cause), added(cause, MetadataPatch::default()));
+        add(kinds::cause::name(&cause), version_added(cause, MetadataPatch::default()));
     }
-    add("about", added(Cause::Put, metadata_patch()));
+    add("about", version_added(Cause::Put, metadata_patch()));
     for kind in SecretType::ALL {
         let about = MetadataPatch { kind: Some(kind), ..MetadataPatch::default() };
         add(kind.word(), Event::SecretMetadataChanged { environment: environment(), path: path("db/password"), secret, about });
     }
-    let place = || (environment(), path("db/password"), versions.clone());
-    let (environment, path, versions) = place();
+    let target_fields = || (environment(), path("db/password"), versions.clone());
+    let (environment, path, versions) = target_fields();
     add("", Event::SecretVersionsDeleted { environment, path, secret, versions });
-    let (environment, path, versions) = place();
+    let (environment, path, versions) = target_fields();
     add("", Event::SecretVersionsUndeleted { environment, path, secret, versions });
-    let (environment, path, versions) = place();
+    let (environment, path, versions) = target_fields();
     add("", Event::SecretVersionsDestroyed { environment, path, secret, versions });
-    let (environment, from, _) = place();
+    let (environment, from, _) = target_fields();
     add("", Event::SecretMoved { environment, from, to: self::path("db/new"), secret });
-    let (environment, from, _) = place();
+    let (environment, from, _) = target_fields();
     add("", Event::SecretRenamed { environment, from, to: self::path("db/new"), secret });
-    let (environment, path, _) = place();
+    let (environment, path, _) = target_fields();
     add("", Event::SecretRead { environment, path, secret, version: 12 });
     let environment = self::environment();
     let path = self::path("db/password");
     let destination = "store/aws".to_owned();
     add("", Event::SecretForwarded { environment, path, secret, version: 12, destination, unlisted: 3 });
-    let (environment, path, _) = place();
+    let (environment, path, _) = target_fields();
     add("", Event::SecretCompared { environment, path, secret, version: 12, is_promoted: true });
     examples.extend(access_control_events());
     examples.extend(read_only_and_refusal_events());
@@ -367,7 +367,7 @@ fn batch() -> Batch {
         rejection: Rejection::NotAuthenticated,
     };
     let decisions = vec![
-        decision(vec![added(Cause::Put, metadata_patch()), read]),
+        decision(vec![version_added(Cause::Put, metadata_patch()), read]),
         Decision { actor: None, stamp: Stamp(1_790_000_000_000_002), ..decision(vec![denied]) },
     ];
     Batch { based_on: Revision(41), decisions }
@@ -388,11 +388,11 @@ fn small_state() -> State {
         Command::PutPolicy { name: policy("readers"), rules: vec![rule("read", "db/+/x*", true)] },
         Command::Transact { environment: environment(), items },
     ];
-    for (at, command) in commands.into_iter().enumerate() {
+    for (index, command) in commands.into_iter().enumerate() {
         let meta = RequestMeta {
             credential: Some([1; 32]),
-            request: [at as u8; 16],
-            fingerprint: at as u64,
+            request: [index as u8; 16],
+            fingerprint: index as u64,
             source: "1/::1".into(),
             address: None,
         };
@@ -475,7 +475,7 @@ fn the_encoding_of_state_rows_is_stable() {
     let lines: Vec<_> = state
         .rows()
         .enumerate()
-        .map(|(at, row)| (format!("{at} {}", row_name(&row)), hex(&codec::encode(Kind::StateRow, &row))))
+        .map(|(index, row)| (format!("{index} {}", row_name(&row)), hex(&codec::encode(Kind::StateRow, &row))))
         .collect();
     assert_golden("pieces", &lines);
 }

@@ -187,14 +187,14 @@ pub(crate) fn no_payload_in_any_leaf(step: &Step<'_>) {
 
 /// Whether `bytes` contains `mark`.
 pub(crate) fn contains_bytes(bytes: &[u8], mark: &[u8]) -> bool {
-    bytes.iter().enumerate().any(|(at, first)| *first == mark[0] && bytes[at..].starts_with(mark))
+    bytes.iter().enumerate().any(|(index, first)| *first == mark[0] && bytes[index..].starts_with(mark))
 }
 
 pub(crate) fn audit_leaves_match_the_decision(step: &Step<'_>) {
-    for (at, (bytes, event)) in leaves(step).zip(&step.decision.events).enumerate() {
+    for (index, (bytes, event)) in leaves(step).zip(&step.decision.events).enumerate() {
         let leaf = Leaf::decode(&bytes).expect("a leaf reads back");
-        assert_eq!(leaf.seq, step.before.revision().0 + 1 + at as u64);
-        assert_eq!(leaf.stamp_us, step.decision.stamp.0 + at as u64);
+        assert_eq!(leaf.seq, step.before.revision().0 + 1 + index as u64);
+        assert_eq!(leaf.stamp_us, step.decision.stamp.0 + index as u64);
         assert_eq!(leaf.operation, event.operation() as u16);
         assert_eq!(leaf.actor, step.decision.actor.as_ref().map_or("-", |actor| actor.as_str()));
         let (outcome, reason) = match event {
@@ -213,7 +213,7 @@ fn leaves<'a>(step: &Step<'a>) -> impl Iterator<Item = Vec<u8>> + use<'a> {
     let decision = step.decision;
     let cluster = *step.after.cluster();
     let first = step.before.revision().0 + 1;
-    (0..decision.events.len()).map(move |at| decision.leaf(at, Revision(first + at as u64), &cluster, 1))
+    (0..decision.events.len()).map(move |index| decision.leaf(index, Revision(first + index as u64), &cluster, 1))
 }
 
 pub(crate) fn read_only_decisions_keep_the_digest(step: &Step<'_>) {

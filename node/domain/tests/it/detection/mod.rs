@@ -48,7 +48,7 @@ impl Journal {
             detector: Detector::for_replay(&settings, rules),
             findings: Vec::new(),
             seq: 0,
-            denial: refusal("no rule allows it"),
+            denial: denial_detail("no rule allows it"),
         }
     }
 
@@ -119,7 +119,7 @@ impl Journal {
 }
 
 /// The detail of a denial.
-fn refusal(why: &str) -> Vec<u8> {
+fn denial_detail(why: &str) -> Vec<u8> {
     let [principal, capability, subject, environment] = ["a", "read", "b", "production"].map(str::to_owned);
     let rejection = Rejection::Denied { principal, capability, subject, environment, why: why.to_owned() };
     let event =

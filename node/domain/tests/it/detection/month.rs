@@ -25,7 +25,7 @@ struct Incident {
 }
 
 /// Adds the records of the incident with this number, on this day.
-fn plant(number: u64, day: u64, workload: &mut Workload) -> Incident {
+fn inject_incident(number: u64, day: u64, workload: &mut Workload) -> Incident {
     use RuleKind as K;
     let person = workload.random_in(PEOPLE);
     let service = workload.random_in(1..SERVICES.end);
@@ -87,7 +87,7 @@ fn simulate(seed: u64, rules: &[Rule]) -> (Journal, Vec<Incident>) {
     for day in 0..30 {
         workload.add_day(day);
         if day >= 10 && day % 2 == 0 {
-            incidents.push(plant(order[incidents.len()], day, &mut workload));
+            incidents.push(inject_incident(order[incidents.len()], day, &mut workload));
         }
         workload.requests.sort_by_key(|request| request.ms);
         let today = workload.requests.partition_point(|request| request.ms < (day + 1) * DAY * 1000);
@@ -135,7 +135,7 @@ fn report(seed: u64, rules: &[Rule]) -> bool {
     count <= FALSE_ALERTS_MAX && found == 10
 }
 
-fn list(variable: &str, default: &str) -> Vec<String> {
+fn list_from_env(variable: &str, default: &str) -> Vec<String> {
     let text = std::env::var(variable).unwrap_or_else(|_| default.to_owned());
     text.split(',').map(|item| item.trim().to_owned()).filter(|item| !item.is_empty()).collect()
 }
@@ -143,7 +143,7 @@ fn list(variable: &str, default: &str) -> Vec<String> {
 #[test]
 fn a_month_of_ordinary_work_raises_few_alerts_and_every_incident_is_found_within_a_minute() {
     let mut rules: Vec<Rule> = RuleKind::ALL.iter().map(|kind| kind.defaults()).collect();
-    for setting in list("HOLDFAST_MONTH_RULES", "") {
+    for setting in list_from_env("HOLDFAST_MONTH_RULES", "") {
         let [name, field, value] = setting.split(['.', '=']).collect::<Vec<_>>()[..] else {
             panic!("write RULE.FIELD=NUMBER: {setting}")
         };
@@ -156,7 +156,7 @@ fn a_month_of_ordinary_work_raises_few_alerts_and_every_incident_is_found_within
             _ => panic!("the fields are threshold, factor, window_ms and learning_ms: {setting}"),
         }
     }
-    let seeds = list("HOLDFAST_MONTH_SEEDS", "1");
+    let seeds = list_from_env("HOLDFAST_MONTH_SEEDS", "1");
     let failed: Vec<_> = seeds.iter().filter(|seed| !report(seed.parse().unwrap(), &rules)).collect();
     assert!(!seeds.is_empty() && failed.is_empty(), "these seeds miss the target: {failed:?}");
 }

@@ -9,14 +9,14 @@ const BEN: Client<'static> = ("ben", "2/10.1.0.2");
 const NO_FINDINGS: [&str; 0] = [];
 
 /// `count` reads, spread over the secrets 1 to 20.
-fn usual(count: u64) -> impl Iterator<Item = u64> {
+fn usual_reads(count: u64) -> impl Iterator<Item = u64> {
     (0..count).map(|index| 1 + index % 20)
 }
 
 /// For ten days, `ana` has read this often at 09:00.
-fn established(reads: u64) -> Journal {
+fn journal_with_baseline(reads: u64) -> Journal {
     let mut journal = Journal::new(&[]);
-    (0..10).for_each(|day| journal.read(day * DAY + 9 * HOUR, ANA, usual(reads)));
+    (0..10).for_each(|day| journal.read(day * DAY + 9 * HOUR, ANA, usual_reads(reads)));
     assert_eq!(journal.take_findings(), NO_FINDINGS);
     journal
 }
@@ -53,17 +53,22 @@ fn unauthenticated_requests_and_denials_caused_by_a_suspension_are_ignored() {
     let mut journal = Journal::new(&[]);
     journal.deny(0, ("-", "1/10.1.0.1"), [1; 100]);
     assert_eq!(journal.detector.principal_count(), 0);
-    journal.add_all(20, ANA, [1; 100], (Operation::SecretRead, Outcome::Denied, &refusal("the principal is suspended by …")));
+    journal.add_all(
+        20,
+        ANA,
+        [1; 100],
+        (Operation::SecretRead, Outcome::Denied, &denial_detail("the principal is suspended by …")),
+    );
     journal.deny(40, BEN, [1]);
     assert_eq!(journal.take_findings(), NO_FINDINGS);
 }
 
 #[test]
 fn volume_is_compared_with_the_principals_own_peak() {
-    let mut journal = established(100);
-    journal.read(10 * DAY + 9 * HOUR, ANA, usual(400));
+    let mut journal = journal_with_baseline(100);
+    journal.read(10 * DAY + 9 * HOUR, ANA, usual_reads(400));
     assert_eq!(journal.take_findings(), NO_FINDINGS);
-    journal.read(10 * DAY + 9 * HOUR + MINUTE, ANA, usual(1));
+    journal.read(10 * DAY + 9 * HOUR + MINUTE, ANA, usual_reads(1));
     let text =
         "ana made 401 reads within 10m, the last in production from 10.1.0.1; its previous peak is 100, and its threshold is 400";
     assert_eq!(journal.findings[0].text, text);
@@ -72,29 +77,33 @@ fn volume_is_compared_with_the_principals_own_peak() {
 #[test]
 fn fifteen_hundred_reads_of_a_new_principal_are_found_and_then_learned() {
     let mut journal = Journal::new(&[]);
-    (0..12).for_each(|step| journal.read(step * 10 * MINUTE, ANA, usual(1_500)));
+    (0..12).for_each(|step| journal.read(step * 10 * MINUTE, ANA, usual_reads(1_500)));
     assert_eq!(journal.take_findings(), ["volume ana"]);
-    journal.read(DAY, ANA, usual(1_500));
+    journal.read(DAY, ANA, usual_reads(1_500));
     assert_eq!(journal.take_findings(), NO_FINDINGS);
 }
 
 #[test]
 fn replicas_count_as_one_but_a_loop_among_them_is_found() {
-    let mut journal = established(20);
+    let mut journal = journal_with_baseline(20);
     let morning = 10 * DAY + 9 * HOUR;
     for pod in 0..30 {
         journal.read(morning + pod * 30, ("ana", &format!("1/10.1.7.{pod}")), 1..=45);
     }
     assert_eq!(journal.take_findings(), NO_FINDINGS);
-    journal.read(morning + 15 * MINUTE, ("ana", "1/10.1.7.3"), usual(400));
+    journal.read(morning + 15 * MINUTE, ("ana", "1/10.1.7.3"), usual_reads(400));
     assert_eq!(journal.take_findings(), ["volume ana"]);
 }
 
 #[test]
 fn distinct_secrets_count_however_many_clients_share_the_work() {
-    let mut journal = established(20);
+    let mut journal = journal_with_baseline(20);
     for client in 0..40 {
-        journal.read(10 * DAY + 9 * HOUR + client, ("ana", &format!("1/10.1.7.{client}")), (1..=10).map(|at| client * 10 + at));
+        journal.read(
+            10 * DAY + 9 * HOUR + client,
+            ("ana", &format!("1/10.1.7.{client}")),
+            (1..=10).map(|index| client * 10 + index),
+        );
     }
     assert_eq!(journal.take_findings(), ["new-secrets ana", "volume ana"]);
 }
@@ -113,7 +122,7 @@ fn a_secret_that_many_replicas_poll_is_reported_for_information_until_one_of_the
 
 #[test]
 fn secrets_are_new_unless_the_principal_has_read_or_written_them() {
-    let mut journal = established(5);
+    let mut journal = journal_with_baseline(5);
     let morning = 10 * DAY + 9 * HOUR;
     journal.add_all(morning, ANA, 100..200, (Operation::SecretPut, Outcome::Done, &[]));
     journal.read(morning + MINUTE, ANA, (100..200).chain(200..250));
@@ -124,19 +133,19 @@ fn secrets_are_new_unless_the_principal_has_read_or_written_them() {
 
 #[test]
 fn reads_far_from_the_usual_hours_are_found_across_the_full_hour() {
-    let mut journal = established(20);
+    let mut journal = journal_with_baseline(20);
     // One earlier night does not make the hour usual.
-    journal.read(10 * DAY + 3 * HOUR, ANA, usual(2));
-    journal.read(10 * DAY + 12 * HOUR, ANA, usual(40));
-    journal.read(11 * DAY + 3 * HOUR - 10, ANA, usual(20));
+    journal.read(10 * DAY + 3 * HOUR, ANA, usual_reads(2));
+    journal.read(10 * DAY + 12 * HOUR, ANA, usual_reads(40));
+    journal.read(11 * DAY + 3 * HOUR - 10, ANA, usual_reads(20));
     assert_eq!(journal.take_findings(), NO_FINDINGS);
-    journal.read(11 * DAY + 3 * HOUR + 10, ANA, usual(11));
+    journal.read(11 * DAY + 3 * HOUR + 10, ANA, usual_reads(11));
     assert!(journal.findings[0].text.contains("from 03:00 UTC; its usual hours are 09-10 UTC"), "{:?}", journal.findings);
 }
 
 #[test]
 fn a_network_is_new_unless_it_is_shared_or_the_principal_moves_often() {
-    let mut journal = established(1);
+    let mut journal = journal_with_baseline(1);
     ["a", "b", "c"].into_iter().for_each(|who| journal.read(10 * DAY, (who, "1/172.16.0.1"), [1]));
     for source in ["1/10.1.200.7", "1/172.16.3.3", "1/unknown", "1/203.0.113.9 program=holdfast break-glass:7"] {
         journal.read(10 * DAY + 9 * HOUR, ("ana", source), [1]);
@@ -199,7 +208,7 @@ fn a_silence_covers_its_rule_and_principal_until_it_expires() {
 #[test]
 fn a_replay_shows_whom_a_limit_on_distinct_secrets_would_have_stopped() {
     let mut journal = Journal::new(&[Rule { enabled: true, threshold: 20, ..RuleKind::DistinctSecrets.defaults() }]);
-    journal.read(0, ANA, usual(100));
+    journal.read(0, ANA, usual_reads(100));
     journal.read(20, BEN, 1..=30);
     assert_eq!(journal.take_findings(), ["distinct-secrets ben"]);
 }
@@ -207,7 +216,7 @@ fn a_replay_shows_whom_a_limit_on_distinct_secrets_would_have_stopped() {
 #[test]
 #[allow(clippy::print_stdout, reason = "the manual quotes these figures")]
 fn memory_is_bounded_and_no_baseline_is_lost_among_a_hundred_thousand_principals() {
-    let mut journal = established(100);
+    let mut journal = journal_with_baseline(100);
     let add_principals = |journal: &mut Journal, principals: std::ops::Range<u64>| {
         for number in principals {
             let who = format!("p{number}");
@@ -228,7 +237,7 @@ fn memory_is_bounded_and_no_baseline_is_lost_among_a_hundred_thousand_principals
     };
     let (count, bytes) = add_principals(&mut journal, 0..100_000);
     assert!(count == 100_001 && bytes < 80 << 20, "{count}, {bytes}");
-    journal.read(10 * DAY + 9 * HOUR, ANA, usual(401));
+    journal.read(10 * DAY + 9 * HOUR, ANA, usual_reads(401));
     assert_eq!(journal.take_findings(), ["volume ana"]);
     let (count, bytes) = add_principals(&mut journal, 40_000_000..40_229_000);
     assert!(count <= 2 * TRACKED_MIN && bytes < 160 << 20, "{count}, {bytes}");

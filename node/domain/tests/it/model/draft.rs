@@ -122,7 +122,7 @@ fn expect() -> impl Strategy<Value = DraftExpect> {
     prop_oneof![3 => Just(DraftExpect::Anything), 3 => select(choices.to_vec())]
 }
 
-fn which() -> impl Strategy<Value = Versions> {
+fn version_selection() -> impl Strategy<Value = Versions> {
     prop_oneof![
         4 => Just(Versions::Newest),
         2 => Just(Versions::All),
@@ -144,14 +144,18 @@ fn metadata() -> impl Strategy<Value = MetadataChange> {
 }
 
 fn rules() -> impl Strategy<Value = Vec<ModelRule>> {
-    let rule =
-        |patterns: &'static [&'static str], words: &'static [&'static str]| {
-            let envs = select(vec![None, None, Some("one".to_owned()), Some("two".to_owned())]);
-            let words = prop::sample::subsequence(words, 1..=words.len());
-            (envs, select(patterns), words, prop::bool::weighted(0.15)).prop_map(|(environment, pattern, words, deny)| {
-                ModelRule { environment, pattern: pattern.to_owned(), words, deny }
-            })
-        };
+    let rule = |patterns: &'static [&'static str], capability_names: &'static [&'static str]| {
+        let envs = select(vec![None, None, Some("one".to_owned()), Some("two".to_owned())]);
+        let capability_names = prop::sample::subsequence(capability_names, 1..=capability_names.len());
+        (envs, select(patterns), capability_names, prop::bool::weighted(0.15)).prop_map(
+            |(environment, pattern, capability_names, deny)| ModelRule {
+                environment,
+                pattern: pattern.to_owned(),
+                words: capability_names,
+                deny,
+            },
+        )
+    };
     prop::collection::vec(
         prop_oneof![3 => rule(&PATTERNS, &CAPABILITIES[..7]), 1 => rule(&SYSTEM_PATTERNS, &CAPABILITIES[7..])],
         0..5,
@@ -182,9 +186,9 @@ fn secret_requests() -> BoxedStrategy<DraftRequest> {
         1 => (env(), path()).prop_map(|(env, path)| DraftRequest::History(env, path)),
         3 => (env(), path(), 0..5u64, value(), expect())
             .prop_map(|(env, path, to, value, expect)| DraftRequest::Rollback(env, path, to, value, expect)),
-        3 => (env(), path(), which()).prop_map(|(env, path, which)| DraftRequest::Delete(env, path, which)),
-        4 => (env(), path(), which()).prop_map(|(env, path, which)| DraftRequest::Undelete(env, path, which)),
-        1 => (env(), path(), which()).prop_map(|(env, path, which)| DraftRequest::Destroy(env, path, which)),
+        3 => (env(), path(), version_selection()).prop_map(|(env, path, which)| DraftRequest::Delete(env, path, which)),
+        4 => (env(), path(), version_selection()).prop_map(|(env, path, which)| DraftRequest::Undelete(env, path, which)),
+        1 => (env(), path(), version_selection()).prop_map(|(env, path, which)| DraftRequest::Destroy(env, path, which)),
         3 => (env(), path(), path(), value(), expect())
             .prop_map(|(env, from, to, value, expect)| DraftRequest::Copy(env, from, to, value, expect)),
         2 => (env(), path(), path()).prop_map(|(env, from, to)| DraftRequest::Move(env, from, to)),

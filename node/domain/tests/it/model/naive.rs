@@ -236,8 +236,9 @@ impl Model {
                 Ok((Reply::Readable(vec![Ok(found)]), 1, false))
             }
             Request::ReadMany { env, items } => {
-                let read =
-                    |(at, (path, version)): (usize, &(String, Option<u64>))| self.read(caller, env, path, *version, at as u64);
+                let read = |(index, (path, version)): (usize, &(String, Option<u64>))| {
+                    self.read(caller, env, path, *version, index as u64)
+                };
                 let answers: Vec<_> = items.iter().enumerate().map(read).collect();
                 let count = answers.len() as u64;
                 if answers.is_empty() { Err(ModelError::Invalid) } else { Ok((Reply::Readable(answers), count, false)) }
@@ -421,15 +422,18 @@ impl Model {
         if caller.policies.contains(&"root".to_owned()) {
             return Ok(());
         }
-        let lives = |token: &&Token| token.expires.is_none_or(|end| end > self.at);
+        let is_unexpired = |token: &&Token| token.expires.is_none_or(|end| end > self.at);
         let is_related = |token: &Token| {
             self.controlling_principals(caller).contains(&token.principal)
                 || self.controlling_principals(token).contains(&caller.principal)
                 || self.descends(token.number, caller.number)
                 || self.descends(caller.number, token.number)
         };
-        let held =
-            self.tokens.iter().filter(lives).any(|token| token.policies.iter().any(|held| held == name) && is_related(token));
+        let held = self
+            .tokens
+            .iter()
+            .filter(is_unexpired)
+            .any(|token| token.policies.iter().any(|held| held == name) && is_related(token));
         if held { Err(ModelError::Denied) } else { Ok(()) }
     }
 
@@ -595,11 +599,11 @@ impl Model {
         // The versions that only a caller with permission to destroy may prune.
         let ends = secret.versions.iter().skip(1).map(|next| next.created).chain([now]);
         let of_another = secret.versions.iter().rev().find(|version| version.by != author).map(|version| version.number);
-        let stays = |(version, end): (&Version, u64)| {
+        let is_retained = |(version, end): (&Version, u64)| {
             let lasted = end - version.created >= HOUR_US || of_another == Some(version.number);
             (lasted && version.status != Status::Destroyed && now - end < 3 * DAY_US && !may_destroy).then_some(version.number)
         };
-        let spared: Vec<u64> = secret.versions.iter().zip(ends).filter_map(stays).collect();
+        let spared: Vec<u64> = secret.versions.iter().zip(ends).filter_map(is_retained).collect();
         let newest = number + 1 - number.min(retained_versions(secret) as u64);
         secret.versions.retain(|version| version.number >= newest || spared.contains(&version.number));
         while secret.versions.len() > 100 {
@@ -763,8 +767,8 @@ impl Model {
     }
 
     fn transact(&mut self, caller: &Token, env: &str, items: &[(String, Expect, Change)]) -> Outcome {
-        let twice = |at: usize| items[..at].iter().any(|(path, ..)| *path == items[at].0);
-        if items.is_empty() || (0..items.len()).any(twice) {
+        let is_duplicate = |index: usize| items[..index].iter().any(|(path, ..)| *path == items[index].0);
+        if items.is_empty() || (0..items.len()).any(is_duplicate) {
             return Err(ModelError::Invalid);
         }
         for (path, expect, change) in items {

@@ -58,7 +58,7 @@ impl Walk {
         };
         let name = |name: &str| EnvironmentName::parse(name).unwrap();
         let environments =
-            ENVIRONMENTS.iter().enumerate().map(|(at, env)| (name(env), [at as u8; 16], WRAPPED_KEY_MARK.into())).collect();
+            ENVIRONMENTS.iter().enumerate().map(|(index, env)| (name(env), [index as u8; 16], WRAPPED_KEY_MARK.into())).collect();
         let bootstrap_command = Command::Found(Box::new(BootstrapSpec { environments, root_token: token_hash(0), keys: None }));
         let context = RequestContext { now: walk.now, token: None, request: u64::MAX, content: 0 };
         walk.decide(&context, bootstrap_command).expect("a new cluster can be founded");

@@ -53,13 +53,13 @@ fn state(reference: &Reference) -> State {
         policies: policies.iter().map(|name| PolicyName::parse(name).unwrap()).collect(),
         version: 1,
     });
-    for (at, event) in policies.chain(roles).enumerate() {
+    for (index, event) in policies.chain(roles).enumerate() {
         let decision = node_domain::Decision {
-            stamp: Stamp(at as u64 + 1),
+            stamp: Stamp(index as u64 + 1),
             actor: Some(node_domain::ids::PrincipalName::parse("root").unwrap()),
             accessor: None,
             policies: state.policies_changed(),
-            request: [at as u8; 16],
+            request: [index as u8; 16],
             fingerprint: 0,
             source: String::new(),
             events: vec![event],
@@ -69,10 +69,10 @@ fn state(reference: &Reference) -> State {
     state
 }
 
-fn token(holder: &reference::TokenGrants, at: usize) -> Token {
+fn token(holder: &reference::TokenGrants, index: usize) -> Token {
     Token {
-        hash: [at as u8; 32],
-        accessor: Accessor([at as u8; 12]),
+        hash: [index as u8; 32],
+        accessor: Accessor([index as u8; 12]),
         principal: node_domain::ids::PrincipalName::parse("ana").unwrap(),
         policies: holder.policies.iter().map(|name| PolicyName::parse(name).unwrap()).collect(),
         roles: holder.roles.iter().map(|name| RoleName::parse(name).unwrap()).collect(),
@@ -89,7 +89,7 @@ fn token(holder: &reference::TokenGrants, at: usize) -> Token {
 }
 
 /// Whether the engine allows the request. Also asserts that all of its entry points agree.
-fn engine(state: &State, token: &Token, query: &Query) -> bool {
+fn engine_allows(state: &State, token: &Token, query: &Query) -> bool {
     let token = &Token { mfa: query.mfa, created: Stamp((query.now_s - query.age_s) * 1_000_000), ..token.clone() };
     let address = query.address.as_ref().map(|address| address.text().parse().unwrap());
     let context = AccessContext { address, ..AccessContext::at(token, Stamp(query.now_s * 1_000_000)) };
@@ -125,21 +125,25 @@ fn random_queries_are_evaluated_as_documented() {
     for world in 0..worlds() {
         let reference = Reference::random(&mut rng);
         let state = state(&reference);
-        let tokens: Vec<Token> = reference.holders.iter().enumerate().map(|(at, holder)| token(holder, at)).collect();
+        let tokens: Vec<Token> = reference.holders.iter().enumerate().map(|(index, holder)| token(holder, index)).collect();
         for _ in 0..QUERIES_PER_WORLD {
-            let at = rng.below(reference.holders.len());
+            let index = rng.below(reference.holders.len());
             let query = Query::random(&mut rng);
-            let expected = reference.evaluate(&reference.holders[at], &query);
-            let is_allowed = engine(&state, &tokens[at], &query);
-            assert_eq!(is_allowed, expected.allowed, "world {world}: {:?}\n{query:?}\n{:#?}", reference.holders[at], reference);
+            let expected = reference.evaluate(&reference.holders[index], &query);
+            let is_allowed = engine_allows(&state, &tokens[index], &query);
+            assert_eq!(
+                is_allowed, expected.allowed,
+                "world {world}: {:?}\n{query:?}\n{:#?}",
+                reference.holders[index], reference
+            );
             if let Some(environment) = query.environment.as_ref().filter(|_| !query.listing) {
                 let environment = EnvironmentName::parse(environment).unwrap();
                 let word = Capability::parse(query.word).unwrap();
-                let unbound = Token { terms: TokenLimits::default(), ..tokens[at].clone() };
+                let unbound = Token { terms: TokenLimits::default(), ..tokens[index].clone() };
                 let could_allow = state.token_could(&unbound, word, Some(&environment), &query.subject);
                 assert_eq!(
                     could_allow,
-                    reference.could_allow(&reference.holders[at], &query),
+                    reference.could_allow(&reference.holders[index], &query),
                     "world {world}: {query:?}\n{reference:#?}"
                 );
             }
@@ -160,10 +164,10 @@ fn the_order_of_policies_roles_and_rules_makes_no_difference() {
     for _ in 0..100 {
         let mut reference = Reference::random(&mut rng);
         let first = state(&reference);
-        let mut tokens: Vec<Token> = reference.holders.iter().enumerate().map(|(at, holder)| token(holder, at)).collect();
+        let mut tokens: Vec<Token> = reference.holders.iter().enumerate().map(|(index, holder)| token(holder, index)).collect();
         let queries: Vec<(usize, Query)> =
             (0..100).map(|_| (rng.below(reference.holders.len()), Query::random(&mut rng))).collect();
-        let before: Vec<bool> = queries.iter().map(|(at, query)| engine(&first, &tokens[*at], query)).collect();
+        let before: Vec<bool> = queries.iter().map(|(index, query)| engine_allows(&first, &tokens[*index], query)).collect();
         reference.policies.values_mut().for_each(|rules| rng.shuffle(rules));
         reference.roles.values_mut().for_each(|policies| rng.shuffle(policies));
         for token in &mut tokens {
@@ -171,7 +175,7 @@ fn the_order_of_policies_roles_and_rules_makes_no_difference() {
             rng.shuffle(&mut token.roles);
         }
         let second = state(&reference);
-        let after: Vec<bool> = queries.iter().map(|(at, query)| engine(&second, &tokens[*at], query)).collect();
+        let after: Vec<bool> = queries.iter().map(|(index, query)| engine_allows(&second, &tokens[*index], query)).collect();
         assert_eq!(before, after, "{reference:#?}");
     }
 }
@@ -185,8 +189,9 @@ fn a_policy_without_a_matching_pattern_never_changes_a_result() {
             (0..100).map(|_| (rng.below(reference.holders.len()), Query::random(&mut rng))).collect();
         let answers = |reference: &Reference| -> Vec<bool> {
             let state = state(reference);
-            let ask = |(at, query): &(usize, Query)| engine(&state, &token(&reference.holders[*at], *at), query);
-            queries.iter().map(ask).collect()
+            let engine_answer =
+                |(index, query): &(usize, Query)| engine_allows(&state, &token(&reference.holders[*index], *index), query);
+            queries.iter().map(engine_answer).collect()
         };
         let before = answers(&reference);
         let mut rules = reference.policies.values().flatten().cloned().collect::<Vec<_>>();
@@ -219,7 +224,7 @@ fn linear_evaluation_of_large_rule_sets_agrees_with_the_index() {
     let policy = |name: &str, rules: Vec<Rule>| {
         Arc::new(Policy { name: PolicyName::parse(name).unwrap(), rules, version: 1, updated: Stamp(0) })
     };
-    let fillers: Vec<_> = (0..100).map(|at| policy(&format!("filler-{at}"), vec![filler.clone(); count])).collect();
+    let fillers: Vec<_> = (0..100).map(|index| policy(&format!("filler-{index}"), vec![filler.clone(); count])).collect();
     for _ in 0..10 {
         let reference = Reference::random(&mut rng);
         let named: BTreeMap<_, _> =
@@ -263,9 +268,9 @@ fn the_deciding_rule_is_the_first_by_policy_name_and_position() {
         let reference = Reference::random(&mut rng);
         let state = state(&reference);
         for _ in 0..100 {
-            let at = rng.below(reference.holders.len());
+            let index = rng.below(reference.holders.len());
             let query = Query { listing: false, ..Query::random(&mut rng) };
-            let token = Token { terms: TokenLimits::default(), ..token(&reference.holders[at], at) };
+            let token = Token { terms: TokenLimits::default(), ..token(&reference.holders[index], index) };
             let environment = query.environment.as_ref().map(|name| EnvironmentName::parse(name).unwrap());
             let context = AccessContext::at(&token, Stamp(query.now_s * 1_000_000));
             let capability = Capability::parse(query.word).unwrap();

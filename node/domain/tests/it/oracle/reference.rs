@@ -100,16 +100,16 @@ pub(super) fn universe() -> &'static BTreeSet<String> {
 }
 
 /// All paths of the universe that match a pattern: each `+` is replaced by every segment, and a final `*` by every suffix.
-fn expanded(pattern: &str) -> BTreeSet<String> {
+fn matching_paths(pattern: &str) -> BTreeSet<String> {
     let (stem, open) = match pattern.strip_suffix('*') {
         Some(stem) => (stem, true),
         None => (pattern, false),
     };
     let mut stems = vec![String::new()];
-    for (at, segment) in stem.split('/').enumerate() {
+    for (index, segment) in stem.split('/').enumerate() {
         let choices: Vec<&str> =
             if segment == "+" { SEGMENTS.into_iter().chain([UNKNOWN_SEGMENT, ""]).collect() } else { vec![segment] };
-        let slash = if at == 0 { "" } else { "/" };
+        let slash = if index == 0 { "" } else { "/" };
         stems = stems.iter().flat_map(|stem| choices.iter().map(move |choice| format!("{stem}{slash}{choice}"))).collect();
     }
     let matches = |path: &&String| stems.iter().any(|stem| if open { path.starts_with(stem) } else { path == &stem });
@@ -121,7 +121,7 @@ fn with_matching_paths(pattern: &str, use_set: impl FnOnce(&BTreeSet<String>) ->
     thread_local! {
         static KNOWN: std::cell::RefCell<BTreeMap<String, BTreeSet<String>>> = const { std::cell::RefCell::new(BTreeMap::new()) };
     }
-    KNOWN.with_borrow_mut(|known| use_set(known.entry(pattern.to_owned()).or_insert_with(|| expanded(pattern))))
+    KNOWN.with_borrow_mut(|known| use_set(known.entry(pattern.to_owned()).or_insert_with(|| matching_paths(pattern))))
 }
 
 impl Reference {
@@ -244,7 +244,7 @@ impl RuleConditions {
     }
 }
 
-fn dotted(bits: &[bool; 32]) -> String {
+fn dotted_quad(bits: &[bool; 32]) -> String {
     let octet = |bits: &[bool]| bits.iter().fold(0_u32, |sum, bit| sum * 2 + u32::from(*bit)).to_string();
     bits.chunks(8).map(octet).collect::<Vec<_>>().join(".")
 }
@@ -254,14 +254,14 @@ impl Address {
     fn random(rng: &mut Rng) -> Address {
         let octets = [10, rng.below(4), 0, rng.below(4)];
         let mut bits = [false; 32];
-        for (at, bit) in bits.iter_mut().enumerate() {
-            *bit = octets[at / 8] >> (7 - at % 8) & 1 == 1;
+        for (index, bit) in bits.iter_mut().enumerate() {
+            *bit = octets[index / 8] >> (7 - index % 8) & 1 == 1;
         }
         Address(bits)
     }
 
     pub(super) fn text(&self) -> String {
-        dotted(&self.0)
+        dotted_quad(&self.0)
     }
 }
 
@@ -278,7 +278,7 @@ impl Network {
     }
 
     pub(super) fn text(&self) -> String {
-        format!("{}/{}", dotted(&self.bits), self.length)
+        format!("{}/{}", dotted_quad(&self.bits), self.length)
     }
 }
 

@@ -68,9 +68,9 @@ fn a_rule_for_one_environment_grants_no_system_capability() {
 fn the_same_path_in_two_environments_is_two_secrets() {
     let world = given([added("a", 1), added("a", 2), added_in("staging", "a", 1)]);
     let staging = world.secret_in("staging", "a").unwrap();
-    let asked = world.when("root", put("a")).then_writes(3).when("root", destroy("a")).then_versions([3]);
-    assert_eq!(asked.world.secret_in("staging", "a").unwrap(), staging);
-    assert_ne!(asked.world.secret("a").id, staging.id);
+    let outcome = world.when("root", put("a")).then_writes(3).when("root", destroy("a")).then_versions([3]);
+    assert_eq!(outcome.world.secret_in("staging", "a").unwrap(), staging);
+    assert_ne!(outcome.world.secret("a").id, staging.id);
 }
 
 #[test]
@@ -135,8 +135,8 @@ fn each_operation_needs_its_own_capability() {
         given([granted("ana", capability, "*"), granted("bob", others, "*"), added("a", 1)])
             .when("ana", request())
             .then_is_done();
-        let asked = given([granted("ana", capability, "*"), granted("bob", others, "*"), added("a", 1)]).when("bob", request());
-        let rejection = asked.rejection();
+        let outcome = given([granted("ana", capability, "*"), granted("bob", others, "*"), added("a", 1)]).when("bob", request());
+        let rejection = outcome.rejection();
         let denied = rejection.denied_access().map(|access| format!("{} {}", access.principal, access.capability));
         assert_eq!(denied, Some(format!("bob {capability}")), "{rejection}");
     }

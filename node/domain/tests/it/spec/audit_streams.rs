@@ -29,9 +29,9 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         }
         O::AuditStreamList => Sample::Asked(ask(C::List)),
         O::AuditStreamDelete => Sample::Asked(with_stream(ask(C::Delete { name: name("siem") }))),
-        O::AuditStreamDelivered => Sample::Itself(with_stream(caught_up("siem"))),
-        O::AuditStreamFailed => Sample::Itself(with_stream(failed("siem"))),
-        O::AuditRetentionSet => Sample::Asked(retention(HOME, 1000)),
+        O::AuditStreamDelivered => Sample::Itself(with_stream(report_caught_up("siem"))),
+        O::AuditStreamFailed => Sample::Itself(with_stream(report_failure("siem"))),
+        O::AuditRetentionSet => Sample::Asked(set_retention(HOME, 1000)),
         O::AuditRetentionRead => Sample::Asked(ask(C::ReadRetention)),
         O::SnapshotName => Sample::Asked(ask(C::NameSnapshot { name: "year-end".into() })),
         O::SnapshotUnname => Sample::Asked(ask(C::UnnameSnapshot { name: "year-end".into() })),
@@ -48,43 +48,43 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
 fn saved_cursors_alone_never_cause_another_record() {
     let mut world = given([done(put_stream("one", None)), done(put_stream("two", None)), added("live", 1)]);
     for stream in ["one", "two"] {
-        world = world.when("nobody", caught_up(stream)).then_is_done();
+        world = world.when("nobody", report_caught_up(stream)).then_is_done();
     }
     assert_eq!([pending(&world, "one"), pending(&world, "two")], [0, 0]);
-    assert!(world.clone().when("nobody", caught_up("one")).answer.is_err());
+    assert!(world.clone().when("nobody", report_caught_up("one")).answer.is_err());
     let world = world.and(added("live", 2));
     assert_eq!(pending(&world, "one"), 1);
-    world.when("nobody", caught_up("one")).then_is_done();
+    world.when("nobody", report_caught_up("one")).then_is_done();
 }
 
 #[test]
 fn a_replaced_stream_keeps_its_cursor_and_ignores_reports_about_the_old_receiver() {
     let mut world = given([done(put_stream("siem", None)), added("live", 1)]);
     let cursor = stream(&world, "siem").delivered;
-    let late = caught_up("siem")(&mut world);
+    let late = report_caught_up("siem")(&mut world);
     let world = world.when("root", put_stream("siem", None)).then_is_done();
     assert_eq!(stream(&world, "siem").delivered, cursor);
-    let asked = world.when("nobody", Box::new(|_| late)).then_refuses("the audit stream siem was replaced");
-    let world = asked.when("root", put_stream("siem", Some(1))).then_is_done();
+    let outcome = world.when("nobody", Box::new(|_| late)).then_refuses("the audit stream siem was replaced");
+    let world = outcome.when("root", put_stream("siem", Some(1))).then_is_done();
     assert_eq!(stream(&world, "siem").delivered, Revision(0));
     assert!(world.when("root", put_stream("siem", Some(1_000_000))).answer.is_err());
 }
 
 #[test]
 fn a_failure_is_shown_until_the_cursor_moves() {
-    let world = given([done(put_stream("siem", None))]).when("nobody", failed("siem")).then_is_done();
+    let world = given([done(put_stream("siem", None))]).when("nobody", report_failure("siem")).then_is_done();
     assert_eq!(stream(&world, "siem").failure.as_ref().map(|failure| failure.error.as_str()), Some("refused"));
-    let world = world.when("nobody", caught_up("siem")).then_is_done();
+    let world = world.when("nobody", report_caught_up("siem")).then_is_done();
     assert_eq!(stream(&world, "siem").failure, None);
 }
 
 #[test]
 fn retention_is_set_and_removed_for_an_environment_that_exists() {
     let settings = |world: &World| world.state.areas().audit_streams.retention_ms().map(|(_, ms)| ms).collect::<Vec<_>>();
-    let world = given([done(retention(HOME, 5)), done(retention(HOME, 7))]);
+    let world = given([done(set_retention(HOME, 5)), done(set_retention(HOME, 7))]);
     assert_eq!(settings(&world), [7]);
-    assert!(world.clone().when("root", retention("nowhere", 5)).answer.is_err());
-    assert!(settings(&world.and(done(retention(HOME, 0)))).is_empty());
+    assert!(world.clone().when("root", set_retention("nowhere", 5)).answer.is_err());
+    assert!(settings(&world.and(done(set_retention(HOME, 0)))).is_empty());
 }
 
 #[test]
@@ -118,10 +118,10 @@ fn the_bytes_of_audit_stream_events_and_rows_never_change() {
         ("Row/CursorRecords", AuditStreamsRow::CursorRecords(Revision(5), Revision(6))),
     ];
     let hex = |bytes: Vec<u8>| crate::golden::hex(&bytes);
-    let of_event = |event| hex(codec::encode(Kind::Event, &Event::Area(AreaEvent::AuditStreams(event))));
-    let of_row = |row| hex(codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::AuditStreams(row)))));
-    let events = events.into_iter().map(|(name, event)| (name, of_event(event)));
-    assert_golden("audit_streams", &events.chain(rows.map(|(name, row)| (name.to_owned(), of_row(row)))).collect::<Vec<_>>());
+    let encode_event = |event| hex(codec::encode(Kind::Event, &Event::Area(AreaEvent::AuditStreams(event))));
+    let encode_row = |row| hex(codec::encode(Kind::StateRow, &StateRow::Area(Box::new(AreaRow::AuditStreams(row)))));
+    let events = events.into_iter().map(|(name, event)| (name, encode_event(event)));
+    assert_golden("audit_streams", &events.chain(rows.map(|(name, row)| (name.to_owned(), encode_row(row)))).collect::<Vec<_>>());
 }
 
 fn name(text: &str) -> IdentityName {
@@ -162,7 +162,7 @@ fn put_stream(stream_name: &str, from: Option<u64>) -> Request {
     ask(C::Put { name: name(stream_name), description: String::new(), destination: destination(), from: from.map(Revision) })
 }
 
-fn retention(name: &str, keep_ms: u64) -> Request {
+fn set_retention(name: &str, keep_ms: u64) -> Request {
     ask(C::SetRetention { environment: environment(name), keep_ms })
 }
 
@@ -177,7 +177,7 @@ fn report(command: AuditStreamsSystemCommand) -> Command {
     Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::AuditStreams(command))))
 }
 
-fn caught_up(stream_name: &'static str) -> Request {
+fn report_caught_up(stream_name: &'static str) -> Request {
     Box::new(move |world| {
         let version = stream(world, stream_name).version;
         let through = world.state.revision();
@@ -185,7 +185,7 @@ fn caught_up(stream_name: &'static str) -> Request {
     })
 }
 
-fn failed(stream_name: &'static str) -> Request {
+fn report_failure(stream_name: &'static str) -> Request {
     Box::new(move |world| {
         report(AuditStreamsSystemCommand::Failed {
             name: name(stream_name),

@@ -7,13 +7,13 @@ use super::*;
 use node_domain::command::BootstrapSpec;
 use node_domain::{Command, limits};
 
-fn bootstrap(founding: BootstrapSpec) -> Request {
-    Box::new(|_| Command::Found(Box::new(founding)))
+fn bootstrap(spec: BootstrapSpec) -> Request {
+    Box::new(|_| Command::Found(Box::new(spec)))
 }
 
 #[test]
 fn bootstrap_creates_the_environments_the_root_policy_and_the_root_token() {
-    let asked = uninitialized_world()
+    let outcome = uninitialized_world()
         .when("nobody", bootstrap(bootstrap_spec(["production", "staging"], [0; 32])))
         .by("holdfast")
         .then_records([
@@ -22,7 +22,7 @@ fn bootstrap_creates_the_environments_the_root_policy_and_the_root_token() {
             "environment.create staging - done",
             "token.create - root done",
         ]);
-    let state = &asked.world.state;
+    let state = &outcome.world.state;
     assert_eq!(
         state.environments().map(|environment| environment.metadata.name.as_str()).collect::<Vec<_>>(),
         ["production", "staging"]
@@ -30,7 +30,7 @@ fn bootstrap_creates_the_environments_the_root_policy_and_the_root_token() {
     assert_eq!(state.policies().map(|policy| policy.name().as_str()).collect::<Vec<_>>(), ["root"]);
     let tokens: Vec<_> = state.tokens().collect();
     assert_eq!((tokens.len(), tokens[0].principal.as_str(), tokens[0].expires), (1, "root", None));
-    asked.when("root", put("a")).then_writes(1);
+    outcome.when("root", put("a")).then_writes(1);
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn bootstrap_refuses_duplicate_environments() {
 
 #[test]
 fn bootstrap_accepts_at_most_256_environments() {
-    let names: Vec<String> = (0..=limits::ENVIRONMENTS_MAX).map(|at| format!("e{at}")).collect();
+    let names: Vec<String> = (0..=limits::ENVIRONMENTS_MAX).map(|index| format!("e{index}")).collect();
     let environments = names.iter().map(|name| (environment(name), [1; 16], "key".into())).collect();
     uninitialized_world()
         .when("root", bootstrap(BootstrapSpec { environments, root_token: [0; 32], keys: None }))
@@ -66,10 +66,10 @@ fn bootstrap_accepts_at_most_256_environments() {
 
 #[test]
 fn a_new_cluster_has_its_feature_level_before_any_member_has_announced_one() {
-    let founding = Box::new(bootstrap_spec(["production"], [0; 32]));
+    let spec = Box::new(bootstrap_spec(["production"], [0; 32]));
     let level = node_domain::operation::NEWEST_LEVEL;
     let world = uninitialized_world()
-        .when("nobody", Box::new(move |_| Command::FoundAtLevel { founding, level }))
+        .when("nobody", Box::new(move |_| Command::FoundAtLevel { founding: spec, level }))
         .by("holdfast")
         .then_is_done();
     assert_eq!(world.state.members().level(), level);

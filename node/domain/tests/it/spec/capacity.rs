@@ -75,7 +75,7 @@ const CAPACITY_FIXTURES: &[CapacityFixture] = &[
     },
 ];
 
-fn turnovers() -> impl Iterator<Item = &'static CapacityFixture> {
+fn capacity_fixtures() -> impl Iterator<Item = &'static CapacityFixture> {
     let areas = [
         CAPACITY_FIXTURES,
         acl::CAPACITY_FIXTURES,
@@ -101,7 +101,7 @@ fn turnovers() -> impl Iterator<Item = &'static CapacityFixture> {
     areas.into_iter().flatten()
 }
 
-fn fullest(world: &World, name: &str) -> Usage {
+fn highest_usage(world: &World, name: &str) -> Usage {
     usage(caps().find(|cap| cap.name == name).unwrap(), &world.state, world.now).remove(0)
 }
 
@@ -113,8 +113,8 @@ impl CapacityFixture {
         let mut world = empty.clone();
         (self.create)(&mut world, 1);
         let rounds = self.caps.iter().map(|name| {
-            let Usage { cap, used, .. } = fullest(&world, name);
-            let step = used - fullest(&empty, name).used;
+            let Usage { cap, used, .. } = highest_usage(&world, name);
+            let step = used - highest_usage(&empty, name).used;
             let reserve = cap.max / 4;
             (cap.max + reserve.min(RESERVE_MAX * step)).checked_div(step).expect("the gauge rises") + 1
         });
@@ -124,13 +124,15 @@ impl CapacityFixture {
             (self.create)(&mut world, number);
             (self.delete)(&mut world, number);
         }
-        self.caps.iter().for_each(|name| assert_eq!(fullest(&world, name).used, fullest(&empty, name).used, "{name}"));
+        self.caps
+            .iter()
+            .for_each(|name| assert_eq!(highest_usage(&world, name).used, highest_usage(&empty, name).used, "{name}"));
 
-        let Usage { cap, used, .. } = fullest(&empty, self.caps[0]);
+        let Usage { cap, used, .. } = highest_usage(&empty, self.caps[0]);
         if cap.max <= filled_max && !NOT_FILLED.contains(&cap.name) {
             for (number, used) in (1..).zip(used + 1..=cap.max) {
                 (self.create)(&mut empty, number);
-                let found = fullest(&empty, cap.name);
+                let found = highest_usage(&empty, cap.name);
                 assert_eq!((found.used, found.severity().is_some()), (used, used * 100 / cap.max >= 80));
             }
         }
@@ -139,7 +141,7 @@ impl CapacityFixture {
 
 /// Runs each check in a thread named after its cap, so that a panic identifies the cap.
 fn check_all(rounds_max: usize, filled_max: usize, is_selected: fn(&str) -> bool) {
-    let failed = turnovers().filter(|turnover| is_selected(turnover.caps[0])).filter_map(|turnover| {
+    let failed = capacity_fixtures().filter(|turnover| is_selected(turnover.caps[0])).filter_map(|turnover| {
         let thread = std::thread::Builder::new().name(turnover.caps[0].to_owned());
         thread.spawn(move || turnover.check(rounds_max, filled_max)).unwrap().join().is_err().then_some(turnover.caps[0])
     });
@@ -148,7 +150,7 @@ fn check_all(rounds_max: usize, filled_max: usize, is_selected: fn(&str) -> bool
 
 #[test]
 fn every_cap_has_a_turnover() {
-    let covered: BTreeSet<_> = turnovers().flat_map(|turnover| turnover.caps).copied().chain(PERMANENT).collect();
+    let covered: BTreeSet<_> = capacity_fixtures().flat_map(|turnover| turnover.caps).copied().chain(PERMANENT).collect();
     assert_eq!(covered, caps().map(|cap| cap.name).collect::<BTreeSet<_>>());
 }
 

@@ -98,11 +98,11 @@ fn all_conditions_of_a_rule_must_hold() {
 
 #[test]
 fn conditions_also_apply_to_listing() {
-    let inside = || within(&["10.0.0.0/8"]);
+    let office_network = || within(&["10.0.0.0/8"]);
     given([
-        granted_when("ana", "list", "db/*", inside()),
+        granted_when("ana", "list", "db/*", office_network()),
         granted("bob", "list", "*"),
-        denied_when("bob", "list", "db/*", inside()),
+        denied_when("bob", "list", "db/*", office_network()),
     ])
     .and(calling_from(Some("10.0.0.1")))
     .when("ana", list(""))
@@ -135,47 +135,63 @@ fn a_token_bound_to_environments_cannot_access_others_or_the_system() {
     let token = world.state.token_by_accessor(&world.accessor("ana")).unwrap().clone();
     let bound = Token { terms: TokenLimits { environments: vec![environment("staging")], ..TokenLimits::default() }, ..token };
     let context = node_domain::policy::AccessContext::at(&bound, world.now);
-    let ask = |place: Option<&str>| {
-        let place = place.map(environment);
-        let permit = world.state.authorize(&context, node_domain::policy::Capability::List, place.as_ref(), "a".to_owned());
+    let request_in = |environment_name: Option<&str>| {
+        let environment_name = environment_name.map(environment);
+        let permit =
+            world.state.authorize(&context, node_domain::policy::Capability::List, environment_name.as_ref(), "a".to_owned());
         permit.map(|permit| permit.subject).map_err(|rejection| rejection.to_string())
     };
-    assert_eq!(ask(Some("staging")), Ok("a".into()));
-    assert_eq!(ask(Some("production")).unwrap_err(), "ana may not list a in production: the token is valid in staging only");
-    assert_eq!(ask(None).unwrap_err(), "ana may not list a in the system: the token is valid in staging only");
-    let listing = |place: &str| world.state.authorize_listing(&context, &environment(place), String::new()).is_ok();
+    assert_eq!(request_in(Some("staging")), Ok("a".into()));
+    assert_eq!(
+        request_in(Some("production")).unwrap_err(),
+        "ana may not list a in production: the token is valid in staging only"
+    );
+    assert_eq!(request_in(None).unwrap_err(), "ana may not list a in the system: the token is valid in staging only");
+    let listing =
+        |environment_name: &str| world.state.authorize_listing(&context, &environment(environment_name), String::new()).is_ok();
     assert!(listing("staging") && !listing("production"));
-    let shows = |place: &str| world.state.list_filter(&context, &environment(place)).allows("a");
-    assert!(shows("staging") && !shows("production"));
+    let is_listed_in = |environment_name: &str| world.state.list_filter(&context, &environment(environment_name)).allows("a");
+    assert!(is_listed_in("staging") && !is_listed_in("production"));
 }
 
 /// Monday, 23 November 2026, 00:00 UTC.
 const MONDAY_US: u64 = 1_795_392_000_000_000;
 
-fn at(day: u64, hour: u64, minute: u64) -> ClockTime {
+fn clock_time(day: u64, hour: u64, minute: u64) -> ClockTime {
     ClockTime(MONDAY_US + ((day * 24 + hour) * 60 + minute) * 60_000_000)
 }
 
 #[test]
 fn hours_are_days_and_a_window_in_utc() {
     let office = Hours::parse("mon-fri/08:00-18:00").unwrap();
-    assert!(office.contains(at(0, 8, 0)) && office.contains(at(4, 17, 59)));
-    assert!(!office.contains(at(0, 7, 59)) && !office.contains(at(0, 18, 0)) && !office.contains(at(5, 12, 0)));
+    assert!(office.contains(clock_time(0, 8, 0)) && office.contains(clock_time(4, 17, 59)));
+    assert!(
+        !office.contains(clock_time(0, 7, 59))
+            && !office.contains(clock_time(0, 18, 0))
+            && !office.contains(clock_time(5, 12, 0))
+    );
 }
 
 #[test]
 fn a_window_past_midnight_belongs_to_the_day_it_starts() {
     let night = Hours::parse("fri/22:00-06:00").unwrap();
-    assert!(night.contains(at(4, 22, 0)) && night.contains(at(5, 5, 59)));
-    assert!(!night.contains(at(5, 6, 0)) && !night.contains(at(5, 22, 0)) && !night.contains(at(4, 5, 0)));
+    assert!(night.contains(clock_time(4, 22, 0)) && night.contains(clock_time(5, 5, 59)));
+    assert!(
+        !night.contains(clock_time(5, 6, 0)) && !night.contains(clock_time(5, 22, 0)) && !night.contains(clock_time(4, 5, 0))
+    );
     let sunday = Hours::parse("sun/22:00-06:00").unwrap();
-    assert!(sunday.contains(at(7, 5, 0)), "the window wraps around the end of the week");
+    assert!(sunday.contains(clock_time(7, 5, 0)), "the window wraps around the end of the week");
 }
 
 #[test]
 fn a_window_with_equal_start_and_end_lasts_24_hours() {
     let day = Hours::parse("tue/08:00-08:00").unwrap();
-    assert!(day.contains(at(1, 8, 0)) && day.contains(at(2, 7, 59)) && !day.contains(at(1, 7, 59)) && !day.contains(at(2, 8, 0)));
+    assert!(
+        day.contains(clock_time(1, 8, 0))
+            && day.contains(clock_time(2, 7, 59))
+            && !day.contains(clock_time(1, 7, 59))
+            && !day.contains(clock_time(2, 8, 0))
+    );
 }
 
 #[test]

@@ -6,19 +6,19 @@ use node_domain::secret::{MetadataPatch, SecretType};
 #[test]
 fn a_copy_takes_the_newest_value_and_its_metadata() {
     let about = MetadataPatch { tags: Some(vec!["db".into()]), max_versions: Some(3), ..of_type(SecretType::Token) };
-    let asked = given([added("a", 1), done(put_about("a", about))])
+    let outcome = given([added("a", 1), done(put_about("a", about))])
         .when("root", copy("a", "b"))
         .then_writes(1)
         .that_expires_in(Some(30 * DAY_MS))
         .then_records(["secret.read production a v2 done", "secret.copy production b v1 done"]);
-    let source = asked.world.secret("a");
-    let copied = asked.world.secret("b");
+    let source = outcome.world.secret("a");
+    let copied = outcome.world.secret("b");
     assert_eq!(copied.versions[0].seal, source.versions[1].seal);
     assert_eq!((&copied.about.tags, copied.about.kind), (&source.about.tags, SecretType::Token));
     assert_eq!(copied.about.max_versions, 0, "how many versions are kept is not copied");
     assert_ne!(copied.id, source.id);
-    assert_eq!(copied.id.0, asked.world.state.revision().0, "the copy is named by its own record, not by that of the read");
-    asked.when("root", read("b")).then_reads(["new value"]).when("root", read("a")).then_reads(["new value"]);
+    assert_eq!(copied.id.0, outcome.world.state.revision().0, "the copy is named by its own record, not by that of the read");
+    outcome.when("root", read("b")).then_reads(["new value"]).when("root", read("a")).then_reads(["new value"]);
 }
 
 #[test]
@@ -95,11 +95,11 @@ fn a_copy_needs_read_on_the_source_and_create_or_update_on_the_target() {
 fn a_move_takes_all_versions_and_leaves_nothing_to_read_behind() {
     let world = given([added("a", 1), added("a", 2), done(delete("a"))]);
     let before = world.secret("a");
-    let asked = world.when("root", rename("a", "b")).then_versions([2]).then_records(["secret.move production a done"]);
-    let after = asked.world.secret("b");
+    let outcome = world.when("root", rename("a", "b")).then_versions([2]).then_records(["secret.move production a done"]);
+    let after = outcome.world.secret("b");
     assert_eq!((after.id, &after.versions, &after.about), (before.id, &before.versions, &before.about));
     assert!(after.updated > before.updated);
-    asked.when("root", history("a")).then_refuses("secret a does not exist").when("root", put("a")).then_writes(3);
+    outcome.when("root", history("a")).then_refuses("secret a does not exist").when("root", put("a")).then_writes(3);
 }
 
 #[test]

@@ -39,7 +39,9 @@ fn every_record_has_the_stated_effect_and_a_restore_hides_no_change_of_access() 
 }
 
 fn wrong_effect(event: &Event, before: &State, after: &State) -> Option<&'static str> {
-    let secrets = |state: &State| state.environments().flat_map(|home| home.secrets.values().cloned()).collect::<Vec<_>>();
+    let secrets = |state: &State| {
+        state.environments().flat_map(|environment_state| environment_state.secrets.values().cloned()).collect::<Vec<_>>()
+    };
     // `audit totals` counts the records that name a secret.
     let effect = event.operation().effect();
     let names_secret = event.audit_target().secret > 0;

@@ -13,7 +13,7 @@ use node_domain::state::StateRow;
 use node_domain::{Command, limits};
 use proto_record::codec::{self, Kind};
 
-fn upgraded() -> Fact {
+fn at_deletion_level() -> Fact {
     members::at_feature_level(LIFECYCLE_LEVEL)
 }
 
@@ -29,11 +29,11 @@ fn recreate(version: u32) -> Request {
 
 #[test]
 fn an_environment_is_deleted_once_every_version_is_destroyed() {
-    let world = given([upgraded(), added("a", 1), added("a", 2), done(rename("a", "b"))]);
+    let world = given([at_deletion_level(), added("a", 1), added("a", 2), done(rename("a", "b"))]);
     let world = world.when("root", delete_environment(HOME)).then_fails_with("in use by secrets (b)").and(done(destroy("b")));
     let world = world.when("root", delete_environment(HOME)).then_fails_with("deleted secrets that are not destroyed (b)");
-    let asked = world.and(done(destroy_those("b", these(&[1])))).when("root", delete_environment(HOME));
-    asked
+    let outcome = world.and(done(destroy_those("b", these(&[1])))).when("root", delete_environment(HOME));
+    outcome
         .then_records(["environment.delete production - done"])
         .when("root", read("b"))
         .then_refuses("environment production does not exist");
@@ -41,16 +41,20 @@ fn an_environment_is_deleted_once_every_version_is_destroyed() {
 
 #[test]
 fn a_refusal_names_only_what_the_caller_may_list() {
-    given([upgraded(), added("a", 1), added("b", 1), granted("ana", "environments", "*"), granted("ana", "list", "b")])
+    given([at_deletion_level(), added("a", 1), added("b", 1), granted("ana", "environments", "*"), granted("ana", "list", "b")])
         .when("ana", delete_environment(HOME))
         .then_fails_with("in use by secrets (b)");
 }
 
 #[test]
 fn nothing_that_a_lagging_node_encrypted_for_the_old_environment_enters_the_new_one() {
-    let mut world = given([upgraded()]);
+    let mut world = given([at_deletion_level()]);
     let sealed = world.seal("late");
-    let environments = world.state.environments().map(|home| (home.metadata.name.clone(), home.metadata.keys.clone())).collect();
+    let environments = world
+        .state
+        .environments()
+        .map(|environment_state| (environment_state.metadata.name.clone(), environment_state.metadata.keys.clone()))
+        .collect();
     let wrapped = WrappedKeys { environments, system: Vec::new() };
     let world = world.and(done(delete_environment(HOME))).when("root", create_environment(HOME)).then_fails_with("try again");
     let world = world.and(done(recreate(2))).when("root", put_sealed("a", |_| sealed)).then_fails_with("does not have");
@@ -62,7 +66,7 @@ fn nothing_that_a_lagging_node_encrypted_for_the_old_environment_enters_the_new_
 
 #[test]
 fn deleting_an_environment_at_the_limit_allows_a_new_one() {
-    let mut world = given([upgraded()]);
+    let mut world = given([at_deletion_level()]);
     for at in 2..limits::ENVIRONMENTS_MAX {
         world = world.when_unchecked("root", create_environment(format!("e{at}").leak()));
     }
@@ -77,11 +81,13 @@ fn a_deletion_bypasses_no_other_control() {
     for (request, why) in
         [(keys::seal(HOME), "is sealed"), (strict, "the approvals"), (list_environments(), "would lead to staging")]
     {
-        given([upgraded(), granted("ana", "environments", HOME), done(request)])
+        given([at_deletion_level(), granted("ana", "environments", HOME), done(request)])
             .when("ana", delete_environment(HOME))
             .then_fails_with(why);
     }
-    given([upgraded(), done(create_environment("vault"))]).when("root", delete_environment("vault")).then_fails_with("Vault API");
+    given([at_deletion_level(), done(create_environment("vault"))])
+        .when("root", delete_environment("vault"))
+        .then_fails_with("Vault API");
     given([members::at_feature_level(LIFECYCLE_LEVEL - 1)])
         .when("root", delete_environment(HOME))
         .then_fails_with("feature level");
@@ -95,18 +101,18 @@ fn no_operation_leaves_something_for_the_next_environment_of_that_name() {
     let full = matrix::full_world().without_invariant_checks();
     for operation in Operation::ALL.iter().copied() {
         let (Sample::Asked(request) | Sample::Itself(request)) = sample(operation) else { continue };
-        let mut world = full.clone().when("root", request).and(upgraded());
+        let mut world = full.clone().when("root", request).and(at_deletion_level());
         let secrets = world.state.environment(&environment(HOME)).unwrap().secrets.clone();
         for path in secrets.keys().cloned() {
             let destroy = Command::Destroy { environment: environment(HOME), path, versions: Selection::All };
             world = world.when("root", Box::new(|_| destroy)).world;
         }
-        let asked = world.when("root", delete_environment(HOME));
-        if asked.answer.is_ok() {
+        let outcome = world.when("root", delete_environment(HOME));
+        if outcome.answer.is_ok() {
             deletions += 1;
-            assert_eq!(asked.world.state.check_digest(), Ok(()), "{operation:?}");
+            assert_eq!(outcome.world.state.check_digest(), Ok(()), "{operation:?}");
             let named =
-                asked.world.state.rows().filter(|row| contains_bytes(&codec::encode(Kind::StateRow, row), b"\x0aproduction"));
+                outcome.world.state.rows().filter(|row| contains_bytes(&codec::encode(Kind::StateRow, row), b"\x0aproduction"));
             leftovers.extend(named.filter(|row| !may_remain(row)).map(|row| format!("{operation:?}: {row:?}")));
         }
     }

@@ -5,16 +5,16 @@ use node_domain::{Command, Event, limits};
 
 #[test]
 fn an_environment_is_created_with_its_first_key() {
-    let asked = given([]).when("root", create_environment("qa")).then_records(["environment.create qa - done"]);
-    let created = asked.world.state.environment(&environment("qa")).unwrap();
+    let outcome = given([]).when("root", create_environment("qa")).then_records(["environment.create qa - done"]);
+    let created = outcome.world.state.environment(&environment("qa")).unwrap();
     assert_eq!(created.metadata.keys.iter().map(|(version, _)| *version).collect::<Vec<_>>(), [1]);
     assert!(created.secrets.is_empty());
-    let Event::EnvironmentCreated { wrapped_key, key_digest, .. } = &asked.decision.events[0] else {
+    let Event::EnvironmentCreated { wrapped_key, key_digest, .. } = &outcome.decision.events[0] else {
         panic!("expected EnvironmentCreated")
     };
     assert_eq!(created.metadata.keys[0].1, wrapped_key, "the state has the key");
     assert_eq!(*key_digest, *blake3::hash(wrapped_key).as_bytes(), "the journal has its digest");
-    asked.when("root", put_in("qa", "a")).then_writes(1);
+    outcome.when("root", put_in("qa", "a")).then_writes(1);
 }
 
 #[test]

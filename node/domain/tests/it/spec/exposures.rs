@@ -22,13 +22,13 @@ use proto_record::codec::{self, Kind};
 
 pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     let sample = match operation {
-        Operation::ExposureOpen => Sample::SideEffectOf(Box::new(given([added("live", 1)])), leak("live")),
+        Operation::ExposureOpen => Sample::SideEffectOf(Box::new(given([added("live", 1)])), report_leak("live")),
         Operation::ExposureIndex => {
             Sample::Itself(system_command(ExposuresSystemCommand::Advance { through: Revision(1), is_unread: false }))
         }
         Operation::ExposureReport => Sample::Asked(report(Vec::new())),
         Operation::ExposureSignOff => Sample::Asked(Box::new(|world| {
-            world.establish_all([leak("live")]);
+            world.establish_all([report_leak("live")]);
             sign_off("live", "it is public")(world)
         })),
         Operation::AccountSignOff => Sample::Asked(Box::new(|world| {
@@ -42,29 +42,29 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
     Some((sample, Vec::new()))
 }
 
-fn upgraded() -> Fact {
+fn at_exposures_level() -> Fact {
     members::at_feature_level(MAINTENANCE_LEVEL)
 }
 
 fn ask(command: AreaCommand) -> Request {
     Box::new(|world| {
-        upgraded()(world);
+        at_exposures_level()(world);
         Command::Area(Box::new(command))
     })
 }
 
 fn system_command(step: ExposuresSystemCommand) -> Request {
     Box::new(|world| {
-        upgraded()(world);
+        at_exposures_level()(world);
         Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Exposures(step))))
     })
 }
 
-fn leak(at: &'static str) -> Request {
+fn report_leak(secret_path: &'static str) -> Request {
     Box::new(move |world| {
         let environment = environment("production");
-        let version = world.secret(at).newest;
-        ask(AreaCommand::Scan(ScanCommand::RecordLeak { environment, path: path(at), version, is_current: true }))(world)
+        let version = world.secret(secret_path).newest;
+        ask(AreaCommand::Scan(ScanCommand::RecordLeak { environment, path: path(secret_path), version, is_current: true }))(world)
     })
 }
 
@@ -72,19 +72,19 @@ fn report(versions: Vec<(VersionId, Access)>) -> Request {
     ask(AreaCommand::Exposures(ExposuresCommand::Report { cause: ExposureCause::Compromised(principal("ana")), versions }))
 }
 
-fn sign_off(at: &str, reason: &str) -> Request {
+fn sign_off(secret_path: &str, reason: &str) -> Request {
     let environment = environment("production");
-    let path = path(at);
+    let path = path(secret_path);
     let reason = reason.to_owned();
     ask(AreaCommand::Exposures(ExposuresCommand::SignOff { environment, path, version: None, causes: Vec::new(), reason }))
 }
 
-fn first_version(world: &World, at: &str) -> VersionId {
-    VersionId { secret: world.secret(at).id, number: 1 }
+fn first_version(world: &World, secret_path: &str) -> VersionId {
+    VersionId { secret: world.secret(secret_path).id, number: 1 }
 }
 
 /// The paths of the open exposures.
-fn open(world: &World) -> String {
+fn open_exposure_paths(world: &World) -> String {
     let all = node_domain::state::ExposureView::unrestricted(&world.state).list(|_| true);
     all.iter()
         .filter(|exposed| exposed.is_open())
@@ -95,24 +95,25 @@ fn open(world: &World) -> String {
 
 #[test]
 fn withdrawing_the_exposure_of_a_comparison_keeps_other_versions_and_causes() {
-    let world = given([upgraded(), added("compared", 1), added("leaked", 1), added("read", 1), done(leak("leaked"))]);
-    let [compared, leaked, read] = ["compared", "leaked", "read"].map(|at| first_version(&world, at));
+    let world =
+        given([at_exposures_level(), added("compared", 1), added("leaked", 1), added("read", 1), done(report_leak("leaked"))]);
+    let [compared, leaked, read] = ["compared", "leaked", "read"].map(|secret_path| first_version(&world, secret_path));
     let versions = [compared, leaked, read].map(|version| (version, Access::Read)).into();
     let opened = ExposuresEvent::Opened { cause: ExposureCause::Leaver(principal("ana")), versions };
     let world = world.recorded(vec![Event::Area(AreaEvent::Exposures(opened))]);
     let withdraw =
         || system_command(ExposuresSystemCommand::Withdraw { leaver: principal("ana"), versions: vec![compared, leaked] });
     assert!(world.clone().when("nobody", withdraw()).answer.is_err(), "older members cannot decode the record");
-    assert!(open(&world).contains("compared"));
+    assert!(open_exposure_paths(&world).contains("compared"));
     let world = world.and(members::at_feature_level(node_domain::operation::COMPARISONS_LEVEL)).and(done(withdraw()));
-    let open = open(&world);
+    let open = open_exposure_paths(&world);
     assert_eq!(["compared", "leaked", "read"].map(|at| open.contains(at)), [false, true, true]);
 }
 
 #[test]
 fn a_value_that_a_leaver_knows_is_queued_for_rotation_during_a_grace_period() {
-    let world = given([upgraded(), added("a", 1), rotation::daily("a"), done(rotation::begin("a", "new"))]);
-    let known = |world: World, number| {
+    let world = given([at_exposures_level(), added("a", 1), rotation::daily("a"), done(rotation::begin("a", "new"))]);
+    let record_known_version = |world: World, number| {
         let versions = vec![(VersionId { secret: world.secret("a").id, number }, Access::Read)];
         let opened = ExposuresEvent::Opened { cause: ExposureCause::Leaver(principal("ana")), versions };
         world.recorded(vec![Event::Area(AreaEvent::Exposures(opened))])
@@ -126,17 +127,17 @@ fn a_value_that_a_leaver_knows_is_queued_for_rotation_during_a_grace_period() {
             is_emergency: false,
         })
     };
-    let world = known(world, 1).when("root", rotate()).then_fails_with("grace period");
-    let world = known(world, 2).when("root", rotate()).then_is_done();
+    let world = record_known_version(world, 1).when("root", rotate()).then_fails_with("grace period");
+    let world = record_known_version(world, 2).when("root", rotate()).then_is_done();
     let world = world.and(done(rotation::step("a", RunStep::Ended)));
     assert!(world.state.rotation().environment(&environment("production")).queued.contains_key(&world.secret("a").id));
 }
 
 #[test]
 fn an_exposure_follows_its_value() {
-    let mut world = given([upgraded(), added("a", 1), done(copy("a", "early"))]);
+    let mut world = given([at_exposures_level(), added("a", 1), done(copy("a", "early"))]);
     let steps = [
-        (leak("a"), "a early"),
+        (report_leak("a"), "a early"),
         (put("a"), "early"),
         (rename("early", "moved"), "moved"),
         (rollback("a", 1), "a moved"),
@@ -144,21 +145,21 @@ fn an_exposure_follows_its_value() {
         (undelete("a"), "a moved"),
         (sign_off("moved", "it is public"), "a"),
         (copy("moved", "late"), "a late"),
-        (leak("a"), "a moved late"),
+        (report_leak("a"), "a moved late"),
     ];
     for (request, expected) in steps {
         world = world.when("root", request).then_is_done();
-        assert_eq!(open(&world), expected);
+        assert_eq!(open_exposure_paths(&world), expected);
     }
 }
 
 #[test]
 fn a_read_of_a_version_that_is_no_longer_kept_exposes_its_copy() {
-    let mut world = given([upgraded(), added("a", 1), done(copy("a", "b"))]);
+    let mut world = given([at_exposures_level(), added("a", 1), done(copy("a", "b"))]);
     world.establish_all((0..12).map(|_| put("a")));
     assert!(world.secret("a").version(1).is_none());
     let read = vec![(first_version(&world, "a"), Access::Read)];
-    assert_eq!(open(&world.when("root", report(read)).then_is_done()), "b");
+    assert_eq!(open_exposure_paths(&world.when("root", report(read)).then_is_done()), "b");
 }
 
 #[test]
@@ -167,20 +168,20 @@ fn a_report_needs_update_and_a_sign_off_needs_governance_a_reason_and_another_pe
     world.rule("auditor", None, "audit", "*", false);
     let read = vec![(first_version(&world, "a"), Access::Read)];
     let world = world.when("auditor", report(read.clone())).then_is_done();
-    assert_eq!(open(&world), "");
+    assert_eq!(open_exposure_paths(&world), "");
     let mut world = world.when("root", report(read)).then_is_done();
     for (who, reason, why) in [("ben", "ok", "may not"), ("ana", "ok", "another person"), ("root", " ", "needs a reason")] {
-        let asked = world.when(who, sign_off("a", reason));
-        assert!(asked.rejection().to_string().contains(why), "{}", asked.rejection());
-        world = asked.world;
+        let outcome = world.when(who, sign_off("a", reason));
+        assert!(outcome.rejection().to_string().contains(why), "{}", outcome.rejection());
+        world = outcome.world;
     }
-    assert_eq!(open(&world), "a");
+    assert_eq!(open_exposure_paths(&world), "a");
 }
 
 #[test]
 fn a_leaver_from_before_the_upgrade_is_found_in_the_archive_and_forgotten_when_they_return() {
     let mut world = given([added("a", 1), done(put_policy("all", vec![rule("read", "*")])), done(create_user("ana", &["all"]))]);
-    world = world.and(logged_in("ana")).and(by("ana", read("a"))).and(done(disable("ana"))).and(upgraded());
+    world = world.and(logged_in("ana")).and(by("ana", read("a"))).and(done(disable("ana"))).and(at_exposures_level());
     let (leaver, left) = world.state.areas().exposures.pending().map(|(name, left)| (name.clone(), left)).next().unwrap();
     let facts = vec![exposures::Fact::Known(first_version(&world, "a"), leaver.clone(), Access::Read)];
     for step in [
@@ -192,15 +193,15 @@ fn a_leaver_from_before_the_upgrade_is_found_in_the_archive_and_forgotten_when_t
         assert!(world.state.exposure_gap().is_some());
         world = world.when("root", system_command(step)).then_is_done();
     }
-    assert_eq!((open(&world).as_str(), world.state.exposure_gap()), ("a", None));
+    assert_eq!((open_exposure_paths(&world).as_str(), world.state.exposure_gap()), ("a", None));
     let enable = identity(IdentityCommand::EnableUser { name: IdentityName::parse("ana").unwrap() });
-    assert_eq!(open(&world.when("root", enable).then_is_done()), "");
+    assert_eq!(open_exposure_paths(&world.when("root", enable).then_is_done()), "");
 }
 
 #[test]
 fn a_leaver_is_searched_again_when_the_archive_shows_a_token_with_another_name() {
     let mut world = given([added("a", 1), done(put_policy("all", vec![rule("read", "*")])), done(create_user("ana", &["all"]))]);
-    world = world.and(done(disable("ana"))).and(upgraded());
+    world = world.and(done(disable("ana"))).and(at_exposures_level());
     let left = world.state.areas().exposures.pending().next().unwrap().1;
     let searched = || ExposuresSystemCommand::Found { leaver: principal("ana"), left, versions: Vec::new(), is_last: true };
     let facts = vec![exposures::Fact::TokenCreated { creator: principal("ana"), name: principal("script") }];
@@ -217,7 +218,7 @@ fn a_program_with_a_token_name_per_job_does_not_displace_the_names_of_other_crea
     let created = |creator, name: &str| exposures::Fact::TokenCreated { creator: principal(creator), name: principal(name) };
     let jobs = (0..=exposures::HOLDERS_MAX / 8).map(|job| created("machine/ci", &format!("job-{job}")));
     let facts: Vec<_> = jobs.chain([created("ana", "script")]).collect();
-    let mut world = given([upgraded()]).without_invariant_checks();
+    let mut world = given([at_exposures_level()]).without_invariant_checks();
     let batches = facts.chunks(exposures::BATCH_SIZE);
     world.establish_all(
         batches.map(|batch| system_command(ExposuresSystemCommand::Note { facts: batch.to_vec(), archived: None })),
@@ -229,7 +230,7 @@ fn a_program_with_a_token_name_per_job_does_not_displace_the_names_of_other_crea
 
 #[test]
 fn many_readers_are_collapsed_into_a_group_and_rows_are_pruned_with_their_value() {
-    let world = given([added("a", 1), done(leak("a"))]);
+    let world = given([added("a", 1), done(report_leak("a"))]);
     let version = first_version(&world, "a");
     let facts = (0..500).map(|job| exposures::Fact::Known(version, principal(&format!("jwt/ci/{job}")), Access::Read)).collect();
     let prune = || system_command(ExposuresSystemCommand::Prune { secrets: vec![version.secret] });
@@ -247,16 +248,16 @@ fn many_readers_are_collapsed_into_a_group_and_rows_are_pruned_with_their_value(
 #[test]
 fn a_sign_off_finishes_the_clean_up_of_a_grant() {
     let world = break_glass::expose_by_grant(given([added("a", 1)]), "a");
-    assert_eq!((open(&world).as_str(), break_glass::activity(&world).unresolved.len()), ("a", 1));
+    assert_eq!((open_exposure_paths(&world).as_str(), break_glass::activity(&world).unresolved.len()), ("a", 1));
     let world = world.and(done(sign_off("a", "it is public"))).and(break_glass::due_steps_done());
-    assert_eq!((open(&world).as_str(), break_glass::activity(&world).unresolved.len()), ("", 0));
+    assert_eq!((open_exposure_paths(&world).as_str(), break_glass::activity(&world).unresolved.len()), ("", 0));
 }
 
 #[test]
 fn a_rollback_after_the_clean_up_of_a_grant_is_exposed_again() {
     let world = break_glass::expose_by_grant(given([added("a", 1)]), "a").and(done(put("a"))).and(break_glass::due_steps_done());
-    assert_eq!(open(&world), "");
-    assert_eq!(open(&world.and(done(rollback("a", 1)))), "a");
+    assert_eq!(open_exposure_paths(&world), "");
+    assert_eq!(open_exposure_paths(&world.and(done(rollback("a", 1)))), "a");
 }
 
 fn all_fingerprints() -> Vec<Fingerprints> {
@@ -289,7 +290,7 @@ fn events_and_rows_keep_their_bytes() {
     let ana = || principal("ana");
     let secret = SecretId(7);
     let record = Revision(9);
-    let at = Stamp(5);
+    let stamp = Stamp(5);
     let version = VersionId { secret, number: 2 };
     let value = ValueId { secret, fingerprint: [3; 16] };
     let causes = vec![C::Leak, C::BreakGlass(4), C::Compromised(ana()), C::Leaver(ana())];
@@ -308,15 +309,15 @@ fn events_and_rows_keep_their_bytes() {
         E::Withdrawn { leaver: ana(), versions: vec![VersionId { secret, number: 2 }] },
     ];
     let rows = [
-        R::Exposed((value, C::Leak), Exposure { access: Access::Read, since: at, record }),
-        R::SignedOff((value, C::Leak), SignOff { by: ana(), reason: "r".into(), at, record }),
+        R::Exposed((value, C::Leak), Exposure { access: Access::Read, since: stamp, record }),
+        R::SignedOff((value, C::Leak), SignOff { by: ana(), reason: "r".into(), at: stamp, record }),
         R::Holder((value, Holder::Group("/".into())), Access::Read),
         R::Holder((value, Holder::Named(ana())), Access::Read),
         R::Lineage(value, Lineage { origin: secret, first: 1, last: 2 }),
         R::Departure(ana(), Departure { record, is_searched: true }),
         R::Account((principal("ben"), ana())),
         R::Unread(record),
-        R::Progress(Progress { through: record, upgraded: Revision(8), since: at }),
+        R::Progress(Progress { through: record, upgraded: Revision(8), since: stamp }),
         R::TokenName(exposures::TokenName { creator: Holder::Named(ana()), name: Some(principal("ben")) }),
         R::Revocation(ValueId::forgotten(SecretId(1)), exposures::Revocation::Confirmed),
         R::Revocation(ValueId::forgotten(SecretId(2)), exposures::Revocation::Key("k".into())),

@@ -49,18 +49,18 @@ const BOBS_ACCESSOR: node_domain::ids::Accessor = node_domain::ids::Accessor([2;
 #[test]
 fn an_unauthenticated_request_leaves_one_record() {
     for (request, line) in EVERY_COMMAND {
-        let asked = given([added("a", 1)]).when("nobody", request()).then_is_not_authenticated();
-        assert_eq!(asked.lines(), [format!("{line} denied")]);
+        let outcome = given([added("a", 1)]).when("nobody", request()).then_is_not_authenticated();
+        assert_eq!(outcome.lines(), [format!("{line} denied")]);
     }
 }
 
 #[test]
 fn a_denied_request_leaves_one_record() {
     for (request, line) in EVERY_COMMAND {
-        let asked = given([granted("ana", "read", "zzz"), added("a", 1)]).when("ana", request());
-        assert!(asked.rejection().is_denial(), "{line}");
-        assert_eq!(asked.lines(), [format!("{line} denied")]);
-        asked.by("ana");
+        let outcome = given([granted("ana", "read", "zzz"), added("a", 1)]).when("ana", request());
+        assert!(outcome.rejection().is_denial(), "{line}");
+        assert_eq!(outcome.lines(), [format!("{line} denied")]);
+        outcome.by("ana");
     }
 }
 
@@ -88,14 +88,14 @@ fn journal_queries_and_cluster_requests_leave_a_record() {
 #[test]
 fn audit_permission_on_some_paths_does_not_allow_queries_about_principals() {
     use node_domain::operation::Operation::{AuditQuery, AuditSeen, AuditTotals};
-    let ask = |operation| -> Request { Box::new(move |_| Command::Audit { operation, subject: "app/build".into() }) };
+    let audit_request = |operation| -> Request { Box::new(move |_| Command::Audit { operation, subject: "app/build".into() }) };
     let world = given([granted("ana", "audit", "app/*"), granted("ana", "audit", "+")]);
     for operation in [AuditQuery, AuditSeen, AuditTotals] {
-        world.clone().when("ana", ask(operation)).then_denies("ana may not audit  in the system: no rule allows it");
+        world.clone().when("ana", audit_request(operation)).then_denies("ana may not audit  in the system: no rule allows it");
     }
     // The same applies to a caller who is denied every single name.
     let world = world.and(granted("ana", "audit", "*")).and(denied("ana", "audit", "+"));
-    world.when("ana", ask(AuditQuery)).then_denies("ana may not audit  in the system: policy of-ana denies +");
+    world.when("ana", audit_request(AuditQuery)).then_denies("ana may not audit  in the system: policy of-ana denies +");
 }
 
 #[test]
@@ -157,14 +157,14 @@ fn the_record_of_an_unauthenticated_request_has_a_bounded_size() {
     ];
     for who in ["nobody", "root"] {
         for command in commands.clone() {
-            let asked = given([]).when(who, Box::new(|_| command));
-            asked.rejection();
-            let leaf = asked.decision.leaf(0, Revision(1), &[0; 16], 1);
+            let outcome = given([]).when(who, Box::new(|_| command));
+            outcome.rejection();
+            let leaf = outcome.decision.leaf(0, Revision(1), &[0; 16], 1);
             assert!(
                 leaf.len() < 8 * limits::TEXT_BYTES_MAX,
                 "{} bytes for {:?}",
                 leaf.len(),
-                asked.decision.events[0].operation()
+                outcome.decision.events[0].operation()
             );
         }
     }
@@ -174,20 +174,20 @@ fn the_record_of_an_unauthenticated_request_has_a_bounded_size() {
 fn the_source_of_a_request_is_truncated_at_a_character_boundary() {
     let mut world = given([]);
     let source = format!("12/{}", "é".repeat(limits::SOURCE_BYTES_MAX));
-    let ask = RequestMeta { credential: None, request: [1; 16], fingerprint: 1, source, address: None };
+    let meta = RequestMeta { credential: None, request: [1; 16], fingerprint: 1, source, address: None };
     world.now = world.now.plus_ms(1);
-    let asked = world.decide(ask, Command::ListEnvironments).then_is_not_authenticated();
-    assert!(asked.decision.source.len() <= limits::SOURCE_BYTES_MAX);
-    assert!(asked.decision.source.ends_with('é'));
+    let outcome = world.decide(meta, Command::ListEnvironments).then_is_not_authenticated();
+    assert!(outcome.decision.source.len() <= limits::SOURCE_BYTES_MAX);
+    assert!(outcome.decision.source.ends_with('é'));
 }
 
 #[test]
 fn timestamps_increase_even_if_the_leaders_clock_goes_back() {
-    let asked = given([]).when("root", transact(vec![putting("a", None), putting("b", None), putting("c", None)]));
-    let before = asked.world.state.stamp();
-    let asked = asked.and(earlier_ms(3_600_000)).when("root", put("a"));
-    assert_eq!(asked.decision.stamp.0, before.0 + 1);
-    assert_eq!(asked.world.state.stamp(), asked.decision.stamp);
+    let outcome = given([]).when("root", transact(vec![putting("a", None), putting("b", None), putting("c", None)]));
+    let before = outcome.world.state.stamp();
+    let outcome = outcome.and(earlier_ms(3_600_000)).when("root", put("a"));
+    assert_eq!(outcome.decision.stamp.0, before.0 + 1);
+    assert_eq!(outcome.world.state.stamp(), outcome.decision.stamp);
 }
 
 #[test]

@@ -24,10 +24,10 @@ use world::HOME;
 const MINUTE_MS: u64 = 60_000;
 
 /// Raises all members to the feature level of leases, then sends the command.
-pub(crate) fn ask(asked: LeasesCommand) -> Request {
+pub(crate) fn ask(inner_command: LeasesCommand) -> Request {
     Box::new(move |world| {
         members::at_feature_level(LEASES_LEVEL)(world);
-        Command::Area(Box::new(AreaCommand::Leases(asked)))
+        Command::Area(Box::new(AreaCommand::Leases(inner_command)))
     })
 }
 
@@ -73,8 +73,8 @@ pub(crate) fn leased(is_created: bool, request: impl FnOnce(LeaseName) -> Comman
         if world.state.areas().leases.role(&environment(HOME), &role_name()).is_none() {
             with_role(None)(world);
         }
-        let asked = ask(create())(world);
-        world.establish(asked);
+        let outcome = ask(create())(world);
+        world.establish(outcome);
         let lease = newest(world).name;
         if is_created {
             world.establish(system_command(LeasesSystemCommand::Made { environment: environment(HOME), lease: lease.clone() }));
@@ -95,17 +95,17 @@ pub(crate) fn revoked(request: impl FnOnce(LeaseName) -> Command + 'static) -> R
     })
 }
 
-pub(crate) fn command(asked: LeasesCommand) -> Command {
-    Command::Area(Box::new(AreaCommand::Leases(asked)))
+pub(crate) fn command(inner_command: LeasesCommand) -> Command {
+    Command::Area(Box::new(AreaCommand::Leases(inner_command)))
 }
 
-pub(crate) fn system_command(asked: LeasesSystemCommand) -> Command {
-    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Leases(asked))))
+pub(crate) fn system_command(inner_command: LeasesSystemCommand) -> Command {
+    Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Leases(inner_command))))
 }
 
 /// A system command of the leader about the newest lease.
-fn for_newest_lease(asked: impl FnOnce(LeaseName) -> LeasesSystemCommand + 'static) -> Request {
-    Box::new(|world| system_command(asked(newest(world).name)))
+fn for_newest_lease(inner_command: impl FnOnce(LeaseName) -> LeasesSystemCommand + 'static) -> Request {
+    Box::new(|world| system_command(inner_command(newest(world).name)))
 }
 
 pub(super) fn confirm_created() -> Request {
@@ -139,7 +139,7 @@ pub(crate) fn revoke_those(which: LeaseSelector) -> Request {
     Box::new(|_| command(LeasesCommand::Revoke { environment: environment(HOME), which }))
 }
 
-fn forget_those(which: LeaseSelector) -> Request {
+fn forget_leases(which: LeaseSelector) -> Request {
     Box::new(|_| command(LeasesCommand::Forget { environment: environment(HOME), which }))
 }
 
@@ -154,7 +154,7 @@ pub(super) fn newest(world: &World) -> Lease {
     Lease::clone(leases.all().max_by_key(|lease| lease.begun).expect("there is a lease"))
 }
 
-fn count(world: &World) -> usize {
+fn lease_count(world: &World) -> usize {
     let leases = &world.state.areas().leases;
     assert_eq!(leases.count(), leases.all().count(), "every lease has a due time");
     leases.count()
@@ -163,14 +163,14 @@ fn count(world: &World) -> usize {
 #[test]
 fn reading_the_role_path_issues_credentials_that_are_journaled_before_the_user_is_created() {
     let world = given([with_role(None), granted("ana", "read", "creds/orders"), granted("bob", "read", "db/*")]);
-    let asked = world.when("bob", ask(create()));
-    let asked = asked.then_denies("bob may not read creds/orders in production: no rule allows it");
-    let asked = asked.when("ana", ask(create()));
-    let name = newest(&asked.world).name;
-    let world = asked.then_records([&format!("creds.create production {name} done")]).then_is_done();
+    let outcome = world.when("bob", ask(create()));
+    let outcome = outcome.then_denies("bob may not read creds/orders in production: no rule allows it");
+    let outcome = outcome.when("ana", ask(create()));
+    let name = newest(&outcome.world).name;
+    let world = outcome.then_records([&format!("creds.create production {name} done")]).then_is_done();
     assert_eq!(newest(&world).phase, Phase::Making);
-    let asked = world.when("nobody", confirm_created());
-    let world = asked.then_records([&format!("creds.made production {name} done")]).by("holdfast").then_is_done();
+    let outcome = world.when("nobody", confirm_created());
+    let world = outcome.then_records([&format!("creds.made production {name} done")]).by("holdfast").then_is_done();
     let lease = newest(&world);
     assert_eq!((lease.phase, lease.principal, lease.beginning.token), (Phase::Active, principal("ana"), world.accessor("ana")));
     assert_eq!(lease.beginning.expires, lease.begun.plus_ms(MINUTE_MS));
@@ -183,15 +183,15 @@ fn long_names_and_alter_statements_wait_for_all_members() {
             CredsRole { name: CredsRoleName::parse(name).unwrap(), rights_of: rights_of.into(), ..role(MINUTE_MS, MINUTE_MS) };
         ask(LeasesCommand::PutRole { environment: environment(HOME), role: Box::new(role) })
     };
-    let altering = |how: &str| format!("GRANT a TO \"{{{{name}}}}\"; ALTER ROLE \"{{{{name}}}}\" {how}");
+    let alter_role_statement = |how: &str| format!("GRANT a TO \"{{{{name}}}}\"; ALTER ROLE \"{{{{name}}}}\" {how}");
     let old = given([members::at_feature_level(ACL_LEVEL - 1)]);
     let new = old.clone().and(members::at_feature_level(ACL_LEVEL));
-    for (name, rights_of) in [("x".repeat(41), "reader".to_owned()), ("x".to_owned(), altering("SET role = a"))] {
+    for (name, rights_of) in [("x".repeat(41), "reader".to_owned()), ("x".to_owned(), alter_role_statement("SET role = a"))] {
         let refused = old.clone().when("root", put(&name, &rights_of)).rejection().to_string();
         assert!(refused.contains("let every node run this release first"), "{refused}");
         new.clone().when("root", put(&name, &rights_of)).then_is_done();
     }
-    let refused = new.when("root", put("x", &altering("RENAME TO kept"))).rejection().to_string();
+    let refused = new.when("root", put("x", &alter_role_statement("RENAME TO kept"))).rejection().to_string();
     assert!(refused.contains("each statement must begin with GRANT"), "{refused}");
 }
 
@@ -199,27 +199,27 @@ fn long_names_and_alter_statements_wait_for_all_members() {
 fn creating_a_role_requires_governance_and_read_access_to_the_admin_secret() {
     let world = given([added("db/admin", 1), granted("gus", "governance", "*")]);
     let world = world.when("root", rotation::ask(rotation::put_connection(Some("db/admin")))).then_is_done();
-    let asked = world.when("gus", ask(put_role()));
-    let asked = asked.then_denies("gus may not read db/admin in production: no rule allows it");
-    let world = asked.world.and(granted("gus", "read", "db/admin")).when("gus", ask(put_role())).then_is_done();
+    let outcome = world.when("gus", ask(put_role()));
+    let outcome = outcome.then_denies("gus may not read db/admin in production: no rule allows it");
+    let world = outcome.world.and(granted("gus", "read", "db/admin")).when("gus", ask(put_role())).then_is_done();
     let gone = node_domain::rotation::RotationCommand::DeleteConnection {
         environment: environment(HOME),
         name: ConnectionName::parse("orders-db").unwrap(),
     };
-    let asked = world.when("root", rotation::ask(gone));
-    asked.then_refuses("connection orders-db is at in use by the role orders for credentials, not unused");
+    let outcome = world.when("root", rotation::ask(gone));
+    outcome.then_refuses("connection orders-db is at in use by the role orders for credentials, not unused");
 }
 
 #[test]
 fn creating_the_connection_of_a_pending_role_requires_permission_for_that_role() {
     let connection = || rotation::ask(rotation::put_connection(None));
     let world = given([granted("ana", "governance", "creds/*"), granted("gus", "governance", "~databases/config/*")]);
-    let asked = world.when("ana", ask(put_role()));
-    let asked = asked.then_denies("ana may not governance orders-db in production: no rule allows it");
-    let world = asked.and(granted("ana", "governance", "~databases/config/orders-db"));
-    let asked = world.when("ana", ask(put_role())).then_is_done().when("gus", connection());
-    let asked = asked.then_denies("gus may not governance creds/orders in production: no rule allows it");
-    asked.when("ana", connection()).then_is_done();
+    let outcome = world.when("ana", ask(put_role()));
+    let outcome = outcome.then_denies("ana may not governance orders-db in production: no rule allows it");
+    let world = outcome.and(granted("ana", "governance", "~databases/config/orders-db"));
+    let outcome = world.when("ana", ask(put_role())).then_is_done().when("gus", connection());
+    let outcome = outcome.then_denies("gus may not governance creds/orders in production: no rule allows it");
+    outcome.when("ana", connection()).then_is_done();
 }
 
 #[test]
@@ -228,9 +228,9 @@ fn using_a_webhook_without_an_admin_secret_requires_governance_of_the_connection
     let world =
         world.and(granted("eve", "governance read update", "creds/*")).and(granted("eve", "governance read update", "eve/*"));
     let denied = "eve may not governance orders-db in production: no rule allows it";
-    let asked = world.when("eve", ask(put_role())).then_denies(denied);
-    let asked = asked.when("eve", rotation::ask(rotation::entry::of_user("eve/x", "admin"))).then_denies(denied);
-    let world = asked.and(granted("eve", "governance", "orders-db"));
+    let outcome = world.when("eve", ask(put_role())).then_denies(denied);
+    let outcome = outcome.when("eve", rotation::ask(rotation::entry::of_user("eve/x", "admin"))).then_denies(denied);
+    let world = outcome.and(granted("eve", "governance", "orders-db"));
     world.when("eve", ask(put_role())).then_is_done();
 }
 
@@ -240,24 +240,24 @@ fn redirecting_a_connection_with_leases_requires_read_access_to_its_admin_secret
     let world = given([added("db/admin", 1), done(rotation::ask(rotation::put_connection(Some("db/admin"))))]);
     let world = world.and(granted("gus", "governance", "*"));
     world.clone().when("gus", redirect()).then_is_done();
-    let asked = world.and(done(ask(put_role()))).when("gus", redirect());
-    let asked = asked.then_denies("gus may not read db/admin in production: no rule allows it");
-    asked.and(granted("gus", "read", "db/admin")).when("gus", redirect()).then_is_done();
+    let outcome = world.and(done(ask(put_role()))).when("gus", redirect());
+    let outcome = outcome.then_denies("gus may not read db/admin in production: no rule allows it");
+    outcome.and(granted("gus", "read", "db/admin")).when("gus", redirect()).then_is_done();
 }
 
 #[test]
 fn credentials_last_as_long_as_their_role_allows_and_renewals_do_not_go_beyond_that() {
-    let asked = given([with_role(None)]).when("root", ask(create_for_ms(4 * MINUTE_MS)));
-    let asked = asked.then_refuses("the TTL for credentials of orders must be 1 to 180 seconds, not 240");
-    let world = asked.when("root", ask(create())).when("nobody", confirm_created()).then_is_done();
+    let outcome = given([with_role(None)]).when("root", ask(create_for_ms(4 * MINUTE_MS)));
+    let outcome = outcome.then_refuses("the TTL for credentials of orders must be 1 to 180 seconds, not 240");
+    let world = outcome.when("root", ask(create())).when("nobody", confirm_created()).then_is_done();
     let begun = newest(&world).begun;
     let world = world.and(later_ms(MINUTE_MS / 2)).when("root", renew(0)).then_is_done();
     assert!(newest(&world).beginning.expires > begun.plus_ms(MINUTE_MS));
     let world = world.when("root", renew(DAY_MS)).then_is_done();
     assert_eq!(newest(&world).beginning.expires, begun.plus_ms(3 * MINUTE_MS));
     let name = newest(&world).name;
-    let asked = world.and(later_ms(3 * MINUTE_MS)).when("root", renew(0));
-    asked.then_refuses(&format!("lease {name} is at being revoked, not active"));
+    let outcome = world.and(later_ms(3 * MINUTE_MS)).when("root", renew(0));
+    outcome.then_refuses(&format!("lease {name} is at being revoked, not active"));
 }
 
 #[test]
@@ -265,12 +265,12 @@ fn a_lease_expires_only_with_its_ttl_or_its_token() {
     let world = given([with_role(None), granted("ana", "read", "creds/*")]);
     let world = world.when("ana", ask(create())).when("nobody", confirm_created()).then_is_done();
     let name = newest(&world).name;
-    let asked = world.when("nobody", expire()).then_refuses(&format!("lease {name} is at active, not over"));
-    let late = asked.world.clone().and(later_ms(MINUTE_MS)).when("nobody", expire()).then_is_done();
+    let outcome = world.when("nobody", expire()).then_refuses(&format!("lease {name} is at active, not over"));
+    let late = outcome.world.clone().and(later_ms(MINUTE_MS)).when("nobody", expire()).then_is_done();
     assert_eq!(newest(&late).phase, Phase::Ending);
-    let world = asked.when("root", revoke("ana")).when("nobody", expire()).then_is_done();
-    let asked = world.when("nobody", end()).then_records([&format!("lease.ended production {name} done")]);
-    assert_eq!(count(&asked.world), 0);
+    let world = outcome.when("root", revoke("ana")).when("nobody", expire()).then_is_done();
+    let outcome = world.when("nobody", end()).then_records([&format!("lease.ended production {name} done")]);
+    assert_eq!(lease_count(&outcome.world), 0);
 }
 
 #[test]
@@ -280,8 +280,8 @@ fn the_last_use_of_a_token_gives_no_credentials() {
     let hash = spec.hash;
     world.establish(Command::CreateToken(Box::new(TokenSpec { uses_max: 1, ..spec })));
     world.use_token("ana", hash);
-    let asked = world.when("ana", ask(create()));
-    asked.then_refuses(
+    let outcome = world.when("ana", ask(create()));
+    outcome.then_refuses(
         "this was the last use of the token, so the credentials would be revoked with it at once: use a token with more uses",
     );
 }
@@ -296,8 +296,8 @@ fn an_unconfirmed_user_is_removed_only_after_the_creation_deadline() {
     let again = revoked.when("root", revoke_those(LeaseSelector::One(newest(&world).name))).then_is_done();
     assert_eq!(newest(&again).next_try, deadline, "a second revocation does not move the deadline");
     let name = newest(&world).name;
-    let asked = world.and(later_ms(limits::LEASE_CREATION_MS)).when("nobody", confirm_created());
-    let world = asked.then_refuses(&format!("lease {name} is at being revoked, not still being created"));
+    let outcome = world.and(later_ms(limits::LEASE_CREATION_MS)).when("nobody", confirm_created());
+    let world = outcome.then_refuses(&format!("lease {name} is at being revoked, not still being created"));
     let world = world.when("nobody", expire()).then_is_done();
     assert_eq!(removable_count(&world), 1);
 }
@@ -324,22 +324,22 @@ fn leases_are_revoked_one_by_one_by_prefix_and_by_principal() {
         .into_iter()
         .fold(world, |world, who| world.when(who, ask(create())).when("nobody", confirm_created()).then_is_done());
     let others = newest(&world).name;
-    let asked = world.when("ana", revoke_those(LeaseSelector::One(others)));
-    let asked = asked.then_denies("ana may not delete creds/orders in production: no rule allows it");
-    let asked = asked.when("bob", revoke_those(ana()));
-    let asked = asked.then_denies("bob may not delete creds/ in production: no rule allows it");
-    let asked = asked.when("ana", revoke_those(ana())).then_versions([2]);
-    let asked =
-        asked.then_records(["lease.revoke production leases of ana done"]).when("ana", revoke_those(ana())).then_versions([0]);
-    let asked = asked
+    let outcome = world.when("ana", revoke_those(LeaseSelector::One(others)));
+    let outcome = outcome.then_denies("ana may not delete creds/orders in production: no rule allows it");
+    let outcome = outcome.when("bob", revoke_those(ana()));
+    let outcome = outcome.then_denies("bob may not delete creds/ in production: no rule allows it");
+    let outcome = outcome.when("ana", revoke_those(ana())).then_versions([2]);
+    let outcome =
+        outcome.then_records(["lease.revoke production leases of ana done"]).when("ana", revoke_those(ana())).then_versions([0]);
+    let outcome = outcome
         .world
         .and(granted("gil", "delete", "creds/orders"))
         .when("gil", revoke_those(LeaseSelector::Under("orders/".into())));
-    let asked = asked.then_versions([1]);
-    let asked = asked.when("gil", forget_those(LeaseSelector::Under("orders/".into())));
-    assert!(asked.rejection().is_denial(), "{}", asked.rejection());
-    let asked = asked.when("root", forget_those(LeaseSelector::Under("orders/".into()))).then_versions([3]);
-    assert_eq!(count(&asked.world), 0);
+    let outcome = outcome.then_versions([1]);
+    let outcome = outcome.when("gil", forget_leases(LeaseSelector::Under("orders/".into())));
+    assert!(outcome.rejection().is_denial(), "{}", outcome.rejection());
+    let outcome = outcome.when("root", forget_leases(LeaseSelector::Under("orders/".into()))).then_versions([3]);
+    assert_eq!(lease_count(&outcome.world), 0);
 }
 
 #[test]
@@ -356,10 +356,10 @@ fn a_failed_user_removal_is_retried_and_then_needs_an_operator() {
     assert_eq!(waits[..4], [5, 10, 20, 40]);
     assert!(newest(&world).is_irrevocable() && alerts(&world) == 1);
     let name = newest(&world).name;
-    let asked = world
+    let outcome = world
         .when("nobody", fail(0))
         .then_refuses(&format!("lease {name} is at in another removal attempt, not in the one that failed"));
-    let world = asked.when("root", revoke_those(LeaseSelector::One(name))).then_is_done();
+    let world = outcome.when("root", revoke_those(LeaseSelector::One(name))).then_is_done();
     assert!(!newest(&world).is_irrevocable() && newest(&world).next_try <= world.state.stamp(), "it is tried again now");
 }
 
@@ -368,7 +368,7 @@ fn a_retried_request_finds_its_lease() {
     let world = given([with_role(None)]).when_with_id(9, 7, "root", ask(create())).then_is_done();
     let world = world.when_with_id(9, 7, "root", ask(create())).then_is_done();
     let found = world.state.areas().leases.find_by_request(&principal("root"), &[9; 16]).map(|lease| lease.name.clone());
-    assert_eq!((count(&world), found), (1, Some(newest(&world).name)));
+    assert_eq!((lease_count(&world), found), (1, Some(newest(&world).name)));
 }
 
 fn lease_spec() -> LeaseSpec {
@@ -401,22 +401,22 @@ fn name_of(event: &LeasesEvent) -> &'static str {
 
 #[test]
 fn the_bytes_of_every_event_and_row_of_leases_never_drift() {
-    let place = || environment(HOME);
+    let production = || environment(HOME);
     let lease = || LeaseName::parse("orders/1842").unwrap();
     let about = "orders/*".to_owned();
     let leases = vec![lease()];
     let why = "away".to_owned();
     let events = [
-        LeasesEvent::RolePut { environment: place(), role: Box::new(role(1000, 2000)) },
-        LeasesEvent::RoleDeleted { environment: place(), name: role_name() },
-        LeasesEvent::Begun { environment: place(), lease: lease(), beginning: Box::new(lease_spec()) },
-        LeasesEvent::Made { environment: place(), lease: lease() },
-        LeasesEvent::Renewed { environment: place(), lease: lease(), expires: Stamp(5) },
-        LeasesEvent::Revoked { environment: place(), about: about.clone(), leases: leases.clone() },
-        LeasesEvent::Expired { environment: place(), lease: lease(), why: why.clone() },
-        LeasesEvent::Failed { environment: place(), lease: lease(), why: why.clone() },
-        LeasesEvent::Ended { environment: place(), lease: lease() },
-        LeasesEvent::Forgotten { environment: place(), about, leases },
+        LeasesEvent::RolePut { environment: production(), role: Box::new(role(1000, 2000)) },
+        LeasesEvent::RoleDeleted { environment: production(), name: role_name() },
+        LeasesEvent::Begun { environment: production(), lease: lease(), beginning: Box::new(lease_spec()) },
+        LeasesEvent::Made { environment: production(), lease: lease() },
+        LeasesEvent::Renewed { environment: production(), lease: lease(), expires: Stamp(5) },
+        LeasesEvent::Revoked { environment: production(), about: about.clone(), leases: leases.clone() },
+        LeasesEvent::Expired { environment: production(), lease: lease(), why: why.clone() },
+        LeasesEvent::Failed { environment: production(), lease: lease(), why: why.clone() },
+        LeasesEvent::Ended { environment: production(), lease: lease() },
+        LeasesEvent::Forgotten { environment: production(), about, leases },
     ];
     let hex = |bytes: Vec<u8>| crate::golden::hex(&bytes);
     let mut lines: Vec<_> = events
@@ -431,7 +431,7 @@ fn the_bytes_of_every_event_and_row_of_leases_never_drift() {
         })
         .collect();
     let row = Lease {
-        environment: place(),
+        environment: production(),
         name: lease(),
         beginning: lease_spec(),
         principal: principal("ana"),
@@ -441,7 +441,7 @@ fn the_bytes_of_every_event_and_row_of_leases_never_drift() {
         last_failure: why,
         next_try: Stamp(8),
     };
-    let rows = [("role", LeaseRow::Role(place(), Arc::new(role(1000, 2000)))), ("lease", LeaseRow::Lease(Arc::new(row)))];
+    let rows = [("role", LeaseRow::Role(production(), Arc::new(role(1000, 2000)))), ("lease", LeaseRow::Lease(Arc::new(row)))];
     lines.extend(rows.map(|(name, row)| {
         let piece = StateRow::Area(Box::new(AreaRow::Leases(row)));
         (format!("row {name}"), hex(codec::encode(Kind::StateRow, &piece)))

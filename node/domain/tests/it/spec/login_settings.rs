@@ -14,15 +14,15 @@ const SETTINGS: [&str; 4] =
 const REFUSAL: &str = "use sys/auth/ or auth/ of the Vault API instead";
 
 /// Ada administers logins, and wrote the second version of the setting through its route.
-fn with_setting(at: &'static str, level: u32) -> World {
+fn with_setting(secret_path: &'static str, level: u32) -> World {
     let world = given([
         members::at_feature_level(level),
         done(create_environment(VAULT)),
         granted("ada", "create read update metadata delete destroy identities policies", "*"),
         added_in(VAULT, "kv/other", 1),
-        added_in(VAULT, at, 1),
+        added_in(VAULT, secret_path, 1),
     ]);
-    world.when("ada", during_request(Scope::Other, put_in(VAULT, at))).then_is_done()
+    world.when("ada", during_request(Scope::Other, put_in(VAULT, secret_path))).then_is_done()
 }
 
 fn during_request(scope: Scope, request: Request) -> Request {
@@ -32,21 +32,26 @@ fn during_request(scope: Scope, request: Request) -> Request {
     })
 }
 
-fn edit(at: &'static str, about: MetadataPatch) -> Request {
-    Box::new(move |_| Command::SetMetadata { environment: environment(VAULT), path: path(at), about, held: None })
+fn edit(secret_path: &'static str, metadata: MetadataPatch) -> Request {
+    Box::new(move |_| Command::SetMetadata {
+        environment: environment(VAULT),
+        path: path(secret_path),
+        about: metadata,
+        held: None,
+    })
 }
 
-fn destroy_version(at: &'static str, version: u64) -> Request {
-    Box::new(move |_| Command::Destroy { environment: environment(VAULT), path: path(at), versions: these(&[version]) })
+fn destroy_version(secret_path: &'static str, version: u64) -> Request {
+    Box::new(move |_| Command::Destroy { environment: environment(VAULT), path: path(secret_path), versions: these(&[version]) })
 }
 
-fn secret_writes(at: &'static str) -> Vec<Request> {
+fn secret_writes(secret_path: &'static str) -> Vec<Request> {
     let expect = Some(Expectation::Version(2));
     let patch: Request = Box::new(move |world| {
         let sealed = world.seal("patched");
         Command::Put {
             environment: environment(VAULT),
-            path: path(at),
+            path: path(secret_path),
             sealed,
             expect,
             about: MetadataPatch::default(),
@@ -55,29 +60,35 @@ fn secret_writes(at: &'static str) -> Vec<Request> {
     });
     let transaction: Request = Box::new(move |world| {
         let change = TransactChange::Put { sealed: Box::new(world.seal("imported")), about: Box::default() };
-        Command::Transact { environment: environment(VAULT), items: vec![TransactItem { path: path(at), expect, change }] }
+        Command::Transact {
+            environment: environment(VAULT),
+            items: vec![TransactItem { path: path(secret_path), expect, change }],
+        }
     });
     let rollback: Request = Box::new(move |world| {
-        let sealed = world.fetch(VAULT, at, Some(1));
-        Command::Rollback { environment: environment(VAULT), path: path(at), to: 1, sealed, expect }
+        let sealed = world.fetch(VAULT, secret_path, Some(1));
+        Command::Rollback { environment: environment(VAULT), path: path(secret_path), to: 1, sealed, expect }
     });
     let copy: Request = Box::new(move |world| {
         let sealed = world.fetch(VAULT, "kv/other", None);
-        Command::Copy { environment: environment(VAULT), from: path("kv/other"), to: path(at), sealed, expect }
+        Command::Copy { environment: environment(VAULT), from: path("kv/other"), to: path(secret_path), sealed, expect }
     });
-    let delete: Request =
-        Box::new(move |_| Command::Delete { environment: environment(VAULT), path: path(at), versions: Selection::Newest });
+    let delete: Request = Box::new(move |_| Command::Delete {
+        environment: environment(VAULT),
+        path: path(secret_path),
+        versions: Selection::Newest,
+    });
     vec![
-        put_in(VAULT, at),
-        during_request(Scope::Secrets, put_in(VAULT, at)),
+        put_in(VAULT, secret_path),
+        during_request(Scope::Secrets, put_in(VAULT, secret_path)),
         patch,
         transaction,
         rollback,
         copy,
         delete,
-        destroy_version(at, 2),
-        set_custom_metadata(at, [("trust_userattr", "uid")]),
-        edit(at, valid_for_ms(60_000)),
+        destroy_version(secret_path, 2),
+        set_custom_metadata(secret_path, [("trust_userattr", "uid")]),
+        edit(secret_path, valid_for_ms(60_000)),
     ]
 }
 
@@ -94,15 +105,17 @@ fn only_root_can_change_a_login_setting_as_a_secret() {
 
 #[test]
 fn changes_that_do_not_affect_logins_need_no_route() {
-    let at = "logins-elsewhere/ldap";
-    let world = with_setting(at, NEWEST_LEVEL);
-    for write in [edit(at, described("the directory")), destroy_version(at, 1), put_in(VAULT, "~directories/ldap")] {
+    let secret_path = "logins-elsewhere/ldap";
+    let world = with_setting(secret_path, NEWEST_LEVEL);
+    for write in
+        [edit(secret_path, described("the directory")), destroy_version(secret_path, 1), put_in(VAULT, "~directories/ldap")]
+    {
         world.clone().when("ada", write).then_is_done();
     }
 }
 
 #[test]
 fn writes_are_accepted_while_a_member_does_not_mark_those_of_its_routes() {
-    let at = "logins-elsewhere/ldap";
-    with_setting(at, 18).when("ada", put_in(VAULT, at)).then_is_done();
+    let secret_path = "logins-elsewhere/ldap";
+    with_setting(secret_path, 18).when("ada", put_in(VAULT, secret_path)).then_is_done();
 }

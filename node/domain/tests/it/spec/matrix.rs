@@ -96,8 +96,8 @@ fn area_sample(operation: Operation) -> (Sample, Vec<DisclosurePath>) {
 }
 
 /// The table entry for the outcome of a request.
-fn verdict(asked: &Asked, operation: Operation) -> &'static str {
-    match &asked.answer {
+fn verdict(outcome: &Asked, operation: Operation) -> &'static str {
+    match &outcome.answer {
         Ok(_) => "yes",
         Err(rejection) if rejection.is_denial() => "-",
         // A second bootstrap is refused for everyone, regardless of policies.
@@ -113,36 +113,36 @@ fn verdict(asked: &Asked, operation: Operation) -> &'static str {
 }
 
 /// Asserts that the operation was recorded. If it was refused, its record must be the first.
-fn assert_recorded(asked: &Asked, operation: Operation) {
-    let recorded: Vec<Operation> = asked.decision.events.iter().map(node_domain::Event::operation).collect();
+fn assert_recorded(outcome: &Asked, operation: Operation) {
+    let recorded: Vec<Operation> = outcome.decision.events.iter().map(node_domain::Event::operation).collect();
     let first = recorded.first() == Some(&operation);
-    assert!(first || (asked.answer.is_ok() && recorded.contains(&operation)), "{}: {recorded:?}", operation.word());
+    assert!(first || (outcome.answer.is_ok() && recorded.contains(&operation)), "{}: {recorded:?}", operation.word());
 }
 
 fn cell(world: &World, who: &str, operation: Operation, sample: Sample) -> &'static str {
     match sample {
         Sample::Asked(request) => {
-            let asked = world.clone().when(who, request);
-            assert_recorded(&asked, operation);
-            verdict(&asked, operation)
+            let outcome = world.clone().when(who, request);
+            assert_recorded(&outcome, operation);
+            verdict(&outcome, operation)
         }
         Sample::Open(request) => {
-            let asked = world.clone().when(who, request);
-            assert_recorded(&asked, operation);
-            assert_eq!(verdict(&asked, operation), "yes", "{}", operation.word());
+            let outcome = world.clone().when(who, request);
+            assert_recorded(&outcome, operation);
+            assert_eq!(verdict(&outcome, operation), "yes", "{}", operation.word());
             "open"
         }
         Sample::Itself(request) => {
             // The journal names the cluster as the actor, whichever token was sent.
-            let asked = world.clone().when(who, request).by("holdfast");
-            assert_recorded(&asked, operation);
-            assert_eq!(verdict(&asked, operation), "yes", "{}", operation.word());
+            let outcome = world.clone().when(who, request).by("holdfast");
+            assert_recorded(&outcome, operation);
+            assert_eq!(verdict(&outcome, operation), "yes", "{}", operation.word());
             "self"
         }
         Sample::Offline => "offline",
         Sample::SideEffectOf(world, request) => {
-            let asked = world.when("root", request);
-            let position = asked.decision.events.iter().position(|event| event.operation() == operation);
+            let outcome = world.when("root", request);
+            let position = outcome.decision.events.iter().position(|event| event.operation() == operation);
             assert!(position.is_some(), "{} is not a side effect of its sample", operation.word());
             "self"
         }
@@ -250,8 +250,8 @@ fn permission_on_one_path_below_a_prefix_suffices_only_for_prefix_operations_als
     let world = full_world();
     for operation in Operation::ALL {
         let Sample::Asked(request) = sample(*operation) else { continue };
-        let asked = world.clone().when("root", request);
-        let recorded = asked.decision.events.iter().find(|event| event.operation() == *operation);
+        let outcome = world.clone().when("root", request);
+        let recorded = outcome.decision.events.iter().find(|event| event.operation() == *operation);
         let Some(replay::Requirement::All(permissions)) = recorded.map(replay::Requirement::from_event) else { continue };
         let permission = &permissions[0];
         let one = format!("{}x", permissions[0].subject);
@@ -261,12 +261,14 @@ fn permission_on_one_path_below_a_prefix_suffices_only_for_prefix_operations_als
         let mut world = world.clone();
         world.rule("kim", permission.environment.as_ref().map(EnvironmentName::as_str), permission.any_of[0].word(), &one, false);
         let Sample::Asked(request) = sample(*operation) else { continue };
-        let asked = world.when("kim", request);
-        let was_allowed = !asked.answer.as_ref().is_err_and(Rejection::is_denial);
-        assert_eq!(was_allowed, operation.has_prefix_subject(), "{}: {:?}", operation.word(), asked.answer);
-        let replay::Requirement::All(permissions) = replay::Requirement::from_event(&asked.decision.events[0]) else { continue };
-        let state = &asked.world.state;
-        let token = state.token(&asked.world.credential("kim")).unwrap();
+        let outcome = world.when("kim", request);
+        let was_allowed = !outcome.answer.as_ref().is_err_and(Rejection::is_denial);
+        assert_eq!(was_allowed, operation.has_prefix_subject(), "{}: {:?}", operation.word(), outcome.answer);
+        let replay::Requirement::All(permissions) = replay::Requirement::from_event(&outcome.decision.events[0]) else {
+            continue;
+        };
+        let state = &outcome.world.state;
+        let token = state.token(&outcome.world.credential("kim")).unwrap();
         let context = AccessContext::at(token, state.stamp());
         assert_eq!(
             permissions.iter().all(|permission| permission.is_held(state, &context)),
@@ -307,9 +309,9 @@ fn a_retry_reveals_nothing_in_any_area_after_permissions_are_lost() {
             continue;
         }
         let same = command.clone();
-        let asked = world.when_with_id(1, 1, "eve", Box::new(|_| command));
-        assert!(asked.answer.is_ok(), "{}: {:?}", operation.word(), asked.answer);
-        let mut world = asked.world;
+        let outcome = world.when_with_id(1, 1, "eve", Box::new(|_| command));
+        assert!(outcome.answer.is_ok(), "{}: {:?}", operation.word(), outcome.answer);
+        let mut world = outcome.world;
         world.rule("eve", None, &every, "*", true);
         let rejection = world.when_with_id(1, 1, "eve", Box::new(|_| same)).rejection();
         assert!(rejection.is_denial(), "{}: {rejection}", operation.word());

@@ -67,12 +67,12 @@ fn add(node: u64) -> Request {
 
 #[test]
 fn membership_changes_are_journalled() {
-    let asked = given([]).when("nobody", report_members(&[(1, "a", true), (2, "b", true)])).by("holdfast");
-    let world = asked.then_records(["member.seen - node-1 done", "member.seen - node-2 done"]).then_is_done();
-    let asked = world.when("nobody", report_members(&[(1, "a", true), (2, "b", false), (3, "c", true)]));
-    let world = asked.then_records(["member.seen - node-2 done", "member.seen - node-3 done"]).then_is_done();
-    let asked = world.when("nobody", report_members(&[(1, "a", true), (3, "c", true)]));
-    let world = asked.then_records(["member.left - node-2 done"]).then_is_done();
+    let outcome = given([]).when("nobody", report_members(&[(1, "a", true), (2, "b", true)])).by("holdfast");
+    let world = outcome.then_records(["member.seen - node-1 done", "member.seen - node-2 done"]).then_is_done();
+    let outcome = world.when("nobody", report_members(&[(1, "a", true), (2, "b", false), (3, "c", true)]));
+    let world = outcome.then_records(["member.seen - node-2 done", "member.seen - node-3 done"]).then_is_done();
+    let outcome = world.when("nobody", report_members(&[(1, "a", true), (3, "c", true)]));
+    let world = outcome.then_records(["member.left - node-2 done"]).then_is_done();
     let members = world.state.members();
     assert_eq!(members.members().map(|(node, _)| node).collect::<Vec<_>>(), [1, 3]);
     assert!(members.has_left(2) && !members.has_left(3));
@@ -87,9 +87,9 @@ fn membership_changes_are_journalled() {
 fn the_number_of_a_node_that_left_is_never_used_again() {
     let world = given([]).when("nobody", report_members(&[(1, "a", true), (2, "b", true)])).then_is_done();
     let world = world.when("nobody", report_members(&[(1, "a", true)])).then_is_done();
-    let asked = world.when("root", add(2));
-    let asked = asked.then_refuses("node 2 was removed from the cluster, and node ids cannot be reused; 3 is free");
-    asked.when("root", add(3)).then_is_done();
+    let outcome = world.when("root", add(2));
+    let outcome = outcome.then_refuses("node 2 was removed from the cluster, and node ids cannot be reused; 3 is free");
+    outcome.when("root", add(3)).then_is_done();
 }
 
 #[test]
@@ -115,8 +115,8 @@ fn the_feature_level_rises_when_all_members_support_it_and_never_falls() {
     assert_eq!(world.state.members().level(), 0, "no members are known yet");
     let world = world.when("nobody", report_members(&[(1, "a", true), (2, "b", false)])).then_is_done();
     assert_eq!(world.state.members().level(), 0, "node 2 has not announced its level");
-    let asked = world.when("nobody", announce(2, 1));
-    let world = asked.then_records(["member.announced - node-2 done", "level.raised - features v1 done"]).then_is_done();
+    let outcome = world.when("nobody", announce(2, 1));
+    let world = outcome.then_records(["member.announced - node-2 done", "level.raised - features v1 done"]).then_is_done();
     assert_eq!(world.state.members().level(), 1);
     let world = world.when("nobody", announce(1, 2)).then_is_done();
     assert_eq!(world.state.members().level(), 1, "a learner counts too");
@@ -125,18 +125,18 @@ fn the_feature_level_rises_when_all_members_support_it_and_never_falls() {
         .then_records(["member.left - node-2 done", "level.raised - features v2 done"]);
     let world = world.then_is_done();
     assert_eq!(world.state.members().level(), 2, "the member with the lower level has left");
-    let asked = world.when("nobody", announce(4, 1));
-    asked.then_refuses("node 4 understands features up to level 1, the cluster uses 2");
+    let outcome = world.when("nobody", announce(4, 1));
+    outcome.then_refuses("node 4 understands features up to level 1, the cluster uses 2");
 }
 
 #[test]
 fn every_older_build_can_read_the_decision_that_raises_the_level_beyond_it() {
     for before in 1..NEWEST_LEVEL {
-        let asked = given([at_feature_level(before)]).when("nobody", announce(1, NEWEST_LEVEL));
-        let unreadable: Vec<_> = asked.decision.events.iter().filter(|event| !matches!(event, Event::Members(_))).collect();
+        let outcome = given([at_feature_level(before)]).when("nobody", announce(1, NEWEST_LEVEL));
+        let unreadable: Vec<_> = outcome.decision.events.iter().filter(|event| !matches!(event, Event::Members(_))).collect();
         assert!(unreadable.is_empty(), "level {before}: {unreadable:?}");
-        assert!(asked.world.state.members().level() > before);
-        let world = asked.when("nobody", report_members(&[(1, "a", true)])).then_is_done();
+        assert!(outcome.world.state.members().level() > before);
+        let world = outcome.when("nobody", report_members(&[(1, "a", true)])).then_is_done();
         assert_eq!(world.state.members().level(), NEWEST_LEVEL, "from level {before}");
     }
 }
@@ -146,8 +146,8 @@ fn a_marked_member_is_a_standby_while_it_has_no_vote() {
     let world = given([at_feature_level(STANDBY_LEVEL)])
         .when("nobody", report_members(&[(1, "a", true), (2, "b", false)]))
         .then_is_done();
-    let asked = world.when("nobody", mark_standbys(&[1, 2], true));
-    let world = asked.then_records(["standby.marked - node-1 done", "standby.marked - node-2 done"]).then_is_done();
+    let outcome = world.when("nobody", mark_standbys(&[1, 2], true));
+    let world = outcome.then_records(["standby.marked - node-1 done", "standby.marked - node-2 done"]).then_is_done();
     assert_eq!(world.state.members().standbys().collect::<Vec<_>>(), [2]);
     let world = world.when("nobody", report_members(&[(1, "a", false), (2, "b", true)])).then_is_done();
     assert_eq!(world.state.members().standbys().collect::<Vec<_>>(), [1]);

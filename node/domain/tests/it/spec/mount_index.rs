@@ -10,17 +10,17 @@ use node_domain::token::Login;
 use node_domain::{Event, State};
 
 /// Creates an entry, moves it away and back, and deletes it. `is_found` builds the index before each change.
-fn assert_index_follows_changes(at: &str, settings: &[(&str, &str)], is_found: impl Fn(&State) -> bool) {
+fn assert_index_follows_changes(secret_path: &str, settings: &[(&str, &str)], is_found: impl Fn(&State) -> bool) {
     let mut world = given([done(create_environment(VAULT))]);
-    let home = || environment(VAULT);
+    let vault_environment = || environment(VAULT);
     let secret = SecretId(1);
     let custom = settings.iter().map(|(name, value)| (name.to_string(), value.to_string())).collect();
     let added = Event::SecretVersionAdded {
-        environment: home(),
-        path: path(at),
+        environment: vault_environment(),
+        path: path(secret_path),
         secret,
         version: 1,
-        sealed: world.seal(at),
+        sealed: world.seal(secret_path),
         expires: None,
         oldest_kept: 1,
         about: MetadataPatch { custom: Some(custom), ..MetadataPatch::default() },
@@ -28,13 +28,13 @@ fn assert_index_follows_changes(at: &str, settings: &[(&str, &str)], is_found: i
     };
     let changes = [
         added,
-        Event::SecretRenamed { environment: home(), secret, from: path(at), to: path("away") },
-        Event::SecretRenamed { environment: home(), secret, from: path("away"), to: path(at) },
-        Event::SecretVersionsDeleted { environment: home(), secret, path: path(at), versions: vec![1] },
-        Event::SecretVersionsUndeleted { environment: home(), secret, path: path(at), versions: vec![1] },
+        Event::SecretRenamed { environment: vault_environment(), secret, from: path(secret_path), to: path("away") },
+        Event::SecretRenamed { environment: vault_environment(), secret, from: path("away"), to: path(secret_path) },
+        Event::SecretVersionsDeleted { environment: vault_environment(), secret, path: path(secret_path), versions: vec![1] },
+        Event::SecretVersionsUndeleted { environment: vault_environment(), secret, path: path(secret_path), versions: vec![1] },
     ];
     let mut state = world.state;
-    assert!(!is_found(&state), "{at}");
+    assert!(!is_found(&state), "{secret_path}");
     for (event, exists) in changes.iter().zip([true, false, true, false, true]) {
         let before = state.clone();
         state.replay(event, Revision(before.revision().0 + 1), Stamp(before.stamp().0 + 1), Some(&principal("root"))).unwrap();
@@ -44,13 +44,13 @@ fn assert_index_follows_changes(at: &str, settings: &[(&str, &str)], is_found: i
 
 #[test]
 fn a_mount_is_found_by_its_folder_while_it_exists() {
-    let home = environment(VAULT);
+    let vault_environment = environment(VAULT);
     assert_index_follows_changes("mounts/archive", &[("at", "kv/team/a/")], |state| {
-        assert!(state.vault_paths_of(&home, "kv/team.a/db", "data").is_none());
-        state.vault_paths_of(&home, "kv/team/a/db", "data").is_some_and(|(paths, _)| paths[0].path == "archive/db")
+        assert!(state.vault_paths_of(&vault_environment, "kv/team.a/db", "data").is_none());
+        state.vault_paths_of(&vault_environment, "kv/team/a/db", "data").is_some_and(|(paths, _)| paths[0].path == "archive/db")
     });
     assert_index_follows_changes("mounts/team/db", &[("type", "database"), ("at", "database/team/db/")], |state| {
-        state.database_role_in_mount(&home, "team.db.reader").0 == "reader"
+        state.database_role_in_mount(&vault_environment, "team.db.reader").0 == "reader"
     });
 }
 

@@ -45,9 +45,9 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         Operation::PkiDelete => request_for(PkiAction::Delete(PkiDeletion::Everything)),
         Operation::PkiRolePut => put_role(),
         Operation::PkiRoleDelete => request_for(delete_role()),
-        Operation::PkiIssue => signing(SignMode::Issued),
-        Operation::PkiSign => signing(SignMode::Requested),
-        Operation::PkiSignAny => signing(SignMode::Verbatim),
+        Operation::PkiIssue => sign_request(SignMode::Issued),
+        Operation::PkiSign => sign_request(SignMode::Requested),
+        Operation::PkiSignAny => sign_request(SignMode::Verbatim),
         Operation::PkiRevoke => request_for(revoke("0a")),
         Operation::PkiTidy => request_for(PkiAction::Tidy { older_than_ms: 0 }),
         Operation::PkiCrl => request_for(PkiAction::NextCrl),
@@ -56,7 +56,7 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
     Some((Sample::Asked(request), Vec::new()))
 }
 
-/// Raises all members to the PKI feature level, then sends the action to the certificate authority `web`.
+/// Raises all members to the PKI feature level, then sends the action to the certificate authority `web_authority`.
 fn ask(action: ActionBuilder) -> Request {
     Box::new(|world| {
         members::at_feature_level(PKI_LEVEL)(world);
@@ -134,7 +134,7 @@ fn spec_for(common_name: &str) -> CertificateSpec {
     CertificateSpec { subject: [(SubjectPart::CommonName, common_name.to_owned())].into(), ..CertificateSpec::new(EC) }
 }
 
-fn issuing(signing: SignMode, number: &str, spec: CertificateSpec) -> ActionBuilder {
+fn issue_action(signing: SignMode, number: &str, spec: CertificateSpec) -> ActionBuilder {
     let serial = serial(number);
     Box::new(move |world| {
         let role = signing_role(signing).map(|role| {
@@ -159,12 +159,12 @@ fn signing_role(signing: SignMode) -> Option<PkiName> {
 }
 
 pub(super) fn issue(number: &str, common_name: &str) -> Request {
-    ask(issuing(SignMode::Issued, number, spec_for(common_name)))
+    ask(issue_action(SignMode::Issued, number, spec_for(common_name)))
 }
 
 /// Like `issue`, but signed by this issuer.
 fn issue_by(issuer: &'static str, number: &str) -> Request {
-    let action = issuing(SignMode::Issued, number, spec_for("a.example.org"));
+    let action = issue_action(SignMode::Issued, number, spec_for("a.example.org"));
     ask(Box::new(move |world| match action(world) {
         PkiAction::Issue(issuing) => PkiAction::Issue(Issuance { issuer: name(issuer), ..issuing }),
         other => other,
@@ -172,19 +172,19 @@ fn issue_by(issuer: &'static str, number: &str) -> Request {
 }
 
 /// Creates a root, the role and the certificate `0a`, then builds the request.
-fn with_all(request: Request) -> Request {
+fn after_pki_setup(request: Request) -> Request {
     Box::new(|world| {
         world.establish_all([root(), put_role(), issue("0a", "a.example.org")]);
         request(world)
     })
 }
 
-fn signing(signing: SignMode) -> Request {
-    with_all(ask(issuing(signing, "0b", CertificateSpec { ttl_ms: DAY_MS, ..spec_for("b.example.org") })))
+fn sign_request(signing: SignMode) -> Request {
+    after_pki_setup(ask(issue_action(signing, "0b", CertificateSpec { ttl_ms: DAY_MS, ..spec_for("b.example.org") })))
 }
 
 fn request_for(wanted: PkiAction) -> Request {
-    with_all(send_action(wanted))
+    after_pki_setup(send_action(wanted))
 }
 
 fn read_action(path: &str, lists: bool) -> PkiAction {
@@ -203,23 +203,23 @@ fn system_command(command: PkiSystemCommand) -> Request {
     Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Pki(command)))))
 }
 
-fn web(world: &World) -> Arc<Authority> {
+fn web_authority(world: &World) -> Arc<Authority> {
     world.state.areas().pki.authority(&environment(HOME), &name("web")).expect("the authority exists").clone()
 }
 
-fn signed(world: &World, number: &str) -> Arc<Certificate> {
-    web(world).certificates[&serial(number)].clone()
+fn stored_certificate(world: &World, number: &str) -> Arc<Certificate> {
+    web_authority(world).certificates[&serial(number)].clone()
 }
 
 #[test]
 fn issuing_a_certificate_needs_permission_on_the_role_and_obeys_its_constraints() {
     let world =
         given([done(root()), done(put_role()), granted("shop", "update", "pki/web/issue/server"), granted("eve", "read", "*")]);
-    let asked = world.when("eve", issue("0a", "a.example.org"));
-    let asked = asked.then_denies("eve may not update pki/web/issue/server in production: no rule allows it");
-    let asked = asked.when("shop", issue("0a", "a.example.org"));
-    let world = asked.then_records(["pki.issue production pki/web/issue/server done"]).then_is_done();
-    let issued = signed(&world, "0a");
+    let outcome = world.when("eve", issue("0a", "a.example.org"));
+    let outcome = outcome.then_denies("eve may not update pki/web/issue/server in production: no rule allows it");
+    let outcome = outcome.when("shop", issue("0a", "a.example.org"));
+    let world = outcome.then_records(["pki.issue production pki/web/issue/server done"]).then_is_done();
+    let issued = stored_certificate(&world, "0a");
     assert_eq!(
         (issued.name.as_str(), issued.issuer.as_str(), issued.role.as_ref()),
         ("a.example.org", "root", Some(&name("server")))
@@ -233,11 +233,11 @@ fn issuing_a_certificate_needs_permission_on_the_role_and_obeys_its_constraints(
         world.clone().when("shop", issue("0b", common_name)).then_refuses(why);
     }
     let more = CertificateSpec { names: vec!["b.example.org".into(), "evil.com".into()], ..spec_for("a.example.org") };
-    let asked = world.when("root", ask(issuing(SignMode::Issued, "0b", more)));
-    let asked = asked.then_refuses("subject alternate name evil.com not allowed by this role");
+    let outcome = world.when("root", ask(issue_action(SignMode::Issued, "0b", more)));
+    let outcome = outcome.then_refuses("subject alternate name evil.com not allowed by this role");
     let weak = CertificateSpec { key: PkiKeyKind { family: KeyFamily::Rsa, bits: 1024 }, ..spec_for("a.example.org") };
-    asked
-        .when("root", ask(issuing(SignMode::Requested, "0b", weak)))
+    outcome
+        .when("root", ask(issue_action(SignMode::Requested, "0b", weak)))
         .then_refuses("role server needs a stronger key, not rsa with 1024 bits");
 }
 
@@ -245,14 +245,14 @@ fn issuing_a_certificate_needs_permission_on_the_role_and_obeys_its_constraints(
 fn permission_to_use_a_role_allows_signing_only_with_its_issuer() {
     let others = granted("ana", "update", "pki/web/issuer/other/issue/server");
     let world = given([done(root()), done(import()), done(put_role()), granted("eve", "update", "pki/web/issue/server"), others]);
-    let asked = world.when("eve", issue_by("other", "0a"));
-    let asked = asked.then_denies("eve may not update pki/web/issuer/other/issue/server in production: no rule allows it");
-    let asked = asked.when("ana", issue_by("other", "0a"));
-    let asked = asked.then_records(["pki.issue production pki/web/issuer/other/issue/server done"]);
-    let world = asked.then_is_done().when("root", put_role_of("other")).then_is_done();
+    let outcome = world.when("eve", issue_by("other", "0a"));
+    let outcome = outcome.then_denies("eve may not update pki/web/issuer/other/issue/server in production: no rule allows it");
+    let outcome = outcome.when("ana", issue_by("other", "0a"));
+    let outcome = outcome.then_records(["pki.issue production pki/web/issuer/other/issue/server done"]);
+    let world = outcome.then_is_done().when("root", put_role_of("other")).then_is_done();
     let world = world.when("eve", issue_by("other", "0b")).then_is_done();
-    let asked = world.when("eve", issue_by("root", "0c"));
-    asked.then_denies("eve may not update pki/web/issuer/root/issue/server in production: no rule allows it");
+    let outcome = world.when("eve", issue_by("root", "0c"));
+    outcome.then_denies("eve may not update pki/web/issuer/root/issue/server in production: no rule allows it");
 }
 
 #[test]
@@ -260,7 +260,7 @@ fn naming_a_role_does_not_extend_sign_verbatim_to_another_issuer() {
     let permissions = [granted("eve", "update", "pki/web/sign-verbatim*"), granted("eve", "update", "pki/web/root/*")];
     let world = permissions.into_iter().fold(given([done(root()), done(import()), done(put_role_of("other"))]), World::and);
     let by_role = |signing, issuer: &'static str| {
-        let action = issuing(signing, "0b", CertificateSpec { ttl_ms: DAY_MS, ..spec_for("a.example.org") });
+        let action = issue_action(signing, "0b", CertificateSpec { ttl_ms: DAY_MS, ..spec_for("a.example.org") });
         ask(Box::new(move |world| match action(world) {
             PkiAction::Issue(issuing) => {
                 PkiAction::Issue(Issuance { role: Some((name("server"), 1)), issuer: name(issuer), ..issuing })
@@ -278,11 +278,11 @@ fn naming_a_role_does_not_extend_sign_verbatim_to_another_issuer() {
 #[test]
 fn creating_a_role_requires_sign_verbatim_on_its_issuer() {
     let world = given([done(root()), done(import()), granted("eve", "update", "pki/web/roles/*")]);
-    let asked = world.when("eve", put_role());
-    let asked = asked.then_denies("eve may not update pki/web/sign-verbatim in production: no rule allows it");
-    let world = asked.and(granted("eve", "update", "pki/web/sign-verbatim")).when("eve", put_role()).then_is_done();
-    let asked = world.when("eve", put_role_of("other"));
-    asked.then_denies("eve may not update pki/web/issuer/other/sign-verbatim in production: no rule allows it");
+    let outcome = world.when("eve", put_role());
+    let outcome = outcome.then_denies("eve may not update pki/web/sign-verbatim in production: no rule allows it");
+    let world = outcome.and(granted("eve", "update", "pki/web/sign-verbatim")).when("eve", put_role()).then_is_done();
+    let outcome = world.when("eve", put_role_of("other"));
+    outcome.then_denies("eve may not update pki/web/issuer/other/sign-verbatim in production: no rule allows it");
 }
 
 #[test]
@@ -294,10 +294,10 @@ fn creating_a_second_certificate_for_a_key_requires_sign_verbatim_on_the_first()
         (CaSource::Bundle, "pki/web/config/ca"),
     ] {
         let second = || add(how, "key", Some("second"));
-        let asked = given([done(root()), granted("eve", "update", path)]).when("eve", second());
-        let why = asked.rejection().to_string();
+        let outcome = given([done(root()), granted("eve", "update", path)]).when("eve", second());
+        let why = outcome.rejection().to_string();
         assert!(why.contains("/sign-verbatim in production: no rule allows it"), "{how:?}: {why}");
-        asked.when("root", second()).then_is_done();
+        outcome.when("root", second()).then_is_done();
     }
 }
 
@@ -328,7 +328,7 @@ fn a_denial_on_an_issuer_name_cannot_be_bypassed_through_its_id() {
         world.clone().when("eve", send_action(asked)).then_denies(&expected);
     }
     // So is naming no issuer while this one is the default.
-    for asked in [ask(issuing(SignMode::Verbatim, "0b", spec_for("a.example.org"))), put_role()] {
+    for asked in [ask(issue_action(SignMode::Verbatim, "0b", spec_for("a.example.org"))), put_role()] {
         let expected =
             "eve may not update pki/web/issuer/prod/sign-verbatim in production: policy of-eve denies pki/web/issuer/prod*";
         world.clone().when("eve", asked).then_denies(expected);
@@ -340,30 +340,33 @@ fn a_denial_on_an_issuer_name_cannot_be_bypassed_through_its_id() {
 fn giving_an_issuer_a_name_that_roles_refer_to_requires_sign_verbatim() {
     let world =
         given([done(root()), done(import()), done(put_role_of("prod")), granted("eve", "update", "pki/web/issuer/other")]);
-    let asked = world.when("eve", send_action(rename("other", "prod")));
-    let asked = asked.then_denies("eve may not update pki/web/issuer/prod/sign-verbatim in production: no rule allows it");
-    asked.when("eve", send_action(rename("other", "next"))).then_is_done();
+    let outcome = world.when("eve", send_action(rename("other", "prod")));
+    let outcome = outcome.then_denies("eve may not update pki/web/issuer/prod/sign-verbatim in production: no rule allows it");
+    outcome.when("eve", send_action(rename("other", "next"))).then_is_done();
 }
 
 #[test]
 fn each_setting_of_an_authority_needs_its_own_permission() {
     let change = PkiSettingsChange { issuer: Some("root".into()), crl_off: Some(true), ..PkiSettingsChange::default() };
     let world = given([done(root()), granted("eve", "update", "pki/web/config/issuers")]);
-    let asked = world.when("eve", send_action(PkiAction::Configure(change)));
-    asked.then_denies("eve may not update pki/web/config/crl in production: no rule allows it");
+    let outcome = world.when("eve", send_action(PkiAction::Configure(change)));
+    outcome.then_denies("eve may not update pki/web/config/crl in production: no rule allows it");
 }
 
 #[test]
 fn certificate_validity_is_limited_by_the_role_and_the_issuer() {
     let world = given([done(root()), done(put_role())]);
     let long = |days: u64| CertificateSpec { ttl_ms: days * DAY_MS, ..spec_for("a.example.org") };
-    let world = world.when("root", ask(issuing(SignMode::Issued, "0a", long(400)))).then_is_done();
-    let ends = signed(&world, "0a").ends;
+    let world = world.when("root", ask(issue_action(SignMode::Issued, "0a", long(400)))).then_is_done();
+    let ends = stored_certificate(&world, "0a").ends;
     assert!(ends <= world.now.plus_ms(7 * DAY_MS) && ends > world.now.plus_ms(6 * DAY_MS), "no longer than the role allows");
-    let asked = world.when("root", ask(issuing(SignMode::Verbatim, "0b", long(31))));
-    assert!(asked.rejection().to_string().contains("beyond the expiration of the CA certificate"));
-    let world = asked.when("root", ask(issuing(SignMode::Authority, "0b", long(31)))).then_is_done();
-    assert!(signed(&world, "0b").ends > web(&world).issuers[&name("root")].ends, "an intermediate CA may outlast its issuer");
+    let outcome = world.when("root", ask(issue_action(SignMode::Verbatim, "0b", long(31))));
+    assert!(outcome.rejection().to_string().contains("beyond the expiration of the CA certificate"));
+    let world = outcome.when("root", ask(issue_action(SignMode::Authority, "0b", long(31)))).then_is_done();
+    assert!(
+        stored_certificate(&world, "0b").ends > web_authority(&world).issuers[&name("root")].ends,
+        "an intermediate CA may outlast its issuer"
+    );
     let late = world.and(later_ms(DAY_MS)).when("root", issue("0c", "a.example.org"));
     late.then_refuses("issuing the certificate took too long: try again");
 }
@@ -371,11 +374,11 @@ fn certificate_validity_is_limited_by_the_role_and_the_issuer() {
 #[test]
 fn a_retried_request_issues_no_second_certificate() {
     let world = given([done(root()), done(put_role())]);
-    let asked = world.when_with_id(1, 5, "root", issue("0a", "a.example.org"));
-    assert!(matches!(asked.answer, Ok(CommandReply::Versions(_))));
-    let asked = asked.when_with_id(1, 5, "root", issue("0b", "a.example.org"));
-    assert_eq!(asked.answer, Ok(CommandReply::Done));
-    let web = web(&asked.world);
+    let outcome = world.when_with_id(1, 5, "root", issue("0a", "a.example.org"));
+    assert!(matches!(outcome.answer, Ok(CommandReply::Versions(_))));
+    let outcome = outcome.when_with_id(1, 5, "root", issue("0b", "a.example.org"));
+    assert_eq!(outcome.answer, Ok(CommandReply::Done));
+    let web = web_authority(&outcome.world);
     assert_eq!(web.certificates.keys().map(SerialNumber::as_str).collect::<Vec<_>>(), ["01", "0a"]);
     assert_eq!(web.find_by_request(&[1; 16]).unwrap().serial.as_str(), "0a");
 }
@@ -383,30 +386,30 @@ fn a_retried_request_issues_no_second_certificate() {
 #[test]
 fn a_revoked_certificate_stays_on_the_crl_until_it_has_expired() {
     let mut world = given([done(root()), done(put_role()), done(issue("0a", "a.example.org"))]);
-    let before = web(&world).settings();
+    let before = web_authority(&world).settings();
     world =
         world.when("root", send_action(revoke("0a"))).then_records(["pki.revoke production pki/web/revoke done"]).then_is_done();
-    let after = web(&world).settings();
-    assert!(signed(&world, "0a").revoked.is_some() && after.crl_number == before.crl_number + 1);
+    let after = web_authority(&world).settings();
+    assert!(stored_certificate(&world, "0a").revoked.is_some() && after.crl_number == before.crl_number + 1);
     world = world.when("root", send_action(revoke("0a"))).then_is_done();
-    assert_eq!(web(&world).settings(), after, "a second revocation changes nothing");
-    let asked = world.when("root", send_action(revoke("0b"))).then_refuses("certificate with serial 0b does not exist");
-    let asked = asked.when("root", send_action(revoke("01")));
-    let world = asked.then_refuses("adding an issuer to its own CRL is not allowed: revoke the issuer instead").world;
+    assert_eq!(web_authority(&world).settings(), after, "a second revocation changes nothing");
+    let outcome = world.when("root", send_action(revoke("0b"))).then_refuses("certificate with serial 0b does not exist");
+    let outcome = outcome.when("root", send_action(revoke("01")));
+    let world = outcome.then_refuses("adding an issuer to its own CRL is not allowed: revoke the issuer instead").world;
 
-    let place = || (environment(HOME), name("web"));
+    let authority_key = || (environment(HOME), name("web"));
     let next_crl = || {
-        let (environment, authority) = place();
+        let (environment, authority) = authority_key();
         system_command(PkiSystemCommand::NextCrl { environment, authority })
     };
-    let asked = world.when("nobody", next_crl()).then_refuses("the revocation list does not need to be renewed yet");
-    let mut world = asked.and(later_ms(2 * DAY_MS)).when("nobody", next_crl()).by("holdfast").then_is_done();
-    assert_eq!(web(&world).settings().crl_number, after.crl_number + 1);
+    let outcome = world.when("nobody", next_crl()).then_refuses("the revocation list does not need to be renewed yet");
+    let mut world = outcome.and(later_ms(2 * DAY_MS)).when("nobody", next_crl()).by("holdfast").then_is_done();
+    assert_eq!(web_authority(&world).settings().crl_number, after.crl_number + 1);
     world = world.and(later_ms(PKI_RETENTION_MS));
-    let (environment, authority) = place();
+    let (environment, authority) = authority_key();
     world = world.when("nobody", system_command(PkiSystemCommand::Tidy { environment, authority })).then_is_done();
-    assert!(!web(&world).certificates.contains_key(&serial("0a")));
-    assert_eq!(web(&world).settings().crl_number, after.crl_number + 2);
+    assert!(!web_authority(&world).certificates.contains_key(&serial("0a")));
+    assert_eq!(web_authority(&world).settings().crl_number, after.crl_number + 2);
 }
 
 #[test]
@@ -415,34 +418,38 @@ fn a_key_is_renamed_unless_that_evades_a_denial() {
     let permissions = [granted("eve", "update destroy", "pki/web/*"), denied("eve", "destroy", "pki/web/key/prod*")];
     let mut world = permissions.into_iter().fold(given([done(root())]), World::and);
     members::at_feature_level(ACL_LEVEL)(&mut world);
-    let sealed = web(&world).key("key").unwrap().sealed.clone();
+    let sealed = web_authority(&world).key("key").unwrap().sealed.clone();
     world = world.when("eve", rename("key", "spare")).then_is_done();
     let denial = "eve may not destroy pki/web/key/prod in production: policy of-eve denies pki/web/key/prod*";
     world.clone().when("eve", rename("spare", "prod")).then_denies(denial);
     world = world.when("root", rename("spare", "prod")).then_is_done();
     world.clone().when("eve", rename("key", "spare")).then_denies(denial);
-    assert_eq!(web(&world).key("prod").unwrap().sealed, sealed);
-    assert!(web(&world).key("spare").is_none());
+    assert_eq!(web_authority(&world).key("prod").unwrap().sealed, sealed);
+    assert!(web_authority(&world).key("spare").is_none());
 }
 
 #[test]
 fn an_authority_can_switch_its_default_issuer_and_a_revoked_issuer_cannot_sign() {
     let mut world = given([done(root()), done(put_role()), done(import())]);
-    assert_eq!(web(&world).settings().issuer, "root", "the first issuer is the default until that is changed");
-    let asked = world.when("root", add(CaSource::Signed, "unknown", Some("third")));
-    world = asked.then_refuses("none of this certificate authority's keys matches the certificate").world;
+    assert_eq!(web_authority(&world).settings().issuer, "root", "the first issuer is the default until that is changed");
+    let outcome = world.when("root", add(CaSource::Signed, "unknown", Some("third")));
+    world = outcome.then_refuses("none of this certificate authority's keys matches the certificate").world;
     let rename = PkiAction::ChangeIssuer { issuer: "other".into(), name: Some("next".into()), revokes: false };
     world = world.when("root", send_action(rename)).then_is_done();
     let change = PkiSettingsChange { issuer: Some("next".into()), ..PkiSettingsChange::default() };
     world = world.when("root", send_action(PkiAction::Configure(change))).then_is_done();
-    assert_eq!(web(&world).issuer("default").unwrap().id, name("other"));
+    assert_eq!(web_authority(&world).issuer("default").unwrap().id, name("other"));
     let end = PkiAction::ChangeIssuer { issuer: "root".into(), name: None, revokes: true };
     world = world.when("root", send_action(end)).then_is_done();
-    let asked = world
+    let outcome = world
         .when("root", issue("0b", "a.example.org"))
         .then_refuses("the issuer is revoked, or its private key is not stored in Holdfast");
-    world = asked.when("root", send_action(PkiAction::Delete(PkiDeletion::Issuers))).then_is_done();
-    assert!(web(&world).keys.is_empty() && web(&world).issuer("").is_none() && !web(&world).roles.is_empty());
+    world = outcome.when("root", send_action(PkiAction::Delete(PkiDeletion::Issuers))).then_is_done();
+    assert!(
+        web_authority(&world).keys.is_empty()
+            && web_authority(&world).issuer("").is_none()
+            && !web_authority(&world).roles.is_empty()
+    );
     world = world.when("root", send_action(PkiAction::Delete(PkiDeletion::Everything))).then_is_done();
     assert!(world.state.areas().pki.authority(&environment(HOME), &name("web")).is_none());
 }
@@ -452,7 +459,7 @@ fn ca_keys_are_reencrypted_with_the_newest_key_of_their_environment() {
     let world = given([done(root()), done(keys::rotate(HOME, 2))]);
     let sealed_by_first = |world: &World| world.state.areas().sealed_by(&environment(HOME), 1);
     assert_eq!(sealed_by_first(&world), Some("the key of a certificate authority"));
-    let key = web(&world).keys[&name("key")].clone();
+    let key = web_authority(&world).keys[&name("key")].clone();
     let seal = &key.sealed.seal;
     let payload = key.sealed.payload.clone().unwrap();
     let reencrypted = Sealed::new(2, seal.value_id, seal.size_bytes, false, payload);
@@ -461,8 +468,8 @@ fn ca_keys_are_reencrypted_with_the_newest_key_of_their_environment() {
         authority: name("web"),
         keys: vec![(key.id.clone(), reencrypted)],
     };
-    let asked = world.when("nobody", system_command(kept.clone())).then_records(["key.rewrap production pki/web/keys done"]);
-    let world = asked.then_is_done();
+    let outcome = world.when("nobody", system_command(kept.clone())).then_records(["key.rewrap production pki/web/keys done"]);
+    let world = outcome.then_is_done();
     assert_eq!(sealed_by_first(&world), None);
     world
         .when("nobody", system_command(kept))
@@ -505,7 +512,7 @@ fn bytes_of_every_event_and_row_never_drift() {
         crl_urls: vec!["http://a/crl".into()],
         ..PkiSettings::default()
     }));
-    let on = |operation, path: &str| PkiTarget {
+    let target_for = |operation, path: &str| PkiTarget {
         environment: environment(HOME),
         authority: name("web"),
         operation,
@@ -518,13 +525,20 @@ fn bytes_of_every_event_and_row_never_drift() {
         PkiItemId::Certificate(serial("0a:0b")),
     ];
     let events = [
-        ("Changed", PkiEvent::Changed { on: on(Operation::PkiCreate, "root/generate/internal"), put: vec![key.clone()], gone }),
+        (
+            "Changed",
+            PkiEvent::Changed { on: target_for(Operation::PkiCreate, "root/generate/internal"), put: vec![key.clone()], gone },
+        ),
         (
             "Issued",
-            PkiEvent::Issued { on: on(Operation::PkiIssue, "issue/server"), certificate: certificate.clone(), is_kept: true },
+            PkiEvent::Issued {
+                on: target_for(Operation::PkiIssue, "issue/server"),
+                certificate: certificate.clone(),
+                is_kept: true,
+            },
         ),
-        ("Deleted", PkiEvent::Deleted { on: on(Operation::PkiDelete, "all") }),
-        ("Looked", PkiEvent::Looked { on: on(Operation::PkiRead, "certs") }),
+        ("Deleted", PkiEvent::Deleted { on: target_for(Operation::PkiDelete, "all") }),
+        ("Looked", PkiEvent::Looked { on: target_for(Operation::PkiRead, "certs") }),
     ];
     let rows = [terms, key, issuer, role, PkiItem::Certificate(certificate)];
     let hex = |bytes: Vec<u8>| crate::golden::hex(&bytes);

@@ -52,16 +52,17 @@ fn an_unknown_policy_cannot_be_read_or_deleted() {
 
 #[test]
 fn a_placeholder_policy_allows_nothing_and_replaces_no_existing_policy() {
-    let awaited = |name: &'static str| -> Request { Box::new(move |_| node_domain::Command::AwaitPolicy { name: policy(name) }) };
+    let await_policy =
+        |name: &'static str| -> Request { Box::new(move |_| node_domain::Command::AwaitPolicy { name: policy(name) }) };
     let world = given([done(put_policy("team", vec![rule("read", "*")]))]);
-    let asked = world.when("root", awaited("team")).then_records(["policy.read - team done"]);
-    assert_eq!(asked.world.state.policy(&policy("team")).unwrap().native_rules().len(), 1);
-    let asked = asked.when("root", awaited("new")).then_records(["policy.put - new done"]);
-    assert!(asked.world.state.policy(&policy("new")).unwrap().is_empty());
-    asked
+    let outcome = world.when("root", await_policy("team")).then_records(["policy.read - team done"]);
+    assert_eq!(outcome.world.state.policy(&policy("team")).unwrap().native_rules().len(), 1);
+    let outcome = outcome.when("root", await_policy("new")).then_records(["policy.put - new done"]);
+    assert!(outcome.world.state.policy(&policy("new")).unwrap().is_empty());
+    outcome
         .world
         .and(granted("ana", "read", "*"))
-        .when("ana", awaited("new"))
+        .when("ana", await_policy("new"))
         .then_denies("ana may not policies new in the system: no rule allows it");
 }
 
@@ -168,29 +169,29 @@ fn a_policy_test_reports_the_deciding_rule_and_all_matching_rules() {
         denied("ana", "list", "db/*"),
     ]);
     let own = world.state.token_by_accessor(&world.accessor("ana")).unwrap();
-    let ask = |address: Option<&str>| {
+    let evaluate = |address: Option<&str>| {
         let question =
             AccessRequest { address: address.map(|text| text.parse().unwrap()), ..question(TestedCaller::Oneself, "db/a") };
         question.evaluate(&world.state, own).unwrap().remove(0).1
     };
-    let inside = ask(Some("10.1.1.1"));
+    let inside = evaluate(Some("10.1.1.1"));
     assert!(matches!(&inside.verdict, Verdict::Denied(ground) if ground.index == 1));
     assert_eq!(inside.considered.iter().map(|rule| rule.unmet).collect::<Vec<_>>(), [None, None]);
-    let outside = ask(Some("192.168.1.1"));
+    let outside = evaluate(Some("192.168.1.1"));
     assert!(matches!(&outside.verdict, Verdict::Allowed(ground) if ground.index == 0));
     let why = outside.considered[1].unmet.unwrap().to_string();
     assert_eq!(why, "the address 192.168.1.1 is not in the rule's networks");
-    assert!(matches!(ask(None).verdict, Verdict::Denied(_)), "a deny rule applies if the address is unknown");
+    assert!(matches!(evaluate(None).verdict, Verdict::Denied(_)), "a deny rule applies if the address is unknown");
 }
 
 #[test]
 fn testing_an_unknown_principal_policy_or_role_fails() {
     let world = given([]);
     let own = world.state.token_by_accessor(&world.accessor("root")).unwrap();
-    let ask = |whom| question(whom, "a").evaluate(&world.state, own).unwrap_err().to_string();
-    assert_eq!(ask(TestedCaller::Principal(principal("zoe"))), "active token of zoe does not exist");
-    assert_eq!(ask(TestedCaller::Holder { policies: vec![policy("p")], roles: vec![] }), "policy p does not exist");
-    assert_eq!(ask(TestedCaller::Holder { policies: vec![], roles: vec![role("r")] }), "role r does not exist");
+    let evaluate = |whom| question(whom, "a").evaluate(&world.state, own).unwrap_err().to_string();
+    assert_eq!(evaluate(TestedCaller::Principal(principal("zoe"))), "active token of zoe does not exist");
+    assert_eq!(evaluate(TestedCaller::Holder { policies: vec![policy("p")], roles: vec![] }), "policy p does not exist");
+    assert_eq!(evaluate(TestedCaller::Holder { policies: vec![], roles: vec![role("r")] }), "role r does not exist");
 }
 
 #[test]
@@ -237,9 +238,9 @@ fn a_replay_reports_changed_outcomes_and_requests_that_it_cannot_evaluate() {
         ("nobody", read("db/a")),
         ("ana", copy("db/a", "db/b")),
     ] {
-        let asked = world.when(who, request);
-        decisions.push((asked.world.state.revision().0, asked.decision.clone()));
-        world = asked.world;
+        let outcome = world.when(who, request);
+        decisions.push((outcome.world.state.revision().0, outcome.decision.clone()));
+        world = outcome.world;
     }
     let gone = world.when("bob", read("web/a"));
     decisions.push((gone.world.state.revision().0, gone.decision.clone()));

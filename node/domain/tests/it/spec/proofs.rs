@@ -24,12 +24,14 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
     use Operation as O;
     let reveals = |discloses| vec![DisclosurePath { discloses, requires: RequiredAccess::Permission(None, "audit") }];
     let sample = match operation {
-        O::AuditCheckpoint => ask(ProofsCommand::Checkpoint),
-        O::AuditCheckpointRead => ask(ProofsCommand::ReadCheckpoint),
-        O::AuditKeys => ask(ProofsCommand::ReadKeys),
-        O::AuditProve => return Some((ask(ProofsCommand::Prove { records: vec![1] }), reveals("a record of the journal"))),
-        O::AuditSummary => return Some((ask(ProofsCommand::Summarize), reveals("who did what how often"))),
-        O::AuditReport => ask(ProofsCommand::RecordReport { digest: [0xAB; 32] }),
+        O::AuditCheckpoint => proofs_sample(ProofsCommand::Checkpoint),
+        O::AuditCheckpointRead => proofs_sample(ProofsCommand::ReadCheckpoint),
+        O::AuditKeys => proofs_sample(ProofsCommand::ReadKeys),
+        O::AuditProve => {
+            return Some((proofs_sample(ProofsCommand::Prove { records: vec![1] }), reveals("a record of the journal")));
+        }
+        O::AuditSummary => return Some((proofs_sample(ProofsCommand::Summarize), reveals("who did what how often"))),
+        O::AuditReport => proofs_sample(ProofsCommand::RecordReport { digest: [0xAB; 32] }),
         O::CheckpointRequested => Sample::Itself(after(vec![], request())),
         O::CheckpointSigned => Sample::Itself(after(vec![request()], sign(1, 7))),
         O::CheckpointCompleted => Sample::Itself(after(vec![request(), sign(1, 7)], sign(2, 7))),
@@ -43,7 +45,7 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
     Some((sample, Vec::new()))
 }
 
-fn ask(command: ProofsCommand) -> Sample {
+fn proofs_sample(command: ProofsCommand) -> Sample {
     Sample::Asked(Box::new(|world| {
         members::at_feature_level(Operation::AuditProve.level())(world);
         Command::Area(Box::new(AreaCommand::Proofs(command)))

@@ -152,8 +152,8 @@ fn a_listing_is_allowed_where_a_rule_could_show_something_under_its_prefix() {
     ];
     for (pattern, prefixes) in could_not {
         for prefix in prefixes {
-            let asked = given([granted("ana", "list", pattern)]).when("ana", list(prefix));
-            asked.then_denies(&format!("ana may not list {prefix} in production: no rule allows it"));
+            let outcome = given([granted("ana", "list", pattern)]).when("ana", list(prefix));
+            outcome.then_denies(&format!("ana may not list {prefix} in production: no rule allows it"));
         }
     }
 }
@@ -209,16 +209,16 @@ fn the_list_filter_agrees_with_authorizing_each_path() {
 #[test]
 fn a_prefix_is_bounded() {
     let prefix: &'static str = "x".repeat(limits::PATH_BYTES_MAX + 1).leak();
-    let asked = given([]).when("root", list(prefix)).then_refuses("a prefix is at most 512 bytes");
-    let recorded = asked.lines().remove(0);
+    let outcome = given([]).when("root", list(prefix)).then_refuses("a prefix is at most 512 bytes");
+    let recorded = outcome.lines().remove(0);
     assert_eq!(recorded, format!("secret.list production {} refused", &prefix[..limits::PATH_BYTES_MAX]), "the record is cut");
 }
 
 #[test]
 fn a_recorded_prefix_is_truncated_at_a_character_boundary() {
     let prefix: &'static str = "é".repeat(limits::PATH_BYTES_MAX).leak();
-    let asked = given([]).when("root", list(prefix)).then_refuses("a prefix is at most 512 bytes");
-    assert!(asked.lines()[0].contains(&"é".repeat(limits::PATH_BYTES_MAX / 2)));
+    let outcome = given([]).when("root", list(prefix)).then_refuses("a prefix is at most 512 bytes");
+    assert!(outcome.lines()[0].contains(&"é".repeat(limits::PATH_BYTES_MAX / 2)));
 }
 
 #[test]
@@ -234,15 +234,15 @@ fn history_is_available_for_existing_and_soft_deleted_secrets() {
 #[test]
 fn the_entries_under_a_prefix_come_in_order_after_the_cursor() {
     let world = given([added("db/b", 1), added("db/a", 1), added("db-x", 1), added("web", 1)]);
-    let home = world.state.environment(&environment("production")).unwrap();
-    let under = |folder, cursor| {
+    let environment_state = world.state.environment(&environment("production")).unwrap();
+    let list_folder = |folder, cursor| {
         let folder = Folder::parse(folder).unwrap();
-        home.under(&folder, cursor).map(|secret| secret.path.to_string()).collect::<Vec<_>>()
+        environment_state.under(&folder, cursor).map(|secret| secret.path.to_string()).collect::<Vec<_>>()
     };
-    assert_eq!(under("", ""), ["db-x", "db/a", "db/b", "web"]);
-    assert_eq!(under("db", ""), ["db/a", "db/b"]);
-    assert_eq!(under("db/", "db/a"), ["db/b"]);
-    assert_eq!(under("db/", "a"), ["db/a", "db/b"]);
-    assert!(under("db/", "db/b").is_empty());
-    assert!(under("db/", "zz").is_empty());
+    assert_eq!(list_folder("", ""), ["db-x", "db/a", "db/b", "web"]);
+    assert_eq!(list_folder("db", ""), ["db/a", "db/b"]);
+    assert_eq!(list_folder("db/", "db/a"), ["db/b"]);
+    assert_eq!(list_folder("db/", "a"), ["db/a", "db/b"]);
+    assert!(list_folder("db/", "db/b").is_empty());
+    assert!(list_folder("db/", "zz").is_empty());
 }

@@ -35,17 +35,17 @@ fn examples() -> Vec<Reason> {
         .collect()
 }
 
-fn released(reason: &Reason) -> Rejection {
+fn in_released_format(reason: &Reason) -> Rejection {
     let mut rejection = Rejection::from(reason.clone());
     rejection.adapt_to_level(REASONS_LEVEL - 1);
     rejection
 }
 
-fn recorded_text(asked: &Asked) -> String {
-    Leaf::decode(&asked.decision.leaf(0, Revision(1), &[0; 16], 1)).unwrap().reason.to_owned()
+fn recorded_text(outcome: &Asked) -> String {
+    Leaf::decode(&outcome.decision.leaf(0, Revision(1), &[0; 16], 1)).unwrap().reason.to_owned()
 }
 
-fn outsider(level: u32) -> World {
+fn world_with_staging_reader(level: u32) -> World {
     given([members::at_feature_level(level), granted_in(STAGING, "ana", "read", "*")])
 }
 
@@ -84,7 +84,7 @@ fn a_reason_survives_the_form_that_older_members_understand() {
     ];
     let at_version_zero = [(0, 2), (3, 0)].map(|(found, expected)| Reason::SecretVersion { path: "a".into(), found, expected });
     for reason in examples().into_iter().chain(at_version_zero) {
-        let old = released(&reason);
+        let old = in_released_format(&reason);
         assert!(!matches!(old, Rejection::Reason(_)), "{reason:?}");
         assert!(old.to_string().ends_with(&reason.to_string()), "{old}");
         if !outside.contains(&reason.code()) {
@@ -118,31 +118,31 @@ fn a_denial_keeps_its_reason_when_it_is_explained_or_renamed() {
 
 #[test]
 fn a_new_record_has_the_code_and_the_message_that_the_caller_got() {
-    let asked = outsider(REASONS_LEVEL).when("ana", read("db/a"));
+    let outcome = world_with_staging_reader(REASONS_LEVEL).when("ana", read("db/a"));
     let message = "ana has no access to production (db/a); the attempt was recorded as a violation";
-    assert_eq!(asked.rejection().to_string(), message);
-    assert_eq!(recorded_text(&asked), message);
-    let Event::Refused { rejection: Rejection::Recorded(recorded), .. } = &asked.decision.events[0] else { panic!("no code") };
+    assert_eq!(outcome.rejection().to_string(), message);
+    assert_eq!(recorded_text(&outcome), message);
+    let Event::Refused { rejection: Rejection::Recorded(recorded), .. } = &outcome.decision.events[0] else { panic!("no code") };
     assert_eq!(recorded.code, "no-access");
-    assert!(asked.decision.events.len() > 1, "the violation raises an alert");
+    assert!(outcome.decision.events.len() > 1, "the violation raises an alert");
 }
 
 #[test]
 fn with_an_older_member_the_reply_and_the_record_are_those_of_its_release() {
-    let asked = outsider(REASONS_LEVEL - 1).when("ana", read("db/a"));
-    assert!(matches!(asked.rejection(), Rejection::Violation { .. }));
-    assert_eq!(asked.rejection().code(), "no-access");
-    assert_eq!(recorded_text(&asked), "ana has no business in production (db/a): this attempt is recorded as a violation");
+    let outcome = world_with_staging_reader(REASONS_LEVEL - 1).when("ana", read("db/a"));
+    assert!(matches!(outcome.rejection(), Rejection::Violation { .. }));
+    assert_eq!(outcome.rejection().code(), "no-access");
+    assert_eq!(recorded_text(&outcome), "ana has no business in production (db/a): this attempt is recorded as a violation");
 }
 
 #[test]
 fn the_items_of_a_batch_follow_the_level_too() {
     for level in [REASONS_LEVEL - 1, REASONS_LEVEL] {
         let world = given([members::at_feature_level(level), granted("ana", "read", "app/*")]);
-        let asked = world.when("ana", read_many(vec![("db/a", None)]));
-        let Ok(node_domain::CommandReply::Readable(items)) = &asked.answer else { panic!("{:?}", asked.answer) };
+        let outcome = world.when("ana", read_many(vec![("db/a", None)]));
+        let Ok(node_domain::CommandReply::Readable(items)) = &outcome.answer else { panic!("{:?}", outcome.answer) };
         assert_eq!(matches!(items[0], Err(Rejection::Reason(_))), level == REASONS_LEVEL);
-        let Event::Refused { rejection, .. } = &asked.decision.events[0] else { panic!("not recorded") };
+        let Event::Refused { rejection, .. } = &outcome.decision.events[0] else { panic!("not recorded") };
         assert_eq!(matches!(rejection, Rejection::Recorded(_)), level == REASONS_LEVEL);
         assert_eq!(rejection.code(), "no-rule");
     }

@@ -58,17 +58,17 @@ fn a_retried_change_is_applied_once_and_gets_the_same_response() {
 #[test]
 fn a_query_cannot_reuse_the_request_id_of_a_change() {
     // Queries have no fingerprint, and some changes used to have none either.
-    let asked = given([added("a", 1), granted("ana", "update", "a")]).when_with_id(1, 0, "ana", put("a")).then_writes(2);
-    let asked = asked.when_with_id(1, 0, "ana", list_tokens());
-    assert!(matches!(asked.answer, Err(node_domain::Rejection::RequestReused(_))), "{:?}", asked.answer);
+    let outcome = given([added("a", 1), granted("ana", "update", "a")]).when_with_id(1, 0, "ana", put("a")).then_writes(2);
+    let outcome = outcome.when_with_id(1, 0, "ana", list_tokens());
+    assert!(matches!(outcome.answer, Err(node_domain::Rejection::RequestReused(_))), "{:?}", outcome.answer);
 }
 
 #[test]
 fn a_retry_does_not_reveal_the_current_state_after_permission_is_lost() {
-    let asked = given([granted("ana", "policies", "*")]).when_with_id(1, 1, "ana", put_policy("p", vec![]));
-    assert!(asked.answer.is_ok(), "{:?}", asked.answer);
-    let asked = asked.and(denied("ana", "policies", "*")).when_with_id(1, 1, "ana", put_policy("p", vec![]));
-    assert!(asked.answer.as_ref().is_err_and(node_domain::Rejection::is_denial), "{:?}", asked.answer);
+    let outcome = given([granted("ana", "policies", "*")]).when_with_id(1, 1, "ana", put_policy("p", vec![]));
+    assert!(outcome.answer.is_ok(), "{:?}", outcome.answer);
+    let outcome = outcome.and(denied("ana", "policies", "*")).when_with_id(1, 1, "ana", put_policy("p", vec![]));
+    assert!(outcome.answer.as_ref().is_err_and(node_domain::Rejection::is_denial), "{:?}", outcome.answer);
 }
 
 #[test]
@@ -83,8 +83,8 @@ fn a_retry_rejected_by_the_node_does_not_get_the_cached_response() {
             subject: "a".into(),
             rejection,
         });
-        let asked = given([added("a", 1)]).when_with_id(1, 1, "root", copy("a", "b")).then_writes(1);
-        assert_eq!(asked.when_with_id(1, 1, "root", refused).rejection(), first_rejection);
+        let outcome = given([added("a", 1)]).when_with_id(1, 1, "root", copy("a", "b")).then_writes(1);
+        assert_eq!(outcome.when_with_id(1, 1, "root", refused).rejection(), first_rejection);
     }
 }
 
@@ -112,39 +112,39 @@ fn a_retry_gets_the_original_response_after_later_writes() {
 
 #[test]
 fn the_record_of_a_retry_names_the_original_request() {
-    let again = |request: fn() -> Request, line: &str| {
+    let assert_retry_records = |request: fn() -> Request, line: &str| {
         given([added("a", 1), granted("ana", "read", "*")])
             .when_with_id(1, 1, "root", request())
             .when_with_id(1, 1, "root", request())
             .then_records([line]);
     };
-    again(|| put("a"), "secret.put production a done");
-    again(|| copy("a", "b"), "secret.copy production a done");
-    again(|| rename("a", "b"), "secret.move production a done");
-    again(|| create_environment("qa"), "environment.create qa - done");
-    again(|| create_token("bob", &["root"]), "token.create - bob done");
-    again(|| put_policy("p", vec![]), "policy.put - p done");
+    assert_retry_records(|| put("a"), "secret.put production a done");
+    assert_retry_records(|| copy("a", "b"), "secret.copy production a done");
+    assert_retry_records(|| rename("a", "b"), "secret.move production a done");
+    assert_retry_records(|| create_environment("qa"), "environment.create qa - done");
+    assert_retry_records(|| create_token("bob", &["root"]), "token.create - bob done");
+    assert_retry_records(|| put_policy("p", vec![]), "policy.put - p done");
 }
 
 #[test]
 fn a_request_id_used_for_something_else_is_refused() {
-    let asked = given([]).when_with_id(1, 1, "root", put("a")).then_writes(1);
-    let at = asked.world.state.revision().0;
-    asked
+    let outcome = given([]).when_with_id(1, 1, "root", put("a")).then_writes(1);
+    let revision = outcome.world.state.revision().0;
+    outcome
         .when_with_id(1, 2, "root", put("b"))
-        .then_refuses(&format!("this request id was used for another request, at record {at}"))
+        .then_refuses(&format!("this request id was used for another request, at record {revision}"))
         .then_records(["secret.put production b refused"])
         .when_with_id(1, 3, "root", read("a"))
-        .then_refuses(&format!("this request id was used for another request, at record {at}"));
+        .then_refuses(&format!("this request id was used for another request, at record {revision}"));
 }
 
 #[test]
 fn the_request_id_of_another_principal_is_refused() {
-    let asked = given([granted("ana", "create", "*")]).when_with_id(1, 1, "root", put("a")).then_writes(1);
-    let at = asked.world.state.revision().0;
-    asked
+    let outcome = given([granted("ana", "create", "*")]).when_with_id(1, 1, "root", put("a")).then_writes(1);
+    let revision = outcome.world.state.revision().0;
+    outcome
         .when_with_id(1, 1, "ana", put("a"))
-        .then_refuses(&format!("this request id was used for another request, at record {at}"))
+        .then_refuses(&format!("this request id was used for another request, at record {revision}"))
         .then_records(["secret.put production a refused"])
         .by("ana")
         .when_with_id(1, 1, "nobody", put("a"))
@@ -158,13 +158,13 @@ fn another_token_of_the_same_name_cannot_use_a_receipt_to_confirm_a_guessed_valu
     let upgraded = before.when("nobody", report_members(&[(1, "a", true)])).when("nobody", announce(1, 2));
     assert_eq!(upgraded.world.state.members().level(), 2);
     // A request from before receipts were bound to tokens still gets its cached response.
-    let asked = upgraded.when_with_id(1, 1, "ana", put("a")).then_writes(1).when_with_id(2, 1, "ana", put("b")).then_writes(1);
-    let at = asked.world.state.revision().0;
-    let again = asked.when_with_id(2, 1, "ana", put("b")).then_writes(1);
+    let outcome = upgraded.when_with_id(1, 1, "ana", put("a")).then_writes(1).when_with_id(2, 1, "ana", put("b")).then_writes(1);
+    let revision = outcome.world.state.revision().0;
+    let again = outcome.when_with_id(2, 1, "ana", put("b")).then_writes(1);
     let other = again.and(Box::new(|world| world.token_for("root", "ana", vec![policy("of-ana")], 0)));
     other
         .when_with_id(2, 1, "ana", put("b"))
-        .then_refuses(&format!("this request id was used for another request, at record {at}"));
+        .then_refuses(&format!("this request id was used for another request, at record {revision}"));
 }
 
 #[test]
@@ -230,10 +230,10 @@ fn the_oldest_receipts_are_evicted_beyond_a_hundred_thousand() {
 
 #[test]
 fn a_receipt_names_the_last_record_of_what_it_did() {
-    let asked =
+    let outcome =
         given([]).when_with_id(1, 1, "root", transact(vec![putting("a", None), putting("b", None)])).then_versions([1, 1]);
-    let last = asked.world.state.revision();
-    let again = asked.when_with_id(1, 1, "root", transact(vec![putting("a", None), putting("b", None)]));
+    let last = outcome.world.state.revision();
+    let again = outcome.when_with_id(1, 1, "root", transact(vec![putting("a", None), putting("b", None)]));
     let expected = Event::AnsweredAgain {
         operation: node_domain::operation::Operation::SecretTransact,
         first: last,

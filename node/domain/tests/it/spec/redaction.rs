@@ -10,7 +10,7 @@ const PASTED_FOLDER: &str = "app/hf_000102030405060708090a0b0c0d0e0f101112131415
 
 #[test]
 fn a_pasted_token_appears_in_no_record() {
-    let mut asked = given([added("app/db", 1)])
+    let mut outcome = given([added("app/db", 1)])
         .when("root", read(PASTED))
         .then_refuses("secret [a token] does not exist")
         .then_records(["secret.read production [a token] refused"])
@@ -25,26 +25,26 @@ fn a_pasted_token_appears_in_no_record() {
         .then_records(["secret.put production [a token] refused"]);
     for request in [put(PASTED), put_if_absent(PASTED), copy("app/db", PASTED), rename("app/db", PASTED)] {
         let expected = "the name contains what looks like a token: choose another name, and revoke the token if it is real";
-        asked = asked.when("root", request).then_refuses(expected);
-        assert!(!format!("{:?}", asked.decision).contains("00010203"), "{:?}", asked.decision);
+        outcome = outcome.when("root", request).then_refuses(expected);
+        assert!(!format!("{:?}", outcome.decision).contains("00010203"), "{:?}", outcome.decision);
     }
 }
 
 #[test]
 fn a_pasted_token_is_redacted_in_batch_reads_and_alerts() {
     let initial = given([added("app/db", 1), granted("ana", "read", "*")]);
-    let asked = initial.when("ana", read_many(vec![("app/db", None), (PASTED, None)]));
-    assert!(asked.decision.events.len() >= 2, "{:?}", asked.decision.events);
-    assert!(!format!("{:?}", asked.decision).contains("00010203"), "{:?}", asked.decision);
-    assert!(!format!("{:?}", asked.answer).contains("00010203"), "{:?}", asked.answer);
+    let outcome = initial.when("ana", read_many(vec![("app/db", None), (PASTED, None)]));
+    assert!(outcome.decision.events.len() >= 2, "{:?}", outcome.decision.events);
+    assert!(!format!("{:?}", outcome.decision).contains("00010203"), "{:?}", outcome.decision);
+    assert!(!format!("{:?}", outcome.answer).contains("00010203"), "{:?}", outcome.answer);
 }
 
 #[test]
 fn a_refusal_is_short_in_the_journal_however_long_its_cause() {
     let long: &'static str = "why ".repeat(1 << 20).leak();
-    let asked = given([]).when("root", malformed("a", long));
-    let [Event::Refused { rejection: Rejection::Invalid(why), .. }, ..] = asked.decision.events.as_slice() else {
-        panic!("{:?}", asked.decision.events.len())
+    let outcome = given([]).when("root", malformed("a", long));
+    let [Event::Refused { rejection: Rejection::Invalid(why), .. }, ..] = outcome.decision.events.as_slice() else {
+        panic!("{:?}", outcome.decision.events.len())
     };
     assert_eq!(why.len(), limits::REFUSAL_TEXT_BYTES_MAX);
 }

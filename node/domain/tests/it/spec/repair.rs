@@ -14,15 +14,15 @@ fn report(step: RepairStep) -> Request {
     Box::new(move |_| Command::System(Box::new(SystemCommand::Repair(command))))
 }
 
-fn began(found: &str) -> Request {
+fn report_began(found: &str) -> Request {
     report(RepairStep::Began { found: found.into() })
 }
 
 #[test]
 fn a_repair_is_journalled_in_the_clusters_name_and_alerted() {
-    let asked = given([]).when("nobody", began("a block does not read")).by("holdfast");
+    let outcome = given([]).when("nobody", report_began("a block does not read")).by("holdfast");
     let lines = ["repair.began - node-2 done", "alert.raise - node-2 journal done"];
-    let world = asked.then_records(lines).then_is_done();
+    let world = outcome.then_records(lines).then_is_done();
     assert_eq!(alerts(&world), ["damage warning node-2 journal ×1"]);
     let world = world.when("nobody", report(RepairStep::Done)).then_records(["repair.done - node-2 done"]).then_is_done();
     assert_eq!(alerts(&world), ["damage warning node-2 journal ×1"]);
@@ -36,9 +36,10 @@ fn a_repair_that_fails_is_critical() {
 
 #[test]
 fn the_damage_description_is_truncated() {
-    let asked = given([]).when("nobody", began(&"x".repeat(100_000)));
-    let Some(Event::Repair(RepairEvent::Repair { step: RepairStep::Began { found }, .. })) = asked.decision.events.first() else {
-        panic!("{:?}", asked.decision.events)
+    let outcome = given([]).when("nobody", report_began(&"x".repeat(100_000)));
+    let Some(Event::Repair(RepairEvent::Repair { step: RepairStep::Began { found }, .. })) = outcome.decision.events.first()
+    else {
+        panic!("{:?}", outcome.decision.events)
     };
     assert_eq!(found.len(), limits::ALERT_TEXT_BYTES_MAX);
 }
@@ -74,12 +75,13 @@ fn name(event: &RepairEvent) -> String {
 }
 
 fn examples() -> Vec<RepairEvent> {
-    let of = |part, step| RepairEvent::Repair { node: "node-2".into(), part, step };
-    let parts = RepairPart::ALL.iter().map(|part| of(*part, RepairStep::Began { found: "a block does not read".into() }));
+    let repair_event = |part, step| RepairEvent::Repair { node: "node-2".into(), part, step };
+    let parts =
+        RepairPart::ALL.iter().map(|part| repair_event(*part, RepairStep::Began { found: "a block does not read".into() }));
     parts
         .chain([
-            of(RepairPart::Journal, RepairStep::Done),
-            of(RepairPart::Journal, RepairStep::Failed { why: "nobody has it".into() }),
+            repair_event(RepairPart::Journal, RepairStep::Done),
+            repair_event(RepairPart::Journal, RepairStep::Failed { why: "nobody has it".into() }),
             RepairEvent::StateChecked { revision: Revision(70_000), digest: [0xDD; 32] },
         ])
         .collect()

@@ -22,10 +22,10 @@ fn assert_masked_at(level: u32) {
     // One of the invariants expects a record to quote its refusal, which is what masking prevents.
     let world = world.without_invariant_checks();
     for who in ["dev", "outsider", "root"] {
-        let asked = world.clone().when(who, put_in(VAULT, ENTRY));
-        assert!(who == "root" || asked.rejection().to_string().contains(ROLE_ID), "the error for the caller contains the id");
-        for at in 0..asked.decision.events.len() {
-            let leaf = asked.decision.leaf(at, Revision(1), &[0; 16], 1);
+        let outcome = world.clone().when(who, put_in(VAULT, ENTRY));
+        assert!(who == "root" || outcome.rejection().to_string().contains(ROLE_ID), "the error for the caller contains the id");
+        for at in 0..outcome.decision.events.len() {
+            let leaf = outcome.decision.leaf(at, Revision(1), &[0; 16], 1);
             let text = String::from_utf8_lossy(&leaf);
             assert!(!text.contains(ROLE_ID), "{who}: {text}");
             assert!(at > 0 || text.contains("role-ids/~masked"), "{who}: {text}");

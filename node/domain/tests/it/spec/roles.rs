@@ -184,8 +184,8 @@ fn only_the_holder_of_a_role_can_grant_it_even_if_it_is_empty() {
     .then_is_done();
 }
 
-/// Ana has the role `clerk`, and permission to write policies and create tokens.
-fn clerk() -> World {
+/// Ana has the role `world_with_clerk_role`, and permission to write policies and create tokens.
+fn world_with_clerk_role() -> World {
     given([
         granted("ana", "tokens policies", "*"),
         done(put_policy("filing", vec![])),
@@ -196,7 +196,7 @@ fn clerk() -> World {
 
 #[test]
 fn managing_policies_and_tokens_does_not_allow_privilege_escalation() {
-    let mut world = clerk().when("ana", put_policy("everything", vec![rule("read", "*")])).then_is_done();
+    let mut world = world_with_clerk_role().when("ana", put_policy("everything", vec![rule("read", "*")])).then_is_done();
     let first = world.credential("ana");
     let expected = "ana may not grant role mine in the system: only the holder of a role may grant it";
     world = world.when("ana", put_role("mine", &["filing"])).then_is_done();
@@ -236,7 +236,7 @@ fn managing_policies_and_tokens_does_not_allow_privilege_escalation() {
 
 #[test]
 fn a_policy_or_role_held_only_by_others_can_be_changed() {
-    clerk()
+    world_with_clerk_role()
         .and(granted("bob", "policies", "*"))
         .when("bob", put_policy("filing", vec![rule("list", "*")]))
         .then_versions([2])

@@ -16,16 +16,18 @@ use proto_record::codec::{self, Kind};
 use world::HOME;
 
 pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
-    let way = |discloses, words| vec![DisclosurePath { discloses, requires: RequiredAccess::Permission(Some(HOME), words) }];
+    let disclosure = |discloses, capability_names| {
+        vec![DisclosurePath { discloses, requires: RequiredAccess::Permission(Some(HOME), capability_names) }]
+    };
     let (request, ways) = match operation {
-        Operation::ScanExport => (export(""), way("tags that confirm a copy of a value", "scan")),
+        Operation::ScanExport => (export(""), disclosure("tags that confirm a copy of a value", "scan")),
         Operation::ScanReport => (
             ask(ScanCommand::Report { environment: environment(HOME), prefix: String::new() }),
-            way("whether a copy is exact", "scan"),
+            disclosure("whether a copy is exact", "scan"),
         ),
         Operation::ScanLeak => (leak("live", 2, true), Vec::new()),
         Operation::ScanConsent => {
-            (ask(ScanCommand::Consent(consent("live"))), way("tags of a guessable value, to scanners", "read"))
+            (ask(ScanCommand::Consent(consent("live"))), disclosure("tags of a guessable value, to scanners", "read"))
         }
         Operation::ScanWithdraw => (withdraw_given("live"), Vec::new()),
         Operation::ScanConsentList => {
@@ -47,8 +49,8 @@ pub(super) fn export(prefix: &str) -> Request {
     ask(ScanCommand::Export { environment: environment(HOME), prefix: prefix.to_owned() })
 }
 
-fn leak(at: &str, version: u64, is_current: bool) -> Request {
-    ask(ScanCommand::RecordLeak { environment: environment(HOME), path: path(at), version, is_current })
+fn leak(secret_path: &str, version: u64, is_current: bool) -> Request {
+    ask(ScanCommand::RecordLeak { environment: environment(HOME), path: path(secret_path), version, is_current })
 }
 
 fn consent(scope: &str) -> Consent {
@@ -93,7 +95,9 @@ fn consent_needs_read_on_all_of_its_scope() {
         assert!(world.clone().when(who, ask(ScanCommand::Consent(consent(scope)))).rejection().is_denial(), "{who} {scope}");
     }
     let world = world.when("ana", ask(ScanCommand::Consent(consent("app/web/")))).then_is_done();
-    let covers = |world: &World, place, at| world.state.areas().scan.covers(&environment(place), &path(at));
+    let covers = |world: &World, environment_name, secret_path| {
+        world.state.areas().scan.covers(&environment(environment_name), &path(secret_path))
+    };
     assert!(covers(&world, HOME, "app/web/a/key"));
     assert!(!covers(&world, HOME, "app/website") && !covers(&world, "staging", "app/web/key"));
     let world = world.when("ana", ask(ScanCommand::Withdraw(consent("app/web/")))).then_is_done();
@@ -104,11 +108,11 @@ fn consent_needs_read_on_all_of_its_scope() {
 #[test]
 fn a_leak_is_recorded_and_raises_an_alert_that_is_critical_for_the_current_value() {
     let world = given([added("db/key", 1), added("db/key", 2), granted("ci", "scan", "*")]);
-    let asked = world.when("ci", leak("db/key", 1, false)).when("ci", leak("db/key", 2, true));
-    assert_eq!(asked.lines()[0], "scan.leak production db/key v2 done");
-    let alerts = asked.world.state.guard().outbox.alerts().filter(|alert| alert.kind == AlertKind::Leak);
+    let outcome = world.when("ci", leak("db/key", 1, false)).when("ci", leak("db/key", 2, true));
+    assert_eq!(outcome.lines()[0], "scan.leak production db/key v2 done");
+    let alerts = outcome.world.state.guard().outbox.alerts().filter(|alert| alert.kind == AlertKind::Leak);
     assert_eq!(alerts.map(|alert| alert.severity).collect::<Vec<_>>(), [Severity::Warning, Severity::Critical]);
-    assert_eq!(asked.world.secret("db/key").newest, 2);
+    assert_eq!(outcome.world.secret("db/key").newest, 2);
 }
 
 #[test]
@@ -129,14 +133,14 @@ fn the_bytes_of_scan_events_and_rows_never_change() {
 
 #[test]
 fn one_folder_cannot_take_all_consents() {
-    let give = |scope: &str| -> Request {
+    let give_consent = |scope: &str| -> Request {
         let command = ScanCommand::Consent(consent(scope));
         Box::new(|_| Command::Area(Box::new(AreaCommand::Scan(command))))
     };
     let world = given([members::at_feature_level(Operation::ScanConsent.level())]).without_invariant_checks();
-    let world = (0..8000).fold(world, |world, number| world.when_unchecked("root", give(&format!("ana/{number}/"))));
-    let world = world.when("root", give("ana/more/")).then_fails_with("the folder ana/ has 8000 scan consents already");
-    world.when("root", give("bob/")).then_is_done();
+    let world = (0..8000).fold(world, |world, number| world.when_unchecked("root", give_consent(&format!("ana/{number}/"))));
+    let world = world.when("root", give_consent("ana/more/")).then_fails_with("the folder ana/ has 8000 scan consents already");
+    world.when("root", give_consent("bob/")).then_is_done();
 }
 
 pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixture {

@@ -16,10 +16,10 @@ use VersionState::{Deleted, Destroyed, Live};
 
 #[test]
 fn delete_soft_deletes_the_newest_version_until_it_is_undeleted() {
-    let asked =
+    let outcome =
         three_versions().when("root", delete("a")).then_versions([3]).then_records(["secret.delete production a v3 done"]);
-    assert_eq!(states(&asked.world), [Live, Live, Deleted]);
-    asked
+    assert_eq!(states(&outcome.world), [Live, Live, Deleted]);
+    outcome
         .when("root", read("a"))
         .then_refuses("a v3 is deleted: undelete it, or name another version")
         .when("root", undelete("a"))
@@ -31,18 +31,20 @@ fn delete_soft_deletes_the_newest_version_until_it_is_undeleted() {
 
 #[test]
 fn selected_versions_are_sorted_and_deduplicated() {
-    let asked = three_versions().when("root", delete_those("a", these(&[2, 1, 2]))).then_versions([1, 2]);
-    assert_eq!(states(&asked.world), [Deleted, Deleted, Live]);
+    let outcome = three_versions().when("root", delete_those("a", these(&[2, 1, 2]))).then_versions([1, 2]);
+    assert_eq!(states(&outcome.world), [Deleted, Deleted, Live]);
 }
 
 #[test]
 fn selecting_all_skips_versions_to_which_the_operation_does_not_apply() {
     let world = three_versions().and(done(delete_those("a", these(&[2]))));
-    let asked = world.when("root", delete_those("a", Selection::All)).then_versions([1, 3]);
-    let asked =
-        asked.and(done(destroy_those("a", these(&[1])))).when("root", undelete_those("a", Selection::All)).then_versions([2, 3]);
-    assert_eq!(states(&asked.world), [Destroyed, Live, Live]);
-    asked.when("root", destroy_those("a", Selection::All)).then_versions([2, 3]);
+    let outcome = world.when("root", delete_those("a", Selection::All)).then_versions([1, 3]);
+    let outcome = outcome
+        .and(done(destroy_those("a", these(&[1]))))
+        .when("root", undelete_those("a", Selection::All))
+        .then_versions([2, 3]);
+    assert_eq!(states(&outcome.world), [Destroyed, Live, Live]);
+    outcome.when("root", destroy_those("a", Selection::All)).then_versions([2, 3]);
 }
 
 #[test]

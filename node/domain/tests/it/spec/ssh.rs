@@ -25,10 +25,10 @@ const HOUR_MS: u64 = 60 * 60 * 1000;
 /// The hash of the one-time password that the samples use.
 const PASSWORD: [u8; 32] = [7; 32];
 
-pub(crate) fn ask(asked: impl FnOnce(&mut World) -> SshCommand + 'static) -> Request {
+pub(crate) fn ask(inner_command: impl FnOnce(&mut World) -> SshCommand + 'static) -> Request {
     Box::new(|world| {
         members::at_feature_level(SSH_LEVEL)(world);
-        let command = asked(world);
+        let command = inner_command(world);
         Command::Area(Box::new(AreaCommand::Ssh(command)))
     })
 }
@@ -61,12 +61,12 @@ fn options(list: &[(&str, &str)]) -> BTreeMap<String, String> {
     list.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect()
 }
 
-fn signing(settings: CertificateSettings) -> SshRole {
+fn signing_role(settings: CertificateSettings) -> SshRole {
     let gives = SshRoleKind::Certificates(Box::new(settings));
     SshRole { default_user: "deploy".into(), users: texts(&["deploy", "admin"]), gives, version: 0 }
 }
 
-fn for_users() -> CertificateSettings {
+fn user_certificate_settings() -> CertificateSettings {
     let extensions =
         OptionRules { usual: options(&[("permit-pty", "")]), allowed: texts(&["permit-pty", "permit-port-forwarding"]) };
     CertificateSettings {
@@ -80,7 +80,7 @@ fn for_users() -> CertificateSettings {
 
 /// Creates the role `web`, which signs user keys.
 pub(crate) fn put_web() -> Request {
-    put_role("web", signing(for_users()))
+    put_role("web", signing_role(user_certificate_settings()))
 }
 
 /// Creates a role whose one-time passwords are valid for all hosts of a network except one.
@@ -156,21 +156,22 @@ fn with_signing_role() -> World {
 
 #[test]
 fn a_key_is_signed_with_the_role_settings_for_a_caller_with_permission() {
-    let asked = with_signing_role().when("bob", sign());
-    let asked = asked.then_is_not_authenticated().and(granted("bob", "update", "ssh/sign/mail")).when("bob", sign());
-    let asked = asked.then_denies("bob may not update ssh/sign/web in production: no rule allows it");
-    let asked = asked.when("ana", sign()).then_records(["ssh.sign production ssh/sign/web done"]).that_expires_in(Some(HOUR_MS));
-    let record = asked.world.state.revision().0;
-    let [Event::Area(AreaEvent::Ssh(SshEvent::Signed { certificate, .. }))] = asked.decision.events.as_slice() else {
-        panic!("{:?}", asked.decision.events)
+    let outcome = with_signing_role().when("bob", sign());
+    let outcome = outcome.then_is_not_authenticated().and(granted("bob", "update", "ssh/sign/mail")).when("bob", sign());
+    let outcome = outcome.then_denies("bob may not update ssh/sign/web in production: no rule allows it");
+    let outcome =
+        outcome.when("ana", sign()).then_records(["ssh.sign production ssh/sign/web done"]).that_expires_in(Some(HOUR_MS));
+    let record = outcome.world.state.revision().0;
+    let [Event::Area(AreaEvent::Ssh(SshEvent::Signed { certificate, .. }))] = outcome.decision.events.as_slice() else {
+        panic!("{:?}", outcome.decision.events)
     };
     assert_eq!(certificate.principals, ["deploy"]);
     assert_eq!(certificate.key_id, format!("vault-ana-{}", "ab".repeat(32)));
     assert_eq!(certificate.extensions, options(&[("permit-pty", "")]));
     // Its serial number is that of its record.
-    let asked = asked.then_writes(record);
-    let asked = asked.when("ana", sign_as(2, default_spec()));
-    asked.then_refuses("SSH role web is at v1, not v2");
+    let outcome = outcome.then_writes(record);
+    let outcome = outcome.when("ana", sign_as(2, default_spec()));
+    outcome.then_refuses("SSH role web is at v1, not v2");
 }
 
 #[test]
@@ -197,10 +198,10 @@ fn nothing_is_signed_that_a_role_does_not_allow() {
 fn a_caller_cannot_omit_or_override_a_default_critical_option() {
     let backup = ("force-command", "/bin/backup");
     let anywhere = ("source-address", "0.0.0.0/0");
-    let signed = |allowed: &[&str], asked: &[(&str, &str)]| {
+    let signed = |allowed: &[&str], requested: &[(&str, &str)]| {
         let critical_options = OptionRules { usual: options(&[backup]), allowed: texts(allowed) };
-        let role = signing(CertificateSettings { critical_options, ..for_users() });
-        let spec = CertificateSpec { critical_options: options(asked), ..default_spec() };
+        let role = signing_role(CertificateSettings { critical_options, ..user_certificate_settings() });
+        let spec = CertificateSpec { critical_options: options(requested), ..default_spec() };
         role.certificate("web", "ana", &spec).map(|signed| signed.critical_options).map_err(|why| why.to_string())
     };
     let lists: [&[&str]; 2] = [&[], &["source-address"]];
@@ -223,7 +224,7 @@ fn host_certificates_are_restricted_by_domain_and_key_type() {
         key_sizes: sizes("rsa", 4096),
         ..CertificateSettings::default()
     };
-    let role = signing(settings.clone());
+    let role = signing_role(settings.clone());
     let key = |algorithm: &str, bits| SignedKey { algorithm: algorithm.into(), bits, digest: [0; 32] };
     let host =
         |name: &str, key| CertificateSpec { whose: CertificateType::Host, principals: texts(&[name]), key, ..default_spec() };
@@ -238,56 +239,58 @@ fn host_certificates_are_restricted_by_domain_and_key_type() {
     assert_eq!(refusal(&role, host("db.example.com", key("ssh-rsa", 2048))).as_deref(), Some(why));
     let why = "public_key failed to meet the key requirements: key of type ssh-ed25519 is not allowed";
     assert_eq!(refusal(&role, host("db.example.com", key("ssh-ed25519", 256))).as_deref(), Some(why));
-    let bare = signing(CertificateSettings { bare_domains: true, key_sizes: sizes("ed25519", 0), ..settings });
+    let bare = signing_role(CertificateSettings { bare_domains: true, key_sizes: sizes("ed25519", 0), ..settings });
     assert_eq!(refusal(&bare, host("example.com", key("ssh-ed25519", 256))), None);
 }
 
 #[test]
 fn a_certificate_without_principals_must_be_allowed_by_the_role() {
-    let without_users = |settings| SshRole { default_user: String::new(), users: Vec::new(), ..signing(settings) };
-    let why = without_users(for_users()).certificate("web", "ana", &default_spec()).unwrap_err().to_string();
+    let without_users = |settings| SshRole { default_user: String::new(), users: Vec::new(), ..signing_role(settings) };
+    let why = without_users(user_certificate_settings()).certificate("web", "ana", &default_spec()).unwrap_err().to_string();
     assert!(why.starts_with("refusing to issue unsafe, globally-valid certificate"), "{why}");
-    let settings = CertificateSettings { no_principals: true, ..for_users() };
+    let settings = CertificateSettings { no_principals: true, ..user_certificate_settings() };
     assert!(without_users(settings).certificate("web", "ana", &default_spec()).unwrap().principals.is_empty());
 }
 
 #[test]
 fn a_ca_cannot_be_overwritten_and_signs_only_for_roles_in_its_folder() {
     let world = given([done(put_authority("team/ca")), done(put_web())]);
-    let asked = world.when("root", sign()).then_refuses("SSH authority ca in production does not exist");
-    let asked = asked.when("root", put_authority("team/ca")).then_refuses("SSH authority team/ca in production exists already");
-    let asked = asked.when("root", put_authority("other"));
-    let asked = asked.then_refuses("an SSH certificate authority must be named ca, in the same folder as its roles");
+    let outcome = world.when("root", sign()).then_refuses("SSH authority ca in production does not exist");
+    let outcome =
+        outcome.when("root", put_authority("team/ca")).then_refuses("SSH authority team/ca in production exists already");
+    let outcome = outcome.when("root", put_authority("other"));
+    let outcome = outcome.then_refuses("an SSH certificate authority must be named ca, in the same folder as its roles");
     let delete = ask(|_| SshCommand::DeleteAuthority { environment: environment(HOME), name: path("team/ca") });
-    let world = asked.when("root", delete).then_is_done();
+    let world = outcome.when("root", delete).then_is_done();
     world.when("root", put_authority("team/ca")).then_is_done();
 }
 
 #[test]
 fn creating_a_role_requires_governance_of_its_certificate_authority() {
-    let put_wildcard_role = || put_role("team/eve", SshRole { users: texts(&["*"]), ..signing(for_users()) });
+    let put_wildcard_role =
+        || put_role("team/eve", SshRole { users: texts(&["*"]), ..signing_role(user_certificate_settings()) });
     let world = given([done(put_authority("team/ca")), granted("eve", "governance", "ssh/roles/team/*")]);
-    let asked = world.when("eve", put_wildcard_role());
-    let asked = asked.then_denies("eve may not governance ssh/config/team/ca in production: no rule allows it");
-    let world = asked.and(granted("eve", "governance", "ssh/config/team/ca")).when("eve", put_wildcard_role()).then_is_done();
-    let otp_role = SshRole { gives: SshRoleKind::Passwords(OtpSettings::default()), ..signing(for_users()) };
+    let outcome = world.when("eve", put_wildcard_role());
+    let outcome = outcome.then_denies("eve may not governance ssh/config/team/ca in production: no rule allows it");
+    let world = outcome.and(granted("eve", "governance", "ssh/config/team/ca")).when("eve", put_wildcard_role()).then_is_done();
+    let otp_role = SshRole { gives: SshRoleKind::Passwords(OtpSettings::default()), ..signing_role(user_certificate_settings()) };
     let world = world.when("eve", put_role("team/door", otp_role.clone())).then_is_done();
-    let asked = world.and(granted("eve", "governance", "ssh/roles/door")).when("eve", put_role("door", otp_role));
-    asked.then_denies("eve may not governance ssh/config/ca in production: no rule allows it");
+    let outcome = world.and(granted("eve", "governance", "ssh/roles/door")).when("eve", put_role("door", otp_role));
+    outcome.then_denies("eve may not governance ssh/config/ca in production: no rule allows it");
 }
 
 #[test]
 fn a_password_works_once_and_is_revoked_with_the_token_that_requested_it() {
     let unknown = "the password is unknown, was used before, or has expired";
     let world = given([done(put_otp_role()), granted("ana", "update", "ssh/creds/door")]);
-    let asked = world.when("ana", create_password());
-    let mut world = asked.then_records(["ssh-password.create production ssh/creds/door done"]).then_is_done();
-    let asked = world.when("nobody", log_in([1; 32])).then_denies(unknown);
-    let asked = asked.when("nobody", log_in_once()).then_records(["ssh-password.use production ssh/creds/door done"]);
-    world = asked.then_is_done().when("nobody", log_in_once()).then_denies(unknown).world;
+    let outcome = world.when("ana", create_password());
+    let mut world = outcome.then_records(["ssh-password.create production ssh/creds/door done"]).then_is_done();
+    let outcome = world.when("nobody", log_in([1; 32])).then_denies(unknown);
+    let outcome = outcome.when("nobody", log_in_once()).then_records(["ssh-password.use production ssh/creds/door done"]);
+    world = outcome.then_is_done().when("nobody", log_in_once()).then_denies(unknown).world;
     world = world.when("ana", password_for("admin", "10.2.3.4", [2; 32])).then_is_done();
-    let asked = world.and(later_ms(HOUR_MS)).when("nobody", log_in([2; 32])).then_denies(unknown);
-    let world = asked.when("ana", password_for("", "10.2.3.4", [3; 32])).then_is_done();
+    let outcome = world.and(later_ms(HOUR_MS)).when("nobody", log_in([2; 32])).then_denies(unknown);
+    let world = outcome.when("ana", password_for("", "10.2.3.4", [3; 32])).then_is_done();
     let world = world.when("root", revoke("ana")).then_is_done();
     let mut world = world.when("nobody", log_in([3; 32])).then_denies(unknown).world;
     let same_id = node_domain::command::TokenSpec::plain(world.credential("ana"), principal("ana"), vec![policy("of-ana")], 0);
@@ -313,10 +316,10 @@ fn a_password_is_for_hosts_and_users_of_its_role() {
 fn the_requester_of_a_password_can_revoke_it_without_further_permission() {
     let world = given([done(put_otp_role()), granted("ana", "update", "ssh/creds/door"), granted("bob", "read", "app")]);
     let world = world.when("ana", create_password()).then_is_done();
-    let asked = world.when("bob", revoke_passwords());
-    let asked = asked.then_denies("bob may not delete ssh/creds/door in production: no rule allows it");
-    let asked = asked.when("ana", revoke_passwords()).then_versions([1]);
-    asked.when("nobody", log_in_once()).then_denies("the password is unknown, was used before, or has expired");
+    let outcome = world.when("bob", revoke_passwords());
+    let outcome = outcome.then_denies("bob may not delete ssh/creds/door in production: no rule allows it");
+    let outcome = outcome.when("ana", revoke_passwords()).then_versions([1]);
+    outcome.when("nobody", log_in_once()).then_denies("the password is unknown, was used before, or has expired");
 }
 
 #[test]
@@ -330,10 +333,10 @@ fn a_ca_key_is_rewrapped_after_the_environment_key_is_rotated() {
         let request: Request = Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Ssh(kept)))));
         request
     };
-    let asked = world.when("nobody", keep()).then_records(["key.rewrap production ssh/config/ca done"]);
-    world = asked.then_is_done();
-    let asked = world.when("nobody", keep());
-    asked.then_refuses("the certificate authority's key changed while it was being re-encrypted");
+    let outcome = world.when("nobody", keep()).then_records(["key.rewrap production ssh/config/ca done"]);
+    world = outcome.then_is_done();
+    let outcome = world.when("nobody", keep());
+    outcome.then_refuses("the certificate authority's key changed while it was being re-encrypted");
 }
 
 fn password() -> OneTimePassword {
@@ -358,8 +361,8 @@ fn bytes_of_every_event_and_row_never_drift() {
     let sealed = Sealed::new(3, [0xCC; 16], 64, false, payload);
     let key = KeyVersion { number: 1, created: Stamp(9), public: vec![0xDD; 4].into(), sealed: sealed.clone() };
     let authority = Arc::new(Authority { kind: KeyKind::Ed25519, key: Arc::new(key) });
-    let place = |name, part| SshTarget::new(&environment(HOME), &path(name), part).unwrap();
-    let role = Arc::new(SshRole { version: 3, ..signing(for_users()) });
+    let target_for = |name, part| SshTarget::new(&environment(HOME), &path(name), part).unwrap();
+    let role = Arc::new(SshRole { version: 3, ..signing_role(user_certificate_settings()) });
     let certificate = Certificate {
         critical_options: options(&[("force-command", "ls")]),
         ..role.certificate("web", "ana", &default_spec()).unwrap()
@@ -368,17 +371,24 @@ fn bytes_of_every_event_and_row_never_drift() {
     let accessor = Accessor::from_hash(&PASSWORD);
     let about = "ssh/creds/".to_owned();
     let events = [
-        ("AuthorityPut", SshEvent::AuthorityPut { place: place("ca", PathKind::Authority), authority: authority.clone() }),
-        ("AuthorityDeleted", SshEvent::AuthorityDeleted { place: place("ca", PathKind::Authority) }),
-        ("AuthorityKept", SshEvent::AuthorityKept { place: place("ca", PathKind::Authority), sealed: Box::new(sealed) }),
-        ("RolePut", SshEvent::RolePut { place: place("web", PathKind::Role), role: role.clone() }),
-        ("RoleDeleted", SshEvent::RoleDeleted { place: place("web", PathKind::Role) }),
+        ("AuthorityPut", SshEvent::AuthorityPut { place: target_for("ca", PathKind::Authority), authority: authority.clone() }),
+        ("AuthorityDeleted", SshEvent::AuthorityDeleted { place: target_for("ca", PathKind::Authority) }),
+        ("AuthorityKept", SshEvent::AuthorityKept { place: target_for("ca", PathKind::Authority), sealed: Box::new(sealed) }),
+        ("RolePut", SshEvent::RolePut { place: target_for("web", PathKind::Role), role: role.clone() }),
+        ("RoleDeleted", SshEvent::RoleDeleted { place: target_for("web", PathKind::Role) }),
         (
             "Signed",
-            SshEvent::Signed { place: place("web", PathKind::Sign), certificate: Box::new(certificate), expires: Stamp(900) },
+            SshEvent::Signed {
+                place: target_for("web", PathKind::Sign),
+                certificate: Box::new(certificate),
+                expires: Stamp(900),
+            },
         ),
-        ("PasswordCreated", SshEvent::PasswordCreated { place: place("door", PathKind::Password), password: password.clone() }),
-        ("PasswordUsed", SshEvent::PasswordUsed { place: place("door", PathKind::Password), accessor }),
+        (
+            "PasswordCreated",
+            SshEvent::PasswordCreated { place: target_for("door", PathKind::Password), password: password.clone() },
+        ),
+        ("PasswordUsed", SshEvent::PasswordUsed { place: target_for("door", PathKind::Password), accessor }),
         ("PasswordsRevoked", SshEvent::PasswordsRevoked { environment: environment(HOME), about, accessors: vec![accessor] }),
     ];
     let rows = [
@@ -409,7 +419,7 @@ pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
     CapacityFixture {
         caps: &["ssh-roles"],
         prepare: |_| {},
-        create: |world, number| world.establish_all([put_role(item(number), signing(for_users()))]),
+        create: |world, number| world.establish_all([put_role(item(number), signing_role(user_certificate_settings()))]),
         delete: |world, number| {
             world.establish_all([ask(move |_| SshCommand::DeleteRole {
                 environment: environment(HOME),

@@ -25,14 +25,14 @@ fn a_token_is_created_for_a_principal_with_existing_policies() {
 
 #[test]
 fn a_token_has_at_most_256_policies() {
-    let with = |count: usize| -> Request {
+    let create_with_policy_count = |count: usize| -> Request {
         let policies = vec![policy("root"); count];
         Box::new(move |_| Command::CreateToken(Box::new(TokenSpec::plain([5; 32], principal("bob"), policies, 0))))
     };
     given([])
-        .when("root", with(limits::TOKEN_POLICIES_MAX + 1))
+        .when("root", create_with_policy_count(limits::TOKEN_POLICIES_MAX + 1))
         .then_refuses("a token needs 1 to 256 policies, or a role")
-        .when("root", with(limits::TOKEN_POLICIES_MAX))
+        .when("root", create_with_policy_count(limits::TOKEN_POLICIES_MAX))
         .then_is_done();
 }
 
@@ -98,7 +98,7 @@ fn a_caller_cannot_grant_access_while_omitting_the_policy_that_denies_it_to_them
 #[test]
 fn a_caller_cannot_omit_a_deny_rule_that_applies_through_another_path() {
     let issuer = "pki/web/issuer/prod*";
-    let asked = |capability: &'static str, allowed: &'static str, denied_pattern: &'static str| {
+    let try_create_token = |capability: &'static str, allowed: &'static str, denied_pattern: &'static str| {
         let lead =
             [granted("lead", "tokens", "lea"), granted("lead", capability, allowed), denied("night", capability, denied_pattern)];
         given(lead).and(holds_token("lea", &["of-lead", "of-night"], 0)).when("lea", create_token("lea", &["of-lead"]))
@@ -116,7 +116,7 @@ fn a_caller_cannot_omit_a_deny_rule_that_applies_through_another_path() {
         // A caller who creates a token in their own name must not be denied that name.
         ("tokens", "token/create", "ci-*"),
     ] {
-        let message = asked(capability, allowed, denied_pattern).rejection().to_string();
+        let message = try_create_token(capability, allowed, denied_pattern).rejection().to_string();
         assert!(
             message.contains("policy of-night denies lea part of what this would grant"),
             "{allowed} without {denied_pattern}: {message}"
@@ -131,7 +131,7 @@ fn a_caller_cannot_omit_a_deny_rule_that_applies_through_another_path() {
         ("update", "pki/web/sign-verbatim", "pki/web/issue/server"),
         ("read", "pki/web/certs", issuer),
     ] {
-        asked(capability, allowed, denied_pattern).then_is_done();
+        try_create_token(capability, allowed, denied_pattern).then_is_done();
     }
 }
 
@@ -270,23 +270,23 @@ fn only_a_holder_of_the_root_policy_can_create_a_token_named_root() {
 fn with_expired_tokens(count: usize) -> World {
     let world = given([granted("x", "read", "*"), holds_token("living", &["of-x"], 3_600_000)]);
     // The token that was created last expires first.
-    let world = (0..count).fold(world, |world, at| world.and(holds_token("late", &["of-x"], 600_000 - 10_000 * at as u64)));
+    let world = (0..count).fold(world, |world, index| world.and(holds_token("late", &["of-x"], 600_000 - 10_000 * index as u64)));
     world.and(later_ms(600_000))
 }
 
 #[test]
 fn creating_a_token_removes_expired_tokens() {
-    let asked = with_expired_tokens(2).when("root", create_token("new", &["of-x"])).then_records([
+    let outcome = with_expired_tokens(2).when("root", create_token("new", &["of-x"])).then_records([
         "token.revoke - late done",
         "token.revoke - late done",
         "token.create - new done",
     ]);
-    let created = asked.world.state.tokens().find(|token| token.principal.as_str() == "new").unwrap();
-    assert_eq!(created.created, asked.world.state.stamp());
-    let mut names: Vec<_> = asked.world.state.tokens().map(|token| token.principal.to_string()).collect();
+    let created = outcome.world.state.tokens().find(|token| token.principal.as_str() == "new").unwrap();
+    assert_eq!(created.created, outcome.world.state.stamp());
+    let mut names: Vec<_> = outcome.world.state.tokens().map(|token| token.principal.to_string()).collect();
     names.sort();
     assert_eq!(names, ["living", "new", "root", "x"]);
-    asked.when("root", create_token("newer", &["of-x"])).then_records(["token.create - newer done"]);
+    outcome.when("root", create_token("newer", &["of-x"])).then_records(["token.create - newer done"]);
 }
 
 #[test]
@@ -294,23 +294,23 @@ fn creating_a_token_removes_at_most_sixteen_expired_tokens_in_order_of_expiry() 
     let world = with_expired_tokens(limits::TOKENS_SWEPT_MAX + 3);
     let ends: Vec<_> = world.state.expired_tokens(world.now).map(|token| token.accessor).collect();
     assert_eq!(ends.len(), limits::TOKENS_SWEPT_MAX + 3);
-    let asked = world.when("root", create_token("new", &["of-x"]));
-    let gone = asked.decision.events.iter().filter_map(|event| match event {
+    let outcome = world.when("root", create_token("new", &["of-x"]));
+    let gone = outcome.decision.events.iter().filter_map(|event| match event {
         Event::TokenRevoked { accessor, .. } => Some(*accessor),
         _ => None,
     });
     let gone: Vec<_> = gone.collect();
     assert_eq!(gone, ends[..limits::TOKENS_SWEPT_MAX]);
-    let asked = asked.when("root", create_token("newer", &["of-x"]));
-    assert_eq!(asked.decision.events.len(), 3 + 1);
-    assert_eq!(asked.world.state.expired_tokens(asked.world.now).count(), 0);
+    let outcome = outcome.when("root", create_token("newer", &["of-x"]));
+    assert_eq!(outcome.decision.events.len(), 3 + 1);
+    assert_eq!(outcome.world.state.expired_tokens(outcome.world.now).count(), 0);
 }
 
 #[test]
 fn a_refused_token_creation_removes_no_expired_tokens() {
-    let asked =
+    let outcome =
         with_expired_tokens(2).when("root", create_token("new", &["nowhere"])).then_refuses("policy nowhere does not exist");
-    assert_eq!(asked.world.state.tokens().count(), 5);
+    assert_eq!(outcome.world.state.tokens().count(), 5);
 }
 
 #[test]

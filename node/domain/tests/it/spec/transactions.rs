@@ -7,7 +7,7 @@ use node_domain::sealed::{Payload, Sealed};
 
 #[test]
 fn a_transaction_does_all_its_changes_and_answers_item_by_item() {
-    let asked = given([added("a", 1), added("b", 1), added("c", 1), added("c", 2)])
+    let outcome = given([added("a", 1), added("b", 1), added("c", 1), added("c", 2)])
         .when(
             "root",
             transact(vec![
@@ -24,9 +24,9 @@ fn a_transaction_does_all_its_changes_and_answers_item_by_item() {
             "secret.delete production b v1 done",
             "secret.transact production new v1 done",
         ]);
-    let new = asked.world.secret("new");
+    let new = outcome.world.secret("new");
     assert_eq!(new.id.0, new.versions[0].index.0, "a secret is named by its own record, also inside a transaction");
-    asked.when("root", read("a")).then_reads(["transacted value"]);
+    outcome.when("root", read("a")).then_reads(["transacted value"]);
 }
 
 #[test]
@@ -49,7 +49,7 @@ fn a_transaction_does_nothing_when_one_item_is_refused() {
 #[test]
 fn a_transaction_does_nothing_when_one_item_is_denied() {
     let facts = [granted("ana", "create update", "db/*"), granted("ana", "list", "web"), added("web", 1)];
-    let asked = given(facts)
+    let outcome = given(facts)
         .when("ana", transact(vec![putting("db/a", None), putting("other", None)]))
         .then_denies("ana may not write other in production: no rule allows it")
         .when("ana", transact(vec![putting("db/a", None), deleting("web")]))
@@ -57,8 +57,8 @@ fn a_transaction_does_nothing_when_one_item_is_denied() {
         .when("ana", transact(vec![putting("db/a", None), checking("other", None)]))
         .then_denies("ana may not list other in production: no rule allows it")
         .then_records(["secret.transact production db/a denied"]);
-    assert!(asked.world.secret_in("production", "db/a").is_none());
-    asked.when("ana", transact(vec![checking("web", None), putting("db/a", None)])).then_versions([1, 1]);
+    assert!(outcome.world.secret_in("production", "db/a").is_none());
+    outcome.when("ana", transact(vec![checking("web", None), putting("db/a", None)])).then_versions([1, 1]);
 }
 
 #[test]
@@ -71,8 +71,8 @@ fn a_transaction_of_only_checks_returns_the_current_versions() {
 
 #[test]
 fn a_transaction_has_1_to_128_items_and_names_no_path_twice() {
-    let paths: Vec<&'static str> = (0..=limits::TRANSACTION_ITEMS_MAX).map(|at| &*format!("p{at}").leak()).collect();
-    let puts = |count: usize| transact(paths[..count].iter().map(|at| putting(at, None)).collect());
+    let paths: Vec<&'static str> = (0..=limits::TRANSACTION_ITEMS_MAX).map(|index| &*format!("p{index}").leak()).collect();
+    let puts = |count: usize| transact(paths[..count].iter().map(|secret_path| putting(secret_path, None)).collect());
     given([])
         .when("root", transact(vec![]))
         .then_refuses("a transaction must have 1 to 128 items")
@@ -87,16 +87,17 @@ fn a_transaction_has_1_to_128_items_and_names_no_path_twice() {
 
 #[test]
 fn the_total_size_of_values_in_a_transaction_is_limited() {
-    let large_item = |at: &'static str| -> Item {
+    let large_item = |secret_path: &'static str| -> Item {
         Box::new(move |_| {
             let payload = Payload { wrapped_key: vec![1; 60].into(), ciphertext: vec![2; limits::VALUE_BYTES_MAX].into() };
             let sealed = Sealed::new(1, [1; 16], 1, false, payload);
             let change = node_domain::command::TransactChange::Put { sealed: Box::new(sealed), about: Box::default() };
-            node_domain::command::TransactItem { path: path(at), expect: None, change }
+            node_domain::command::TransactItem { path: path(secret_path), expect: None, change }
         })
     };
     let too_many = limits::TRANSACTION_BYTES_MAX / limits::VALUE_BYTES_MAX;
-    let large_transaction = |count: usize| transact((0..count).map(|at| large_item(format!("a{at}").leak())).collect());
+    let large_transaction =
+        |count: usize| transact((0..count).map(|secret_path| large_item(format!("a{secret_path}").leak())).collect());
     given([])
         .when("root", large_transaction(too_many))
         .then_refuses(&format!("a transaction can contain at most {} bytes", limits::TRANSACTION_BYTES_MAX))

@@ -20,10 +20,10 @@ use world::HOME;
 type CommandBuilder = Box<dyn FnOnce(&mut World) -> TransitCommand>;
 
 /// Raises the cluster to the feature level of transit keys before the command.
-pub(crate) fn ask(asked: impl FnOnce(&mut World) -> TransitCommand + 'static) -> Request {
+pub(crate) fn ask(inner_command: impl FnOnce(&mut World) -> TransitCommand + 'static) -> Request {
     Box::new(|world| {
         members::at_feature_level(TRANSIT_LEVEL)(world);
-        let command = asked(world);
+        let command = inner_command(world);
         Command::Area(Box::new(AreaCommand::Transit(command)))
     })
 }
@@ -45,10 +45,10 @@ pub(crate) fn create_as(key: &'static str, mode: CreationMode, terms: KeySetting
     create_in(HOME, key, mode, terms)
 }
 
-pub(crate) fn create_in(place: &'static str, key: &'static str, mode: CreationMode, terms: KeySettings) -> Request {
+pub(crate) fn create_in(environment_name: &'static str, key: &'static str, mode: CreationMode, terms: KeySettings) -> Request {
     ask(move |world| {
         let versions = vec![version(world, 1)];
-        TransitCommand::Create { environment: environment(place), key: path(key), creation: mode, terms, versions }
+        TransitCommand::Create { environment: environment(environment_name), key: path(key), creation: mode, terms, versions }
     })
 }
 
@@ -100,7 +100,7 @@ fn system_command(command: TransitSystemCommand) -> Request {
     Box::new(|_| Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Transit(command)))))
 }
 
-fn numbers(world: &World) -> Vec<u32> {
+fn version_numbers(world: &World) -> Vec<u32> {
     let key = world.state.areas().transit.key(&environment(HOME), &path("cards")).expect("the key is there");
     key.versions.keys().copied().collect()
 }
@@ -113,20 +113,21 @@ fn each_key_operation_needs_its_own_permission_and_export_is_off_by_default() {
         granted("bank", "read", "transit/decrypt/cards"),
         granted("eve", "read", "*"),
     ]);
-    let asked = world
+    let outcome = world
         .when("shop", cards(uses(KeyOperation::Encrypt)))
         .then_records(["transit.encrypt production transit/encrypt/cards v1 done"]);
-    let asked = asked.when("shop", cards(uses(KeyOperation::Decrypt)));
-    let asked = asked.then_denies("shop may not read transit/decrypt/cards in production: no rule allows it");
-    let asked = asked.when("bank", cards(uses(KeyOperation::Decrypt))).then_versions([1]);
-    let asked =
-        asked.when("eve", cards(uses(KeyOperation::ExportEncryptionKey))).then_refuses("private key material is not exportable");
-    let world = asked
+    let outcome = outcome.when("shop", cards(uses(KeyOperation::Decrypt)));
+    let outcome = outcome.then_denies("shop may not read transit/decrypt/cards in production: no rule allows it");
+    let outcome = outcome.when("bank", cards(uses(KeyOperation::Decrypt))).then_versions([1]);
+    let outcome = outcome
+        .when("eve", cards(uses(KeyOperation::ExportEncryptionKey)))
+        .then_refuses("private key material is not exportable");
+    let world = outcome
         .when("root", cards(configure(KeySettingsChange { exportable: true, ..KeySettingsChange::default() })))
         .then_is_done();
-    let asked = world.when("eve", cards(uses(KeyOperation::ExportEncryptionKey)));
-    let asked = asked.then_records(["transit.export production transit/export/encryption-key/cards v1 done"]);
-    asked.when("eve", cards(uses(KeyOperation::Backup))).then_refuses("plaintext backup is disallowed on the policy");
+    let outcome = world.when("eve", cards(uses(KeyOperation::ExportEncryptionKey)));
+    let outcome = outcome.then_records(["transit.export production transit/export/encryption-key/cards v1 done"]);
+    outcome.when("eve", cards(uses(KeyOperation::Backup))).then_refuses("plaintext backup is disallowed on the policy");
 }
 
 #[test]
@@ -143,12 +144,12 @@ fn versions_are_added_retired_and_trimmed_in_order() {
             ..KeySettingsChange::default()
         })
     };
-    let asked = world.when("root", cards(change(5, 0)));
-    let asked = asked.then_refuses("cannot set min decryption version of 5, latest key version is 4");
-    let asked = asked.when("root", cards(trim(1)));
-    let asked = asked.then_refuses("minimum available version cannot be set when minimum encryption version is not set");
-    let world = asked.when("root", cards(change(2, 3))).then_is_done().when("root", cards(trim(2))).then_is_done();
-    assert_eq!(numbers(&world), [2, 3, 4]);
+    let outcome = world.when("root", cards(change(5, 0)));
+    let outcome = outcome.then_refuses("cannot set min decryption version of 5, latest key version is 4");
+    let outcome = outcome.when("root", cards(trim(1)));
+    let outcome = outcome.then_refuses("minimum available version cannot be set when minimum encryption version is not set");
+    let world = outcome.when("root", cards(change(2, 3))).then_is_done().when("root", cards(trim(2))).then_is_done();
+    assert_eq!(version_numbers(&world), [2, 3, 4]);
     let key = world.state.areas().transit.key(&environment(HOME), &path("cards")).unwrap().clone();
     assert_eq!(
         (key.encryption_version(0, "encryption").unwrap().number, key.decryption_version(2, "ciphertext").unwrap().number),
@@ -156,18 +157,18 @@ fn versions_are_added_retired_and_trimmed_in_order() {
     );
     assert!(key.encryption_version(2, "encryption").is_err() && key.encryption_version(5, "encryption").is_err());
     assert!(key.decryption_version(1, "ciphertext").is_err() && key.decryption_version(5, "ciphertext").is_err());
-    let asked = world.when("root", cards(delete())).then_refuses("deletion is not allowed for this key");
+    let outcome = world.when("root", cards(delete())).then_refuses("deletion is not allowed for this key");
     let allowed = KeySettingsChange { deletion_allowed: Some(true), ..KeySettingsChange::default() };
-    let world = asked.when("root", cards(configure(allowed))).then_is_done().when("root", cards(delete())).then_is_done();
+    let world = outcome.when("root", cards(configure(allowed))).then_is_done().when("root", cards(delete())).then_is_done();
     world.when("root", cards(uses(KeyOperation::Decrypt))).then_refuses("key cards in production does not exist");
 }
 
 #[test]
 fn a_backup_replaces_an_existing_key_only_on_request() {
     let world = given([done(create("cards", aes()))]);
-    let asked = world.when("root", create_as("cards", CreationMode::Restored, open()));
-    let asked = asked.then_refuses("key cards in production exists already");
-    let world = asked.when("root", create_as("cards", CreationMode::Replaced, open())).then_is_done();
+    let outcome = world.when("root", create_as("cards", CreationMode::Restored, open()));
+    let outcome = outcome.then_refuses("key cards in production exists already");
+    let world = outcome.when("root", create_as("cards", CreationMode::Replaced, open())).then_is_done();
     assert!(world.state.areas().transit.key(&environment(HOME), &path("cards")).unwrap().settings.exportable);
     world
         .when("root", create("cards/rotate", aes()))
@@ -182,13 +183,13 @@ fn create_alone_cannot_import_a_key_and_update_alone_cannot_trim_one() {
         granted("bob", "create update read", "*"),
     ]);
     let create_with = |key, mode| create_as(key, mode, open());
-    let asked = world.when("eve", create_with("new", CreationMode::Restored));
-    let asked = asked.then_denies("eve may not read transit/backup/new in production: no rule allows it");
-    let asked = asked.when("eve", cards(trim(1)));
-    let asked = asked.then_denies("eve may not destroy transit/keys/cards/trim in production: no rule allows it");
-    let asked = asked.when("bob", create_with("cards", CreationMode::Replaced));
-    let asked = asked.then_denies("bob may not destroy transit/keys/cards in production: no rule allows it");
-    let world = asked.when("bob", create_with("new", CreationMode::Replaced)).then_is_done();
+    let outcome = world.when("eve", create_with("new", CreationMode::Restored));
+    let outcome = outcome.then_denies("eve may not read transit/backup/new in production: no rule allows it");
+    let outcome = outcome.when("eve", cards(trim(1)));
+    let outcome = outcome.then_denies("eve may not destroy transit/keys/cards/trim in production: no rule allows it");
+    let outcome = outcome.when("bob", create_with("cards", CreationMode::Replaced));
+    let outcome = outcome.then_denies("bob may not destroy transit/keys/cards in production: no rule allows it");
+    let world = outcome.when("bob", create_with("new", CreationMode::Replaced)).then_is_done();
     let world = world.and(granted("bob", "destroy", "transit/keys/cards"));
     world.when("bob", create_with("cards", CreationMode::Replaced)).then_is_done();
 }
@@ -204,8 +205,8 @@ fn the_leader_rotates_due_keys_and_rewraps_them_with_the_newest_environment_key(
     let early = auto_rotate(&mut world, 2);
     let mut world = world.when("nobody", early).then_refuses("the key is not due for rotation yet").world;
     let due = auto_rotate(&mut world, 2);
-    let asked = world.and(later_ms(DAY_MS)).when("nobody", due).by("holdfast");
-    let mut world = asked.then_records(["transit.rotate production transit/keys/cards/rotate v2 done"]).then_is_done();
+    let outcome = world.and(later_ms(DAY_MS)).when("nobody", due).by("holdfast");
+    let mut world = outcome.then_records(["transit.rotate production transit/keys/cards/rotate v2 done"]).then_is_done();
     let sealed_by_first = |world: &World| world.state.areas().sealed_by(&environment(HOME), 1);
     assert_eq!(sealed_by_first(&world), Some("a transit key"));
     let key = world.state.areas().transit.key(&environment(HOME), &path("cards")).unwrap().clone();
@@ -226,27 +227,27 @@ fn the_leader_rotates_due_keys_and_rewraps_them_with_the_newest_environment_key(
 
 #[test]
 fn an_imported_key_accepts_imported_versions_and_its_missing_private_half() {
-    let of = |number, world: &mut World| Box::new(KeyVersion { public: vec![7; 4].into(), ..version(world, number) });
+    let key_version = |number, world: &mut World| Box::new(KeyVersion { public: vec![7; 4].into(), ..version(world, number) });
     let import = ask(move |world| TransitCommand::Import {
         environment: environment(HOME),
         key: path("cards"),
         terms: KeySettings { kind: KeyKind::Rsa2048, min_decryption: 1, ..KeySettings::default() },
-        version: of(1, world),
+        version: key_version(1, world),
         imported: ImportState { may_rotate: false, public_only: vec![1] },
     });
     let next = move |number, is_public| {
         ask(move |world| TransitCommand::ImportVersion {
             environment: environment(HOME),
             key: path("cards"),
-            version: of(number, world),
+            version: key_version(number, world),
             is_public,
         })
     };
     let world = given([members::at_feature_level(ENTITIES_LEVEL)]).when("root", import).then_is_done();
     let own = "the key was imported without allow_rotation: import its next version instead of rotating it";
-    let asked = world.when("root", ask(rotate(2))).then_refuses(own).when("root", next(1, false));
-    let world = asked.then_is_done().when("root", next(2, true)).then_is_done();
-    assert_eq!(numbers(&world), [1, 2]);
+    let outcome = world.when("root", ask(rotate(2))).then_refuses(own).when("root", next(1, false));
+    let world = outcome.then_is_done().when("root", next(2, true)).then_is_done();
+    assert_eq!(version_numbers(&world), [1, 2]);
     world.when("root", next(1, false)).then_refuses("key cards is at v2, not v0");
 }
 
@@ -258,21 +259,21 @@ fn bytes_of_every_event_and_row_never_drift() {
     let terms =
         KeySettings { kind: KeyKind::Ed25519, min_decryption: 1, min_encryption: 2, rotate_every_ms: 3_600_000, ..open() };
     let imported = ImportState { may_rotate: true, public_only: vec![2] };
-    let on = |operation| Target::new(&environment(HOME), &path("cards"), operation).unwrap();
+    let target_for = |operation| Target::new(&environment(HOME), &path("cards"), operation).unwrap();
     let events = [
         (
             "Created",
-            TransitEvent::Created { on: on(KeyOperation::Create), terms: terms.clone(), versions: vec![version.clone()] },
+            TransitEvent::Created { on: target_for(KeyOperation::Create), terms: terms.clone(), versions: vec![version.clone()] },
         ),
-        ("Configured", TransitEvent::Configured { on: on(KeyOperation::Configure), terms: terms.clone() }),
-        ("Rotated", TransitEvent::Rotated { on: on(KeyOperation::Rotate), version: version.clone() }),
-        ("Trimmed", TransitEvent::Trimmed { on: on(KeyOperation::Trim), oldest: 2 }),
-        ("Deleted", TransitEvent::Deleted { on: on(KeyOperation::Delete) }),
-        ("Used", TransitEvent::Used { on: on(KeyOperation::Decrypt), version: 2, texts: 300 }),
-        ("Kept", TransitEvent::Kept { on: on(KeyOperation::Keep), versions: vec![(2, sealed)] }),
+        ("Configured", TransitEvent::Configured { on: target_for(KeyOperation::Configure), terms: terms.clone() }),
+        ("Rotated", TransitEvent::Rotated { on: target_for(KeyOperation::Rotate), version: version.clone() }),
+        ("Trimmed", TransitEvent::Trimmed { on: target_for(KeyOperation::Trim), oldest: 2 }),
+        ("Deleted", TransitEvent::Deleted { on: target_for(KeyOperation::Delete) }),
+        ("Used", TransitEvent::Used { on: target_for(KeyOperation::Decrypt), version: 2, texts: 300 }),
+        ("Kept", TransitEvent::Kept { on: target_for(KeyOperation::Keep), versions: vec![(2, sealed)] }),
         (
             "Imported",
-            TransitEvent::Imported { on: on(KeyOperation::Import), version: version.clone(), brought: imported.clone() },
+            TransitEvent::Imported { on: target_for(KeyOperation::Import), version: version.clone(), brought: imported.clone() },
         ),
     ];
     let rows = [

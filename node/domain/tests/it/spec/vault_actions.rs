@@ -40,8 +40,8 @@ fn at_level(level: u32) -> World {
     given([members::at_feature_level(level), done(create_environment(VAULT))])
 }
 
-fn remove(at: &'static str) -> Request {
-    Box::new(move |_| Command::Delete { environment: environment(VAULT), path: path(at), versions: Selection::Newest })
+fn remove(secret_path: &'static str) -> Request {
+    Box::new(move |_| Command::Delete { environment: environment(VAULT), path: path(secret_path), versions: Selection::Newest })
 }
 
 fn failed_login() -> Request {

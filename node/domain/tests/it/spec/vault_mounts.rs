@@ -11,17 +11,17 @@ use node_domain::policy::Rule;
 const FOLDER_IN_USE: &str = "only a holder of the policy root may give it a folder or path that is already in use";
 
 /// A mount of secrets with versions.
-fn mounted(at: &'static str, folder: &'static str) -> [Fact; 2] {
-    [added_in(VAULT, at, 1), done(set_custom_metadata(at, [("at", folder), ("version", "2")]))]
+fn mounted(secret_path: &'static str, folder: &'static str) -> [Fact; 2] {
+    [added_in(VAULT, secret_path, 1), done(set_custom_metadata(secret_path, [("at", folder), ("version", "2")]))]
 }
 
-fn disable(at: &'static str) -> Request {
-    Box::new(move |_| Command::Delete { environment: environment(VAULT), path: path(at), versions: Selection::Newest })
+fn disable(secret_path: &'static str) -> Request {
+    Box::new(move |_| Command::Delete { environment: environment(VAULT), path: path(secret_path), versions: Selection::Newest })
 }
 
 /// A policy that a client of Vault wrote, with the rule that its text became.
-fn translated(name: &'static str, words: &str, pattern: &str) -> [Fact; 2] {
-    let rule = Rule { environment: Some(environment(VAULT)), ..rule(words, pattern) };
+fn vault_policy_written(name: &'static str, capability_names: &str, pattern: &str) -> [Fact; 2] {
+    let rule = Rule { environment: Some(environment(VAULT)), ..rule(capability_names, pattern) };
     [added_in(VAULT, format!("policies/{name}").leak(), 1), done(put_policy(name, vec![rule]))]
 }
 
@@ -30,7 +30,7 @@ fn mount_manager(who: &'static str) -> [Fact; 2] {
     [granted_in(VAULT, who, "create update metadata", "mounts/*"), granted(who, "environments", "*")]
 }
 
-fn with<const N: usize>(world: World, facts: [Fact; N]) -> World {
+fn with_setup<const N: usize>(world: World, facts: [Fact; N]) -> World {
     facts.into_iter().fold(world, World::and)
 }
 
@@ -41,36 +41,37 @@ fn folder(world: &World, mount: &str, setting: (&str, &str)) -> Option<String> {
 
 #[test]
 fn permissions_on_a_removed_mount_do_not_apply_to_a_new_mount() {
-    let of_secrets = |world: &World, mount: &str| folder(world, mount, ("version", "2")).unwrap();
-    let world = with(given([done(create_environment(VAULT))]), mounted("mounts/team", "kv/team/"));
-    let world = with(world, translated("team", "read", "kv/team/*")).and(done(disable("mounts/team")));
-    let world = with(world, translated("admin", "list delete", "kv/*"));
-    let folders = ["team", "team/hr", "teams"].map(|mount| of_secrets(&world, mount));
+    let kv_folder = |world: &World, mount: &str| folder(world, mount, ("version", "2")).unwrap();
+    let world = with_setup(given([done(create_environment(VAULT))]), mounted("mounts/team", "kv/team/"));
+    let world = with_setup(world, vault_policy_written("team", "read", "kv/team/*")).and(done(disable("mounts/team")));
+    let world = with_setup(world, vault_policy_written("admin", "list delete", "kv/*"));
+    let folders = ["team", "team/hr", "teams"].map(|mount| kv_folder(&world, mount));
     assert_eq!(folders, ["kv/team/", "kv/team~2Fhr/", "kv/teams/"], "a re-enabled mount gets its former folder");
     assert_eq!(folder(&world, "team", ("version", "1")).unwrap(), "kv/team~2/", "paths in policies mean something else there");
 
-    let world = with(world, mount_manager("eve")).and(added_in(VAULT, "mounts/team/hr", 1));
+    let world = with_setup(world, mount_manager("eve")).and(added_in(VAULT, "mounts/team/hr", 1));
     let point_at = |at| set_custom_metadata("mounts/team/hr", [("at", at), ("version", "2")]);
     let expected = format!("eve may not write mount team/hr in the system: {FOLDER_IN_USE}");
     let world =
         world.when("eve", point_at("kv/team/hr/")).then_denies(&expected).when("eve", point_at("kv/team~2Fhr/")).then_is_done();
     assert_eq!(folder(&world, "team", ("version", "2")), None, "a mount is below");
     let world = world.and(done(disable("mounts/team/hr")));
-    assert_eq!(of_secrets(&world, "team"), "kv/team~2/", "some permissions there may be meant for the nested mount");
+    assert_eq!(kv_folder(&world, "team"), "kv/team~2/", "some permissions there may be meant for the nested mount");
 
     // The policy has been rewritten, and no longer grants anything there.
     let world = world.and(done(put_policy("team", Vec::new())));
-    assert_eq!(["team", "team/it"].map(|mount| of_secrets(&world, mount)), ["kv/team/", "kv/team/it/"]);
+    assert_eq!(["team", "team/it"].map(|mount| kv_folder(&world, mount)), ["kv/team/", "kv/team/it/"]);
     // A native Holdfast rule refers to a folder, not to a mount.
     let rule = Rule { environment: Some(environment(VAULT)), ..rule("read", "kv/notes/*") };
-    assert_eq!(of_secrets(&world.and(done(put_policy("own", vec![rule]))), "notes"), "kv/notes/");
+    assert_eq!(kv_folder(&world.and(done(put_policy("own", vec![rule]))), "notes"), "kv/notes/");
 }
 
 #[test]
 fn permissions_on_a_moved_mount_do_not_apply_to_a_new_mount_at_its_former_path() {
-    let world = with(given([done(create_environment(VAULT))]), mounted("mounts/archive", "kv/team/"));
-    let world = with(world, [added_in(VAULT, "mounts/team", 1), done(set_custom_metadata("mounts/team", [("off", "true")]))]);
-    let world = with(world, translated("archive", "read", "kv/team/*")).and(done(disable("mounts/team")));
+    let world = with_setup(given([done(create_environment(VAULT))]), mounted("mounts/archive", "kv/team/"));
+    let world =
+        with_setup(world, [added_in(VAULT, "mounts/team", 1), done(set_custom_metadata("mounts/team", [("off", "true")]))]);
+    let world = with_setup(world, vault_policy_written("archive", "read", "kv/team/*")).and(done(disable("mounts/team")));
     assert_eq!(folder(&world, "team", ("version", "2")).unwrap(), "kv/team~2/");
     let world = world.and(done(disable("mounts/archive")));
     assert_eq!(folder(&world, "team", ("version", "2")).unwrap(), "kv/team~2/");
@@ -78,10 +79,10 @@ fn permissions_on_a_moved_mount_do_not_apply_to_a_new_mount_at_its_former_path()
 
 #[test]
 fn a_mount_never_gets_a_folder_that_contains_secrets_of_another_mount() {
-    let world = with(given([done(create_environment(VAULT))]), mounted("mounts/archive", "kv/team/"));
-    let world = with(world, [added_in(VAULT, "kv/team/ceo", 1), done(disable("mounts/archive"))]);
+    let world = with_setup(given([done(create_environment(VAULT))]), mounted("mounts/archive", "kv/team/"));
+    let world = with_setup(world, [added_in(VAULT, "kv/team/ceo", 1), done(disable("mounts/archive"))]);
     assert_eq!(folder(&world, "team", ("version", "2")).unwrap(), "kv/team~2/");
-    let world = with(world, mount_manager("eve")).and(added_in(VAULT, "mounts/team", 1));
+    let world = with_setup(world, mount_manager("eve")).and(added_in(VAULT, "mounts/team", 1));
     let expected = format!("eve may not write mount team in the system: {FOLDER_IN_USE}");
     let world =
         world.when("eve", set_custom_metadata("mounts/team", [("at", "kv/team/"), ("version", "2")])).then_denies(&expected);
@@ -97,29 +98,29 @@ fn a_mount_never_gets_a_folder_that_contains_secrets_of_another_mount() {
 fn a_mount_never_gets_a_folder_that_contains_keys_of_another_mount() {
     let archive = set_custom_metadata("mounts/archive", [("at", "transit/team/"), ("type", "transit")]);
     let world = given([done(create_environment(VAULT)), added_in(VAULT, "mounts/archive", 1), done(archive)]);
-    let of_keys = |world: &World, mount: &str| folder(world, mount, ("type", "transit")).unwrap();
+    let transit_folder = |world: &World, mount: &str| folder(world, mount, ("type", "transit")).unwrap();
     let world = world.and(done(transit::create_in(VAULT, "team/cards", CreationMode::Asked, transit::aes())));
     let world = world.and(done(disable("mounts/archive")));
-    assert_eq!(["team", "teams"].map(|mount| of_keys(&world, mount)), ["transit/team~2/", "transit/teams/"]);
+    assert_eq!(["team", "teams"].map(|mount| transit_folder(&world, mount)), ["transit/team~2/", "transit/teams/"]);
 }
 
 #[test]
 fn a_database_mount_cannot_use_names_that_policies_already_grant() {
-    let world = with(given([done(create_environment(VAULT))]), translated("reports", "read", "creds/reports.*"));
-    let of_databases = |world: &World, mount: &str| folder(world, mount, ("type", "database"));
-    assert_eq!(["reports/eu", "reports.eu"].map(|mount| of_databases(&world, mount)), [None, None]);
-    assert_eq!(of_databases(&world, "sales/eu").as_deref(), Some("database/sales/eu/"));
+    let world = with_setup(given([done(create_environment(VAULT))]), vault_policy_written("reports", "read", "creds/reports.*"));
+    let database_folder = |world: &World, mount: &str| folder(world, mount, ("type", "database"));
+    assert_eq!(["reports/eu", "reports.eu"].map(|mount| database_folder(&world, mount)), [None, None]);
+    assert_eq!(database_folder(&world, "sales/eu").as_deref(), Some("database/sales/eu/"));
     let world = world.and(done(put_policy("reports", Vec::new())));
-    assert_eq!(of_databases(&world, "reports/eu").as_deref(), Some("database/reports/eu/"));
+    assert_eq!(database_folder(&world, "reports/eu").as_deref(), Some("database/reports/eu/"));
 }
 
 #[test]
 fn a_database_mount_cannot_reuse_the_names_of_passwords_left_by_another_mount() {
     for left in ["~connections/sales.eu.orders", "static-creds/sales.eu.app"] {
         let world = given([done(create_environment(VAULT)), added_in(VAULT, left, 1)]);
-        let of_databases = |mount: &str| folder(&world, mount, ("type", "database"));
-        assert_eq!(["sales/eu", "sales.eu"].map(of_databases), [None, None], "{left}");
-        assert_eq!(of_databases("sales/us").as_deref(), Some("database/sales/us/"));
+        let database_folder = |mount: &str| folder(&world, mount, ("type", "database"));
+        assert_eq!(["sales/eu", "sales.eu"].map(database_folder), [None, None], "{left}");
+        assert_eq!(database_folder("sales/us").as_deref(), Some("database/sales/us/"));
     }
 }
 
@@ -127,16 +128,16 @@ fn a_database_mount_cannot_reuse_the_names_of_passwords_left_by_another_mount() 
 fn mounting_over_an_environment_requires_read_and_write_access_to_all_its_secrets() {
     let mut world = given([done(create_environment(VAULT))]);
     for who in ["ana", "bob", "carl", "dora"] {
-        world = with(world, mount_manager(who));
+        world = with_setup(world, mount_manager(who));
     }
-    let entries = ["mounts/secret", "mounts/production", "mounts/staging"].map(|at| added_in(VAULT, at, 1));
+    let entries = ["mounts/secret", "mounts/production", "mounts/staging"].map(|secret_path| added_in(VAULT, secret_path, 1));
     let permissions = [
         granted("bob", "read create update", "*"),
         granted_in("production", "carl", "read create update", "*"),
         granted("dora", "read create update", "*"),
         denied("dora", "read", "payroll/*"),
     ];
-    world = with(with(world, entries), permissions);
+    world = with_setup(with_setup(world, entries), permissions);
     for (who, mount, is_allowed) in [
         ("ana", "secret", false),
         ("ana", "production", false),
@@ -147,9 +148,9 @@ fn mounting_over_an_environment_requires_read_and_write_access_to_all_its_secret
         ("bob", "staging", true),
     ] {
         let [at, folder] = [format!("mounts/{mount}"), format!("kv/{mount}/")].map(|text| &*text.leak());
-        let asked = world.when(who, set_custom_metadata(at, [("at", folder)]));
-        assert_eq!(asked.answer.is_ok(), is_allowed, "{who} at {mount}: {:?}", asked.answer);
-        world = asked.world;
+        let outcome = world.when(who, set_custom_metadata(at, [("at", folder)]));
+        assert_eq!(outcome.answer.is_ok(), is_allowed, "{who} at {mount}: {:?}", outcome.answer);
+        world = outcome.world;
     }
     // A manager of mounts can disable it, but cannot enable it again.
     let world = world.when("ana", set_custom_metadata("mounts/secret", [("at", "kv/secret/"), ("off", "true")])).then_is_done();
@@ -161,10 +162,10 @@ fn mounting_over_an_environment_requires_read_and_write_access_to_all_its_secret
 
 #[test]
 fn mounting_below_an_environment_requires_read_and_write_access_to_that_folder() {
-    let world = with(with(given([done(create_environment(VAULT))]), mount_manager("eve")), mount_manager("ana"));
+    let world = with_setup(with_setup(given([done(create_environment(VAULT))]), mount_manager("eve")), mount_manager("ana"));
     let world = world.and(granted_in("staging", "ana", "read create update", "notes/*"));
     let entries = ["mounts/staging/notes", "mounts/staging/payroll", "mounts/secret/notes"];
-    let world = with(world, entries.map(|at| added_in(VAULT, at, 1)));
+    let world = with_setup(world, entries.map(|secret_path| added_in(VAULT, secret_path, 1)));
     let notes = || set_custom_metadata("mounts/staging/notes", [("at", "kv/staging/notes/")]);
     let expected = |who: &str, mount: &str, environment: &str| {
         let why = format!(
@@ -187,8 +188,9 @@ fn mounting_below_an_environment_requires_read_and_write_access_to_that_folder()
 fn an_environment_cannot_be_created_if_a_mount_would_capture_its_vault_writes() {
     let mounts =
         [("mounts/crew/secret", "kv/crew/secret/"), ("mounts/late", "kv/late/"), ("mounts/team/notes", "kv/team/notes/")];
-    let world =
-        mounts.into_iter().fold(given([done(create_environment(VAULT))]), |world, (at, folder)| with(world, mounted(at, folder)));
+    let world = mounts
+        .into_iter()
+        .fold(given([done(create_environment(VAULT))]), |world, (at, folder)| with_setup(world, mounted(at, folder)));
     let expected = |name: &str, mount: &str| {
         format!(
             "in the Vault API, writes to {name} would go to the existing mount {mount}/: disable that mount, or choose another \
@@ -199,7 +201,7 @@ fn an_environment_cannot_be_created_if_a_mount_would_capture_its_vault_writes() 
     let world = world.when("root", create_environment("late")).then_refuses(&expected("late", "late"));
     let world = world.when("root", create_environment("team")).then_refuses(&expected("team", "team/notes"));
 
-    let world = with(world.and(done(disable("mounts/crew/secret"))), mount_manager("eve"));
+    let world = with_setup(world.and(done(disable("mounts/crew/secret"))), mount_manager("eve"));
     let world = world.when("root", create_environment("crew")).then_is_done();
     let expected = format!("eve may not write mount crew/secret in the system: {FOLDER_IN_USE}");
     world.when("eve", put_in(VAULT, "mounts/crew/secret")).then_denies(&expected);
@@ -207,9 +209,9 @@ fn an_environment_cannot_be_created_if_a_mount_would_capture_its_vault_writes() 
 
 #[test]
 fn the_secret_mount_maps_to_production_or_to_the_only_environment() {
-    let found: Request = Box::new(|_| Command::Found(Box::new(bootstrap_spec(["live"], [0; 32]))));
-    let world = uninitialized_world().when("root", found).then_is_done().and(done(create_environment(VAULT)));
-    let default_name = |world: &World| world.state.default_environment().map(|found| found.metadata.name.to_string());
+    let bootstrap: Request = Box::new(|_| Command::Found(Box::new(bootstrap_spec(["live"], [0; 32]))));
+    let world = uninitialized_world().when("root", bootstrap).then_is_done().and(done(create_environment(VAULT)));
+    let default_name = |world: &World| world.state.default_environment().map(|bootstrap| bootstrap.metadata.name.to_string());
     assert_eq!(default_name(&world).as_deref(), Some("live"));
     let world = world.and(done(create_environment("test")));
     assert_eq!((default_name(&world), world.state.paths_changed().get("secret")), (None, None));
@@ -222,16 +224,19 @@ fn the_secret_mount_maps_to_production_or_to_the_only_environment() {
 
 #[test]
 fn pki_settings_in_a_mount_entry_require_permission_on_the_pki_config() {
-    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, "mounts/ca", 1)]), mount_manager("ana"));
+    let world = with_setup(given([done(create_environment(VAULT)), added_in(VAULT, "mounts/ca", 1)]), mount_manager("ana"));
     let follows = ("default_follows_latest_issuer", "yes");
-    let at = ("at", "pki/ca/");
+    let folder_setting = ("at", "pki/ca/");
     let kind = ("type", "pki");
     let expected = |setting: &str| format!("ana may not update pki/ca/config/{setting} in vault: no rule allows it");
     let world = world.when("ana", set_custom_metadata("mounts/ca", [("off", "true"), follows])).then_is_done();
-    let world = world.when("ana", set_custom_metadata("mounts/ca", [at, kind, follows])).then_denies(&expected("issuers"));
+    let world =
+        world.when("ana", set_custom_metadata("mounts/ca", [folder_setting, kind, follows])).then_denies(&expected("issuers"));
     let foreign_url = ("cluster_path", "https://eve.example.org");
-    let world = world.when("ana", set_custom_metadata("mounts/ca", [at, kind, foreign_url])).then_denies(&expected("cluster"));
-    world.when("ana", set_custom_metadata("mounts/ca", [at, kind])).then_is_done();
+    let world = world
+        .when("ana", set_custom_metadata("mounts/ca", [folder_setting, kind, foreign_url]))
+        .then_denies(&expected("cluster"));
+    world.when("ana", set_custom_metadata("mounts/ca", [folder_setting, kind])).then_is_done();
 }
 
 #[test]
@@ -241,10 +246,10 @@ fn lowering_the_version_limit_of_a_mount_requires_permission_to_destroy_all_of_i
         granted_in(VAULT, "eve", "read create update metadata delete destroy", "*"),
         granted("eve", "identities policies tokens environments", "*"),
     ];
-    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, SETTINGS, 1)]), permissions);
+    let world = with_setup(given([done(create_environment(VAULT)), added_in(VAULT, SETTINGS, 1)]), permissions);
     let set_max_versions = |versions| set_custom_metadata(SETTINGS, [("max_versions", versions)]);
-    let filled = || added_in(VAULT, "kv/team~2Fhr/payroll", 1);
-    world.clone().and(filled()).when("eve", set_max_versions("1")).then_is_done();
+    let payroll_added = || added_in(VAULT, "kv/team~2Fhr/payroll", 1);
+    world.clone().and(payroll_added()).when("eve", set_max_versions("1")).then_is_done();
     let world = world.and(denied("eve", "destroy", "kv/team~2Fhr/payroll"));
     world.clone().when("eve", set_max_versions("1")).then_is_done();
 
@@ -261,8 +266,8 @@ fn lowering_the_version_limit_of_a_mount_requires_permission_to_destroy_all_of_i
         to: path("kv/other"),
         held: None,
     });
-    is_refused(&world.clone().and(filled()).and(done(away)), set_max_versions("1"), 10);
-    let world = world.and(filled()).when("eve", set_max_versions("20")).then_is_done();
+    is_refused(&world.clone().and(payroll_added()).and(done(away)), set_max_versions("1"), 10);
+    let world = world.and(payroll_added()).when("eve", set_max_versions("20")).then_is_done();
     for request in [set_max_versions("19"), set_max_versions("0"), set_max_versions("many"), disable(SETTINGS)] {
         is_refused(&world, request, 20);
     }
@@ -277,27 +282,27 @@ fn lowering_the_version_limit_of_a_mount_requires_permission_to_destroy_all_of_i
 #[test]
 fn the_oidc_issuer_cannot_be_changed_in_an_entry_written_by_root() {
     let permissions = [granted_in(VAULT, "eve", "update metadata", "oidc/*"), granted("eve", "identities", "*")];
-    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, "oidc/config", 1)]), permissions);
-    let asked = world.when("eve", set_custom_metadata("oidc/config", [("issuer", "https://vault.example.org")]));
-    asked.then_denies(
+    let world = with_setup(given([done(create_environment(VAULT)), added_in(VAULT, "oidc/config", 1)]), permissions);
+    let outcome = world.when("eve", set_custom_metadata("oidc/config", [("issuer", "https://vault.example.org")]));
+    outcome.then_denies(
         "eve may not write setting oidc/config in the system: this entry is valid only on behalf of its author: write it again \
          instead",
     );
 }
 
-/// Eve manages auth methods. The entry at `at` has no settings yet.
-fn with_auth_methods(at: &'static str) -> World {
+/// Eve manages auth methods. The entry at `secret_path` has no settings yet.
+fn with_auth_methods(secret_path: &'static str) -> World {
     let permissions = [granted_in(VAULT, "eve", "update metadata delete", "logins/*"), granted("eve", "identities", "*")];
     let world =
         given([done(create_environment(VAULT)), added_in(VAULT, "logins/people", 1), added_in(VAULT, "logins/team/ldap", 1)]);
-    let world = with(
+    let world = with_setup(
         world,
         [
             done(set_custom_metadata("logins/people", [("type", "userpass")])),
             done(set_custom_metadata("logins/team/ldap", [("type", "ldap")])),
         ],
     );
-    with(world, permissions).and(done(put_in(VAULT, at)))
+    with_setup(world, permissions).and(done(put_in(VAULT, secret_path)))
 }
 
 #[test]
@@ -311,7 +316,7 @@ fn the_user_and_role_names_of_two_auth_methods_cannot_collide() {
         added_in(VAULT, "logins/kubernetes/prod", 1),
         done(set_custom_metadata("logins/kubernetes/prod", [("type", "kubernetes")])),
     ];
-    with(with_auth_methods("logins/kubernetes"), below)
+    with_setup(with_auth_methods("logins/kubernetes"), below)
         .when("eve", set_custom_metadata("logins/kubernetes", [("type", "kubernetes")]))
         .then_is_done();
     with_auth_methods("logins/team/other")
@@ -324,18 +329,18 @@ fn ldap_cannot_be_mounted_at_a_path_used_for_password_logins() {
     for at in ["logins/userpass", "logins/people", "logins/production/userpass", "logins/production/people"] {
         let why = "that path is used for password logins: choose another path";
         let expected = format!("eve may not write auth method {} in the system: {why}", &at["logins/".len()..]);
-        let asked = with_auth_methods(at).when("eve", set_custom_metadata(at, [("type", "ldap")])).then_denies(&expected);
-        asked.when("eve", set_custom_metadata(at, [("type", "userpass")])).then_is_done();
+        let outcome = with_auth_methods(at).when("eve", set_custom_metadata(at, [("type", "ldap")])).then_denies(&expected);
+        outcome.when("eve", set_custom_metadata(at, [("type", "userpass")])).then_is_done();
     }
     let of_namespace = [
         added_in(VAULT, "logins/production/staff", 1),
         done(set_custom_metadata("logins/production/staff", [("type", "userpass")])),
     ];
-    let asked = with(with_auth_methods("logins/staff"), of_namespace)
+    let outcome = with_setup(with_auth_methods("logins/staff"), of_namespace)
         .when("eve", set_custom_metadata("logins/staff", [("type", "ldap")]));
-    assert!(asked.rejection().to_string().ends_with("that path is used for password logins: choose another path"));
-    let asked = with_auth_methods("logins/jwt").when("eve", set_custom_metadata("logins/jwt", [("type", "kubernetes")]));
-    asked.then_denies(
+    assert!(outcome.rejection().to_string().ends_with("that path is used for password logins: choose another path"));
+    let outcome = with_auth_methods("logins/jwt").when("eve", set_custom_metadata("logins/jwt", [("type", "kubernetes")]));
+    outcome.then_denies(
         "eve may not write auth method jwt in the system: Vault clients expect another type of auth method at that path: \
          choose another path",
     );
@@ -348,24 +353,26 @@ fn ldap_cannot_be_mounted_at_a_path_used_for_password_logins() {
 fn shadowing_a_cluster_auth_method_in_a_namespace_requires_permission_on_it() {
     const AT: &str = "logins/production/ldap";
     let permissions = [granted_in(VAULT, "eve", "metadata", "logins/production/*"), granted("eve", "identities", "production*")];
-    let world = with(given([done(create_environment(VAULT)), added_in(VAULT, AT, 1)]), permissions);
+    let world = with_setup(given([done(create_environment(VAULT)), added_in(VAULT, AT, 1)]), permissions);
     let enable = || set_custom_metadata(AT, [("type", "ldap")]);
     world.clone().when("eve", enable()).then_is_done();
     let expected =
         "eve may not identities ldap in the system: no rule allows it; users of production log in at ldap/: choose another path";
-    let enabled =
-        with(world.clone(), [added_in(VAULT, "logins/ldap", 1), done(set_custom_metadata("logins/ldap", [("type", "ldap")]))]);
+    let enabled = with_setup(
+        world.clone(),
+        [added_in(VAULT, "logins/ldap", 1), done(set_custom_metadata("logins/ldap", [("type", "ldap")]))],
+    );
     enabled.when("eve", enable()).then_denies(expected);
-    let asked = world.and(added_in(VAULT, "logins-elsewhere/ldap", 1)).when("eve", enable()).then_denies(expected);
-    asked.and(granted("eve", "identities", "ldap")).when("eve", enable()).then_is_done();
+    let outcome = world.and(added_in(VAULT, "logins-elsewhere/ldap", 1)).when("eve", enable()).then_denies(expected);
+    outcome.and(granted("eve", "identities", "ldap")).when("eve", enable()).then_is_done();
 }
 
 #[test]
 fn a_transaction_writes_one_mount() {
     let both: Request = Box::new(|world| {
-        let items = ["logins/a/b", "logins/a.b"].map(|at| putting(at, None)(world)).into();
+        let items = ["logins/a/b", "logins/a.b"].map(|secret_path| putting(secret_path, None)(world)).into();
         Command::Transact { environment: environment(VAULT), items }
     });
-    let asked = with_auth_methods("logins/other").when("eve", both);
-    asked.then_denies("eve may not write setting logins/a.b in the system: a transaction can write at most one mount");
+    let outcome = with_auth_methods("logins/other").when("eve", both);
+    outcome.then_denies("eve may not write setting logins/a.b in the system: a transaction can write at most one mount");
 }

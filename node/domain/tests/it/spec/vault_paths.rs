@@ -13,11 +13,14 @@ use std::collections::BTreeMap;
 #[test]
 fn reading_all_secrets_does_not_include_database_admin_credentials() {
     let production = environment("production");
-    let found = |capability, path| extra_permission(capability, &production, path);
+    let extra_permission_for = |capability, path| extra_permission(capability, &production, path);
     for capability in [Read, Update, Destroy, Promote] {
-        assert_eq!(found(capability, "~connections/orders-db"), Some((&[Governance][..], "orders-db".to_owned())));
+        assert_eq!(extra_permission_for(capability, "~connections/orders-db"), Some((&[Governance][..], "orders-db".to_owned())));
     }
-    assert_eq!((found(Read, "connections/orders-db"), found(List, "~connections/orders-db")), (None, None));
+    assert_eq!(
+        (extra_permission_for(Read, "connections/orders-db"), extra_permission_for(List, "~connections/orders-db")),
+        (None, None)
+    );
 }
 
 #[test]
@@ -85,8 +88,9 @@ fn earlier_writers_stay_recorded_when_others_write() {
 
 #[test]
 fn writing_a_stored_setting_requires_permission_on_the_object_it_configures() {
-    let home = environment(VAULT);
-    let found = |path: &str| extra_permission(Update, &home, path).map(|(any_of, subject)| (any_of[0], subject));
+    let vault_environment = environment(VAULT);
+    let extra_permission_for =
+        |path: &str| extra_permission(Update, &vault_environment, path).map(|(any_of, subject)| (any_of[0], subject));
     for (path, capability, subject) in [
         ("roles-elsewhere/jwt/deploy", Identities, "deploy"),
         ("roles-elsewhere/team/ci/deploy", Identities, "team.ci.deploy"),
@@ -101,19 +105,28 @@ fn writing_a_stored_setting_requires_permission_on_the_object_it_configures() {
         ("transit/sign/identity/ci/RS256", Identities, "entity/oidc/keys/ci/RS256"),
         ("transit/export/signing-key/identity/ci/RS256", Identities, "entity/oidc/keys/ci/RS256"),
     ] {
-        assert_eq!(found(path), Some((capability, subject.to_owned())), "{path}");
+        assert_eq!(extra_permission_for(path), Some((capability, subject.to_owned())), "{path}");
     }
-    assert_eq!((found("kv/policies/app"), found("policiesx"), found("transit/sign/ci")), (None, None, None));
-    assert_eq!(affected_grant(Delete, &home, "roles-elsewhere/team/ci/web").as_deref(), Some(r#"Role("team/ci/web")"#));
-    assert_eq!(affected_grant(Update, &home, "logins-elsewhere/team/ci").as_deref(), Some(r#"Roles("team/ci")"#));
-    assert_eq!(affected_grant(Update, &home, "users/ana").as_deref(), Some(r#"User("ana")"#));
-    assert_eq!((affected_grant(Read, &home, "policies/app"), affected_grant(Update, &home, "audits/siem")), (None, None));
-    let is_concerned = |prefix: &str| !extra_permissions_below(Update, &home, prefix).is_empty();
+    assert_eq!(
+        (extra_permission_for("kv/policies/app"), extra_permission_for("policiesx"), extra_permission_for("transit/sign/ci")),
+        (None, None, None)
+    );
+    assert_eq!(
+        affected_grant(Delete, &vault_environment, "roles-elsewhere/team/ci/web").as_deref(),
+        Some(r#"Role("team/ci/web")"#)
+    );
+    assert_eq!(affected_grant(Update, &vault_environment, "logins-elsewhere/team/ci").as_deref(), Some(r#"Roles("team/ci")"#));
+    assert_eq!(affected_grant(Update, &vault_environment, "users/ana").as_deref(), Some(r#"User("ana")"#));
+    assert_eq!(
+        (affected_grant(Read, &vault_environment, "policies/app"), affected_grant(Update, &vault_environment, "audits/siem")),
+        (None, None)
+    );
+    let is_concerned = |prefix: &str| !extra_permissions_below(Update, &vault_environment, prefix).is_empty();
     assert!(is_concerned("") && is_concerned("roles-elsewhere/jwt/") && is_concerned("config/") && !is_concerned("kv/team/"));
-    assert_eq!(extra_permission(Read, &home, "policies/app"), None);
+    assert_eq!(extra_permission(Read, &vault_environment, "policies/app"), None);
     assert!(
-        extra_permission(Read, &home, "~directories/ldap").is_some()
-            && extra_permission(List, &home, "~directories/ldap").is_none()
+        extra_permission(Read, &vault_environment, "~directories/ldap").is_some()
+            && extra_permission(List, &vault_environment, "~directories/ldap").is_none()
     );
     assert_eq!(extra_permission(Update, &environment("production"), "policies/app"), None);
 }

@@ -39,10 +39,13 @@ fn permission_to_write_secrets_does_not_allow_writing_vault_roles_or_policies() 
 }
 
 /// Sets the custom metadata of an entry, as Vault clients do.
-pub(super) fn set_custom_metadata<const N: usize>(at: &'static str, settings: [(&'static str, &'static str); N]) -> Request {
+pub(super) fn set_custom_metadata<const N: usize>(
+    secret_path: &'static str,
+    settings: [(&'static str, &'static str); N],
+) -> Request {
     let custom = settings.into_iter().map(|(name, text)| (name.to_owned(), text.to_owned())).collect();
     let about = MetadataPatch { custom: Some(custom), ..MetadataPatch::default() };
-    Box::new(move |_| Command::SetMetadata { environment: environment(VAULT), path: path(at), about, held: None })
+    Box::new(move |_| Command::SetMetadata { environment: environment(VAULT), path: path(secret_path), about, held: None })
 }
 
 #[test]
@@ -65,11 +68,11 @@ fn a_role_of_a_mount_named_after_another_type_requires_permission_on_its_qualifi
 /// Certificate roles, a machine and a user whose logins grant the policy `payments`. One role's mount is named after another type.
 fn granting_payments() -> [Fact; 7] {
     let grants = || Grants { policies: vec![policy("payments")], ttl_ms: 60_000, ..Grants::default() };
-    let ask = |command| -> Fact { done(Box::new(move |_| Command::Identity(Box::new(command)))) };
+    let identity_setup = |command| -> Fact { done(Box::new(move |_| Command::Identity(Box::new(command)))) };
     let role = |name: &str| {
         let common_names = vec![name.to_owned()];
         let name = IdentityName::parse(name).unwrap();
-        ask(IdentityCommand::PutCertRole { name, names: Vec::new(), common_names, grants: grants() })
+        identity_setup(IdentityCommand::PutCertRole { name, names: Vec::new(), common_names, grants: grants() })
     };
     let name = IdentityName::parse("ci").unwrap();
     let role_id = [1; 16];
@@ -78,9 +81,9 @@ fn granting_payments() -> [Fact; 7] {
     let name = IdentityName::parse("zed").unwrap();
     let user = IdentityCommand::CreateUser(UserSpec { name, password, grants: grants(), requires_totp: false });
     let payments = done(put_policy("payments", vec![rule("read", "payments/*")]));
-    let kept = ["roles-elsewhere/cert/web", "roles-elsewhere/jwt/api"].map(|at| added_in(VAULT, at, 1));
+    let kept = ["roles-elsewhere/cert/web", "roles-elsewhere/jwt/api"].map(|secret_path| added_in(VAULT, secret_path, 1));
     let [of_cert, of_jwt] = kept;
-    [payments, role("web"), role("jwt.api"), ask(machine), ask(user), of_cert, of_jwt]
+    [payments, role("web"), role("jwt.api"), identity_setup(machine), identity_setup(user), of_cert, of_jwt]
 }
 
 #[test]
@@ -89,8 +92,8 @@ fn writing_a_setting_that_grants_a_policy_requires_holding_that_policy() {
     let world = granting_payments().into_iter().fold(given([done(create_environment(VAULT)), ana]), World::and);
     let held = "ana may not write policy of-ana in the system: you cannot change a policy that you hold, unless you hold the policy \
          root";
-    let asked = world.when("ana", put_in(VAULT, "policies/of-ana")).then_denies(held);
-    let world = asked.when("ana", put_in(VAULT, "policies/payments")).then_is_done();
+    let outcome = world.when("ana", put_in(VAULT, "policies/of-ana")).then_denies(held);
+    let world = outcome.when("ana", put_in(VAULT, "policies/payments")).then_is_done();
     let mut world =
         world.and(added_in(VAULT, "role-ids/of-ci", 1)).and(done(set_custom_metadata("role-ids/of-ci", [("machine", "ci")])));
     let roles = ["roles-elsewhere/cert/web", "logins-elsewhere/cert", "roles-elsewhere/jwt/api", "logins-elsewhere/jwt"];
@@ -105,14 +108,15 @@ fn writing_a_setting_that_grants_a_policy_requires_holding_that_policy() {
 fn a_writer_who_now_holds_a_policy_loses_the_authority_to_change_it() {
     let facts = granting_payments().into_iter().chain([holds_token("eve", &["payments"], 0)]);
     let world = facts.fold(given([done(create_environment(VAULT))]), World::and);
-    let could = |who: &str| world.state.could_change_as(&principal(who), &policy("payments"));
-    assert!(["eve", "zed", "machine/ci", "cert/web/x"].iter().all(|who| !could(who)) && could("bob"));
+    let could_change = |who: &str| world.state.could_change_as(&principal(who), &policy("payments"));
+    assert!(["eve", "zed", "machine/ci", "cert/web/x"].iter().all(|who| !could_change(who)) && could_change("bob"));
 }
 
 #[test]
 fn only_root_can_point_a_mount_at_the_folder_of_another_mount() {
-    let mount =
-        |at: &'static str, folder: &'static str| [added_in(VAULT, at, 1), done(set_custom_metadata(at, [("at", folder)]))];
+    let mount = |secret_path: &'static str, folder: &'static str| {
+        [added_in(VAULT, secret_path, 1), done(set_custom_metadata(secret_path, [("at", folder)]))]
+    };
     let facts = [mount("mounts/finance", "kv/finance/"), mount("mounts/ops", "kv/ops/"), mount("mounts/new", "kv/old/")];
     // This entry was written by other means, and is not a mount.
     let ana = [added_in(VAULT, "mounts/bare", 1), granted_in(VAULT, "ana", "metadata", "*"), granted("ana", "environments", "*")];
@@ -159,9 +163,9 @@ fn only_root_can_mount_at_a_path_that_vault_clients_use_for_something_else() {
         ("mounts/pay/encrypt", "kv/pay/encrypt/", "", false),
         ("mounts/payments", "kv/payments/", "", true),
     ] {
-        let asked = world.and(added_in(VAULT, at, 1)).when("ana", set_custom_metadata(at, [("at", folder), ("type", engine)]));
-        assert_eq!(asked.answer.is_ok(), is_allowed, "{at}: {:?}", asked.answer);
-        world = asked.world;
+        let outcome = world.and(added_in(VAULT, at, 1)).when("ana", set_custom_metadata(at, [("at", folder), ("type", engine)]));
+        assert_eq!(outcome.answer.is_ok(), is_allowed, "{at}: {:?}", outcome.answer);
+        world = outcome.world;
     }
     world.when("root", set_custom_metadata("mounts/database", [("at", "kv/database/")])).then_is_done();
 }
@@ -181,9 +185,9 @@ fn the_manager_of_a_mount_cannot_choose_its_next_issuer() {
     ]);
     let described = [("at", "pki/ca/"), ("type", "pki"), ("default_follows_latest_issuer", "no"), ("description", "web")];
     let world = world.when("ana", set_custom_metadata("mounts/ca", described)).then_is_done();
-    let asked = world.when("ana", set_custom_metadata("mounts/ca", settings("yes")));
-    let asked = asked.then_denies("ana may not update pki/ca/config/issuers in vault: no rule allows it");
-    asked.when("bob", set_custom_metadata("mounts/ca", settings("yes"))).then_is_done();
+    let outcome = world.when("ana", set_custom_metadata("mounts/ca", settings("yes")));
+    let outcome = outcome.then_denies("ana may not update pki/ca/config/issuers in vault: no rule allows it");
+    outcome.when("bob", set_custom_metadata("mounts/ca", settings("yes"))).then_is_done();
 }
 
 #[test]
@@ -228,11 +232,11 @@ fn the_writers_of_a_setting_stay_recorded_after_a_rollback_or_copy() {
         granted_in(VAULT, "ana", "update", "*"),
         granted("ana", "policies", "*"),
     ]);
-    let world = ["policies/ops", "kv/ops"].into_iter().fold(world, |world, at| {
-        let world = world.when("eve", put_in(VAULT, at)).then_is_done().and(added_in(VAULT, at, 2));
+    let world = ["policies/ops", "kv/ops"].into_iter().fold(world, |world, secret_path| {
+        let world = world.when("eve", put_in(VAULT, secret_path)).then_is_done().and(added_in(VAULT, secret_path, 2));
         let roll_back: Request = Box::new(move |world| {
-            let sealed = world.fetch(VAULT, at, Some(1));
-            Command::Rollback { environment: environment(VAULT), path: path(at), to: 1, sealed, expect: None }
+            let sealed = world.fetch(VAULT, secret_path, Some(1));
+            Command::Rollback { environment: environment(VAULT), path: path(secret_path), to: 1, sealed, expect: None }
         });
         world.when("ana", roll_back).then_is_done()
     });
@@ -241,7 +245,7 @@ fn the_writers_of_a_setting_stay_recorded_after_a_rollback_or_copy() {
         Command::Copy { environment: environment(VAULT), from: path("kv/ops"), to: path("policies/copy"), sealed, expect: None }
     });
     let world = world.when("root", copy).then_is_done();
-    let writers = |at: &str| world.secret_in(VAULT, at).unwrap().about.custom.get(WRITERS).cloned();
+    let writers = |secret_path: &str| world.secret_in(VAULT, secret_path).unwrap().about.custom.get(WRITERS).cloned();
     let known = ["policies/ops", "policies/copy", "kv/ops"].map(writers);
     assert_eq!(known, [Some("eve".to_owned()), Some("ana,eve".to_owned()), None]);
 }
@@ -313,8 +317,8 @@ fn the_author_of_a_copied_text_stays_recorded_after_a_rollback_to_the_copy() {
     assert_eq!(world.secret_in(VAULT, "policies/team").unwrap().about.custom[WRITERS], "ana,eve");
 }
 
-fn about_newest(command: fn(EnvironmentName, SecretPath, Selection) -> Command, at: &'static str) -> Request {
-    Box::new(move |_| command(environment(VAULT), path(at), Selection::Newest))
+fn on_newest_version(command: fn(EnvironmentName, SecretPath, Selection) -> Command, secret_path: &'static str) -> Request {
+    Box::new(move |_| command(environment(VAULT), path(secret_path), Selection::Newest))
 }
 
 fn move_to_role() -> Request {
@@ -335,8 +339,12 @@ fn promote_to_role() -> Request {
 /// Ana can write only grants that she holds. An earlier version by root may grant more, and would still be attributed to root.
 #[test]
 fn only_root_can_restore_or_move_grants_that_others_wrote() {
-    let delete = |at| about_newest(|environment, path, versions| Command::Delete { environment, path, versions }, at);
-    let undelete = |at| about_newest(|environment, path, versions| Command::Undelete { environment, path, versions }, at);
+    let delete = |secret_path| {
+        on_newest_version(|environment, path, versions| Command::Delete { environment, path, versions }, secret_path)
+    };
+    let undelete = |secret_path| {
+        on_newest_version(|environment, path, versions| Command::Undelete { environment, path, versions }, secret_path)
+    };
     let world = given([
         done(create_environment(VAULT)),
         granted_in(VAULT, "ana", "create read update delete", "*"),
@@ -346,9 +354,9 @@ fn only_root_can_restore_or_move_grants_that_others_wrote() {
         done(delete("roles-elsewhere/jwt/deploy")),
         done(delete("kv/app")),
     ]);
-    let expected = |at: &str| {
+    let expected = |secret_path: &str| {
         let why = "only a holder of the policy root may restore or move this entry: write it again instead";
-        format!("ana may not write setting {at} in the system: {why}")
+        format!("ana may not write setting {secret_path} in the system: {why}")
     };
     let world = world
         .when("ana", undelete("roles-elsewhere/jwt/deploy"))
@@ -384,14 +392,14 @@ fn permission_to_write_secrets_does_not_allow_signing_identity_tokens() {
         granted("ana", "identities", "entity/*"),
     ]);
     for operation in [KeyOperation::Sign, KeyOperation::Backup, KeyOperation::ExportSigningKey] {
-        let asked = world.when("dev", uses_key("identity/default/RS256", operation));
-        let message = asked.rejection().to_string();
+        let outcome = world.when("dev", uses_key("identity/default/RS256", operation));
+        let message = outcome.rejection().to_string();
         assert!(message.ends_with("; it takes identities on \"entity/oidc/keys/default/RS256\", too"), "{message}");
         // The key does not exist, so the request fails, but it is not denied.
-        let asked = asked.when("ana", uses_key("identity/default/RS256", operation));
-        assert!(!asked.rejection().is_denial(), "{}", asked.rejection());
-        let asked = asked.when("dev", uses_key("default/RS256", operation));
-        assert!(!asked.rejection().is_denial(), "{}", asked.rejection());
-        world = asked.world;
+        let outcome = outcome.when("ana", uses_key("identity/default/RS256", operation));
+        assert!(!outcome.rejection().is_denial(), "{}", outcome.rejection());
+        let outcome = outcome.when("dev", uses_key("default/RS256", operation));
+        assert!(!outcome.rejection().is_denial(), "{}", outcome.rejection());
+        world = outcome.world;
     }
 }

@@ -52,8 +52,13 @@ pub(crate) fn granted(who: &'static str, capability_names: &'static str, pattern
 }
 
 /// As `granted`, in one environment only.
-pub(crate) fn granted_in(place: &'static str, who: &'static str, capability_names: &'static str, pattern: &'static str) -> Fact {
-    Box::new(move |world| world.rule(who, Some(place), capability_names, pattern, false))
+pub(crate) fn granted_in(
+    environment_name: &'static str,
+    who: &'static str,
+    capability_names: &'static str,
+    pattern: &'static str,
+) -> Fact {
+    Box::new(move |world| world.rule(who, Some(environment_name), capability_names, pattern, false))
 }
 
 /// Adds a rule that denies `who` the capabilities on paths that match the pattern.
@@ -61,15 +66,15 @@ pub(crate) fn denied(who: &'static str, capability_names: &'static str, pattern:
     Box::new(move |world| world.rule(who, None, capability_names, pattern, true))
 }
 
-/// Version `number` of `at` was added, with the value `<at> v<number>`.
-pub(crate) fn added(at: &'static str, number: u64) -> Fact {
-    added_in(HOME, at, number)
+/// Version `number` of `secret_path` was added, with the value `<at> v<number>`.
+pub(crate) fn added(secret_path: &'static str, number: u64) -> Fact {
+    added_in(HOME, secret_path, number)
 }
 
-pub(crate) fn added_in(place: &'static str, at: &'static str, number: u64) -> Fact {
+pub(crate) fn added_in(environment_name: &'static str, secret_path: &'static str, number: u64) -> Fact {
     Box::new(move |world| {
-        let sealed = world.seal(&format!("{at} v{number}"));
-        let answer = world.establish(put_command(place, at, sealed, None, MetadataPatch::default()));
+        let sealed = world.seal(&format!("{secret_path} v{number}"));
+        let answer = world.establish(put_command(environment_name, secret_path, sealed, None, MetadataPatch::default()));
         assert!(matches!(answer, CommandReply::Written { version, .. } if version == number), "{answer:?} is not v{number}");
     })
 }
@@ -99,83 +104,101 @@ pub(crate) fn holds_token(who: &'static str, policies: &'static [&'static str], 
 
 // Requests.
 
-fn put_command(place: &str, at: &str, sealed: Sealed, expect: Option<Expectation>, about: MetadataPatch) -> Command {
-    Command::Put { environment: environment(place), path: path(at), sealed, expect, about, patch: false }
+fn put_command(
+    environment_name: &str,
+    secret_path: &str,
+    sealed: Sealed,
+    expect: Option<Expectation>,
+    metadata: MetadataPatch,
+) -> Command {
+    Command::Put {
+        environment: environment(environment_name),
+        path: path(secret_path),
+        sealed,
+        expect,
+        about: metadata,
+        patch: false,
+    }
 }
 
 /// Puts a value unconditionally.
-pub(crate) fn put(at: &'static str) -> Request {
-    put_in(HOME, at)
+pub(crate) fn put(secret_path: &'static str) -> Request {
+    put_in(HOME, secret_path)
 }
 
-pub(crate) fn put_in(place: &'static str, at: &'static str) -> Request {
-    put_expecting(place, at, None)
+pub(crate) fn put_in(environment_name: &'static str, secret_path: &'static str) -> Request {
+    put_expecting(environment_name, secret_path, None)
 }
 
 /// Puts a value if `version` is the newest version.
-pub(crate) fn put_if(at: &'static str, version: u64) -> Request {
-    put_expecting(HOME, at, Some(Expectation::Version(version)))
+pub(crate) fn put_if(secret_path: &'static str, version: u64) -> Request {
+    put_expecting(HOME, secret_path, Some(Expectation::Version(version)))
 }
 
 /// Puts a value if the path has no live secret.
-pub(crate) fn put_if_absent(at: &'static str) -> Request {
-    put_expecting(HOME, at, Some(Expectation::Absent))
+pub(crate) fn put_if_absent(secret_path: &'static str) -> Request {
+    put_expecting(HOME, secret_path, Some(Expectation::Absent))
 }
 
-fn put_expecting(place: &'static str, at: &'static str, expect: Option<Expectation>) -> Request {
-    Box::new(move |world| put_command(place, at, world.seal("new value"), expect, MetadataPatch::default()))
+fn put_expecting(environment_name: &'static str, secret_path: &'static str, expect: Option<Expectation>) -> Request {
+    Box::new(move |world| put_command(environment_name, secret_path, world.seal("new value"), expect, MetadataPatch::default()))
 }
 
 /// Puts a value and sets metadata.
-pub(crate) fn put_about(at: &'static str, about: MetadataPatch) -> Request {
-    Box::new(move |world| put_command(HOME, at, world.seal("new value"), None, about))
+pub(crate) fn put_about(secret_path: &'static str, metadata: MetadataPatch) -> Request {
+    Box::new(move |world| put_command(HOME, secret_path, world.seal("new value"), None, metadata))
 }
 
 /// Puts a value that the test has sealed itself.
-pub(crate) fn put_sealed(at: &'static str, seal: impl FnOnce(&mut World) -> Sealed + 'static) -> Request {
-    Box::new(move |world| put_command(HOME, at, seal(world), None, MetadataPatch::default()))
+pub(crate) fn put_sealed(secret_path: &'static str, seal: impl FnOnce(&mut World) -> Sealed + 'static) -> Request {
+    Box::new(move |world| put_command(HOME, secret_path, seal(world), None, MetadataPatch::default()))
 }
 
 /// Patches the newest version, as if the API layer had just merged the patch into it.
-pub(crate) fn patch(at: &'static str) -> Request {
+pub(crate) fn patch(secret_path: &'static str) -> Request {
     Box::new(move |world| {
-        let newest = world.secret_in(HOME, at).map_or(0, |secret| secret.newest);
-        patch_if(at, newest)(world)
+        let newest = world.secret_in(HOME, secret_path).map_or(0, |secret| secret.newest);
+        patch_if(secret_path, newest)(world)
     })
 }
 
-pub(crate) fn patch_if(at: &'static str, version: u64) -> Request {
-    patch_expecting(at, Some(Expectation::Version(version)))
+pub(crate) fn patch_if(secret_path: &'static str, version: u64) -> Request {
+    patch_expecting(secret_path, Some(Expectation::Version(version)))
 }
 
-pub(crate) fn patch_expecting(at: &'static str, expect: Option<Expectation>) -> Request {
+pub(crate) fn patch_expecting(secret_path: &'static str, expect: Option<Expectation>) -> Request {
     Box::new(move |world| {
         let environment = environment(HOME);
-        let path = path(at);
+        let path = path(secret_path);
         let sealed = world.seal("patched value");
         Command::Put { environment, path, sealed, expect, about: MetadataPatch::default(), patch: true }
     })
 }
 
-pub(crate) fn read(at: &'static str) -> Request {
-    read_in(HOME, at)
+pub(crate) fn read(secret_path: &'static str) -> Request {
+    read_in(HOME, secret_path)
 }
 
-pub(crate) fn read_in(place: &'static str, at: &'static str) -> Request {
-    Box::new(move |_| Command::Read { environment: environment(place), path: path(at), version: None })
+pub(crate) fn read_in(environment_name: &'static str, secret_path: &'static str) -> Request {
+    Box::new(move |_| Command::Read { environment: environment(environment_name), path: path(secret_path), version: None })
 }
 
-pub(crate) fn read_version(at: &'static str, version: u64) -> Request {
-    Box::new(move |_| Command::Read { environment: environment(HOME), path: path(at), version: Some(version) })
+pub(crate) fn read_version(secret_path: &'static str, version: u64) -> Request {
+    Box::new(move |_| Command::Read { environment: environment(HOME), path: path(secret_path), version: Some(version) })
 }
 
 pub(crate) fn read_many(items: Vec<(&'static str, Option<u64>)>) -> Request {
-    let items = items.into_iter().map(|(at, version)| (path(at), version)).collect();
+    let items = items.into_iter().map(|(secret_path, version)| (path(secret_path), version)).collect();
     Box::new(move |_| Command::ReadMany { environment: environment(HOME), items })
 }
 
-pub(crate) fn set_metadata(at: &'static str, about: MetadataPatch) -> Request {
-    Box::new(move |_| Command::SetMetadata { environment: environment(HOME), path: path(at), about, held: None })
+pub(crate) fn set_metadata(secret_path: &'static str, metadata: MetadataPatch) -> Request {
+    Box::new(move |_| Command::SetMetadata {
+        environment: environment(HOME),
+        path: path(secret_path),
+        about: metadata,
+        held: None,
+    })
 }
 
 pub(crate) fn list(prefix: &'static str) -> Request {
@@ -190,48 +213,48 @@ pub(crate) fn watch(prefix: &'static str) -> Request {
     Box::new(move |_| Command::Watch { environment: environment(HOME), prefix: prefix.into(), after: 0 })
 }
 
-pub(crate) fn history(at: &'static str) -> Request {
-    Box::new(move |_| Command::History { environment: environment(HOME), path: path(at) })
+pub(crate) fn history(secret_path: &'static str) -> Request {
+    Box::new(move |_| Command::History { environment: environment(HOME), path: path(secret_path) })
 }
 
 /// Rolls back to an older version, with the sealed bytes that the API layer would fetch.
-pub(crate) fn rollback(at: &'static str, to: u64) -> Request {
-    rollback_expecting(at, to, None)
+pub(crate) fn rollback(secret_path: &'static str, to: u64) -> Request {
+    rollback_expecting(secret_path, to, None)
 }
 
-pub(crate) fn rollback_if(at: &'static str, to: u64, newest: u64) -> Request {
-    rollback_expecting(at, to, Some(Expectation::Version(newest)))
+pub(crate) fn rollback_if(secret_path: &'static str, to: u64, newest: u64) -> Request {
+    rollback_expecting(secret_path, to, Some(Expectation::Version(newest)))
 }
 
-fn rollback_expecting(at: &'static str, to: u64, expect: Option<Expectation>) -> Request {
+fn rollback_expecting(secret_path: &'static str, to: u64, expect: Option<Expectation>) -> Request {
     Box::new(move |world| {
-        let sealed = world.fetch(HOME, at, Some(to));
-        Command::Rollback { environment: environment(HOME), path: path(at), to, sealed, expect }
+        let sealed = world.fetch(HOME, secret_path, Some(to));
+        Command::Rollback { environment: environment(HOME), path: path(secret_path), to, sealed, expect }
     })
 }
 
-pub(crate) fn delete(at: &'static str) -> Request {
-    delete_those(at, Selection::Newest)
+pub(crate) fn delete(secret_path: &'static str) -> Request {
+    delete_those(secret_path, Selection::Newest)
 }
 
-pub(crate) fn delete_those(at: &'static str, versions: Selection) -> Request {
-    Box::new(move |_| Command::Delete { environment: environment(HOME), path: path(at), versions })
+pub(crate) fn delete_those(secret_path: &'static str, versions: Selection) -> Request {
+    Box::new(move |_| Command::Delete { environment: environment(HOME), path: path(secret_path), versions })
 }
 
-pub(crate) fn undelete(at: &'static str) -> Request {
-    undelete_those(at, Selection::Newest)
+pub(crate) fn undelete(secret_path: &'static str) -> Request {
+    undelete_those(secret_path, Selection::Newest)
 }
 
-pub(crate) fn undelete_those(at: &'static str, versions: Selection) -> Request {
-    Box::new(move |_| Command::Undelete { environment: environment(HOME), path: path(at), versions })
+pub(crate) fn undelete_those(secret_path: &'static str, versions: Selection) -> Request {
+    Box::new(move |_| Command::Undelete { environment: environment(HOME), path: path(secret_path), versions })
 }
 
-pub(crate) fn destroy(at: &'static str) -> Request {
-    destroy_those(at, Selection::Newest)
+pub(crate) fn destroy(secret_path: &'static str) -> Request {
+    destroy_those(secret_path, Selection::Newest)
 }
 
-pub(crate) fn destroy_those(at: &'static str, versions: Selection) -> Request {
-    Box::new(move |_| Command::Destroy { environment: environment(HOME), path: path(at), versions })
+pub(crate) fn destroy_those(secret_path: &'static str, versions: Selection) -> Request {
+    Box::new(move |_| Command::Destroy { environment: environment(HOME), path: path(secret_path), versions })
 }
 
 pub(crate) fn these(versions: &[u64]) -> Selection {
@@ -268,19 +291,19 @@ pub(crate) fn transact(items: Vec<Item>) -> Request {
     })
 }
 
-pub(crate) fn putting(at: &'static str, expect: Option<Expectation>) -> Item {
+pub(crate) fn putting(secret_path: &'static str, expect: Option<Expectation>) -> Item {
     Box::new(move |world| {
         let change = TransactChange::Put { sealed: Box::new(world.seal("transacted value")), about: Box::default() };
-        TransactItem { path: path(at), expect, change }
+        TransactItem { path: path(secret_path), expect, change }
     })
 }
 
-pub(crate) fn deleting(at: &'static str) -> Item {
-    Box::new(move |_| TransactItem { path: path(at), expect: None, change: TransactChange::Delete })
+pub(crate) fn deleting(secret_path: &'static str) -> Item {
+    Box::new(move |_| TransactItem { path: path(secret_path), expect: None, change: TransactChange::Delete })
 }
 
-pub(crate) fn checking(at: &'static str, expect: Option<Expectation>) -> Item {
-    Box::new(move |_| TransactItem { path: path(at), expect, change: TransactChange::Check })
+pub(crate) fn checking(secret_path: &'static str, expect: Option<Expectation>) -> Item {
+    Box::new(move |_| TransactItem { path: path(secret_path), expect, change: TransactChange::Check })
 }
 
 pub(crate) fn list_environments() -> Request {
@@ -465,13 +488,13 @@ pub(crate) fn delete_role(name: &'static str) -> Request {
     Box::new(move |_| Command::DeleteRole { name: role(name) })
 }
 
-/// A policy test that asks whether a caller may read `at` in production.
-pub(crate) fn question(whom: TestedCaller, at: &str) -> AccessRequest {
+/// A policy test that asks whether a caller may read `secret_path` in production.
+pub(crate) fn question(whom: TestedCaller, secret_path: &str) -> AccessRequest {
     AccessRequest {
         whom,
         capability: Capability::Read,
         environment: Some(environment(HOME)),
-        subject: at.to_owned(),
+        subject: secret_path.to_owned(),
         address: None,
         at: None,
         mfa: None,

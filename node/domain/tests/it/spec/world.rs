@@ -64,7 +64,7 @@ pub(crate) fn bootstrap_spec<const N: usize>(environments: [&str; N], root_token
     let environments = environments
         .into_iter()
         .enumerate()
-        .map(|(at, name)| (EnvironmentName::parse(name).unwrap(), [at as u8 + 1; 16], wrapped_key(name)));
+        .map(|(index, name)| (EnvironmentName::parse(name).unwrap(), [index as u8 + 1; 16], wrapped_key(name)));
     BootstrapSpec { environments: environments.collect(), root_token, keys: None }
 }
 
@@ -84,33 +84,40 @@ impl World {
     /// Sends a request with the token of `who`. A name that the world does not know sends no token.
     pub(crate) fn when(mut self, who: &str, request: Request) -> Asked {
         let last_id = self.next_id();
-        self.ask(who, u128::from(last_id).to_be_bytes(), last_id, request)
+        self.send(who, u128::from(last_id).to_be_bytes(), last_id, request)
     }
 
     /// Like `when`, with a request id and a content fingerprint that the test chooses.
     pub(crate) fn when_with_id(self, request_id: u8, content: u64, who: &str, request: Request) -> Asked {
-        self.ask(who, [request_id; 16], content, request)
+        self.send(who, [request_id; 16], content, request)
     }
 
-    fn ask(self, who: &str, request_id: [u8; 16], fingerprint: u64, request: Request) -> Asked {
-        self.ask_at(None, who, request_id, fingerprint, request)
+    fn send(self, who: &str, request_id: [u8; 16], fingerprint: u64, request: Request) -> Asked {
+        self.send_from(None, who, request_id, fingerprint, request)
     }
 
     /// As `when`, from this address.
     pub(crate) fn when_from(mut self, address: &str, who: &str, request: Request) -> Asked {
         let last_id = self.next_id();
-        self.ask_at(Some(address), who, u128::from(last_id).to_be_bytes(), last_id, request)
+        self.send_from(Some(address), who, u128::from(last_id).to_be_bytes(), last_id, request)
     }
 
     /// As `when_with_id`, from this address.
     pub(crate) fn when_with_id_from(self, address: &str, request_id: u8, content: u64, who: &str, request: Request) -> Asked {
-        self.ask_at(Some(address), who, [request_id; 16], content, request)
+        self.send_from(Some(address), who, [request_id; 16], content, request)
     }
 
-    fn ask_at(mut self, address: Option<&str>, who: &str, request: [u8; 16], fingerprint: u64, asked: Request) -> Asked {
-        let ask = self.next_request_meta(address, who, request, fingerprint);
-        let command = asked(&mut self);
-        self.decide(ask, command)
+    fn send_from(
+        mut self,
+        address: Option<&str>,
+        who: &str,
+        request: [u8; 16],
+        fingerprint: u64,
+        build_command: Request,
+    ) -> Asked {
+        let meta = self.next_request_meta(address, who, request, fingerprint);
+        let command = build_command(&mut self);
+        self.decide(meta, command)
     }
 
     fn next_request_meta(&mut self, address: Option<&str>, who: &str, request: [u8; 16], fingerprint: u64) -> RequestMeta {
@@ -137,9 +144,9 @@ impl World {
     /// Keeps no copy of the earlier state, so `apply` need not copy what it changes.
     fn succeed_in_place(&mut self, who: &str, request: Request) -> CommandReply {
         let last_id = self.next_id();
-        let ask = self.next_request_meta(None, who, u128::from(last_id).to_be_bytes(), last_id);
+        let meta = self.next_request_meta(None, who, u128::from(last_id).to_be_bytes(), last_id);
         let command = request(self);
-        let (decision, answer) = self.head.decide(self.now, ask, command).expect("the decision applies to the state");
+        let (decision, answer) = self.head.decide(self.now, meta, command).expect("the decision applies to the state");
         self.state.apply(&decision).expect("the decision applies to the state");
         assert_eq!(self.head.revision(), self.state.revision());
         answer.expect("the request should succeed")
@@ -163,8 +170,8 @@ impl World {
     }
 
     /// Decides the command, applies the decision to the replica, and checks the invariants.
-    pub(crate) fn decide(mut self, ask: RequestMeta, command: Command) -> Asked {
-        let (decision, answer) = self.head.decide(self.now, ask, command).expect("the decision applies to the state");
+    pub(crate) fn decide(mut self, meta: RequestMeta, command: Command) -> Asked {
+        let (decision, answer) = self.head.decide(self.now, meta, command).expect("the decision applies to the state");
         let before = self.state.clone();
         self.state.apply(&decision).expect("the decision applies to the state");
         if self.checks_invariants {
@@ -219,9 +226,9 @@ impl World {
             return self.succeed_in_place(who, Box::new(|_| command));
         }
         let world = std::mem::replace(self, uninitialized_world());
-        let asked = world.when(who, Box::new(|_| command));
-        let answer = asked.answer.expect("a setup command should succeed");
-        *self = asked.world;
+        let outcome = world.when(who, Box::new(|_| command));
+        let answer = outcome.answer.expect("a setup command should succeed");
+        *self = outcome.world;
         answer
     }
 
@@ -267,8 +274,8 @@ impl World {
     }
 
     pub(crate) fn secret_in(&self, environment: &str, path: &str) -> Option<Secret> {
-        let home = self.state.environment(&EnvironmentName::parse(environment).unwrap()).ok()?;
-        home.secret(&SecretPath::parse(path).unwrap()).ok().map(|secret| Secret::clone(secret))
+        let environment_state = self.state.environment(&EnvironmentName::parse(environment).unwrap()).ok()?;
+        environment_state.secret(&SecretPath::parse(path).unwrap()).ok().map(|secret| Secret::clone(secret))
     }
 
     pub(crate) fn secret(&self, path: &str) -> Secret {
@@ -276,13 +283,13 @@ impl World {
     }
 
     /// Adds a rule to the policy `of-<who>`, and gives `who` a token with it where they have none.
-    pub(crate) fn rule(&mut self, who: &str, environment: Option<&str>, words: &str, path: &str, deny: bool) {
+    pub(crate) fn rule(&mut self, who: &str, environment: Option<&str>, capability_names: &str, path: &str, deny: bool) {
         self.add_rule(
             who,
             Rule {
                 environment: environment.map(|name| EnvironmentName::parse(name).unwrap()),
                 path: PathPattern::parse(path).unwrap(),
-                capabilities: Capabilities::parse(words.split_whitespace()).unwrap(),
+                capabilities: Capabilities::parse(capability_names.split_whitespace()).unwrap(),
                 deny,
                 conditions: Conditions::default(),
             },
@@ -349,19 +356,19 @@ impl World {
 impl Asked {
     /// Asserts that the request is refused with exactly this message, for a reason other than permissions.
     #[track_caller]
-    pub(crate) fn then_refuses(self, words: &str) -> Asked {
+    pub(crate) fn then_refuses(self, expected: &str) -> Asked {
         let rejection = self.rejection();
         assert!(!rejection.is_denial(), "denied instead: {rejection}");
-        assert_eq!(self.recorded_reason(), words);
+        assert_eq!(self.recorded_reason(), expected);
         self
     }
 
     /// Asserts that permission is denied with exactly this message.
     #[track_caller]
-    pub(crate) fn then_denies(self, words: &str) -> Asked {
+    pub(crate) fn then_denies(self, expected: &str) -> Asked {
         let rejection = self.rejection();
         assert!(rejection.is_denial(), "refused instead: {rejection}");
-        assert_eq!(self.recorded_reason(), words);
+        assert_eq!(self.recorded_reason(), expected);
         self
     }
 
@@ -387,9 +394,9 @@ impl Asked {
 
     /// Asserts that the request fails with a message that contains this text.
     #[track_caller]
-    pub(crate) fn then_fails_with(self, words: &str) -> World {
+    pub(crate) fn then_fails_with(self, expected: &str) -> World {
         let message = self.recorded_reason();
-        assert!(message.contains(words), "{message}");
+        assert!(message.contains(expected), "{message}");
         self.world
     }
 
@@ -438,9 +445,9 @@ impl Asked {
         });
         assert_eq!(seen.collect::<Vec<_>>(), expected);
         let first = self.world.state.revision().0 + 1 - self.decision.events.len() as u64;
-        for (at, item) in items.iter().enumerate() {
+        for (index, item) in items.iter().enumerate() {
             assert!(
-                item.as_ref().is_ok_and(|readable| readable.index.0 == first + at as u64) || item.is_err(),
+                item.as_ref().is_ok_and(|readable| readable.index.0 == first + index as u64) || item.is_err(),
                 "a read names its record"
             );
         }
@@ -457,8 +464,9 @@ impl Asked {
     pub(crate) fn lines(&self) -> Vec<String> {
         let first = self.world.state.revision().0 + 1 - self.decision.events.len() as u64;
         let dash = |text: &str| if text.is_empty() { "-".to_owned() } else { text.to_owned() };
-        let line = |at: usize| {
-            let bytes = self.decision.leaf(at, node_domain::ids::Revision(first + at as u64), self.world.state.cluster(), 1);
+        let line = |index: usize| {
+            let bytes =
+                self.decision.leaf(index, node_domain::ids::Revision(first + index as u64), self.world.state.cluster(), 1);
             let leaf = Leaf::decode(&bytes).unwrap();
             let operation = node_domain::operation::Operation::from_number(leaf.operation).unwrap();
             let version = if leaf.version == 0 { String::new() } else { format!(" v{}", leaf.version) };

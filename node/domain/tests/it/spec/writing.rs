@@ -199,9 +199,9 @@ fn a_ttl_equal_to_the_period_of_the_type_expires_only_later_versions() {
             for (level, is_readable) in [(LIFECYCLE_LEVEL, true), (LIFECYCLE_LEVEL - 1, false)] {
                 let world = given([members::at_feature_level(level), done(put_about("a", of_type(kind)))]);
                 let world = world.and(done(set_ttl("a", valid_for_ms(period_ms)))).and(done(put("a")));
-                let asked = world.and(later_ms(period_ms + DAY_MS)).when("root", read_version("a", 1));
-                assert_eq!(asked.answer.is_ok(), is_readable, "{kind:?} at level {level}");
-                asked.when("root", read("a")).then_fails_with("expired");
+                let outcome = world.and(later_ms(period_ms + DAY_MS)).when("root", read_version("a", 1));
+                assert_eq!(outcome.answer.is_ok(), is_readable, "{kind:?} at level {level}");
+                outcome.when("root", read("a")).then_fails_with("expired");
             }
         }
     }
@@ -212,8 +212,8 @@ fn a_version_keeps_its_expiry_when_the_ttl_is_changed_later() {
     for days in [1, 30, 90, 365] {
         let chosen = MetadataPatch { ttl_ms: Some(days * DAY_MS), ..of_type(SecretType::Password) };
         let world = given([done(put_about("a", chosen)), done(put_about("a", valid_for_ms(0)))]);
-        let asked = world.and(later_ms((days + 1) * DAY_MS)).when("root", read("a")).then_reads(["new value"]);
-        assert!(matches!(asked.when("root", read_version("a", 1)).answer, Err(Rejection::NotReadable { .. })), "{days} days");
+        let outcome = world.and(later_ms((days + 1) * DAY_MS)).when("root", read("a")).then_reads(["new value"]);
+        assert!(matches!(outcome.when("root", read_version("a", 1)).answer, Err(Rejection::NotReadable { .. })), "{days} days");
     }
 }
 
@@ -333,10 +333,10 @@ fn setting_metadata_requires_an_existing_secret_and_a_change() {
 fn secret_metadata_is_bounded() {
     let text = |bytes: usize| Some("x".repeat(bytes));
     let custom = |key: usize, value: usize, entries: usize| {
-        let entry = |at: usize| (format!("{at:0>key$}"), "x".repeat(value));
+        let entry = |index: usize| (format!("{index:0>key$}"), "x".repeat(value));
         Some((0..entries).map(entry).collect::<BTreeMap<_, _>>())
     };
-    let tags = |bytes: usize, count: usize| Some((0..count).map(|at| format!("{at:0>bytes$}")).collect::<Vec<_>>());
+    let tags = |bytes: usize, count: usize| Some((0..count).map(|index| format!("{index:0>bytes$}")).collect::<Vec<_>>());
     let about = MetadataPatch::default;
     let fits = [
         MetadataPatch { description: text(1024), owner: text(1024), ..about() },
@@ -370,16 +370,16 @@ const CUSTOM_LIMIT_MESSAGE: &str = "at most 64 custom entries, keys of 1 to 128 
 
 #[test]
 fn a_value_is_at_most_a_mebibyte() {
-    fn sized(plain: usize, sealed: usize) -> node_domain::sealed::Sealed {
+    fn sealed_with_sizes(plain: usize, sealed: usize) -> node_domain::sealed::Sealed {
         let payload = node_domain::sealed::Payload { wrapped_key: vec![1; 60].into(), ciphertext: vec![2; sealed - 60].into() };
         node_domain::sealed::Sealed::new(1, [9; 16], plain as u32, false, payload)
     }
     given([])
-        .when("root", put_sealed("a", |_| sized(limits::VALUE_BYTES_MAX, limits::SEALED_BYTES_MAX)))
+        .when("root", put_sealed("a", |_| sealed_with_sizes(limits::VALUE_BYTES_MAX, limits::SEALED_BYTES_MAX)))
         .then_writes(1)
-        .when("root", put_sealed("a", |_| sized(limits::VALUE_BYTES_MAX + 1, 100)))
+        .when("root", put_sealed("a", |_| sealed_with_sizes(limits::VALUE_BYTES_MAX + 1, 100)))
         .then_refuses("a value can be at most 1048576 bytes")
-        .when("root", put_sealed("a", |_| sized(1, limits::SEALED_BYTES_MAX + 1)))
+        .when("root", put_sealed("a", |_| sealed_with_sizes(1, limits::SEALED_BYTES_MAX + 1)))
         .then_refuses("a value can be at most 1048576 bytes");
 }
 

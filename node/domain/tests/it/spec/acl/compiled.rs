@@ -148,8 +148,8 @@ fn some_rule(rng: &mut Rng) -> AclRule {
         _ => rng.pick(&SEGMENTS).to_string(),
     });
     let pattern = segments.collect::<Vec<_>>().join("/") + *rng.pick(&["", "", "*", "/*"]);
-    let words = *rng.pick(&["read", "list", "read list", "deny", ""]);
-    let mut rule = acl_rule(if rng.once_in(20) { "cubbyhole/*" } else { &pattern }, words);
+    let capability_names = *rng.pick(&["read", "list", "read list", "deny", ""]);
+    let mut rule = acl_rule(if rng.once_in(20) { "cubbyhole/*" } else { &pattern }, capability_names);
     // The merged list shows which rules were merged, how often and in which order.
     rule.constraints.allowed.insert("id".into(), vec![ParameterValue::Text(rng.below(1000).to_string())]);
     rule

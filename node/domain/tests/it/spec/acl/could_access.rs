@@ -14,7 +14,9 @@ const VAULT_PATTERNS: [&str; 5] = ["*", "team/*", "team/+/key", "shared", "team/
 
 /// `ana` has an entity and the policies `native` and `vault`. She has a user, but no token.
 fn with_user() -> World {
-    let mut world = given(PATHS.map(|at| added(at, 1))).and(done(put_policy("native", Vec::new()))).and(written("vault", &[]));
+    let mut world = given(PATHS.map(|secret_path| added(secret_path, 1)))
+        .and(done(put_policy("native", Vec::new())))
+        .and(acl_policy_written("vault", &[]));
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let grants = Grants { policies: vec![policy("native"), policy("vault")], ttl_ms: 3_600_000, ..Grants::default() };
     let spec = UserSpec { name: IdentityName::parse("ana").unwrap(), password, grants, requires_totp: false };
@@ -32,16 +34,16 @@ fn logged_in(mut world: World) -> World {
     world
 }
 
-fn could(world: &World, capability: Capability, at: &str) -> bool {
-    world.state.could_access(&principal("ana"), capability, &environment(HOME), &[at], world.now)
+fn ana_could_access(world: &World, capability: Capability, secret_path: &str) -> bool {
+    world.state.could_access(&principal("ana"), capability, &environment(HOME), &[secret_path], world.now)
 }
 
 fn native_rules(rng: &mut Rng) -> Vec<Rule> {
     let count = rng.below(3);
     let random_rule = |_| {
-        let words = *rng.pick(&["read", "update", "read update delete"]);
+        let capability_names = *rng.pick(&["read", "update", "read update delete"]);
         let pattern = *rng.pick(&NATIVE_PATTERNS);
-        Rule { deny: rng.once_in(4), ..rule(words, pattern) }
+        Rule { deny: rng.once_in(4), ..rule(capability_names, pattern) }
     };
     (0..count).map(random_rule).collect()
 }
@@ -54,10 +56,10 @@ fn could_access_agrees_with_real_requests_regardless_of_the_summary() {
         let rng = &mut Rng::new(seed);
         let mut text = acl_policy("vault", &[]);
         for _ in 0..rng.below(4) {
-            let words = *rng.pick(&["read", "update", "read update delete", "deny"]);
-            text.rules.push(acl_rule(&format!("{HOME}/data/{}", rng.pick(&VAULT_PATTERNS)), words));
+            let capability_names = *rng.pick(&["read", "update", "read update delete", "deny"]);
+            text.rules.push(acl_rule(&format!("{HOME}/data/{}", rng.pick(&VAULT_PATTERNS)), capability_names));
         }
-        let vault = at_level(AclCommand::Put { policy: Arc::new(text), summary: native_rules(rng) });
+        let vault = acl_request(AclCommand::Put { policy: Arc::new(text), summary: native_rules(rng) });
         let before = start.clone().and(done(vault)).and(done(put_policy("native", native_rules(rng))));
         let after = logged_in(before.clone());
         for at in PATHS {
@@ -65,7 +67,7 @@ fn could_access_agrees_with_real_requests_regardless_of_the_summary() {
                 [(Capability::Read, read(at)), (Capability::Update, put(at)), (Capability::Delete, delete(at))]
             {
                 let is_allowed = is_permitted(&after, "ana", request);
-                let answers = [&before, &after].map(|world| could(world, capability, at));
+                let answers = [&before, &after].map(|world| ana_could_access(world, capability, at));
                 assert_eq!(answers, [is_allowed; 2], "seed {seed}: {capability:?} on {at}");
                 outcomes[usize::from(is_allowed)] += 1;
             }
@@ -79,13 +81,13 @@ fn templates_are_filled_and_constraints_can_be_met() {
     let mut text = acl_policy("vault", &[(&format!("{HOME}/data/{}", VAULT_PATTERNS[4]), "read")]);
     text.rules[0].constraints.wrapping_min_ms = 1000;
     let world = with_user().and(done(put_acl(text)));
-    assert_eq!(PATHS.map(|at| could(&world, Capability::Read, at)), [true, false, false]);
+    assert_eq!(PATHS.map(|secret_path| ana_could_access(&world, Capability::Read, secret_path)), [true, false, false]);
 }
 
 #[test]
 fn a_denial_where_a_template_gives_access_is_no_violation() {
     let staging_rule = Rule { environment: Some(environment("staging")), ..rule("read", "*") };
-    let world = with_user().and(written("vault", &[(&format!("{HOME}/data/{}", VAULT_PATTERNS[4]), "read")]));
+    let world = with_user().and(acl_policy_written("vault", &[(&format!("{HOME}/data/{}", VAULT_PATTERNS[4]), "read")]));
     let world = logged_in(world.and(done(put_policy("native", vec![staging_rule]))));
     assert!(!world.when("ana", read("shared")).rejection().is_violation());
 }

@@ -26,8 +26,11 @@ use std::sync::Arc;
 /// Patterns, each with its capabilities.
 type Lines<'a> = &'a [(&'a str, &'a str)];
 
-fn acl_rule(pattern: &str, words: &str) -> AclRule {
-    AclRule::new(pattern, &words.split_whitespace().map(|word| AclCapability::parse(word).unwrap()).collect::<Vec<_>>())
+fn acl_rule(pattern: &str, capability_names: &str) -> AclRule {
+    AclRule::new(
+        pattern,
+        &capability_names.split_whitespace().map(|word| AclCapability::parse(word).unwrap()).collect::<Vec<_>>(),
+    )
 }
 
 fn acl_policy(name: &str, lines: Lines<'_>) -> AclPolicy {
@@ -35,7 +38,7 @@ fn acl_policy(name: &str, lines: Lines<'_>) -> AclPolicy {
     AclPolicy { name: policy(name), namespace: None, rules, text: format!("{lines:?}") }
 }
 
-fn at_level(command: AclCommand) -> Request {
+fn acl_request(command: AclCommand) -> Request {
     Box::new(move |world| {
         members::at_feature_level(ACL_LEVEL)(world);
         Command::Area(Box::new(AreaCommand::Acl(command)))
@@ -43,10 +46,10 @@ fn at_level(command: AclCommand) -> Request {
 }
 
 fn put_acl(policy: AclPolicy) -> Request {
-    at_level(AclCommand::Put { policy: Arc::new(policy), summary: Vec::new() })
+    acl_request(AclCommand::Put { policy: Arc::new(policy), summary: Vec::new() })
 }
 
-fn written(name: &str, lines: Lines<'_>) -> Fact {
+fn acl_policy_written(name: &str, lines: Lines<'_>) -> Fact {
     done(put_acl(acl_policy(name, lines)))
 }
 
@@ -56,7 +59,7 @@ fn request_for(operation: &str, path: &str) -> AclRequest {
 }
 
 /// Wraps the command in this Vault API request.
-fn at_v1(request: AclRequest, command: Request) -> Request {
+fn via_vault_api(request: AclRequest, command: Request) -> Request {
     Box::new(move |world| Command::Vault { request: Arc::new(request), command: Box::new(command(world)) })
 }
 
@@ -71,14 +74,14 @@ fn is_permitted(world: &World, who: &str, command: Request) -> bool {
 }
 
 pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
-    let confirm = at_level(AclCommand::Confirm { policy: Arc::new(acl_policy("team", &[("secret/*", "read")])), version: 1 });
+    let confirm = acl_request(AclCommand::Confirm { policy: Arc::new(acl_policy("team", &[("secret/*", "read")])), version: 1 });
     (operation == Operation::PolicyEnforce).then(|| (Sample::Asked(confirm), Vec::new()))
 }
 
 #[test]
 fn writing_a_vault_policy_is_recorded_and_native_rules_replace_it() {
-    let asked = given([]).when("root", put_acl(acl_policy("app", &[("secret/*", "read")])));
-    let world = asked.then_records(["policy.put - app done", "policy.enforce - app done"]).then_is_done();
+    let outcome = given([]).when("root", put_acl(acl_policy("app", &[("secret/*", "read")])));
+    let world = outcome.then_records(["policy.put - app done", "policy.enforce - app done"]).then_is_done();
     assert!(world.state.areas().acl.get("app").is_some());
     for change in [put_policy("app", Vec::new()), delete_policy("app")] {
         assert!(world.clone().when("root", change).then_is_done().state.areas().acl.get("app").is_none());

@@ -29,10 +29,10 @@ impl Oracle {
             let namespace = namespace.as_ref().filter(|_| request.scope != Scope::OwnToken);
             let prefix = namespace.map(|name| state.namespace_prefix(name.as_str())).unwrap_or_default();
             for rule in &policy.rules {
-                let with = |pattern| (policy.name.to_string(), AclRule { pattern, ..rule.clone() }, is_built_in);
+                let with_pattern = |pattern| (policy.name.to_string(), AclRule { pattern, ..rule.clone() }, is_built_in);
                 match fill(&rule.pattern, &values) {
-                    Ok(filled) => oracle.rules.push(with(format!("{prefix}{filled}"))),
-                    Err(Unfilled::Wildcard) if !is_built_in => oracle.poisoned = Some(with(rule.pattern.clone())),
+                    Ok(filled) => oracle.rules.push(with_pattern(format!("{prefix}{filled}"))),
+                    Err(Unfilled::Wildcard) if !is_built_in => oracle.poisoned = Some(with_pattern(rule.pattern.clone())),
                     Err(_) => {}
                 }
             }
@@ -47,12 +47,15 @@ impl Oracle {
     pub(super) fn lookup(&self, path: &str, is_listing: bool) -> Option<FoundRule> {
         let spellings = [Some(path), path.strip_suffix('/').filter(|_| is_listing)];
         let exact = |path: &str| self.patterns().find(|pattern| *pattern == path && pattern::is_exact(pattern));
-        let wild = |path: &str| {
+        let wildcard_match = |path: &str| {
             let matching = self.patterns().filter(|pattern| !pattern::is_exact(pattern) && pattern::matches(pattern, path));
             matching.max_by_key(|pattern| pattern::rank(pattern))
         };
-        let deciding =
-            spellings.into_iter().flatten().find_map(exact).or_else(|| spellings.into_iter().flatten().find_map(wild))?;
+        let deciding = spellings
+            .into_iter()
+            .flatten()
+            .find_map(exact)
+            .or_else(|| spellings.into_iter().flatten().find_map(wildcard_match))?;
         self.rules.iter().filter(|(_, rule, _)| rule.pattern == deciding).cloned().reduce(
             |(mut policy, mut rule, is_built_in), (other_policy, other, is_other_built_in)| {
                 if !rule.capabilities.is_deny() && (other.capabilities.is_deny() || policy.rsplit('/').next() == Some("default"))

@@ -4,10 +4,10 @@ use super::*;
 use node_domain::secret::MetadataPatch;
 
 /// A policy as an earlier release left it: its rules, and then its text.
-fn translated(name: &'static str, rules: &[(&str, &str)]) -> Fact {
-    let in_production = |(pattern, words): &(&str, &str)| match *words {
+fn legacy_policy(name: &'static str, rules: &[(&str, &str)]) -> Fact {
+    let in_production = |(pattern, capability_names): &(&str, &str)| match *capability_names {
         "deny" => Rule { environment: Some(environment("production")), deny: true, ..rule("read create update delete", pattern) },
-        words => Rule { environment: Some(environment("production")), ..rule(words, pattern) },
+        capability_names => Rule { environment: Some(environment("production")), ..rule(capability_names, pattern) },
     };
     let rules = rules.iter().map(in_production).collect();
     Box::new(move |world| {
@@ -25,7 +25,7 @@ fn before_upgrade<const N: usize>(facts: [Fact; N]) -> World {
 }
 
 fn confirm(policy: AclPolicy, version: u64) -> Request {
-    at_level(AclCommand::Confirm { policy: Arc::new(policy), version })
+    acl_request(AclCommand::Confirm { policy: Arc::new(policy), version })
 }
 
 fn differences(world: &World, upgraded: &[AclPolicy]) -> Vec<String> {
@@ -34,8 +34,8 @@ fn differences(world: &World, upgraded: &[AclPolicy]) -> Vec<String> {
     let lines = differences.into_iter().map(|one| {
         let policies: Vec<_> = one.policies.iter().map(ToString::to_string).collect();
         let change = if one.is_gain { "gains" } else { "loses" };
-        let words = Vec::from_iter(one.capabilities).join(",");
-        format!("{} {change} {words} {}", policies.join("+"), one.path)
+        let capability_names = Vec::from_iter(one.capabilities).join(",");
+        format!("{} {change} {capability_names} {}", policies.join("+"), one.path)
     });
     lines.collect()
 }
@@ -43,8 +43,12 @@ fn differences(world: &World, upgraded: &[AclPolicy]) -> Vec<String> {
 #[test]
 fn a_token_gains_nothing_until_its_policy_is_confirmed_or_written_again() {
     let text = || acl_policy("app", &[("secret/data/app/*", "read"), ("sys/policies/acl/*", "list")]);
-    let world = before_upgrade([translated("app", &[("app/*", "read")]), holds_token("ana", &["app"], 0), written("other", &[])]);
-    let list = || at_v1(request_for("list", "sys/policies/acl/"), list_policies());
+    let world = before_upgrade([
+        legacy_policy("app", &[("app/*", "read")]),
+        holds_token("ana", &["app"], 0),
+        acl_policy_written("other", &[]),
+    ]);
+    let list = || via_vault_api(request_for("list", "sys/policies/acl/"), list_policies());
     assert!(is_permitted(&world, "ana", read("app/db")) && !is_permitted(&world, "ana", list()));
     assert_eq!(world.state.translated_policies().map(|stored| stored.text_path).collect::<Vec<_>>(), ["policies/app"]);
     assert_eq!(differences(&world, &[text()]), ["app gains list sys/policies/acl/*"]);
@@ -58,7 +62,7 @@ fn a_token_gains_nothing_until_its_policy_is_confirmed_or_written_again() {
 
 #[test]
 fn a_policy_that_was_changed_natively_is_not_upgraded() {
-    let world = before_upgrade([translated("app", &[("*", "read")]), done(put_policy("app", Vec::new()))]);
+    let world = before_upgrade([legacy_policy("app", &[("*", "read")]), done(put_policy("app", Vec::new()))]);
     assert_eq!(world.state.translated_policies().count(), 0);
     world.when("root", confirm(acl_policy("app", &[("*", "read")]), 1)).then_fails_with("v2");
 }
@@ -72,8 +76,8 @@ fn the_check_finds_what_changes_only_for_a_combination_of_policies() {
         let native = format!("app/{pattern}");
         let full_pattern = format!("secret/data/app/{pattern}");
         let rules = [(native.as_str(), words)];
-        let narrow = translated("narrow", if words.is_empty() { &[] } else { &rules });
-        let world = before_upgrade([translated("wide", &[("app/*", "read update")]), narrow]);
+        let narrow = legacy_policy("narrow", if words.is_empty() { &[] } else { &rules });
+        let world = before_upgrade([legacy_policy("wide", &[("app/*", "read update")]), narrow]);
         let texts =
             [acl_policy("wide", &[("secret/data/app/*", "read update")]), acl_policy("narrow", &[(&full_pattern, words)])];
         assert!(differences(&world, &texts).is_empty(), "nobody holds both");
@@ -84,8 +88,8 @@ fn the_check_finds_what_changes_only_for_a_combination_of_policies() {
 #[test]
 fn the_check_finds_a_gain_where_two_patterns_overlap() {
     let world = before_upgrade([
-        translated("app", &[("app/*", "read")]),
-        translated("guard", &[("+/db", "deny")]),
+        legacy_policy("app", &[("app/*", "read")]),
+        legacy_policy("guard", &[("+/db", "deny")]),
         holds_token("ana", &["app", "guard"], 0),
     ]);
     let texts = [acl_policy("app", &[("secret/data/app/*", "read")]), acl_policy("guard", &[("secret/data/+/db", "deny")])];

@@ -32,20 +32,21 @@ fn no_operation_changes_a_protected_secret() {
 #[test]
 fn writes_outside_the_folder_succeed_without_an_extra_record() {
     for request in [put("payroll/key"), put("pay"), put_in("staging", "pay/key")] {
-        let asked = protected(1).when("root", request);
-        assert!(asked.answer.is_ok() && asked.decision.events.len() == 1, "{:?}", asked.lines());
+        let outcome = world_with_protected_folder(1).when("root", request);
+        assert!(outcome.answer.is_ok() && outcome.decision.events.len() == 1, "{:?}", outcome.lines());
     }
 }
 
 #[test]
 fn a_secret_cannot_be_moved_into_or_out_of_a_protected_folder() {
-    let world = protected(1).and(added("free", 1)).when("paul", rename("pay/key", "out")).then_fails_with("--propose");
+    let world =
+        world_with_protected_folder(1).and(added("free", 1)).when("paul", rename("pay/key", "out")).then_fails_with("--propose");
     world.when("paul", rename("free", "pay/in")).then_fails_with(REFUSED);
 }
 
 #[test]
 fn a_narrower_rule_does_not_weaken_a_wider_one() {
-    let world = protected(2).and(by("paul", protect("pay/eu/", 1, &["paul"])));
+    let world = world_with_protected_folder(2).and(by("paul", protect("pay/eu/", 1, &["paul"])));
     let world = world.when("paul", put("pay/eu/key")).then_fails_with("production:pay/ is protected, 2 approvals");
     let world = world.and(by("paul", propose_put("pay/eu/key"))).and(by("bea", approve()));
     world.when("paul", apply()).then_fails_with("1 of 2 approvals");
@@ -53,7 +54,7 @@ fn a_narrower_rule_does_not_weaken_a_wider_one() {
 
 #[test]
 fn a_rule_gets_stricter_at_once_and_weaker_only_with_approval() {
-    let world = protected(1).when("root", protect("new/", 0, &[])).then_fails_with("1 to 8 approvals");
+    let world = world_with_protected_folder(1).when("root", protect("new/", 0, &[])).then_fails_with("1 to 8 approvals");
     let world = world.when("root", protect("pay/", 1, &["paul"])).then_fails_with(REFUSED);
     let world = world.and(done(protect("pay/", 2, &[]))).when("root", protect("pay/", 1, &[])).then_fails_with(REFUSED);
     let world = world.and(by("paul", propose_rule(Some(folder_rule("pay/", 1, &["paul"]))))).and(by("bea", approve()));
@@ -65,11 +66,19 @@ fn a_rule_gets_stricter_at_once_and_weaker_only_with_approval() {
 
 #[test]
 fn root_removes_a_rule_alone_only_after_the_approvers_had_time_to_object() {
-    let waited = || later_ms(limits::RULE_OVERRIDE_DELAY_MS + 1000);
-    let world = protected(8).and(by("paul", propose_rule(None))).when("root", apply()).then_fails_with("0 of 8").and(waited());
+    let after_override_delay = || later_ms(limits::RULE_OVERRIDE_DELAY_MS + 1000);
+    let world = world_with_protected_folder(8)
+        .and(by("paul", propose_rule(None)))
+        .when("root", apply())
+        .then_fails_with("0 of 8")
+        .and(after_override_delay());
     world.clone().and(by("bea", reject())).when("root", apply()).then_fails_with("rejected");
     world.when("paul", apply()).then_fails_with("0 of 8").and(done(apply())).when("paul", put("pay/key")).then_is_done();
-    protected(1).and(by("paul", propose_put("pay/key"))).and(waited()).when("root", apply()).then_fails_with("0 of 1");
+    world_with_protected_folder(1)
+        .and(by("paul", propose_put("pay/key")))
+        .and(after_override_delay())
+        .when("root", apply())
+        .then_fails_with("0 of 1");
 }
 
 #[test]
@@ -82,8 +91,8 @@ fn a_token_that_only_has_the_name_of_an_exception_is_not_exempt() {
 
 #[test]
 fn a_break_glass_grant_writes_with_a_record_of_the_bypass() {
-    let asked = under_a_grant().when("grant", put("pay/key"));
-    assert!(asked.lines().iter().any(|line| line.starts_with("change.bypass production pay/key")), "{:?}", asked.lines());
+    let outcome = under_a_grant().when("grant", put("pay/key"));
+    assert!(outcome.lines().iter().any(|line| line.starts_with("change.bypass production pay/key")), "{:?}", outcome.lines());
 }
 
 #[test]
@@ -93,24 +102,26 @@ fn a_schedule_needs_its_exception_and_loses_it_when_it_is_deleted() {
     for target in [Target::Folder("pay/eu/".into()), Target::Kind(SecretType::Password)] {
         world = world.when("root", set(target)).then_fails_with("--exclude schedule:");
     }
-    let own = || rotation::of("pay/key");
-    let world = world.and(done(set(own()))).and(done(set(Target::Folder("other/".into()))));
-    let mut redirected = rotation::schedule(own(), When::Monthly);
+    let own_target = || rotation::of("pay/key");
+    let world = world.and(done(set(own_target()))).and(done(set(Target::Folder("other/".into()))));
+    let mut redirected = rotation::schedule(own_target(), When::Monthly);
     redirected.generator.length = 21;
     let world = world.when("root", rotation::ask(rotation::put_schedule(redirected))).then_fails_with("gets its values");
-    let world = world.and(done(rotation::ask(RotationCommand::DeleteSchedule { environment: environment(HOME), target: own() })));
-    world.when("root", set(own())).then_fails_with(REFUSED);
+    let world =
+        world.and(done(rotation::ask(RotationCommand::DeleteSchedule { environment: environment(HOME), target: own_target() })));
+    world.when("root", set(own_target())).then_fails_with(REFUSED);
 }
 
 #[test]
 fn a_generated_value_is_not_rotated_without_a_schedule() {
     let environment = environment(HOME);
-    let at = path("pay/key");
+    let secret_path = path("pay/key");
     let mut generator = Box::new(rotation::schedule(rotation::of("pay/key"), When::Never).generator);
     generator.kind = Some(GeneratorKind::Password);
-    let set = RotationCommand::SetGenerator { environment: environment.clone(), path: at.clone(), version: 1, generator };
+    let set =
+        RotationCommand::SetGenerator { environment: environment.clone(), path: secret_path.clone(), version: 1, generator };
     let world = given([members::at_feature_level(MAINTENANCE_LEVEL), added("pay/key", 1), done(rotation::ask(set))]);
-    let now = RotationCommand::Now { environment, paths: vec![at], reason: String::new(), is_emergency: false };
+    let now = RotationCommand::Now { environment, paths: vec![secret_path], reason: String::new(), is_emergency: false };
     world.and(done(protect("pay/", 1, &[]))).when("root", rotation::ask(now)).then_fails_with(REFUSED);
 }
 

@@ -6,7 +6,7 @@ use node_domain::ids::Stamp;
 
 /// A world, and a request that its state does not contain.
 fn with_evicted_request() -> (World, ChangeRequest) {
-    let mut world = protected(1).and(members::at_feature_level(EVICTED_REQUESTS_LEVEL));
+    let mut world = world_with_protected_folder(1).and(members::at_feature_level(EVICTED_REQUESTS_LEVEL));
     world.rule("aud", None, "audit", "*", false);
     world.rule("eve", Some(HOME), "read list approve", "other/*", false);
     let request = newest(&world.clone().and(by("paul", propose_put("pay/key")))).clone();

@@ -53,13 +53,16 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         O::ChangeCancel => Sample::Asked(proposed(vec![], cancel())),
         O::ChangeApply => Sample::Asked(proposed(vec![by("bea", approve())], apply())),
         O::ChangeReveal => Sample::Asked(proposed(vec![], reveal())),
-        O::ChangeSeen => Sample::SideEffectOf(Box::new(protected(1).and(by("paul", propose_put("pay/new")))), reveal()),
+        O::ChangeSeen => {
+            Sample::SideEffectOf(Box::new(world_with_protected_folder(1).and(by("paul", propose_put("pay/new")))), reveal())
+        }
         O::ChangeAutoApply => Sample::SideEffectOf(Box::new(auto_apply::automatic()), propose_put("pay/new")),
         O::ChangeExpire => Sample::Itself(proposed(vec![later_ms(limits::CHANGE_AGE_MS + 1000)], expire())),
         O::ChangeRewrap => Sample::Itself(proposed(vec![done(keys::rotate(HOME, 2))], rewrap())),
-        O::ChangeRuleRemove => {
-            Sample::SideEffectOf(Box::new(protected(1).and(by("paul", propose_rule(None))).and(by("bea", approve()))), apply())
-        }
+        O::ChangeRuleRemove => Sample::SideEffectOf(
+            Box::new(world_with_protected_folder(1).and(by("paul", propose_rule(None))).and(by("bea", approve()))),
+            apply(),
+        ),
         O::ChangeException => Sample::SideEffectOf(Box::new(given([done(protect("pay/", 1, &["root"]))])), put("pay/key")),
         O::ChangeBypass => {
             let mut world = under_a_grant();
@@ -97,13 +100,13 @@ fn writer_and_approvers() -> Fact {
     })
 }
 
-fn protected(approvals: u32) -> World {
+fn world_with_protected_folder(approvals: u32) -> World {
     given([added("pay/key", 1), writer_and_approvers(), done(protect("pay/", approvals, &[]))])
 }
 
 fn under_a_grant() -> World {
     let profile = break_glass::put_profile(break_glass::profile());
-    protected(1).and(break_glass::people()).and(done(profile)).and(break_glass::activated())
+    world_with_protected_folder(1).and(break_glass::people()).and(done(profile)).and(break_glass::activated())
 }
 
 fn ask(command: ChangesCommand) -> Request {
@@ -127,11 +130,11 @@ fn propose_rule(after: Option<ChangeRule>) -> Request {
     ask(ChangesCommand::Propose { change, reason: String::new(), prepared: Vec::new() })
 }
 
-pub(super) fn propose_put(at: &'static str) -> Request {
+pub(super) fn propose_put(secret_path: &'static str) -> Request {
     Box::new(move |world| {
         let step = Step::Put(MetadataPatch::default());
-        let reviewed = world.secret_in(HOME, at).as_ref().map(ReviewedState::from_secret);
-        let items = vec![ChangeItem { path: path(at), step, reviewed, other_reviewed: None, difference: None }];
+        let reviewed = world.secret_in(HOME, secret_path).as_ref().map(ReviewedState::from_secret);
+        let items = vec![ChangeItem { path: path(secret_path), step, reviewed, other_reviewed: None, difference: None }];
         let prepared = vec![PreparedItem { sealed: Some(world.seal("proposed")), ..PreparedItem::default() }];
         let change = Change::Secrets { environment: environment(HOME), items };
         ask(ChangesCommand::Propose { change, reason: "OPS-7".into(), prepared })(world)

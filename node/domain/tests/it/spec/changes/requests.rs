@@ -3,15 +3,15 @@
 use super::*;
 use node_domain::policy::AccessContext;
 
-fn pending(approvals: u32) -> World {
-    protected(approvals).and(by("paul", propose_put("pay/key")))
+fn world_with_pending_request(approvals: u32) -> World {
+    world_with_protected_folder(approvals).and(by("paul", propose_put("pay/key")))
 }
 
 fn has_value(world: &World) -> bool {
     world.state.areas().changes.value(newest(world).id, 0).is_some()
 }
 
-fn allowed(world: &World, who: &str) -> Vec<&'static str> {
+fn allowed_actions(world: &World, who: &str) -> Vec<&'static str> {
     let context = AccessContext::at(world.state.token(&world.credential(who)).unwrap(), world.now);
     let actions = world.state.change_actions(&context, newest(world));
     actions.into_iter().filter(|(_, refusal)| refusal.is_none()).map(|(action, _)| action.word()).collect()
@@ -19,11 +19,11 @@ fn allowed(world: &World, who: &str) -> Vec<&'static str> {
 
 #[test]
 fn a_request_needs_different_people_and_is_applied_once() {
-    let world = pending(2).when("paul", approve()).then_fails_with("the requester of a change cannot approve");
-    assert_eq!((allowed(&world, "paul"), allowed(&world, "bea")), (vec!["cancel"], vec!["approve", "reject"]));
+    let world = world_with_pending_request(2).when("paul", approve()).then_fails_with("the requester of a change cannot approve");
+    assert_eq!((allowed_actions(&world, "paul"), allowed_actions(&world, "bea")), (vec!["cancel"], vec!["approve", "reject"]));
     let world = world.and(by("bea", approve())).when("bea", approve()).then_fails_with("exists already");
     let world = world.when("paul", apply()).then_fails_with("1 of 2 approvals").and(by("bo", approve()));
-    assert_eq!((allowed(&world, "paul"), allowed(&world, "bea")), (vec!["cancel", "apply"], vec!["reject"]));
+    assert_eq!((allowed_actions(&world, "paul"), allowed_actions(&world, "bea")), (vec!["cancel", "apply"], vec!["reject"]));
     let world = world.when("bea", apply()).then_fails_with("may not write");
     let world = world.when_with_id(1, 1, "paul", apply()).when_with_id(1, 1, "paul", apply()).then_is_done();
     let world = world.when("paul", apply()).then_fails_with("applied");
@@ -32,7 +32,7 @@ fn a_request_needs_different_people_and_is_applied_once() {
 
 #[test]
 fn a_second_token_of_the_requester_does_not_approve() {
-    let mut world = pending(1);
+    let mut world = world_with_pending_request(1);
     world.rule("paul", None, "tokens approve", "*", false);
     world.token_for("paul", "twin", vec![policy("of-paul")], 0);
     world.when("twin", approve()).then_fails_with("one person");
@@ -40,7 +40,7 @@ fn a_second_token_of_the_requester_does_not_approve() {
 
 #[test]
 fn a_repeated_proposal_returns_the_same_request() {
-    let first = protected(1).when_with_id(1, 1, "paul", propose_put("pay/key"));
+    let first = world_with_protected_folder(1).when_with_id(1, 1, "paul", propose_put("pay/key"));
     let answer = first.answer.clone().unwrap();
     let again = first.when_with_id(1, 1, "paul", propose_put("pay/key")).then_answers(answer);
     assert_eq!(again.world.state.areas().changes.requests().count(), 1);
@@ -58,14 +58,14 @@ fn any_change_of_the_reviewed_secret_makes_it_stale() {
 
 #[test]
 fn an_approver_who_loses_the_permission_neither_counts_nor_sees_it() {
-    let world = pending(1).when_with_id(1, 1, "bea", approve()).and(denied("bea", "approve", "*"));
+    let world = world_with_pending_request(1).when_with_id(1, 1, "bea", approve()).and(denied("bea", "approve", "*"));
     let world = world.when("paul", apply()).then_fails_with("no longer has permission");
     world.when_with_id(1, 1, "bea", approve()).then_fails_with("does not exist");
 }
 
 #[test]
 fn rejection_cancellation_and_expiry_destroy_the_value() {
-    let world = pending(1).and(by("bea", approve())).when("nobody", expire()).then_fails_with("open");
+    let world = world_with_pending_request(1).and(by("bea", approve())).when("nobody", expire()).then_fails_with("open");
     let late = world.clone().and(later_ms(limits::CHANGE_AGE_MS + 1000)).when("paul", apply()).then_fails_with("expired");
     assert!(has_value(&late));
     for closed in [world.clone().and(by("bo", reject())), world.and(by("paul", cancel())), late.and(done(expire()))] {
@@ -76,15 +76,15 @@ fn rejection_cancellation_and_expiry_destroy_the_value() {
 
 #[test]
 fn a_pending_value_keeps_its_key_in_use_until_it_is_re_encrypted() {
-    let holds = |world: &World| [1, 2].map(|key| world.state.areas().sealed_by(&environment(HOME), key).is_some());
-    let world = pending(1).and(done(keys::rotate(HOME, 2)));
-    assert_eq!(holds(&world), [true, false]);
-    assert_eq!(holds(&world.and(done(rewrap()))), [false, true]);
+    let key_versions_in_use = |world: &World| [1, 2].map(|key| world.state.areas().sealed_by(&environment(HOME), key).is_some());
+    let world = world_with_pending_request(1).and(done(keys::rotate(HOME, 2)));
+    assert_eq!(key_versions_in_use(&world), [true, false]);
+    assert_eq!(key_versions_in_use(&world.and(done(rewrap()))), [false, true]);
 }
 
 #[test]
 fn open_requests_are_limited_and_closed_ones_are_evicted() {
-    let mut world = protected(1).without_invariant_checks();
+    let mut world = world_with_protected_folder(1).without_invariant_checks();
     for _ in 0..limits::CHANGE_REQUESTS_MAX {
         world = world.when_unchecked("paul", propose_put("pay/key")).when_unchecked("paul", cancel());
     }
@@ -100,20 +100,20 @@ fn open_requests_are_limited_and_closed_ones_are_evicted() {
 
 #[test]
 fn a_value_revealed_to_an_approver_is_tracked_as_known_to_them_once_applied() {
-    let known = |world: &World| world.state.areas().exposures.held_by(&[principal("bea")].into()).len();
-    let world = pending(1).when("bea", reveal()).then_fails_with("may not read");
+    let exposure_count = |world: &World| world.state.areas().exposures.held_by(&[principal("bea")].into()).len();
+    let world = world_with_pending_request(1).when("bea", reveal()).then_fails_with("may not read");
     let world = world.when("paul", reveal()).then_fails_with("may not approve");
     assert!(world.state.reveal_clearance(&principal("bea"), newest(&world).id, 0).is_none());
-    let asked = world.and(granted("bea", "read approve", "*")).when("bea", reveal());
-    assert!(asked.lines().contains(&"secret.read production pay/key v1 done".to_owned()), "{:?}", asked.lines());
-    let world = asked.world;
-    assert_eq!(known(&world.clone().and(by("bo", reject()))), 0);
-    assert_eq!(known(&world.and(by("bo", approve())).and(by("paul", apply()))), 1);
+    let outcome = world.and(granted("bea", "read approve", "*")).when("bea", reveal());
+    assert!(outcome.lines().contains(&"secret.read production pay/key v1 done".to_owned()), "{:?}", outcome.lines());
+    let world = outcome.world;
+    assert_eq!(exposure_count(&world.clone().and(by("bo", reject()))), 0);
+    assert_eq!(exposure_count(&world.and(by("bo", approve())).and(by("paul", apply()))), 1);
 }
 
 #[test]
 fn promote_is_enough_to_propose_a_value_but_not_to_apply_it() {
-    let world = protected(1).and(granted("dina", "list promote approve", "pay/*"));
+    let world = world_with_protected_folder(1).and(granted("dina", "list promote approve", "pay/*"));
     let world = world.when("dina", propose_put("pay/key")).then_fails_with("may not write");
     let world = world.and(members::at_feature_level(APPROVALS_LEVEL));
     let world = world.when("dina", propose_put("other/key")).then_fails_with("may not write");

@@ -27,16 +27,16 @@ fn webhook_for(target: Target) -> Request {
 
 #[test]
 fn a_route_records_each_secret_once_under_its_author() {
-    let asked = world_with_destinations().when("ana", stores::put_route(apps())).by("ana");
-    assert!(asked.lines().contains(&"secret.forward production app/db v1 done".to_owned()), "{:?}", asked.lines());
-    let again = asked.when("ana", stores::put_route(Route { every_ms: 120_000, ..apps() }));
+    let outcome = world_with_destinations().when("ana", stores::put_route(apps_route())).by("ana");
+    assert!(outcome.lines().contains(&"secret.forward production app/db v1 done".to_owned()), "{:?}", outcome.lines());
+    let again = outcome.when("ana", stores::put_route(Route { every_ms: 120_000, ..apps_route() }));
     assert!(again.answer.is_ok() && again.decision.events.iter().all(|event| event.disclosed().is_none()));
 }
 
 #[test]
 fn a_tag_or_type_needs_read_however_it_is_set() {
     let tag = || tagged(&["partner"]);
-    let world = without_read([stores::put_route(by_tag()), webhook_for(Target::Kind(SecretType::Password))]);
+    let world = without_read([stores::put_route(route_by_tag()), webhook_for(Target::Kind(SecretType::Password))]);
     let world = world.when("ana", put_about(SECRET, tag())).then_fails_with(TO_STORE);
     let world = world.when("ana", set_metadata(SECRET, of_type(SecretType::Password))).then_fails_with(TO_WEBHOOK);
     world.and(done(delete(SECRET))).when("ana", set_metadata(SECRET, tag())).then_fails_with(TO_STORE);
@@ -44,7 +44,7 @@ fn a_tag_or_type_needs_read_however_it_is_set() {
 
 #[test]
 fn a_writer_without_read_still_writes_under_a_route() {
-    let world = without_read([stores::put_route(apps())]).when("ana", put("app/new")).then_is_done();
+    let world = without_read([stores::put_route(apps_route())]).when("ana", put("app/new")).then_is_done();
     world.when("ana", put_about(SECRET, tagged(&["other"]))).then_is_done();
 }
 
@@ -64,7 +64,7 @@ fn deleting_a_route_or_schedule_that_shadows_a_wider_one_needs_read() {
 
 #[test]
 fn a_conditional_read_permission_does_not_allow_forwarding_even_while_its_condition_holds() {
-    let world = without_read([stores::put_route(by_tag())]).and(calling_from(Some("192.0.2.1")));
+    let world = without_read([stores::put_route(route_by_tag())]).and(calling_from(Some("192.0.2.1")));
     let world = world.and(ana_has([Rule { conditions: within(&["192.0.2.0/24"]), ..rule("read", "*") }]));
     let world = world.when("ana", read(SECRET)).then_is_done();
     let route = stores::put_route(stores::push("new", "empty/", "bao"));
@@ -76,7 +76,7 @@ fn a_conditional_read_permission_does_not_allow_forwarding_even_while_its_condit
 
 #[test]
 fn a_grant_forwards_nothing_unless_its_profile_allows_lasting_credentials() {
-    let world = under_grant(without_read([stores::put_route(by_tag())]), false);
+    let world = under_grant(without_read([stores::put_route(route_by_tag())]), false);
     let tag = set_metadata(SECRET, tagged(&["partner"]));
     let connection = rotation::ask(rotation::put_connection(None));
     for request in [tag, connection, webhook_for(Target::Folder("empty/".into()))] {
@@ -97,7 +97,7 @@ fn the_clean_up_after_a_grant_sends_no_replacement_to_the_grants_own_webhook() {
 #[test]
 fn a_canary_with_a_protective_action_blocks_the_route_and_suspends_its_author() {
     let world = world_with_destinations().and(added("app/bait", 1)).and(protection::canary_with_actions(&[Action::Suspend]));
-    let world = world.when("ana", stores::put_route(apps())).then_fails_with("the detection rule canary");
+    let world = world.when("ana", stores::put_route(apps_route())).then_fails_with("the detection rule canary");
     assert!(world.state.areas().stores.of(&environment(HOME)).routes.is_empty());
     world.when("ana", read(SECRET)).then_fails_with("suspended");
 }
@@ -112,9 +112,9 @@ fn a_large_folder_has_a_bounded_number_of_records_that_include_its_canaries() {
         }
         world = world.when_unchecked("root", Box::new(|_| command));
     }
-    under_grant(world.clone(), true).when("ana", stores::put_route(apps())).then_fails_with("choose a smaller folder");
-    let asked = world.and(done(protection::add_canary(SECRET))).when("ana", stores::put_route(apps()));
-    let records: Vec<_> = asked.decision.events.iter().filter(|event| event.disclosed().is_some()).collect();
+    under_grant(world.clone(), true).when("ana", stores::put_route(apps_route())).then_fails_with("choose a smaller folder");
+    let outcome = world.and(done(protection::add_canary(SECRET))).when("ana", stores::put_route(apps_route()));
+    let records: Vec<_> = outcome.decision.events.iter().filter(|event| event.disclosed().is_some()).collect();
     assert_eq!(records.len(), limits::FORWARDED_RECORDS_MAX + 1);
     assert!(matches!(records.last(), Some(Event::SecretForwarded { path, unlisted: 2, .. }) if path.as_str() == SECRET));
 }

@@ -15,9 +15,9 @@ listed!(Control: Deny Condition Revocation Suspension Disabling Seal ProtectiveS
 
 /// No arm has a wildcard, so a new channel or control does not compile until its combinations are listed.
 #[rustfmt::skip]
-fn exception(way: Channel, control: Control) -> Option<&'static str> {
+fn exception(channel: Channel, control: Control) -> Option<&'static str> {
     use {Control::*, Channel::*};
-    Some(match (way, control) {
+    Some(match (channel, control) {
         (
             Get | GetMany | CopySecret | Promote | StoreCredential | ConnectionAdmin | PutRoute | Tag | MoveUnderRoute | RedirectStore
             | PutSchedule | RedirectWebhook,
@@ -59,8 +59,12 @@ impl Control {
                 .and(done(protection::report(RuleKind::Volume, Some("ana"))))
         };
         match self {
-            Control::Deny => world.and(ana_has([rule(OBTAIN, "*"), Rule { deny: true, ..rule(OBTAIN, SECRET) }])),
-            Control::Condition => world.and(ana_has([Rule { conditions: within(&["192.0.2.0/24"]), ..rule(OBTAIN, "*") }])),
+            Control::Deny => {
+                world.and(ana_has([rule(READ_CAPABILITIES, "*"), Rule { deny: true, ..rule(READ_CAPABILITIES, SECRET) }]))
+            }
+            Control::Condition => {
+                world.and(ana_has([Rule { conditions: within(&["192.0.2.0/24"]), ..rule(READ_CAPABILITIES, "*") }]))
+            }
             Control::Revocation => world.and(ana_has([])),
             Control::Suspension => measure(world, Action::Suspend),
             Control::Disabling => world.and(done(break_glass::disable("ana"))),
@@ -81,57 +85,60 @@ impl Control {
 /// From here on, `ana` presents a break-glass grant.
 pub(super) fn under_grant(mut world: World, allow_lasting_credentials: bool) -> World {
     let profile = Profile { allow_permission_changes: true, allow_lasting_credentials, ..break_glass::profile() };
-    world.establish_all([put_policy("emergency", vec![rule(OBTAIN, "*"), rule(MANAGE, "*")]), break_glass::put_profile(profile)]);
+    world.establish_all([
+        put_policy("emergency", vec![rule(READ_CAPABILITIES, "*"), rule(MANAGE_CAPABILITIES, "*")]),
+        break_glass::put_profile(profile),
+    ]);
     break_glass::activated()(&mut world);
     world.use_token("ana", world.credential("grant"));
     world
 }
 
 /// Runs all steps of a channel. Returns the last result, and whether a record names `ana` as a recipient.
-fn take(way: Channel, mut world: World, before_last: Option<Control>) -> (Asked, bool) {
-    let mut steps = way.steps().into_iter().peekable();
+fn run_channel(channel: Channel, mut world: World, before_last: Option<Control>) -> (Asked, bool) {
+    let mut steps = channel.steps().into_iter().peekable();
     let mut names_ana = false;
     loop {
         let (who, request) = steps.next().unwrap();
         if let Some(control) = before_last.filter(|_| steps.peek().is_none()) {
             world = control.apply(world);
         }
-        let asked = world.when(who, request);
-        names_ana |= is_recorded(&asked) && asked.decision.actor == Some(principal("ana"));
+        let outcome = world.when(who, request);
+        names_ana |= is_recorded(&outcome) && outcome.decision.actor == Some(principal("ana"));
         if steps.peek().is_none() {
-            return (asked, names_ana);
+            return (outcome, names_ana);
         }
-        assert!(asked.answer.is_ok(), "{way:?}: {:?}", asked.answer);
-        world = asked.world;
+        assert!(outcome.answer.is_ok(), "{channel:?}: {:?}", outcome.answer);
+        world = outcome.world;
     }
 }
 
-fn is_recorded(asked: &Asked) -> bool {
-    asked.decision.events.iter().filter_map(Event::released).any(|(_, path, ..)| path.as_str() == SECRET)
+fn is_recorded(outcome: &Asked) -> bool {
+    outcome.decision.events.iter().filter_map(Event::released).any(|(_, path, ..)| path.as_str() == SECRET)
 }
 
-fn was_disclosed(way: Channel, asked: &Asked) -> bool {
-    let World { state, now, .. } = &asked.world;
-    match way {
-        _ if asked.answer.is_err() => false,
+fn was_disclosed(channel: Channel, outcome: &Asked) -> bool {
+    let World { state, now, .. } = &outcome.world;
+    match channel {
+        _ if outcome.answer.is_err() => false,
         Channel::Unwrap => true,
         Channel::Scan => {
-            let token = state.token(&asked.world.credential("ana")).unwrap();
-            let secret = asked.world.secret(SECRET);
+            let token = state.token(&outcome.world.credential("ana")).unwrap();
+            let secret = outcome.world.secret(SECRET);
             let context = AccessContext::at(token, *now);
             state.scan_clearance(&context, &environment(HOME), &secret, &secret.versions[0]).is_some()
         }
-        _ => is_recorded(asked),
+        _ => is_recorded(outcome),
     }
 }
 
-fn is_effective(way: Channel, control: Control, world: World) -> bool {
+fn is_effective(channel: Channel, control: Control, world: World) -> bool {
     if !control.only_reports() {
-        return !was_disclosed(way, &take(way, world, Some(control)).0);
+        return !was_disclosed(channel, &run_channel(channel, world, Some(control)).0);
     }
     let secret = world.secret(SECRET).id;
-    let (asked, names_ana) = take(way, control.apply(world), None);
-    assert!(was_disclosed(way, &asked), "{way:?} fails even with {control:?}: {:?}", asked.answer);
+    let (asked, names_ana) = run_channel(channel, control.apply(world), None);
+    assert!(was_disclosed(channel, &asked), "{channel:?} fails even with {control:?}: {:?}", asked.answer);
     let mut alerts = asked.world.state.guard().outbox.alerts();
     match control {
         Control::Canary => alerts.any(|alert| alert.kind == AlertKind::Canary && alert.subject.starts_with("canary: ana ")),
@@ -141,14 +148,14 @@ fn is_effective(way: Channel, control: Control, world: World) -> bool {
 }
 
 fn cells() -> impl Iterator<Item = (Channel, Control)> {
-    Channel::ALL.iter().flat_map(|way| Control::ALL.iter().map(|control| (*way, *control)))
+    Channel::ALL.iter().flat_map(|channel| Control::ALL.iter().map(|control| (*channel, *control)))
 }
 
 #[test]
 fn every_control_is_effective_for_every_channel_unless_an_exception_is_stated() {
     let world = world_with_destinations().without_invariant_checks();
     let wrong: Vec<_> = cells()
-        .filter(|&(way, control)| is_effective(way, control, world.clone()) != exception(way, control).is_none())
+        .filter(|&(channel, control)| is_effective(channel, control, world.clone()) != exception(channel, control).is_none())
         .collect();
     assert_eq!(wrong, []);
 }
@@ -157,7 +164,7 @@ fn every_control_is_effective_for_every_channel_unless_an_exception_is_stated() 
 fn each_exception_is_one_line_of_the_threat_model() {
     let page =
         std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../ops/docs/reference/threat-model.md")).unwrap();
-    for text in cells().filter_map(|(way, control)| exception(way, control)) {
+    for text in cells().filter_map(|(channel, control)| exception(channel, control)) {
         assert_eq!(page.lines().filter(|line| line.starts_with(&format!("| {text} |"))).count(), 1, "{text}");
     }
 }
@@ -166,10 +173,10 @@ fn each_exception_is_one_line_of_the_threat_model() {
 fn every_operation_that_discloses_a_value_is_in_the_matrix() {
     let base_world = world_with_destinations().without_invariant_checks();
     let full = full_world().without_invariant_checks();
-    let events = Channel::ALL.iter().flat_map(|way| take(*way, base_world.clone(), None).0.decision.events);
+    let events = Channel::ALL.iter().flat_map(|channel| run_channel(*channel, base_world.clone(), None).0.decision.events);
     let covered: Vec<_> = events.map(|event| event.operation()).collect();
     let discloses = |operation: &&Operation| {
-        let asked = match sample(**operation) {
+        let outcome = match sample(**operation) {
             Sample::Asked(request) | Sample::Open(request) | Sample::Itself(request) => full.clone().when("root", request),
             Sample::SideEffectOf(world, request) => world.when("root", request),
             Sample::Offline => return false,
@@ -177,7 +184,7 @@ fn every_operation_that_discloses_a_value_is_in_the_matrix() {
         // Counters and alerts only accompany a read.
         let is_own =
             |event: &Event| event.operation() == **operation && !event.is_side_effect() && **operation != Operation::TokenUse;
-        asked.decision.events.iter().any(is_own) && asked.decision.events.iter().any(|event| event.released().is_some())
+        outcome.decision.events.iter().any(is_own) && outcome.decision.events.iter().any(|event| event.released().is_some())
     };
     let missing: Vec<_> = Operation::ALL.iter().filter(|operation| !covered.contains(operation)).filter(discloses).collect();
     assert!(missing.is_empty(), "add a way for {missing:?}");
@@ -193,7 +200,7 @@ fn every_measure_and_every_rule_of_the_gate_is_in_the_matrix() {
 
 #[test]
 fn a_rewrapped_secret_still_depends_on_the_access_of_its_first_creator() {
-    let rewrapped = take(Channel::Unwrap, world_with_destinations().and(granted("courier", "list", "*")), None)
+    let rewrapped = run_channel(Channel::Unwrap, world_with_destinations().and(granted("courier", "list", "*")), None)
         .0
         .when("courier", wrap([6; 32]))
         .then_is_done();

@@ -15,12 +15,12 @@ use node_domain::operation::Operation;
 use node_domain::policy::Rule;
 
 const SECRET: &str = "app/db";
-const OBTAIN: &str = "read scan";
-const MANAGE: &str = "list create update delete metadata governance promote identities policies";
+const READ_CAPABILITIES: &str = "read scan";
+const MANAGE_CAPABILITIES: &str = "list create update delete metadata governance promote identities policies";
 
 pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<super::matrix::ways::DisclosurePath>)> {
     let sample = match operation {
-        Operation::SecretForward => Sample::SideEffectOf(Box::new(world_with_destinations()), stores::put_route(apps())),
+        Operation::SecretForward => Sample::SideEffectOf(Box::new(world_with_destinations()), stores::put_route(apps_route())),
         Operation::SecretCompare => guard::comparisons::sample(),
         _ => return None,
     };
@@ -31,20 +31,20 @@ fn world_with_destinations() -> World {
     let mut world = given([added(SECRET, 1), added("other/key", 1), added("stores/login", 1), break_glass::people()]);
     let store = stores::put_store(stores::store("bao", StoreKind::Vault));
     world.establish_all([store, rotation::ask(rotation::put_connection(None))]);
-    world.and(ana_has([rule(OBTAIN, "*")]))
+    world.and(ana_has([rule(READ_CAPABILITIES, "*")]))
 }
 
 /// Besides these rules, she may manage everything and read the store's credential.
 fn ana_has<const N: usize>(rules: [Rule; N]) -> Fact {
-    done(put_policy("basic", [rule(MANAGE, "*"), rule("read", "stores/*")].into_iter().chain(rules).collect()))
+    done(put_policy("basic", [rule(MANAGE_CAPABILITIES, "*"), rule("read", "stores/*")].into_iter().chain(rules).collect()))
 }
 
-fn apps() -> Route {
+fn apps_route() -> Route {
     stores::push("apps", "app/", "bao")
 }
 
-fn by_tag() -> Route {
-    Route { tags: vec!["partner".to_owned()], ..apps() }
+fn route_by_tag() -> Route {
+    Route { tags: vec!["partner".to_owned()], ..apps_route() }
 }
 
 fn schedule() -> Request {

@@ -40,12 +40,12 @@ impl Channel {
                 vec![("ana", stores::put_store(Store { credential: Some(path(SECRET)), ..store("mine") }))]
             }
             Channel::ConnectionAdmin => vec![("ana", rotation::ask(rotation::check_connection(Some(SECRET))))],
-            Channel::PutRoute => vec![route("ana", apps())],
-            Channel::Tag => vec![route("root", by_tag()), ("ana", set_metadata(SECRET, tagged(&["partner"])))],
+            Channel::PutRoute => vec![route("ana", apps_route())],
+            Channel::Tag => vec![route("root", route_by_tag()), ("ana", set_metadata(SECRET, tagged(&["partner"])))],
             Channel::MoveUnderRoute => vec![route("root", stores::push("out", "out/", "bao")), ("ana", rename(SECRET, "out/db"))],
             Channel::RedirectStore => {
                 let options = [("endpoint".to_owned(), "https://other.example.org".to_owned())].into();
-                vec![route("root", apps()), ("ana", stores::put_store(Store { options, ..store("bao") }))]
+                vec![route("root", apps_route()), ("ana", stores::put_store(Store { options, ..store("bao") }))]
             }
             Channel::PutSchedule => vec![("ana", schedule())],
             Channel::RedirectWebhook => {
@@ -56,11 +56,11 @@ impl Channel {
             }
             Channel::Unwrap => vec![("ana", read(SECRET)), ("ana", wrap([5; 32])), ("nobody", break_glass::unwrap([5; 32]))],
             Channel::Scan => vec![("ana", scan::export(""))],
-            Channel::FirstPush => vec![route("ana", apps()), send()],
+            Channel::FirstPush => vec![route("ana", apps_route()), send()],
             Channel::LaterPush => {
                 let confirm =
                     stores::update("bao", SECRET, CopyStep::Confirmed, |_, update| update.copy.remote = Some("1".into()));
-                vec![route("ana", apps()), ("nobody", confirm), send()]
+                vec![route("ana", apps_route()), ("nobody", confirm), send()]
             }
             Channel::WebhookCall => vec![("ana", schedule()), ("nobody", call_webhook())],
             Channel::PipelineRun => {

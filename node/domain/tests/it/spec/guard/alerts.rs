@@ -6,23 +6,23 @@ use super::*;
 use node_domain::guard::EnvironmentChange;
 use node_domain::{CommandReply, limits};
 
-fn delivered(alert: u64, to: &str) -> Request {
+fn report_delivered(alert: u64, to: &str) -> Request {
     system_command(GuardSystemCommand::Delivered { alert, sink: sink_name(to) })
 }
 
-fn attempted(alert: u64, to: &str) -> Request {
+fn report_failed_attempt(alert: u64, to: &str) -> Request {
     system_command(GuardSystemCommand::Attempted { alert, sink: sink_name(to), error: "connection refused".into() })
 }
 
-fn newest(world: &World) -> Alert {
+fn newest_alert(world: &World) -> Alert {
     Alert::clone(world.state.guard().outbox.alerts().next_back().expect("an alert was raised"))
 }
 
 fn pending_sinks(world: &World) -> Vec<String> {
-    newest(world).owed.iter().map(ToString::to_string).collect()
+    newest_alert(world).owed.iter().map(ToString::to_string).collect()
 }
 
-fn due(world: &World) -> Vec<String> {
+fn due_deliveries(world: &World) -> Vec<String> {
     let due = world.state.guard().outbox.due(world.now);
     due.map(|(sink, alert)| format!("{} {}", sink.name, alert.id)).collect()
 }
@@ -34,12 +34,12 @@ fn an_alert_is_pending_for_every_sink_that_accepts_its_severity_until_delivered(
     assert_eq!(pending_sinks(&world), ["chat"]);
     let world = world.when("root", test_alert(Severity::Critical)).then_is_done();
     assert_eq!(pending_sinks(&world), ["chat", "pager"]);
-    let id = newest(&world).id;
-    let asked = world.when("nobody", delivered(id, "chat")).by("holdfast");
-    let world = asked.then_records([&format!("alert.deliver - chat v{id} done")]).then_is_done();
+    let id = newest_alert(&world).id;
+    let outcome = world.when("nobody", report_delivered(id, "chat")).by("holdfast");
+    let world = outcome.then_records([&format!("alert.deliver - chat v{id} done")]).then_is_done();
     assert_eq!(pending_sinks(&world), ["pager"]);
     // A second report of the same delivery finds nothing to mark.
-    world.when("nobody", delivered(id, "chat")).then_refuses(&format!("alert {id} pending for chat does not exist"));
+    world.when("nobody", report_delivered(id, "chat")).then_refuses(&format!("alert {id} pending for chat does not exist"));
 }
 
 #[test]
@@ -47,19 +47,19 @@ fn a_failing_sink_backs_off_increasingly_and_other_alerts_are_tried_first() {
     let world = given([done(sink("chat", Severity::Note))]);
     let world = world.when("root", test_alert(Severity::Note)).when("root", test_alert(Severity::Note)).then_is_done();
     let ids: Vec<u64> = world.state.guard().outbox.alerts().map(|alert| alert.id).collect();
-    assert_eq!(due(&world), [format!("chat {}", ids[0])]);
-    let world = world.when("nobody", attempted(ids[0], "chat")).then_is_done();
-    assert!(due(&world).is_empty());
+    assert_eq!(due_deliveries(&world), [format!("chat {}", ids[0])]);
+    let world = world.when("nobody", report_failed_attempt(ids[0], "chat")).then_is_done();
+    assert!(due_deliveries(&world).is_empty());
     let world = world.and(later_ms(1_000));
-    assert_eq!(due(&world), [format!("chat {}", ids[1])], "the one that did not fail comes first");
-    let world = world.when("nobody", attempted(ids[1], "chat")).then_is_done().and(later_ms(1_990));
-    assert!(due(&world).is_empty(), "the second wait is longer");
+    assert_eq!(due_deliveries(&world), [format!("chat {}", ids[1])], "the one that did not fail comes first");
+    let world = world.when("nobody", report_failed_attempt(ids[1], "chat")).then_is_done().and(later_ms(1_990));
+    assert!(due_deliveries(&world).is_empty(), "the second wait is longer");
     let world = world.and(later_ms(20));
-    assert_eq!(due(&world), [format!("chat {}", ids[0])]);
-    let world = world.when("nobody", delivered(ids[0], "chat")).then_is_done();
+    assert_eq!(due_deliveries(&world), [format!("chat {}", ids[0])]);
+    let world = world.when("nobody", report_delivered(ids[0], "chat")).then_is_done();
     let sink = world.state.guard().outbox.sink(&sink_name("chat")).unwrap().clone();
     assert_eq!((sink.failures, sink.delivered, sink.last_error.as_str()), (0, 1, ""));
-    assert_eq!(due(&world), [format!("chat {}", ids[1])]);
+    assert_eq!(due_deliveries(&world), [format!("chat {}", ids[1])]);
 }
 
 #[test]
@@ -102,13 +102,13 @@ fn unauthenticated_refusals_raise_a_burst_alert_by_address() {
 #[test]
 fn the_first_address_of_a_principal_is_recorded_and_a_second_one_raises_an_alert() {
     let world = given([granted("ana", "read", "*"), added("a", 1)]);
-    let asked = world.when_from("192.0.2.1", "ana", read("a"));
-    let world = asked.then_records(["secret.read production a v1 done", "address.seen - ana done"]).world;
+    let outcome = world.when_from("192.0.2.1", "ana", read("a"));
+    let world = outcome.then_records(["secret.read production a v1 done", "address.seen - ana done"]).world;
     assert!(alerts(&world).is_empty());
-    let asked = world.when_from("192.0.2.1", "ana", read("a")).then_records(["secret.read production a v1 done"]);
-    let asked = asked.world.when_from("192.0.2.2", "ana", read("a"));
+    let outcome = world.when_from("192.0.2.1", "ana", read("a")).then_records(["secret.read production a v1 done"]);
+    let outcome = outcome.world.when_from("192.0.2.2", "ana", read("a"));
     let world =
-        asked.then_records(["secret.read production a v1 done", "address.seen - ana done", "alert.raise - ana done"]).world;
+        outcome.then_records(["secret.read production a v1 done", "address.seen - ana done", "alert.raise - ana done"]).world;
     assert_eq!(alerts(&world), ["new-address note ana ×1"]);
 }
 
@@ -126,7 +126,7 @@ fn replicas_beyond_the_remembered_addresses_write_no_extra_records_and_a_new_net
             .world;
     }
     world = world.when_from("198.51.100.7", "ana", read("a")).world;
-    assert_eq!(newest(&world).text, "ana connected from 198.51.100.7 for the first time");
+    assert_eq!(newest_alert(&world).text, "ana connected from 198.51.100.7 for the first time");
     let known = world.state.guard().addresses.get(&principal("ana")).unwrap();
     assert_eq!(known.addresses.len(), limits::KNOWN_ADDRESSES_MAX);
     assert!(!known.addresses.contains(&"192.0.2.0".parse().unwrap()));
@@ -137,8 +137,8 @@ fn replicas_beyond_the_remembered_addresses_write_no_extra_records_and_a_new_net
 fn a_retried_read_from_a_new_address_still_returns_the_value() {
     let world = given([granted("ana", "read", "*"), added("a", 1)]);
     let world = world.when_with_id_from("192.0.2.1", 9, 0, "ana", read("a")).world;
-    let asked = world.when_with_id_from("192.0.2.9", 9, 0, "ana", read("a"));
-    assert!(matches!(asked.answer, Ok(CommandReply::Readable(_))), "{:?}", asked.answer);
+    let outcome = world.when_with_id_from("192.0.2.9", 9, 0, "ana", read("a"));
+    assert!(matches!(outcome.answer, Ok(CommandReply::Readable(_))), "{:?}", outcome.answer);
 }
 
 #[test]
@@ -167,32 +167,32 @@ fn a_full_outbox_evicts_delivered_alerts_first_then_the_oldest_and_counts_the_lo
 fn only_a_dropped_warning_leaves_a_gap_and_only_up_to_its_own_time() {
     use node_domain::operation::{EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
     let at_level = crate::spec::members::at_feature_level;
-    let gap = |world: &World| world.state.guard().outbox.incomplete_until();
+    let incomplete_until = |world: &World| world.state.guard().outbox.incomplete_until();
     let note = |world: World| world.when_unchecked("root", test_alert(Severity::Note));
     let flood = |world: World| (0..=limits::ALERTS_MAX).fold(world, |world, _| note(world));
     let raise =
         GuardSystemCommand::Raise { kind: AlertKind::Node, severity: Severity::Warning, subject: "a".into(), text: "b".into() };
 
     let world = given([at_level(EVIDENCE_LEVEL)]).when("nobody", system_command(raise)).then_is_done();
-    let alert = newest(&world).id;
-    let raised = newest(&world).last;
+    let alert = newest_alert(&world).id;
+    let raised = newest_alert(&world).last;
     let world = flood(world);
-    assert!(world.state.guard().outbox.counts().dropped > 0 && gap(&world).is_none());
+    assert!(world.state.guard().outbox.counts().dropped > 0 && incomplete_until(&world).is_none());
     let world = world.when_unchecked("root", guard(GuardCommand::Acknowledge { alert }));
-    assert_eq!(gap(&note(world).when("root", test_alert(Severity::Note)).then_is_done()), Some(raised));
+    assert_eq!(incomplete_until(&note(world).when("root", test_alert(Severity::Note)).then_is_done()), Some(raised));
 
     let earlier = flood(given([at_level(MAINTENANCE_LEVEL)]));
-    let unknown_until = Some(newest(&earlier).first);
-    assert_eq!(gap(&earlier), unknown_until);
-    assert_eq!(gap(&note(note(earlier.and(at_level(EVIDENCE_LEVEL))))), unknown_until);
+    let unknown_until = Some(newest_alert(&earlier).first);
+    assert_eq!(incomplete_until(&earlier), unknown_until);
+    assert_eq!(incomplete_until(&note(note(earlier.and(at_level(EVIDENCE_LEVEL))))), unknown_until);
 }
 
 #[test]
 fn a_flood_of_notes_does_not_evict_a_critical_alert_and_evictions_without_a_sink_count_as_lost() {
     let mut world = given([]).when_unchecked("root", test_alert(Severity::Critical));
-    let critical = newest(&world).id;
+    let critical = newest_alert(&world).id;
     world = world.when_unchecked("root", test_alert(Severity::Warning));
-    let acknowledged = newest(&world).id;
+    let acknowledged = newest_alert(&world).id;
     world = world.when_unchecked("root", guard(GuardCommand::Acknowledge { alert: acknowledged }));
     for _ in 0..limits::ALERTS_MAX - 2 {
         world = world.when_unchecked("root", test_alert(Severity::Note));
@@ -214,7 +214,7 @@ fn many_alerts_of_one_kind_do_not_evict_the_only_alert_of_another() {
     let change = EnvironmentChange { approvals: Some(0) };
     let set = guard(GuardCommand::SetEnvironment { environment: environment("production"), change });
     let mut world = given([]).when_unchecked("root", set);
-    let only = newest(&world).id;
+    let only = newest_alert(&world).id;
     for _ in 0..limits::ALERTS_MAX + 8 {
         world = world.when_unchecked("root", test_alert(Severity::Warning));
     }
@@ -225,11 +225,11 @@ fn many_alerts_of_one_kind_do_not_evict_the_only_alert_of_another() {
 fn the_alerts_capability_allows_reading_and_acknowledging_alerts_and_managing_sinks() {
     let world = given([granted("ana", "alerts", "*"), granted("bob", "read", "*")]);
     let world = world.when("ana", sink("chat", Severity::Note)).then_records(["sink.put - chat done"]).then_is_done();
-    let asked = world.when("ana", test_alert(Severity::Note));
-    let world = asked.then_is_done();
-    let id = newest(&world).id;
+    let outcome = world.when("ana", test_alert(Severity::Note));
+    let world = outcome.then_is_done();
+    let id = newest_alert(&world).id;
     let world = world.when("ana", guard(GuardCommand::Acknowledge { alert: id })).then_is_done();
-    assert_eq!(newest(&world).acknowledged.map(|(by, _)| by.to_string()), Some("ana".to_owned()));
+    assert_eq!(newest_alert(&world).acknowledged.map(|(by, _)| by.to_string()), Some("ana".to_owned()));
     world
         .when("ana", guard(GuardCommand::Acknowledge { alert: id }))
         .then_refuses(&format!("acknowledgement of alert {id} by ana exists already"))
@@ -274,10 +274,10 @@ fn alert_kinds_and_severities_round_trip_through_text() {
     assert_eq!(Severity::parse("loud").unwrap_err().to_string(), "severity must be one of note, warning, critical");
 }
 
-fn routed(name: &'static str, kind: SinkKind, kinds: &[AlertKind]) -> Request {
-    let place = "https://hooks.example.com".to_owned();
+fn put_sink_for_kinds(name: &'static str, kind: SinkKind, kinds: &[AlertKind]) -> Request {
+    let url = "https://hooks.example.com".to_owned();
     let sealed = wrapped_key("sink");
-    let sink = SinkSpec { name: sink_name(name), kind, place, sealed, least: Severity::Note };
+    let sink = SinkSpec { name: sink_name(name), kind, place: url, sealed, least: Severity::Note };
     guard(GuardCommand::PutRoutedSink { sink, kinds: kinds.to_vec() })
 }
 
@@ -286,8 +286,8 @@ fn a_routed_sink_gets_only_its_kinds_until_it_is_replaced() {
     let world = given([
         crate::spec::members::at_feature_level(node_domain::operation::SINK_ROUTING_LEVEL),
         done(sink("all", Severity::Note)),
-        done(routed("security", SinkKind::Slack, &[AlertKind::Violation])),
-        done(routed("tests", SinkKind::PagerDuty, &[AlertKind::Test, AlertKind::Seal, AlertKind::Test])),
+        done(put_sink_for_kinds("security", SinkKind::Slack, &[AlertKind::Violation])),
+        done(put_sink_for_kinds("tests", SinkKind::PagerDuty, &[AlertKind::Test, AlertKind::Seal, AlertKind::Test])),
     ]);
     assert_eq!(world.state.guard().outbox.kinds_of(&sink_name("tests")), [AlertKind::Seal, AlertKind::Test]);
     let raise =
@@ -303,15 +303,17 @@ fn a_routed_sink_gets_only_its_kinds_until_it_is_replaced() {
 #[test]
 fn a_test_alert_reaches_routed_sinks_too() {
     let level = crate::spec::members::at_feature_level(node_domain::operation::SINK_ROUTING_LEVEL);
-    let world = given([level, done(routed("security", SinkKind::Slack, &[AlertKind::Violation]))]);
+    let world = given([level, done(put_sink_for_kinds("security", SinkKind::Slack, &[AlertKind::Violation]))]);
     assert_eq!(pending_sinks(&world.when("root", test_alert(Severity::Note)).then_is_done()), ["security"]);
 }
 
 #[test]
 fn new_sinks_and_routing_wait_until_every_node_can_read_them() {
-    for request in
-        [routed("a", SinkKind::Slack, &[]), routed("a", SinkKind::PagerDuty, &[]), routed("a", SinkKind::Log, &[AlertKind::Seal])]
-    {
+    for request in [
+        put_sink_for_kinds("a", SinkKind::Slack, &[]),
+        put_sink_for_kinds("a", SinkKind::PagerDuty, &[]),
+        put_sink_for_kinds("a", SinkKind::Log, &[AlertKind::Seal]),
+    ] {
         let rejection = given([]).when("root", request).rejection().to_string();
         assert!(rejection.contains("feature level"), "{rejection}");
     }
@@ -322,7 +324,7 @@ fn with_sinks() -> World {
     given([level, done(sink("chat", Severity::Warning)), done(sink("pager", Severity::Critical))])
 }
 
-fn raised(world: World, severity: Severity) -> World {
+fn with_alert_raised(world: World, severity: Severity) -> World {
     let raise =
         GuardSystemCommand::Raise { kind: AlertKind::Node, severity, subject: "disk".into(), text: severity.word().into() };
     world.when("nobody", system_command(raise)).then_is_done()
@@ -330,38 +332,41 @@ fn raised(world: World, severity: Severity) -> World {
 
 #[test]
 fn a_rising_severity_reaches_every_sink_although_the_warning_was_delivered_and_acknowledged() {
-    let world = raised(with_sinks(), Severity::Warning);
-    let id = newest(&world).id;
-    let asked = world.when("nobody", delivered(id, "chat")).when("root", guard(GuardCommand::Acknowledge { alert: id }));
-    let world = raised(asked.then_is_done(), Severity::Critical);
+    let world = with_alert_raised(with_sinks(), Severity::Warning);
+    let id = newest_alert(&world).id;
+    let outcome = world.when("nobody", report_delivered(id, "chat")).when("root", guard(GuardCommand::Acknowledge { alert: id }));
+    let world = with_alert_raised(outcome.then_is_done(), Severity::Critical);
     assert_eq!(pending_sinks(&world), ["chat", "pager"]);
-    assert_eq!((newest(&world).text.as_str(), newest(&world).acknowledged), ("critical", None));
-    let world = raised(raised(world, Severity::Warning), Severity::Critical);
+    assert_eq!((newest_alert(&world).text.as_str(), newest_alert(&world).acknowledged), ("critical", None));
+    let world = with_alert_raised(with_alert_raised(world, Severity::Warning), Severity::Critical);
     assert_eq!(alerts(&world), ["node warning disk ×1", "node critical disk ×3"], "flapping pages once");
 }
 
 #[test]
 fn during_an_upgrade_a_rising_severity_is_deduplicated_as_on_older_nodes() {
-    assert_eq!(alerts(&raised(raised(given([]), Severity::Warning), Severity::Critical)), ["node critical disk ×2"]);
+    assert_eq!(
+        alerts(&with_alert_raised(with_alert_raised(given([]), Severity::Warning), Severity::Critical)),
+        ["node critical disk ×2"]
+    );
 }
 
 #[test]
 fn a_new_critical_alert_waits_neither_for_a_back_off_nor_for_a_backlog() {
-    let world = raised(with_sinks().when("root", test_alert(Severity::Warning)).then_is_done(), Severity::Warning);
-    let id = newest(&world).id;
-    let world = raised(world.when("nobody", attempted(id, "chat")).then_is_done(), Severity::Warning);
-    assert!(due(&world).is_empty(), "a repetition does not end the back-off");
-    let world = raised(world, Severity::Critical).and(later_ms(1));
-    let id = newest(&world).id;
-    assert_eq!(due(&world), [format!("chat {id}"), format!("pager {id}")]);
+    let world = with_alert_raised(with_sinks().when("root", test_alert(Severity::Warning)).then_is_done(), Severity::Warning);
+    let id = newest_alert(&world).id;
+    let world = with_alert_raised(world.when("nobody", report_failed_attempt(id, "chat")).then_is_done(), Severity::Warning);
+    assert!(due_deliveries(&world).is_empty(), "a repetition does not end the back-off");
+    let world = with_alert_raised(world, Severity::Critical).and(later_ms(1));
+    let id = newest_alert(&world).id;
+    assert_eq!(due_deliveries(&world), [format!("chat {id}"), format!("pager {id}")]);
 }
 
 #[test]
 fn a_warning_is_deduplicated_again_once_its_critical_alert_is_evicted_as_after_a_snapshot() {
-    let world = raised(with_sinks(), Severity::Warning);
-    let warning = newest(&world).id;
-    let world = raised(world, Severity::Critical);
-    let critical = newest(&world).id;
+    let world = with_alert_raised(with_sinks(), Severity::Warning);
+    let warning = newest_alert(&world).id;
+    let world = with_alert_raised(world, Severity::Critical);
+    let critical = newest_alert(&world).id;
     let mut world = world.when_unchecked("root", guard(GuardCommand::Acknowledge { alert: critical }));
     for _ in 0..limits::ALERTS_MAX {
         world = world.when_unchecked("root", test_alert(Severity::Note));
@@ -382,17 +387,17 @@ fn a_persons_import_into_a_forbidden_environment_is_a_note_and_minutes_of_writes
     for _ in 0..20 {
         world = world.when("ana", put("a")).world;
     }
-    assert_eq!((newest(&world).kind, newest(&world).severity), (AlertKind::Violation, Severity::Note));
+    assert_eq!((newest_alert(&world).kind, newest_alert(&world).severity), (AlertKind::Violation, Severity::Note));
     for _ in 0..limits::BURST_DENIALS {
         world = world.and(later_ms(40_000)).when("ana", put("a")).world;
     }
-    assert_eq!((newest(&world).kind, newest(&world).severity), (AlertKind::Violation, Severity::Critical));
+    assert_eq!((newest_alert(&world).kind, newest_alert(&world).severity), (AlertKind::Violation, Severity::Critical));
 }
 
 #[test]
 fn a_sink_that_names_violations_gets_their_notes_once_every_node_routes_them() {
     use node_domain::operation::APPROVALS_LEVEL;
-    let naming = |name: &'static str, least| {
+    let put_named_sink = |name: &'static str, least| {
         let sink =
             SinkSpec { name: sink_name(name), kind: SinkKind::Log, place: String::new(), sealed: wrapped_key("sink"), least };
         done(guard(GuardCommand::PutRoutedSink { sink, kinds: vec![AlertKind::Violation] }))
@@ -401,8 +406,8 @@ fn a_sink_that_names_violations_gets_their_notes_once_every_node_routes_them() {
         let world = given([
             crate::spec::members::at_feature_level(level),
             done(sink("chat", Severity::Warning)),
-            naming("pager", Severity::Critical),
-            naming("security", Severity::Warning),
+            put_named_sink("pager", Severity::Critical),
+            put_named_sink("security", Severity::Warning),
         ]);
         let raise = GuardSystemCommand::Raise {
             kind: AlertKind::Violation,

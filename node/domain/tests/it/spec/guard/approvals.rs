@@ -9,22 +9,22 @@ use node_domain::identity::{Grants, IdentityCommand, LoginCommand, PasswordHash,
 use node_domain::ids::IdentityName;
 
 /// A plan that bob has approved.
-fn approved() -> (World, u64) {
+fn world_with_approved_plan() -> (World, u64) {
     let (world, id) = planned();
     (world.when("bob", approve(id)).then_is_done(), id)
 }
 
-fn lapsed(id: u64, who: &str) -> String {
+fn lapsed_approval_message(id: u64, who: &str) -> String {
     format!("promotion {id} is at 0 of 1 approvals ({who} approved it but no longer has permission to), not approved")
 }
 
 #[test]
 fn an_approval_lapses_when_the_approver_has_no_valid_token() {
-    let (world, id) = approved();
+    let (world, id) = world_with_approved_plan();
     world
         .and(done(revoke("bob")))
         .when("ana", apply(id))
-        .then_refuses(&lapsed(id, "bob"))
+        .then_refuses(&lapsed_approval_message(id, "bob"))
         .then_records([&format!("promotion.apply - promotion-{id} refused")])
         .when("carol", approve(id))
         .when("ana", apply(id))
@@ -33,8 +33,12 @@ fn an_approval_lapses_when_the_approver_has_no_valid_token() {
 
 #[test]
 fn an_approval_lapses_when_the_approver_loses_the_permission() {
-    let (world, id) = approved();
-    let world = world.and(denied("bob", "approve", "app/key")).when("ana", apply(id)).then_refuses(&lapsed(id, "bob")).world;
+    let (world, id) = world_with_approved_plan();
+    let world = world
+        .and(denied("bob", "approve", "app/key"))
+        .when("ana", apply(id))
+        .then_refuses(&lapsed_approval_message(id, "bob"))
+        .world;
     // When bob regains the permission, the approval is valid again.
     let mut world = world;
     world.token_for("root", "bob", vec![policy("of-carol")], 0);
@@ -45,8 +49,8 @@ fn an_approval_lapses_when_the_approver_loses_the_permission() {
 fn an_approval_stays_valid_when_applied_from_another_address() {
     let (world, id) = planned();
     let world = world.and(granted_when("dan", "approve", "*", within(&["10.0.0.0/8"])));
-    let asked = world.when_from("10.1.2.3", "dan", approve(id));
-    asked.and(calling_from(None)).when("ana", apply(id)).then_versions([2, 1]);
+    let outcome = world.when_from("10.1.2.3", "dan", approve(id));
+    outcome.and(calling_from(None)).when("ana", apply(id)).then_versions([2, 1]);
 }
 
 fn identity(command: IdentityCommand) -> Request {
@@ -59,33 +63,33 @@ fn an_approval_outlasts_the_token_of_a_user_unless_the_user_is_disabled() {
     let password = PasswordHash { salt: [1; 16], hash: [1; 32], memory_kib: 64, passes: 1, lanes: 1 };
     let grants = Grants { policies: vec![policy("of-bob")], ttl_ms: 60_000, ..Grants::default() };
     let spec = UserSpec { name: name(), password, grants, requires_totp: false };
-    let (world, id) = approved();
+    let (world, id) = world_with_approved_plan();
     let world = world.and(done(identity(IdentityCommand::CreateUser(spec)))).and(done(revoke("bob")));
     world.clone().when("ana", apply(id)).then_versions([2, 1]);
-    world.clone().and(with_disabled_entity("bob")).when("ana", apply(id)).then_refuses(&lapsed(id, "bob"));
+    world.clone().and(with_disabled_entity("bob")).when("ana", apply(id)).then_refuses(&lapsed_approval_message(id, "bob"));
     world
         .and(done(identity(IdentityCommand::DisableUser { name: name() })))
         .when("ana", apply(id))
-        .then_refuses(&lapsed(id, "bob"));
+        .then_refuses(&lapsed_approval_message(id, "bob"));
 }
 
 #[test]
 fn one_person_with_two_logins_can_neither_self_approve_nor_approve_twice() {
-    let own = |id| {
+    let self_approval_message = |id| {
         format!(
             "bob may not approve promotion {id} in production: the requester of a promotion cannot approve it: another \
              principal must"
         )
     };
     let (world, id) = planned();
-    world.and(are_one(["ana", "bob"])).when("bob", approve(id)).then_denies(&own(id));
+    world.and(are_one(["ana", "bob"])).when("bob", approve(id)).then_denies(&self_approval_message(id));
     // The two logins are linked only after the approval.
-    let (world, id) = approved();
-    let world = world.and(are_one(["ana", "bob"])).when("ana", apply(id)).then_refuses(&lapsed(id, "bob")).world;
+    let (world, id) = world_with_approved_plan();
+    let world = world.and(are_one(["ana", "bob"])).when("ana", apply(id)).then_refuses(&lapsed_approval_message(id, "bob")).world;
     world.when("carol", approve(id)).when("ana", apply(id)).then_versions([2, 1]);
-    let (world, id) = approved();
-    let asked = world.and(done(require_approvals(2))).and(are_one(["bob", "carol"])).when("carol", approve(id));
-    asked.then_refuses(&format!("approval of promotion {id} by carol exists already"));
+    let (world, id) = world_with_approved_plan();
+    let outcome = world.and(done(require_approvals(2))).and(are_one(["bob", "carol"])).when("carol", approve(id));
+    outcome.then_refuses(&format!("approval of promotion {id} by carol exists already"));
 }
 
 #[test]
@@ -94,8 +98,8 @@ fn an_approver_cannot_approve_again_with_a_token_created_under_another_name() {
     let create_zoe = || -> Fact { Box::new(|world| world.token_for("bob", "zoe", vec![policy("of-bob")], 0)) };
     let world = world.and(done(require_approvals(2))).and(granted("bob", "tokens", "*")).and(create_zoe());
     for [first, second] in [["bob", "zoe"], ["zoe", "bob"]] {
-        let asked = world.clone().when(first, approve(id)).when(second, approve(id));
-        asked.then_refuses(&format!("approval of promotion {id} by {second} exists already"));
+        let outcome = world.clone().when(first, approve(id)).when(second, approve(id));
+        outcome.then_refuses(&format!("approval of promotion {id} by {second} exists already"));
     }
     // Temporarily revoking that token does not help either.
     let world = world.when("zoe", approve(id)).then_is_done().and(done(revoke("zoe")));
@@ -123,8 +127,8 @@ fn an_approver_cannot_approve_again_as_a_user_they_created() {
     });
     let world = world.when("nobody", logs_in).then_is_done();
     for [first, second] in [["bob", "zed"], ["zed", "bob"]] {
-        let asked = world.clone().when(first, approve(id)).when(second, approve(id));
-        asked.then_refuses(&format!("approval of promotion {id} by {second} exists already"));
+        let outcome = world.clone().when(first, approve(id)).when(second, approve(id));
+        outcome.then_refuses(&format!("approval of promotion {id} by {second} exists already"));
     }
     world.when("zed", approve(id)).when("carol", approve(id)).when("ana", apply(id)).then_versions([2, 1]);
 }

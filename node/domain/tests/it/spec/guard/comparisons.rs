@@ -45,12 +45,12 @@ fn credential(world: &mut World, value: u8) -> Sealed {
     checked(world, sealed, SecretType::Generic, None)
 }
 
-fn write(place: &'static str, at: &'static str, value: u8) -> Request {
+fn write(environment_name: &'static str, secret_path: &'static str, value: u8) -> Request {
     Box::new(move |world| {
         let sealed = credential(world, value);
         Command::Put {
-            environment: environment(place),
-            path: path(at),
+            environment: environment(environment_name),
+            path: path(secret_path),
             sealed,
             expect: None,
             about: Default::default(),
@@ -76,12 +76,12 @@ fn plan_showing(kind: DifferenceKind) -> Request {
 }
 
 /// The records of reads and comparisons.
-fn uses(asked: &Asked) -> Vec<String> {
-    asked.lines().into_iter().filter(|line| line.starts_with("secret.read") || line.starts_with("secret.compare")).collect()
+fn read_and_compare_records(outcome: &Asked) -> Vec<String> {
+    outcome.lines().into_iter().filter(|line| line.starts_with("secret.read") || line.starts_with("secret.compare")).collect()
 }
 
-fn origin(world: &World, place: &str, at: &str) -> Option<Origin> {
-    match &world.secret_in(place, at).unwrap().versions.last().unwrap().reuse {
+fn origin(world: &World, environment_name: &str, secret_path: &str) -> Option<Origin> {
+    match &world.secret_in(environment_name, secret_path).unwrap().versions.last().unwrap().reuse {
         Fingerprints::Detailed(details) => details.origin.as_deref().cloned(),
         _ => None,
     }
@@ -104,39 +104,47 @@ fn a_plan_is_a_read_only_if_its_diff_can_confirm_the_value() {
     let world = world_with_two_copies(COMPARISONS_LEVEL);
     for (who, request, confirms) in plans() {
         let operation = if confirms { "secret.read" } else { "secret.compare" };
-        assert_eq!(uses(&world.clone().when(who, request)), [format!("{operation} production app/db v1 done")], "{who}");
+        assert_eq!(
+            read_and_compare_records(&world.clone().when(who, request)),
+            [format!("{operation} production app/db v1 done")],
+            "{who}"
+        );
     }
 }
 
 #[test]
 fn applying_a_promotion_and_planning_it_again_are_not_reads() {
-    let asked =
+    let outcome =
         world_with_two_copies(COMPARISONS_LEVEL).when("ana", plan_showing(DifferenceKind::Changed)).when("ana", apply_value(9));
-    assert_eq!(uses(&asked), ["secret.compare staging app/db v1 done"]);
-    let again = asked.when("ana", plan_showing(DifferenceKind::Same));
-    assert_eq!(uses(&again), ["secret.compare production app/db v2 done"]);
+    assert_eq!(read_and_compare_records(&outcome), ["secret.compare staging app/db v1 done"]);
+    let again = outcome.when("ana", plan_showing(DifferenceKind::Same));
+    assert_eq!(read_and_compare_records(&again), ["secret.compare production app/db v2 done"]);
     assert!(!again.world.state.guard().promotions.plans().next_back().unwrap().items[0].is_written());
 }
 
 #[test]
 fn planning_over_a_canary_raises_no_alert() {
     let world = world_with_two_copies(COMPARISONS_LEVEL).and(done(protection::add_canary("app/db")));
-    let trips = |who, kind| {
+    let triggers_canary = |who, kind| {
         let world = world.clone().when(who, plan_showing(kind)).then_is_done();
         world.state.guard().outbox.alerts().any(|alert| alert.kind == AlertKind::Canary)
     };
-    assert!(!trips("ana", DifferenceKind::Changed));
-    assert!(trips("otto", DifferenceKind::Same));
+    assert!(!triggers_canary("ana", DifferenceKind::Changed));
+    assert!(triggers_canary("otto", DifferenceKind::Same));
 }
 
 #[test]
 fn the_promotions_of_older_members_are_recognized_in_their_records() {
-    let recognized = |asked: &Asked| {
-        assert!(matches!(&uses(asked)[..], [line] if line.starts_with("secret.read")), "older members can decode it");
-        let count = asked.decision.events.len();
-        let first = asked.world.state.revision().0 + 1 - count as u64;
+    let recognized = |outcome: &Asked| {
+        assert!(
+            matches!(&read_and_compare_records(outcome)[..], [line] if line.starts_with("secret.read")),
+            "older members can decode it"
+        );
+        let count = outcome.decision.events.len();
+        let first = outcome.world.state.revision().0 + 1 - count as u64;
         let mut reads = PromotionReads::default();
-        let leaves = (0..count).map(|at| asked.decision.leaf(at, Revision(first + at as u64), asked.world.state.cluster(), 1));
+        let leaves = (0..count)
+            .map(|index| outcome.decision.leaf(index, Revision(first + index as u64), outcome.world.state.cluster(), 1));
         leaves.filter_map(|leaf| reads.push(&Leaf::decode(&leaf).unwrap())).count()
     };
     let world = world_with_two_copies(COMPARISONS_LEVEL - 1);
@@ -151,12 +159,13 @@ fn the_promotions_of_older_members_are_recognized_in_their_records() {
 
 #[test]
 fn a_proposal_is_a_read_only_if_its_diff_can_confirm_the_value() {
-    let propose = |at: &'static str, step: Step, kind: DifferenceKind| -> Request {
+    let propose = |secret_path: &'static str, step: Step, kind: DifferenceKind| -> Request {
         Box::new(move |world| {
-            let reviewed = |at: &str| world.secret_in(HOME, at).as_ref().map(ReviewedState::from_secret);
+            let reviewed = |secret_path: &str| world.secret_in(HOME, secret_path).as_ref().map(ReviewedState::from_secret);
             let other_reviewed = step.other_path().and_then(|other| reviewed(other.as_str()));
             let difference = Some(Difference { kind, ..Difference::default() });
-            let items = vec![ChangeItem { path: path(at), step, reviewed: reviewed(at), other_reviewed, difference }];
+            let items =
+                vec![ChangeItem { path: path(secret_path), step, reviewed: reviewed(secret_path), other_reviewed, difference }];
             let prepared = vec![PreparedItem { sealed: Some(world.fetch(HOME, "app/db", None)), ..PreparedItem::default() }];
             let change = Change::Secrets { environment: environment(HOME), items };
             Command::Area(Box::new(AreaCommand::Changes(ChangesCommand::Propose { change, reason: String::new(), prepared })))
@@ -168,7 +177,10 @@ fn a_proposal_is_a_read_only_if_its_diff_can_confirm_the_value() {
         (propose("app/db", Step::Put(MetadataPatch::default()), DifferenceKind::Same), "secret.read"),
         (propose("app/new", Step::Copy { from: path("app/db") }, DifferenceKind::New), "secret.compare"),
     ] {
-        assert_eq!(uses(&world.clone().when("otto", request)), [format!("{operation} production app/db v1 done")]);
+        assert_eq!(
+            read_and_compare_records(&world.clone().when("otto", request)),
+            [format!("{operation} production app/db v1 done")]
+        );
     }
 }
 
@@ -180,7 +192,7 @@ fn an_inspection_is_a_read_only_if_the_rule_can_match_one_value() {
         let world = world_with_two_copies(COMPARISONS_LEVEL).and(done(put_rule(rule)));
         for broken in [None, Some("strong")] {
             assert_eq!(
-                uses(&world.clone().when("otto", rollback_checked(broken))),
+                read_and_compare_records(&world.clone().when("otto", rollback_checked(broken))),
                 [format!("{operation} production app/db v1 done")]
             );
         }
@@ -191,8 +203,11 @@ fn an_inspection_is_a_read_only_if_the_rule_can_match_one_value() {
 fn a_refusal_of_reuse_is_a_read_of_the_value_that_it_confirms() {
     let world =
         world_with_two_copies(COMPARISONS_LEVEL).and(done(put_rule(ValueRule { reuse: Reuse::Refuse, ..rules::rule("own") })));
-    assert_eq!(uses(&world.clone().when("ana", write(STAGING, "guess", SECRET))), ["secret.read production app/db v1 done"]);
-    assert!(uses(&world.when("ana", write(STAGING, "guess", OTHER))).is_empty());
+    assert_eq!(
+        read_and_compare_records(&world.clone().when("ana", write(STAGING, "guess", SECRET))),
+        ["secret.read production app/db v1 done"]
+    );
+    assert!(read_and_compare_records(&world.when("ana", write(STAGING, "guess", OTHER))).is_empty());
 }
 
 #[test]
@@ -249,8 +264,8 @@ fn the_date_of_a_patch_does_not_confirm_a_guess_of_the_fields_that_it_keeps() {
         })
     };
     let world = world_with_two_copies(COMPARISONS_LEVEL).when("ana", write(STAGING, "guess", SECRET)).then_is_done();
-    let inherits = |who| origin(&world.clone().when(who, patch()).then_is_done(), HOME, "app/db").is_some();
-    assert_eq!(["ana", "otto"].map(inherits), [false, true]);
+    let inherits_origin = |who| origin(&world.clone().when(who, patch()).then_is_done(), HOME, "app/db").is_some();
+    assert_eq!(["ana", "otto"].map(inherits_origin), [false, true]);
 }
 
 #[test]

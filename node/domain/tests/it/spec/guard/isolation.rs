@@ -4,33 +4,37 @@ use super::*;
 
 const AT_STAGING: &str = "ana in production";
 
-fn violated(words: &'static str, request: Request) -> Asked {
-    let asked = given([granted_in("staging", "ana", words, "*"), added_in("staging", "db/password", 1), added("db/secret", 1)])
-        .when("ana", request);
-    assert!(asked.rejection().is_violation(), "{}", asked.rejection());
-    asked
+fn attempt_violation(capability_names: &'static str, request: Request) -> Asked {
+    let outcome = given([
+        granted_in("staging", "ana", capability_names, "*"),
+        added_in("staging", "db/password", 1),
+        added("db/secret", 1),
+    ])
+    .when("ana", request);
+    assert!(outcome.rejection().is_violation(), "{}", outcome.rejection());
+    outcome
 }
 
 #[test]
 fn reading_from_an_environment_without_any_access_is_a_violation_and_raises_an_alert() {
-    let asked = violated("read list", read("db/other"))
+    let outcome = attempt_violation("read list", read("db/other"))
         .then_denies("ana has no business in production (db/other): this attempt is recorded as a violation")
         .then_records(["secret.read production db/other violation", "alert.raise - ana in production done"])
         .by("ana");
-    assert_eq!(alerts(&asked.world), [format!("violation critical {AT_STAGING} ×1")]);
+    assert_eq!(alerts(&outcome.world), [format!("violation critical {AT_STAGING} ×1")]);
 }
 
 #[test]
 fn a_violation_suggests_the_secret_in_the_callers_environment_and_never_reveals_whether_the_other_exists() {
     let expected = "ana has no business in production (db/password): this attempt is recorded as a violation: the one for staging is \
                 staging:db/password";
-    let asked = violated("read", read("db/password")).then_denies(expected);
+    let outcome = attempt_violation("read", read("db/password")).then_denies(expected);
     // The message is the same when the secret does exist in production.
-    asked.and(added("db/password", 1)).when("ana", read("db/password")).then_denies(expected);
+    outcome.and(added("db/password", 1)).when("ana", read("db/password")).then_denies(expected);
     // There is no hint if the caller may not read the secret in their own environment either, or if it does not exist there.
-    violated("list", read("db/password"))
+    attempt_violation("list", read("db/password"))
         .then_denies("ana has no business in production (db/password): this attempt is recorded as a violation");
-    violated("read", read("db/secret"))
+    attempt_violation("read", read("db/secret"))
         .then_denies("ana has no business in production (db/secret): this attempt is recorded as a violation");
 }
 
@@ -56,20 +60,20 @@ fn every_kind_of_request_to_an_isolated_environment_is_a_violation() {
         || transact(vec![checking("db/password", None)]),
     ];
     for request in cases {
-        let asked = violated("read list create update delete destroy metadata", request());
-        assert_eq!(alerts(&asked.world), [format!("violation critical {AT_STAGING} ×1")]);
+        let outcome = attempt_violation("read list create update delete destroy metadata", request());
+        assert_eq!(alerts(&outcome.world), [format!("violation critical {AT_STAGING} ×1")]);
     }
 }
 
 #[test]
 fn reads_of_many_secrets_raise_one_alert() {
-    let asked =
+    let outcome =
         given([granted_in("staging", "ana", "read", "*")]).when("ana", read_many(vec![("a", None), ("b", None)])).then_records([
             "secret.read production a violation",
             "secret.read production b violation",
             "alert.raise - ana in production done",
         ]);
-    assert_eq!(alerts(&asked.world), [format!("violation critical {AT_STAGING} ×1")]);
+    assert_eq!(alerts(&outcome.world), [format!("violation critical {AT_STAGING} ×1")]);
 }
 
 #[test]
@@ -78,29 +82,29 @@ fn a_caller_with_some_access_to_the_environment_is_denied_without_a_violation() 
         [granted_in("staging", "ana", "read", "*"), granted_in("production", "ana", "list", "web/*")],
         [granted_in("staging", "ana", "read", "*"), granted("ana", "read", "web/*")],
     ] {
-        let asked = given(facts)
+        let outcome = given(facts)
             .when("ana", read("db/password"))
             .then_denies("ana may not read db/password in production: no rule allows it");
-        assert!(alerts(&asked.world).is_empty());
+        assert!(alerts(&outcome.world).is_empty());
     }
 }
 
 #[test]
 fn a_read_with_only_list_permission_gets_a_hint_and_a_note_but_another_folder_is_only_denied() {
-    let attempt = |words: &'static str| {
+    let attempt = |capability_names: &'static str| {
         given([
             crate::spec::members::at_feature_level(node_domain::operation::APPROVALS_LEVEL),
             granted_in("staging", "ana", "read", "*"),
-            granted_in("production", "ana", words, "web/*"),
+            granted_in("production", "ana", capability_names, "web/*"),
             added_in("staging", "db/password", 1),
         ])
         .when("ana", read("db/password"))
     };
-    let asked = attempt("list")
+    let outcome = attempt("list")
         .then_denies("ana may not read db/password in production: no rule allows it. Did you mean staging:db/password?");
-    assert_eq!(alerts(&asked.world), ["violation note ana reading in production ×1"]);
-    let asked = attempt("read").then_denies("ana may not read db/password in production: no rule allows it");
-    assert!(alerts(&asked.world).is_empty());
+    assert_eq!(alerts(&outcome.world), ["violation note ana reading in production ×1"]);
+    let outcome = attempt("read").then_denies("ana may not read db/password in production: no rule allows it");
+    assert!(alerts(&outcome.world).is_empty());
 }
 
 #[test]
@@ -131,7 +135,7 @@ fn a_denial_in_the_api_layer_is_also_a_violation() {
             why: "no rule allows it".into(),
         },
     });
-    violated("read", denied_by_api)
+    attempt_violation("read", denied_by_api)
         .then_records(["secret.patch production db/password violation", "alert.raise - ana in production done"]);
 }
 

@@ -26,11 +26,17 @@ pub(super) fn system_command(command: GuardSystemCommand) -> Request {
     Box::new(move |_| Command::System(Box::new(SystemCommand::Guard(command))))
 }
 
-/// Creates a webhook sink for alerts of severity `least` or higher.
-pub(super) fn sink(name: &'static str, least: Severity) -> Request {
+/// Creates a webhook sink for alerts of severity `min_severity` or higher.
+pub(super) fn sink(name: &'static str, min_severity: Severity) -> Request {
     let kind = SinkKind::Webhook;
-    let place = "https://hooks.example.com".to_owned();
-    guard(GuardCommand::PutSink(SinkSpec { name: sink_name(name), kind, place, sealed: wrapped_key("sink"), least }))
+    let url = "https://hooks.example.com".to_owned();
+    guard(GuardCommand::PutSink(SinkSpec {
+        name: sink_name(name),
+        kind,
+        place: url,
+        sealed: wrapped_key("sink"),
+        least: min_severity,
+    }))
 }
 
 pub(super) fn test_alert(severity: Severity) -> Request {

@@ -7,7 +7,7 @@ use node_domain::limits;
 use node_domain::operation::{APPROVALS_LEVEL, CREDENTIALS_LEVEL, ENTITIES_LEVEL};
 
 fn item(world: &World, from: &str, to: &str, kind: DifferenceKind) -> PromotionItem {
-    let newest = |environment, at| world.secret_in(environment, at).map_or(0, |secret| secret.newest);
+    let newest = |environment, secret_path| world.secret_in(environment, secret_path).map_or(0, |secret| secret.newest);
     PromotionItem {
         from: path(from),
         from_version: newest("staging", from),
@@ -39,7 +39,7 @@ pub(in crate::spec) fn approve(id: u64) -> Request {
 pub(super) fn apply(id: u64) -> Request {
     Box::new(move |world| {
         let plan = world.state.guard().promotions.plan(id).map(|plan| plan.items_to_write().count());
-        let sealed = (0..plan.unwrap_or(0)).map(|at| world.seal(&format!("promoted {at}"))).collect();
+        let sealed = (0..plan.unwrap_or(0)).map(|index| world.seal(&format!("promoted {index}"))).collect();
         Command::Guard(Box::new(GuardCommand::ApplyPromotion { id, sealed }))
     })
 }
@@ -118,8 +118,8 @@ fn a_plan_refused_by_a_rule_records_reads_up_to_the_refused_item() {
         })
     };
     for (broken, read) in [([Some("strong"), None], vec!["app/db"]), ([None, Some("strong")], vec!["app/db", "app/key"])] {
-        let asked = world.clone().when("ana", apply_checked(broken));
-        let events = asked.decision.events.iter();
+        let outcome = world.clone().when("ana", apply_checked(broken));
+        let events = outcome.decision.events.iter();
         let recorded_reads: Vec<_> = events
             .filter_map(|event| match event {
                 node_domain::Event::SecretRead { environment, path, .. } => Some((environment.as_str(), path.as_str())),
@@ -135,32 +135,33 @@ fn a_plan_refused_by_a_rule_records_reads_up_to_the_refused_item() {
 fn retrying_an_approval_does_not_reveal_the_promotion_after_permission_is_lost() {
     let (world, id) = planned();
     let world = world.when_with_id(1, 1, "bob", approve(id)).when_with_id(1, 1, "bob", approve(id)).then_is_done();
-    let asked = world.and(denied("bob", "approve", "*")).when_with_id(1, 1, "bob", approve(id));
-    asked.then_refuses(&format!("promotion {id} does not exist"));
+    let outcome = world.and(denied("bob", "approve", "*")).when_with_id(1, 1, "bob", approve(id));
+    outcome.then_refuses(&format!("promotion {id} does not exist"));
 }
 
 #[test]
 fn one_requester_can_neither_exhaust_the_promotion_limit_nor_repeat_a_plan() {
-    let to = |target: &'static str| plan(vec![("app/db", target)].leak());
-    let mut world = world().when("ana", to("app/db")).then_is_done();
+    let plan_to = |target: &'static str| plan(vec![("app/db", target)].leak());
+    let mut world = world().when("ana", plan_to("app/db")).then_is_done();
     let id = world.state.guard().promotions.plans().next().unwrap().id;
-    world = world.when("ana", to("app/db")).then_refuses(&format!("the same plan of ana, promotion {id}, exists already")).world;
+    world =
+        world.when("ana", plan_to("app/db")).then_refuses(&format!("the same plan of ana, promotion {id}, exists already")).world;
     for number in 1..16 {
-        world = world.when("ana", to(format!("app/{number}").leak())).then_is_done();
+        world = world.when("ana", plan_to(format!("app/{number}").leak())).then_is_done();
     }
-    let asked = world.when("ana", to("app/16")).then_refuses("ana has 16 open promotions already, and the rest of the limit of 256 is reserved for others: apply, reject or cancel some");
-    asked.when("ana", guard(GuardCommand::CancelPromotion { id })).when("ana", to("app/16")).then_is_done();
+    let outcome = world.when("ana", plan_to("app/16")).then_refuses("ana has 16 open promotions already, and the rest of the limit of 256 is reserved for others: apply, reject or cancel some");
+    outcome.when("ana", guard(GuardCommand::CancelPromotion { id })).when("ana", plan_to("app/16")).then_is_done();
 }
 
 #[test]
 fn a_requester_cannot_approve_their_own_plan_with_any_token() {
     let world = world().and(granted_in("production", "ana", "approve", "app/*"));
-    let asked = world.when("ana", plan(&[("app/db", "app/db")]));
-    let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
+    let outcome = world.when("ana", plan(&[("app/db", "app/db")]));
+    let id = outcome.world.state.guard().promotions.plans().next().unwrap().id;
     let expected = format!(
         "ana may not approve promotion {id} in production: the requester of a promotion cannot approve it: another principal must"
     );
-    let world = asked.when("ana", approve(id)).then_denies(&expected).world;
+    let world = outcome.when("ana", approve(id)).then_denies(&expected).world;
     // Another token of the same principal is the same principal.
     let mut world = world;
     world.token_for("root", "ana", vec![policy("of-ana")], 0);
@@ -181,10 +182,10 @@ fn the_creator_of_the_requesting_token_cannot_approve_even_after_it_is_revoked()
              approve it: another principal must"
         )
     };
-    let asked = with_zoe().when("zoe", plan(&[("app/db", "app/db")]));
-    let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
+    let outcome = with_zoe().when("zoe", plan(&[("app/db", "app/db")]));
+    let id = outcome.world.state.guard().promotions.plans().next().unwrap().id;
     // Ana created zoe's token, and root created ana's.
-    let world = asked.when("ana", approve(id)).then_denies(&expected(id, "ana")).world;
+    let world = outcome.when("ana", approve(id)).then_denies(&expected(id, "ana")).world;
     let world = world.when("root", approve(id)).then_denies(&expected(id, "root")).world;
     let world = world.when("ana", revoke("zoe")).then_is_done();
     let world = world.when("ana", approve(id)).then_denies(&expected(id, "ana")).world;
@@ -193,9 +194,9 @@ fn the_creator_of_the_requesting_token_cannot_approve_even_after_it_is_revoked()
 
 #[test]
 fn the_requester_cannot_approve_with_a_token_created_under_another_name() {
-    let asked = with_zoe().when("ana", plan(&[("app/db", "app/db")]));
-    let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
-    asked.when("zoe", approve(id)).then_denies(&format!(
+    let outcome = with_zoe().when("ana", plan(&[("app/db", "app/db")]));
+    let id = outcome.world.state.guard().promotions.plans().next().unwrap().id;
+    outcome.when("zoe", approve(id)).then_denies(&format!(
         "zoe may not approve promotion {id} in production: ana requested it and also created the user or token of zoe, so both count as one \
          person. Ask an approver whose login ana did not create"
     ));
@@ -218,9 +219,9 @@ fn the_requester_cannot_approve_as_a_user_they_created() {
         let login = PasswordLogin { user: name(), credential, password_fits: true, factor: SecondFactor::None, token };
         Command::Login(Box::new(LoginCommand::Password(login)))
     });
-    let asked = world.when("nobody", log_in).when("ana", plan(&[("app/db", "app/db")]));
-    let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
-    asked.when("zed", approve(id)).then_denies(&format!(
+    let outcome = world.when("nobody", log_in).when("ana", plan(&[("app/db", "app/db")]));
+    let id = outcome.world.state.guard().promotions.plans().next().unwrap().id;
+    outcome.when("zed", approve(id)).then_denies(&format!(
         "zed may not approve promotion {id} in production: ana requested it and also created the user or token of zed, so both count as one \
          person. Ask an approver whose login ana did not create"
     ));
@@ -237,10 +238,10 @@ fn an_approval_by_what_may_be_the_same_person_raises_an_alert() {
             world.use_token("yan", spec.hash);
             Command::CreateToken(Box::new(TokenSpec { orphan, ..spec }))
         });
-        let asked = world.clone().when("ana", yan).when("zoe", plan(&[("app/db", "app/db")]));
-        let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
+        let outcome = world.clone().when("ana", yan).when("zoe", plan(&[("app/db", "app/db")]));
+        let id = outcome.world.state.guard().promotions.plans().next().unwrap().id;
         let approved = format!("promotion.approve production promotion v{id} done");
-        let world = asked.when("yan", approve(id)).then_records([approved.as_str(), "alert.raise - yan done"]).world;
+        let world = outcome.when("yan", approve(id)).then_records([approved.as_str(), "alert.raise - yan done"]).world;
         let alert = world.state.guard().outbox.alerts().next_back().unwrap().text.clone();
         assert!(
             alert.ends_with("yan approved it, and ana created the tokens of both: check that they are two different people"),
@@ -281,8 +282,8 @@ fn a_plan_with_a_changed_source_or_target_is_refused_with_both_versions() {
     stale_source.then_refuses("staging:app/db is at v3, not v2");
     let (world, id) = planned();
     let stale_target = world.when("bob", approve(id)).and(added("app/key", 1)).when("ana", apply(id));
-    let asked = stale_target.then_refuses("production:app/key is at v1, not absent");
-    assert_eq!(asked.world.secret("app/db").newest, 1, "nothing of it was written");
+    let outcome = stale_target.then_refuses("production:app/key is at v1, not absent");
+    assert_eq!(outcome.world.secret("app/db").newest, 1, "nothing of it was written");
 }
 
 fn moved_in_staging(from: &'static str, to: &'static str) -> Request {
@@ -307,19 +308,25 @@ fn a_secret_that_replaces_the_approved_source_is_not_promoted() {
 
 #[test]
 fn a_metadata_edit_makes_a_plan_stale_only_if_a_new_secret_would_inherit_it() {
-    let edit = |place: &'static str, at: &'static str, about: node_domain::secret::MetadataPatch| -> Fact {
-        done(Box::new(move |_| Command::SetMetadata { environment: environment(place), path: path(at), about, held: None }))
-    };
+    let edit =
+        |environment_name: &'static str, secret_path: &'static str, metadata: node_domain::secret::MetadataPatch| -> Fact {
+            done(Box::new(move |_| Command::SetMetadata {
+                environment: environment(environment_name),
+                path: path(secret_path),
+                about: metadata,
+                held: None,
+            }))
+        };
     let (world, id) = planned();
     let approved = world.when("bob", approve(id)).then_is_done();
     let password = of_type(node_domain::secret::SecretType::Password);
-    for about in [valid_for_ms(3_600_000), password, tagged(&["partner"]), described("new")] {
+    for metadata in [valid_for_ms(3_600_000), password, tagged(&["partner"]), described("new")] {
         // A new secret gets the metadata of its source, and an existing one keeps its own.
-        let asked = approved.clone().and(edit("staging", "app/key", about.clone())).when("ana", apply(id));
-        let stale = asked.then_fails_with("staging:app/key is at changed, not as it was reviewed");
+        let outcome = approved.clone().and(edit("staging", "app/key", metadata.clone())).when("ana", apply(id));
+        let stale = outcome.then_fails_with("staging:app/key is at changed, not as it was reviewed");
         stale.when("ana", plan(&[("app/db", "app/db"), ("app/key", "app/key")])).then_is_done();
-        for place in ["staging", "production"] {
-            approved.clone().and(edit(place, "app/db", about.clone())).when("ana", apply(id)).then_versions([2, 1]);
+        for environment_name in ["staging", "production"] {
+            approved.clone().and(edit(environment_name, "app/db", metadata.clone())).when("ana", apply(id)).then_versions([2, 1]);
         }
     }
 }
@@ -374,16 +381,17 @@ fn promote_permission_does_not_grant_read_permission() {
 #[test]
 fn promoting_a_value_requires_read_permission_on_its_source() {
     let down: Request = Box::new(|_| {
-        let at = path("app/db");
+        let secret_path = path("app/db");
         let difference = Difference::default();
-        let items = vec![PromotionItem { from: at.clone(), from_version: 1, to: at, to_version: 2, difference }];
+        let items =
+            vec![PromotionItem { from: secret_path.clone(), from_version: 1, to: secret_path, to_version: 2, difference }];
         let from = environment("production");
         let to = environment("staging");
         Command::Guard(Box::new(GuardCommand::PlanPromotion { from, to, items }))
     });
-    let asked = world().when("ana", down).then_denies("ana may not read app/db in production: no rule allows it");
-    let asked = asked.then_records(["promotion.plan production app/db denied"]);
-    asked.when("ana", plan(&[("app/db", "app/db")])).then_is_done();
+    let outcome = world().when("ana", down).then_denies("ana may not read app/db in production: no rule allows it");
+    let outcome = outcome.then_records(["promotion.plan production app/db denied"]);
+    outcome.when("ana", plan(&[("app/db", "app/db")])).then_is_done();
 }
 
 #[test]
@@ -417,14 +425,17 @@ pub(super) fn plan_with_difference(kind: DifferenceKind) -> Request {
 #[test]
 fn a_plan_reveals_the_target_value_only_with_read_permission_and_is_recorded_as_a_read() {
     let difference_of = |world: &World| world.state.guard().promotions.plans().next_back().unwrap().items[0].difference.clone();
-    let asked = world().when("ana", plan_with_difference(DifferenceKind::Changed));
-    let id = asked.world.state.guard().promotions.plans().next().unwrap().id;
+    let outcome = world().when("ana", plan_with_difference(DifferenceKind::Changed));
+    let id = outcome.world.state.guard().promotions.plans().next().unwrap().id;
     let planned = format!("promotion.plan production promotion v{id} done");
-    let asked = asked.then_records([&planned, &planned, "secret.read production app/db v1 done"]).by("ana");
-    assert_eq!(difference_of(&asked.world), Difference { kind: DifferenceKind::Changed, from_bytes: 7, ..Difference::default() });
+    let outcome = outcome.then_records([&planned, &planned, "secret.read production app/db v1 done"]).by("ana");
+    assert_eq!(
+        difference_of(&outcome.world),
+        Difference { kind: DifferenceKind::Changed, from_bytes: 7, ..Difference::default() }
+    );
     // Asking again with another guess about the same versions is the same plan.
     let expected = format!("the same plan of ana, promotion {id}, exists already");
-    let world = asked.when("ana", plan_with_difference(DifferenceKind::Changed)).then_refuses(&expected).world;
+    let world = outcome.when("ana", plan_with_difference(DifferenceKind::Changed)).then_refuses(&expected).world;
     let world = world.and(granted_in("production", "ana", "read", "app/*"));
     let world = world.when("ana", plan_with_difference(DifferenceKind::Changed)).then_is_done();
     assert_eq!((difference_of(&world).to_bytes, difference_of(&world).changed), (9, vec!["password".to_owned()]));
@@ -500,8 +511,8 @@ fn an_unchanged_secret_is_not_written() {
     let items = vec![("app/db", "app/db", DifferenceKind::Same), ("app/key", "app/new", DifferenceKind::New)];
     let world = world().and(granted_in("production", "ana", "read", "app/*")).when("ana", plan_kinds(items)).then_is_done();
     let id = world.state.guard().promotions.plans().next().unwrap().id;
-    let asked = world.when("bob", approve(id)).when("ana", apply(id)).then_versions([0, 1]);
-    assert_eq!(asked.world.secret("app/db").newest, 1);
+    let outcome = world.when("bob", approve(id)).when("ana", apply(id)).then_versions([0, 1]);
+    assert_eq!(outcome.world.secret("app/db").newest, 1);
 }
 
 #[test]
@@ -576,9 +587,9 @@ fn promotions_are_bounded_and_finished_ones_are_evicted() {
 
 #[test]
 fn a_retried_plan_request_creates_only_one_plan() {
-    let asked = world().when_with_id(7, 7, "ana", plan(&[("app/db", "app/db")]));
-    let Ok(node_domain::CommandReply::Versions(first)) = asked.answer.clone() else { panic!("{:?}", asked.answer) };
-    let again = asked.when_with_id(7, 7, "ana", plan(&[("app/db", "app/db")]));
+    let outcome = world().when_with_id(7, 7, "ana", plan(&[("app/db", "app/db")]));
+    let Ok(node_domain::CommandReply::Versions(first)) = outcome.answer.clone() else { panic!("{:?}", outcome.answer) };
+    let again = outcome.when_with_id(7, 7, "ana", plan(&[("app/db", "app/db")]));
     assert_eq!(again.answer, Ok(node_domain::CommandReply::Versions(first)));
     assert_eq!(again.world.state.guard().promotions.plans().count(), 1);
 }
@@ -605,9 +616,9 @@ fn a_plan_that_needs_approval_notifies_people_and_pages_nobody() {
     use node_domain::operation::MAINTENANCE_LEVEL;
     let pager = |name: &str, kinds: Vec<AlertKind>| {
         let kind = SinkKind::PagerDuty;
-        let place = "https://events.example.com".to_owned();
+        let url = "https://events.example.com".to_owned();
         let sealed = wrapped_key("sink");
-        let sink = SinkSpec { name: sink_name(name), kind, place, sealed, least: Severity::Warning };
+        let sink = SinkSpec { name: sink_name(name), kind, place: url, sealed, least: Severity::Warning };
         done(guard(GuardCommand::PutRoutedSink { sink, kinds }))
     };
     let notified = |world: World| {

@@ -37,12 +37,19 @@ pub(super) fn checked(world: &World, sealed: Sealed, kind: SecretType, broken: O
     Sealed { checked: Some(Box::new(RuleCheck { rules, kind, broken })), ..sealed }
 }
 
-fn put_checked(place: &'static str, at: &'static str, value: u8, broken: Option<&'static str>) -> Request {
+fn put_checked(environment_name: &'static str, secret_path: &'static str, value: u8, broken: Option<&'static str>) -> Request {
     Box::new(move |world| {
         let sealed = Sealed { reuse: node_domain::sealed::Fingerprints::Unparsed([value; 16]), ..world.seal("value") };
         let sealed = checked(world, sealed, SecretType::Generic, broken);
         let about = node_domain::secret::MetadataPatch::default();
-        Command::Put { environment: environment(place), path: path(at), sealed, expect: None, about, patch: false }
+        Command::Put {
+            environment: environment(environment_name),
+            path: path(secret_path),
+            sealed,
+            expect: None,
+            about,
+            patch: false,
+        }
     })
 }
 
@@ -53,12 +60,12 @@ fn without_rules_nothing_has_to_be_checked() {
 
 #[test]
 fn a_value_that_breaks_a_rule_is_refused_recorded_and_reported_without_revealing_it() {
-    let asked = given([done(put_rule(rule("strong")))])
+    let outcome = given([done(put_rule(rule("strong")))])
         .when("root", put_checked("production", "db/password", 1, Some("strong")))
         .then_refuses("rule strong refuses the value of db/password in production: the value must contain a digit")
         .then_records(["secret.put production db/password refused", "alert.raise - root: rule strong done"]);
-    assert_eq!(alerts(&asked.world), ["governance note root: rule strong ×1"]);
-    asked.when("root", put_checked("production", "db/password", 1, None)).then_writes(1);
+    assert_eq!(alerts(&outcome.world), ["governance note root: rule strong ×1"]);
+    outcome.when("root", put_checked("production", "db/password", 1, None)).then_writes(1);
 }
 
 #[test]
@@ -97,8 +104,8 @@ fn a_failed_value_check_is_revealed_only_to_callers_who_may_write() {
 
 #[test]
 fn the_result_of_a_value_check_is_not_stored_in_the_event() {
-    let asked = given([done(put_rule(rule("strong")))]).when("root", put_checked("production", "a", 1, None));
-    let added = asked.decision.events.iter().find_map(|event| match event {
+    let outcome = given([done(put_rule(rule("strong")))]).when("root", put_checked("production", "a", 1, None));
+    let added = outcome.decision.events.iter().find_map(|event| match event {
         node_domain::Event::SecretVersionAdded { sealed, .. } => Some(sealed.clone()),
         _ => None,
     });
@@ -134,15 +141,15 @@ fn a_value_of_another_environment_is_refused_reported_or_allowed_as_the_rule_say
     let world = given([done(put_rule(with(Reuse::Refuse)))]);
     let world = world.when("root", put_checked("staging", "a", 7, None)).then_is_done();
     let expected = "rule own refuses the value of b in production: the value is used in another environment too";
-    let asked = world.when("root", put_checked("production", "b", 7, None)).then_refuses(expected);
+    let outcome = world.when("root", put_checked("production", "b", 7, None)).then_refuses(expected);
     // The rule allows the same value twice in one environment, and it allows a different value.
-    let asked = asked.when("root", put_checked("staging", "c", 7, None)).then_writes(1);
-    let asked = asked.when("root", put_checked("production", "b", 8, None)).then_writes(1);
-    let world = asked.world.and(done(put_rule(with(Reuse::Alert))));
-    let asked = world.when("root", put_checked("production", "b", 7, None)).then_writes(2);
-    assert_eq!(alerts(&asked.world), ["governance note root: rule own ×1", "governance warning production:b ×1"]);
-    let found = asked.world.secret("b");
-    let reused_in = asked.world.state.reused_in(&environment("production"), found.versions.last().unwrap());
+    let outcome = outcome.when("root", put_checked("staging", "c", 7, None)).then_writes(1);
+    let outcome = outcome.when("root", put_checked("production", "b", 8, None)).then_writes(1);
+    let world = outcome.world.and(done(put_rule(with(Reuse::Alert))));
+    let outcome = world.when("root", put_checked("production", "b", 7, None)).then_writes(2);
+    assert_eq!(alerts(&outcome.world), ["governance note root: rule own ×1", "governance warning production:b ×1"]);
+    let found = outcome.world.secret("b");
+    let reused_in = outcome.world.state.reused_in(&environment("production"), found.versions.last().unwrap());
     assert_eq!(reused_in, Some(&environment("staging")));
 }
 
@@ -160,10 +167,11 @@ fn secrets_of_an_environment_with_the_same_value_are_found() {
 fn a_rotation_does_not_confirm_a_guess_of_the_value_of_another_secret() {
     let world = given([granted("eve", "create read", "eve/*"), granted("ana", "create read", "*")]);
     let puts = [("root", "db/orders"), ("eve", "eve/guess"), ("ana", "web/orders")];
-    let world =
-        puts.into_iter().fold(world, |world, (who, at)| world.when(who, put_checked("production", at, 7, None)).then_is_done());
-    let same = |at| {
-        let same = world.state.same_values(&environment("production"), &world.secret(at));
+    let world = puts
+        .into_iter()
+        .fold(world, |world, (who, secret_path)| world.when(who, put_checked("production", secret_path, 7, None)).then_is_done());
+    let same = |secret_path| {
+        let same = world.state.same_values(&environment("production"), &world.secret(secret_path));
         same.into_iter().map(|other| other.path.as_str()).collect::<Vec<_>>()
     };
     assert!(same("eve/guess").is_empty(), "eve's rotation reveals nothing to her");
@@ -179,16 +187,16 @@ fn reuse_detection_tracks_replaced_destroyed_and_restored_values() {
     let secret = restored.environment(&environment("staging")).unwrap().secret(&path("a")).unwrap().clone();
     let newest = secret.versions.last().unwrap();
     assert_eq!(restored.reused_in(&environment("production"), newest), Some(&environment("staging")));
-    let asked = world.when("root", put_checked("staging", "a", 8, None)).when("root", put_checked("production", "b", 7, None));
-    let asked = asked.then_writes(1);
-    let asked = asked.when("root", put_checked("production", "c", 8, None));
-    assert!(asked.rejection().to_string().contains("another environment"), "{}", asked.rejection());
+    let outcome = world.when("root", put_checked("staging", "a", 8, None)).when("root", put_checked("production", "b", 7, None));
+    let outcome = outcome.then_writes(1);
+    let outcome = outcome.when("root", put_checked("production", "c", 8, None));
+    assert!(outcome.rejection().to_string().contains("another environment"), "{}", outcome.rejection());
     let destroy: Request = Box::new(|_| Command::Destroy {
         environment: environment("staging"),
         path: path("a"),
         versions: node_domain::command::Selection::All,
     });
-    asked.when("root", destroy).when("root", put_checked("production", "c", 8, None)).then_writes(1);
+    outcome.when("root", destroy).when("root", put_checked("production", "c", 8, None)).then_writes(1);
 }
 
 #[test]
@@ -199,7 +207,9 @@ fn a_rule_applies_by_type_path_and_environment() {
         environment: Some(environment("production")),
         ..rule("narrow")
     };
-    let about = |place: &str, at: &str, kind| rule.applies_to(&environment(place), &path(at), kind);
+    let about = |environment_name: &str, secret_path: &str, kind| {
+        rule.applies_to(&environment(environment_name), &path(secret_path), kind)
+    };
     assert!(about("production", "db/a", SecretType::Password));
     assert!(!about("staging", "db/a", SecretType::Password));
     assert!(!about("production", "web/a", SecretType::Password));
@@ -261,9 +271,9 @@ pub(crate) fn retype_stored_value(broken: Option<&'static str>) -> Request {
 #[test]
 fn a_secret_moved_under_a_rule_is_checked_against_it() {
     let world = given([added("app/db", 1), done(put_rule(rule("strong")))]);
-    let asked = world.when("root", rename("app/db", "db/main"));
-    assert!(matches!(asked.rejection(), node_domain::Rejection::RulesMoved { .. }), "the value has not been validated");
-    asked
+    let outcome = world.when("root", rename("app/db", "db/main"));
+    assert!(matches!(outcome.rejection(), node_domain::Rejection::RulesMoved { .. }), "the value has not been validated");
+    outcome
         .when("root", move_checked("db/main", Some("strong")))
         .then_refuses("rule strong refuses the value of db/main in production: the value must contain a digit")
         .when("root", move_checked("db/main", None))

@@ -11,7 +11,7 @@ fn grants() -> Grants {
 
 fn issuer(url: &str, claims: &[&str]) -> Issuer {
     Issuer {
-        name: called("issuer"),
+        name: identity_name("issuer"),
         url: url.into(),
         audience: "holdfast".into(),
         keys: IssuerKeys::Inline(String::new()),
@@ -65,7 +65,7 @@ fn an_oidc_only_issuer_causes_no_warning_unless_its_provider_is_public() {
 #[test]
 fn a_role_that_matches_every_certificate_causes_a_warning() {
     let role = |globs: &[&str]| CertRole {
-        name: called("role"),
+        name: identity_name("role"),
         names: NameGlob::parse_all(globs).unwrap(),
         common_names: Vec::new(),
         grants: grants(),

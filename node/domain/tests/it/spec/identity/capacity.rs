@@ -10,7 +10,7 @@ pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
         prepare: |_| {},
         create: |world, number| world.establish_all([create_user(item(number), login_grants(&["root"]))]),
         delete: |world, number| {
-            world.establish_all([identity_request(IdentityCommand::DeleteUser { name: called(item(number)) })])
+            world.establish_all([identity_request(IdentityCommand::DeleteUser { name: identity_name(item(number)) })])
         },
     },
     CapacityFixture {
@@ -18,14 +18,14 @@ pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
         prepare: |_| {},
         create: |world, number| world.establish_all([machine(item(number), u128::from(number).to_be_bytes())]),
         delete: |world, number| {
-            world.establish_all([identity_request(IdentityCommand::DeleteMachine { name: called(item(number)) })])
+            world.establish_all([identity_request(IdentityCommand::DeleteMachine { name: identity_name(item(number)) })])
         },
     },
     CapacityFixture {
         caps: &["cert-roles"],
         prepare: |_| {},
         create: |world, number| {
-            let name = called(item(number));
+            let name = identity_name(item(number));
             let common_names = vec!["web".to_owned()];
             let grants = login_grants(&["root"]);
             world.establish_all([identity_request(IdentityCommand::PutCertRole {
@@ -36,7 +36,7 @@ pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
             })]);
         },
         delete: |world, number| {
-            world.establish_all([identity_request(IdentityCommand::DeleteCertRole { name: called(item(number)) })])
+            world.establish_all([identity_request(IdentityCommand::DeleteCertRole { name: identity_name(item(number)) })])
         },
     },
     CapacityFixture {
@@ -44,7 +44,7 @@ pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
         prepare: |world| world.establish_all([put_policy("readers", vec![])]),
         create: |world, number| world.establish_all([groups::issuer(item(number), None)]),
         delete: |world, number| {
-            world.establish_all([identity_request(IdentityCommand::DeleteIssuer { name: called(item(number)) })])
+            world.establish_all([identity_request(IdentityCommand::DeleteIssuer { name: identity_name(item(number)) })])
         },
     },
     CapacityFixture {
@@ -53,7 +53,7 @@ pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
         create: |world, number| world.establish_all([logins::issue(hash_of(number), 0, 0)]),
         delete: |world, number| {
             let accessor = Accessor::from_hash(&hash_of(number));
-            world.establish_all([identity_request(IdentityCommand::RevokeSecretId { machine: called("ci"), accessor })]);
+            world.establish_all([identity_request(IdentityCommand::RevokeSecretId { machine: identity_name("ci"), accessor })]);
         },
     },
     CapacityFixture {
@@ -97,7 +97,7 @@ pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
 
 fn machine(name: &str, role_id: [u8; 16]) -> Request {
     identity_request(IdentityCommand::CreateMachine {
-        name: called(name),
+        name: identity_name(name),
         role_id,
         grants: login_grants(&["root"]),
         secret_ttl_ms: 0,

@@ -27,7 +27,7 @@ fn world_with_login() -> World {
         done(link("ana", "ana")),
         done(internal("ops", &["db"], &["ana"], &[])),
     ])
-    .when("nobody", with_password("ana"))
+    .when("nobody", password_login("ana"))
     .then_is_done()
 }
 
@@ -44,8 +44,8 @@ fn with_descendants(world: World) -> World {
     with_token(with_token(world, "ana", "child", false), "child", "grandchild", false)
 }
 
-fn may_read(world: &World, who: &str, at: &'static str) -> bool {
-    world.clone().when(who, read(at)).answer.is_ok()
+fn may_read(world: &World, who: &str, secret_path: &'static str) -> bool {
+    world.clone().when(who, read(secret_path)).answer.is_ok()
 }
 
 fn without_group(world: World) -> World {

@@ -5,13 +5,13 @@
 use super::*;
 use node_domain::identity::CubbyholeCommand;
 
-pub(super) fn write_cubbyhole(at: &str, bytes: usize) -> Request {
+pub(super) fn write_cubbyhole(secret_path: &str, bytes: usize) -> Request {
     let payload = [b"<<ciphertext>>".to_vec(), vec![0; bytes]].concat().into();
-    identity_request(IdentityCommand::Cubbyhole(CubbyholeCommand::Write { path: path(at), payload }))
+    identity_request(IdentityCommand::Cubbyhole(CubbyholeCommand::Write { path: path(secret_path), payload }))
 }
 
-pub(super) fn delete_cubbyhole(at: &str) -> Request {
-    identity_request(IdentityCommand::Cubbyhole(CubbyholeCommand::Delete { path: path(at) }))
+pub(super) fn delete_cubbyhole(secret_path: &str) -> Request {
+    identity_request(IdentityCommand::Cubbyhole(CubbyholeCommand::Delete { path: path(secret_path) }))
 }
 
 fn stored_paths(world: &World, who: &str) -> Vec<String> {
@@ -21,9 +21,9 @@ fn stored_paths(world: &World, who: &str) -> Vec<String> {
 #[test]
 fn each_token_has_a_private_cubbyhole_that_is_deleted_with_it() {
     let world = given([at_cubbyhole_level(), holds_token("ana", &["root"], 0), holds_token("bob", &["root"], 0)]);
-    let asked = world.when("ana", write_cubbyhole("note", 1)).then_records(["cubbyhole.write - note done"]);
+    let outcome = world.when("ana", write_cubbyhole("note", 1)).then_records(["cubbyhole.write - note done"]);
     let world =
-        asked.when("ana", write_cubbyhole("a/b", 1)).then_is_done().when("bob", write_cubbyhole("note", 2)).then_is_done();
+        outcome.when("ana", write_cubbyhole("a/b", 1)).then_is_done().when("bob", write_cubbyhole("note", 2)).then_is_done();
     assert_eq!(
         (stored_paths(&world, "ana"), stored_paths(&world, "bob")),
         (vec!["a/b".into(), "note".into()], vec!["note".into()])
@@ -49,7 +49,7 @@ fn a_cubbyhole_is_bounded_and_requires_its_feature_level() {
     for number in 0..full {
         world = world.when_unchecked("root", write_cubbyhole(&format!("n{number}"), limits::CUBBYHOLE_BYTES_MAX - 14));
     }
-    let asked = world.when("root", write_cubbyhole("more", 1));
-    let asked = asked.then_refuses("the cubbyholes of root are full: delete something, or revoke tokens");
-    asked.when("root", write_cubbyhole("n0", 1)).then_is_done();
+    let outcome = world.when("root", write_cubbyhole("more", 1));
+    let outcome = outcome.then_refuses("the cubbyholes of root are full: delete something, or revoke tokens");
+    outcome.when("root", write_cubbyhole("n0", 1)).then_is_done();
 }

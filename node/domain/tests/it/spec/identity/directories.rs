@@ -10,7 +10,7 @@ use node_domain::policy::Rule;
 /// Writes an LDAP role at this mount for users who have the claim, or for all users if there is no claim.
 fn put_ldap_role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy: &str) -> Request {
     identity_request(IdentityCommand::PutIssuer(Box::new(Issuer {
-        name: called(name),
+        name: identity_name(name),
         url: "ldaps://dc1.example.org".into(),
         audience: "-".into(),
         keys: IssuerKeys::for_ldap(mount),
@@ -25,7 +25,7 @@ pub(super) fn role(name: &str, mount: &str, claim: Option<(&str, &str)>, policy:
     done(put_ldap_role(name, mount, claim, policy))
 }
 
-fn directory() -> World {
+fn world_with_ldap() -> World {
     let policies = ["staff", "ops", "hers", "admin"].map(|name| done(put_policy(name, vec![rule("read", "*")])));
     let world = policies.into_iter().fold(given([members::at_feature_level(LDAP_LEVEL)]), World::and);
     let roles = [
@@ -43,10 +43,10 @@ fn ldap_login(issuer: &'static str, name: &'static str, roles: &'static [&'stati
     Box::new(move |world| {
         let token = world.next_token_hash();
         world.use_token(name, token);
-        let version = world.state.identity().issuer(&called(issuer)).map_or(0, |issuer| issuer.version);
+        let version = world.state.identity().issuer(&identity_name(issuer)).map_or(0, |issuer| issuer.version);
         let expires = world.now.plus_ms(30_000).as_clock_time();
-        let person = JwtLogin { issuer: called(issuer), version, subject: name.into(), id: String::new(), expires, token };
-        let roles = roles.iter().map(|role| called(role)).collect();
+        let person = JwtLogin { issuer: identity_name(issuer), version, subject: name.into(), id: String::new(), expires, token };
+        let roles = roles.iter().map(|role| identity_name(role)).collect();
         let login = LdapLogin { person, groups: vec!["ops".to_owned()], roles, uses: 2, is_bare: true };
         Command::Login(Box::new(LoginCommand::Directory(Box::new(login))))
     })
@@ -56,7 +56,7 @@ fn ldap_login(issuer: &'static str, name: &'static str, roles: &'static [&'stati
 fn a_user_gets_the_policies_of_the_directory_their_groups_and_their_user_entry() {
     let named = &["ldap.groups.ops", "ldap.groups.admin", "ldap.users.ana", "corp.groups.ops", "ldap.groups.gone"];
     for (name, policies) in [("ana", &["staff", "ops", "hers"][..]), ("bob", &["staff", "ops"])] {
-        let world = directory().when("nobody", ldap_login("ldap.people", name, named)).then_is_done();
+        let world = world_with_ldap().when("nobody", ldap_login("ldap.people", name, named)).then_is_done();
         let principal = format!("jwt/ldap.people/{name}");
         let token = world.state.tokens().find(|token| token.principal.as_str() == principal).unwrap();
         assert_eq!(token.policies.iter().map(|policy| policy.as_str()).collect::<Vec<_>>(), policies);
@@ -77,7 +77,7 @@ fn ldap_login_requires_its_feature_level() {
 #[test]
 fn a_user_cannot_remove_a_denial_that_comes_from_their_directory_group() {
     let denial = Rule { deny: true, ..rule("read", "a") };
-    let world = directory().and(done(put_policy("no-a", vec![denial])));
+    let world = world_with_ldap().and(done(put_policy("no-a", vec![denial])));
     let world = world.and(done(put_policy("keepers", vec![rule("identities", "*")])));
     let world = world.and(role("ldap.people", "ldap", None, "keepers"));
     let world = world.and(role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "no-a"));
@@ -85,15 +85,16 @@ fn a_user_cannot_remove_a_denial_that_comes_from_their_directory_group() {
     let held = "you cannot change a policy that you hold, unless you hold the policy root";
     let refused = format!("jwt/ldap.people/ana may not remove policy no-a in the system: {held}");
     let without = put_ldap_role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "keepers");
-    let delete_role = identity_request(IdentityCommand::DeleteIssuer { name: called("ldap.groups.ops") });
-    let asked = world.when("ana", without).then_denies(&refused).when("ana", delete_role).then_denies(&refused);
-    asked.and(role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "keepers"));
+    let delete_role = identity_request(IdentityCommand::DeleteIssuer { name: identity_name("ldap.groups.ops") });
+    let outcome = world.when("ana", without).then_denies(&refused).when("ana", delete_role).then_denies(&refused);
+    outcome.and(role("ldap.groups.ops", "ldap", Some((GROUPS, "ops")), "keepers"));
 }
 
 #[test]
 fn a_user_cannot_write_a_policy_that_a_directory_group_may_grant_them() {
     let writers = done(put_policy("writers", vec![rule("policies", "*")]));
-    let world = directory().and(writers).and(holds_token("boss", &["writers"], 0)).and(are_one(["boss", "jwt/ldap.people/ana"]));
+    let world =
+        world_with_ldap().and(writers).and(holds_token("boss", &["writers"], 0)).and(are_one(["boss", "jwt/ldap.people/ana"]));
     let widens = |name| put_policy(name, vec![rule("read update", "*")]);
     let expected = |name: &str, why: &str| format!("boss may not write policy {name} in the system: {why}");
     let unknown =
@@ -114,7 +115,7 @@ fn a_user_cannot_write_a_policy_that_a_directory_group_may_grant_them() {
 #[test]
 fn a_jwt_issuer_does_not_accept_ldap_logins() {
     let jwt_issuer = done(identity_request(IdentityCommand::PutIssuer(Box::new(Issuer {
-        name: called("ci"),
+        name: identity_name("ci"),
         url: "https://ci.example.org".into(),
         audience: "holdfast".into(),
         keys: IssuerKeys::Inline("{}".into()),
@@ -123,6 +124,6 @@ fn a_jwt_issuer_does_not_accept_ldap_logins() {
         version: 0,
         updated: Stamp(0),
     }))));
-    let asked = directory().and(jwt_issuer).when("nobody", ldap_login("ci", "ana", &[]));
-    assert!(matches!(asked.rejection(), Rejection::NotLoggedIn(_)), "{}", asked.rejection());
+    let outcome = world_with_ldap().and(jwt_issuer).when("nobody", ldap_login("ci", "ana", &[]));
+    assert!(matches!(outcome.rejection(), Rejection::NotLoggedIn(_)), "{}", outcome.rejection());
 }

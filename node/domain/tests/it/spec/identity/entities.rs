@@ -26,8 +26,8 @@ const ALL: EntityId = EntityId([3; 16]);
 const LOGIN: EntityId = EntityId([4; 16]);
 
 /// Writes a secret. In this file, `put` writes an entity, group or alias.
-fn write_secret(at: &'static str) -> Request {
-    super::super::words::put(at)
+fn write_secret(secret_path: &'static str) -> Request {
+    super::super::words::put(secret_path)
 }
 
 pub(in crate::spec) fn look(operation: Operation) -> Request {
@@ -152,17 +152,17 @@ pub(super) fn disabled() -> EntryBody {
 
 /// The user ana exists and has logged in. Her entity has no policies yet.
 fn with_ana() -> World {
-    let [readers, user] = a_user();
+    let [readers, user] = user_ana();
     let world = given([readers, user, added("a", 1), added("b", 1), done(put_policy("writers", vec![rule("update", "*")]))]);
     let world = world.and(done(puts(1, entity(&[])))).and(done(puts(4, login("ana", &["ana"]))));
-    world.when("nobody", with_password("ana")).then_is_done()
+    world.when("nobody", password_login("ana")).then_is_done()
 }
 
 #[test]
 fn policies_of_an_entity_and_its_ancestor_groups_apply_immediately() {
     let world = with_ana();
-    let asked = world.when("ana", write_secret("a"));
-    let world = asked.then_denies("ana may not write a in production: no rule allows it").world;
+    let outcome = world.when("ana", write_secret("a"));
+    let world = outcome.then_denies("ana may not write a in production: no rule allows it").world;
     let inner = world.and(done(puts(2, group("ops", &[], &[ANA], &[]))));
     let world = inner.and(done(puts(3, group("all", &["writers"], &[], &[OPS]))));
     let world = world.when("ana", write_secret("a")).then_writes(2).world;
@@ -174,9 +174,9 @@ fn policies_of_an_entity_and_its_ancestor_groups_apply_immediately() {
 fn a_disabled_entity_can_neither_log_in_nor_use_its_tokens() {
     let world = with_ana().and(done(puts(1, disabled())));
     let world = world.when("ana", read("a")).then_is_not_authenticated().world;
-    let world = world.when("nobody", with_password("ana")).then_denies(NOT_LOGGED_IN).world;
+    let world = world.when("nobody", password_login("ana")).then_denies(NOT_LOGGED_IN).world;
     let world = world.and(done(puts(1, entity(&[]))));
-    world.when("nobody", with_password("ana")).then_is_done();
+    world.when("nobody", password_login("ana")).then_is_done();
 }
 
 #[test]
@@ -189,10 +189,10 @@ fn issued_credentials_become_invalid_when_their_entity_is_disabled() {
         let over = LeasesSystemCommand::Expire { environment: environment(HOME), lease: lease.clone() };
         Box::new(move |_| leases::system_command(over))
     };
-    let asked = world.when("nobody", expire()).then_refuses(&format!("lease {lease} is at active, not over"));
-    let asked = asked.and(done(puts(1, disabled()))).when("nobody", ssh::log_in_once());
-    let asked = asked.then_denies("the password is unknown, was used before, or has expired");
-    asked.when("nobody", expire()).then_is_done();
+    let outcome = world.when("nobody", expire()).then_refuses(&format!("lease {lease} is at active, not over"));
+    let outcome = outcome.and(done(puts(1, disabled()))).when("nobody", ssh::log_in_once());
+    let outcome = outcome.then_denies("the password is unknown, was used before, or has expired");
+    outcome.when("nobody", expire()).then_is_done();
 }
 
 #[test]
@@ -203,8 +203,8 @@ fn a_caller_cannot_give_an_entity_a_policy_they_do_not_hold() {
     let world = world.when("root", puts(1, entity(&["writers"]))).then_is_done();
     // Nor can she set the password of a user with more permissions.
     let change = IdentityCommand::SetPassword(node_domain::identity::PasswordChange {
-        name: called("ana"),
-        password: hashed(2),
+        name: identity_name("ana"),
+        password: password_hash(2),
         proven: None,
     });
     let world = world
@@ -216,7 +216,7 @@ fn a_caller_cannot_give_an_entity_a_policy_they_do_not_hold() {
 
 /// Writes a certificate role, which admits clients that a CA has certified.
 fn put_cert_role(policies: &[&str]) -> Request {
-    let name = called("web");
+    let name = identity_name("web");
     let names = Vec::new();
     let common_names = vec!["web".to_owned()];
     identity_request(IdentityCommand::PutCertRole { name, names, common_names, grants: login_grants(policies) })
@@ -228,8 +228,8 @@ fn configuring_external_logins_requires_the_policies_of_the_entities_they_can_re
     let world = world.and(holds_token("ida", &["keepers", "readers"], 0)).and(done(puts(1, entity(&["writers"]))));
     let world = world.when("ida", put_cert_role(&["readers"])).then_is_done();
     for mount in ["cert_1", "jwt_1", "kubernetes_1", "oidc_1"] {
-        let asked = world.clone().and(done(puts(5, login_at(mount, ANA, "ana", &[])))).when("ida", put_cert_role(&["readers"]));
-        asked.then_denies("ida may not grant policy writers in the system: only the holder of a policy may grant it");
+        let outcome = world.clone().and(done(puts(5, login_at(mount, ANA, "ana", &[])))).when("ida", put_cert_role(&["readers"]));
+        outcome.then_denies("ida may not grant policy writers in the system: only the holder of a policy may grant it");
     }
 }
 
@@ -259,9 +259,9 @@ fn the_manager_of_one_entity_cannot_attach_the_login_of_another_to_it() {
     world = world.and(granted("eve", "identities", "entity/ana")).and(granted("eve", "identities", "group/ops"));
     let member = group("ops", &[], &[EntityId([6; 16])], &[]);
     for (id, about) in [(4, login("boss", &["boss"])), (4, login("boss", &[])), (2, member)] {
-        let asked = world.when("eve", puts(id, about));
-        assert!(asked.rejection().is_denial(), "{}", asked.rejection());
-        world = asked.world;
+        let outcome = world.when("eve", puts(id, about));
+        assert!(outcome.rejection().is_denial(), "{}", outcome.rejection());
+        world = outcome.world;
     }
     let world = world.and(granted("eve", "identities", "boss"));
     world.when("eve", puts(4, login("boss", &["boss"]))).then_is_done();
@@ -274,8 +274,8 @@ fn a_deny_on_an_entity_name_also_applies_to_lookups_by_id_or_other_case() {
     for called in ["entity/", "entity/ANA"] {
         world.clone().when("eve", read_entry(Operation::EntityRead, called, Some(ANA))).then_denies(expected);
     }
-    let asked = world.when("eve", read_entry(Operation::EntityRead, "entity/nobody", None));
-    asked.then_records(["entity.read - entity/nobody done"]);
+    let outcome = world.when("eve", read_entry(Operation::EntityRead, "entity/nobody", None));
+    outcome.then_records(["entity.read - entity/nobody done"]);
 }
 
 #[test]
@@ -312,7 +312,7 @@ fn a_user_with_a_denial_may_remove_other_members_who_lose_no_denial() {
     let world = world.and(done(all(&[BOSS]))).when("ana", ops(&[ANA])).then_is_done();
     let world = world.when("ana", all(&[])).then_denies(refused).world;
     // The boss's user is deleted.
-    let world = world.and(done(identity_request(IdentityCommand::DeleteUser { name: called("boss") })));
+    let world = world.and(done(identity_request(IdentityCommand::DeleteUser { name: identity_name("boss") })));
     world.when("ana", all(&[])).then_is_done();
 }
 
@@ -331,7 +331,8 @@ fn concurrently_changed_entries_are_not_overwritten() {
 
 #[test]
 fn a_login_is_linked_to_an_entity_by_its_alias_at_the_mount() {
-    let world = given(a_user()).when("nobody", meet("ana")).by("holdfast").then_records(["entity.met - ana done"]).then_is_done();
+    let world =
+        given(user_ana()).when("nobody", meet("ana")).by("holdfast").then_records(["entity.met - ana done"]).then_is_done();
     let entities = &world.state.areas().entities;
     let (entry, _) = entities.entity_for(&principal("ana")).unwrap();
     assert_eq!((entry.id, entities.count()), (EntityId([8; 16]), 2));
@@ -363,7 +364,7 @@ fn logging_in_at_another_mount_does_not_escape_the_denials_of_an_entity() {
 
 #[test]
 fn a_crafted_subject_does_not_map_to_the_entity_of_another_user() {
-    let named = |subject: &str| jwt_principal(&called("idp"), subject).unwrap();
+    let named = |subject: &str| jwt_principal(&identity_name("idp"), subject).unwrap();
     let ana = named("auth0|5f7c");
     let world = with_ana().and(done(puts(4, login("auth0|5f7c", &[ana.as_str()]))));
     let entities = &world.state.areas().entities;
@@ -406,7 +407,7 @@ fn jwt_subjects_and_certificate_uris_that_differ_in_case_are_different_people() 
     assert_eq!(world.state.areas().entities.entity_for(&principal("jwt/jobs/app:main")).unwrap().0.id, ANA);
     let names = vec![NameGlob::parse("spiffe://shop/*").unwrap()];
     let role = IdentityCommand::PutCertRole {
-        name: called("mesh"),
+        name: identity_name("mesh"),
         names,
         common_names: Vec::new(),
         grants: login_grants(&["readers"]),
@@ -426,7 +427,12 @@ fn the_same_name_in_certificates_of_two_authorities_is_two_people() {
     let role = |name: &str, authority: &str| {
         let names = vec![NameGlob::parse(authority).unwrap()];
         let grants = login_grants(&["readers"]);
-        done(identity_request(IdentityCommand::PutCertRole { name: called(name), names, common_names: Vec::new(), grants }))
+        done(identity_request(IdentityCommand::PutCertRole {
+            name: identity_name(name),
+            names,
+            common_names: Vec::new(),
+            grants,
+        }))
     };
     let world = with_ana().and(role("people", "signed-by:aa")).and(role("admins", "signed-by:aa"));
     let world = world.and(role("partners", "signed-by:bb")).and(done(puts(1, entity(&["writers"]))));
@@ -440,7 +446,7 @@ fn the_same_name_in_certificates_of_two_authorities_is_two_people() {
 
 #[test]
 fn a_login_cannot_claim_an_alias_that_grants_policies() {
-    let world = given(a_user()).and(done(puts(1, entity(&["readers"])))).and(done(puts(4, login("ana", &[]))));
+    let world = given(user_ana()).and(done(puts(1, entity(&["readers"])))).and(done(puts(4, login("ana", &[]))));
     let refused = "\"ana\" grants policies: someone who may grant them must write that alias again";
     let world = world.when("nobody", meet("ana")).then_refuses(refused).world;
     world.and(done(puts(4, login("ana", &["ana"])))).when("nobody", meet("ana")).then_refuses("entity of ana exists already");

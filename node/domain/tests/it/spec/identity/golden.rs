@@ -33,8 +33,8 @@ fn totp() -> Totp {
 
 fn user() -> User {
     User {
-        name: called("ana"),
-        password: Some(hashed(3)),
+        name: identity_name("ana"),
+        password: Some(password_hash(3)),
         credential: 300,
         grants: grants(),
         totp: Some(totp()),
@@ -50,12 +50,20 @@ fn user() -> User {
 fn machine() -> Machine {
     let created = CREATED;
     let created_by = principal("root");
-    Machine { name: called("ci"), role_id: [4; 16], grants: grants(), secret_ttl_ms: 1, secret_uses: 2, created, created_by }
+    Machine {
+        name: identity_name("ci"),
+        role_id: [4; 16],
+        grants: grants(),
+        secret_ttl_ms: 1,
+        secret_uses: 2,
+        created,
+        created_by,
+    }
 }
 
 fn secret_id() -> SecretId {
     SecretId {
-        machine: called("ci"),
+        machine: identity_name("ci"),
         hash: [5; 32],
         accessor: Accessor([6; 12]),
         expires: Some(CREATED),
@@ -119,12 +127,12 @@ fn wrapped() -> Wrapped {
 
 fn cert_role() -> CertRole {
     let names = vec![NameGlob::parse("*.example.org").unwrap()];
-    CertRole { name: called("ci"), names, common_names: vec!["backup".into()], grants: grants(), updated: CREATED }
+    CertRole { name: identity_name("ci"), names, common_names: vec!["backup".into()], grants: grants(), updated: CREATED }
 }
 
 fn issuer(keys: IssuerKeys) -> Issuer {
     Issuer {
-        name: called("github"),
+        name: identity_name("github"),
         url: "https://issuer".into(),
         audience: "holdfast".into(),
         keys,
@@ -137,7 +145,7 @@ fn issuer(keys: IssuerKeys) -> Issuer {
 
 fn events() -> Vec<IdentityEvent> {
     use IdentityEvent as E;
-    let name = || called("ana");
+    let name = || identity_name("ana");
     let accessor = Accessor([7; 12]);
     let ana = || principal("ana");
     let mut events = vec![
@@ -147,27 +155,27 @@ fn events() -> Vec<IdentityEvent> {
         E::UserDisabled { name: name() },
         E::UserEnabled { name: name() },
         E::UserDeleted { name: name() },
-        E::UserPasswordSet { name: name(), password: Some(hashed(3)), digest: hashed(3).digest() },
+        E::UserPasswordSet { name: name(), password: Some(password_hash(3)), digest: password_hash(3).digest() },
         E::TotpEnrolled { name: name(), sealed: totp().sealed, digest: totp().digest, recovery: totp().recovery },
         E::TotpConfirmed { name: name(), step: 59_000_001 },
         E::TotpRemoved { name: name() },
         E::UserUnlocked { name: name() },
         E::UserLoggedIn { name: name(), step: Some(59_000_002), recovery: Some([1; 32]) },
         E::MachineCreated { machine: Box::new(machine()) },
-        E::MachineDeleted { name: called("ci") },
+        E::MachineDeleted { name: identity_name("ci") },
         E::SecretIdIssued { secret: Box::new(secret_id()) },
-        E::SecretIdRevoked { machine: called("ci"), accessor },
-        E::SecretIdUsed { machine: called("ci"), accessor, left: Some(1) },
+        E::SecretIdRevoked { machine: identity_name("ci"), accessor },
+        E::SecretIdUsed { machine: identity_name("ci"), accessor, left: Some(1) },
         E::Wrapped { wrapped: Box::new(wrapped()) },
         E::Unwrapped { accessor, about: "token of ana".into() },
         E::WrappedEnded { accessor, about: "token of ana".into(), was_unwrapped: true },
         E::CertRolePut { role: Box::new(cert_role()) },
-        E::CertRoleDeleted { name: called("ci") },
+        E::CertRoleDeleted { name: identity_name("ci") },
         E::IssuerPut { issuer: Box::new(issuer(IssuerKeys::Inline("{}".into()))) },
         E::IssuerPut { issuer: Box::new(issuer(IssuerKeys::Url("https://issuer/keys".into()))) },
-        E::IssuerDeleted { name: called("github") },
-        E::CertificateLoggedIn { role: called("ci"), fingerprint: [2; 32], shown: "a.example.org".into() },
-        E::JwtLoggedIn { issuer: called("github"), subject: "repo".into(), id: "1".into() },
+        E::IssuerDeleted { name: identity_name("github") },
+        E::CertificateLoggedIn { role: identity_name("ci"), fingerprint: [2; 32], shown: "a.example.org".into() },
+        E::JwtLoggedIn { issuer: identity_name("github"), subject: "repo".into(), id: "1".into() },
     ];
     let causes = [
         LoginFailure::Unknown,
@@ -178,10 +186,10 @@ fn events() -> Vec<IdentityEvent> {
         LoginFailure::NoCode,
         LoginFailure::Address,
     ];
-    events.extend(causes.map(|cause| E::LoginFailed { login: Login::Password, user: Some(called("ana")), cause }));
+    events.extend(causes.map(|cause| E::LoginFailed { login: Login::Password, user: Some(identity_name("ana")), cause }));
     events.extend([
         E::UserGrantsSet { name: name(), before: Box::new(grants()), after: Box::new(Grants::default()) },
-        E::MachineGrantsSet { name: called("ci"), before: Box::new(Grants::default()), after: Box::new(grants()) },
+        E::MachineGrantsSet { name: identity_name("ci"), before: Box::new(Grants::default()), after: Box::new(grants()) },
     ]);
     let later = [LoginFailure::Signature, LoginFailure::Claims, LoginFailure::Time, LoginFailure::Keys];
     events.extend(later.map(|cause| E::LoginFailed { login: Login::Jwt, user: None, cause }));
@@ -193,7 +201,7 @@ fn events() -> Vec<IdentityEvent> {
         E::TokenCreatedWith { token: Box::new(token()), note: Box::new(token_attributes()) },
         E::TokenRevokedAlone { accessor, principal: ana() },
         E::UserGrantsUpdated { name: name(), before: Box::new(grants()), after: Box::new(Grants::default()) },
-        E::MachineGrantsUpdated { name: called("ci"), before: Box::new(Grants::default()), after: Box::new(grants()) },
+        E::MachineGrantsUpdated { name: identity_name("ci"), before: Box::new(Grants::default()), after: Box::new(grants()) },
         E::CertRoleUpdated { role: Box::new(cert_role()) },
         E::IssuerUpdated { issuer: Box::new(issuer(IssuerKeys::Inline("{}".into()))) },
         E::GroupsClaimSet { claim: groups_claim() },
@@ -203,7 +211,7 @@ fn events() -> Vec<IdentityEvent> {
 }
 
 fn groups_claim() -> node_domain::identity::GroupsClaim {
-    node_domain::identity::GroupsClaim { issuer: called("github"), claim: "groups".into() }
+    node_domain::identity::GroupsClaim { issuer: identity_name("github"), claim: "groups".into() }
 }
 
 /// The match is exhaustive, so a new variant does not compile until it is listed here.

@@ -42,14 +42,14 @@ pub(super) fn internal(name: &'static str, policies: &[&str], members: &[&str], 
 }
 
 /// An external group for the group `alias` at the issuer `idp`.
-fn external(name: &'static str, policies: &[&str], alias: &str) -> Request {
-    let alias = Some((Provider::Issuer(called("idp")), alias.to_owned()));
+fn put_external_group(name: &'static str, policies: &[&str], alias: &str) -> Request {
+    let alias = Some((Provider::Issuer(identity_name("idp")), alias.to_owned()));
     named(name, Action::PutGroup(GroupSettings { policies: login_grants(policies).policies, alias, ..Default::default() }))
 }
 
 pub(super) fn issuer(name: &str, groups_claim: Option<&str>) -> Request {
     let issuer = Box::new(Issuer {
-        name: called(name),
+        name: identity_name(name),
         url: format!("https://{name}"),
         audience: "holdfast".into(),
         keys: IssuerKeys::Inline("{}".into()),
@@ -65,16 +65,17 @@ pub(super) fn issuer(name: &str, groups_claim: Option<&str>) -> Request {
 }
 
 /// Logs ana in at an issuer, and returns the group sync command that the node sends afterwards.
-fn login_with_groups(at: &'static str, groups: Option<&'static [&'static str]>) -> Request {
+fn login_with_groups(secret_path: &'static str, groups: Option<&'static [&'static str]>) -> Request {
     Box::new(move |world| {
         let token = world.next_token_hash();
-        let version = world.state.identity().issuer(&called(at)).unwrap().version;
+        let version = world.state.identity().issuer(&identity_name(secret_path)).unwrap().version;
         let expires = world.now.plus_ms(30_000).as_clock_time();
-        let login = JwtLogin { issuer: called(at), version, subject: "ana".into(), id: String::new(), expires, token };
+        let login =
+            JwtLogin { issuer: identity_name(secret_path), version, subject: "ana".into(), id: String::new(), expires, token };
         world.establish_as("nobody", Command::Login(Box::new(LoginCommand::Jwt(login))));
         world.use_token("ana", token);
         let sync = GroupSync {
-            principal: principal(&format!("jwt/{at}/ana")),
+            principal: principal(&format!("jwt/{secret_path}/ana")),
             token: Accessor::from_hash(&token),
             alias_name: None,
             groups: groups.map(|names| names.iter().map(|name| (*name).to_owned()).collect()),
@@ -88,7 +89,11 @@ fn login_with_groups(at: &'static str, groups: Option<&'static [&'static str]>) 
 pub(in crate::spec) fn syncs_groups() -> Request {
     Box::new(|world| {
         members::at_feature_level(ACL_LEVEL)(world);
-        world.establish_all([put_policy("readers", vec![]), issuer("idp", Some("groups")), external("ops", &[], "ops")]);
+        world.establish_all([
+            put_policy("readers", vec![]),
+            issuer("idp", Some("groups")),
+            put_external_group("ops", &[], "ops"),
+        ]);
         login_with_groups("idp", Some(&["ops"]))(world)
     })
 }
@@ -119,10 +124,14 @@ fn with_provider() -> World {
 
 #[test]
 fn each_login_updates_the_external_groups_of_its_user() {
-    let world = with_provider().and(done(external("ops", &["writers"], "Platform"))).and(done(external("dev", &[], "dev")));
+    let world = with_provider().and(done(put_external_group("ops", &["writers"], "Platform"))).and(done(put_external_group(
+        "dev",
+        &[],
+        "dev",
+    )));
     let world = world.and(done(internal("all", &["keepers"], &[], &["dev"])));
-    let asked = world.when("nobody", login_with_groups("idp", Some(&["platform", "unmapped"])));
-    let world = asked.by("holdfast").then_records(["group.sync - jwt/idp/ana done"]).when("ana", put("a")).then_writes(2).world;
+    let outcome = world.when("nobody", login_with_groups("idp", Some(&["platform", "unmapped"])));
+    let world = outcome.by("holdfast").then_records(["group.sync - jwt/idp/ana done"]).when("ana", put("a")).then_writes(2).world;
     let world = after_login(world, &["dev"]);
     assert_eq!(identity_policies(&world), ["keepers"]);
     assert!(identity_policies(&after_login(world, &[])).is_empty());
@@ -130,13 +139,14 @@ fn each_login_updates_the_external_groups_of_its_user() {
 
 #[test]
 fn a_user_in_no_mapped_group_gets_no_entity() {
-    let world = after_login(with_provider().and(done(external("ops", &["writers"], "ops"))), &["dev"]);
+    let world = after_login(with_provider().and(done(put_external_group("ops", &["writers"], "ops"))), &["dev"]);
     assert!(world.state.areas().entities.alias_for(&principal(ANA)).is_none());
 }
 
 #[test]
 fn a_group_of_the_same_name_at_another_issuer_neither_grants_nor_removes_anything() {
-    let world = with_provider().and(done(issuer("other", Some("groups")))).and(done(external("ops", &["writers"], "ops")));
+    let world =
+        with_provider().and(done(issuer("other", Some("groups")))).and(done(put_external_group("ops", &["writers"], "ops")));
     let world = after_login(world, &["ops"]).when("nobody", login_with_groups("other", Some(&["ops"]))).then_is_done();
     assert!(identity_policies(&world).is_empty());
     assert_eq!(world.state.areas().entities.find(true, "ops").unwrap().group().unwrap().entities.len(), 1);
@@ -144,33 +154,38 @@ fn a_group_of_the_same_name_at_another_issuer_neither_grants_nor_removes_anythin
 
 #[test]
 fn a_login_without_a_groups_claim_leaves_all_external_groups_but_those_that_deny() {
-    let world = with_provider().and(done(external("ops", &["writers"], "ops"))).and(done(external("temps", &["no-a"], "temps")));
+    let world = with_provider().and(done(put_external_group("ops", &["writers"], "ops"))).and(done(put_external_group(
+        "temps",
+        &["no-a"],
+        "temps",
+    )));
     let world = after_login(world, &["ops", "temps"]).and(done(issuer("idp", None)));
-    assert_eq!(world.state.identity().groups_claim(&called("idp")), None);
+    assert_eq!(world.state.identity().groups_claim(&identity_name("idp")), None);
     assert_eq!(identity_policies(&world.when("nobody", login_with_groups("idp", None)).then_is_done()), ["no-a"]);
 }
 
 #[test]
 fn an_external_group_keeps_its_members_until_its_alias_changes() {
-    let world = after_login(with_provider().and(done(external("ops", &["writers"], "ops"))), &["ops"]);
-    let world = world.and(done(external("ops", &["keepers"], "OPS")));
+    let world = after_login(with_provider().and(done(put_external_group("ops", &["writers"], "ops"))), &["ops"]);
+    let world = world.and(done(put_external_group("ops", &["keepers"], "OPS")));
     assert_eq!(identity_policies(&world), ["keepers"]);
-    assert!(identity_policies(&world.clone().and(done(external("ops", &["keepers"], "admins")))).is_empty());
+    assert!(identity_policies(&world.clone().and(done(put_external_group("ops", &["keepers"], "admins")))).is_empty());
     let no_alias = GroupSettings { policies: vec![policy("keepers")], is_external: true, ..Default::default() };
     assert!(identity_policies(&world.and(done(named("ops", Action::PutGroup(no_alias))))).is_empty());
 }
 
 #[test]
 fn a_caller_cannot_grant_a_policy_they_do_not_hold_through_a_group_alias_or_issuer() {
-    let world = with_provider().when("ida", external("mine", &["readers"], "mine")).then_is_done();
+    let world = with_provider().when("ida", put_external_group("mine", &["readers"], "mine")).then_is_done();
     let world = world.when("ida", issuer("idp", Some("roles"))).then_is_done();
-    let world = world.and(done(external("ops", &["writers"], "ops"))).and(done(put_entity("boss", &["writers"])));
+    let world = world.and(done(put_external_group("ops", &["writers"], "ops"))).and(done(put_entity("boss", &["writers"])));
     let world = world.and(done(put_entity("ida", &[]))).and(done(link("ida", "jwt/idp/ida")));
-    let world = world.and(done(external("inner", &[], "inner"))).and(done(internal("outer", &["writers"], &[], &["inner"])));
+    let world =
+        world.and(done(put_external_group("inner", &[], "inner"))).and(done(internal("outer", &["writers"], &[], &["inner"])));
     for request in [
-        external("mine", &["writers"], "mine"),
-        external("ops", &["writers"], "everybody"),
-        external("inner", &[], "everybody"),
+        put_external_group("mine", &["writers"], "mine"),
+        put_external_group("ops", &["writers"], "everybody"),
+        put_external_group("inner", &[], "everybody"),
         internal("outer", &["writers"], &[], &["inner", "mine"]),
         internal("outer", &["writers"], &["ida"], &["inner"]),
         put_entity("ida", &["writers"]),
@@ -184,10 +199,10 @@ fn a_caller_cannot_grant_a_policy_they_do_not_hold_through_a_group_alias_or_issu
 
 #[test]
 fn a_member_cannot_escape_the_deny_rule_of_an_external_group_by_changing_its_alias() {
-    let world = after_login(with_provider().and(done(external("temps", &["keepers", "no-a"], "temps"))), &["temps"]);
+    let world = after_login(with_provider().and(done(put_external_group("temps", &["keepers", "no-a"], "temps"))), &["temps"]);
     let refused = "jwt/idp/ana may not remove policy no-a in the system: you cannot change a policy that you hold, unless you hold the \
          policy root";
-    let world = world.when("ana", external("temps", &["keepers", "no-a"], "nobody")).then_denies(refused).world;
+    let world = world.when("ana", put_external_group("temps", &["keepers", "no-a"], "nobody")).then_denies(refused).world;
     world.when("ana", named("temps", Action::DeleteGroup)).then_denies(refused);
 }
 
@@ -195,7 +210,7 @@ fn a_member_cannot_escape_the_deny_rule_of_an_external_group_by_changing_its_ali
 fn a_linked_login_has_the_policies_of_its_entity_until_it_is_unlinked() {
     let world =
         with_provider().and(done(create_user("ana", login_grants(&["readers"])))).and(done(put_entity("Ana", &["writers"])));
-    let world = world.when("nobody", with_password("ana")).then_is_done();
+    let world = world.when("nobody", password_login("ana")).then_is_done();
     let world = world.when("root", link("ana", "bob")).then_refuses("login bob does not exist").world;
     let world = world.when("root", link("ana", "ana")).then_records(["entity.put - entity/Ana done"]).then_is_done();
     assert_eq!(identity_policies(&world), ["writers"]);
@@ -207,7 +222,8 @@ fn a_linked_login_has_the_policies_of_its_entity_until_it_is_unlinked() {
 
 #[test]
 fn a_merged_entity_has_the_logins_and_external_groups_of_its_sources() {
-    let world = with_provider().and(done(external("ops", &["writers"], "ops"))).and(done(put_entity("ana", &["keepers"])));
+    let world =
+        with_provider().and(done(put_external_group("ops", &["writers"], "ops"))).and(done(put_entity("ana", &["keepers"])));
     let world = after_login(world, &["ops"]);
     let source = world.state.areas().entities.entity_for(&principal(ANA)).unwrap().1.name.clone();
     let world = world.and(done(named("ana", Action::Merge(vec![source]))));
@@ -217,16 +233,19 @@ fn a_merged_entity_has_the_logins_and_external_groups_of_its_sources() {
 
 #[test]
 fn a_group_that_cannot_work_is_refused_with_the_reason() {
-    let world = with_provider().and(done(external("ops", &[], "ops"))).and(done(issuer("plain", None)));
+    let world = with_provider().and(done(put_external_group("ops", &[], "ops"))).and(done(issuer("plain", None)));
     let group = |settings| named("new", Action::PutGroup(settings));
-    let at = |provider| group(GroupSettings { alias: Some((provider, "a".into())), ..Default::default() });
+    let group_at_provider = |provider| group(GroupSettings { alias: Some((provider, "a".into())), ..Default::default() });
     for (request, why) in [
         (internal("ops", &[], &[], &[]), "ops is an external group, and its type cannot be changed"),
         (internal("new", &[], &["bob"], &[]), "entity bob does not exist"),
-        (external("new", &[], "OPS"), "a group with the alias OPS exists already"),
-        (at(Provider::Issuer(called("plain"))), "issuer plain has no groups claim: write it again with --groups-claim"),
-        (at(Provider::Mount("oidc".into())), "auth mount oidc does not exist"),
-        (at(Provider::Mount("userpass".into())), "a userpass mount has no groups: name a jwt, oidc or ldap mount"),
+        (put_external_group("new", &[], "OPS"), "a group with the alias OPS exists already"),
+        (
+            group_at_provider(Provider::Issuer(identity_name("plain"))),
+            "issuer plain has no groups claim: write it again with --groups-claim",
+        ),
+        (group_at_provider(Provider::Mount("oidc".into())), "auth mount oidc does not exist"),
+        (group_at_provider(Provider::Mount("userpass".into())), "a userpass mount has no groups: name a jwt, oidc or ldap mount"),
         (group(GroupSettings { if_version: Some(3), ..Default::default() }), "group/new is at absent, not v3"),
     ] {
         world.clone().when("root", request).then_refuses(why);

@@ -17,7 +17,7 @@ const MINUTE_MS: u64 = 60_000;
 pub(in crate::spec) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     let request = match operation {
         Operation::LockoutSet => set_period(30 * MINUTE_MS),
-        Operation::LockoutRead => of_lockout(LockoutCommand::Read),
+        Operation::LockoutRead => lockout_request(LockoutCommand::Read),
         _ => return None,
     };
     Some((Sample::Asked(request), Vec::new()))
@@ -25,13 +25,13 @@ pub(in crate::spec) fn matrix_sample(operation: Operation) -> Option<(Sample, Ve
 
 #[test]
 fn a_lockout_lasts_for_the_period_that_was_set_when_it_began() {
-    let mut world = given(a_user()).and(done(set_period(30 * MINUTE_MS)));
+    let mut world = given(user_ana()).and(done(set_period(30 * MINUTE_MS)));
     for _ in 0..5 {
         world = world.when("nobody", with_wrong_password("ana")).world;
     }
-    let refused = world.and(done(set_period(20 * MINUTE_MS))).and(later_ms(29 * MINUTE_MS)).when("nobody", with_password("ana"));
+    let refused = world.and(done(set_period(20 * MINUTE_MS))).and(later_ms(29 * MINUTE_MS)).when("nobody", password_login("ana"));
     assert!(refused.rejection().to_string().ends_with("lock a user for 20 minutes"));
-    refused.world.and(later_ms(MINUTE_MS)).when("nobody", with_password("ana")).by("ana");
+    refused.world.and(later_ms(MINUTE_MS)).when("nobody", password_login("ana")).by("ana");
 }
 
 #[test]
@@ -43,10 +43,10 @@ fn the_bytes_of_lockout_events_and_rows_never_change() {
 }
 
 fn set_period(period_ms: u64) -> Request {
-    of_lockout(LockoutCommand::Set { period_ms })
+    lockout_request(LockoutCommand::Set { period_ms })
 }
 
-fn of_lockout(command: LockoutCommand) -> Request {
+fn lockout_request(command: LockoutCommand) -> Request {
     Box::new(|world| {
         members::at_feature_level(Operation::LockoutSet.level())(world);
         Command::Area(Box::new(AreaCommand::Lockout(command)))

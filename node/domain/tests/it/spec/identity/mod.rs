@@ -30,11 +30,11 @@ use node_domain::ids::{Accessor, IdentityName, Stamp, TokenHash};
 use node_domain::limits;
 use node_domain::operation::CUBBYHOLE_LEVEL;
 
-fn called(name: &str) -> IdentityName {
+fn identity_name(name: &str) -> IdentityName {
     IdentityName::parse(name).unwrap()
 }
 
-fn hashed(seed: u8) -> PasswordHash {
+fn password_hash(seed: u8) -> PasswordHash {
     PasswordHash { salt: [seed; 16], hash: [seed; 32], memory_kib: 64, passes: 1, lanes: 1 }
 }
 
@@ -58,15 +58,15 @@ fn at_cubbyhole_level() -> Fact {
 
 fn create_user(name: &str, grants: Grants) -> Request {
     identity_request(IdentityCommand::CreateUser(UserSpec {
-        name: called(name),
-        password: hashed(1),
+        name: identity_name(name),
+        password: password_hash(1),
         grants,
         requires_totp: false,
     }))
 }
 
 /// A user `ana` who may read everything.
-fn a_user() -> [Fact; 2] {
+fn user_ana() -> [Fact; 2] {
     [done(put_policy("readers", vec![rule("read list", "*")])), done(create_user("ana", login_grants(&["readers"])))]
 }
 
@@ -74,15 +74,15 @@ fn a_user() -> [Fact; 2] {
 fn logs_in(name: &'static str, is_correct: bool, factor: impl FnOnce(&World) -> SecondFactor + 'static) -> Request {
     Box::new(move |world| {
         let token = world.next_token_hash();
-        let credential = world.state.identity().user(&called(name)).map_or(0, |user| user.credential);
+        let credential = world.state.identity().user(&identity_name(name)).map_or(0, |user| user.credential);
         let factor = factor(world);
         world.use_token(name, token);
-        let login = PasswordLogin { user: called(name), credential, password_fits: is_correct, factor, token };
+        let login = PasswordLogin { user: identity_name(name), credential, password_fits: is_correct, factor, token };
         Command::Login(Box::new(LoginCommand::Password(login)))
     })
 }
 
-fn with_password(name: &'static str) -> Request {
+fn password_login(name: &'static str) -> Request {
     logs_in(name, true, |_| SecondFactor::None)
 }
 
@@ -96,14 +96,14 @@ fn totp_step(world: &World, offset: i64) -> u64 {
     current.checked_add_signed(offset).unwrap()
 }
 
-fn with_code(name: &'static str, offset: i64) -> Request {
+fn totp_login(name: &'static str, offset: i64) -> Request {
     logs_in(name, true, move |world| SecondFactor::Code(vec![totp_step(world, offset)]))
 }
 
 pub(super) fn enrol(name: &str) -> Request {
-    let recovery = (0..10).map(|at| [at; 32]).collect();
+    let recovery = (0..10).map(|index| [index; 32]).collect();
     identity_request(IdentityCommand::EnrolTotp(TotpSpec {
-        name: called(name),
+        name: identity_name(name),
         sealed: b"<<ciphertext>> of a secret".to_vec().into(),
         recovery,
     }))
@@ -111,10 +111,10 @@ pub(super) fn enrol(name: &str) -> Request {
 
 pub(super) fn confirm(name: &'static str, offset: i64) -> Request {
     Box::new(move |world| {
-        let pending = world.state.identity().user(&called(name)).and_then(|user| user.totp_pending.clone());
+        let pending = world.state.identity().user(&identity_name(name)).and_then(|user| user.totp_pending.clone());
         let digest = pending.map_or([0; 32], |pending| pending.digest);
         let steps = vec![totp_step(world, offset)];
-        Command::Identity(Box::new(IdentityCommand::ConfirmTotp { name: called(name), digest, steps }))
+        Command::Identity(Box::new(IdentityCommand::ConfirmTotp { name: identity_name(name), digest, steps }))
     })
 }
 

@@ -18,19 +18,19 @@ const SETTINGS: &str = "logins-elsewhere/jwt";
 /// The default issuer URL, which most Kubernetes clusters share.
 const URL: &str = "https://kubernetes.default.svc.cluster.local";
 
-const NOT_THESE_KEYS: &str = "eve may not identities entity/ in the system: no rule allows it; users of eve have aliases at an auth mount, and these \
+const WRONG_KEYS_DENIAL: &str = "eve may not identities entity/ in the system: no rule allows it; users of eve have aliases at an auth mount, and these \
      keys are not that mount's keys";
 
 /// The accessor of the mount `jwt`.
 pub(super) static JWT: LazyLock<String> = LazyLock::new(|| format!("jwt_{}", &blake3::hash(b"jwt auth/jwt/").to_hex()[..32]));
 
 pub(super) fn issuer(name: &str, keys: &str) -> Request {
-    issuer_giving(name, keys, "readers")
+    issuer_granting(name, keys, "readers")
 }
 
-fn issuer_giving(name: &str, keys: &str, policy: &str) -> Request {
+fn issuer_granting(name: &str, keys: &str, policy: &str) -> Request {
     identity_request(IdentityCommand::PutIssuer(Box::new(Issuer {
-        name: called(name),
+        name: identity_name(name),
         url: URL.into(),
         audience: "holdfast".into(),
         keys: IssuerKeys::Inline(keys.into()),
@@ -46,7 +46,7 @@ pub(super) fn settings(keys: Option<&'static str>) -> Fact {
     settings_at(SETTINGS, keys)
 }
 
-fn settings_at(at: &'static str, keys: Option<&'static str>) -> Fact {
+fn settings_at(secret_path: &'static str, keys: Option<&'static str>) -> Fact {
     Box::new(move |world| {
         if world.state.environment(&environment(VAULT)).is_err() {
             world.establish_all([create_environment(VAULT)]);
@@ -54,7 +54,7 @@ fn settings_at(at: &'static str, keys: Option<&'static str>) -> Fact {
         let source = keys.map(|keys| (Issuer::SOURCE.to_owned(), Issuer::source_of(URL, keys)));
         let about = MetadataPatch { custom: Some(source.into_iter().collect()), ..MetadataPatch::default() };
         let environment = environment(VAULT);
-        let path = path(at);
+        let path = path(secret_path);
         let sealed = world.seal("settings");
         world.establish(Command::Put { environment, path, sealed, expect: None, about, patch: false });
     })
@@ -68,7 +68,7 @@ fn with_eve() -> World {
 
 /// Gives the role `eve` these keys.
 fn put_eve_role(keys: &str) -> Request {
-    issuer_giving("eve", keys, "of-eve")
+    issuer_granting("eve", keys, "of-eve")
 }
 
 fn alias(name: &str, principals: &[&str]) -> Request {
@@ -82,29 +82,33 @@ fn the_editor_of_one_role_cannot_set_keys_that_impersonate_another_user() {
     let world = with_eve().and(settings(Some("1"))).and(done(issuer("people", "1"))).and(done(put_eve_role("1")));
     // Another mount, which Eve controls, accepts tokens signed by her keys.
     let world = world.and(done(alias("ana", &BOTH))).and(settings_at("logins-elsewhere/eve", Some("2")));
-    let asked = world.when("eve", put_eve_role("2")).then_denies(NOT_THESE_KEYS).when("eve", put_eve_role("1"));
-    let delete_role = identity_request(IdentityCommand::DeleteIssuer { name: called("eve") });
-    let world = asked.then_is_done().when("eve", delete_role).then_is_done();
-    let asked = world.when("eve", put_eve_role("2")).then_denies(NOT_THESE_KEYS).when("eve", put_eve_role("1"));
+    let outcome = world.when("eve", put_eve_role("2")).then_denies(WRONG_KEYS_DENIAL).when("eve", put_eve_role("1"));
+    let delete_role = identity_request(IdentityCommand::DeleteIssuer { name: identity_name("eve") });
+    let world = outcome.then_is_done().when("eve", delete_role).then_is_done();
+    let outcome = world.when("eve", put_eve_role("2")).then_denies(WRONG_KEYS_DENIAL).when("eve", put_eve_role("1"));
     // Root may set any keys. Afterwards Eve can change the rest of the role, but not the keys.
-    let world = asked.then_is_done().and(done(put_eve_role("3")));
-    world.when("eve", put_eve_role("2")).then_denies(NOT_THESE_KEYS).when("eve", put_eve_role("3")).then_is_done();
+    let world = outcome.then_is_done().and(done(put_eve_role("3")));
+    world.when("eve", put_eve_role("2")).then_denies(WRONG_KEYS_DENIAL).when("eve", put_eve_role("3")).then_is_done();
 }
 
 #[test]
 fn anyone_who_may_write_a_role_may_give_it_the_keys_of_its_mount() {
     // The alias refers to a role that is not active yet, because the mount has no keys configured.
     let world = with_eve().and(done(alias("ana", &["jwt/eve/ana"])));
-    let asked = world.when("eve", put_eve_role("1")).then_denies(NOT_THESE_KEYS);
-    let asked = asked.and(settings(Some("1"))).when("eve", put_eve_role("1"));
+    let outcome = world.when("eve", put_eve_role("1")).then_denies(WRONG_KEYS_DENIAL);
+    let outcome = outcome.and(settings(Some("1"))).when("eve", put_eve_role("1"));
     // Changed settings are applied to the roles one at a time.
-    let asked = asked.then_is_done().and(settings(Some("2"))).when("eve", put_eve_role("1"));
-    let asked = asked.then_is_done().when("eve", put_eve_role("3")).then_denies(NOT_THESE_KEYS).when("eve", put_eve_role("2"));
+    let outcome = outcome.then_is_done().and(settings(Some("2"))).when("eve", put_eve_role("1"));
+    let outcome =
+        outcome.then_is_done().when("eve", put_eve_role("3")).then_denies(WRONG_KEYS_DENIAL).when("eve", put_eve_role("2"));
     let delete_settings = Command::Delete { environment: environment(VAULT), path: path(SETTINGS), versions: Selection::Newest };
-    let asked =
-        asked.then_is_done().and(done(Box::new(|_| delete_settings))).when("eve", put_eve_role("1")).then_denies(NOT_THESE_KEYS);
+    let outcome = outcome
+        .then_is_done()
+        .and(done(Box::new(|_| delete_settings)))
+        .when("eve", put_eve_role("1"))
+        .then_denies(WRONG_KEYS_DENIAL);
     // Settings stored by an earlier release do not record which keys are trusted.
-    asked.and(settings(None)).when("eve", put_eve_role("1")).then_is_done();
+    outcome.and(settings(None)).when("eve", put_eve_role("1")).then_is_done();
 }
 
 #[test]
@@ -133,13 +137,13 @@ fn an_alias_stays_valid_when_its_role_gets_other_keys() {
 
 #[test]
 fn a_new_auth_mount_cannot_shadow_the_mount_of_existing_issuers_or_user_names() {
-    let entries = ["logins/production/kubernetes", "logins/ana"].map(|at| added_in(VAULT, at, 1));
+    let entries = ["logins/production/kubernetes", "logins/ana"].map(|secret_path| added_in(VAULT, secret_path, 1));
     let permissions = [
         granted_in(VAULT, "eve", "metadata", "logins/*"),
         granted("eve", "identities", "production*"),
         granted("eve", "identities", "ana"),
     ];
-    let facts = [done(create_environment(VAULT))].into_iter().chain(a_user()).chain(entries).chain(permissions);
+    let facts = [done(create_environment(VAULT))].into_iter().chain(user_ana()).chain(entries).chain(permissions);
     let world = facts.fold(given([]), World::and);
     let enable = |at, kind| crate::spec::vault_settings::set_custom_metadata(at, [("type", kind)]);
     for (at, kind, fact) in [
@@ -155,7 +159,7 @@ fn a_new_auth_mount_cannot_shadow_the_mount_of_existing_issuers_or_user_names() 
 #[test]
 fn an_auth_mount_cannot_be_removed_while_it_has_users_or_take_over_more_privileged_issuers() {
     let set_field = |at, name, text| crate::spec::vault_settings::set_custom_metadata(at, [(name, text)]);
-    let entries = ["logins/production/jwt", "logins/people"].map(|at| added_in(VAULT, at, 1));
+    let entries = ["logins/production/jwt", "logins/people"].map(|secret_path| added_in(VAULT, secret_path, 1));
     let permissions = [granted_in(VAULT, "eve", "metadata delete", "logins/*"), granted("eve", "identities", "*")];
     let setup = [
         set_field("logins/people", "type", "userpass"),
@@ -163,7 +167,7 @@ fn an_auth_mount_cannot_be_removed_while_it_has_users_or_take_over_more_privileg
         issuer("web", "{}"),
     ];
     let facts =
-        [done(create_environment(VAULT))].into_iter().chain(a_user()).chain(entries).chain(permissions).chain(setup.map(done));
+        [done(create_environment(VAULT))].into_iter().chain(user_ana()).chain(entries).chain(permissions).chain(setup.map(done));
     let world = facts.fold(given([]), World::and);
     let delete: Request = Box::new(|_| Command::Delete {
         environment: environment(VAULT),

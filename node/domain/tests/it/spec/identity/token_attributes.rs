@@ -23,7 +23,7 @@ fn create_with_attributes(who: &'static str, change: impl FnOnce(&mut VaultToken
 }
 
 /// Revokes the token of `owner`, but not its children.
-fn revoke_alone(whose: &'static str) -> Request {
+fn revoke_without_children(whose: &'static str) -> Request {
     Box::new(move |world| identity_request(IdentityCommand::RevokeAlone { accessor: world.accessor(whose) })(world))
 }
 
@@ -33,15 +33,15 @@ fn a_token_without_the_default_policy_or_a_batch_token_is_restricted() {
         token_spec.spec.policies = vec![policy("of-bob")];
         token_spec.note.is_bare = true;
     });
-    let asked = given([entities_supported(), added("a", 1), granted("bob", "read", "*")]).when("root", bare);
-    let asked = asked.then_records(["token.create - ana done"]).when("ana", lookup_self());
-    assert!(asked.rejection().is_denial(), "{}", asked.rejection());
-    let asked = asked.and(granted("bob", "tokens", "ana")).when("ana", lookup_self()).then_is_done();
-    let asked = asked
+    let outcome = given([entities_supported(), added("a", 1), granted("bob", "read", "*")]).when("root", bare);
+    let outcome = outcome.then_records(["token.create - ana done"]).when("ana", lookup_self());
+    assert!(outcome.rejection().is_denial(), "{}", outcome.rejection());
+    let outcome = outcome.and(granted("bob", "tokens", "ana")).when("ana", lookup_self()).then_is_done();
+    let outcome = outcome
         .when("ana", read("a"))
         .then_reads(["a v1"])
         .when("root", create_with_attributes("job", |token_spec| token_spec.note.is_batch = true));
-    let world = asked.when("job", create_token("x", &["root"])).then_refuses("batch tokens cannot create tokens").world;
+    let world = outcome.when("job", create_token("x", &["root"])).then_refuses("batch tokens cannot create tokens").world;
     let all = |is_bare| {
         create_with_attributes("all", move |token_spec| {
             token_spec.spec.policies = vec![policy("default")];
@@ -49,8 +49,8 @@ fn a_token_without_the_default_policy_or_a_batch_token_is_restricted() {
         })
     };
     let world = world.and(done(put_policy("default", vec![rule("read", "*")]))).when("root", all(false)).then_is_done();
-    let asked = world.when("all", read("a")).then_reads(["a v1"]).when("root", all(true)).when("all", read("a"));
-    assert!(asked.rejection().is_denial(), "it has no other policy");
+    let outcome = world.when("all", read("a")).then_reads(["a v1"]).when("root", all(true)).when("all", read("a"));
+    assert!(outcome.rejection().is_denial(), "it has no other policy");
 }
 
 #[test]
@@ -59,8 +59,8 @@ fn token_metadata_is_bounded() {
         create_with_attributes("ana", move |token_spec| drop(token_spec.note.metadata.insert("a".to_owned(), "x".repeat(bytes))))
     };
     let max_bytes = limits::TOKEN_METADATA_BYTES_MAX - 1;
-    let asked = given([entities_supported()]).when("root", with_metadata(max_bytes + 1));
-    asked
+    let outcome = given([entities_supported()]).when("root", with_metadata(max_bytes + 1));
+    outcome
         .then_refuses("a token has at most 16 entries of metadata, of 1024 bytes in all")
         .when("root", with_metadata(max_bytes))
         .then_is_done();
@@ -108,11 +108,11 @@ fn creating_a_token_with_an_alias_requires_permission_for_that_name() {
     let world =
         world.when("eve", job("job", "ci-1")).then_denies("eve may not tokens ci-1 in the system: no rule allows it").world;
     // A token of that entity can create others.
-    let asked =
+    let outcome =
         world.when("root", job("build", "ci-1")).when("build", job("job", "ci-1")).then_records(["token.create - job done"]);
-    let asked = asked.when("build", job("job", "ci-2"));
-    let asked = asked.then_denies("build may not tokens ci-2 in the system: no rule allows it");
-    asked.and(granted("eve", "tokens", "ci-*")).when("eve", job("job", "ci-2")).then_is_done();
+    let outcome = outcome.when("build", job("job", "ci-2"));
+    let outcome = outcome.then_denies("build may not tokens ci-2 in the system: no rule allows it");
+    outcome.and(granted("eve", "tokens", "ci-*")).when("eve", job("job", "ci-2")).then_is_done();
 }
 
 #[test]
@@ -142,9 +142,10 @@ fn with_the_orphan_permission_a_token_can_be_revoked_without_its_children() {
     let world = world.when("root", create_with_attributes("ana", |_| ())).when("ana", bob).then_is_done();
     let denied = "eve may not orphan ana in the system: creating an orphan token requires the policy root, or the capability identities \
          on token/create-orphan in vault";
-    let asked = world.when("eve", revoke_alone("ana")).then_denies(denied).when("max", revoke_alone("ana"));
-    let asked = asked.then_records(["token.revoke - ana done"]).when("ana", lookup_self()).then_is_not_authenticated();
-    let world = asked.when("bob", lookup_self()).by("bob").world;
+    let outcome =
+        world.when("eve", revoke_without_children("ana")).then_denies(denied).when("max", revoke_without_children("ana"));
+    let outcome = outcome.then_records(["token.revoke - ana done"]).when("ana", lookup_self()).then_is_not_authenticated();
+    let world = outcome.when("bob", lookup_self()).by("bob").world;
     let bob = world.accessor("bob");
     assert_eq!(world.state.token_by_accessor(&bob).unwrap().terms.parent, None);
     let makers = &world.state.identity().token_attributes(&bob).unwrap().makers;
@@ -154,14 +155,14 @@ fn with_the_orphan_permission_a_token_can_be_revoked_without_its_children() {
 #[test]
 fn an_orphan_token_lasts_no_longer_than_a_login_unless_root_creates_it() {
     let permissions = [granted("max", "tokens", "*"), granted_in("vault", "max", "identities", "token/orphan")];
-    let alone = |who| {
+    let create_orphan = |who| {
         create_with_attributes(who, |token_spec| {
             token_spec.spec.orphan = true;
             token_spec.spec.policies = vec![policy("of-max")];
         })
     };
     let world = permissions.into_iter().fold(given([entities_supported()]), World::and);
-    let world = world.when("max", alone("left")).when("root", alone("kept")).then_is_done();
+    let world = world.when("max", create_orphan("left")).when("root", create_orphan("kept")).then_is_done();
     let end = world.token_expiry("left").unwrap();
     assert!(end <= world.now.plus_ms(limits::LOGIN_TTL_MS_MAX) && world.token_expiry("kept").is_none());
     let made = world
@@ -176,6 +177,9 @@ fn an_orphan_token_lasts_no_longer_than_a_login_unless_root_creates_it() {
             token_spec.spec.ttl_ms_max = ttl_ms_max;
         });
         let made = made.clone().when("max", below).then_is_done();
-        made.when("max", revoke_alone("max")).then_refuses(why).when("root", revoke_alone("max")).then_is_done();
+        made.when("max", revoke_without_children("max"))
+            .then_refuses(why)
+            .when("root", revoke_without_children("max"))
+            .then_is_done();
     }
 }

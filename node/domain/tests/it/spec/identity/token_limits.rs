@@ -18,17 +18,17 @@ fn renew_own(increment_ms: u64) -> Request {
     identity_request(IdentityCommand::RenewToken { accessor: None, increment_ms })
 }
 
-fn from(world: World, who: &str, address: Option<&str>, command: Command) -> Asked {
+fn send_from(world: World, who: &str, address: Option<&str>, command: Command) -> Asked {
     let mut world = world;
     world.now = Stamp(world.now.0 + 1000);
-    let ask = RequestMeta {
+    let meta = RequestMeta {
         credential: Some(world.credential(who)),
         request: u128::from(world.next_id()).to_be_bytes(),
         fingerprint: 0,
         source: "1/somewhere".into(),
         address: address.map(|text| text.parse().unwrap()),
     };
-    world.decide(ask, command)
+    world.decide(meta, command)
 }
 
 #[test]
@@ -42,15 +42,19 @@ fn a_renewal_extends_from_now_up_to_the_maximum_ttl() {
             }),
         )
         .then_is_done();
-    let made = world.state.token_by_accessor(&world.accessor("ana")).unwrap().created;
-    assert_eq!(world.token_expiry("ana"), Some(made.plus_ms(60_000)));
-    let asked = world.and(later_ms(30_000)).when("ana", renew_own(0)).then_records(["token.renew - ana done"]).by("ana");
-    assert_eq!(asked.world.token_expiry("ana"), Some(asked.decision.stamp.plus_ms(60_000)));
-    let asked = asked.and(later_ms(50_000)).when("ana", renew_own(10_000));
-    assert_eq!(asked.world.token_expiry("ana"), Some(asked.decision.stamp.plus_ms(10_000)), "the requested increment applies");
-    let world = asked.when("ana", renew_own(999_999)).then_is_done().and(later_ms(50_000));
+    let created = world.state.token_by_accessor(&world.accessor("ana")).unwrap().created;
+    assert_eq!(world.token_expiry("ana"), Some(created.plus_ms(60_000)));
+    let outcome = world.and(later_ms(30_000)).when("ana", renew_own(0)).then_records(["token.renew - ana done"]).by("ana");
+    assert_eq!(outcome.world.token_expiry("ana"), Some(outcome.decision.stamp.plus_ms(60_000)));
+    let outcome = outcome.and(later_ms(50_000)).when("ana", renew_own(10_000));
+    assert_eq!(
+        outcome.world.token_expiry("ana"),
+        Some(outcome.decision.stamp.plus_ms(10_000)),
+        "the requested increment applies"
+    );
+    let world = outcome.when("ana", renew_own(999_999)).then_is_done().and(later_ms(50_000));
     let world = world.when("ana", renew_own(0)).then_is_done();
-    assert_eq!(world.token_expiry("ana"), Some(made.plus_ms(150_000)), "the maximum TTL applies");
+    assert_eq!(world.token_expiry("ana"), Some(created.plus_ms(150_000)), "the maximum TTL applies");
     world.and(later_ms(30_000)).when("ana", renew_own(0)).then_is_not_authenticated();
 }
 
@@ -67,13 +71,13 @@ fn a_token_without_a_maximum_ttl_can_be_renewed_indefinitely() {
 fn renewal_needs_a_renewable_token_and_permission_for_other_tokens() {
     let world = given([granted("bob", "read", "*")]).when("root", token_with("ana", |spec| spec.ttl_ms = 60_000)).then_is_done();
     let accessor = world.accessor("ana");
-    let asked = world.when("ana", renew_own(0)).then_refuses(&format!("token {accessor} cannot be renewed: create a new one"));
-    let world = asked.when("root", token_with("ana", |spec| spec.renewal_ms = 60_000)).then_is_done();
+    let outcome = world.when("ana", renew_own(0)).then_refuses(&format!("token {accessor} cannot be renewed: create a new one"));
+    let world = outcome.when("root", token_with("ana", |spec| spec.renewal_ms = 60_000)).then_is_done();
     let accessor = Some(world.accessor("ana"));
-    let of_ana = || identity_request(IdentityCommand::RenewToken { accessor, increment_ms: 0 });
-    let asked = world.when("bob", of_ana());
-    assert!(asked.rejection().is_denial());
-    asked.when("root", of_ana()).then_records(["token.renew - ana done"]).by("root");
+    let renew_anas_token = || identity_request(IdentityCommand::RenewToken { accessor, increment_ms: 0 });
+    let outcome = world.when("bob", renew_anas_token());
+    assert!(outcome.rejection().is_denial());
+    outcome.when("root", renew_anas_token()).then_records(["token.renew - ana done"]).by("root");
 }
 
 #[test]
@@ -81,10 +85,10 @@ fn retrying_a_renewal_does_not_reveal_the_token_after_permission_is_lost() {
     let renewable = token_with("ana", |spec| spec.renewal_ms = 60_000);
     let world = given([granted("bob", "tokens", "*")]).when("root", renewable).then_is_done();
     let accessor = Some(world.accessor("ana"));
-    let of_ana = || identity_request(IdentityCommand::RenewToken { accessor, increment_ms: 0 });
-    let world = world.when_with_id(1, 1, "bob", of_ana()).when_with_id(1, 1, "bob", of_ana()).then_is_done();
-    let asked = world.and(denied("bob", "tokens", "*")).when_with_id(1, 1, "bob", of_ana());
-    assert!(asked.rejection().is_denial());
+    let renew_anas_token = || identity_request(IdentityCommand::RenewToken { accessor, increment_ms: 0 });
+    let world = world.when_with_id(1, 1, "bob", renew_anas_token()).when_with_id(1, 1, "bob", renew_anas_token()).then_is_done();
+    let outcome = world.and(denied("bob", "tokens", "*")).when_with_id(1, 1, "bob", renew_anas_token());
+    assert!(outcome.rejection().is_denial());
 }
 
 #[test]
@@ -128,12 +132,12 @@ fn a_network_bound_token_is_refused_from_other_networks_and_the_record_names_it(
     let mut world = given([]).when("root", bound).then_is_done();
     let accessor = world.accessor("ana");
     for good in ["10.1.2.3", "fd00::1"] {
-        world = from(world, "ana", Some(good), Command::LookupSelf).by("ana").then_is_done();
+        world = send_from(world, "ana", Some(good), Command::LookupSelf).by("ana").then_is_done();
     }
     for bad in [Some("11.1.2.3"), Some("::1"), None] {
-        let asked = from(world, "ana", bad, Command::LookupSelf).then_is_not_authenticated();
-        assert_eq!(asked.decision.accessor, Some(accessor), "the record names the token");
-        world = asked.world;
+        let outcome = send_from(world, "ana", bad, Command::LookupSelf).then_is_not_authenticated();
+        assert_eq!(outcome.decision.accessor, Some(accessor), "the record names the token");
+        world = outcome.world;
     }
 }
 
@@ -143,30 +147,30 @@ fn a_child_token_inherits_the_network_restriction() {
     let world = given([]).when("root", bound).then_is_done();
     let plain = |hash| TokenSpec::plain(hash, principal("bob"), vec![policy("root")], 0);
     let wider = TokenSpec { networks: vec!["0.0.0.0/0".parse().unwrap()], ..plain([1; 32]) };
-    let ask = |world, spec| from(world, "ana", Some("10.0.0.1"), Command::CreateToken(Box::new(spec)));
-    let asked = ask(world, wider).then_refuses("0.0.0.0/0 is not within the networks of the calling token");
-    let world = ask(asked.world, plain([3; 32])).then_is_done();
-    let made = world.state.token_by_accessor(&Accessor::from_hash(&[3; 32])).unwrap();
-    assert_eq!(made.terms.networks, ["10.0.0.0/8".parse().unwrap()]);
+    let create_child = |world, spec| send_from(world, "ana", Some("10.0.0.1"), Command::CreateToken(Box::new(spec)));
+    let outcome = create_child(world, wider).then_refuses("0.0.0.0/0 is not within the networks of the calling token");
+    let world = create_child(outcome.world, plain([3; 32])).then_is_done();
+    let created = world.state.token_by_accessor(&Accessor::from_hash(&[3; 32])).unwrap();
+    assert_eq!(created.terms.networks, ["10.0.0.0/8".parse().unwrap()]);
 }
 
 #[test]
 fn a_token_bound_to_networks_cannot_create_a_login_for_other_networks() {
     let bound = token_with("ana", |spec| spec.networks = vec!["10.0.0.0/8".parse().unwrap()]);
     let world = given([]).when("root", bound).then_is_done();
-    let ask = |networks: &[&str]| {
+    let create_child = |networks: &[&str]| {
         let networks = networks.iter().map(|text| text.parse().unwrap()).collect();
-        let password = hashed(1);
+        let password = password_hash(1);
         let grants = Grants { networks, ..login_grants(&["root"]) };
-        let spec = UserSpec { name: called("zed"), password, grants, requires_totp: false };
+        let spec = UserSpec { name: identity_name("zed"), password, grants, requires_totp: false };
         let world = world.clone();
-        from(world, "ana", Some("10.1.2.3"), Command::Identity(Box::new(IdentityCommand::CreateUser(spec))))
+        send_from(world, "ana", Some("10.1.2.3"), Command::Identity(Box::new(IdentityCommand::CreateUser(spec))))
     };
-    ask(&[]).then_refuses(
+    create_child(&[]).then_refuses(
         "the calling token is restricted to certain networks, so the login must be restricted to networks within them",
     );
-    ask(&["11.0.0.0/8"]).then_refuses("11.0.0.0/8 is not within the networks of the calling token");
-    ask(&["10.1.0.0/16"]).then_is_done();
+    create_child(&["11.0.0.0/8"]).then_refuses("11.0.0.0/8 is not within the networks of the calling token");
+    create_child(&["10.1.0.0/16"]).then_is_done();
 }
 
 #[test]
@@ -179,7 +183,7 @@ fn a_network_bound_token_cannot_configure_logins_that_are_allowed_from_anywhere(
     // The role has no settings entry of its own, but it still applies.
     let world = given([done(create_environment("vault")), done(all)]);
     let world = world.and(super::directories::role("ldap.people", "ldap", None, "all")).when("root", bound).then_is_done();
-    let name = called("ci");
+    let name = identity_name("ci");
     let grants = login_grants(&["all"]);
     let world = world.and(done(identity_request(IdentityCommand::CreateMachine {
         name,
@@ -190,8 +194,8 @@ fn a_network_bound_token_cannot_configure_logins_that_are_allowed_from_anywhere(
     })));
     for at in ["logins-elsewhere/ldap", "approles/ci"] {
         let settings = put_in("vault", at)(&mut world.clone());
-        let asked = from(world.clone(), "ana", Some("10.1.2.3"), settings);
-        asked.then_refuses("this login is allowed from networks outside those of the calling token: restrict it first");
+        let outcome = send_from(world.clone(), "ana", Some("10.1.2.3"), settings);
+        outcome.then_refuses("this login is allowed from networks outside those of the calling token: restrict it first");
     }
 }
 
@@ -274,51 +278,51 @@ fn a_lookup_by_accessor_without_permission_does_not_reveal_whether_the_token_exi
     let world = given([granted("ana", "read", "*"), granted("bob", "read", "*")]);
     let accessor = world.accessor("bob");
     let lookup = |accessor| identity_request(IdentityCommand::LookupToken { accessor });
-    let asked = world.when("ana", lookup(accessor));
-    let message = asked.rejection().to_string().replace(&accessor.to_string(), "X");
-    let asked = asked.when("ana", lookup(Accessor([3; 12])));
-    assert_eq!(asked.rejection().to_string().replace(&Accessor([3; 12]).to_string(), "X"), message);
-    let asked = asked.when("bob", lookup(accessor)).by("bob");
-    let asked = asked.when("root", lookup(accessor)).then_records([&format!("token.lookup - {accessor} done")]);
-    asked.when("root", lookup(Accessor([3; 12]))).then_refuses("token 030303030303030303030303 does not exist");
+    let outcome = world.when("ana", lookup(accessor));
+    let message = outcome.rejection().to_string().replace(&accessor.to_string(), "X");
+    let outcome = outcome.when("ana", lookup(Accessor([3; 12])));
+    assert_eq!(outcome.rejection().to_string().replace(&Accessor([3; 12]).to_string(), "X"), message);
+    let outcome = outcome.when("bob", lookup(accessor)).by("bob");
+    let outcome = outcome.when("root", lookup(accessor)).then_records([&format!("token.lookup - {accessor} done")]);
+    outcome.when("root", lookup(Accessor([3; 12]))).then_refuses("token 030303030303030303030303 does not exist");
 }
 
 #[test]
 fn counting_a_use_does_not_create_a_receipt() {
     let world = given([added("a", 1)]).when("root", token_with("ana", |spec| spec.uses_max = 9)).then_is_done();
-    let asked = world.when_with_id(7, 7, "ana", read("a")).then_reads(["a v1"]);
-    let asked = asked.when_with_id(7, 7, "ana", read("a")).then_reads(["a v1"]);
-    assert!(!asked.decision.events.iter().any(|event| matches!(event, Event::AnsweredAgain { .. })));
+    let outcome = world.when_with_id(7, 7, "ana", read("a")).then_reads(["a v1"]);
+    let outcome = outcome.when_with_id(7, 7, "ana", read("a")).then_reads(["a v1"]);
+    assert!(!outcome.decision.events.iter().any(|event| matches!(event, Event::AnsweredAgain { .. })));
 }
 
 #[test]
 fn catching_up_and_wrapping_a_response_consume_no_uses() {
     let world = given([granted("ana", "read", "*"), added("a", 1)]);
     let mut world = world.when("root", token_with("ana", |spec| spec.uses_max = 2)).then_is_done();
-    let left = |world: &World| world.state.token(&world.credential("ana")).unwrap().terms.uses_left;
+    let uses_left = |world: &World| world.state.token(&world.credential("ana")).unwrap().terms.uses_left;
     for _ in 0..3 {
         world = world.when("ana", Box::new(|_| Command::CatchUp)).then_is_done();
     }
-    assert_eq!(left(&world), Some(2));
+    assert_eq!(uses_left(&world), Some(2));
     let wrap = |number: u8| -> Request {
         let payload = b"<<ciphertext>> of a value".to_vec().into();
         let about = "secret production:a".into();
         identity_request(IdentityCommand::Wrap(WrapSpec { hash: [number; 32], payload, about, ttl_ms: 60_000, of: None }))
     };
     let world = world.when("ana", read("a")).when("ana", wrap(1)).then_is_done();
-    assert_eq!(left(&world), Some(1));
+    assert_eq!(uses_left(&world), Some(1));
     // Wrapping data that the caller supplies does consume a use.
-    let given = |number: u8| -> Request {
+    let wrap_request = |number: u8| -> Request {
         let payload = b"<<ciphertext>> of a note".to_vec().into();
         let about = "bytes: a note".into();
         identity_request(IdentityCommand::WrapGiven(WrapSpec { hash: [number; 32], payload, about, ttl_ms: 60_000, of: None }))
     };
-    let spent = world.clone().when("ana", given(7)).then_is_done();
-    assert_eq!(left(&spent), Some(0));
-    spent.when("ana", given(8)).then_is_not_authenticated();
+    let spent = world.clone().when("ana", wrap_request(7)).then_is_done();
+    assert_eq!(uses_left(&spent), Some(0));
+    spent.when("ana", wrap_request(8)).then_is_not_authenticated();
     // The response to the last use can still be wrapped during a grace period. All other requests fail.
     let world = world.when("ana", read("a")).when("ana", wrap(2)).then_is_done();
-    assert_eq!(left(&world), Some(0));
+    assert_eq!(uses_left(&world), Some(0));
     world
         .when("ana", Box::new(|_| Command::CatchUp))
         .then_is_not_authenticated()

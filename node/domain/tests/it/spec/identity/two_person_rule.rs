@@ -25,29 +25,29 @@ fn world() -> World {
     ])
 }
 
-fn widen() -> Request {
+fn widen_ops_policy() -> Request {
     put_policy("ops", vec![rule("read", "*")])
 }
 
 fn denied(who: &str, world: World, named: &str) {
-    denied_as(who, world, named, HELD_BY_RELATED_TOKEN);
+    assert_denied_because(who, world, named, HELD_BY_RELATED_TOKEN);
 }
 
-fn denied_as(who: &str, world: World, named: &str, why: &str) {
+fn assert_denied_because(who: &str, world: World, named: &str, why: &str) {
     let expected = format!("{named} may not write policy ops in the system: {why}");
-    world.when(who.to_owned().leak(), widen()).then_denies(&expected);
+    world.when(who.to_owned().leak(), widen_ops_policy()).then_denies(&expected);
 }
 
 /// `creator` has created the user `name`, who may write policies and has logged in.
 fn user_created_by(creator: &str, name: &'static str, world: World) -> World {
     let world = world.when(creator, create_user(name, login_grants(&["vouching"]))).then_is_done();
-    world.when("nobody", with_password(name)).then_is_done()
+    world.when("nobody", password_login(name)).then_is_done()
 }
 
 /// `creator` has created the machine `ci`, which may write policies. It has logged in with a secret id from Dora, which is valid for
 /// `uses` logins, or for any number if that is 0.
 fn machine_created_by(creator: &str, uses: u32) -> World {
-    let name = called("ci");
+    let name = identity_name("ci");
     let grants = login_grants(&["vouching"]);
     let machine = IdentityCommand::CreateMachine { name, role_id: ROLE_ID, grants, secret_ttl_ms: 0, secret_uses: 0 };
     let world = world().when(creator, identity_request(machine)).then_is_done();
@@ -90,7 +90,7 @@ fn a_user_cannot_write_a_policy_that_a_login_of_its_creator_grants() {
         done(create_user("dora", login_grants(&["ops"]))),
         holds_token("dora", &["vouching"], 0),
     ]);
-    denied_as("zed", user_created_by("dora", "zed", world), "zed", GRANTED_BY_RELATED_LOGIN);
+    assert_denied_because("zed", user_created_by("dora", "zed", world), "zed", GRANTED_BY_RELATED_LOGIN);
 }
 
 #[test]
@@ -101,46 +101,54 @@ fn a_machine_cannot_write_a_policy_held_by_the_owner_of_its_secret_id() {
 #[test]
 fn after_a_secret_id_is_used_up_its_machine_cannot_write_a_policy_of_any_possible_issuer() {
     let world = machine_created_by("bob", 1);
-    assert_eq!(world.state.identity().secret_ids_of(&called("ci")).count(), 0, "its issuer is no longer recorded");
-    denied_as("ci", world, "machine/ci", HELD_BY_LOGIN_ADMIN);
+    assert_eq!(world.state.identity().secret_ids_of(&identity_name("ci")).count(), 0, "its issuer is no longer recorded");
+    assert_denied_because("ci", world, "machine/ci", HELD_BY_LOGIN_ADMIN);
 }
 
 #[test]
 fn a_user_created_by_a_deleted_machine_cannot_write_a_policy_of_the_machine_creator() {
     let world = user_created_by("ci", "zed", machine_created_by("dora", 0));
     denied("zed", world.clone(), "zed");
-    let world = world.when("dora", identity_request(IdentityCommand::DeleteMachine { name: called("ci") })).then_is_done();
-    denied_as("zed", world, "zed", HELD_BY_LOGIN_ADMIN);
+    let world = world.when("dora", identity_request(IdentityCommand::DeleteMachine { name: identity_name("ci") })).then_is_done();
+    assert_denied_because("zed", world, "zed", HELD_BY_LOGIN_ADMIN);
 }
 
 #[test]
 fn a_certificate_login_cannot_write_a_policy_held_by_anyone_who_controls_such_logins() {
     let names = vec![NameGlob::parse("*.ci.example.org").unwrap()];
-    let role =
-        IdentityCommand::PutCertRole { name: called("ci"), names, common_names: Vec::new(), grants: login_grants(&["vouching"]) };
+    let role = IdentityCommand::PutCertRole {
+        name: identity_name("ci"),
+        names,
+        common_names: Vec::new(),
+        grants: login_grants(&["vouching"]),
+    };
     let world = world().when("dora", identity_request(role)).then_is_done();
     let world = world.when("nobody", certificate("a.ci.example.org", "", 30_000)).then_is_done();
-    denied_as("cert", world.clone(), "cert/ci/a.ci.example.org", HELD_BY_LOGIN_ADMIN);
+    assert_denied_because("cert", world.clone(), "cert/ci/a.ci.example.org", HELD_BY_LOGIN_ADMIN);
     // It can write a policy that no manager of logins holds.
     world.and(done(put_policy("other", vec![]))).when("cert", put_policy("other", vec![])).then_versions([2]);
 }
 
 #[test]
 fn an_independently_created_administrator_can_write_the_policy() {
-    world().when("bob", widen()).then_versions([2]);
+    world().when("bob", widen_ops_policy()).then_versions([2]);
     let world = world().and(done(create_user("zed", login_grants(&["vouching"]))));
-    let world = world.when("nobody", with_password("zed")).then_is_done();
-    world.when("zed", widen()).then_versions([2]);
+    let world = world.when("nobody", password_login("zed")).then_is_done();
+    world.when("zed", widen_ops_policy()).then_versions([2]);
 }
 
 #[test]
 fn a_caller_cannot_write_a_policy_held_by_another_login_of_their_entity() {
     denied("bob", world().and(are_one(["bob", "dora"])), "bob");
     // An additional login through an issuer does not put Bob under another principal's control.
-    world().and(are_one(["bob", "jwt/idp/bob"])).when("bob", widen()).then_versions([2]);
+    world().and(are_one(["bob", "jwt/idp/bob"])).when("bob", widen_ops_policy()).then_versions([2]);
     let names = vec![NameGlob::parse("bob.example.org").unwrap()];
-    let role =
-        IdentityCommand::PutCertRole { name: called("web"), names, common_names: Vec::new(), grants: login_grants(&["ops"]) };
+    let role = IdentityCommand::PutCertRole {
+        name: identity_name("web"),
+        names,
+        common_names: Vec::new(),
+        grants: login_grants(&["ops"]),
+    };
     let world = world().and(done(identity_request(role))).and(are_one(["bob", "cert/web/bob.example.org"]));
-    denied_as("bob", world, "bob", GRANTED_BY_RELATED_LOGIN);
+    assert_denied_because("bob", world, "bob", GRANTED_BY_RELATED_LOGIN);
 }

@@ -6,121 +6,126 @@ use node_domain::operation::PEOPLE_LEVEL;
 use node_domain::token::Login;
 use node_domain::{Event, Rejection};
 
-fn cause(asked: &Asked) -> Option<LoginFailure> {
-    asked.decision.events.iter().find_map(|event| match event {
+fn login_failure(outcome: &Asked) -> Option<LoginFailure> {
+    outcome.decision.events.iter().find_map(|event| match event {
         Event::Identity(IdentityEvent::LoginFailed { cause, .. }) => Some(*cause),
         _ => None,
     })
 }
 
 #[track_caller]
-fn fails(asked: Asked, expected: LoginFailure) -> World {
-    assert_eq!(asked.rejection().to_string(), NOT_LOGGED_IN, "the message does not depend on the cause");
-    assert_eq!((cause(&asked), asked.decision.actor.as_ref()), (Some(expected), None));
-    asked.world
+fn assert_login_fails(outcome: Asked, expected: LoginFailure) -> World {
+    assert_eq!(outcome.rejection().to_string(), NOT_LOGGED_IN, "the message does not depend on the cause");
+    assert_eq!((login_failure(&outcome), outcome.decision.actor.as_ref()), (Some(expected), None));
+    outcome.world
 }
 
 fn with_second_factor() -> World {
-    given(a_user()).and(done(enrol("ana"))).and(done(confirm("ana", 0))).and(later_ms(60_000))
+    given(user_ana()).and(done(enrol("ana"))).and(done(confirm("ana", 0))).and(later_ms(60_000))
 }
 
 #[test]
 fn a_login_creates_a_token_with_the_grants_of_the_user() {
-    let asked = given(a_user()).and(added("a", 1)).when("nobody", with_password("ana"));
-    let asked = asked.then_records(["login.password - ana done", "token.create - ana done"]).by("ana");
-    let accessor = asked.world.accessor("ana");
-    assert_eq!(asked.decision.accessor, Some(accessor), "the record names the token that was created");
-    let token = asked.world.state.token_by_accessor(&accessor).unwrap().clone();
+    let outcome = given(user_ana()).and(added("a", 1)).when("nobody", password_login("ana"));
+    let outcome = outcome.then_records(["login.password - ana done", "token.create - ana done"]).by("ana");
+    let accessor = outcome.world.accessor("ana");
+    assert_eq!(outcome.decision.accessor, Some(accessor), "the record names the token that was created");
+    let token = outcome.world.state.token_by_accessor(&accessor).unwrap().clone();
     assert_eq!((token.login, token.mfa, token.terms.parent, token.terms.renewal_ms), (Login::Password, false, None, 60_000));
-    assert_eq!(token.expires, Some(asked.decision.stamp.plus_ms(60_000)));
-    assert_eq!(token.terms.expires_latest, Some(asked.decision.stamp.plus_ms(180_000)));
-    asked.when("ana", read("a")).then_reads(["a v1"]).by("ana");
+    assert_eq!(token.expires, Some(outcome.decision.stamp.plus_ms(60_000)));
+    assert_eq!(token.terms.expires_latest, Some(outcome.decision.stamp.plus_ms(180_000)));
+    outcome.when("ana", read("a")).then_reads(["a v1"]).by("ana");
 }
 
 #[test]
 fn an_unknown_user_and_a_wrong_password_get_the_same_error() {
-    let world = fails(given(a_user()).when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
-    fails(world.when("nobody", with_wrong_password("bob")), LoginFailure::Unknown);
+    let world = assert_login_fails(given(user_ana()).when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
+    assert_login_fails(world.when("nobody", with_wrong_password("bob")), LoginFailure::Unknown);
 }
 
 #[test]
 fn five_failures_lock_a_user_until_the_lockout_expires() {
-    let mut world = given(a_user());
+    let mut world = given(user_ana());
     for _ in 0..5 {
-        world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
+        world = assert_login_fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
     }
-    world = fails(world.when("nobody", with_password("ana")), LoginFailure::Locked);
-    world = fails(world.and(later_ms(limits::LOCKOUT_MS - 60_000)).when("nobody", with_password("ana")), LoginFailure::Locked);
-    world.and(later_ms(60_000)).when("nobody", with_password("ana")).by("ana");
+    world = assert_login_fails(world.when("nobody", password_login("ana")), LoginFailure::Locked);
+    world = assert_login_fails(
+        world.and(later_ms(limits::LOCKOUT_MS - 60_000)).when("nobody", password_login("ana")),
+        LoginFailure::Locked,
+    );
+    world.and(later_ms(60_000)).when("nobody", password_login("ana")).by("ana");
 }
 
 #[test]
 fn failures_far_apart_and_failures_before_a_success_do_not_lock() {
-    let mut world = given(a_user());
+    let mut world = given(user_ana());
     for _ in 0..20 {
         world = world.and(later_ms(4 * 60_000));
-        world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
+        world = assert_login_fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
     }
     world = world.and(later_ms(16 * 60_000));
     for _ in 0..4 {
-        world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
+        world = assert_login_fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
     }
-    world = world.when("nobody", with_password("ana")).then_is_done();
+    world = world.when("nobody", password_login("ana")).then_is_done();
     for _ in 0..4 {
-        world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
+        world = assert_login_fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
     }
-    world.when("nobody", with_password("ana")).by("ana");
+    world.when("nobody", password_login("ana")).by("ana");
 }
 
 #[test]
 fn a_caller_with_permission_can_unlock_a_user() {
-    let mut world = given(a_user());
+    let mut world = given(user_ana());
     for _ in 0..5 {
-        world = fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
+        world = assert_login_fails(world.when("nobody", with_wrong_password("ana")), LoginFailure::Secret);
     }
-    let unlock = || identity_request(IdentityCommand::UnlockUser { name: called("ana") });
-    let asked = world.and(granted("bob", "read", "*")).when("bob", unlock());
-    assert!(asked.rejection().is_denial());
-    asked.when("root", unlock()).then_records(["user.unlock - ana done"]).when("nobody", with_password("ana")).by("ana");
+    let unlock = || identity_request(IdentityCommand::UnlockUser { name: identity_name("ana") });
+    let outcome = world.and(granted("bob", "read", "*")).when("bob", unlock());
+    assert!(outcome.rejection().is_denial());
+    outcome.when("root", unlock()).then_records(["user.unlock - ana done"]).when("nobody", password_login("ana")).by("ana");
 }
 
 #[test]
 fn a_disabled_or_deleted_user_has_no_tokens_and_gets_none() {
-    for command in [IdentityCommand::DisableUser { name: called("ana") }, IdentityCommand::DeleteUser { name: called("ana") }] {
-        let world = given(a_user()).when("nobody", with_password("ana")).then_is_done();
+    for command in
+        [IdentityCommand::DisableUser { name: identity_name("ana") }, IdentityCommand::DeleteUser { name: identity_name("ana") }]
+    {
+        let world = given(user_ana()).when("nobody", password_login("ana")).then_is_done();
         let world = world.when("root", identity_request(command.clone())).then_is_done();
         let world = world.when("ana", lookup_self()).then_is_not_authenticated().world;
         let expected =
             if matches!(command, IdentityCommand::DeleteUser { .. }) { LoginFailure::Unknown } else { LoginFailure::Disabled };
-        fails(world.when("nobody", with_password("ana")), expected);
+        assert_login_fails(world.when("nobody", password_login("ana")), expected);
     }
 }
 
 #[test]
 fn a_second_factor_is_enabled_once_its_first_code_is_confirmed() {
-    let world = given(a_user()).and(done(enrol("ana")));
-    let world = world.when("nobody", with_password("ana")).then_is_done();
-    let asked = world.when("root", confirm("ana", 2)).then_refuses("the code is wrong or has expired: try the next one");
-    let world = asked.when("root", confirm("ana", 0)).then_records(["user.totp-confirm - ana done"]).then_is_done();
-    let world = fails(world.when("nobody", with_password("ana")), LoginFailure::NoCode);
-    let world = world.and(later_ms(60_000)).when("nobody", with_code("ana", 0)).then_is_done();
+    let world = given(user_ana()).and(done(enrol("ana")));
+    let world = world.when("nobody", password_login("ana")).then_is_done();
+    let outcome = world.when("root", confirm("ana", 2)).then_refuses("the code is wrong or has expired: try the next one");
+    let world = outcome.when("root", confirm("ana", 0)).then_records(["user.totp-confirm - ana done"]).then_is_done();
+    let world = assert_login_fails(world.when("nobody", password_login("ana")), LoginFailure::NoCode);
+    let world = world.and(later_ms(60_000)).when("nobody", totp_login("ana", 0)).then_is_done();
     assert!(world.state.token_by_accessor(&world.accessor("ana")).unwrap().mfa);
 }
 
 #[test]
 fn a_used_or_older_totp_code_is_refused() {
-    let world = with_second_factor().when("nobody", with_code("ana", 0)).then_is_done();
-    let world = fails(world.when("nobody", with_code("ana", 0)), LoginFailure::Code);
-    fails(world.when("nobody", with_code("ana", -1)), LoginFailure::Code);
+    let world = with_second_factor().when("nobody", totp_login("ana", 0)).then_is_done();
+    let world = assert_login_fails(world.when("nobody", totp_login("ana", 0)), LoginFailure::Code);
+    assert_login_fails(world.when("nobody", totp_login("ana", -1)), LoginFailure::Code);
 }
 
 #[test]
 fn a_totp_code_may_be_one_step_off_the_leaders_clock() {
     for offset in [-1, 0, 1] {
-        with_second_factor().when("nobody", with_code("ana", offset)).by("ana");
+        with_second_factor().when("nobody", totp_login("ana", offset)).by("ana");
     }
     for offset in [-2, 2, 120] {
-        fails(with_second_factor().when("nobody", with_code("ana", offset)), LoginFailure::Code);
+        assert_login_fails(with_second_factor().when("nobody", totp_login("ana", offset)), LoginFailure::Code);
     }
 }
 
@@ -128,31 +133,37 @@ fn a_totp_code_may_be_one_step_off_the_leaders_clock() {
 fn a_recovery_code_logs_in_once() {
     let recovery = |code: u8| logs_in("ana", true, move |_| SecondFactor::Recovery([code; 32]));
     let world = with_second_factor().when("nobody", recovery(3)).then_is_done();
-    let world = fails(world.when("nobody", recovery(3)), LoginFailure::Code);
-    let world = fails(world.when("nobody", recovery(99)), LoginFailure::Code);
+    let world = assert_login_fails(world.when("nobody", recovery(3)), LoginFailure::Code);
+    let world = assert_login_fails(world.when("nobody", recovery(99)), LoginFailure::Code);
     world.when("nobody", recovery(4)).by("ana");
 }
 
 #[test]
 fn a_user_who_requires_a_second_factor_cannot_log_in_without_one() {
-    let spec = UserSpec { name: called("bob"), password: hashed(1), grants: login_grants(&["readers"]), requires_totp: true };
-    let world = given(a_user()).and(done(identity_request(IdentityCommand::CreateUser(spec))));
-    let world = fails(world.when("nobody", with_password("bob")), LoginFailure::NoCode);
+    let spec = UserSpec {
+        name: identity_name("bob"),
+        password: password_hash(1),
+        grants: login_grants(&["readers"]),
+        requires_totp: true,
+    };
+    let world = given(user_ana()).and(done(identity_request(IdentityCommand::CreateUser(spec))));
+    let world = assert_login_fails(world.when("nobody", password_login("bob")), LoginFailure::NoCode);
     let world = world.and(done(enrol("bob"))).and(done(confirm("bob", 0))).and(later_ms(60_000));
-    world.when("nobody", with_code("bob", 0)).by("bob");
+    world.when("nobody", totp_login("bob", 0)).by("bob");
 }
 
 fn require_totp(required: bool) -> Request {
-    identity_request(IdentityCommand::RequireTotp { name: called("ana"), required })
+    identity_request(IdentityCommand::RequireTotp { name: identity_name("ana"), required })
 }
 
 #[test]
 fn a_user_of_whom_a_second_factor_is_required_later_can_enrol_in_their_session_but_not_log_in_before() {
-    let world = given(a_user()).and(members::at_feature_level(PEOPLE_LEVEL)).when("nobody", with_password("ana")).then_is_done();
+    let world =
+        given(user_ana()).and(members::at_feature_level(PEOPLE_LEVEL)).when("nobody", password_login("ana")).then_is_done();
     let world = world.when("root", require_totp(true)).then_records(["user.require-totp - ana done"]).then_is_done();
-    fails(world.clone().when("nobody", with_password("ana")), LoginFailure::NoCode);
+    assert_login_fails(world.clone().when("nobody", password_login("ana")), LoginFailure::NoCode);
     let world = world.when("ana", enrol("ana")).when("ana", confirm("ana", 0)).then_is_done().and(later_ms(60_000));
-    world.when("nobody", with_code("ana", 0)).by("ana");
+    world.when("nobody", totp_login("ana", 0)).by("ana");
 }
 
 #[test]
@@ -166,69 +177,70 @@ fn a_password_alone_cannot_enrol_the_second_factor_that_a_policy_requires() {
             put_role("on-call", &["strict"]),
             create_user("ana", grants),
         ]);
-        let asked = world.when("nobody", with_password("ana")).when("ana", enrol("ana"));
-        let world = asked.then_fails_with("the policy strict requires a second factor").and(done(require_totp(true)));
+        let outcome = world.when("nobody", password_login("ana")).when("ana", enrol("ana"));
+        let world = outcome.then_fails_with("the policy strict requires a second factor").and(done(require_totp(true)));
         world.when("ana", enrol("ana")).when("ana", confirm("ana", 0)).then_is_done();
     }
 }
 
 #[test]
 fn lifting_the_requirement_needs_the_users_policies_and_is_a_reset() {
-    let world = given(a_user()).and(members::at_feature_level(PEOPLE_LEVEL)).and(granted("eve", "identities", "*"));
+    let world = given(user_ana()).and(members::at_feature_level(PEOPLE_LEVEL)).and(granted("eve", "identities", "*"));
     let world = world.when("eve", require_totp(true)).then_is_done();
     assert!(world.state.areas().credentials.history(&principal("ana")).is_none());
-    let asked = world.when("eve", require_totp(false));
-    assert!(asked.rejection().is_denial());
-    let world = asked.when("root", require_totp(false)).then_is_done();
+    let outcome = world.when("eve", require_totp(false));
+    assert!(outcome.rejection().is_denial());
+    let world = outcome.when("root", require_totp(false)).then_is_done();
     assert_eq!(
         world.state.areas().credentials.history(&principal("ana")).unwrap().reset_by,
         [principal("root"), principal("holdfast")]
     );
-    world.when("nobody", with_password("ana")).by("ana");
+    world.when("nobody", password_login("ana")).by("ana");
 }
 
 #[test]
 fn users_cannot_lift_their_own_requirement() {
-    let world = given(a_user()).and(members::at_feature_level(PEOPLE_LEVEL)).when("nobody", with_password("ana")).then_is_done();
+    let world =
+        given(user_ana()).and(members::at_feature_level(PEOPLE_LEVEL)).when("nobody", password_login("ana")).then_is_done();
     assert!(world.and(done(require_totp(true))).when("ana", require_totp(false)).rejection().is_denial());
 }
 
 #[test]
 fn the_requirement_cannot_be_changed_until_all_nodes_are_upgraded() {
-    let world = given(a_user()).and(members::at_feature_level(PEOPLE_LEVEL - 1));
+    let world = given(user_ana()).and(members::at_feature_level(PEOPLE_LEVEL - 1));
     world.when("root", require_totp(true)).then_fails_with("let every node run this release first");
 }
 
 #[test]
 fn a_password_verified_against_a_stale_credential_is_a_conflict_and_not_a_failed_login() {
     let stale: Request = Box::new(|_| {
-        let user = called("ana");
+        let user = identity_name("ana");
         let factor = SecondFactor::None;
         let login = PasswordLogin { user, credential: 0, password_fits: false, factor, token: [8; 32] };
         Command::Login(Box::new(LoginCommand::Password(login)))
     });
-    let asked = given(a_user()).when("nobody", stale);
-    assert!(matches!(asked.rejection(), Rejection::Conflict { .. }));
-    assert_eq!(asked.decision.events.len(), 1);
+    let outcome = given(user_ana()).when("nobody", stale);
+    assert!(matches!(outcome.rejection(), Rejection::Conflict { .. }));
+    assert_eq!(outcome.decision.events.len(), 1);
 }
 
 #[test]
 fn users_change_their_own_password_by_proving_the_current_one() {
     let change = |proven: bool| -> Request {
         Box::new(move |world| {
-            let credential = world.state.identity().user(&called("ana")).unwrap().credential;
+            let credential = world.state.identity().user(&identity_name("ana")).unwrap().credential;
             let proven = proven.then_some(credential);
-            let change = PasswordChange { name: called("ana"), password: hashed(2), proven };
+            let change = PasswordChange { name: identity_name("ana"), password: password_hash(2), proven };
             Command::Identity(Box::new(IdentityCommand::SetPassword(change)))
         })
     };
-    let world = given(a_user()).and(granted("bob", "read", "*")).when("nobody", with_password("ana")).then_is_done();
-    let asked = world.when("bob", change(true));
-    assert!(asked.rejection().is_denial(), "another user cannot change the password");
-    let asked = asked.when("ana", change(false));
-    assert!(asked.rejection().is_denial(), "the current password is required");
-    let world = asked.when("ana", change(true)).then_records(["user.password - ana done"]).then_is_done();
-    assert_eq!(world.state.identity().user(&called("ana")).unwrap().password, Some(hashed(2)));
+    let world = given(user_ana()).and(granted("bob", "read", "*")).when("nobody", password_login("ana")).then_is_done();
+    let outcome = world.when("bob", change(true));
+    assert!(outcome.rejection().is_denial(), "another user cannot change the password");
+    let outcome = outcome.when("ana", change(false));
+    assert!(outcome.rejection().is_denial(), "the current password is required");
+    let world = outcome.when("ana", change(true)).then_records(["user.password - ana done"]).then_is_done();
+    assert_eq!(world.state.identity().user(&identity_name("ana")).unwrap().password, Some(password_hash(2)));
     let world = world.when("ana", lookup_self()).then_is_not_authenticated().world;
     world.when("root", change(false)).then_is_done();
 }
@@ -248,49 +260,49 @@ fn a_caller_cannot_create_a_user_with_policies_they_do_not_hold() {
 
 #[test]
 fn journal_records_contain_no_password_hash_or_totp_secret() {
-    let asked = given([]).when("root", create_user("ana", login_grants(&["root"])));
-    let Event::Identity(event) = &asked.decision.events[0] else { panic!("{:?}", asked.decision.events) };
+    let outcome = given([]).when("root", create_user("ana", login_grants(&["root"])));
+    let Event::Identity(event) = &outcome.decision.events[0] else { panic!("{:?}", outcome.decision.events) };
     let Some(IdentityEvent::UserCreated { user }) = event.without_payload() else { panic!("it has no payload") };
     assert_eq!(user.password, None);
     // The TOTP secret is marked as ciphertext, and the invariants check that no journal record contains ciphertext.
-    asked.when("root", enrol("ana")).then_is_done();
+    outcome.when("root", enrol("ana")).then_is_done();
 }
 
 fn set_grants(name: &str, grants: Grants) -> Request {
-    identity_request(IdentityCommand::SetUserGrants { name: called(name), grants })
+    identity_request(IdentityCommand::SetUserGrants { name: identity_name(name), grants })
 }
 
 #[test]
 fn changing_grants_revokes_existing_tokens_and_applies_at_the_next_login() {
-    let world = given(a_user()).and(done(put_policy("writers", vec![rule("read create", "*")])));
-    let world = world.when("nobody", with_password("ana")).then_is_done();
-    let asked = world.when("root", set_grants("ana", login_grants(&["writers"]))).then_records(["user.grant - ana done"]);
-    let Event::Identity(IdentityEvent::UserGrantsSet { before, after, .. }) = &asked.decision.events[0] else {
-        panic!("{:?}", asked.decision.events)
+    let world = given(user_ana()).and(done(put_policy("writers", vec![rule("read create", "*")])));
+    let world = world.when("nobody", password_login("ana")).then_is_done();
+    let outcome = world.when("root", set_grants("ana", login_grants(&["writers"]))).then_records(["user.grant - ana done"]);
+    let Event::Identity(IdentityEvent::UserGrantsSet { before, after, .. }) = &outcome.decision.events[0] else {
+        panic!("{:?}", outcome.decision.events)
     };
     assert_eq!((&**before, &**after), (&login_grants(&["readers"]), &login_grants(&["writers"])), "the journal has both");
-    let world = asked.when("ana", lookup_self()).then_is_not_authenticated().world;
-    let world = world.when("nobody", with_password("ana")).then_is_done();
+    let world = outcome.when("ana", lookup_self()).then_is_not_authenticated().world;
+    let world = world.when("nobody", password_login("ana")).then_is_done();
     world.when("ana", put("x")).then_writes(1);
 }
 
-fn a_machine() -> [Fact; 3] {
+fn machine_setup() -> [Fact; 3] {
     let grants = login_grants(&["readers"]);
     let machine =
-        IdentityCommand::CreateMachine { name: called("ci"), role_id: [5; 16], grants, secret_ttl_ms: 0, secret_uses: 0 };
-    let issue = IdentityCommand::IssueSecretId { machine: called("ci"), hash: [6; 32], ttl_ms: 0, uses: 0 };
+        IdentityCommand::CreateMachine { name: identity_name("ci"), role_id: [5; 16], grants, secret_ttl_ms: 0, secret_uses: 0 };
+    let issue = IdentityCommand::IssueSecretId { machine: identity_name("ci"), hash: [6; 32], ttl_ms: 0, uses: 0 };
     [done(put_policy("none", vec![])), done(identity_request(machine)), done(identity_request(issue))]
 }
 
 fn set_machine(policies: &[&str]) -> Request {
-    identity_request(IdentityCommand::SetMachineGrants { name: called("ci"), grants: login_grants(policies) })
+    identity_request(IdentityCommand::SetMachineGrants { name: identity_name("ci"), grants: login_grants(policies) })
 }
 
 #[test]
 fn a_caller_cannot_grant_a_user_or_machine_policies_they_do_not_hold() {
     let expected = "eve may not grant policy readers in the system: only the holder of a policy may grant it";
-    let world = given(a_user()).and(granted("eve", "identities", "*"));
-    let world = a_machine().into_iter().fold(world, World::and);
+    let world = given(user_ana()).and(granted("eve", "identities", "*"));
+    let world = machine_setup().into_iter().fold(world, World::and);
     world
         .when("eve", set_grants("ana", login_grants(&["readers", "of-eve"])))
         .then_is_done()
@@ -319,7 +331,7 @@ fn a_machine_can_log_in_with_its_existing_secret_id_after_its_grants_change() {
             Command::Login(Box::new(LoginCommand::Machine(MachineLogin { role_id: [5; 16], secret: [6; 32], token })))
         })
     }
-    let world = a_machine().into_iter().fold(given(a_user()), World::and).and(added("x", 1));
+    let world = machine_setup().into_iter().fold(given(user_ana()), World::and).and(added("x", 1));
     let world = world.when("nobody", log_in()).then_is_done();
     let world = world.when("ci", read("x")).then_is_done();
     let world = world.when("root", set_machine(&["none"])).then_is_done();

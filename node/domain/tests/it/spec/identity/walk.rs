@@ -50,19 +50,19 @@ struct Model {
 }
 
 impl Model {
-    fn is_valid(&self, at: usize, now: u64) -> bool {
-        let token = &self.tokens[at];
+    fn is_valid(&self, index: usize, now: u64) -> bool {
+        let token = &self.tokens[index];
         let own = !token.is_revoked && token.end.is_none_or(|end| now < end) && token.uses != Some(0);
         own && token.parent.is_none_or(|parent| self.is_valid(parent, now))
     }
 
     fn valid_token_of(&self, owner: usize, now: u64) -> Option<usize> {
-        self.token_by_owner.get(&owner).copied().filter(|at| self.is_valid(*at, now))
+        self.token_by_owner.get(&owner).copied().filter(|index| self.is_valid(*index, now))
     }
 
     /// Consumes one use.
-    fn consume_use(&mut self, at: usize) {
-        if let Some(uses) = &mut self.tokens[at].uses {
+    fn consume_use(&mut self, index: usize) {
+        if let Some(uses) = &mut self.tokens[index].uses {
             *uses -= 1;
         }
     }
@@ -96,21 +96,21 @@ impl Walk {
         let world = match step.clone() {
             Step::Wait { seconds } => world.and(later_ms(seconds * 1000)),
             Step::LogIn { is_correct } => {
-                let asked = world.when("nobody", logs_in("ana", is_correct, |_| SecondFactor::None));
+                let outcome = world.when("nobody", logs_in("ana", is_correct, |_| SecondFactor::None));
                 // A failure has the timestamp of its own record, which is the second one in its decision.
-                let now = asked.decision.stamp.0;
-                let at = if is_correct { now } else { now + 1 };
+                let now = outcome.decision.stamp.0;
+                let index = if is_correct { now } else { now + 1 };
                 let locked = now < model.locked_until;
-                assert_eq!(asked.answer.is_ok(), model.log_in(is_correct, if locked { now } else { at }), "a login");
-                asked.world
+                assert_eq!(outcome.answer.is_ok(), model.log_in(is_correct, if locked { now } else { index }), "a login");
+                outcome.world
             }
             Step::Use { owner } => Self::ask(world, &mut model, owner, lookup_self()),
             Step::Renew { owner } => Self::renew(world, &mut model, owner),
             Step::Revoke { owner } => {
-                let Some(at) = model.token_by_owner.get(&owner).copied() else { return Walk { world, model } };
-                let asked = world.when("root", revoke(NAMES[owner]));
-                model.tokens[at].is_revoked |= asked.answer.is_ok();
-                asked.world
+                let Some(index) = model.token_by_owner.get(&owner).copied() else { return Walk { world, model } };
+                let outcome = world.when("root", revoke(NAMES[owner]));
+                model.tokens[index].is_revoked |= outcome.answer.is_ok();
+                outcome.world
             }
             Step::Create { creator, owner, ttl_s, uses, renewal_s } => {
                 Self::create(world, &mut model, creator, owner, (ttl_s, uses, renewal_s))
@@ -120,30 +120,30 @@ impl Walk {
     }
 
     fn ask(world: World, model: &mut Model, owner: usize, request: Request) -> World {
-        let asked = world.when(NAMES[owner], request);
-        let valid_token = model.valid_token_of(owner, asked.decision.stamp.0);
-        assert_eq!(asked.decision.actor.is_some(), valid_token.is_some(), "{} at {:?}", NAMES[owner], asked.decision.stamp);
+        let outcome = world.when(NAMES[owner], request);
+        let valid_token = model.valid_token_of(owner, outcome.decision.stamp.0);
+        assert_eq!(outcome.decision.actor.is_some(), valid_token.is_some(), "{} at {:?}", NAMES[owner], outcome.decision.stamp);
         if let Some(at) = valid_token {
             model.consume_use(at);
         }
-        asked.world
+        outcome.world
     }
 
     fn renew(world: World, model: &mut Model, owner: usize) -> World {
-        let asked = world.when(NAMES[owner], identity_request(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 }));
-        let now = asked.decision.stamp.0;
-        let Some(at) = model.valid_token_of(owner, now) else {
-            assert!(asked.answer.is_err());
-            return asked.world;
+        let outcome = world.when(NAMES[owner], identity_request(IdentityCommand::RenewToken { accessor: None, increment_ms: 0 }));
+        let now = outcome.decision.stamp.0;
+        let Some(index) = model.valid_token_of(owner, now) else {
+            assert!(outcome.answer.is_err());
+            return outcome.world;
         };
-        let token = model.tokens[at].clone();
-        assert_eq!(asked.answer.is_ok(), token.renewal > 0, "a renewal");
+        let token = model.tokens[index].clone();
+        assert_eq!(outcome.answer.is_ok(), token.renewal > 0, "a renewal");
         if token.renewal > 0 {
             let parents = token.parent.and_then(|parent| model.tokens[parent].end);
-            model.tokens[at].end = [Some(now + token.renewal), parents].into_iter().flatten().min().max(token.end);
+            model.tokens[index].end = [Some(now + token.renewal), parents].into_iter().flatten().min().max(token.end);
         }
-        model.consume_use(at);
-        asked.world
+        model.consume_use(index);
+        outcome.world
     }
 
     fn create(mut world: World, model: &mut Model, creator: usize, owner: usize, terms: (u64, u32, u64)) -> World {
@@ -152,25 +152,26 @@ impl Walk {
         let plain = TokenSpec::plain(hash, principal(NAMES[owner]), vec![policy("root")], ttl_s * 1000);
         let spec = TokenSpec { uses_max: uses, renewal_ms: renewal_s * 1000, ..plain };
         let who = NAMES.get(creator).copied().unwrap_or("root");
-        let asked = world.when(who, Box::new(move |_| Command::CreateToken(Box::new(spec))));
-        let now = asked.decision.stamp.0;
+        let outcome = world.when(who, Box::new(move |_| Command::CreateToken(Box::new(spec))));
+        let now = outcome.decision.stamp.0;
         let parent = model.valid_token_of(creator, now);
         let is_root = creator == NAMES.len();
-        let depth = std::iter::successors(parent, |at| model.tokens[*at].parent).count() + 1;
-        let is_allowed = is_root || parent.is_some_and(|at| model.tokens[at].uses.is_none() && depth < limits::TOKEN_DEPTH_MAX);
-        assert_eq!(asked.answer.is_ok(), is_allowed, "{who} creates a token: {:?}", asked.answer);
-        let mut world = asked.world;
+        let depth = std::iter::successors(parent, |index| model.tokens[*index].parent).count() + 1;
+        let is_allowed =
+            is_root || parent.is_some_and(|index| model.tokens[index].uses.is_none() && depth < limits::TOKEN_DEPTH_MAX);
+        assert_eq!(outcome.answer.is_ok(), is_allowed, "{who} creates a token: {:?}", outcome.answer);
+        let mut world = outcome.world;
         if is_allowed {
             let seconds = if ttl_s > 0 { ttl_s } else { renewal_s };
             let asked_end = (seconds > 0).then(|| now + seconds * 1_000_000);
-            let parents = parent.and_then(|at| model.tokens[at].end);
+            let parents = parent.and_then(|index| model.tokens[index].end);
             let end = [asked_end, parents].into_iter().flatten().min();
             let uses = (uses > 0).then_some(uses);
             model.tokens.push(ModelToken { parent, end, uses, renewal: renewal_s * 1_000_000, is_revoked: false });
             model.token_by_owner.insert(owner, model.tokens.len() - 1);
             world.use_token(NAMES[owner], hash);
-        } else if let Some(at) = parent {
-            model.consume_use(at);
+        } else if let Some(index) = parent {
+            model.consume_use(index);
         }
         world
     }
@@ -181,10 +182,10 @@ proptest! {
 
     #[test]
     fn token_validity_and_lockouts_match_the_reference_model(steps in prop::collection::vec(step(), 1..80)) {
-        let walk = Walk { world: given(a_user()), model: Model::default() };
+        let walk = Walk { world: given(user_ana()), model: Model::default() };
         let Walk { world, model } = steps.iter().fold(walk, Walk::step);
         let now = world.now.0 + 1000;
-        let valid_count = (0..model.tokens.len()).filter(|at| model.is_valid(*at, now)).count();
+        let valid_count = (0..model.tokens.len()).filter(|index| model.is_valid(*index, now)).count();
         let seen = world.state.tokens().filter(|token| token.is_valid_at(Stamp(now)) && NAMES.contains(&token.principal.as_str()));
         prop_assert_eq!(seen.count(), valid_count);
     }
@@ -194,6 +195,6 @@ proptest! {
 fn the_model_locks_and_unlocks_a_user() {
     let mut model = Model::default();
     assert!((0..5).all(|at| !model.log_in(false, at)) && !model.log_in(true, 10) && model.log_in(true, 15 * 60 * 1_000_000 + 4));
-    let event = Event::Identity(node_domain::identity::IdentityEvent::UserDisabled { name: called("ana") });
+    let event = Event::Identity(node_domain::identity::IdentityEvent::UserDisabled { name: identity_name("ana") });
     assert!(event.is_change());
 }

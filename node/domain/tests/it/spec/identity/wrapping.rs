@@ -21,34 +21,35 @@ fn lookup(hash: TokenHash) -> Request {
     Box::new(move |_| Command::Login(Box::new(LoginCommand::LookupWrapped { hash })))
 }
 
-fn payload(asked: &Asked) -> Vec<u8> {
-    let Ok(CommandReply::Identity(answer)) = &asked.answer else { panic!("{:?}", asked.answer) };
+fn payload(outcome: &Asked) -> Vec<u8> {
+    let Ok(CommandReply::Identity(answer)) = &outcome.answer else { panic!("{:?}", outcome.answer) };
     let IdentityReply::Unwrapped(wrapped) = &**answer;
     wrapped.payload.to_vec()
 }
 
 #[test]
 fn a_second_unwrap_fails_and_raises_an_interception_alert() {
-    let asked = given([done(wrap([1; 32], 60_000))]).when("nobody", lookup([1; 32]));
-    assert!(payload(&asked).is_empty(), "a lookup does not return the payload");
-    let asked = asked.then_records(["wrap.lookup - token of ana done"]).when("nobody", unwrap([1; 32]));
-    assert_eq!(payload(&asked), b"<<ciphertext>> of a token");
-    let at = asked.decision.stamp;
-    let asked = asked.then_records(["wrap.unwrap - token of ana done"]).when("nobody", unwrap([1; 32]));
-    assert_eq!(asked.rejection(), Rejection::UnwrappedBefore { at_ms: at.as_ms() });
+    let outcome = given([done(wrap([1; 32], 60_000))]).when("nobody", lookup([1; 32]));
+    assert!(payload(&outcome).is_empty(), "a lookup does not return the payload");
+    let outcome = outcome.then_records(["wrap.lookup - token of ana done"]).when("nobody", unwrap([1; 32]));
+    assert_eq!(payload(&outcome), b"<<ciphertext>> of a token");
+    let stamp = outcome.decision.stamp;
+    let outcome = outcome.then_records(["wrap.unwrap - token of ana done"]).when("nobody", unwrap([1; 32]));
+    assert_eq!(outcome.rejection(), Rejection::UnwrappedBefore { at_ms: stamp.as_ms() });
     let raised = "alert.raise - wrapped by root done".to_owned();
-    let asked = asked.then_records(["wrap.unwrap - - denied", &raised]);
-    assert_eq!(asked.world.state.identity().counts()[3..5], [1, 0], "the token is remembered, but its payload is deleted");
+    let outcome = outcome.then_records(["wrap.unwrap - - denied", &raised]);
+    assert_eq!(outcome.world.state.identity().counts()[3..5], [1, 0], "the token is remembered, but its payload is deleted");
 }
 
 #[test]
 fn an_expired_wrapping_token_is_refused_and_removed_by_the_next_wrap() {
     let world = given([done(wrap([1; 32], 60_000)), later_ms(60_000)]);
-    let asked = world.when("nobody", unwrap([1; 32]));
-    assert!(matches!(asked.rejection(), Rejection::NotLoggedIn(_)));
-    let asked =
-        asked.when("root", wrap([2; 32], 60_000)).then_records(["wrap.end - token of ana done", "wrap.wrap - token of ana done"]);
-    assert_eq!(asked.world.state.identity().counts()[3], 1);
+    let outcome = world.when("nobody", unwrap([1; 32]));
+    assert!(matches!(outcome.rejection(), Rejection::NotLoggedIn(_)));
+    let outcome = outcome
+        .when("root", wrap([2; 32], 60_000))
+        .then_records(["wrap.end - token of ana done", "wrap.wrap - token of ana done"]);
+    assert_eq!(outcome.world.state.identity().counts()[3], 1);
 }
 
 #[test]
@@ -85,7 +86,7 @@ fn a_value_cannot_be_unwrapped_while_its_environment_is_sealed() {
         Box::new(move |_| Command::Keys(Box::new(command(environment("production")))))
     };
     let sealed = "environment production is sealed: run holdfast env unseal production";
-    let asked = given([added("db/password", 1), done(wrap_value([1; 32]))])
+    let outcome = given([added("db/password", 1), done(wrap_value([1; 32]))])
         .and(done(keys(|environment| KeysCommand::SealEnvironment { environment })))
         .when("nobody", lookup([1; 32]))
         .then_refuses(sealed)
@@ -93,7 +94,7 @@ fn a_value_cannot_be_unwrapped_while_its_environment_is_sealed() {
         .then_refuses(sealed)
         .and(done(keys(|environment| KeysCommand::UnsealEnvironment { environment })))
         .when("nobody", unwrap([1; 32]));
-    assert_eq!(payload(&asked), b"<<ciphertext>> of a value");
+    assert_eq!(payload(&outcome), b"<<ciphertext>> of a value");
 }
 
 /// Covers data that comes from an environment but is not a secret: keys, database credentials and decrypted plaintext.
@@ -108,10 +109,10 @@ fn other_data_cannot_be_unwrapped_while_its_environment_is_sealed() {
     let keys = |command| -> Request { Box::new(move |_| Command::Keys(Box::new(command))) };
     let environment = environment("production");
     let world = given([done(wrap([1; 32])), done(keys(KeysCommand::SealEnvironment { environment: environment.clone() }))]);
-    let asked = world.when("nobody", unwrap([1; 32]));
-    let asked = asked.then_refuses("environment production is sealed: run holdfast env unseal production");
-    let asked = asked.and(done(keys(KeysCommand::UnsealEnvironment { environment }))).when("nobody", unwrap([1; 32]));
-    assert_eq!(payload(&asked), b"<<ciphertext>> of a key", "the payload was kept");
+    let outcome = world.when("nobody", unwrap([1; 32]));
+    let outcome = outcome.then_refuses("environment production is sealed: run holdfast env unseal production");
+    let outcome = outcome.and(done(keys(KeysCommand::UnsealEnvironment { environment }))).when("nobody", unwrap([1; 32]));
+    assert_eq!(payload(&outcome), b"<<ciphertext>> of a key", "the payload was kept");
 }
 
 #[test]

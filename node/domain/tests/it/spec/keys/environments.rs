@@ -12,7 +12,7 @@ fn in_a_sealed_environment_nothing_is_read_written_or_listed_not_even_by_root() 
         .when("root", seal(HOME))
         .then_records(["environment.seal production - done", "alert.raise - production sealed done"])
         .then_is_done();
-    let asked = world
+    let outcome = world
         .when("root", read("a"))
         .then_refuses(SEALED_ERROR)
         .then_records(["secret.read production a refused"])
@@ -46,13 +46,13 @@ fn in_a_sealed_environment_nothing_is_read_written_or_listed_not_even_by_root() 
         .then_refuses(SEALED_ERROR)
         .when("holdfast", rewrap(1, &[("a", 1)]))
         .then_refuses(SEALED_ERROR);
-    asked.when("root", put_in(STAGING, "a")).then_writes(1);
+    outcome.when("root", put_in(STAGING, "a")).then_writes(1);
 }
 
 #[test]
 fn a_batch_read_is_refused_per_item() {
-    let asked = given([added("a", 1)]).when("root", seal(HOME)).when("root", read_many(vec![("a", None)]));
-    asked.then_reads([SEALED_ERROR]);
+    let outcome = given([added("a", 1)]).when("root", seal(HOME)).when("root", read_many(vec![("a", None)]));
+    outcome.then_reads([SEALED_ERROR]);
 }
 
 #[test]

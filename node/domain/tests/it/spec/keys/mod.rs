@@ -43,7 +43,7 @@ pub(super) fn unseal(name: &str) -> Request {
 }
 
 /// The same value, encrypted with version `key` of its environment's key.
-fn under(sealed: &Sealed, key: u32) -> Sealed {
+fn with_key_version(sealed: &Sealed, key: u32) -> Sealed {
     let old = sealed.payload.as_ref().unwrap();
     let payload = Payload { wrapped_key: wrapped(&format!("a data key under v{key}")), ciphertext: old.ciphertext.clone() };
     Sealed::new(key, sealed.seal.value_id, sealed.seal.size_bytes, sealed.seal.structured, payload)
@@ -53,12 +53,12 @@ fn under(sealed: &Sealed, key: u32) -> Sealed {
 pub(super) fn rewrap(key: u32, items: &[(&'static str, u64)]) -> Request {
     let items = items.to_vec();
     Box::new(move |world| {
-        let rewrapped = items.iter().map(|(at, version)| {
-            let sealed = world.fetch(HOME, at, Some(*version));
-            let secret = world.secret_in(HOME, at).map_or(node_domain::ids::SecretId(999), |secret| secret.id);
-            let sealed = under(&sealed, key);
+        let rewrapped = items.iter().map(|(secret_path, version)| {
+            let sealed = world.fetch(HOME, secret_path, Some(*version));
+            let secret = world.secret_in(HOME, secret_path).map_or(node_domain::ids::SecretId(999), |secret| secret.id);
+            let sealed = with_key_version(&sealed, key);
             world.register_rewrapped(&sealed);
-            Rewrap { path: path(at), secret, version: *version, sealed }
+            Rewrap { path: path(secret_path), secret, version: *version, sealed }
         });
         let rewrap = KeysSystemCommand::Rewrap { environment: environment(HOME), items: rewrapped.collect() };
         Command::System(Box::new(SystemCommand::Keys(rewrap)))
@@ -66,8 +66,8 @@ pub(super) fn rewrap(key: u32, items: &[(&'static str, u64)]) -> Request {
 }
 
 /// Writes a value that the API layer has encrypted with this key version.
-fn put_under(at: &'static str, key: u32) -> Request {
-    put_sealed(at, move |world| under(&world.seal("x"), key))
+fn put_with_key_version(secret_path: &'static str, key: u32) -> Request {
+    put_sealed(secret_path, move |world| with_key_version(&world.seal("x"), key))
 }
 
 fn retire(version: u32) -> Request {

@@ -7,7 +7,7 @@ use node_domain::keys::{KeysCommand, KeysSystemCommand, SealMetadata, WrappedKey
 use node_domain::operation::Operation;
 
 /// All keys in the state, as the leader would rewrap them.
-fn all_wrapped(world: &World, name: &str) -> WrappedKeys {
+fn rewrapped_keys(world: &World, name: &str) -> WrappedKeys {
     let state = &world.state;
     let environments = state.environments().map(|environment| {
         let keys = environment.metadata.keys.iter().map(|(version, _)| (*version, wrapped(name)));
@@ -24,7 +24,7 @@ fn warns_of_outdated_backup(world: &World) -> bool {
 
 fn rotate_root(version: u32, change: impl FnOnce(&mut WrappedKeys) + 'static) -> Request {
     Box::new(move |world| {
-        let mut wrapped = all_wrapped(world, &format!("by root v{version}"));
+        let mut wrapped = rewrapped_keys(world, &format!("by root v{version}"));
         change(&mut wrapped);
         system_command(KeysSystemCommand::RotateRoot { version, wrapped })(world)
     })
@@ -32,17 +32,17 @@ fn rotate_root(version: u32, change: impl FnOnce(&mut WrappedKeys) + 'static) ->
 
 #[test]
 fn a_new_root_key_wraps_every_key_of_the_state() {
-    let asked = given([added("a", 1)])
+    let outcome = given([added("a", 1)])
         .when("root", rotate(HOME, 2))
         .when("root", ask(KeysCommand::RotateSystem { version: 1, wrapped_key: wrapped("system") }))
         .when("root", seal(STAGING))
         .when("holdfast", rotate_root(2, |_| {}))
         .then_records(["key.rotate-root - - v2 done", "alert.raise - the root key v2 done"])
         .by("holdfast");
-    assert!(warns_of_outdated_backup(&asked.world));
-    let state = &asked.world.state;
+    assert!(warns_of_outdated_backup(&outcome.world));
+    let state = &outcome.world.state;
     assert_eq!(state.keys().root(), 2);
-    assert_eq!(all_wrapped(&asked.world, "by root v2"), {
+    assert_eq!(rewrapped_keys(&outcome.world, "by root v2"), {
         let environments = state.environments().map(|found| (found.metadata.name.clone(), found.metadata.keys.clone()));
         let system = state.keys().system().map(|(version, key)| (version, key.clone()));
         WrappedKeys { environments: environments.collect(), system: system.collect() }
@@ -113,11 +113,11 @@ fn seal_changes_are_ordered_by_generation() {
         let seal = SealMetadata { kind: "shamir".into(), shares: 5, threshold: 3, set: set.into(), generation };
         system_command(KeysSystemCommand::SealChanged(seal))
     };
-    let asked = given([])
+    let outcome = given([])
         .when("holdfast", changed(4, "0011"))
         .then_records(["seal.rekey - shamir v4 done", "alert.raise - the seal, generation 4 done"]);
-    assert_eq!(asked.world.state.keys().seal().map(|seal| seal.generation), Some(4));
-    let refused = asked.when("holdfast", changed(3, "0011")).then_refuses("the seal is at generation 4, not generation 3");
+    assert_eq!(outcome.world.state.keys().seal().map(|seal| seal.generation), Some(4));
+    let refused = outcome.when("holdfast", changed(3, "0011")).then_refuses("the seal is at generation 4, not generation 3");
     let same = refused.when("holdfast", changed(5, "0011")).then_is_done();
     assert!(!warns_of_outdated_backup(&same));
     let other = same.when("holdfast", changed(6, "2233")).then_is_done();
@@ -150,7 +150,7 @@ fn the_seal_holder_can_create_a_root_token_after_the_first_is_revoked() {
     let mut world = first.when("root", read("a")).then_is_not_authenticated().world;
     world.use_token("root", [8; 32]);
     let accessor = world.accessor("root");
-    let asked = world
+    let outcome = world
         .when("holdfast", system_command(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 3_600_000 }))
         .then_records([
             &format!("seal.root - {accessor} done"),
@@ -160,5 +160,5 @@ fn the_seal_holder_can_create_a_root_token_after_the_first_is_revoked() {
         .by("holdfast")
         .when("root", read("a"))
         .then_reads(["a v1"]);
-    asked.and(later_ms(3_600_000)).when("root", read("a")).then_is_not_authenticated();
+    outcome.and(later_ms(3_600_000)).when("root", read("a")).then_is_not_authenticated();
 }

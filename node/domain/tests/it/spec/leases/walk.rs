@@ -15,7 +15,7 @@ enum CreatorState {
     /// The lease is on the log, and the database has not been asked yet.
     Begun,
     /// The request to create the user has been sent.
-    Asked,
+    RequestSent,
     /// The database has confirmed that the user exists.
     Confirmed,
     /// The node has crashed or finished.
@@ -64,8 +64,8 @@ impl ModelState {
     /// A node records a step of the lease. Returns `None` if the step is refused or the lease no longer exists.
     fn recorded(&self, build: impl FnOnce(EnvironmentName, LeaseName) -> LeasesSystemCommand) -> Option<ModelState> {
         let command = system_command(build(environment(HOME), self.lease()?.name.clone()));
-        let asked = self.world.clone().when("nobody", Box::new(|_| command));
-        asked.answer.is_ok().then(|| ModelState { world: asked.world, ..self.clone() })
+        let outcome = self.world.clone().when("nobody", Box::new(|_| command));
+        outcome.answer.is_ok().then(|| ModelState { world: outcome.world, ..self.clone() })
     }
 
     fn abandoned(&self) -> ModelState {
@@ -80,13 +80,13 @@ impl ModelState {
         match self.creator {
             CreatorState::Gone => Vec::new(),
             CreatorState::Begun if self.waited == 0 => {
-                vec![ModelState { creator: CreatorState::Asked, is_in_flight: true, ..self.clone() }, gone]
+                vec![ModelState { creator: CreatorState::RequestSent, is_in_flight: true, ..self.clone() }, gone]
             }
             CreatorState::Begun => vec![self.abandoned(), gone],
-            CreatorState::Asked if self.was_created => {
+            CreatorState::RequestSent if self.was_created => {
                 vec![ModelState { creator: CreatorState::Confirmed, ..self.clone() }, self.abandoned(), gone]
             }
-            CreatorState::Asked => vec![self.abandoned(), gone],
+            CreatorState::RequestSent => vec![self.abandoned(), gone],
             CreatorState::Confirmed => match self.recorded(|environment, lease| LeasesSystemCommand::Made { environment, lease })
             {
                 Some(made) => vec![made.abandoned(), ModelState { creator: CreatorState::Gone, ..made }, gone],

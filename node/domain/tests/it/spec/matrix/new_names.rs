@@ -54,9 +54,9 @@ fn a_token_pasted_as_a_name_appears_in_no_record() {
         let command = request(&mut world);
         let mut is_refused = false;
         for pasted in with_a_token_as_name(&command) {
-            let asked = world.clone().when("root", Box::new(|_| pasted));
-            assert!(!format!("{:?}", asked.decision).contains(PASTED), "{}: {:?}", operation.word(), asked.decision);
-            is_refused |= asked.answer.is_err_and(|rejection| rejection.to_string() == REFUSED);
+            let outcome = world.clone().when("root", Box::new(|_| pasted));
+            assert!(!format!("{:?}", outcome.decision).contains(PASTED), "{}: {:?}", operation.word(), outcome.decision);
+            is_refused |= outcome.answer.is_err_and(|rejection| rejection.to_string() == REFUSED);
         }
         assert!(is_refused || !NAMING.contains(operation), "{} accepts a token as a name", operation.word());
     }
@@ -80,14 +80,14 @@ fn existing_names_that_look_like_tokens_keep_working() {
 /// Variants of the command, each with a token in place of one of the strings that appear in the subject of its record.
 fn with_a_token_as_name(command: &Command) -> Vec<Command> {
     let bytes = codec::encode(Kind::Command, command);
-    let pasted = |at: usize| {
+    let pasted = |index: usize| {
         // A string is encoded as its length followed by its bytes.
-        let end = at + 1 + usize::from(bytes[at]);
-        let text = bytes.get(at + 1..end)?;
+        let end = index + 1 + usize::from(bytes[index]);
+        let text = bytes.get(index + 1..end)?;
         if text.is_empty() || !text.iter().all(|byte| (b' '..=b'~').contains(byte)) {
             return None;
         }
-        let changed = [&bytes[..at], &[PASTED.len() as u8], PASTED.as_bytes(), &bytes[end..]].concat();
+        let changed = [&bytes[..index], &[PASTED.len() as u8], PASTED.as_bytes(), &bytes[end..]].concat();
         codec::decode::<Command>(Kind::Command, &changed).ok()
     };
     let is_about_it = |command: &Command| {

@@ -142,11 +142,11 @@ samples! {
     })),
     MemberAnnounced => Itself(members::announce(1, 1)),
     LevelRaised => SideEffectOf(Box::new(full_world().and(done(members::report_members(&[(1, "a", true)])))), members::announce(1, 1)),
-    SnapshotSave => By(snapshots_as(Operation::SnapshotSave)),
+    SnapshotSave => By(snapshot_operation(Operation::SnapshotSave)),
     SnapshotSaved => Itself(recovery::system_command(RecoverySystemCommand::Saved(recovery::saved(None, 4)))),
     SnapshotFailed => Itself(recovery::system_command(RecoverySystemCommand::Failed { to: "s3://backups".into(), why: "full".into() })),
-    SnapshotList => By(snapshots_as(Operation::SnapshotList)),
-    SnapshotPrune => By(snapshots_as(Operation::SnapshotPrune)),
+    SnapshotList => By(snapshot_operation(Operation::SnapshotList)),
+    SnapshotPrune => By(snapshot_operation(Operation::SnapshotPrune)),
     SnapshotPruned => Itself(recovery::system_command(RecoverySystemCommand::Pruned { from: "s3://backups".into(), count: 1, bytes: 9 })),
     SnapshotRestore => By(recovery::ask(RecoveryCommand::Restore { environment: environment(HOME), subject: "db/".into() })),
     DrillReport => By(recovery::ask(RecoveryCommand::ReportDrill(recovery::drill(true)))),
@@ -166,42 +166,42 @@ samples! {
     SealUnseal => Itself(keys::system_command(KeysSystemCommand::NodeUnsealed { node: 2, kind: "shamir".into() })),
     RootMint => Itself(keys::system_command(KeysSystemCommand::MintRoot { token: [8; 32], ttl_ms: 0 })),
     SealSeal => By(keys::ask(KeysCommand::SealNode { node: 2 })),
-    SealRekey => By(ask_about_keys(Operation::SealRekey)),
-    KeyRotateRoot => By(ask_about_keys(Operation::KeyRotateRoot)),
+    SealRekey => By(keys_operation(Operation::SealRekey)),
+    KeyRotateRoot => By(keys_operation(Operation::KeyRotateRoot)),
     KeyRotate => By(keys::rotate(HOME, 2)),
-    KeyRewrap => Itself(with_root(keys::rotate(HOME, 2), keys::rewrap(2, &[("live", 2)]))),
+    KeyRewrap => Itself(after_root_request(keys::rotate(HOME, 2), keys::rewrap(2, &[("live", 2)]))),
     KeyRetire => Itself(Box::new(|world| {
         world.establish_all([create_environment("empty"), keys::rotate("empty", 2)]);
         Command::System(Box::new(SystemCommand::Keys(KeysSystemCommand::RetireEnvironmentKey { environment: environment("empty"), version: 1 })))
     })),
     EnvironmentSeal => By(keys::seal(HOME)),
-    EnvironmentUnseal => By(with_root(keys::seal(HOME), keys::unseal(HOME))),
-    KeyStatus => By(ask_about_keys(Operation::KeyStatus)),
+    EnvironmentUnseal => By(after_root_request(keys::seal(HOME), keys::unseal(HOME))),
+    KeyStatus => By(keys_operation(Operation::KeyStatus)),
     KeyRotateSystem => By(keys::ask(KeysCommand::RotateSystem { version: 1, wrapped_key: wrapped_key("system") })),
-    KeyDropRoots => By(ask_about_keys(Operation::KeyDropRoots)),
+    KeyDropRoots => By(keys_operation(Operation::KeyDropRoots)),
     UserCreate => By(Box::new(|_| identity(create_user("zoe")))),
     UserList => By(Box::new(|_| identity(IdentityCommand::ListUsers))),
-    UserRead => By(of_user(|name| IdentityCommand::ReadUser { name })),
-    UserDisable => By(of_user(|name| IdentityCommand::DisableUser { name })),
-    UserEnable => By(of_user(|name| IdentityCommand::EnableUser { name })),
-    UserDelete => By(of_user(|name| IdentityCommand::DeleteUser { name })),
-    UserPassword => By(of_user(|name| {
+    UserRead => By(user_request(|name| IdentityCommand::ReadUser { name })),
+    UserDisable => By(user_request(|name| IdentityCommand::DisableUser { name })),
+    UserEnable => By(user_request(|name| IdentityCommand::EnableUser { name })),
+    UserDelete => By(user_request(|name| IdentityCommand::DeleteUser { name })),
+    UserPassword => By(user_request(|name| {
         IdentityCommand::SetPassword(PasswordChange { name, password: password(2), proven: None })
     })),
-    UserTotpEnrol => By(of_user(enrol)),
+    UserTotpEnrol => By(user_request(enrol)),
     UserTotpConfirm => By(Box::new(|world| {
-        world.establish_all([of_user(enrol)]);
-        let user = world.state.identity().user(&called("ursula")).unwrap();
+        world.establish_all([user_request(enrol)]);
+        let user = world.state.identity().user(&identity_name("ursula")).unwrap();
         let digest = user.totp_pending.as_ref().unwrap().digest;
         let steps = vec![world.now.0 / limits::TOTP_STEP_US];
-        identity(IdentityCommand::ConfirmTotp { name: called("ursula"), digest, steps })
+        identity(IdentityCommand::ConfirmTotp { name: identity_name("ursula"), digest, steps })
     })),
-    UserTotpRemove => By(of_user(|name| IdentityCommand::RemoveTotp { name })),
+    UserTotpRemove => By(user_request(|name| IdentityCommand::RemoveTotp { name })),
     UserRequireTotp => By(Box::new(|world| {
         members::at_feature_level(Operation::UserRequireTotp.level())(world);
-        of_user(|name| IdentityCommand::RequireTotp { name, required: true })(world)
+        user_request(|name| IdentityCommand::RequireTotp { name, required: true })(world)
     })),
-    UserUnlock => By(of_user(|name| IdentityCommand::UnlockUser { name })),
+    UserUnlock => By(user_request(|name| IdentityCommand::UnlockUser { name })),
     LoginPassword => Open(log_in(true)),
     LoginMachine => Open(Box::new(|world| {
         let secret = with_a_machine(world);
@@ -222,8 +222,8 @@ samples! {
     LoginJwt => Open(Box::new(|world| {
         world.establish(identity(issuer()));
         Command::Login(Box::new(LoginCommand::Jwt(JwtLogin {
-            issuer: called("github"),
-            version: world.state.identity().issuer(&called("github")).unwrap().version,
+            issuer: identity_name("github"),
+            version: world.state.identity().issuer(&identity_name("github")).unwrap().version,
             subject: "repo:org/app".into(),
             id: String::new(),
             expires: world.now.plus_ms(DAY_MS).as_clock_time(),
@@ -233,14 +233,14 @@ samples! {
     LoginFailed => SideEffectOf(Box::new(full_world()), log_in(false)),
     MachineCreate => By(Box::new(|_| identity(create_machine()))),
     MachineList => By(Box::new(|_| identity(IdentityCommand::ListMachines))),
-    MachineDelete => By(of_machine(|name| IdentityCommand::DeleteMachine { name })),
-    MachineSecretId => By(of_machine(|machine| {
+    MachineDelete => By(machine_request(|name| IdentityCommand::DeleteMachine { name })),
+    MachineSecretId => By(machine_request(|machine| {
         IdentityCommand::IssueSecretId { machine, hash: [7; 32], ttl_ms: 0, uses: 0 }
     })),
-    MachineSecretIds => By(of_machine(|machine| IdentityCommand::ListSecretIds { machine })),
+    MachineSecretIds => By(machine_request(|machine| IdentityCommand::ListSecretIds { machine })),
     MachineRevokeSecretId => By(Box::new(|world| {
         let accessor = Accessor::from_hash(&with_a_machine(world));
-        identity(IdentityCommand::RevokeSecretId { machine: called("ci"), accessor })
+        identity(IdentityCommand::RevokeSecretId { machine: identity_name("ci"), accessor })
     })),
     Wrap => By(Box::new(|_| identity(wrap([9; 32])))),
     Unwrap => Open(Box::new(|world| {
@@ -255,21 +255,21 @@ samples! {
         Box::new(full_world().and(done(Box::new(|_| identity(wrap([9; 32]))))).and(later_ms(DAY_MS))),
         Box::new(|_| identity(wrap([10; 32]))),
     ),
-    CubbyholeWrite => By(of_cubbyhole(|path| CubbyholeCommand::Write { path, payload: wrapped_key("kept") })),
-    CubbyholeRead => By(of_cubbyhole(|path| CubbyholeCommand::Read { path })),
-    CubbyholeList => By(of_cubbyhole(|_| CubbyholeCommand::List { prefix: String::new() })),
-    CubbyholeDelete => By(of_cubbyhole(|path| CubbyholeCommand::Delete { path })),
+    CubbyholeWrite => By(cubbyhole_request(|path| CubbyholeCommand::Write { path, payload: wrapped_key("kept") })),
+    CubbyholeRead => By(cubbyhole_request(|path| CubbyholeCommand::Read { path })),
+    CubbyholeList => By(cubbyhole_request(|_| CubbyholeCommand::List { prefix: String::new() })),
+    CubbyholeDelete => By(cubbyhole_request(|path| CubbyholeCommand::Delete { path })),
     CertRolePut => By(Box::new(|_| identity(cert_role()))),
     CertRoleList => By(Box::new(|_| identity(IdentityCommand::ListCertRoles))),
     CertRoleDelete => By(Box::new(|world| {
         world.establish(identity(cert_role()));
-        identity(IdentityCommand::DeleteCertRole { name: called("web") })
+        identity(IdentityCommand::DeleteCertRole { name: identity_name("web") })
     })),
     IssuerPut => By(Box::new(|_| identity(issuer()))),
     IssuerList => By(Box::new(|_| identity(IdentityCommand::ListIssuers))),
     IssuerDelete => By(Box::new(|world| {
         world.establish(identity(issuer()));
-        identity(IdentityCommand::DeleteIssuer { name: called("github") })
+        identity(IdentityCommand::DeleteIssuer { name: identity_name("github") })
     })),
     RepairBegin => Itself(repair(RepairStep::Began { found: "a block does not read".into() })),
     RepairDone => Itself(repair(RepairStep::Done)),
@@ -291,16 +291,16 @@ samples! {
         guard_system_command(GuardSystemCommand::Delivered { alert, sink: SinkName::parse("chat").unwrap() })(world)
     })),
     SinkPut => By(sink("chat", Severity::Note)),
-    SinkDelete => By(with_root(
+    SinkDelete => By(after_root_request(
         sink("chat", Severity::Note),
         guard(GuardCommand::DeleteSink { name: SinkName::parse("chat").unwrap() }),
     )),
     SinkList => By(guard(GuardCommand::ListSinks)),
     AddressSeen => SideEffectOf(Box::new(full_world().and(calling_from(Some("192.0.2.1")))), read("live")),
     PromotionPlan => By(plan()),
-    PromotionRead => By(of_plan(|id| GuardCommand::ReadPromotion { id })),
-    PromotionApprove => By(of_plan(|id| GuardCommand::ApprovePromotion { id })),
-    PromotionReject => By(of_plan(|id| GuardCommand::RejectPromotion { id, reason: "not today".into() })),
+    PromotionRead => By(plan_request(|id| GuardCommand::ReadPromotion { id })),
+    PromotionApprove => By(plan_request(|id| GuardCommand::ApprovePromotion { id })),
+    PromotionReject => By(plan_request(|id| GuardCommand::RejectPromotion { id, reason: "not today".into() })),
     PromotionApply => By(Box::new(|world| {
         let sealed = vec![world.seal("promoted")];
         let id = with_a_plan(world, true);
@@ -314,7 +314,7 @@ samples! {
         Command::Guard(Box::new(GuardCommand::CancelPromotion { id }))
     })),
     RulePut => By(guard(GuardCommand::PutRule(Box::new(value_rule())))),
-    RuleDelete => By(with_root(
+    RuleDelete => By(after_root_request(
         guard(GuardCommand::PutRule(Box::new(value_rule()))),
         guard(GuardCommand::DeleteRule { name: value_rule().name }),
     )),
@@ -323,46 +323,46 @@ samples! {
     ConnectionPut => By(rotation::ask(rotation::put_connection(None))),
     ConnectionCheck => By(rotation::ask(rotation::check_connection(None))),
     ConnectionList => By(rotation::ask(RotationCommand::ListConnections { environment: environment(HOME) })),
-    ConnectionDelete => By(with_root(rotation::ask(rotation::put_connection(None)), rotation::ask(
+    ConnectionDelete => By(after_root_request(rotation::ask(rotation::put_connection(None)), rotation::ask(
         RotationCommand::DeleteConnection { environment: environment(HOME), name: ConnectionName::parse("orders-db").unwrap() },
     ))),
-    SchedulePut => By(rotation::ask(rotation::put_schedule(every_day()))),
+    SchedulePut => By(rotation::ask(rotation::put_schedule(daily_schedule()))),
     ScheduleList => By(rotation::ask(RotationCommand::ListSchedules { environment: environment(HOME) })),
-    ScheduleDelete => By(with_root(rotation::ask(rotation::put_schedule(every_day())), rotation::ask(
+    ScheduleDelete => By(after_root_request(rotation::ask(rotation::put_schedule(daily_schedule())), rotation::ask(
         RotationCommand::DeleteSchedule { environment: environment(HOME), target: rotation::of("live") },
     ))),
-    RotationNow => By(with_root(rotation::ask(rotation::put_schedule(every_day())), rotation::ask(RotationCommand::Now {
+    RotationNow => By(after_root_request(rotation::ask(rotation::put_schedule(daily_schedule())), rotation::ask(RotationCommand::Now {
         environment: environment(HOME),
         paths: vec![path("live")],
         reason: String::new(),
         is_emergency: false,
     }))),
     RotationStatus => By(rotation::ask(RotationCommand::Status { environment: environment(HOME), prefix: String::new() })),
-    RotationResume => By(rotation::with_running_rotation(with_root(rotation::step("under-way", rotation::failed()), Box::new(|_| {
+    RotationResume => By(rotation::with_running_rotation(after_root_request(rotation::step("under-way", rotation::failed()), Box::new(|_| {
         Command::Rotation(Box::new(RotationCommand::Resume { environment: environment(HOME), path: path("under-way") }))
     })))),
     RotationCancel => By(rotation::with_running_rotation(Box::new(|_| {
         Command::Rotation(Box::new(RotationCommand::Cancel { environment: environment(HOME), path: path("under-way") }))
     }))),
-    RotationApprove => By(of_emergency(|emergency| RotationCommand::Approve { environment: environment(HOME), emergency })),
-    RotationReject => By(of_emergency(|emergency| RotationCommand::Reject {
+    RotationApprove => By(emergency_request(|emergency| RotationCommand::Approve { environment: environment(HOME), emergency })),
+    RotationReject => By(emergency_request(|emergency| RotationCommand::Reject {
         environment: environment(HOME),
         emergency,
         reason: String::new(),
     })),
-    RotationBegin => Itself(with_root(rotation::ask(rotation::put_schedule(every_day())), rotation::begin("live", "next"))),
+    RotationBegin => Itself(after_root_request(rotation::ask(rotation::put_schedule(daily_schedule())), rotation::begin("live", "next"))),
     RotationFail => Itself(rotation::with_running_rotation(rotation::step("under-way", rotation::failed()))),
-    RotationUndo => Itself(rotation::with_running_rotation(with_root(
+    RotationUndo => Itself(rotation::with_running_rotation(after_root_request(
         rotation::step("under-way", RunStep::Refused { why: "no".into() }),
         rotation::step("under-way", RunStep::Undone),
     ))),
-    RotationFinish => Itself(with_root(rotation::ask(rotation::put_schedule(every_day())), rotation::begin("live", "next"))),
-    RotationEnd => Itself(with_root(rotation::ask(rotation::put_schedule(every_day())), with_root(
+    RotationFinish => Itself(after_root_request(rotation::ask(rotation::put_schedule(daily_schedule())), rotation::begin("live", "next"))),
+    RotationEnd => Itself(after_root_request(rotation::ask(rotation::put_schedule(daily_schedule())), after_root_request(
         rotation::begin("live", "next"),
         rotation::step("live", RunStep::Ended),
     ))),
     RotationKeyRequest => Itself(rotation::issuing::begun(rotation::issuing::requested())),
-    RotationKeyIssue => Itself(rotation::issuing::begun(with_root(rotation::issuing::requested(), rotation::issuing::issued()))),
+    RotationKeyIssue => Itself(rotation::issuing::begun(after_root_request(rotation::issuing::requested(), rotation::issuing::issued()))),
     RotationKeyRevoke => Itself(rotation::issuing::begun(rotation::issuing::revoked())),
     RotationRead => SideEffectOf(
         Box::new(full_world().and(done(rotation::ask(rotation::put_schedule(rotation::schedule(
@@ -371,7 +371,7 @@ samples! {
         )))))),
         read("live"),
     ),
-    CredsRolePut => By(with_root(rotation::ask(rotation::put_connection(None)), leases::ask(leases::put_role()))),
+    CredsRolePut => By(after_root_request(rotation::ask(rotation::put_connection(None)), leases::ask(leases::put_role()))),
     CredsRoleList => By(leases::ask(LeasesCommand::ListRoles { environment: environment(HOME) })),
     CredsRoleDelete => By(Box::new(|world| {
         leases::with_role(None)(world);
@@ -406,8 +406,8 @@ samples! {
     LeaseEnd => Itself(leases::revoked(|lease| {
         leases::system_command(LeasesSystemCommand::End { environment: environment(HOME), lease })
     })),
-    UserGrant => By(of_user(|name| IdentityCommand::SetUserGrants { name, grants: grants() })),
-    MachineGrant => By(of_machine(|name| IdentityCommand::SetMachineGrants { name, grants: grants() })),
+    UserGrant => By(user_request(|name| IdentityCommand::SetUserGrants { name, grants: grants() })),
+    MachineGrant => By(machine_request(|name| IdentityCommand::SetMachineGrants { name, grants: grants() })),
     TransitCreate => By(transit::create("new", transit::aes())),
     TransitRead => By(transit::with_transit_key(transit::aes(), transit::uses(KeyOperation::Read))),
     TransitList => By(transit::ask(|_| TransitCommand::List { environment: environment(HOME), prefix: String::new() })),
@@ -446,31 +446,31 @@ samples! {
     SshPasswordList => By(ssh::ask(|_| SshCommand::ListPasswords { environment: environment(HOME), roles: String::new() })),
     SshPasswordRevoke => By(ssh::after([ssh::put_otp_role(), ssh::create_password()], ssh::revoke_passwords())),
     EntityPut => By(entities::puts_entity()),
-    EntityDelete => By(with_root(entities::puts_entity(), entities::drops(Operation::EntityDelete, 1))),
+    EntityDelete => By(after_root_request(entities::puts_entity(), entities::drops(Operation::EntityDelete, 1))),
     EntityMerge => By(entities::change(Operation::EntityMerge, "entity/ana", |_| Vec::new())),
     EntityRead => By(entities::look(Operation::EntityRead)),
     EntityMet => Itself(entities::meet("ana")),
     GroupPut => By(entities::puts_group()),
-    GroupDelete => By(with_root(entities::puts_group(), entities::drops(Operation::GroupDelete, 2))),
+    GroupDelete => By(after_root_request(entities::puts_group(), entities::drops(Operation::GroupDelete, 2))),
     GroupRead => By(entities::look(Operation::GroupRead)),
     GroupSync => Itself(crate::spec::identity::groups::syncs_groups()),
 }
 
-fn every_day() -> Schedule {
+fn daily_schedule() -> Schedule {
     rotation::schedule(rotation::of("live"), When::Every(DAY_MS))
 }
 
 /// Builds a command for an emergency rotation requested by `ines`, who has logged in with her own password.
-fn of_emergency(ask: impl FnOnce(u64) -> RotationCommand + 'static) -> Request {
+fn emergency_request(build_command: impl FnOnce(u64) -> RotationCommand + 'static) -> Request {
     Box::new(|world| {
         world.rule("ines", Some(HOME), "update", "*", false);
         has_logged_in(world, "ines");
-        Command::Rotation(Box::new(ask(rotation::emergency::request_emergency_rotation(world, "ines"))))
+        Command::Rotation(Box::new(build_command(rotation::emergency::request_emergency_rotation(world, "ines"))))
     })
 }
 
 /// Runs `first` as root, then builds `then`.
-fn with_root(first: Request, then: Request) -> Request {
+fn after_root_request(first: Request, then: Request) -> Request {
     Box::new(|world| {
         world.establish_all([first]);
         then(world)
@@ -487,7 +487,7 @@ fn with_a_limited_token() -> World {
     world
 }
 
-fn ask_about_keys(operation: Operation) -> Request {
+fn keys_operation(operation: Operation) -> Request {
     keys::ask(KeysCommand::Ask { operation, subject: "x".into() })
 }
 
@@ -495,7 +495,7 @@ fn identity(command: IdentityCommand) -> Command {
     Command::Identity(Box::new(command))
 }
 
-fn called(name: &str) -> IdentityName {
+fn identity_name(name: &str) -> IdentityName {
     IdentityName::parse(name).unwrap()
 }
 
@@ -508,16 +508,21 @@ fn grants() -> Grants {
 }
 
 fn create_user(name: &str) -> IdentityCommand {
-    IdentityCommand::CreateUser(UserSpec { name: called(name), password: password(1), grants: grants(), requires_totp: false })
+    IdentityCommand::CreateUser(UserSpec {
+        name: identity_name(name),
+        password: password(1),
+        grants: grants(),
+        requires_totp: false,
+    })
 }
 
 /// Builds a command for the user `ursula`, creating her first if necessary.
-fn of_user(ask: impl FnOnce(IdentityName) -> IdentityCommand + 'static) -> Request {
+fn user_request(build_command: impl FnOnce(IdentityName) -> IdentityCommand + 'static) -> Request {
     Box::new(|world| {
-        if world.state.identity().user(&called("ursula")).is_none() {
+        if world.state.identity().user(&identity_name("ursula")).is_none() {
             world.establish(identity(create_user("ursula")));
         }
-        identity(ask(called("ursula")))
+        identity(build_command(identity_name("ursula")))
     })
 }
 
@@ -525,26 +530,32 @@ fn enrol(name: IdentityName) -> IdentityCommand {
     IdentityCommand::EnrolTotp(TotpSpec { name, sealed: wrapped_key("totp"), recovery: vec![[3; 32]] })
 }
 
-fn log_in(password_fits: bool) -> Request {
+fn log_in(is_password_correct: bool) -> Request {
     Box::new(move |world| {
         world.establish(identity(create_user("ursula")));
         let token = world.next_token_hash();
-        password_login(world, "ursula", password_fits, token)
+        password_login(world, "ursula", is_password_correct, token)
     })
 }
 
-fn password_login(world: &World, name: &str, password_fits: bool, token: [u8; 32]) -> Command {
-    let credential = world.state.identity().user(&called(name)).unwrap().credential;
-    let user = called(name);
+fn password_login(world: &World, name: &str, is_password_correct: bool, token: [u8; 32]) -> Command {
+    let credential = world.state.identity().user(&identity_name(name)).unwrap().credential;
+    let user = identity_name(name);
     let factor = SecondFactor::None;
-    Command::Login(Box::new(LoginCommand::Password(PasswordLogin { user, credential, password_fits, factor, token })))
+    Command::Login(Box::new(LoginCommand::Password(PasswordLogin {
+        user,
+        credential,
+        password_fits: is_password_correct,
+        factor,
+        token,
+    })))
 }
 
 /// Logs `who` in with their own password and policy, so that no other principal has created their token.
 pub(super) fn has_logged_in(world: &mut World, who: &str) {
     let policies = vec![policy(&format!("of-{who}"))];
     let grants = Grants { policies, ttl_ms: DAY_MS, ..Grants::default() };
-    let spec = UserSpec { name: called(who), password: password(3), grants, requires_totp: false };
+    let spec = UserSpec { name: identity_name(who), password: password(3), grants, requires_totp: false };
     world.establish(identity(IdentityCommand::CreateUser(spec)));
     let token = world.next_token_hash();
     world.establish(password_login(world, who, true, token));
@@ -552,7 +563,7 @@ pub(super) fn has_logged_in(world: &mut World, who: &str) {
 }
 
 fn create_machine() -> IdentityCommand {
-    let name = called("ci");
+    let name = identity_name("ci");
     let grants = grants();
     IdentityCommand::CreateMachine { name, role_id: [5; 16], grants, secret_ttl_ms: 0, secret_uses: 0 }
 }
@@ -560,33 +571,33 @@ fn create_machine() -> IdentityCommand {
 /// Creates the machine `ci` with a secret id, and returns the hash of that id.
 fn with_a_machine(world: &mut World) -> [u8; 32] {
     world.establish(identity(create_machine()));
-    world.establish(identity(IdentityCommand::IssueSecretId { machine: called("ci"), hash: [6; 32], ttl_ms: 0, uses: 0 }));
+    world.establish(identity(IdentityCommand::IssueSecretId { machine: identity_name("ci"), hash: [6; 32], ttl_ms: 0, uses: 0 }));
     [6; 32]
 }
 
-fn of_machine(ask: impl FnOnce(IdentityName) -> IdentityCommand + 'static) -> Request {
+fn machine_request(build_command: impl FnOnce(IdentityName) -> IdentityCommand + 'static) -> Request {
     Box::new(|world| {
         with_a_machine(world);
-        identity(ask(called("ci")))
+        identity(build_command(identity_name("ci")))
     })
 }
 
 /// Raises all members to the feature level of cubbyholes, and builds a command for the caller's cubbyhole.
-fn of_cubbyhole(ask: impl FnOnce(SecretPath) -> CubbyholeCommand + 'static) -> Request {
+fn cubbyhole_request(build_command: impl FnOnce(SecretPath) -> CubbyholeCommand + 'static) -> Request {
     Box::new(|world| {
         members::at_feature_level(CUBBYHOLE_LEVEL)(world);
-        identity(IdentityCommand::Cubbyhole(ask(path("note"))))
+        identity(IdentityCommand::Cubbyhole(build_command(path("note"))))
     })
 }
 
 fn cert_role() -> IdentityCommand {
     let names = vec![NameGlob::parse("*.example.org").unwrap()];
-    IdentityCommand::PutCertRole { name: called("web"), names, common_names: Vec::new(), grants: grants() }
+    IdentityCommand::PutCertRole { name: identity_name("web"), names, common_names: Vec::new(), grants: grants() }
 }
 
 fn issuer() -> IdentityCommand {
     IdentityCommand::PutIssuer(Box::new(Issuer {
-        name: called("github"),
+        name: identity_name("github"),
         url: "https://issuer.example.org".into(),
         audience: "holdfast".into(),
         keys: IssuerKeys::Inline("{\"keys\":[]}".into()),
@@ -607,7 +618,7 @@ fn wrap(hash: [u8; 32]) -> IdentityCommand {
     })
 }
 
-fn snapshots_as(operation: Operation) -> Request {
+fn snapshot_operation(operation: Operation) -> Request {
     recovery::ask(RecoveryCommand::Ask { operation, subject: "s3://backups".into() })
 }
 
@@ -619,9 +630,10 @@ fn with_an_alert(world: &mut World) -> u64 {
 
 fn plan() -> Request {
     Box::new(|_| {
-        let at = path("app");
+        let secret_path = path("app");
         let difference = Difference::default();
-        let items = vec![PromotionItem { from: at.clone(), from_version: 1, to: at, to_version: 0, difference }];
+        let items =
+            vec![PromotionItem { from: secret_path.clone(), from_version: 1, to: secret_path, to_version: 0, difference }];
         let from = environment("staging");
         let to = environment("production");
         Command::Guard(Box::new(GuardCommand::PlanPromotion { from, to, items }))
@@ -639,8 +651,8 @@ fn with_a_plan(world: &mut World, approved: bool) -> u64 {
     id
 }
 
-fn of_plan(ask: impl FnOnce(u64) -> GuardCommand + 'static) -> Request {
-    Box::new(move |world| Command::Guard(Box::new(ask(with_a_plan(world, false)))))
+fn plan_request(build_command: impl FnOnce(u64) -> GuardCommand + 'static) -> Request {
+    Box::new(move |world| Command::Guard(Box::new(build_command(with_a_plan(world, false)))))
 }
 
 fn value_rule() -> ValueRule {

@@ -40,7 +40,7 @@ type Place = Option<&'static str>;
 use RequiredAccess::{HandedCredential, Permission, PermissionFor, PermissionToSee};
 
 const HOME: Place = Some("production");
-const SOURCE: Place = Some("staging");
+const STAGING: Place = Some("staging");
 const SYSTEM: Place = None;
 
 /// Defines `ways`. Operations that are not listed get their ways from their area.
@@ -126,15 +126,15 @@ ways! {
     SecretSearch { "that there is a value, and when it was written": Permission(HOME, "list"), }
     SecretWatch { "that the value changes": Permission(HOME, "list"), }
     PromotionPlan {
-        "how long the value is, and whether another environment has it": Permission(SOURCE, "read"),
-        "names of fields that differ, and how long the value is that stands at the target": PermissionToSee(HOME, "read", knows_fields),
+        "how long the value is, and whether another environment has it": Permission(STAGING, "read"),
+        "names of fields that differ, and how long the value is that stands at the target": PermissionToSee(HOME, "read", lists_differing_fields),
     }
     PromotionRead {
         "names of fields that differ, in the plan of somebody else": PermissionToSee(HOME, "read approve", sees_changed_fields),
     }
     PromotionApprove { "names of fields that differ": Permission(HOME, "approve"), }
     PromotionReject { "names of fields that differ": Permission(HOME, "approve"), }
-    PromotionApply { "the value, in another environment": Permission(SOURCE, "read"), }
+    PromotionApply { "the value, in another environment": Permission(STAGING, "read"), }
     AlertList { "which environments have the same value, where a rule says so": Permission(SYSTEM, "alerts"), }
     SinkPut { "which environments have the same value, where a rule says so": Permission(SYSTEM, "alerts"), }
     RuleCheck { "which environments have the same value": Permission(SYSTEM, "governance"), }
@@ -243,24 +243,24 @@ fn under_a_rule(request: Request) -> Request {
 }
 
 /// Whether the newest plan lists the fields in which the values differ.
-fn knows_fields(asked: &Asked, _who: &str) -> bool {
-    !newest_item(asked).difference.changed.is_empty()
+fn lists_differing_fields(outcome: &Asked, _who: &str) -> bool {
+    !newest_item(outcome).difference.changed.is_empty()
 }
 
-fn newest_item(asked: &Asked) -> &PromotionItem {
-    &asked.world.state.guard().promotions.plans().next_back().unwrap().items[0]
+fn newest_item(outcome: &Asked) -> &PromotionItem {
+    &outcome.world.state.guard().promotions.plans().next_back().unwrap().items[0]
 }
 
 /// Whether `who` may see which fields differ in another user's plan.
-fn sees_changed_fields(asked: &Asked, who: &str) -> bool {
-    let state = &asked.world.state;
-    let token = state.token(&asked.world.credential(who)).unwrap();
+fn sees_changed_fields(outcome: &Asked, who: &str) -> bool {
+    let state = &outcome.world.state;
+    let token = state.token(&outcome.world.credential(who)).unwrap();
     let plan = state.guard().promotions.plans().next_back().unwrap();
-    state.may_see_difference(&AccessContext::at(token, state.stamp()), plan, newest_item(asked))
+    state.may_see_difference(&AccessContext::at(token, state.stamp()), plan, newest_item(outcome))
 }
 
 /// The operation's sample. For a promotion plan, the API layer has also found fields that differ.
-fn request_of(operation: Operation) -> Request {
+fn sample_request(operation: Operation) -> Request {
     let request = match sample(operation) {
         Sample::Asked(request) | Sample::Open(request) => request,
         _ => panic!("{} cannot be requested", operation.word()),
@@ -280,15 +280,15 @@ fn request_of(operation: Operation) -> Request {
 }
 
 /// Grants `eve` every capability except these.
-fn all_but(world: World, place: Place, words: &str) -> World {
+fn with_all_capabilities_except(world: World, environment_name: Place, capability_names: &str) -> World {
     let mut world = world;
     let every = node_domain::policy::Capability::ALL.map(|(_, word)| word).join(" ");
     world.rule("eve", None, &every, "*", false);
-    if let Some(place) = place {
-        world.rule("eve", Some(place), words, "*", true);
-    } else if !words.is_empty() {
+    if let Some(environment_name) = environment_name {
+        world.rule("eve", Some(environment_name), capability_names, "*", true);
+    } else if !capability_names.is_empty() {
         // A rule for every environment also applies to the system. System capabilities are not checked in environments.
-        world.rule("eve", None, words, "*", true);
+        world.rule("eve", None, capability_names, "*", true);
     }
     world
 }
@@ -296,39 +296,45 @@ fn all_but(world: World, place: Place, words: &str) -> World {
 #[test]
 fn every_disclosure_is_denied_to_a_caller_who_lacks_only_its_permission() {
     let world = full_world();
-    let unrestricted = all_but(world.clone(), SYSTEM, "");
+    let unrestricted = with_all_capabilities_except(world.clone(), SYSTEM, "");
     let mut lines = Vec::new();
     for operation in Operation::ALL {
-        for (at, DisclosurePath { discloses, requires }) in ways(*operation).into_iter().enumerate() {
-            let named =
-                |words: &str, place: Place| format!("{} in {}", words.replace(' ', " or "), place.unwrap_or("the system"));
-            let lacks = |place, words| all_but(world.clone(), place, words);
+        for (index, DisclosurePath { discloses, requires }) in ways(*operation).into_iter().enumerate() {
+            let named = |capability_names: &str, environment_name: Place| {
+                format!("{} in {}", capability_names.replace(' ', " or "), environment_name.unwrap_or("the system"))
+            };
+            let world_without = |environment_name, capability_names| {
+                with_all_capabilities_except(world.clone(), environment_name, capability_names)
+            };
             let what = format!("{}: {discloses}", operation.word());
-            let assert_denied = |asked: Asked| assert!(asked.rejection().is_denial(), "{what}: {}", asked.rejection());
-            let assert_allowed = |asked: Asked| assert!(asked.answer.is_ok(), "{what}: {:?}", asked.answer);
+            let assert_denied = |outcome: Asked| assert!(outcome.rejection().is_denial(), "{what}: {}", outcome.rejection());
+            let assert_allowed = |outcome: Asked| assert!(outcome.answer.is_ok(), "{what}: {:?}", outcome.answer);
             let right = match requires {
-                Permission(place, words) => {
-                    assert_denied(lacks(place, words).when("eve", request_of(*operation)));
-                    assert_allowed(unrestricted.clone().when("eve", request_of(*operation)));
-                    named(words, place)
+                Permission(environment_name, capability_names) => {
+                    assert_denied(world_without(environment_name, capability_names).when("eve", sample_request(*operation)));
+                    assert_allowed(unrestricted.clone().when("eve", sample_request(*operation)));
+                    named(capability_names, environment_name)
                 }
-                PermissionFor(place, words, request) => {
-                    assert_denied(lacks(place, words).when("eve", request()));
+                PermissionFor(environment_name, capability_names, request) => {
+                    assert_denied(world_without(environment_name, capability_names).when("eve", request()));
                     assert_allowed(unrestricted.clone().when("eve", request()));
-                    named(words, place)
+                    named(capability_names, environment_name)
                 }
-                PermissionToSee(place, words, knows) => {
-                    assert!(!knows(&lacks(place, words).when("eve", request_of(*operation)), "eve"), "{what}");
-                    assert!(knows(&unrestricted.clone().when("eve", request_of(*operation)), "eve"), "{what}");
-                    named(words, place)
+                PermissionToSee(environment_name, capability_names, knows) => {
+                    assert!(
+                        !knows(&world_without(environment_name, capability_names).when("eve", sample_request(*operation)), "eve"),
+                        "{what}"
+                    );
+                    assert!(knows(&unrestricted.clone().when("eve", sample_request(*operation)), "eve"), "{what}");
+                    named(capability_names, environment_name)
                 }
                 HandedCredential(gift, without) => {
                     assert_denied(unrestricted.clone().when("eve", without()));
-                    assert_allowed(unrestricted.clone().when("nobody", request_of(*operation)));
+                    assert_allowed(unrestricted.clone().when("nobody", sample_request(*operation)));
                     gift.to_owned()
                 }
             };
-            let nth = if at == 0 { String::new() } else { format!(" ({})", at + 1) };
+            let nth = if index == 0 { String::new() } else { format!(" ({})", index + 1) };
             lines.push((format!("{}{nth}", operation.word()), format!("{discloses} <- {right}")));
         }
     }

@@ -39,12 +39,12 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         O::PipelineList => Sample::Asked(ask(PipelinesCommand::List)),
         O::PipelineDelete => Sample::Asked(after([], delete_pipeline())),
         O::PipelineBegin => Sample::Open(after([], begin(1))),
-        O::PipelineEnd => Sample::Asked(after([begun(1)], end(Outcome::Cancelled))),
-        O::PipelineRelease => Sample::Asked(after([begun(1), done(end(Outcome::Failed))], release())),
-        O::PipelineDeploy => Sample::Asked(after([begun(1)], record(DeploymentResult::Verified))),
-        O::PipelineExpire => Sample::Itself(after([begun(1), later_ms(21 * MINUTE_MS)], expire())),
+        O::PipelineEnd => Sample::Asked(after([run_started(1)], end(Outcome::Cancelled))),
+        O::PipelineRelease => Sample::Asked(after([run_started(1), done(end(Outcome::Failed))], release())),
+        O::PipelineDeploy => Sample::Asked(after([run_started(1)], record(DeploymentResult::Verified))),
+        O::PipelineExpire => Sample::Itself(after([run_started(1), later_ms(21 * MINUTE_MS)], expire())),
         O::PipelineRunList => Sample::Asked(ask(PipelinesCommand::ListRuns)),
-        O::PipelineRunRead => Sample::Asked(after([begun(1)], on_newest(|id| PipelinesCommand::ReadRun { id }))),
+        O::PipelineRunRead => Sample::Asked(after([run_started(1)], on_newest(|id| PipelinesCommand::ReadRun { id }))),
         _ => return None,
     };
     Some((sample, Vec::new()))
@@ -113,29 +113,29 @@ fn begin_with(identity: u8, change: impl FnOnce(&mut BeginRun) + 'static) -> Req
         let version = world.state.areas().pipelines.get(&name("shop")).map_or(0, |pipeline| pipeline.version);
         let identity = IdentityToken { digest: [identity; 16], expires: world.now.plus_ms(5 * MINUTE_MS).as_clock_time() };
         let job = Job { repository: "acme/shop".into(), ..Job::default() };
-        let mut asked = BeginRun {
+        let mut outcome = BeginRun {
             pipeline: name("shop"),
             version,
             verdict: Ok((identity, job)),
             heartbeat_ms: 0,
             token: world.next_token_hash(),
         };
-        change(&mut asked);
-        world.use_token("job", asked.token);
-        Command::Login(Box::new(LoginCommand::Pipeline(Box::new(asked))))
+        change(&mut outcome);
+        world.use_token("job", outcome.token);
+        Command::Login(Box::new(LoginCommand::Pipeline(Box::new(outcome))))
     })
 }
 
-fn begun(identity: u8) -> Fact {
+fn run_started(identity: u8) -> Fact {
     done(begin(identity))
 }
 
-fn newest(world: &World) -> &Run {
+fn newest_run(world: &World) -> &Run {
     world.state.areas().pipelines.runs().next_back().expect("there is a run")
 }
 
 fn on_newest(step: impl FnOnce(u64) -> PipelinesCommand + 'static) -> Request {
-    Box::new(|world| ask(step(newest(world).id))(world))
+    Box::new(|world| ask(step(newest_run(world).id))(world))
 }
 
 fn end(outcome: Outcome) -> Request {
@@ -153,7 +153,7 @@ fn record(result: DeploymentResult) -> Request {
 fn expire() -> Request {
     Box::new(|world| {
         Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Pipelines(PipelinesSystemCommand::Expire {
-            id: newest(world).id,
+            id: newest_run(world).id,
         }))))
     })
 }

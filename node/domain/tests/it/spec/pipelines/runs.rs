@@ -5,12 +5,12 @@
 use super::*;
 use node_domain::identity::IdentityCommand;
 
-fn with_shop() -> World {
+fn world_with_pipeline() -> World {
     given([added("app/key", 1), added("other/key", 1), done(put_pipeline(shop_pipeline()))])
 }
 
-fn running() -> World {
-    with_shop().and(begun(1))
+fn world_with_run() -> World {
+    world_with_pipeline().and(run_started(1))
 }
 
 fn renew() -> Request {
@@ -18,12 +18,12 @@ fn renew() -> Request {
 }
 
 fn summary(world: &World) -> (&'static str, Option<Outcome>) {
-    (newest(world).state().word(), newest(world).end.map(|end| end.outcome))
+    (newest_run(world).state().word(), newest_run(world).end.map(|end| end.outcome))
 }
 
 #[test]
 fn a_run_reads_and_writes_only_its_folders() {
-    let world = running().when("job", read("app/key")).by("pipeline/shop").then_is_done();
+    let world = world_with_run().when("job", read("app/key")).by("pipeline/shop").then_is_done();
     let world = world.when("job", put("app/release/tag")).then_is_done();
     let world = world.when("job", put("app/key")).then_fails_with("may not");
     world.when("job", read("other/key")).then_fails_with("may not read");
@@ -31,23 +31,23 @@ fn a_run_reads_and_writes_only_its_folders() {
 
 #[test]
 fn an_identity_token_opens_one_run_and_only_the_same_job_can_ask_again() {
-    let world = running();
+    let world = world_with_run();
     let token = world.credential("job");
-    let id = newest(&world).id;
+    let id = newest_run(&world).id;
     let world = world.when("nobody", begin(1)).then_fails_with(&format!("has already opened run {id}"));
-    let world = world.when("nobody", begin_with(1, move |asked| asked.token = token)).then_is_done();
+    let world = world.when("nobody", begin_with(1, move |outcome| outcome.token = token)).then_is_done();
     assert_eq!(world.state.areas().pipelines.runs().len(), 1);
     let world = world.when("job", end(Outcome::Succeeded)).then_is_done();
-    world.when("nobody", begin_with(1, move |asked| asked.token = token)).then_fails_with("has already opened run");
+    world.when("nobody", begin_with(1, move |outcome| outcome.token = token)).then_fails_with("has already opened run");
 }
 
 #[test]
 fn the_leader_refuses_what_was_checked_against_an_older_pipeline_or_has_expired_since() {
-    with_shop().when("nobody", begin_with(1, |asked| asked.version -= 1)).then_fails_with("pipeline shop is at");
-    let expired = begin_with(1, |asked| asked.verdict.as_mut().unwrap().0.expires = Stamp(1).as_clock_time());
-    with_shop().when("nobody", expired).then_fails_with("the identity token has expired");
-    with_shop()
-        .when("nobody", begin_with(1, |asked| asked.pipeline = name("shpo")))
+    world_with_pipeline().when("nobody", begin_with(1, |outcome| outcome.version -= 1)).then_fails_with("pipeline shop is at");
+    let expired = begin_with(1, |outcome| outcome.verdict.as_mut().unwrap().0.expires = Stamp(1).as_clock_time());
+    world_with_pipeline().when("nobody", expired).then_fails_with("the identity token has expired");
+    world_with_pipeline()
+        .when("nobody", begin_with(1, |outcome| outcome.pipeline = name("shpo")))
         .then_fails_with("pipeline shpo does not exist");
     let bound = given([done(put_pipeline(Pipeline { networks: vec!["10.0.0.0/8".parse().unwrap()], ..shop_pipeline() }))]);
     bound.when_from("127.0.0.1", "nobody", begin(1)).then_fails_with("does not accept jobs from this address");
@@ -57,7 +57,7 @@ fn the_leader_refuses_what_was_checked_against_an_older_pipeline_or_has_expired_
 fn the_token_and_the_leases_of_a_run_end_with_it_however_it_ends() {
     let with_leases = Pipeline { policies: vec![policy("leases")], ..shop_pipeline() };
     let world = given([added("app/key", 1), leases::with_role(None), done(put_policy("leases", vec![rule("read", "*")]))]);
-    let mut world = world.and(done(put_pipeline(with_leases))).and(begun(1));
+    let mut world = world.and(done(put_pipeline(with_leases))).and(run_started(1));
     let create = leases::ask(leases::create())(&mut world);
     world.establish_as("job", create);
     assert!(world.state.revocation_reason(world.state.areas().leases.all().next().unwrap(), world.now).is_none());
@@ -80,26 +80,29 @@ fn the_token_and_the_leases_of_a_run_end_with_it_however_it_ends() {
 
 #[test]
 fn a_run_with_a_heartbeat_is_abandoned_when_its_runner_falls_silent() {
-    let world = with_shop().and(done(begin_with(1, |asked| asked.heartbeat_ms = 2 * MINUTE_MS))).and(later_ms(MINUTE_MS));
+    let world =
+        world_with_pipeline().and(done(begin_with(1, |outcome| outcome.heartbeat_ms = 2 * MINUTE_MS))).and(later_ms(MINUTE_MS));
     let world = world.when("job", renew()).then_is_done().and(later_ms(90_000));
     assert_eq!(world.state.expired_pipeline_runs(world.now).count(), 0);
     let world = world.when("root", expire()).then_fails_with("does not exist").and(later_ms(MINUTE_MS));
-    assert_eq!(world.state.expired_pipeline_runs(world.now).collect::<Vec<_>>(), [newest(&world).id]);
+    assert_eq!(world.state.expired_pipeline_runs(world.now).collect::<Vec<_>>(), [newest_run(&world).id]);
     world.when("job", renew()).then_is_not_authenticated();
 }
 
 #[test]
 fn heartbeats_stop_at_the_ttl_but_a_hold_goes_beyond_it() {
-    let world = with_shop().and(done(begin_with(1, |asked| asked.heartbeat_ms = 18 * MINUTE_MS))).and(later_ms(17 * MINUTE_MS));
+    let world = world_with_pipeline()
+        .and(done(begin_with(1, |outcome| outcome.heartbeat_ms = 18 * MINUTE_MS)))
+        .and(later_ms(17 * MINUTE_MS));
     let world = world.when("job", renew()).then_is_done();
-    assert_eq!(world.token_expiry("job"), Some(newest(&world).expires_latest));
+    assert_eq!(world.token_expiry("job"), Some(newest_run(&world).expires_latest));
     let world = world.when("job", end(Outcome::Failed)).then_is_done().and(later_ms(9 * MINUTE_MS));
     world.when("job", read("app/key")).then_is_done();
 }
 
 #[test]
 fn a_failed_run_is_held_for_reading_only_and_for_no_longer_than_its_pipeline_says() {
-    let world = with_shop().and(done(begin_with(1, |asked| asked.heartbeat_ms = MINUTE_MS)));
+    let world = world_with_pipeline().and(done(begin_with(1, |outcome| outcome.heartbeat_ms = MINUTE_MS)));
     let world = world.when("job", end(Outcome::Failed)).then_is_done().and(later_ms(9 * MINUTE_MS));
     let world = world.when("job", read("app/key")).then_is_done();
     let world = world.when("job", put("app/release/tag")).then_fails_with("held for reading only");
@@ -114,17 +117,20 @@ fn a_failed_run_is_held_for_reading_only_and_for_no_longer_than_its_pipeline_say
 #[test]
 fn a_run_creates_no_token_and_ends_no_other_run() {
     let wide = Pipeline { environment: environment(HOME), policies: vec![policy("root")], ..shop_pipeline() };
-    let world = given([done(put_pipeline(wide)), begun(1)]);
+    let world = given([done(put_pipeline(wide)), run_started(1)]);
     assert!(world.when("job", create_token("child", &["pipeline-shop"])).rejection().is_denial());
-    let mut world = running();
+    let mut world = world_with_run();
     world.use_token("first", world.credential("job"));
-    world.and(begun(2)).when("first", end(Outcome::Failed)).then_fails_with("may not");
+    world.and(run_started(2)).when("first", end(Outcome::Failed)).then_fails_with("may not");
 }
 
 #[test]
 fn the_result_of_a_deployment_is_final() {
-    let world = running().when("job", record(DeploymentResult::Verifying)).then_is_done();
+    let world = world_with_run().when("job", record(DeploymentResult::Verifying)).then_is_done();
     let world = world.when("job", record(DeploymentResult::RolledBack)).then_is_done();
     let world = world.when("job", record(DeploymentResult::Verified)).then_fails_with("exists already");
-    assert_eq!(newest(&world).deployments.iter().map(|known| known.result).collect::<Vec<_>>(), [DeploymentResult::RolledBack]);
+    assert_eq!(
+        newest_run(&world).deployments.iter().map(|known| known.result).collect::<Vec<_>>(),
+        [DeploymentResult::RolledBack]
+    );
 }

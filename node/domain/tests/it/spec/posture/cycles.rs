@@ -11,12 +11,12 @@ use node_domain::rotation::RotationSystemCommand;
 const ROTATE: &[Action] = &[Action::RotateOverdue];
 const REVOKE: &[Action] = &[Action::RevokeUnusedToken];
 
-pub(super) fn on_secret(action: Action, at: &'static str) -> impl FnOnce(&World) -> Vec<(Action, Target)> {
+pub(super) fn on_secret(action: Action, secret_path: &'static str) -> impl FnOnce(&World) -> Vec<(Action, Target)> {
     move |world| {
-        let secret = world.secret(at);
+        let secret = world.secret(secret_path);
         vec![(
             action,
-            Target::Secret { environment: environment(HOME), path: path(at), secret: secret.id, version: secret.newest },
+            Target::Secret { environment: environment(HOME), path: path(secret_path), secret: secret.id, version: secret.newest },
         )]
     }
 }
@@ -29,7 +29,7 @@ fn on_tokens(holders: &'static [&'static str]) -> impl FnOnce(&World) -> Vec<(Ac
 }
 
 fn states(world: &World) -> Vec<&'static str> {
-    newest(world).tasks.iter().map(|task| task.state.word()).collect()
+    newest_cycle(world).tasks.iter().map(|task| task.state.word()).collect()
 }
 
 fn standing_actions(world: &World) -> Vec<Action> {
@@ -37,13 +37,15 @@ fn standing_actions(world: &World) -> Vec<Action> {
 }
 
 fn scheduled_secret() -> World {
-    given([written("key"), rotation::daily("key")])
+    given([password_written("key"), rotation::daily("key")])
 }
 
 /// The leader could not produce a new value.
-fn failed_to_begin(at: &'static str) -> Fact {
+fn failed_to_begin(secret_path: &'static str) -> Fact {
     done(Box::new(move |world| {
-        let Command::System(mut command) = rotation::begin(at, "unused")(world) else { panic!("expected a system command") };
+        let Command::System(mut command) = rotation::begin(secret_path, "unused")(world) else {
+            panic!("expected a system command")
+        };
         let SystemCommand::Rotation(begin) = &mut *command else { panic!("expected a rotation command") };
         let RotationSystemCommand::Begin { beginning, failure, .. } = &mut **begin else {
             panic!("expected the start of a rotation")
@@ -57,38 +59,39 @@ fn failed_to_begin(at: &'static str) -> Fact {
 fn scheduled_plan() -> Request {
     let step =
         CycleStep::Plan { apply: true, allow: [].into(), before: Measurement::default(), tasks: Vec::new(), omitted_tasks: 0 };
-    Box::new(|_| leader(PostureSystemCommand::Cycle(step)))
+    Box::new(|_| system_command(PostureSystemCommand::Cycle(step)))
 }
 
 #[test]
 fn an_action_that_helped_becomes_a_standing_rule_and_one_that_fails_is_undone_dropped_and_escalated() {
-    let world = scheduled_secret().and(written("other")).and(rotation::daily("other"));
-    let world =
-        world.and(done(plan(true, ROTATE, on_secret(Action::RotateOverdue, "key")))).and(done(carry_out(&[]))).and(done(check()));
+    let world = scheduled_secret().and(password_written("other")).and(rotation::daily("other"));
+    let world = world
+        .and(done(plan(true, ROTATE, on_secret(Action::RotateOverdue, "key"))))
+        .and(done(pdca_do(&[])))
+        .and(done(pdca_check()));
     assert_eq!(states(&world), ["pending"], "a request is not a result");
-    let world = world.and(done(rotation::begin("key", "fresh"))).and(done(check())).and(done(act()));
+    let world = world.and(done(rotation::begin("key", "fresh"))).and(done(pdca_check())).and(done(pdca_act()));
     assert_eq!((states(&world), standing_actions(&world), guard::alerts(&world).len()), (vec!["fixed"], ROTATE.to_vec(), 0));
 
-    let world = world.and(done(plan(true, &[], on_secret(Action::RotateOverdue, "other")))).and(done(carry_out(&[])));
-    let world = world.and(failed_to_begin("other")).and(done(check()));
-    assert_eq!((states(&world), newest(&world).tasks[0].note.as_str()), (vec!["failed"], "no password field"));
-    let world = world.and(done(act()));
+    let world = world.and(done(plan(true, &[], on_secret(Action::RotateOverdue, "other")))).and(done(pdca_do(&[])));
+    let world = world.and(failed_to_begin("other")).and(done(pdca_check()));
+    assert_eq!((states(&world), newest_cycle(&world).tasks[0].note.as_str()), (vec!["failed"], "no password field"));
+    let world = world.and(done(pdca_act()));
     assert_eq!(
-        (states(&world), standing_actions(&world), newest(&world).escalation.as_str()),
+        (states(&world), standing_actions(&world), newest_cycle(&world).escalation.as_str()),
         (vec!["undone"], vec![], "failed tasks: 1")
     );
     assert!(!world.state.rotation().environment(&environment(HOME)).runs.contains_key(&world.secret("other").id));
-    assert_eq!(guard::alerts(&world), [format!("pdca warning cycle {} ×1", newest(&world).id)]);
+    assert_eq!(guard::alerts(&world), [format!("pdca warning cycle {} ×1", newest_cycle(&world).id)]);
 }
 
 #[test]
 fn a_dry_run_and_an_action_that_is_not_allowed_change_nothing() {
     for (apply, allow, state) in [(false, ROTATE, "dry-run"), (true, REVOKE, "not-allowed")] {
-        let asked = scheduled_secret()
-            .and(done(plan(apply, allow, on_secret(Action::RotateOverdue, "key"))))
-            .when("root", carry_out(&[]));
-        assert_eq!((asked.decision.events.len(), states(&asked.world)), (1, vec![state]));
-        assert_eq!(standing_actions(&asked.world.and(done(check())).and(done(act()))), []);
+        let outcome =
+            scheduled_secret().and(done(plan(apply, allow, on_secret(Action::RotateOverdue, "key")))).when("root", pdca_do(&[]));
+        assert_eq!((outcome.decision.events.len(), states(&outcome.world)), (1, vec![state]));
+        assert_eq!(standing_actions(&outcome.world.and(done(pdca_check())).and(done(pdca_act()))), []);
     }
 }
 
@@ -97,11 +100,11 @@ fn a_task_is_skipped_if_its_secret_has_changed_or_cannot_be_replaced_or_the_plan
     let planned = |world: World| world.and(done(plan(true, ROTATE, on_secret(Action::RotateOverdue, "key"))));
     for (world, note) in [
         (planned(scheduled_secret()).and(done(put("key"))), "the secret has changed"),
-        (planned(given([written("key")])), "Holdfast can no longer rotate the secret"),
-        (planned(scheduled_secret()).and(days(1)), "the plan is more than an hour old"),
+        (planned(given([password_written("key")])), "Holdfast can no longer rotate the secret"),
+        (planned(scheduled_secret()).and(days_later(1)), "the plan is more than an hour old"),
     ] {
-        let asked = world.when("root", carry_out(&[]));
-        assert_eq!((asked.decision.events.len(), newest(&asked.world).tasks[0].note.as_str()), (1, note));
+        let outcome = world.when("root", pdca_do(&[]));
+        assert_eq!((outcome.decision.events.len(), newest_cycle(&outcome.world).tasks[0].note.as_str()), (1, note));
     }
 }
 
@@ -115,7 +118,7 @@ fn an_action_that_is_disallowed_after_the_plan_is_not_taken() {
         }))
     };
     let world = scheduled_secret().and(change(ROTATE, &[])).and(done(plan(true, &[], on_secret(Action::RotateOverdue, "key"))));
-    assert_eq!(states(&world.and(change(&[], ROTATE)).and(done(carry_out(&[])))), ["not-allowed"]);
+    assert_eq!(states(&world.and(change(&[], ROTATE)).and(done(pdca_do(&[])))), ["not-allowed"]);
 }
 
 #[test]
@@ -124,7 +127,7 @@ fn a_cycle_revokes_unused_families_but_no_token_that_was_used_or_is_an_administr
         given([granted("parent", "tokens", "child"), granted("busy", "read", "*"), granted("admin", "policies", "*")]);
     world.token_for("parent", "child", vec![policy("of-parent")], 0);
     let world = world.and(done(plan(true, REVOKE, on_tokens(&["parent", "child", "child", "busy", "admin", "root"]))));
-    let world = world.and(done(carry_out(&["parent", "child", "admin", "root"]))).and(done(check()));
+    let world = world.and(done(pdca_do(&["parent", "child", "admin", "root"]))).and(done(pdca_check()));
     assert_eq!(states(&world), ["fixed", "fixed", "fixed", "skipped", "skipped", "skipped"]);
     assert_eq!(world.state.token_count(), 3);
 }
@@ -142,20 +145,20 @@ fn a_retry_and_a_snapshot_fail_only_by_what_happens_after_the_do_phase() {
     let tasks =
         |world: &World| [on_secret(Action::RetryRotation, "key")(world), vec![(Action::SaveSnapshot, Target::Cluster)]].concat();
     let world = scheduled_secret().and(failed_to_begin("key")).and(snapshot_failed());
-    let asked = world.and(done(plan(true, &[Action::RetryRotation, Action::SaveSnapshot], tasks))).when("root", carry_out(&[]));
-    assert_eq!(asked.lines()[1], "rotation.resume production key done");
-    let world = asked.world.and(done(check()));
+    let outcome = world.and(done(plan(true, &[Action::RetryRotation, Action::SaveSnapshot], tasks))).when("root", pdca_do(&[]));
+    assert_eq!(outcome.lines()[1], "rotation.resume production key done");
+    let world = outcome.world.and(done(pdca_check()));
     assert_eq!(states(&world), ["pending", "pending"]);
-    let world = world.and(done(rotation::step("key", rotation::failed()))).and(snapshot_failed()).and(done(check()));
+    let world = world.and(done(rotation::step("key", rotation::failed()))).and(snapshot_failed()).and(done(pdca_check()));
     assert_eq!(states(&world), ["failed", "failed"]);
 }
 
 #[test]
 fn only_a_caller_who_could_take_an_action_everywhere_may_allow_it() {
-    let allowing = |action| set_pdca(PdcaChange { allow: [action].into(), ..PdcaChange::default() });
-    let world = given([current(), granted("ana", "governance", "pdca/*"), granted_in(HOME, "ana", "update", "*")]);
+    let allow_action = |action| set_pdca(PdcaChange { allow: [action].into(), ..PdcaChange::default() });
+    let world = given([at_posture_level(), granted("ana", "governance", "pdca/*"), granted_in(HOME, "ana", "update", "*")]);
     for action in Action::ALL {
-        assert!(world.clone().when("ana", allowing(*action)).rejection().is_denial(), "{action:?}");
+        assert!(world.clone().when("ana", allow_action(*action)).rejection().is_denial(), "{action:?}");
         assert!(
             world.clone().when("ana", plan(true, std::slice::from_ref(action), |_| Vec::new())).rejection().is_denial(),
             "{action:?}"
@@ -163,40 +166,40 @@ fn only_a_caller_who_could_take_an_action_everywhere_may_allow_it() {
     }
     let shorter = set_pdca(PdcaChange { unused_after_ms: Some(DAY_MS), ..PdcaChange::default() });
     assert!(world.clone().when("ana", shorter).rejection().is_denial());
-    assert!(world.clone().and(done(plan(true, REVOKE, |_| Vec::new()))).when("ana", carry_out(&[])).rejection().is_denial());
+    assert!(world.clone().and(done(plan(true, REVOKE, |_| Vec::new()))).when("ana", pdca_do(&[])).rejection().is_denial());
     let world = world.and(granted("ana", "update tokens cluster", "*"));
-    Action::ALL.iter().for_each(|action| drop(world.clone().when("ana", allowing(*action)).then_is_done()));
+    Action::ALL.iter().for_each(|action| drop(world.clone().when("ana", allow_action(*action)).then_is_done()));
     world
         .and(denied("ana", "tokens", "ci/*"))
-        .when("ana", allowing(Action::RevokeUnusedToken))
+        .when("ana", allow_action(Action::RevokeUnusedToken))
         .then_fails_with("denies tokens on ci/*");
 }
 
 #[test]
 fn phases_are_recorded_in_order_and_a_repeated_plan_opens_no_second_cycle() {
-    let asked = given([current()]).when_with_id(1, 1, "root", plan(false, &[], |_| Vec::new()));
-    let id = newest(&asked.world).id;
-    let asked = asked
+    let outcome = given([at_posture_level()]).when_with_id(1, 1, "root", plan(false, &[], |_| Vec::new()));
+    let id = newest_cycle(&outcome.world).id;
+    let outcome = outcome
         .when_with_id(1, 1, "root", plan(false, &[], |_| Vec::new()))
         .then_answers(CommandReply::Written { version: id, expires: None });
-    let mut world = asked.when("root", act()).then_fails_with("is at phase plan, not the phase before act");
-    for (request, word) in [(carry_out(&[]), "do"), (check(), "check"), (check(), "check"), (act(), "act")] {
+    let mut world = outcome.when("root", pdca_act()).then_fails_with("is at phase plan, not the phase before act");
+    for (request, word) in [(pdca_do(&[]), "do"), (pdca_check(), "check"), (pdca_check(), "check"), (pdca_act(), "act")] {
         world = world.when("root", request).then_records([&format!("pdca.{word} - pdca/cycles/{id} done")]).world;
     }
-    let world = world.when("root", carry_out(&[])).then_fails_with("is at phase act");
+    let world = world.when("root", pdca_do(&[])).then_fails_with("is at phase act");
     assert_eq!(world.state.areas().posture.cycles().len(), 1);
 }
 
 #[test]
 fn a_scheduled_cycle_starts_once_per_interval_as_a_dry_run_however_many_others_run() {
-    let world = given([current()]).when("root", scheduled_plan()).then_fails_with("no cycle is due");
+    let world = given([at_posture_level()]).when("root", scheduled_plan()).then_fails_with("no cycle is due");
     let mut world =
         world.and(done(set_pdca(PdcaChange { every_ms: Some(DAY_MS), ..PdcaChange::default() }))).and(done(scheduled_plan()));
-    assert!(newest(&world).is_dry_run);
+    assert!(newest_cycle(&world).is_dry_run);
     for _ in 0..CYCLES_MAX + 2 {
         world = world.and(done(plan(false, &[], |_| Vec::new())));
     }
     assert_eq!(world.state.areas().posture.cycles().len(), CYCLES_MAX);
     let world = world.when("root", scheduled_plan()).then_fails_with("no cycle is due");
-    world.and(days(1)).when("root", scheduled_plan()).then_is_done();
+    world.and(days_later(1)).when("root", scheduled_plan()).then_is_done();
 }

@@ -5,38 +5,39 @@ use node_domain::areas::posture::ExpiryStep::{self, Notify, Rotate};
 use node_domain::rotation::When;
 use node_domain::secret::MetadataPatch;
 
-fn step(world: &World, at: &str) -> Option<ExpiryStep> {
-    world.state.expiry_step(&environment(HOME), &world.secret(at), world.now)
+fn expiry_step(world: &World, secret_path: &str) -> Option<ExpiryStep> {
+    world.state.expiry_step(&environment(HOME), &world.secret(secret_path), world.now)
 }
 
 #[test]
 fn thirty_days_before_expiry_a_generated_value_is_rotated_and_any_other_gets_a_notice() {
-    let world = given([generated("ours"), written("theirs"), days(59)]);
-    assert_eq!((step(&world, "ours"), step(&world, "theirs")), (None, None));
+    let world = given([password_generated("ours"), password_written("theirs"), days_later(59)]);
+    assert_eq!((expiry_step(&world, "ours"), expiry_step(&world, "theirs")), (None, None));
     let world = world.when("root", rotate_expiring("ours")).then_fails_with("expiring secret in production does not exist");
-    let world = world.and(days(2));
-    assert_eq!((step(&world, "ours"), step(&world, "theirs")), (Some(Rotate), Some(Notify(Stage::Expiring))));
+    let world = world.and(days_later(2));
+    assert_eq!((expiry_step(&world, "ours"), expiry_step(&world, "theirs")), (Some(Rotate), Some(Notify(Stage::Expiring))));
     let world = world.when("root", rotate_expiring("theirs")).then_fails_with("does not exist");
-    let asked = world.when("root", rotate_expiring("ours")).by("holdfast");
-    let asked = asked.then_records(["expiry.rotate production - done", "rotation.now production ours done"]);
-    assert_eq!(step(&asked.world, "ours"), None, "it is requested once");
+    let outcome = world.when("root", rotate_expiring("ours")).by("holdfast");
+    let outcome = outcome.then_records(["expiry.rotate production - done", "rotation.now production ours done"]);
+    assert_eq!(expiry_step(&outcome.world, "ours"), None, "it is requested once");
 }
 
 #[test]
 fn an_owner_is_notified_once_for_each_version_and_stage() {
     let owned = MetadataPatch { owner: Some("payments".into()), ..MetadataPatch::default() };
-    let world = given([written("key"), done(set_metadata("key", owned)), days(61), done(notify("key", Stage::Expiring))]);
+    let world =
+        given([password_written("key"), done(set_metadata("key", owned)), days_later(61), done(notify("key", Stage::Expiring))]);
     assert_eq!(guard::alerts(&world), ["expiry warning expiring in production: owner payments ×1"]);
-    let world = world.and(days(1));
-    assert_eq!(step(&world, "key"), None);
-    let world = world.and(days(30)).and(done(notify("key", Stage::Overdue))).and(days(300));
-    assert_eq!(step(&world, "key"), None);
-    assert_eq!(step(&world.and(done(put("key"))).and(days(61)), "key"), Some(Notify(Stage::Expiring)));
+    let world = world.and(days_later(1));
+    assert_eq!(expiry_step(&world, "key"), None);
+    let world = world.and(days_later(30)).and(done(notify("key", Stage::Overdue))).and(days_later(300));
+    assert_eq!(expiry_step(&world, "key"), None);
+    assert_eq!(expiry_step(&world.and(done(put("key"))).and(days_later(61)), "key"), Some(Notify(Stage::Expiring)));
 }
 
 #[test]
 fn a_notice_waits_until_it_would_not_be_merged_into_an_earlier_alert() {
-    let world = given([written("a"), written("b"), days(61), done(notify("a", Stage::Expiring))]);
+    let world = given([password_written("a"), password_written("b"), days_later(61), done(notify("a", Stage::Expiring))]);
     let world =
         world.when("root", notify("b", Stage::Expiring)).then_fails_with("due expiry notice in production does not exist");
     let world = world.and(later_ms(11 * 60_000)).when("root", notify("b", Stage::Expiring)).then_is_done();
@@ -46,19 +47,19 @@ fn a_notice_waits_until_it_would_not_be_merged_into_an_earlier_alert() {
 #[test]
 fn an_upgraded_cluster_only_notifies_until_an_operator_agrees() {
     let from_a_release = given([members::at_feature_level(6)]);
-    let from_before_levels = given([days(1)]);
+    let from_before_levels = given([days_later(1)]);
     for world in [from_a_release, from_before_levels] {
-        let world = world.and(generated("key")).and(days(61));
-        assert_eq!(step(&world, "key"), Some(Notify(Stage::Expiring)));
-        assert_eq!(step(&world.and(done(set_automatic(true))), "key"), Some(Rotate));
+        let world = world.and(password_generated("key")).and(days_later(61));
+        assert_eq!(expiry_step(&world, "key"), Some(Notify(Stage::Expiring)));
+        assert_eq!(expiry_step(&world.and(done(set_automatic(true))), "key"), Some(Rotate));
     }
-    assert_eq!(given([current()]).state.areas().posture.expiry().automatic, None, "a new cluster needs no record");
+    assert_eq!(given([at_posture_level()]).state.areas().posture.expiry().automatic, None, "a new cluster needs no record");
 }
 
 /// A cluster of version 0.1.0 between the two entries that raise its level.
-fn rising() -> World {
-    let asked = given([members::at_feature_level(6)]).when("nobody", members::announce(1, 8));
-    asked.then_records(["member.announced - node-1 done", "level.raised - features v7 done"]).then_is_done()
+fn world_mid_upgrade() -> World {
+    let outcome = given([members::at_feature_level(6)]).when("nobody", members::announce(1, 8));
+    outcome.then_records(["member.announced - node-1 done", "level.raised - features v7 done"]).then_is_done()
 }
 
 #[test]
@@ -66,17 +67,17 @@ fn nothing_is_rotated_while_the_level_rises_however_that_ends() {
     let same = members::report_members(&[(1, "a", true)]);
     let joined = members::report_members(&[(1, "a", true), (2, "b", false)]);
     for (next, level) in [(same, 8), (members::announce(1, 8), 8), (joined, 7), (members::announce(1, 7), 7)] {
-        let world = rising().and(generated("key")).and(days(61));
-        assert_eq!(step(&world, "key"), None);
+        let world = world_mid_upgrade().and(password_generated("key")).and(days_later(61));
+        assert_eq!(expiry_step(&world, "key"), None);
         let world = world.when("root", rotate_expiring("key")).then_fails_with("does not exist");
         let world = world.when("nobody", next).then_is_done();
-        assert_eq!((world.state.members().level(), step(&world, "key")), (level, Some(Notify(Stage::Expiring))));
+        assert_eq!((world.state.members().level(), expiry_step(&world, "key")), (level, Some(Notify(Stage::Expiring))));
     }
 }
 
 #[test]
 fn what_an_operator_sets_while_the_level_rises_is_kept() {
-    let finished = |change| rising().and(done(change)).and(done(members::report_members(&[(1, "a", true)])));
+    let finished = |change| world_mid_upgrade().and(done(change)).and(done(members::report_members(&[(1, "a", true)])));
     assert_eq!(finished(set_automatic(true)).state.areas().posture.expiry().automatic, Some(true));
     let world = finished(set_periods(SecretType::Password, Some(10), Some(1)));
     let settings = world.state.areas().posture.expiry();
@@ -85,40 +86,50 @@ fn what_an_operator_sets_while_the_level_rises_is_kept() {
 
 #[test]
 fn a_cluster_that_began_with_expiry_keeps_rotating_at_the_next_level() {
-    let world = given([current(), members::at_feature_level(8), generated("key"), days(61)]);
-    assert_eq!(step(&world, "key"), Some(Rotate));
+    let world = given([at_posture_level(), members::at_feature_level(8), password_generated("key"), days_later(61)]);
+    assert_eq!(expiry_step(&world, "key"), Some(Rotate));
 }
 
 #[test]
 fn a_changed_period_applies_to_existing_secrets_and_never_makes_one_unreadable() {
-    let world = given([written("key"), days(8), done(set_periods(SecretType::Password, Some(10), Some(1)))]);
-    assert_eq!(step(&world, "key"), None);
+    let world = given([password_written("key"), days_later(8), done(set_periods(SecretType::Password, Some(10), Some(1)))]);
+    assert_eq!(expiry_step(&world, "key"), None);
     let world = world.and(done(set_periods(SecretType::Password, None, Some(3))));
-    assert_eq!(step(&world, "key"), Some(Notify(Stage::Expiring)));
-    let world = world.and(days(3));
-    assert_eq!(step(&world, "key"), Some(Notify(Stage::Overdue)));
+    assert_eq!(expiry_step(&world, "key"), Some(Notify(Stage::Expiring)));
+    let world = world.and(days_later(3));
+    assert_eq!(expiry_step(&world, "key"), Some(Notify(Stage::Overdue)));
     let world = world.when("root", read("key")).then_reads(["new value"]).world;
-    assert_eq!(step(&world.and(done(set_periods(SecretType::Password, Some(0), None))).and(days(999)), "key"), None);
+    assert_eq!(expiry_step(&world.and(done(set_periods(SecretType::Password, Some(0), None))).and(days_later(999)), "key"), None);
 }
 
 #[test]
 fn a_lead_time_as_long_as_the_period_starts_halfway() {
-    let world = given([generated("key"), done(set_periods(SecretType::Password, Some(30), None)), days(14)]);
-    assert_eq!(step(&world, "key"), None);
-    assert_eq!(step(&world.and(days(2)), "key"), Some(Rotate));
+    let world = given([password_generated("key"), done(set_periods(SecretType::Password, Some(30), None)), days_later(14)]);
+    assert_eq!(expiry_step(&world, "key"), None);
+    assert_eq!(expiry_step(&world.and(days_later(2)), "key"), Some(Rotate));
 }
 
 #[test]
 fn a_schedule_or_a_ttl_takes_precedence_and_a_manual_schedule_gets_notices() {
     let never = done(rotation::ask(rotation::put_schedule(rotation::schedule(rotation::of("manual"), When::Never))));
     let short = done(put_about("short", MetadataPatch { kind: Some(SecretType::Password), ..valid_for_ms(70 * DAY_MS) }));
-    let world = given([generated("daily"), rotation::daily("daily"), generated("manual"), never, short, days(61)]);
-    assert_eq!(["daily", "manual", "short"].map(|at| step(&world, at)), [None, Some(Notify(Stage::Expiring)), None]);
+    let world = given([
+        password_generated("daily"),
+        rotation::daily("daily"),
+        password_generated("manual"),
+        never,
+        short,
+        days_later(61),
+    ]);
+    assert_eq!(
+        ["daily", "manual", "short"].map(|secret_path| expiry_step(&world, secret_path)),
+        [None, Some(Notify(Stage::Expiring)), None]
+    );
 }
 
 #[test]
 fn changing_the_type_of_a_generated_value_needs_update() {
-    let world = given([generated("ours"), written("theirs"), granted("ana", "metadata", "*")]);
+    let world = given([password_generated("ours"), password_written("theirs"), granted("ana", "metadata", "*")]);
     let world = world.when("ana", set_metadata("theirs", of_type(SecretType::Token))).then_is_done();
     world
         .when("ana", set_metadata("ours", of_type(SecretType::Token)))

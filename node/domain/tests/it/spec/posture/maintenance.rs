@@ -28,5 +28,5 @@ fn windows_are_bounded_and_cancelled_or_past_ones_are_evicted() {
     let world = announced(world).then_fails_with("the limit of 32 maintenance windows is reached");
     let world = announced(world.and(done(cancel_maintenance()))).then_is_done();
     assert_eq!(world.state.areas().posture.windows().count(), WINDOWS_MAX);
-    assert_eq!(announced(world.and(days(3))).then_is_done().state.areas().posture.windows().count(), 1);
+    assert_eq!(announced(world.and(days_later(3))).then_is_done().state.areas().posture.windows().count(), 1);
 }

@@ -43,12 +43,14 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         O::PolicyReview => Sample::Asked(ask(PostureCommand::ReviewAccess { policy: None })),
         O::ExpiryStatus => Sample::Asked(ask(PostureCommand::ExpiryStatus { environment: None })),
         O::ExpirySet => Sample::Asked(set_automatic(true)),
-        O::ExpiryRotate => Sample::Itself(after([generated("key"), done(set_automatic(true)), days(61)], rotate_expiring("key"))),
-        O::ExpiryNotice => Sample::Itself(after([written("key"), days(61)], notify("key", Stage::Expiring))),
+        O::ExpiryRotate => {
+            Sample::Itself(after([password_generated("key"), done(set_automatic(true)), days_later(61)], rotate_expiring("key")))
+        }
+        O::ExpiryNotice => Sample::Itself(after([password_written("key"), days_later(61)], notify("key", Stage::Expiring))),
         O::PdcaPlan => Sample::Asked(plan(false, &[], |_| Vec::new())),
-        O::PdcaDo => Sample::Asked(after([dry_run()], carry_out(&[]))),
-        O::PdcaCheck => Sample::Asked(after([dry_run(), done(carry_out(&[]))], check())),
-        O::PdcaAct => Sample::Asked(after([dry_run(), done(carry_out(&[])), done(check())], act())),
+        O::PdcaDo => Sample::Asked(after([dry_run()], pdca_do(&[]))),
+        O::PdcaCheck => Sample::Asked(after([dry_run(), done(pdca_do(&[]))], pdca_check())),
+        O::PdcaAct => Sample::Asked(after([dry_run(), done(pdca_do(&[])), done(pdca_check())], pdca_act())),
         O::PdcaRead => Sample::Asked(ask(PostureCommand::ReadCycle { id: 0 })),
         O::PdcaList => Sample::Asked(ask(PostureCommand::ListCycles)),
         O::PdcaSettings => Sample::Asked(ask(PostureCommand::ReadPdcaSettings)),
@@ -69,32 +71,32 @@ fn after<const N: usize>(facts: [Fact; N], request: Request) -> Request {
     })
 }
 
-fn current() -> Fact {
+fn at_posture_level() -> Fact {
     members::at_feature_level(Operation::PostureReport.level())
 }
 
-fn days(count: u64) -> Fact {
+fn days_later(count: u64) -> Fact {
     later_ms(count * DAY_MS)
 }
 
 pub(super) fn ask(command: PostureCommand) -> Request {
-    after([current()], Box::new(|_| Command::Area(Box::new(AreaCommand::Posture(command)))))
+    after([at_posture_level()], Box::new(|_| Command::Area(Box::new(AreaCommand::Posture(command)))))
 }
 
-fn leader(command: PostureSystemCommand) -> Command {
+fn system_command(command: PostureSystemCommand) -> Command {
     Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Posture(command))))
 }
 
 /// A person has written a password.
-fn written(at: &'static str) -> Fact {
-    done(after([current()], put_about(at, of_type(SecretType::Password))))
+fn password_written(secret_path: &'static str) -> Fact {
+    done(after([at_posture_level()], put_about(secret_path, of_type(SecretType::Password))))
 }
 
 /// A password was written by `put --generate`.
-fn generated(at: &'static str) -> Fact {
+fn password_generated(secret_path: &'static str) -> Fact {
     let generator = Box::new(Generator { kind: Some(GeneratorKind::Password), ..Generator::default() });
-    let set = RotationCommand::SetGenerator { environment: environment(HOME), path: path(at), version: 1, generator };
-    done(after([written(at)], rotation::ask(set)))
+    let set = RotationCommand::SetGenerator { environment: environment(HOME), path: path(secret_path), version: 1, generator };
+    done(after([password_written(secret_path)], rotation::ask(set)))
 }
 
 fn set_automatic(automatic: bool) -> Request {
@@ -106,27 +108,30 @@ fn set_periods(kind: SecretType, period_days: Option<u64>, lead_days: Option<u64
     ask(PostureCommand::SetExpiry(ExpiryChange { automatic: None, kind: Some(kind), periods }))
 }
 
-fn rotate_expiring(at: &'static str) -> Request {
+fn rotate_expiring(secret_path: &'static str) -> Request {
     Box::new(move |world| {
-        leader(PostureSystemCommand::RotateExpiring { environment: environment(HOME), secrets: [world.secret(at).id].into() })
+        system_command(PostureSystemCommand::RotateExpiring {
+            environment: environment(HOME),
+            secrets: [world.secret(secret_path).id].into(),
+        })
     })
 }
 
 /// Advances the clock until a password is about to expire, and lets the leader try to rotate it.
-pub(super) fn attempt_expiry_rotation(world: World, at: &'static str) -> World {
-    world.and(done(set_automatic(true))).and(days(61)).when("root", rotate_expiring(at)).world
+pub(super) fn attempt_expiry_rotation(world: World, secret_path: &'static str) -> World {
+    world.and(done(set_automatic(true))).and(days_later(61)).when("root", rotate_expiring(secret_path)).world
 }
 
 /// Runs the plan and do phases of a cycle that rotates a secret.
-pub(super) fn attempt_pdca_rotation(world: World, at: &'static str) -> World {
-    let tasks = cycles::on_secret(Action::RotateExposed, at);
-    world.and(done(plan(true, &[Action::RotateExposed], tasks))).and(done(carry_out(&[])))
+pub(super) fn attempt_pdca_rotation(world: World, secret_path: &'static str) -> World {
+    let tasks = cycles::on_secret(Action::RotateExposed, secret_path);
+    world.and(done(plan(true, &[Action::RotateExposed], tasks))).and(done(pdca_do(&[])))
 }
 
-fn notify(at: &'static str, stage: Stage) -> Request {
+fn notify(secret_path: &'static str, stage: Stage) -> Request {
     Box::new(move |world| {
-        let secret = world.secret(at);
-        leader(PostureSystemCommand::Notify {
+        let secret = world.secret(secret_path);
+        system_command(PostureSystemCommand::Notify {
             environment: environment(HOME),
             owner: secret.about.owner.clone(),
             stage,
@@ -149,24 +154,26 @@ fn plan(apply: bool, allow: &'static [Action], tasks: impl FnOnce(&World) -> Vec
     })
 }
 
-fn newest(world: &World) -> &Cycle {
+fn newest_cycle(world: &World) -> &Cycle {
     world.state.areas().posture.cycles().next_back().expect("there is a cycle")
 }
 
 /// The do phase, in which the tokens of these holders are still unused.
-fn carry_out(unused: &'static [&'static str]) -> Request {
+fn pdca_do(unused: &'static [&'static str]) -> Request {
     Box::new(move |world| {
         let unused = unused.iter().map(|who| world.accessor(who)).collect();
-        ask(PostureCommand::Cycle(CycleStep::Do { id: newest(world).id, unused }))(world)
+        ask(PostureCommand::Cycle(CycleStep::Do { id: newest_cycle(world).id, unused }))(world)
     })
 }
 
-fn check() -> Request {
-    Box::new(|world| ask(PostureCommand::Cycle(CycleStep::Check { id: newest(world).id, after: Measurement::default() }))(world))
+fn pdca_check() -> Request {
+    Box::new(|world| {
+        ask(PostureCommand::Cycle(CycleStep::Check { id: newest_cycle(world).id, after: Measurement::default() }))(world)
+    })
 }
 
-fn act() -> Request {
-    Box::new(|world| ask(PostureCommand::Cycle(CycleStep::Act { id: newest(world).id }))(world))
+fn pdca_act() -> Request {
+    Box::new(|world| ask(PostureCommand::Cycle(CycleStep::Act { id: newest_cycle(world).id }))(world))
 }
 
 fn announce(text: &'static str, duration_ms: u64) -> Request {

@@ -40,7 +40,7 @@ fn text(rule: &Rule) -> String {
     format!("{} {environment}:{}:{}", rule.effect(), rule.path, Vec::from_iter(rule.capabilities.words()).join(","))
 }
 
-fn wide() -> History {
+fn history_with_broad_policy() -> History {
     let rules = vec![rule("read list create update delete audit", "*"), Rule { deny: true, ..rule("read", "app/root") }];
     let holders = [holds_token("ana", &["wide"], 0), holds_token("bob", &["wide"], 0)];
     let world = given([added("app/a", 1), added("db/a", 1), added_in(STAGING, "top", 1), done(put_policy("wide", rules))]);
@@ -49,7 +49,7 @@ fn wide() -> History {
 
 #[test]
 fn a_proposal_keeps_what_any_holder_used_and_all_denials() {
-    let history = wide()
+    let history = history_with_broad_policy()
         .when("ana", read("app/a"))
         .when("ana", list("app/"))
         .when("bob", read_in(STAGING, "top"))
@@ -74,13 +74,13 @@ fn a_minimal_policy_and_the_root_policy_get_no_proposal() {
 
 #[test]
 fn requests_of_principals_without_a_token_or_login_are_counted_separately() {
-    let History(world, requests) = wide().when("ana", read("app/a"));
+    let History(world, requests) = history_with_broad_policy().when("ana", read("app/a"));
     assert_eq!(History(world.and(done(revoke("ana"))), requests).review().unattributed(), 1);
 }
 
 #[test]
 fn a_rule_that_is_used_in_many_folders_stays_small() {
-    let history = (0..100).fold(History(wide().0.without_invariant_checks(), Vec::new()), |history, at| {
+    let history = (0..100).fold(History(history_with_broad_policy().0.without_invariant_checks(), Vec::new()), |history, at| {
         history.when("ana", put(format!("f{at}/a").leak()))
     });
     assert_eq!(
@@ -123,11 +123,11 @@ fn after_its_proposal_is_stored_every_operation_that_was_used_is_still_allowed()
         let mut world = world.clone();
         let command = request(&mut world);
         let same = command.clone();
-        let asked = world.clone().when("eve", Box::new(|_| command));
-        if asked.answer.is_err() {
+        let outcome = world.clone().when("eve", Box::new(|_| command));
+        if outcome.answer.is_err() {
             continue;
         }
-        let requests = asked.decision.events.into_iter().map(|event| ("eve".to_owned(), event)).collect();
+        let requests = outcome.decision.events.into_iter().map(|event| ("eve".to_owned(), event)).collect();
         let rules = History(world.clone(), requests).proposal("of-eve").unwrap();
         let world = world.and(done(put_policy("of-eve", rules)));
         let token = world.state.token(&world.credential("eve")).unwrap();

@@ -51,7 +51,7 @@ fn the_bytes_of_protection_events_and_rows_never_change() {
     use {ProtectionEvent as E, ProtectionRow as R};
     let s = || "s".to_owned();
     let ana = || principal("ana");
-    let home = || environment(HOME);
+    let production = || environment(HOME);
     let secret = SecretId(5);
     let principal = "a*".to_owned();
     let secrets = "b:*".to_owned();
@@ -67,13 +67,13 @@ fn the_bytes_of_protection_events_and_rows_never_change() {
         subject: s(),
         text,
         principal: Some(ana()),
-        environment: Some(home()),
+        environment: Some(production()),
     });
     let events = [
         ("Silenced", E::Silenced { silence: silence.clone() }),
         ("Unsilenced", E::Unsilenced { id: 1 }),
-        ("CanaryAdded", E::CanaryAdded { environment: home(), path: path("a"), secret }),
-        ("CanaryRemoved", E::CanaryRemoved { environment: home(), path: path("a"), secret }),
+        ("CanaryAdded", E::CanaryAdded { environment: production(), path: path("a"), secret }),
+        ("CanaryRemoved", E::CanaryRemoved { environment: production(), path: path("a"), secret }),
         ("Detected", E::Detected { finding: finding.clone(), escalation: Some((3, Stamp(4))) }),
         ("Escalated", E::Escalated { subject: s(), alert: 1 }),
         ("Settled", E::Settled { subject: s(), alert: 1 }),
@@ -87,7 +87,7 @@ fn the_bytes_of_protection_events_and_rows_never_change() {
     let rows = [
         ("Rule", R::Rule(rule(RuleKind::Volume))),
         ("Silence", R::Silence(silence)),
-        ("Canary", R::Canary(Arc::new(Canary { environment: home(), secret, created_by: ana(), created: Stamp(1) }))),
+        ("Canary", R::Canary(Arc::new(Canary { environment: production(), secret, created_by: ana(), created: Stamp(1) }))),
         ("Measure", R::Measure(measure())),
         ("Escalation", R::Escalation(Arc::new(Escalation { alert: 1, due: Stamp(2), finding }))),
         ("CountedRead", R::CountedRead((Stamp(1), ana(), secret))),

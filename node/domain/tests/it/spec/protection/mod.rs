@@ -25,7 +25,7 @@ const HOUR_MS: u64 = 60 * MINUTE_MS;
 
 pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     use Operation as O;
-    let trapped = |action| [secrets(), canary_with_actions(&[action]), by("mal", read("app/bait"))];
+    let canary_triggered = |action| [secrets_added(), canary_with_actions(&[action]), by("mal", read("app/bait"))];
     let sample = match operation {
         O::DetectionList => Sample::Asked(ask(ProtectionCommand::ListRules)),
         O::DetectionSet => Sample::Asked(set(RuleKind::Volume, with_actions(&[Action::Suspend]))),
@@ -33,19 +33,23 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         O::DetectionUnsilence => Sample::Asked(after([done(silence(RuleKind::Volume, "mal", ""))], unsilence())),
         O::DetectionReplay => Sample::Asked(ask(ProtectionCommand::Replay)),
         O::DetectionReport => Sample::Itself(report(RuleKind::Volume, Some("reader"))),
-        O::DetectionEscalate => Sample::Itself(after(trapped(Action::Suspend), after([later_ms(31 * MINUTE_MS)], due()))),
-        O::DetectionSettle => Sample::Itself(after(trapped(Action::Suspend), after([done(acknowledge())], due()))),
+        O::DetectionEscalate => {
+            Sample::Itself(after(canary_triggered(Action::Suspend), after([later_ms(31 * MINUTE_MS)], next_due_step())))
+        }
+        O::DetectionSettle => {
+            Sample::Itself(after(canary_triggered(Action::Suspend), after([done(acknowledge())], next_due_step())))
+        }
         O::CanaryAdd => Sample::Asked(add_canary("live")),
         O::CanaryRemove => Sample::Asked(after([done(add_canary("live"))], remove_canary("live"))),
         O::CanaryList => Sample::Asked(ask(ProtectionCommand::ListCanaries)),
         O::ProtectionList => Sample::Asked(ask(ProtectionCommand::ListMeasures)),
-        O::ProtectionLift => Sample::Asked(after(trapped(Action::Suspend), lift())),
+        O::ProtectionLift => Sample::Asked(after(canary_triggered(Action::Suspend), lift_measure())),
         O::ProtectionImpose => {
-            Sample::SideEffectOf(Box::new(given([secrets(), canary_with_actions(&[Action::RateLimit])])), read("app/bait"))
+            Sample::SideEffectOf(Box::new(given([secrets_added(), canary_with_actions(&[Action::RateLimit])])), read("app/bait"))
         }
-        O::ProtectionEnd => Sample::Itself(after(trapped(Action::Suspend), after([later_ms(HOUR_MS)], end()))),
-        O::ProtectionRotate => Sample::Itself(after(trapped(Action::Rotate), rotate(&[]))),
-        O::ProtectionCount => Sample::SideEffectOf(Box::new(given([secrets(), distinct_secrets_limit(2)])), read("app/a")),
+        O::ProtectionEnd => Sample::Itself(after(canary_triggered(Action::Suspend), after([later_ms(HOUR_MS)], end_measure()))),
+        O::ProtectionRotate => Sample::Itself(after(canary_triggered(Action::Rotate), rotate(&[]))),
+        O::ProtectionCount => Sample::SideEffectOf(Box::new(given([secrets_added(), distinct_secrets_limit(2)])), read("app/a")),
         _ => return None,
     };
     Some((sample, Vec::new()))
@@ -65,9 +69,9 @@ fn by(who: &'static str, request: Request) -> Fact {
     })
 }
 
-fn secrets() -> Fact {
+fn secrets_added() -> Fact {
     Box::new(|world| {
-        ["app/a", "app/b", "app/c", "app/bait"].into_iter().for_each(|at| added(at, 1)(world));
+        ["app/a", "app/b", "app/c", "app/bait"].into_iter().for_each(|secret_path| added(secret_path, 1)(world));
         granted_in(HOME, "mal", "read list create", "app/*")(world);
     })
 }
@@ -116,12 +120,12 @@ fn unsilence() -> Request {
     })
 }
 
-pub(super) fn add_canary(at: &str) -> Request {
-    ask(ProtectionCommand::AddCanary { environment: environment(HOME), path: path(at) })
+pub(super) fn add_canary(secret_path: &str) -> Request {
+    ask(ProtectionCommand::AddCanary { environment: environment(HOME), path: path(secret_path) })
 }
 
-fn remove_canary(at: &str) -> Request {
-    ask(ProtectionCommand::RemoveCanary { environment: environment(HOME), path: path(at) })
+fn remove_canary(secret_path: &str) -> Request {
+    ask(ProtectionCommand::RemoveCanary { environment: environment(HOME), path: path(secret_path) })
 }
 
 fn finding(rule: RuleKind, record: u64, world: &World, who: Option<&str>) -> Finding {
@@ -136,47 +140,47 @@ pub(super) fn report(rule: RuleKind, who: Option<&'static str>) -> Request {
 }
 
 /// The first step that the leader's task would take.
-fn due() -> Request {
+fn next_due_step() -> Request {
     system_command(|world| world.state.protection_due(world.now).next().expect("a step is due"))
 }
 
-fn end() -> Request {
-    system_command(|world| ProtectionSystemCommand::End { id: newest(world).id })
+fn end_measure() -> Request {
+    system_command(|world| ProtectionSystemCommand::End { id: newest_measure(world).id })
 }
 
 fn rotate(paths: &'static [&'static str]) -> Request {
     system_command(move |world| {
-        let secrets = paths.iter().map(|at| (environment(HOME), world.secret(at).id, 1)).collect();
-        ProtectionSystemCommand::Rotate { id: newest(world).id, secrets, not_rotated: Some(0) }
+        let secrets = paths.iter().map(|secret_path| (environment(HOME), world.secret(secret_path).id, 1)).collect();
+        ProtectionSystemCommand::Rotate { id: newest_measure(world).id, secrets, not_rotated: Some(0) }
     })
 }
 
 /// A measure against `mal` rotates the newest version of a secret, if it can.
-pub(super) fn attempt_protective_rotation(world: World, at: &'static str) -> World {
-    let world = world.and(secrets()).and(canary_with_actions(&[Action::Rotate])).and(by("mal", read("app/bait")));
-    let secret = world.secret(at);
+pub(super) fn attempt_protective_rotation(world: World, secret_path: &'static str) -> World {
+    let world = world.and(secrets_added()).and(canary_with_actions(&[Action::Rotate])).and(by("mal", read("app/bait")));
+    let secret = world.secret(secret_path);
     let secrets = vec![(environment(HOME), secret.id, secret.newest)];
     world.and(done(system_command(|world| ProtectionSystemCommand::Rotate {
-        id: newest(world).id,
+        id: newest_measure(world).id,
         secrets,
         not_rotated: Some(0),
     })))
 }
 
-fn lift() -> Request {
-    Box::new(|world| ask(ProtectionCommand::Lift { id: newest(world).id, reason: "a false alarm".into() })(world))
+fn lift_measure() -> Request {
+    Box::new(|world| ask(ProtectionCommand::Lift { id: newest_measure(world).id, reason: "a false alarm".into() })(world))
 }
 
 /// Acknowledges the alert of the newest measure.
 fn acknowledge() -> Request {
-    Box::new(|world| Command::Guard(Box::new(GuardCommand::Acknowledge { alert: newest(world).alert })))
+    Box::new(|world| Command::Guard(Box::new(GuardCommand::Acknowledge { alert: newest_measure(world).alert })))
 }
 
-fn newest(world: &World) -> &Measure {
+fn newest_measure(world: &World) -> &Measure {
     world.state.areas().protection.measures().next_back().expect("there is a measure")
 }
 
-fn active(world: &World) -> Vec<(Action, &str)> {
+fn active_measures(world: &World) -> Vec<(Action, &str)> {
     world
         .state
         .areas()
@@ -211,6 +215,6 @@ pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[
         caps: &["protective-measures"],
         prepare: |world| world.establish_all([set(RuleKind::Volume, with_actions(&[Action::RateLimit]))]),
         create: |world, number| world.establish_all([report(RuleKind::Volume, Some(item(number)))]),
-        delete: |world, _| world.establish_all([lift()]),
+        delete: |world, _| world.establish_all([lift_measure()]),
     },
 ];

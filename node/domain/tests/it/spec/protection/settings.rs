@@ -68,26 +68,30 @@ fn a_silence_that_could_match_nothing_is_refused() {
 #[test]
 fn a_silence_expires_automatically() {
     let world = given([
-        secrets(),
+        secrets_added(),
         canary_with_actions(&[Action::Suspend]),
         done(silence(RuleKind::Canary, "mal", "")),
         by("mal", read("app/bait")),
     ]);
-    assert_eq!(active(&world), []);
+    assert_eq!(active_measures(&world), []);
     let world = world.and(later_ms(HOUR_MS)).and(done(silence(RuleKind::Volume, "", ""))).and(by("mal", read("app/bait")));
-    assert_eq!(active(&world), [(Action::Suspend, "mal")]);
+    assert_eq!(active_measures(&world), [(Action::Suspend, "mal")]);
 }
 
 #[test]
 fn one_person_cannot_take_all_canaries_or_silences() {
-    let mut world = given([secrets(), added("bait", 1), granted("eve", "governance", "*")]).without_invariant_checks();
+    let mut world = given([secrets_added(), added("bait", 1), granted("eve", "governance", "*")]).without_invariant_checks();
     for number in 0..800 {
-        let at: &str = format!("eve/{number}").leak();
-        world = world.when_unchecked("root", put(at)).when_unchecked("eve", add_canary(at));
+        let secret_path: &str = format!("eve/{number}").leak();
+        world = world.when_unchecked("root", put(secret_path)).when_unchecked("eve", add_canary(secret_path));
     }
     let world =
         world.when("eve", add_canary("bait")).then_fails_with("eve has 800 canaries already").and(done(add_canary("bait")));
-    let quiet = || silence(RuleKind::Volume, "importer", "");
-    let world = (0..205).fold(world, |world, _| world.when_unchecked("eve", quiet()));
-    world.when("eve", quiet()).then_fails_with("eve has 205 silences already").when("root", quiet()).then_is_done();
+    let silence_importer = || silence(RuleKind::Volume, "importer", "");
+    let world = (0..205).fold(world, |world, _| world.when_unchecked("eve", silence_importer()));
+    world
+        .when("eve", silence_importer())
+        .then_fails_with("eve has 205 silences already")
+        .when("root", silence_importer())
+        .then_is_done();
 }

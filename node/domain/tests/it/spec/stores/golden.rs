@@ -32,7 +32,7 @@ fn full_route() -> Arc<Route> {
         version: 1,
         updated: Stamp(2),
         status,
-        ..rds()
+        ..rds_route()
     })
 }
 
@@ -67,26 +67,29 @@ fn full_copy(kind: DriftKind, keep: Keep) -> Arc<StoreCopy> {
 
 fn events() -> Vec<(String, StoresEvent)> {
     use {CopyStep as C, RouteStep as R, StoreStep as S, StoresEvent as E};
-    let home = || environment(HOME);
+    let production = || environment(HOME);
     let subject = || "s".to_owned();
     let mut events = Vec::new();
     for (step, kind) in [S::Put, S::Resumed, S::Deleted, S::Down, S::Up].into_iter().zip(StoreKind::ALL.iter().cycle()) {
         events.push((
             format!("Store/{step:?}"),
-            E::Store { environment: home(), subject: subject(), step, store: full_store(*kind) },
+            E::Store { environment: production(), subject: subject(), step, store: full_store(*kind) },
         ));
     }
     let of_callers = [R::Put, R::ScanRequested, R::Paused, R::Resumed, R::Deleted, R::Removing];
     for step in of_callers.into_iter().chain([R::Removed, R::Scanned, R::FailedOver, R::Returned]) {
-        events.push((format!("Route/{step:?}"), E::Route { environment: home(), subject: subject(), step, route: full_route() }));
+        events.push((
+            format!("Route/{step:?}"),
+            E::Route { environment: production(), subject: subject(), step, route: full_route() },
+        ));
     }
     let of_sync = [C::Sending, C::Confirmed, C::Pulled, C::Drifted, C::Failed, C::ResolutionRequested, C::Resolved];
     let others = [C::DeletionAccepted, C::Removed, C::Released, C::RotationRequested, C::RotationStarted, C::RotationFailed];
     for (step, kind) in of_sync.into_iter().chain(others).zip(DriftKind::ALL[..=DriftKind::Behind as usize].iter().cycle()) {
-        events.push((format!("Copy/{step:?}"), E::Copy { environment: home(), step, copy: full_copy(*kind, Keep::Ours) }));
+        events.push((format!("Copy/{step:?}"), E::Copy { environment: production(), step, copy: full_copy(*kind, Keep::Ours) }));
     }
     let copies = vec![full_copy(DriftKind::Edited, Keep::Theirs)];
-    events.push(("Sending".to_owned(), E::Sending { environment: home(), subject: subject(), copies }));
+    events.push(("Sending".to_owned(), E::Sending { environment: production(), subject: subject(), copies }));
     events
 }
 

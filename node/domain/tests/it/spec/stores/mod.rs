@@ -1,4 +1,4 @@
-//! External stores. `bao` and `aws` are stores, `apps` pushes `app/` to `bao`, and `rds` pulls `rds/` from `aws`.
+//! External stores. `bao` and `aws` are stores, `apps` pushes `app/` to `bao`, and `rds_route` pulls `rds/` from `aws`.
 //!
 //! A *store* is an external secrets manager. A *route* pushes secrets to it or pulls them from it.
 
@@ -27,18 +27,18 @@ const MINUTE_MS: u64 = 60_000;
 pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<DisclosurePath>)> {
     use Operation as O;
     let environment = environment(HOME);
-    let reading = |discloses| vec![DisclosurePath { discloses, requires: RequiredAccess::Permission(Some(HOME), "read") }];
+    let needs_read = |discloses| vec![DisclosurePath { discloses, requires: RequiredAccess::Permission(Some(HOME), "read") }];
     let (request, ways) = match operation {
         O::StorePut => {
-            (put_store(store("new", StoreKind::Vault)), reading("its credential, at an address that the caller chooses"))
+            (put_store(store("new", StoreKind::Vault)), needs_read("its credential, at an address that the caller chooses"))
         }
-        O::RoutePut => (put_route(push("other", "other/", "bao")), reading("values of its folder, in a store")),
+        O::RoutePut => (put_route(push("other", "other/", "bao")), needs_read("values of its folder, in a store")),
         O::RouteResolve => {
-            (after([drifted("app/db")], resolve("app/db", Keep::Theirs)), reading("the store's value, as a version"))
+            (after([drifted("app/db")], resolve("app/db", Keep::Theirs)), needs_read("the store's value, as a version"))
         }
         O::RoutePlan => {
             let plan = StoresCommand::PutRoute { environment, route: Box::new(apps()), is_dry_run: true };
-            (ask(plan), reading("names in the store, and whether a value fits there"))
+            (ask(plan), needs_read("names in the store, and whether a value fits there"))
         }
         O::StoreList => (ask(StoresCommand::ListStores { environment }), Vec::new()),
         O::StoreCheck => (ask(StoresCommand::CheckStore { environment, name: name("bao"), passed: None }), Vec::new()),
@@ -51,22 +51,22 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         O::RouteDelete => (change("apps", RouteAction::Delete), Vec::new()),
         O::RouteCopies => (ask(StoresCommand::ListCopies { environment, prefix: String::new() }), Vec::new()),
         O::RouteRotate => (after([done(pull("rds/main"))], rotate("rds/main")), Vec::new()),
-        _ => return Some((of_leader(operation)?, Vec::new())),
+        _ => return Some((leader_sample(operation)?, Vec::new())),
     };
     Some((Sample::Asked(after([routes()], request)), ways))
 }
 
-fn of_leader(operation: Operation) -> Option<Sample> {
+fn leader_sample(operation: Operation) -> Option<Sample> {
     use Operation as O;
-    let itself = |request| Sample::Itself(after([routes()], request));
+    let internal_sample = |request| Sample::Itself(after([routes()], request));
     // These are recorded under the name of the store.
     let by_store = |request| Sample::SideEffectOf(Box::new(given([routes()])), request);
     let step = |step| by_store(after([synced("app/db")], update("bao", "app/db", step, |_, _| {})));
     Some(match operation {
-        O::StoreDown | O::RouteFailover => itself(set_breaker("aws", true)),
-        O::StoreUp | O::RouteReturn => itself(after([done(set_breaker("aws", true))], set_breaker("aws", false))),
-        O::RouteScanned => itself(scanned("rds", "aws")),
-        O::RouteRemoved => itself(after([done(change("apps", RouteAction::Remove))], removed("apps"))),
+        O::StoreDown | O::RouteFailover => internal_sample(set_breaker("aws", true)),
+        O::StoreUp | O::RouteReturn => internal_sample(after([done(set_breaker("aws", true))], set_breaker("aws", false))),
+        O::RouteScanned => internal_sample(report_scanned("rds", "aws")),
+        O::RouteRemoved => internal_sample(after([done(change("apps", RouteAction::Remove))], report_removed("apps"))),
         O::SyncSend => step(CopyStep::Sending),
         O::SyncConfirm => step(CopyStep::Confirmed),
         O::SyncDrift => step(CopyStep::Drifted),
@@ -94,7 +94,7 @@ pub(super) fn routes() -> Fact {
     Box::new(|world| {
         world.establish_all([put("stores/login"), put("app/db")]);
         world.establish_all([put_store(store("bao", StoreKind::Vault)), put_store(store("aws", StoreKind::Aws))]);
-        world.establish_all([put_store(store("spare", StoreKind::Aws)), put_route(apps()), put_route(rds())]);
+        world.establish_all([put_store(store("spare", StoreKind::Aws)), put_route(apps()), put_route(rds_route())]);
     })
 }
 
@@ -102,15 +102,15 @@ fn name(text: &str) -> IdentityName {
     IdentityName::parse(text).unwrap()
 }
 
-fn home(world: &World) -> &EnvironmentStores {
+fn production_stores(world: &World) -> &EnvironmentStores {
     world.state.areas().stores.of(&environment(HOME))
 }
 
-pub(super) fn store(called: &str, kind: StoreKind) -> Store {
+pub(super) fn store(object_name: &str, kind: StoreKind) -> Store {
     let options = [("endpoint".to_owned(), "https://store.example.org".to_owned())].into();
     let credential = Some(path("stores/login"));
     Store {
-        name: name(called),
+        name: name(object_name),
         kind,
         options,
         credential,
@@ -122,9 +122,9 @@ pub(super) fn store(called: &str, kind: StoreKind) -> Store {
     }
 }
 
-pub(super) fn push(called: &str, prefix: &str, to: &str) -> Route {
+pub(super) fn push(object_name: &str, prefix: &str, to: &str) -> Route {
     Route {
-        name: name(called),
+        name: name(object_name),
         direction: Direction::Push,
         store: name(to),
         backup: None,
@@ -147,7 +147,7 @@ pub(super) fn apps() -> Route {
     push("apps", "app/", "bao")
 }
 
-fn rds() -> Route {
+fn rds_route() -> Route {
     Route { direction: Direction::Pull, backup: Some(name("spare")), stale_max_ms: 60 * MINUTE_MS, ..push("rds", "rds/", "aws") }
 }
 
@@ -162,8 +162,8 @@ pub(super) fn put_store(store: Store) -> Request {
     ask(StoresCommand::PutStore { environment: environment(HOME), store: Box::new(store) })
 }
 
-fn delete_store(called: &str) -> Request {
-    ask(StoresCommand::DeleteStore { environment: environment(HOME), name: name(called) })
+fn delete_store(object_name: &str) -> Request {
+    ask(StoresCommand::DeleteStore { environment: environment(HOME), name: name(object_name) })
 }
 
 pub(super) fn put_route(route: Route) -> Request {
@@ -174,12 +174,12 @@ pub(super) fn change(route: &str, action: RouteAction) -> Request {
     ask(StoresCommand::ChangeRoute { environment: environment(HOME), name: name(route), action })
 }
 
-fn resolve(at: &str, keep: Keep) -> Request {
-    ask(StoresCommand::Resolve { environment: environment(HOME), path: path(at), store: None, keep })
+fn resolve(secret_path: &str, keep: Keep) -> Request {
+    ask(StoresCommand::Resolve { environment: environment(HOME), path: path(secret_path), store: None, keep })
 }
 
-fn rotate(at: &str) -> Request {
-    ask(StoresCommand::Rotate { environment: environment(HOME), path: path(at), every_ms: None })
+fn rotate(secret_path: &str) -> Request {
+    ask(StoresCommand::Rotate { environment: environment(HOME), path: path(secret_path), every_ms: None })
 }
 
 fn system_command(command: StoresSystemCommand) -> Command {
@@ -188,17 +188,17 @@ fn system_command(command: StoresSystemCommand) -> Command {
 
 fn set_breaker(store: &'static str, is_open: bool) -> Request {
     Box::new(move |world| {
-        let version = home(world).stores[store].version;
+        let version = production_stores(world).stores[store].version;
         let error = is_open.then(|| "connection refused".to_owned());
         system_command(StoresSystemCommand::SetBreaker { environment: environment(HOME), store: name(store), version, error })
     })
 }
 
-fn scanned(route: &'static str, store: &'static str) -> Request {
+fn report_scanned(route: &'static str, store: &'static str) -> Request {
     Box::new(move |world| {
         let scan = Scan { index: world.state.revision().0, begins: world.now, ends: world.now, error: String::new() };
         let environment = environment(HOME);
-        let version = home(world).routes[route].version;
+        let version = production_stores(world).routes[route].version;
         system_command(StoresSystemCommand::Scanned {
             environment,
             route: name(route),
@@ -210,17 +210,19 @@ fn scanned(route: &'static str, store: &'static str) -> Request {
     })
 }
 
-fn removed(route: &'static str) -> Request {
+fn report_removed(route: &'static str) -> Request {
     Box::new(move |_| system_command(StoresSystemCommand::Removed { environment: environment(HOME), route: name(route) }))
 }
 
 /// The update that the leader would plan now for one secret.
-fn planned(world: &World, store: &str, at: &str, step: CopyStep) -> CopyUpdate {
-    let route = &home(world).routes[if store == "aws" { "rds" } else { "apps" }];
-    let known = home(world).copy(&name(store), &path(at));
-    let copy =
-        known.map_or_else(|| StoreCopy::new(route, &name(store), &path(at), at.to_owned()), |known| StoreCopy::clone(known));
-    CopyUpdate { step, copy, newest: world.secret_in(HOME, at).map_or(0, |secret| secret.newest), values: Vec::new() }
+fn planned_update(world: &World, store: &str, secret_path: &str, step: CopyStep) -> CopyUpdate {
+    let route = &production_stores(world).routes[if store == "aws" { "rds" } else { "apps" }];
+    let known = production_stores(world).copy(&name(store), &path(secret_path));
+    let copy = known.map_or_else(
+        || StoreCopy::new(route, &name(store), &path(secret_path), secret_path.to_owned()),
+        |known| StoreCopy::clone(known),
+    );
+    CopyUpdate { step, copy, newest: world.secret_in(HOME, secret_path).map_or(0, |secret| secret.newest), values: Vec::new() }
 }
 
 fn submit(store: &'static str, updates: Vec<CopyUpdate>) -> Request {
@@ -228,7 +230,7 @@ fn submit(store: &'static str, updates: Vec<CopyUpdate>) -> Request {
         system_command(StoresSystemCommand::Update {
             environment: environment(HOME),
             store: name(store),
-            version: home(world).stores[store].version,
+            version: production_stores(world).stores[store].version,
             updates,
         })
     })
@@ -236,21 +238,21 @@ fn submit(store: &'static str, updates: Vec<CopyUpdate>) -> Request {
 
 pub(super) fn update(
     store: &'static str,
-    at: &'static str,
+    secret_path: &'static str,
     step: CopyStep,
     change: impl FnOnce(&mut World, &mut CopyUpdate) + 'static,
 ) -> Request {
     Box::new(move |world| {
-        let mut update = planned(world, store, at, step);
+        let mut update = planned_update(world, store, secret_path, step);
         change(world, &mut update);
         submit(store, vec![update])(world)
     })
 }
 
 /// `bao` has the newest version.
-pub(super) fn synced(at: &'static str) -> Fact {
-    done(update("bao", at, CopyStep::Confirmed, move |world, update| {
-        let secret = world.secret(at);
+pub(super) fn synced(secret_path: &'static str) -> Fact {
+    done(update("bao", secret_path, CopyStep::Confirmed, move |world, update| {
+        let secret = world.secret(secret_path);
         let copy = &mut update.copy;
         copy.secret = secret.id;
         copy.version = secret.newest;
@@ -259,18 +261,18 @@ pub(super) fn synced(at: &'static str) -> Fact {
     }))
 }
 
-fn drifted(at: &'static str) -> Fact {
-    drifted_by(at, DriftKind::Edited)
+fn drifted(secret_path: &'static str) -> Fact {
+    drifted_by(secret_path, DriftKind::Edited)
 }
 
-fn drifted_by(at: &'static str, kind: DriftKind) -> Fact {
-    done(update("bao", at, CopyStep::Drifted, move |_, update| {
+fn drifted_by(secret_path: &'static str, kind: DriftKind) -> Fact {
+    done(update("bao", secret_path, CopyStep::Drifted, move |_, update| {
         update.copy.drift = Some(Drift { kind, remote: None, displaced: Vec::new() })
     }))
 }
 
-pub(super) fn pull(at: &'static str) -> Request {
-    update("aws", at, CopyStep::Pulled, |world, update| update.values.push(world.seal("pulled")))
+pub(super) fn pull(secret_path: &'static str) -> Request {
+    update("aws", secret_path, CopyStep::Pulled, |world, update| update.values.push(world.seal("pulled")))
 }
 
 pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[

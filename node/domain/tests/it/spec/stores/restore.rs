@@ -11,8 +11,8 @@ fn restored<const N: usize>(point: &World, requests: [Request; N]) -> (World, Ve
     let mut new = point.clone();
     let mut to_review = Vec::new();
     for request in requests {
-        let asked = live.when("root", request);
-        for event in &asked.decision.events {
+        let outcome = live.when("root", request);
+        for event in &outcome.decision.events {
             let restore =
                 Restore { restored: &point.state, current: &new.state, epoch: point.state.epoch(), is_promotion: false };
             match restore.assess(event) {
@@ -24,25 +24,29 @@ fn restored<const N: usize>(point: &World, requests: [Request; N]) -> (World, Ve
                 AfterRestore::Lost | AfterRestore::Ignore => {}
             }
         }
-        live = asked.then_is_done();
+        live = outcome.then_is_done();
     }
     (new, to_review)
 }
 
-fn route<'a>(world: &'a World, called: &str) -> &'a Route {
-    home(world).routes.get(called).unwrap()
+fn route<'a>(world: &'a World, object_name: &str) -> &'a Route {
+    production_stores(world).routes.get(object_name).unwrap()
 }
 
 #[test]
 fn a_deleted_route_and_its_store_stay_deleted() {
     let (new, to_review) = restored(&given([routes()]), [change("apps", RouteAction::Delete), delete_store("bao")]);
-    assert!(!home(&new).routes.contains_key("apps") && !home(&new).stores.contains_key("bao") && to_review.is_empty());
+    assert!(
+        !production_stores(&new).routes.contains_key("apps")
+            && !production_stores(&new).stores.contains_key("bao")
+            && to_review.is_empty()
+    );
 }
 
 #[test]
 fn a_restore_removes_no_copies_from_a_store() {
     let (new, to_review) = restored(&given([routes()]), [change("apps", RouteAction::Remove)]);
-    assert_eq!((home(&new).routes.contains_key("apps"), to_review), (false, vec!["route.delete"]));
+    assert_eq!((production_stores(&new).routes.contains_key("apps"), to_review), (false, vec!["route.delete"]));
 }
 
 #[test]
