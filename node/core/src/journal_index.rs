@@ -1,10 +1,7 @@
 //! Queries on the journal's index, such as who has read which secret. Used by audit requests, rotation and reports.
 
-mod promotion_reads;
-
-pub use promotion_reads::{PromotionRead, PromotionReadCache, promotion_reads};
-
 use crate::engine::{BackfillState, Engine, MissingRecords, View};
+use crate::promotion_reads;
 use crate::repair::records::starts_timeline;
 use node_domain::areas::exposures::{Access, VersionId};
 use node_domain::ids::{Accessor, BadName, EnvironmentName, PrincipalName, Revision, SecretId, SecretPath, Stamp};

@@ -33,6 +33,7 @@ pub mod network;
 pub mod ownership;
 pub mod paused_archiver;
 pub mod platform;
+pub mod promotion_reads;
 pub mod repair;
 pub mod restore;
 pub(crate) mod restore_markers;

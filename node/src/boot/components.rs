@@ -14,7 +14,7 @@ use node_core::engine::{Engine, Forwarder, PublishedView};
 use node_core::failover::{Promoter, PromoterStorage, failover_service};
 use node_core::fencing::{Announcer, Fence, revoked_epochs, timelines_service};
 use node_core::gate::Gate;
-use node_core::journal_index::PromotionReadCache;
+use node_core::promotion_reads::PromotionReadCache;
 use node_core::members::AdmittedPeers;
 use node_core::members::greetings::{Greetings, greetings_service};
 use node_core::members::standby::{Standbys, lag_service};

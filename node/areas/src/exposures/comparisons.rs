@@ -1,7 +1,8 @@
 //! Withdraws the exposures that an earlier release opened because it had recorded a leaver's promotions as reads.
 
 use super::task::submit;
-use node_core::journal_index::{self, PromotionRead};
+use node_core::journal_index;
+use node_core::promotion_reads::{self, PromotionRead};
 use node_domain::areas::exposures::{BATCH_SIZE, ExposuresSystemCommand, VersionId};
 use node_domain::ids::{PrincipalName, SecretId, Stamp};
 use node_domain::operation::COMPARISONS_LEVEL;
@@ -23,7 +24,7 @@ pub(super) async fn withdraw_exposures(services: &ServiceContext) -> Reply<bool>
         return Ok(false);
     }
     let index = services.index.clone();
-    let reads = offload_read(move || journal_index::promotion_reads(&index, 0..u64::MAX)).await?;
+    let reads = offload_read(move || promotion_reads::find(&index, 0..u64::MAX)).await?;
     let mut by_leaver = BTreeMap::<&PrincipalName, BTreeSet<(&str, VersionId)>>::new();
     for leaf in reads.values().map(PromotionRead::leaf) {
         let version = VersionId { secret: SecretId(leaf.secret), number: leaf.version };

@@ -7,7 +7,7 @@
 
 use super::task::submit;
 use node_core::archive::{ArchiveError, ArchiveSearch};
-use node_core::journal_index;
+use node_core::{journal_index, promotion_reads};
 use node_core::status::Refused;
 use node_domain::areas::archive::ArchivedSegment;
 use node_domain::areas::exposures::{Access, BATCH_SIZE, ExposuresSystemCommand, Fact, Progress, VersionId};
@@ -112,7 +112,7 @@ async fn facts_on_disk(services: &ServiceContext, records: Range<u64>, upgraded:
                 *counts.entry(fact).or_default() += tally.count;
             }
         })?;
-        for read in journal_index::promotion_reads(&index, records)?.values() {
+        for read in promotion_reads::find(&index, records)?.values() {
             let leaf = read.leaf();
             let known = fact(leaf.operation, leaf.actor, leaf.subject, leaf.secret, leaf.version);
             if let Some(count) = known.and_then(|known| counts.get_mut(&known)) {

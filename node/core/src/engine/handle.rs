@@ -3,7 +3,7 @@
 use super::backup_tracker::BackupTracker;
 use super::proposer::Decided;
 use super::{Backfill, Barrier, Forwarder, JournalPins, SubmitError, Values, View};
-use crate::journal_index::PromotionReadCache;
+use crate::promotion_reads::PromotionReadCache;
 use node_domain::{Command, RequestMeta};
 use std::sync::Arc;
 use std::time::Duration;

@@ -42,7 +42,7 @@ impl PromotionRead {
 ///
 /// # Errors
 /// If the journal cannot be read.
-pub fn promotion_reads(index: &Arc<JournalIndex>, records: Range<u64>) -> Result<BTreeMap<u64, PromotionRead>, JournalError> {
+pub fn find(index: &Arc<JournalIndex>, records: Range<u64>) -> Result<BTreeMap<u64, PromotionRead>, JournalError> {
     Ok(scan(index, records)?.reads)
 }
 
@@ -105,7 +105,7 @@ fn add_reads_of_request(
 }
 
 /// Removes such reads from the `counts` of the `records` that match `filter`.
-pub(super) fn subtract<K: Ord>(
+pub(crate) fn subtract<K: Ord>(
     cache: &PromotionReadCache,
     filter: &RecordFilter,
     records: Range<u64>,
