@@ -7,8 +7,8 @@
 
 use super::task::submit;
 use node_core::archive::{ArchiveError, ArchiveSearch};
-use node_core::{journal_index, promotion_reads};
 use node_core::status::Refused;
+use node_core::{journal_index, promotion_reads};
 use node_domain::areas::archive::ArchivedSegment;
 use node_domain::areas::exposures::{Access, BATCH_SIZE, ExposuresSystemCommand, Fact, Progress, VersionId};
 use node_domain::ids::{PrincipalName, Revision, SecretId};

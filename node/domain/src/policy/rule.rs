@@ -36,6 +36,19 @@ pub struct Rule {
 }
 
 impl Rule {
+    /// Whether this rule applies wherever `narrow` does, with the same effect.
+    pub(crate) fn covers(&self, narrow: &Rule) -> bool {
+        // Match the narrow pattern as if it were a path: a `+` segment in it then matches only a wildcard in the wide pattern.
+        let pattern = narrow.path.to_string();
+        let has_paths =
+            pattern.strip_suffix('*').map_or_else(|| self.path.matches(&pattern), |stem| self.path.matches_all_under(stem));
+        self.deny == narrow.deny
+            && (self.path == narrow.path || has_paths)
+            && (self.environment.is_none() || self.environment == narrow.environment)
+            && self.capabilities.covers(narrow.capabilities)
+            && (self.conditions == narrow.conditions || self.conditions == Conditions::default())
+    }
+
     /// Whether the rule matches `capability` on `subject`, ignoring conditions. A system subject has no environment.
     ///
     /// Some requests cover a whole collection, such as `token list`. A rule that allows `+` does not allow them, but one that

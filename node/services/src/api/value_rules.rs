@@ -131,6 +131,7 @@ fn scan_secrets(view: &View, caller: &Caller, only: Option<&EnvironmentName>) ->
     let mut response = v1::CheckValueRulesResponse::default();
     let access = caller.token_for_reply(view).ok().map(|token| caller.access(view, token));
     let unchecked = view.state.count_unchecked_for_reuse(access.as_ref(), only);
+    response.unchecked_for_reuse = unchecked as u64;
     if unchecked > 0 {
         caller.warn(format!(
             "the check for reused values is incomplete for {unchecked} of the secrets, because only values that you may read are \

@@ -171,7 +171,13 @@ async fn check(session: &Session, environment: String) -> Result<(), Failure> {
     let response = response.context(|| "look for values that break rules".to_owned())?;
     let finding = |found: &v1::ValueFinding| json!({ "environment": found.environment, "path": found.path, "version": found.version, "rule": found.rule, "why": found.why });
     let findings: Vec<_> = response.findings.iter().map(finding).collect();
-    let body = json!({ "findings": findings, "checked": response.checked, "more": response.more, "index": response.index });
+    let body = json!({
+        "findings": findings,
+        "checked": response.checked,
+        "unchecked_for_reuse": response.unchecked_for_reuse,
+        "more": response.more,
+        "index": response.index,
+    });
     session.out.show(&body, |out| {
         let row = |found: &v1::ValueFinding| {
             let version = format!("v{}", found.version);

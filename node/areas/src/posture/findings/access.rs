@@ -52,7 +52,9 @@ pub(super) fn check(inputs: &Inputs<'_>, survey: &mut Survey) {
             .chain(logins.iter().flat_map(|holder| long_lived_secret_ids(state, holder, viewer.now)));
         survey.findings.extend(findings.filter(|found| may(Capability::Identities, &found.subject)));
         let unreviewed = state.unreviewed_workloads().filter(|workload| may(Capability::Identities, &workload.subject()));
-        survey.findings.extend(unreviewed.map(unreviewed_workload));
+        survey.findings.extend(unreviewed.map(|workload| workload_finding(workload, UNREVIEWED_WORKLOAD)));
+        let lapsed = state.lapsed_workloads().filter(|workload| may(Capability::Identities, &workload.subject()));
+        survey.findings.extend(lapsed.map(|workload| workload_finding(workload, LAPSED_WORKLOAD)));
         let visible = state.duplicates().into_iter().filter(|_| may(Capability::Identities, ENTITIES_FOLDER));
         survey.findings.extend(visible.map(|found| likely_duplicate(state, &found)));
     }
@@ -210,8 +212,12 @@ fn shared_approvers<'a>(state: &'a State, users: impl Iterator<Item = &'a User>)
     findings
 }
 
-fn unreviewed_workload(workload: &Workload) -> Finding {
-    let detail = "it could approve before the upgrade, and still can for anyone who runs it: admit it, or remove its permission to approve";
+const UNREVIEWED_WORKLOAD: &str =
+    "it could approve before the upgrade, and still can for anyone who runs it: admit it, or remove its permission to approve";
+const LAPSED_WORKLOAD: &str =
+    "it cannot approve, because it has changed since it was admitted: admit it again, or remove its permission to approve";
+
+fn workload_finding(workload: &Workload, detail: &str) -> Finding {
     let fix = format!("holdfast user confirm {workload}");
     Finding::new(Kind::SharedApprover, Severity::Warning, &workload.to_string(), detail.to_owned(), fix).proposed()
 }

@@ -8,7 +8,7 @@ use crate::event::Event;
 use crate::identity::{Grants, IdentityEvent};
 use crate::ids::{PolicyName, RoleName};
 use crate::operation::Operation;
-use crate::policy::{Conditions, PolicyView, Rule};
+use crate::policy::{PolicyView, Rule};
 use std::sync::Arc;
 
 impl Restore<'_> {
@@ -148,19 +148,7 @@ fn narrower_limit<T: Clone + PartialEq>(restored: &[T], later: &[T]) -> Vec<T> {
 
 /// Whether `later` certainly allows nothing that `restored` does not.
 fn is_within(later: &[Rule], restored: &[Rule]) -> bool {
-    let is_covered = |rule: &Rule, by: &[Rule]| by.iter().any(|other| covers(other, rule));
+    let is_covered = |rule: &Rule, by: &[Rule]| by.iter().any(|other| other.covers(rule));
     later.iter().all(|rule| rule.deny || is_covered(rule, restored))
         && restored.iter().all(|rule| !rule.deny || is_covered(rule, later))
-}
-
-fn covers(wide: &Rule, narrow: &Rule) -> bool {
-    // Match the narrow pattern as if it were a path: a `+` segment in it then matches only a wildcard in the wide pattern.
-    let pattern = narrow.path.to_string();
-    let has_paths =
-        pattern.strip_suffix('*').map_or_else(|| wide.path.matches(&pattern), |stem| wide.path.matches_all_under(stem));
-    wide.deny == narrow.deny
-        && (wide.path == narrow.path || has_paths)
-        && (wide.environment.is_none() || wide.environment == narrow.environment)
-        && wide.capabilities.covers(narrow.capabilities)
-        && (wide.conditions == narrow.conditions || wide.conditions == Conditions::default())
 }

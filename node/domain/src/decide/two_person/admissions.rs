@@ -9,7 +9,9 @@ use crate::areas::changes::{ChangesEvent, Outcome};
 use crate::areas::entities::{Change, EntitiesEvent};
 use crate::areas::pipelines::PipelinesEvent;
 use crate::decide::RequestContext;
+use crate::decide::guard::alerts;
 use crate::event::Event;
+use crate::guard::{AlertKind, Severity};
 use crate::identity::{IdentityEvent, machine_principal};
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
@@ -25,7 +27,19 @@ impl State {
     pub fn unreviewed_workloads(&self) -> impl Iterator<Item = &Workload> {
         let upgraded =
             self.areas.administration.admissions().filter(|(_, admission)| admission.source == AdmissionSource::Upgrade);
-        upgraded.filter(move |(workload, admission)| self.is_current(workload, admission)).map(|(workload, _)| workload)
+        upgraded
+            .filter(move |(workload, admission)| !self.has_lapsed(workload, admission) && self.is_current(workload, admission))
+            .map(|(workload, _)| workload)
+    }
+
+    /// The workloads that were admitted, and cannot approve because they have changed since.
+    pub fn lapsed_workloads(&self) -> impl Iterator<Item = &Workload> {
+        let admissions = self.areas.administration.admissions();
+        admissions.filter(move |(workload, admission)| self.has_lapsed(workload, admission)).map(|(workload, _)| workload)
+    }
+
+    fn has_lapsed(&self, workload: &Workload, admission: &Admission) -> bool {
+        self.definition(workload).is_some_and(|definition| !definition.rules.is_empty() && definition.exceeds(admission))
     }
 
     /// The record that admits a workload as it is defined now.
@@ -46,7 +60,7 @@ impl State {
 
     /// Changes whenever an admission of the workload would admit something else.
     pub(crate) fn workload_fingerprint(&self, workload: &Workload) -> [u8; 32] {
-        let definition = self.definition(workload).map(|definition| (definition.login, definition.permissions()));
+        let definition = self.definition(workload).map(|definition| (definition.login.digest(), definition.permissions()));
         digest(&(definition, self.workload_creators(workload)))
     }
 
@@ -96,7 +110,7 @@ impl State {
     fn new_admission(&self, workload: &Workload, definition: &Definition, source: AdmissionSource) -> Admission {
         Admission {
             source,
-            login: definition.login,
+            login: definition.login.digest(),
             permissions: definition.permissions(),
             creators: self.workload_creators(workload),
             logins_from: Stamp(0),
@@ -158,26 +172,50 @@ pub(super) fn affected(ctx: &RequestContext<'_>, events: &[Event], logins: &BTre
 
 /// The records that bring the admissions of these workloads up to date with `after`, the state that `events` lead to.
 pub(super) fn updates(ctx: &RequestContext<'_>, events: &[Event], after: &State, workloads: &BTreeSet<Workload>) -> Vec<Event> {
-    within_limit(workloads.iter().filter_map(|workload| {
+    let mut records = Vec::new();
+    let mut lapsed = Vec::new();
+    for workload in workloads {
         let existing = ctx.state.areas.administration.admission(workload);
         let updated = after.definition(workload).and_then(|new| updated(ctx, events, workload, &new));
+        let had_lapsed = || existing.is_some_and(|admission| ctx.state.has_lapsed(workload, admission));
+        if updated.as_ref().is_some_and(|admission| after.has_lapsed(workload, admission)) && !had_lapsed() {
+            lapsed.push(workload);
+        }
         // Without an admission, a token of root's would be trusted again.
         let updated = updated.filter(|admission| !admission.permissions.is_empty() || is_root_issued(ctx.state, workload));
-        (existing != updated.as_ref()).then(|| to_event(workload, updated, true))
-    }))
+        if existing != updated.as_ref() {
+            records.push(to_event(workload, updated, true));
+        }
+    }
+    within_limit(records.into_iter()).into_iter().chain(lapse_alert(ctx, &lapsed)).collect()
+}
+
+/// Tells the team before a release fails for want of the approval.
+fn lapse_alert(ctx: &RequestContext<'_>, lapsed: &[&Workload]) -> Option<Event> {
+    let (first, others) = lapsed.split_first()?;
+    let more = if others.is_empty() { String::new() } else { format!(". `holdfast posture` lists {} more", others.len()) };
+    let text = format!(
+        "{first} cannot approve, because {} changed who can log in as it, or what it may approve. If it should, run `holdfast user \
+         confirm {first} --propose`{more}",
+        ctx.state.label(&ctx.token.principal)
+    );
+    alerts::alert(ctx.state, AlertKind::Governance, Severity::Warning, &format!("admission of {first}"), text)
 }
 
 /// The root token admits what it changes, but not what others changed before. Others can only narrow an admission.
 fn updated(ctx: &RequestContext<'_>, events: &[Event], workload: &Workload, new: &Definition) -> Option<Admission> {
     let state = ctx.state;
     let existing = state.areas.administration.admission(workload);
-    let before = state.definition(workload).map(|old| old.permissions()).unwrap_or_default();
+    let old = state.definition(workload);
+    let before = old.as_ref().map(Definition::permissions).unwrap_or_default();
+    let narrowed =
+        |admitted: &BTreeSet<[u8; 32]>| old.as_ref().map(|old| new.permissions_within(old, admitted)).unwrap_or_default();
     let after = new.permissions();
     let gained: BTreeSet<_> = after.difference(&before).copied().filter(|_| ctx.is_root_token()).collect();
     if existing.is_none() && is_root_issued(state, workload) {
         // Root admitted the token by issuing it. What it could do then is recorded only when someone widens that.
         let admission = state.new_admission(workload, new, AdmissionSource::RootDefinition);
-        return (!after.is_subset(&before)).then_some(Admission { permissions: before, ..admission });
+        return (!after.is_subset(&narrowed(&before))).then_some(Admission { permissions: before, ..admission });
     }
     let Some(mut admission) = existing.filter(|admission| state.is_current(workload, admission)).cloned() else {
         if gained.is_empty() {
@@ -187,17 +225,19 @@ fn updated(ctx: &RequestContext<'_>, events: &[Event], workload: &Workload, new:
         let admission = state.new_admission(workload, new, AdmissionSource::RootDefinition);
         return Some(Admission { permissions: gained, logins_from, ..admission });
     };
+    let kept = narrowed(&admission.permissions);
     admission.permissions.retain(|permission| after.contains(permission) || !before.contains(permission));
-    admission.permissions.extend(gained);
-    if ctx.is_root_token() {
-        admission.login = new.login;
-    } else {
+    admission.permissions.extend(gained.into_iter().chain(kept));
+    if ctx.is_root_token() || old.is_some_and(|old| new.login.is_within(&old.login)) {
+        admission.login = new.login.digest();
+    }
+    if !ctx.is_root_token() {
         let issues_secret_id = |event: &Event| {
             matches!(event, Event::Identity(IdentityEvent::SecretIdIssued { .. } | IdentityEvent::SecretIdIssuedWith { .. }))
                 && defined_by(event).as_ref() == Some(workload)
         };
-        admission.has_lapsed =
-            new.login != admission.login || (events.iter().any(issues_secret_id) && !is_known_holder(ctx, workload, &admission));
+        admission.has_lapsed = new.login.digest() != admission.login
+            || (events.iter().any(issues_secret_id) && !is_known_holder(ctx, workload, &admission));
     }
     Some(admission)
 }

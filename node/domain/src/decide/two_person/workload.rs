@@ -16,14 +16,49 @@ use std::collections::BTreeSet;
 
 /// All that decides who can approve as a workload, and what. Lifetimes and other permissions are not part of it.
 pub(super) struct Definition {
-    /// See [`Admission::login`].
-    pub(super) login: [u8; 32],
+    pub(super) login: LoginTerms,
     /// The rules that allow an approver's capabilities, each with the login or group that has it, or "" if all tokens do. Empty if
     /// none allows approving.
     pub(super) rules: Vec<(String, Rule)>,
 }
 
+/// Who can log in as a workload, and the rules that deny approving.
+pub(super) struct LoginTerms {
+    settings: [u8; 32],
+    denials: Vec<Rule>,
+}
+
+impl LoginTerms {
+    /// See [`Admission::login`].
+    pub(super) fn digest(&self) -> [u8; 32] {
+        digest(&(self.settings, self.denials.iter().map(digest).collect::<BTreeSet<_>>()))
+    }
+
+    /// Whether the same callers can log in as under `old`, and are denied at least as much.
+    pub(super) fn is_within(&self, old: &LoginTerms) -> bool {
+        self.settings == old.settings && old.denials.iter().all(|old| self.denials.iter().any(|new| covers_scope(new, old)))
+    }
+}
+
 impl Definition {
+    /// The permissions that only narrow, or repeat, one of `old` that is among the `admitted`.
+    pub(super) fn permissions_within(&self, old: &Definition, admitted: &BTreeSet<[u8; 32]>) -> BTreeSet<[u8; 32]> {
+        let mut within = BTreeSet::new();
+        for (holder, rule) in &self.rules {
+            let wider = old.rules.iter().filter(|(old_holder, old)| old_holder == holder && covers_scope(old, rule));
+            for (_, wide) in wider {
+                let is_admitted = |capability: &Capability| admitted.contains(&permission(holder, wide, *capability));
+                within.extend(allowed(rule).filter(is_admitted).map(|capability| permission(holder, rule, capability)));
+            }
+        }
+        within
+    }
+
+    /// Whether the workload has changed so that the admission no longer covers it.
+    pub(super) fn exceeds(&self, admission: &Admission) -> bool {
+        admission.has_lapsed || self.login.digest() != admission.login || !self.permissions().is_subset(&admission.permissions)
+    }
+
     pub(super) fn permissions(&self) -> BTreeSet<[u8; 32]> {
         self.rules.iter().flat_map(|(holder, rule)| permissions(holder, rule)).collect()
     }
@@ -74,7 +109,7 @@ impl State {
 
     /// Whether the same callers can log in as when the workload was admitted, and always could.
     pub(super) fn is_current(&self, workload: &Workload, admission: &Admission) -> bool {
-        !admission.has_lapsed && self.login_and_rules(workload).is_some_and(|(login, _)| login == admission.login)
+        !admission.has_lapsed && self.login_and_rules(workload).is_some_and(|(login, _)| login.digest() == admission.login)
     }
 
     /// Whether the admission covers every permission that the token could use for approving.
@@ -113,8 +148,8 @@ impl State {
         Some(Definition { login, rules })
     }
 
-    /// The digest of who can log in, and the rules that every token gets.
-    fn login_and_rules(&self, workload: &Workload) -> Option<([u8; 32], Vec<Rule>)> {
+    /// Who can log in, and the rules that every token gets.
+    fn login_and_rules(&self, workload: &Workload) -> Option<(LoginTerms, Vec<Rule>)> {
         let of_role = |settings: [u8; 32], grants: &crate::identity::Grants| {
             (digest(&(settings, &grants.networks, &grants.environments)), self.approver_rules(&grants.policies, &grants.roles))
         };
@@ -149,7 +184,7 @@ impl State {
             }
         };
         let denials = rules.iter().filter(|rule| rule.deny && rule.capabilities.has(Capability::Approve));
-        Some((digest(&(settings, denials.map(digest).collect::<BTreeSet<_>>())), rules))
+        Some((LoginTerms { settings, denials: denials.cloned().collect() }, rules))
     }
 
     /// When the Vault API's settings of a role and of its mount were last written. Their values are encrypted, so every write
@@ -203,6 +238,11 @@ pub(super) fn approves(rule: &Rule) -> bool {
 
 pub(super) fn digest<T: Serialize>(value: &T) -> [u8; 32] {
     *blake3::hash(&codec::encode(Kind::StateRow, value)).as_bytes()
+}
+
+/// Whether `wide` applies to every request that `narrow` does, whatever their capabilities.
+fn covers_scope(wide: &Rule, narrow: &Rule) -> bool {
+    wide.covers(&Rule { capabilities: wide.capabilities, ..narrow.clone() })
 }
 
 fn allowed(rule: &Rule) -> impl Iterator<Item = Capability> {

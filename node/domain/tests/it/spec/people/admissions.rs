@@ -124,6 +124,23 @@ fn a_user_invited_after_the_first_protected_folder_approves_for_a_job_only_if_ol
 }
 
 #[test]
+fn narrowing_keeps_an_admission_and_widening_ends_it_with_an_alert() {
+    let bots = |rules| put_policy("bots", rules);
+    let world = team().and(done(bots(vec![rule("approve", "*")]))).and(done(ci_role("shop", "bots"))).and(job_logs_in());
+    let denial = node_domain::policy::Rule { deny: true, ..rule("approve", "app/keys/*") };
+    let alerts = |world: &World| world.state.guard().outbox.alerts().filter(|it| it.text.contains(ADMIT)).count();
+    let narrowed = world.and(by("ida", bots(vec![rule("approve", "app/*"), denial.clone()])));
+    approval(&narrowed, "uma", "job").then_is_done();
+    assert_eq!((narrowed.state.lapsed_workloads().count(), alerts(&narrowed)), (0, 0));
+    for wider in [vec![rule("approve", "app/*")], vec![rule("approve", "*"), denial]] {
+        let widened = narrowed.clone().and(by("ida", bots(wider)));
+        assert_refused(&approval(&widened, "uma", "job"), ADMIT);
+    }
+    let extended = narrowed.and(by("ida", ci_role("hers", "bots")));
+    assert_eq!((extended.state.lapsed_workloads().count(), alerts(&extended)), (1, 1));
+}
+
+#[test]
 fn an_admission_stays_lapsed_after_the_change_is_undone() {
     let world = world_with_staff().and(done(ci_role("shop", "basic"))).and(by("ida", ci_role("hers", "basic")));
     let world = world.and(by("ida", ci_role("shop", "basic"))).and(job_logs_in());
