@@ -6,7 +6,7 @@ use crate::{
 };
 
 /// Every package may use this one, which has no dependencies.
-const SHARED: &str = "proto-time";
+const ALWAYS_ALLOWED: &str = "proto-time";
 
 /// The top folders, lowest first. No package may depend on a later folder, even in tests or if [`ALLOWED`] lists it.
 const FOLDERS: [&str; 7] = ["proto", "storage", "raft", "node", "chaos", "ops", "cluster-tests"];
@@ -17,7 +17,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("proto-reason", Some(&[])),
     ("proto-record", Some(&[])),
     ("proto-text", Some(&[])),
-    (SHARED, Some(&[])),
+    (ALWAYS_ALLOWED, Some(&[])),
     ("proto-cloud", Some(&[])),
     ("proto-client", Some(&["proto", "proto-cloud", "proto-reason", "proto-text"])),
     ("proto-proof", Some(&["proto-record"])),
@@ -162,7 +162,7 @@ const FORBIDDEN_IN_DOMAIN: &[&str] = &[
 ];
 
 /// External crates, and the only packages that may depend on them.
-const OWNERS: &[(&str, &[&str])] = &[
+const RESTRICTED_CRATES: &[(&str, &[&str])] = &[
     ("sled", &["storage"]),
     ("bincode", &["proto-record"]),
     ("openraft", &["raft"]),
@@ -213,7 +213,7 @@ fn violations_of(package: &Package) -> Vec<Violation> {
 
 fn check_workspace_dependency(package: &Package, dependency: &Dependency, allowed: Option<&[&str]>) -> Option<String> {
     let allowed = allowed?;
-    (dependency.name != SHARED && !allowed.contains(&dependency.name.as_str())).then(|| {
+    (dependency.name != ALWAYS_ALLOWED && !allowed.contains(&dependency.name.as_str())).then(|| {
         let names = if allowed.is_empty() { "no workspace package".to_owned() } else { allowed.join(", ") };
         format!("{} may not depend on {}: it may use {names}", package.name, dependency.name)
     })
@@ -236,7 +236,7 @@ fn check_external_dependency(package: &Package, dependency: &Dependency) -> Opti
     if package.name == "node-domain" && !is_dev && FORBIDDEN_IN_DOMAIN.contains(&name) {
         return Some(format!("node-domain is pure and may not use {name}: pass the value in as an argument"));
     }
-    let (_, owners) = OWNERS.iter().find(|(owned, _)| *owned == name)?;
+    let (_, owners) = RESTRICTED_CRATES.iter().find(|(owned, _)| *owned == name)?;
     let is_forbidden = !owners.contains(&package.name.as_str()) && package.name != "cluster-tests";
     is_forbidden.then(|| format!("{name} belongs to {}: go through that crate", owners.join(", ")))
 }

@@ -9,7 +9,7 @@ use crate::{finding::Finding, workspace::Workspace};
 type Features = BTreeMap<String, Vec<String>>;
 
 /// How `cargo tree` marks a package that it has already listed with the same features.
-const REPEATED: &str = " (*)";
+const ALREADY_LISTED_MARK: &str = " (*)";
 
 pub(super) fn check(workspace: &Workspace) -> Vec<Finding> {
     match (features(workspace, "normal,build"), features(workspace, "normal,build,dev")) {
@@ -41,7 +41,7 @@ fn features(workspace: &Workspace, edges: &str) -> Result<Features, String> {
 
 fn parse(tree: &str) -> Features {
     let mut found = Features::new();
-    for (package, features) in tree.lines().filter_map(|line| line.trim_end_matches(REPEATED).split_once('\t')) {
+    for (package, features) in tree.lines().filter_map(|line| line.trim_end_matches(ALREADY_LISTED_MARK).split_once('\t')) {
         let known = found.entry(package.to_owned()).or_default();
         if !known.iter().any(|known| known == features) {
             known.push(features.to_owned());

@@ -56,7 +56,7 @@ fn check_with(workspace: &Workspace, exemptions: &[Exemption]) -> Vec<Finding> {
     let mut written = String::new();
     for source in workspace.product_sources().filter(|source| is_product(&source.path)) {
         let found = searches_in(source);
-        written.extend(written_texts(source, &found).flat_map(|text| [text, "\n"]));
+        written.extend(product_phrases(source, &found).flat_map(|text| [text, "\n"]));
         if !source.path.ends_with("/legacy_text.rs") && !source.path.contains("/legacy_text/") {
             searches.extend(found);
         }
@@ -66,7 +66,7 @@ fn check_with(workspace: &Workspace, exemptions: &[Exemption]) -> Vec<Finding> {
     let mut findings = Vec::new();
     for search in &searches {
         let is_exempted = exempted.iter().any(|(exemption, pattern)| search.is_exempted_by(exemption, pattern));
-        if !is_exempted && (search.is_in_message || is_written_phrase(&search.token().text, &written)) {
+        if !is_exempted && (search.is_in_message || is_product_phrase(&search.token().text, &written)) {
             let advice = format!(
                 "searches a message for {}: match an enum variant or a field that is set where the failure is created. Stored text \
                  belongs in legacy_text.rs, and another system's message in {TABLE}",
@@ -119,7 +119,7 @@ fn method_search(source: &Source, dot: usize) -> Option<Search<'_>> {
     let pattern = pattern_at(tokens, dot + 3);
     let text = text_at(tokens, pattern);
     let is_variable = is_test_of_content && text.starts_with(|first: char| first.is_ascii_lowercase());
-    let is_in_message = (is_fixed(text) || is_variable) && message_name(&tokens[..dot]).is_some();
+    let is_in_message = (is_literal_or_constant(text) || is_variable) && message_name(&tokens[..dot]).is_some();
     (is_in_message || literal(text).is_some()).then_some(Search { source, pattern, is_in_message })
 }
 
@@ -127,7 +127,7 @@ fn method_search(source: &Source, dot: usize) -> Option<Search<'_>> {
 fn comparison(source: &Source, operator: usize) -> Option<Search<'_>> {
     let pattern = pattern_at(&source.tokens, operator + 2);
     let text = text_at(&source.tokens, pattern);
-    if !is_fixed(text) {
+    if !is_literal_or_constant(text) {
         return None;
     }
     let name = message_name(&source.tokens[..operator])?;
@@ -163,7 +163,7 @@ fn message_name(tokens: &[Token]) -> Option<&str> {
 }
 
 /// The string literals of several words that a file has outside tests, except the patterns of its searches.
-fn written_texts<'a>(source: &'a Source, searches: &'a [Search<'a>]) -> impl Iterator<Item = &'a str> {
+fn product_phrases<'a>(source: &'a Source, searches: &'a [Search<'a>]) -> impl Iterator<Item = &'a str> {
     source.tokens.iter().enumerate().filter_map(move |(index, token)| {
         let text = literal(&token.text).filter(|text| text.contains(' '))?;
         (!source.is_test_line(token.line) && searches.iter().all(|search| search.pattern != index)).then_some(text)
@@ -171,7 +171,7 @@ fn written_texts<'a>(source: &'a Source, searches: &'a [Search<'a>]) -> impl Ite
 }
 
 /// Whether a token is a phrase of prose that is a part of one of the `written` lines. Keywords such as `Bearer ` are not prose.
-fn is_written_phrase(token: &str, written: &str) -> bool {
+fn is_product_phrase(token: &str, written: &str) -> bool {
     let Some(phrase) = literal(token).filter(|text| text.contains(' ') && !text.contains(['=', '\\'])) else { return false };
     let is_word = |word: &str| word.len() > 1 && word.bytes().all(|byte| byte.is_ascii_lowercase());
     let is_part = |start: usize| {
@@ -182,7 +182,7 @@ fn is_written_phrase(token: &str, written: &str) -> bool {
 }
 
 /// Whether a token is a string literal that is not empty, or the name of a constant.
-fn is_fixed(token: &str) -> bool {
+fn is_literal_or_constant(token: &str) -> bool {
     let is_constant = token.len() > 1
         && token.starts_with(|first: char| first.is_ascii_uppercase())
         && !token.contains(|character: char| character.is_ascii_lowercase());

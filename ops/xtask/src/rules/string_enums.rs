@@ -48,16 +48,17 @@ fn is_comparison(before: &[&str], rest: &[&str]) -> bool {
         ["=" | "!", "=", right, ..] if is_string(right) => is_field(before),
         ["=" | "!", "=", right @ ..] => before.last().is_some_and(|left| is_string(left)) && is_field(operand(right)),
         ["]", ".", "contains", "(", argument @ ..] => {
-            before.iter().rev().take(2).any(|item| is_string(item)) && is_field(until(argument, ")"))
+            before.iter().rev().take(2).any(|item| is_string(item)) && is_field(tokens_until(argument, ")"))
         }
         ["matches", "!", "(", arguments @ ..] => {
-            let arguments = until(arguments, ")");
-            let matched = until(arguments, ",");
+            let arguments = tokens_until(arguments, ")");
+            let matched = tokens_until(arguments, ",");
             is_matched_field(matched) && has_string(&arguments[matched.len()..])
         }
         ["match", expression @ ..] => {
-            let matched = until(expression, "{");
-            is_matched_field(matched) && expression.get(matched.len() + 1..).is_some_and(|arms| has_string_arm(until(arms, "}")))
+            let matched = tokens_until(expression, "{");
+            is_matched_field(matched)
+                && expression.get(matched.len() + 1..).is_some_and(|arms| has_string_arm(tokens_until(arms, "}")))
         }
         _ => false,
     }
@@ -82,13 +83,13 @@ fn is_matched_field(expression: &[&str]) -> bool {
 /// Whether the pattern of any arm has a string.
 fn has_string_arm(mut arms: &[&str]) -> bool {
     while !arms.is_empty() {
-        let head = until(arms, ">");
+        let head = tokens_until(arms, ">");
         if has_string(head) {
             return true;
         }
         let length = match arms.get(head.len() + 1..).unwrap_or_default() {
-            ["{", block @ ..] => until(block, "}").len() + 2,
-            body => until(body, ",").len() + 1,
+            ["{", block @ ..] => tokens_until(block, "}").len() + 2,
+            body => tokens_until(body, ",").len() + 1,
         };
         arms = arms.get(head.len() + 1 + length..).unwrap_or_default();
     }
@@ -97,7 +98,7 @@ fn has_string_arm(mut arms: &[&str]) -> bool {
 
 /// Whether a pattern has a string outside its guard.
 fn has_string(pattern: &[&str]) -> bool {
-    until(pattern, "if").iter().any(|word| is_string(word))
+    tokens_until(pattern, "if").iter().any(|word| is_string(word))
 }
 
 /// Whether a token is a non-empty string. An empty string means that the field is not set, and is not a member of the set.
@@ -112,7 +113,7 @@ fn operand<'a>(words: &'a [&'a str]) -> &'a [&'a str] {
 }
 
 /// The tokens before the first `end` that is outside any brackets. A `>` matches only as part of `=>`.
-fn until<'a>(words: &'a [&'a str], end: &str) -> &'a [&'a str] {
+fn tokens_until<'a>(words: &'a [&'a str], end: &str) -> &'a [&'a str] {
     let mut depth = 0;
     for (at, word) in words.iter().enumerate() {
         if depth == 0 && *word == end && (end != ">" || words[..at].ends_with(&["="])) {
