@@ -3,7 +3,7 @@
 //! Each seed runs in its own process, because some libraries keep process-wide counters, which would make a run depend on the
 //! runs before it.
 //!
-//! # Planted bugs
+//! # Planted bugs (bug injection)
 //!
 //! `storage/crypto/src/injected_bugs.rs` lists classic bugs, which a debug build enables with `HOLDFAST_FAULT=bug:NAME`. `--bugs`
 //! searches for each and fails if one is missed. The seed that finds a bug must pass without it.
@@ -63,11 +63,11 @@ Runs N seeds starting at SEED (default: 20 from 1), each for N steps (default: 2
   --seed SEED         runs one seed
   --trace             prints every event
   --twice             runs the seed twice and compares the traces, to check that the run is deterministic
-  --shrink            searches for fewer steps and fewer kinds of steps that still fail
+  --shrink            minimizes a failure: searches for fewer steps and fewer kinds of steps that still fail
   --without KIND,…    skips kinds of steps, named as in the printed counts
   --kept FILE         runs regression seeds: runs that once found a bug and are kept in FILE, one per line
   --scenarios PATH    runs a scripted scenario, or all in a directory, with N seeds each (default: 3)
-  --bugs              enables each planted bug in turn (debug builds only), and prints how many seeds it took to find it
+  --bugs              enables each planted (injected) bug in turn (debug builds only), and prints how many seeds it took to find it
   --only BUG          with --bugs, searches for this bug only
   -h, --help          prints this help
 
