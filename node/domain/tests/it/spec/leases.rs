@@ -73,8 +73,8 @@ pub(crate) fn leased(is_created: bool, request: impl FnOnce(LeaseName) -> Comman
         if world.state.areas().leases.role(&environment(HOME), &role_name()).is_none() {
             with_role(None)(world);
         }
-        let outcome = ask(create())(world);
-        world.establish(outcome);
+        let create_lease = ask(create())(world);
+        world.establish(create_lease);
         let lease = newest(world).name;
         if is_created {
             world.establish(system_command(LeasesSystemCommand::Made { environment: environment(HOME), lease: lease.clone() }));

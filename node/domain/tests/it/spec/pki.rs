@@ -312,7 +312,7 @@ fn a_denial_on_an_issuer_name_cannot_be_bypassed_through_its_id() {
     let world = permissions.into_iter().fold(world, World::and);
     let revoke = PkiAction::ChangeIssuer { issuer: "default".into(), name: None, revokes: true };
     let default = PkiAction::Configure(PkiSettingsChange { issuer: Some("root".into()), ..PkiSettingsChange::default() });
-    for (asked, capability, path) in [
+    for (attempt, capability, path) in [
         (rename("root", "x"), "update", "prod"),
         (revoke, "update", "prod/revoke"),
         (PkiAction::Delete(PkiDeletion::Issuer("root".into())), "destroy", "prod"),
@@ -325,13 +325,13 @@ fn a_denial_on_an_issuer_name_cannot_be_bypassed_through_its_id() {
     ] {
         let why = "policy of-eve denies pki/web/issuer/prod*";
         let expected = format!("eve may not {capability} pki/web/issuer/{path} in production: {why}");
-        world.clone().when("eve", send_action(asked)).then_denies(&expected);
+        world.clone().when("eve", send_action(attempt)).then_denies(&expected);
     }
     // So is naming no issuer while this one is the default.
-    for asked in [ask(issue_action(SignMode::Verbatim, "0b", spec_for("a.example.org"))), put_role()] {
+    for attempt in [ask(issue_action(SignMode::Verbatim, "0b", spec_for("a.example.org"))), put_role()] {
         let expected =
             "eve may not update pki/web/issuer/prod/sign-verbatim in production: policy of-eve denies pki/web/issuer/prod*";
-        world.clone().when("eve", asked).then_denies(expected);
+        world.clone().when("eve", attempt).then_denies(expected);
     }
     world.when("eve", send_action(rename("other", "next"))).then_is_done();
 }

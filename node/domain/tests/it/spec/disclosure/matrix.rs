@@ -137,12 +137,12 @@ fn is_effective(channel: Channel, control: Control, world: World) -> bool {
         return !was_disclosed(channel, &run_channel(channel, world, Some(control)).0);
     }
     let secret = world.secret(SECRET).id;
-    let (asked, names_ana) = run_channel(channel, control.apply(world), None);
-    assert!(was_disclosed(channel, &asked), "{channel:?} fails even with {control:?}: {:?}", asked.answer);
-    let mut alerts = asked.world.state.guard().outbox.alerts();
+    let (outcome, names_ana) = run_channel(channel, control.apply(world), None);
+    assert!(was_disclosed(channel, &outcome), "{channel:?} fails even with {control:?}: {:?}", outcome.answer);
+    let mut alerts = outcome.world.state.guard().outbox.alerts();
     match control {
         Control::Canary => alerts.any(|alert| alert.kind == AlertKind::Canary && alert.subject.starts_with("canary: ana ")),
-        Control::GrantReport => break_glass::activity(&asked.world).exposures.keys().any(|key| key.secret == secret),
+        Control::GrantReport => break_glass::activity(&outcome.world).exposures.keys().any(|key| key.secret == secret),
         _ => names_ana,
     }
 }

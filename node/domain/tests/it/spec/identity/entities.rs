@@ -271,8 +271,8 @@ fn the_manager_of_one_entity_cannot_attach_the_login_of_another_to_it() {
 fn a_deny_on_an_entity_name_also_applies_to_lookups_by_id_or_other_case() {
     let world = with_ana().and(granted("eve", "identities", "entity/*")).and(denied("eve", "identities", "entity/ana"));
     let expected = "eve may not identities entity/ana in the system: policy of-eve denies entity/ana";
-    for called in ["entity/", "entity/ANA"] {
-        world.clone().when("eve", read_entry(Operation::EntityRead, called, Some(ANA))).then_denies(expected);
+    for entity_name in ["entity/", "entity/ANA"] {
+        world.clone().when("eve", read_entry(Operation::EntityRead, entity_name, Some(ANA))).then_denies(expected);
     }
     let outcome = world.when("eve", read_entry(Operation::EntityRead, "entity/nobody", None));
     outcome.then_records(["entity.read - entity/nobody done"]);

@@ -104,7 +104,7 @@ impl Walk {
                 assert_eq!(outcome.answer.is_ok(), model.log_in(is_correct, if locked { now } else { index }), "a login");
                 outcome.world
             }
-            Step::Use { owner } => Self::ask(world, &mut model, owner, lookup_self()),
+            Step::Use { owner } => Self::send_request(world, &mut model, owner, lookup_self()),
             Step::Renew { owner } => Self::renew(world, &mut model, owner),
             Step::Revoke { owner } => {
                 let Some(index) = model.token_by_owner.get(&owner).copied() else { return Walk { world, model } };
@@ -119,7 +119,7 @@ impl Walk {
         Walk { world, model }
     }
 
-    fn ask(world: World, model: &mut Model, owner: usize, request: Request) -> World {
+    fn send_request(world: World, model: &mut Model, owner: usize, request: Request) -> World {
         let outcome = world.when(NAMES[owner], request);
         let valid_token = model.valid_token_of(owner, outcome.decision.stamp.0);
         assert_eq!(outcome.decision.actor.is_some(), valid_token.is_some(), "{} at {:?}", NAMES[owner], outcome.decision.stamp);

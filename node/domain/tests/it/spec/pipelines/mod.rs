@@ -113,16 +113,16 @@ fn begin_with(identity: u8, change: impl FnOnce(&mut BeginRun) + 'static) -> Req
         let version = world.state.areas().pipelines.get(&name("shop")).map_or(0, |pipeline| pipeline.version);
         let identity = IdentityToken { digest: [identity; 16], expires: world.now.plus_ms(5 * MINUTE_MS).as_clock_time() };
         let job = Job { repository: "acme/shop".into(), ..Job::default() };
-        let mut outcome = BeginRun {
+        let mut login = BeginRun {
             pipeline: name("shop"),
             version,
             verdict: Ok((identity, job)),
             heartbeat_ms: 0,
             token: world.next_token_hash(),
         };
-        change(&mut outcome);
-        world.use_token("job", outcome.token);
-        Command::Login(Box::new(LoginCommand::Pipeline(Box::new(outcome))))
+        change(&mut login);
+        world.use_token("job", login.token);
+        Command::Login(Box::new(LoginCommand::Pipeline(Box::new(login))))
     })
 }
 

@@ -35,19 +35,19 @@ fn an_identity_token_opens_one_run_and_only_the_same_job_can_ask_again() {
     let token = world.credential("job");
     let id = newest_run(&world).id;
     let world = world.when("nobody", begin(1)).then_fails_with(&format!("has already opened run {id}"));
-    let world = world.when("nobody", begin_with(1, move |outcome| outcome.token = token)).then_is_done();
+    let world = world.when("nobody", begin_with(1, move |login| login.token = token)).then_is_done();
     assert_eq!(world.state.areas().pipelines.runs().len(), 1);
     let world = world.when("job", end(Outcome::Succeeded)).then_is_done();
-    world.when("nobody", begin_with(1, move |outcome| outcome.token = token)).then_fails_with("has already opened run");
+    world.when("nobody", begin_with(1, move |login| login.token = token)).then_fails_with("has already opened run");
 }
 
 #[test]
 fn the_leader_refuses_what_was_checked_against_an_older_pipeline_or_has_expired_since() {
-    world_with_pipeline().when("nobody", begin_with(1, |outcome| outcome.version -= 1)).then_fails_with("pipeline shop is at");
-    let expired = begin_with(1, |outcome| outcome.verdict.as_mut().unwrap().0.expires = Stamp(1).as_clock_time());
+    world_with_pipeline().when("nobody", begin_with(1, |login| login.version -= 1)).then_fails_with("pipeline shop is at");
+    let expired = begin_with(1, |login| login.verdict.as_mut().unwrap().0.expires = Stamp(1).as_clock_time());
     world_with_pipeline().when("nobody", expired).then_fails_with("the identity token has expired");
     world_with_pipeline()
-        .when("nobody", begin_with(1, |outcome| outcome.pipeline = name("shpo")))
+        .when("nobody", begin_with(1, |login| login.pipeline = name("shpo")))
         .then_fails_with("pipeline shpo does not exist");
     let bound = given([done(put_pipeline(Pipeline { networks: vec!["10.0.0.0/8".parse().unwrap()], ..shop_pipeline() }))]);
     bound.when_from("127.0.0.1", "nobody", begin(1)).then_fails_with("does not accept jobs from this address");
@@ -81,7 +81,7 @@ fn the_token_and_the_leases_of_a_run_end_with_it_however_it_ends() {
 #[test]
 fn a_run_with_a_heartbeat_is_abandoned_when_its_runner_falls_silent() {
     let world =
-        world_with_pipeline().and(done(begin_with(1, |outcome| outcome.heartbeat_ms = 2 * MINUTE_MS))).and(later_ms(MINUTE_MS));
+        world_with_pipeline().and(done(begin_with(1, |login| login.heartbeat_ms = 2 * MINUTE_MS))).and(later_ms(MINUTE_MS));
     let world = world.when("job", renew()).then_is_done().and(later_ms(90_000));
     assert_eq!(world.state.expired_pipeline_runs(world.now).count(), 0);
     let world = world.when("root", expire()).then_fails_with("does not exist").and(later_ms(MINUTE_MS));
@@ -91,9 +91,8 @@ fn a_run_with_a_heartbeat_is_abandoned_when_its_runner_falls_silent() {
 
 #[test]
 fn heartbeats_stop_at_the_ttl_but_a_hold_goes_beyond_it() {
-    let world = world_with_pipeline()
-        .and(done(begin_with(1, |outcome| outcome.heartbeat_ms = 18 * MINUTE_MS)))
-        .and(later_ms(17 * MINUTE_MS));
+    let world =
+        world_with_pipeline().and(done(begin_with(1, |login| login.heartbeat_ms = 18 * MINUTE_MS))).and(later_ms(17 * MINUTE_MS));
     let world = world.when("job", renew()).then_is_done();
     assert_eq!(world.token_expiry("job"), Some(newest_run(&world).expires_latest));
     let world = world.when("job", end(Outcome::Failed)).then_is_done().and(later_ms(9 * MINUTE_MS));
@@ -102,7 +101,7 @@ fn heartbeats_stop_at_the_ttl_but_a_hold_goes_beyond_it() {
 
 #[test]
 fn a_failed_run_is_held_for_reading_only_and_for_no_longer_than_its_pipeline_says() {
-    let world = world_with_pipeline().and(done(begin_with(1, |outcome| outcome.heartbeat_ms = MINUTE_MS)));
+    let world = world_with_pipeline().and(done(begin_with(1, |login| login.heartbeat_ms = MINUTE_MS)));
     let world = world.when("job", end(Outcome::Failed)).then_is_done().and(later_ms(9 * MINUTE_MS));
     let world = world.when("job", read("app/key")).then_is_done();
     let world = world.when("job", put("app/release/tag")).then_fails_with("held for reading only");
