@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures a page of the list of people as the company grows. people.sh starts the node and runs this.
+"""Measures a page of the list of people, of SCIM and of an access review as the company grows. people.sh starts the node and runs this.
 
 people.py KIT
 """
@@ -20,6 +20,7 @@ REPEATS = 7
 PAGE_SECONDS_MAX = 1.0
 # Lookups in ordered maps take a little longer in a larger one. A scan of everyone would take ten times as long.
 GROWTH_MAX = 2.0
+ENTRIES = "/access-reviews/0/entries"
 ISSUER = "https://idp.example.org"
 
 
@@ -61,13 +62,13 @@ def hire(connection: Connection, number: int) -> None:
     vault(connection, "auth/jwt/login", role="people", jwt=f"{signed}.{encode(signature)}")
 
 
-def slowest_page_seconds(connection: Connection, people: int, limit: int) -> float:
+def slowest_page_seconds(connection: Connection, people: int, limit: int, route: str = "/people") -> float:
     """Each page is read several times, and its fastest time is taken."""
     cursor = ""
     names: list[str] = []
     pages: list[float] = []
     while cursor or not pages:
-        path = f"/people?limit={limit}&cursor={cursor}"
+        path = f"{route}?limit={limit}&cursor={cursor}"
         times: list[float] = []
         for _ in range(REPEATS):
             began = time.monotonic()
@@ -75,7 +76,7 @@ def slowest_page_seconds(connection: Connection, people: int, limit: int) -> flo
             times.append(time.monotonic() - began)
         pages.append(min(times))
         page = connection.call("GET", path)
-        names += [person["name"] for person in page["people"]]
+        names += [person["name"] for person in page[route.rpartition("/")[2]]]
         cursor = page.get("next_cursor", "")
     if len(names) != people or len(set(names)) != people:
         raise RuntimeError(f"{len(names)} people are listed instead of {people}")
@@ -119,19 +120,58 @@ def is_scim_fast(connection: Connection) -> bool:
     return largest < PAGE_SECONDS_MAX and growth <= GROWTH_MAX
 
 
+def reviewer(name: str) -> Connection:
+    connection = Connection(Path(sys.argv[1]))
+    connection.send("PUT", "/policies/reviewer", {"rules": [{"environment": "*", "path": "*", "capabilities": ["identities"]}]})
+    token = connection.call("POST", "/tokens", {"principal": name, "policies": ["reviewer"]})["token"]
+    connection.headers["authorization"] = f"Bearer {token}"
+    return connection
+
+
+def review(connection: Connection, people: int) -> tuple[list[float], float]:
+    """Returns the time per person of a page, of the decisions and of finishing, and the time of the largest page."""
+    first, second = reviewer("first"), reviewer("second")
+    entries = people + 2
+    first.send("POST", "/access-reviews", {})
+    pending = slowest_page_seconds(connection, entries, PAGE, ENTRIES)
+    second.send("POST", "/access-reviews/0/decisions", {"keep": ["first"]})
+    deciding = 0.0
+    while names := [one["name"] for one in connection.call("GET", f"{ENTRIES}?state=pending&limit={PAGE}").get("entries", [])]:
+        began = time.monotonic()
+        first.send("POST", "/access-reviews/0/decisions", {"keep": names})
+        deciding += time.monotonic() - began
+    page = max(pending, slowest_page_seconds(connection, entries, PAGE, ENTRIES))
+    largest = slowest_page_seconds(connection, entries, 1_000, ENTRIES)
+    began = time.monotonic()
+    first.send("POST", "/access-reviews/0/finish", {})
+    times = [page / PAGE, deciding / entries, (time.monotonic() - began) / entries]
+    in_page, to_decide, to_finish = (f"{seconds * 1e6:.0f} µs" for seconds in times)
+    print(f"review, {people:,} people: {in_page} per person in a page, {to_decide} to decide, {to_finish} to finish")
+    return times, largest
+
+
+def is_review_fast(reviews: list[tuple[list[float], float]]) -> bool:
+    (few, _), (many, largest) = reviews
+    growth = max(after / before for before, after in zip(few, many, strict=True))
+    print(f"a review page of 1,000 takes {largest * 1000:.0f} ms; the time per person grew by a factor of {growth:.2f}")
+    return largest < PAGE_SECONDS_MAX and growth <= GROWTH_MAX
+
+
 def main() -> int:
     connection = Connection(Path(sys.argv[1]))
     set_up(connection)
     per_person: list[float] = []
+    reviews: list[tuple[list[float], float]] = []
     for first, people in zip([0, *SIZES], SIZES, strict=False):
         for number in range(first, people):
             hire(connection, number)
         per_person.append(slowest_page_seconds(connection, people, PAGE) / PAGE)
         print(f"{people:,} people: {per_person[-1] * 1e6:.0f} µs per person in the slowest page of {PAGE}")
+        reviews.append(review(connection, people))
     largest = slowest_page_seconds(connection, SIZES[-1], 1_000)
     growth = per_person[-1] / per_person[0]
     print(f"a page of 1,000 takes {largest * 1000:.0f} ms; the time per person grew by a factor of {growth:.2f}")
-    return int(not is_scim_fast(connection) or largest >= PAGE_SECONDS_MAX or growth > GROWTH_MAX)
+    return int(not all([largest < PAGE_SECONDS_MAX, growth <= GROWTH_MAX, is_review_fast(reviews), is_scim_fast(connection)]))
 
 
 if __name__ == "__main__":

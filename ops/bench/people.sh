@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# The time of a page of the list of people and of SCIM, with 500 and with 5,000 people on one node. Exits with 1 above a limit.
+# The time of a page of the list of people, of SCIM and of an access review, with 500 and with 5,000 people on one node.
+# Exits with 1 above a limit.
 #
 #   ops/bench/people.sh
 #
