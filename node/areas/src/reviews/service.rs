@@ -93,12 +93,21 @@ impl ReviewsService {
         let permitted =
             |_: &State| self.0.predict_rejection(caller, &without_names).filter(Rejection::is_denial).map_or(Ok(()), Err);
         people::resolve(&self.0, caller, permitted).await?;
-        let find = |state: &State| {
-            let logins = |names: &[String]| names.iter().map(|name| login_named(state, name)).collect::<Result<Vec<_>, _>>();
-            Ok(Logins { keep: logins(&message.keep)?, remove: logins(&message.remove)? })
-        };
-        people::resolve(&self.0, caller, find).await
+        match find_logins(self.0.view().state.clone(), message.clone()).await {
+            // The person may just have logged in.
+            Err(_) => find_logins(self.0.catch_up(caller).await.state.clone(), message.clone()).await,
+            found => found,
+        }
     }
+}
+
+/// Runs off the async threads, because each email address is compared with all people.
+async fn find_logins(state: State, message: v1::DecideReviewRequest) -> Result<Logins, Rejection> {
+    let found = raft::offload(move || {
+        let logins = |names: &[String]| names.iter().map(|name| login_named(&state, name)).collect::<Result<Vec<_>, _>>();
+        Ok(Logins { keep: logins(&message.keep)?, remove: logins(&message.remove)? })
+    });
+    found.await.map_err(|error| Rejection::NodeFault(error.to_string()))?
 }
 
 /// Builds a response off the async threads, because it may look at all people and machines.
