@@ -28,9 +28,8 @@ async fn a_damaged_journal_is_fetched_from_the_other_nodes() {
     let victim = (cluster.ready().await + 1) % 3;
     cluster.kill(victim);
     let journal = data_files(&cluster, victim, "journal", "seg");
-    let written = journal.iter().map(|file| (file, used_bytes(file))).filter(|(_, length)| *length > 0);
-    for (file, length) in written {
-        flip_bits(file, [length / 3]);
+    for file in journal.iter().filter(|file| used_bytes(file) > 0) {
+        flip_bits(file, [offset_in_a_frame(file)]);
     }
     cluster.start(victim);
     cluster.ready().await;

@@ -90,6 +90,13 @@ fn flip_bits(file: &Path, offsets: impl IntoIterator<Item = usize>) {
     std::fs::write(file, bytes).unwrap();
 }
 
+/// An offset about a third into a segment. It avoids the padding between frames, where a flipped bit damages nothing.
+fn offset_in_a_frame(segment: &Path) -> usize {
+    let third = used_bytes(segment) / 3;
+    let frames = storage::segment::durable_ranges(segment, &std::fs::read(segment).unwrap());
+    frames.iter().find(|frame| third < frame.end).map_or(third, |frame| third.max(frame.start))
+}
+
 /// The length of a preallocated file without its trailing zeros.
 fn used_bytes(file: &Path) -> usize {
     let bytes = std::fs::read(file).unwrap();

@@ -68,7 +68,7 @@ async fn the_scrub_repairs_files_damaged_on_a_running_node_before_they_are_neede
     // Damage the active journal segment, and then again once it has become an older segment.
     let segment = data_files(&cluster, victim, "journal", "seg").into_iter().find(|file| used_bytes(file) > 0).unwrap();
     for times in 1..=2 {
-        flip_bit_in_place(&segment, used_bytes(&segment) / 3);
+        flip_bit_in_place(&segment, offset_in_a_frame(&segment));
         until_done(&client, victim, times).await;
     }
     let snapshot = data_files(&cluster, victim, "snapshots", "snapshot").pop().unwrap();
@@ -85,7 +85,7 @@ async fn the_scrub_repairs_files_damaged_on_a_running_node_before_they_are_neede
     let log = data_files(&cluster, victim, "wal", "seg");
     let written: Vec<&PathBuf> = log.iter().filter(|file| used_bytes(file) > 0).collect();
     assert!(written.len() > 1, "{log:?}");
-    flip_bit_in_place(written[0], used_bytes(written[0]) / 3);
+    flip_bit_in_place(written[0], offset_in_a_frame(written[0]));
     until_done(&client, victim, 4).await;
     until("the damaged segment is removed", || async { !written[0].exists() }).await;
 
