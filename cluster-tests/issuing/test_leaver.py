@@ -1,18 +1,24 @@
 """Plays a leaver who keeps every credential that she saw, and tries them whenever Holdfast gives a verdict.
 
+Each kind of credential that the server lists has a play. The values of secrets also get random histories.
 HOLDFAST_LEAVER_SEEDS=2,3,4 chooses other histories, and HOLDFAST_LEAVER_STEPS their length. `pytest -s` prints them.
 A seed fixes the steps, but not how they overlap with rotations.
 """
 
+import json
 import os
+import secrets
+import tempfile
 import traceback
+from pathlib import Path
 from random import Random
 
 import pytest
 from accounts import DatabaseUser, FailingWebhook, GeneratedValue, IamUser, Targets, TwoDatabaseUsers, UnmanagedKey, VendorKey
+from leaver_credentials import PLAYS, POLICY, set_up
 from leaver_history import HARMLESS_STEPS, STEPS, History
 from support import RotatingCluster
-from testkit import Postgres
+from testkit import Postgres, until
 from vendors import Iam
 
 SEEDS = [int(seed) for seed in os.environ.get("HOLDFAST_LEAVER_SEEDS", "1").split(",")]
@@ -35,7 +41,57 @@ def cluster(targets):
         for environment in "production", "staging":
             cluster.run("env", "update", environment, "--approvals=0", "--yes")
         targets.connect(cluster)
+        set_up(cluster, targets)
         yield cluster
+
+
+def verdict_of(cluster, name):
+    return json.loads(cluster.run("offboard", name, "-o", "json"))
+
+
+def is_reported(cluster, name):
+    """Whether the report's check `leavers` fails for this person."""
+    folder = Path(tempfile.mkdtemp(dir=cluster.home)) / "report"
+    cluster.run("audit", "report", "--framework=soc2", "--out", folder)
+    failures = json.loads((folder / "report.json").read_text())["checks"]["leavers"]["failures"]
+    return any(f"offboard {name}`" in failure for failure in failures)
+
+
+def test_every_kind_of_credential_that_a_verdict_covers_is_played(cluster):
+    assert set(verdict_of(cluster, "root")["credential_kinds"]) == {play.kind for play in PLAYS}
+
+
+@pytest.mark.parametrize("kind", PLAYS, ids=lambda play: play.__name__)
+def test_an_offboarding_is_open_while_a_credential_works_and_complete_after_its_remedy(cluster, targets, kind):
+    targets.recover()
+    play = kind(cluster, targets)
+    play.obtain()
+    assert play.works()
+    verdicts = [verdict_of(cluster, play.leaver)]
+    for departure in ("user", "disable", play.leaver), ("offboard", play.leaver, "--revoke"):
+        cluster.attempt(*departure)
+        verdict = verdict_of(cluster, play.leaver)
+        if not play.works():
+            break
+        assert not verdict["complete"], f"complete after {departure[0]}, but her credential works"
+        verdicts.append(verdict)
+    else:
+        assert is_reported(cluster, play.leaver)
+        play.end(verdict)
+    for verdict in verdicts:
+        assert play.kind in {entry["id"].split(":")[0] for entry in verdict["open"] if entry["remedy"]}
+    until("her offboarding is complete", lambda: verdict_of(cluster, play.leaver)["complete"], seconds=30)
+    assert not play.works()
+    until("the end of her access is recorded", lambda: verdict_of(cluster, play.leaver)["access_ended"], seconds=30)
+    targets.recover()
+
+
+def test_a_mover_who_loses_only_her_tokens_has_not_left(cluster):
+    cluster.put("plays/mover", secrets.token_hex(16))
+    cluster.run("get", "plays/mover", cluster.log_in("mover", POLICY))
+    verdict = json.loads(cluster.run("offboard", "mover", "--revoke", "--only=tokens", "--yes", "-o", "json"))
+    assert [entry["state"] for entry in verdict["exposures"]] == ["known"]
+    assert not is_reported(cluster, "mover")
 
 
 def plans(random):

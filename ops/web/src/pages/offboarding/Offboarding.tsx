@@ -31,9 +31,12 @@ function ItemActions({ name, item: { id, detail, actions } }: { name: string; it
             submit={label}
             isDangerous={action !== "transfer"}
             onSubmit={(form) =>
-              change("POST", inventoryPath(name), { item: id, action, new_owner: form.text("owner"), reason: form.text("reason") }).then(
-                () => `${done} ${id}.`,
-              )
+              change("POST", inventoryPath(name), {
+                item: id,
+                action,
+                new_owner: form.text("owner"),
+                reason: form.text("reason"),
+              }).then(() => `${done} ${id}.`)
             }
           >
             <p>

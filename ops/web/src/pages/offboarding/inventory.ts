@@ -32,7 +32,18 @@ export interface Inventory {
 /** Revoking one of these removes other items. */
 const CASCADING = ["user", "entity", "tokens"];
 /** Through these, a person could learn a new value. */
-const GIVES_ACCESS = ["user", "login", "tokens", "orphan-token", "secret-id", "machine", "pipeline", "route", "store", "connection"];
+const GIVES_ACCESS = [
+  "user",
+  "login",
+  "tokens",
+  "orphan-token",
+  "secret-id",
+  "machine",
+  "pipeline",
+  "route",
+  "store",
+  "connection",
+];
 
 export const inventoryPath = (name: string): string => api`/offboarding/${name}`;
 
