@@ -163,29 +163,29 @@ impl Request {
     /// Converts the request to a command of the domain.
     pub(super) fn command(&self) -> Command {
         match self {
-            Request::Put { env: home, path, value, expect, metadata, patch } => Command::Put {
-                environment: env(home),
+            Request::Put { env: environment_name, path, value, expect, metadata, patch } => Command::Put {
+                environment: env(environment_name),
                 path: secret_path(path),
                 sealed: value.sealed.clone(),
                 expect: expectation(*expect),
                 about: metadata_patch(metadata),
                 patch: *patch,
             },
-            Request::Read { env: home, path, version } => {
-                Command::Read { environment: env(home), path: secret_path(path), version: *version }
+            Request::Read { env: environment_name, path, version } => {
+                Command::Read { environment: env(environment_name), path: secret_path(path), version: *version }
             }
-            Request::ReadMany { env: home, items } => {
+            Request::ReadMany { env: environment_name, items } => {
                 let items = items.iter().map(|(path, version)| (secret_path(path), *version)).collect();
-                Command::ReadMany { environment: env(home), items }
+                Command::ReadMany { environment: env(environment_name), items }
             }
-            Request::SetMetadata { env: home, path, metadata } => Command::SetMetadata {
-                environment: env(home),
+            Request::SetMetadata { env: environment_name, path, metadata } => Command::SetMetadata {
+                environment: env(environment_name),
                 path: secret_path(path),
                 about: metadata_patch(metadata),
                 held: None,
             },
-            Request::Browse { env: home, prefix, operation } => {
-                let environment = env(home);
+            Request::Browse { env: environment_name, prefix, operation } => {
+                let environment = env(environment_name);
                 let prefix = prefix.clone();
                 match operation {
                     Operation::SecretSearch => Command::Search { environment, prefix },
@@ -193,35 +193,37 @@ impl Request {
                     _ => Command::List { environment, prefix },
                 }
             }
-            Request::History { env: home, path } => Command::History { environment: env(home), path: secret_path(path) },
-            Request::Rollback { env: home, path, to, value, expect } => Command::Rollback {
-                environment: env(home),
+            Request::History { env: environment_name, path } => {
+                Command::History { environment: env(environment_name), path: secret_path(path) }
+            }
+            Request::Rollback { env: environment_name, path, to, value, expect } => Command::Rollback {
+                environment: env(environment_name),
                 path: secret_path(path),
                 to: *to,
                 sealed: value.sealed.clone(),
                 expect: expectation(*expect),
             },
-            Request::Delete { env: home, path, which } => {
-                Command::Delete { environment: env(home), path: secret_path(path), versions: selection(which) }
+            Request::Delete { env: environment_name, path, which } => {
+                Command::Delete { environment: env(environment_name), path: secret_path(path), versions: selection(which) }
             }
-            Request::Undelete { env: home, path, which } => {
-                Command::Undelete { environment: env(home), path: secret_path(path), versions: selection(which) }
+            Request::Undelete { env: environment_name, path, which } => {
+                Command::Undelete { environment: env(environment_name), path: secret_path(path), versions: selection(which) }
             }
-            Request::Destroy { env: home, path, which } => {
-                Command::Destroy { environment: env(home), path: secret_path(path), versions: selection(which) }
+            Request::Destroy { env: environment_name, path, which } => {
+                Command::Destroy { environment: env(environment_name), path: secret_path(path), versions: selection(which) }
             }
-            Request::Copy { env: home, from, to, value, expect } => Command::Copy {
-                environment: env(home),
+            Request::Copy { env: environment_name, from, to, value, expect } => Command::Copy {
+                environment: env(environment_name),
                 from: secret_path(from),
                 to: secret_path(to),
                 sealed: value.sealed.clone(),
                 expect: expectation(*expect),
             },
-            Request::Move { env: home, from, to } => {
-                Command::Move { environment: env(home), from: secret_path(from), to: secret_path(to), held: None }
+            Request::Move { env: environment_name, from, to } => {
+                Command::Move { environment: env(environment_name), from: secret_path(from), to: secret_path(to), held: None }
             }
-            Request::Transact { env: home, items } => Command::Transact {
-                environment: env(home),
+            Request::Transact { env: environment_name, items } => Command::Transact {
+                environment: env(environment_name),
                 items: items.iter().map(|(path, expect, change)| item(path, *expect, change)).collect(),
             },
             system => system.system_command(),

@@ -207,13 +207,13 @@ fn a_rule_applies_by_type_path_and_environment() {
         environment: Some(environment("production")),
         ..rule("narrow")
     };
-    let about = |environment_name: &str, secret_path: &str, kind| {
+    let applies_to = |environment_name: &str, secret_path: &str, kind| {
         rule.applies_to(&environment(environment_name), &path(secret_path), kind)
     };
-    assert!(about("production", "db/a", SecretType::Password));
-    assert!(!about("staging", "db/a", SecretType::Password));
-    assert!(!about("production", "web/a", SecretType::Password));
-    assert!(!about("production", "db/a", SecretType::Token));
+    assert!(applies_to("production", "db/a", SecretType::Password));
+    assert!(!applies_to("staging", "db/a", SecretType::Password));
+    assert!(!applies_to("production", "web/a", SecretType::Password));
+    assert!(!applies_to("production", "db/a", SecretType::Token));
 }
 
 #[test]

@@ -80,13 +80,13 @@ fn root_key_versions_are_consecutive_and_a_repeated_rotation_is_idempotent() {
 
 #[test]
 fn key_queries_need_the_capability_and_are_journalled() {
-    let about = |operation| ask(KeysCommand::Ask { operation, subject: "root".into() });
+    let keys_operation = |operation| ask(KeysCommand::Ask { operation, subject: "root".into() });
     given([granted("ana", "keys", "root")])
-        .when("ana", about(Operation::KeyRotateRoot))
+        .when("ana", keys_operation(Operation::KeyRotateRoot))
         .then_records(["key.rotate-root - root done"])
-        .when("ana", about(Operation::SecretRead))
+        .when("ana", keys_operation(Operation::SecretRead))
         .then_refuses("secret.read is not a key query")
-        .when("eve", about(Operation::KeyStatus))
+        .when("eve", keys_operation(Operation::KeyStatus))
         .then_is_not_authenticated();
 }
 
