@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Measures a page of the list of people, of SCIM and of an access review as the company grows. people.sh starts the node and runs this.
+"""Measures pages of people, of SCIM and of an access review as the company grows. people.sh starts the node and runs this.
 
 people.py KIT
 """
