@@ -296,7 +296,7 @@ pub async fn last_uses(engine: &Engine, usage: Vec<UsageSubject>, since: Stamp) 
 }
 
 /// A filter for successful reads.
-fn reads() -> RecordFilter {
+pub(crate) fn reads() -> RecordFilter {
     RecordFilter { operation: Some(Operation::SecretRead as u16), outcome: Some(Outcome::Done), ..RecordFilter::default() }
 }
 

@@ -126,7 +126,8 @@ fn a_user_invited_after_the_first_protected_folder_approves_for_a_job_only_if_ol
 #[test]
 fn narrowing_keeps_an_admission_and_widening_ends_it_with_an_alert() {
     let bots = |rules| put_policy("bots", rules);
-    let world = team().and(done(bots(vec![rule("approve", "*")]))).and(done(ci_role("shop", "bots"))).and(job_logs_in());
+    let world =
+        world_with_staff().and(done(bots(vec![rule("approve", "*")]))).and(done(ci_role("shop", "bots"))).and(job_logs_in());
     let denial = node_domain::policy::Rule { deny: true, ..rule("approve", "app/keys/*") };
     let alerts = |world: &World| world.state.guard().outbox.alerts().filter(|it| it.text.contains(ADMIT)).count();
     let narrowed = world.and(by("ida", bots(vec![rule("approve", "app/*"), denial.clone()])));
