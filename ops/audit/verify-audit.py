@@ -82,6 +82,10 @@ BUILT_IN_CONTROLS = {
     "8ea5a0c5869ebc950fef1fa03349e8fc46b0f91226e82b89304141f085694ec0",  # hipaa, format 2
     "1afd37c9b2c5699664a1484a3b13b34ea3f7ff61984be86696ce9124836484d0",  # pci, format 2
     "15997fd61d1ca2db2fcefdaa9db2bdbb51e0bab416a6a05a6ef44d463825af10",  # gdpr, format 2
+    "b5ae49c658541242544d9364342f16bde01fa7bbc287014d73f42b402fff0931",  # soc2, format 2
+    "8309e98efe5bf5a909b75ca4568fd2b3475db1ddae5c3203f6ccc6c4a0eba297",  # hipaa, format 2
+    "e9443a4bd876a64d13f0947709a881de2416086774739f3d667f73e6109fd342",  # pci, format 2
+    "8a562f9560ef38cfc92e1f46c6a1391579cfa650300e81be5fab85b9a1a43e30",  # gdpr, format 2
 }
 # A record has only the number of its operation. Numbers and names never change.
 NAMES_TEXT = """
