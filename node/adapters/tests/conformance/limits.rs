@@ -18,6 +18,8 @@ pub(crate) async fn a_user_at_a_limit_is_rotated_and_removed(
     let leaked = login(USER, LEAKED);
     let next = login(USER, "next-password");
     target.create(&leaked, &Privileges { role: "readers".to_owned() }, 4_000_000_000).await.unwrap();
+    // On MariaDB, creating the user logs in as it, and that session may not have closed yet.
+    target.end_sessions(USER).await.unwrap();
     let mut sessions = reach_limit();
     assert!(!client.can_access(USER, LEAKED, "orders"), "the limit is reached");
     assert_eq!((target.test(&leaked).await, target.test(&next).await), (Ok(true), Ok(false)));
