@@ -311,9 +311,6 @@ fn row(record: &v1::AuditRecord) -> [String; 11] {
     let actor = display_names::label(&record.actor, &record.actor_name);
     let subject = display_names::label(&record.subject, &record.subject_name);
     let subject = if record.version == 0 { subject } else { format!("{subject}@v{}", record.version) };
-    // A denial starts with its actor.
-    let reason =
-        record.reason.strip_prefix(record.actor.as_str()).map_or_else(|| record.reason.clone(), |rest| format!("{actor}{rest}"));
     [
         record.seq.to_string(),
         time::local(record.stamp_ms),
@@ -328,7 +325,7 @@ fn row(record: &v1::AuditRecord) -> [String; 11] {
         match offline_at_ms(&record.request_id) {
             Some(at_ms) => format!("used offline at {} {}", time::local(at_ms), record.reason).trim_end().to_owned(),
             None if record.reason.is_empty() => summary(&record.detail),
-            None => reason,
+            None => record.reason.clone(),
         },
     ]
 }

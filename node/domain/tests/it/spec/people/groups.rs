@@ -107,7 +107,7 @@ fn a_member_that_leaves_and_returns_does_not_hide_a_tie() {
 }
 
 #[test]
-fn a_group_whose_alias_was_changed_matches_nobody_until_the_profile_is_written_again() {
+fn a_group_with_a_changed_alias_matches_nobody_until_the_profile_is_written_again() {
     let alias = Some((Provider::Mount("oidc".into()), "friends".to_owned()));
     let redirected = on_entity("on-call", Action::PutGroup(GroupSettings { alias, ..GroupSettings::default() }));
     let world = with_profile().and(by("ida", redirected)).and(joins("dan", &["friends"]));
