@@ -52,7 +52,8 @@ def hire(connection: Connection, number: int) -> None:
     """One in five is a local user with an end date. The others log in through a provider."""
     now = int(time.time())
     if number % 5 == 0:
-        invitation = {"grants": {"policies": ["staff"], "ttl_ms": 3_600_000}, "ends_at_ms": (now + 86_400) * 1000}
+        ends = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(now + 86_400))
+        invitation = {"grants": {"policies": ["staff"], "ttl_ms": 3_600_000}, "ends_at": ends}
         connection.send("POST", f"/users/user{number}/invitation", invitation)
         return
     claims = {"iss": ISSUER, "aud": "a", "sub": f"00u{number}", "email": f"p{number}@example.org", "iat": now, "exp": now + 60}
