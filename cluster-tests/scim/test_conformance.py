@@ -40,7 +40,6 @@ def run(cluster, program, *arguments, **variables):
 
 def test_scim2_test_passes(cluster, enabled):
     output = run(cluster, "scim2", "--url", enabled["url"], "test", SCIM_CLI_HEADERS=f"Authorization: Bearer {enabled['token']}")
-    print(output)
     results = [line.split()[0] for line in output.splitlines() if line.split(" ")[0].isupper()]
     assert len(results) > 40 and set(results) == {"SUCCESS"}, output
 
@@ -49,7 +48,6 @@ def test_scim_sanity_passes(cluster, enabled):
     # It accepts the token only as an argument. The next test replaces the token.
     flags = ["--token", enabled["token"], "--ca-bundle", cluster.kit / "ca.pem", "--i-accept-side-effects", "--json-output"]
     summary = json.loads(run(cluster, "scim-sanity", "probe", enabled["url"], *flags))["summary"]
-    print(summary)
     assert summary["passed"] >= 17 and summary["failed"] == summary["errors"] == summary["warnings"] == 0, summary
 
 

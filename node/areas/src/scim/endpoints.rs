@@ -11,9 +11,8 @@ use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use node_domain::areas::scim::{ScimCommand, UserWrite};
 use node_domain::operation::Operation;
-use node_domain::{Rejection, RejectionKind};
-use node_services::request::grpc::tonic;
-use node_services::request::{Call, Committed, OneAddress, ServiceContext};
+use node_domain::{CommandReply, Rejection, RejectionKind};
+use node_services::request::{Call, Committed, ServiceContext};
 use node_services::scim::{PREFIX, Projection, Query, ScimError, resources, response};
 use proto::v1;
 use std::sync::Arc;
@@ -71,7 +70,7 @@ fn respond(
 ) -> Result<Response, ScimError> {
     let scim = &committed.view.state.areas().scim;
     let user = |id| scim.user(mount, id).map(|user| resources::user(base, user, projection)).ok_or_else(unknown_user);
-    if committed.reply == UserWrite::AMBIGUOUS {
+    if committed.reply == CommandReply::AMBIGUOUS {
         let detail =
             "it is ambiguous which person this user is, so nothing was changed. Holdfast's administrators have been alerted";
         return Err(ScimError::new(StatusCode::CONFLICT, detail));
@@ -94,8 +93,7 @@ fn respond(
 fn to_call<T>(mut head: Parts, message: T) -> Call<T> {
     // A provider's request ids have any form, and do not mean that two requests are the same.
     head.headers.remove("x-request-id");
-    head.extensions.insert(OneAddress);
-    Call::from(tonic::Request::from_http(axum::http::Request::from_parts(head, message)))
+    Call::from_http_head(head, message)
 }
 
 /// Without a public URL, links name the host that the client has called.

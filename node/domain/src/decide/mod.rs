@@ -161,6 +161,10 @@ pub enum CommandReply {
 }
 
 impl CommandReply {
+    /// The reply to a SCIM deactivation that matches several people. It changes nothing, but is no rejection, because a rejection
+    /// cannot raise an alert.
+    pub const AMBIGUOUS: CommandReply = CommandReply::Versions(Vec::new());
+
     /// The first version that it allows a node to decrypt.
     #[must_use]
     pub fn into_readable(self) -> Option<Readable> {

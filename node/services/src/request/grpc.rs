@@ -50,6 +50,13 @@ impl Warnings {
     }
 }
 
+impl<T> Call<T> {
+    /// Creates a call from a plain HTTP request that a feature serves itself, with the address and token status of its connection.
+    pub fn from_http_head(head: axum::http::request::Parts, message: T) -> Call<T> {
+        Call { has_one_address: true, ..Call::from(Request::from_http(axum::http::Request::from_parts(head, message))) }
+    }
+}
+
 impl<T> From<Request<T>> for Call<T> {
     fn from(request: Request<T>) -> Call<T> {
         let address = request.remote_addr().map(|address| address.ip().to_canonical());

@@ -2,7 +2,6 @@
 
 use super::{AttributeChange, ScimId, scim_path};
 use crate::areas::Described;
-use crate::decide::CommandReply;
 use crate::ids::TokenHash;
 use crate::operation::Operation;
 use serde::{Deserialize, Serialize};
@@ -40,12 +39,6 @@ pub enum UserWrite {
     Update(Vec<AttributeChange>),
     /// Deletes the user, which is also a deactivation.
     Delete,
-}
-
-impl UserWrite {
-    /// The reply to a deactivation that matches several people. It changes nothing, but is no rejection, because a rejection
-    /// cannot raise an alert.
-    pub const AMBIGUOUS: CommandReply = CommandReply::Versions(Vec::new());
 }
 
 impl Described for ScimCommand {

@@ -25,7 +25,7 @@ pub(super) fn write(ctx: &RequestContext<'_>, mount: &str, id: ScimId, write: &U
         None if !user.is_deleted => Vec::new(),
         _ => match access::deactivate(ctx, &mut user)? {
             access::Outcome::Applied(events) => events,
-            access::Outcome::Ambiguous(events) => return Ok((events, UserWrite::AMBIGUOUS)),
+            access::Outcome::Ambiguous(events) => return Ok((events, CommandReply::AMBIGUOUS)),
         },
     };
     let put = to_event(ScimEvent::UserPut { subject: scim_path(mount), user: Arc::new(user) });

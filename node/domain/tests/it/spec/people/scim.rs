@@ -136,7 +136,7 @@ fn only_the_same_external_id_brings_a_deleted_person_back() {
 #[test]
 fn an_ambiguous_deactivation_changes_nothing_and_raises_an_alert() {
     let before = with_two_anas();
-    let world = before.clone().when("okta", set_active(1, false)).then_answers(UserWrite::AMBIGUOUS).world;
+    let world = before.clone().when("okta", set_active(1, false)).then_answers(node_domain::CommandReply::AMBIGUOUS).world;
     assert!(world.state.areas().scim.rows().eq(before.state.areas().scim.rows()));
     assert!(!is_disabled(&world, ANA) && !is_disabled(&world, BOB));
     assert!(alerts(&world).contains(&"offboarding critical scim/oidc someone ×1".to_owned()), "{:?}", alerts(&world));
