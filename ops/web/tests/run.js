@@ -25,6 +25,8 @@ import "./suites/denials.js";
 import "./suites/reviews.js";
 import "./suites/start.js";
 import "./suites/pickers.js";
+import "./suites/lifecycle.js";
+import "./suites/access-review.js";
 import "./suites/tasks.js";
 import "./roles/administrator.js";
 import "./roles/developer.js";

@@ -55,7 +55,12 @@ export const DIRECTORY = {
   groups: async (viewer) => plain(await groups(viewer)),
   entities: async (viewer) => entityOptions(await entities(viewer)),
   people,
-  requesters: async (viewer) => [...(await people(viewer)), ...plain(await roles(viewer), "role:")],
+  approvers: async (viewer) => [...(await people(viewer)), ...plain(await groups(viewer), "group:")],
+  requesters: async (viewer) => [
+    ...(await people(viewer)),
+    ...plain(await roles(viewer), "role:"),
+    ...plain(await groups(viewer), "group:"),
+  ],
   logins: async (viewer) => [...plain(await users(viewer)), ...plain(await machines(viewer), "machine/")],
   grantees: async (viewer) => [
     ...plain(await users(viewer), "user/"),

@@ -45,6 +45,8 @@ export interface Group extends Item {
   /** Empty in lists. */
   members: string[];
   member_count: number;
+  /** Who is behind the members with a generated name. Earlier releases omit it. */
+  display_names?: Names;
   subgroups: string[];
   parents: string[];
   external: boolean;
@@ -80,17 +82,20 @@ export const namesOf = (entities: Entity[]): Names =>
 
 const PAGES_MAX = 20;
 
-export async function list<C extends Collection>(collection: C): Promise<Listing<Items[C]>> {
-  const items: Items[C][] = [];
+/** Follows the cursor of a list whose pages have their items in `field`. */
+export async function listPages<T, F extends string = string>(path: string, field: F): Promise<Listing<T>> {
+  const items: T[] = [];
   let cursor = "";
   for (let pages = 0; pages < PAGES_MAX; pages++) {
-    const page = await get<Record<C, Items[C][]> & { next_cursor: string }>(`/${collection}${queryString({ cursor })}`);
-    items.push(...page[collection]);
+    const page = await get<Record<F, T[]> & { next_cursor: string }>(path + queryString({ cursor }));
+    items.push(...page[field]);
     cursor = page.next_cursor;
     if (!cursor) break;
   }
   return { items, isComplete: !cursor };
 }
+
+export const list = <C extends Collection>(collection: C): Promise<Listing<Items[C]>> => listPages(`/${collection}`, collection);
 
 /** The fields that a write replaces. The provider decides the members of an external group. */
 function writable(item: Entity | Group): object {

@@ -1,6 +1,6 @@
 // Each step of a break-glass incident raises an alert of its own. Once the incident is reviewed, they are acknowledged together.
 import { api, call, getAsSelf, refresh } from "./client";
-import type { Alert } from "./types";
+import type { Alert } from "./alerts";
 
 /** The id of the break-glass request that an alert is about. Such alerts have the subject `break-glass ID STEP`. */
 export function incidentOf({ kind, subject }: Alert): number | undefined {

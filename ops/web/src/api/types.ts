@@ -125,6 +125,8 @@ export interface AuditRecord {
   operation: string;
   environment: string;
   subject: string;
+  /** How the subject is shown today, if it names a person. It is not part of the record. */
+  subject_name?: string;
   version: number;
   outcome: string;
   reason: string;
@@ -173,16 +175,6 @@ export interface PipelineRun {
   hold_ends_at?: string;
   revoked_at?: string;
   deployments: { record: number; result: string }[];
-}
-export interface Alert {
-  id: number;
-  kind: string;
-  severity: string;
-  subject: string;
-  text: string;
-  last_at?: string;
-  count: number;
-  acknowledged_by: string;
 }
 export interface Health {
   node_id: number;

@@ -3,6 +3,7 @@ import type { ComponentChildren } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import { loadInbox, waitingCount } from "../api/approvals";
 import { list, namesOf } from "../api/identity";
+import { listPeople, mayListPeople, namesOfPeople } from "../api/people";
 import { logOut, useViewer } from "../api/session";
 import { asError, useQuery } from "../lib/hooks";
 import { isNameMissing, knownNames, learnNames } from "../lib/names";
@@ -101,19 +102,21 @@ function DraftCount() {
 
 /** Looks up missing names once, if the user may. The next user of this tab gets none of them. */
 function useDirectory(): void {
-  const { token, may, mayUse } = useViewer();
-  const isWanted = isNameMissing.use() && may("identities") && mayUse("identities", "entity/");
+  const viewer = useViewer();
+  const { token, may, mayUse } = viewer;
+  const listsEntities = may("identities") && mayUse("identities", "entity/");
+  const isWanted = isNameMissing.use() && (listsEntities || mayListPeople(viewer));
   useEffect(() => {
     learnNames({ [token.principal]: token.display_name ?? "" });
     return () => knownNames.set({});
   }, []);
   useEffect(() => {
+    if (!isWanted) return;
+    const names = listsEntities
+      ? list("entities").then(({ items }) => namesOf(items))
+      : listPeople().then(({ items }) => namesOfPeople(items));
     // Without the names, pages show principals.
-    if (isWanted)
-      list("entities").then(
-        ({ items }) => learnNames(namesOf(items)),
-        () => undefined,
-      );
+    names.then(learnNames, () => undefined);
   }, [isWanted]);
 }
 

@@ -14,7 +14,7 @@ interface TableProps<T> {
   isNarrow?: boolean;
 }
 
-const ROWS_AT_A_TIME = 200;
+export const ROWS_AT_A_TIME = 200;
 
 export function Table<T>({ label, rows, columns, empty, rowKey, isNarrow }: TableProps<T>) {
   const [shown, setShown] = useState(ROWS_AT_A_TIME);

@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
 import { api, change, get } from "../api/client";
-import type { Alert } from "../api/types";
+import type { Alert } from "../api/alerts";
 import { ActionButton, DialogButton, FormDialog } from "../components/Dialog";
 import { Choice, Field, type FormValues } from "../components/Form";
 import { Card, Empty, Page } from "../components/Layout";
@@ -54,10 +54,10 @@ function AlertList() {
                   </>
                 ),
                 Last: ({ last_at }) => <Time at={last_at} />,
-                Actions: ({ id, acknowledged_by }) =>
+                Actions: ({ id, acknowledged_by, display_names }) =>
                   acknowledged_by ? (
                     <span class="muted">
-                      acknowledged by <Person principal={acknowledged_by} />
+                      acknowledged by <Person principal={acknowledged_by} names={display_names} />
                     </span>
                   ) : (
                     <ActionButton label="Acknowledge" about={`alert ${id}`} run={() => acknowledge(id)} />

@@ -17,13 +17,14 @@ import { Leases } from "./Leases";
 import { Offboarding } from "./offboarding/Offboarding";
 import { Pipelines } from "./pipelines/Pipelines";
 import { RunPage } from "./pipelines/Run";
-import { AccessReview } from "./posture/AccessReview";
 import { CyclePage } from "./posture/Cycle";
 import { Cycles } from "./posture/Cycles";
 import { Expiry } from "./posture/Expiry";
 import { Exposures } from "./posture/Exposures";
 import { Findings } from "./posture/Findings";
 import { Protection } from "./protection/Protection";
+import { AccessReview } from "./reviews/AccessReview";
+import { UnusedPermissions } from "./reviews/UnusedPermissions";
 import { RotationPage } from "./rotation/Rotation";
 import { Snapshots } from "./Snapshots";
 import { RoutePage } from "./stores/Route";
@@ -61,7 +62,7 @@ export function AdminPage({ segments: [page, second, ...rest], query }: Route) {
       return <Protection tab={second ?? "measures"} />;
     case "posture":
       if (second === "pdca") return name ? <CyclePage id={name} /> : <Cycles />;
-      if (second === "review") return <AccessReview />;
+      if (second === "review") return name === "unused" ? <UnusedPermissions /> : <AccessReview id={query.get("id") ?? ""} />;
       if (second === "exposures") return <Exposures />;
       return second === "expiry" ? <Expiry /> : <Findings query={query} />;
     case "cluster":

@@ -29,7 +29,7 @@ scenario("an access review shrinks a policy to what was used", async (open) => {
   const read = () => cluster.api("GET /environments/development/secrets/orders/database", undefined, { token });
   await read();
   const tab = await open();
-  await tab.go("posture/review");
+  await tab.go("posture/review/unused");
   await tab.page.getByRole("row", { name: /modest.*update, delete on development:orders/ }).waitFor();
   await tab.isAccessibleText();
   await tab.click("Review the proposal for generous");

@@ -62,7 +62,7 @@ async function protection(cluster) {
   for (const phase of ["do", "check", "act"]) await cluster.api(`POST /pdca/cycles/${id}/${phase}`, {});
   return [
     ["cycle", `posture/pdca/${id}`],
-    ["proposal", "posture/review", "Review the proposal for developer"],
+    ["proposal", "posture/review/unused", "Review the proposal for developer"],
   ];
 }
 

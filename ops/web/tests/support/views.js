@@ -59,6 +59,7 @@ export async function views(cluster) {
     ["posture", "posture"],
     ["exposures", "posture/exposures"],
     ["access-review", "posture/review"],
+    ["unused-permissions", "posture/review/unused"],
     ["expiry", "posture/expiry"],
     ["cycles", "posture/pdca"],
     ["cycles-plan", "posture/pdca", "Plan a cycle"],

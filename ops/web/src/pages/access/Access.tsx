@@ -10,7 +10,7 @@ import { Sso } from "./Sso";
 import { Tokens } from "./Tokens";
 
 const SECTIONS = [
-  { name: "People", command: "holdfast user list; holdfast entity list", capability: "identities", List: PeopleList },
+  { name: "People", command: "holdfast user list --all", capability: "identities", List: PeopleList },
   { name: "Machines", command: "holdfast machine list", capability: "identities", List: Machines },
   { name: "Groups", command: "holdfast group list", capability: "identities", List: Groups },
   { name: "Tokens", command: "holdfast token list", capability: "tokens", List: Tokens },
@@ -20,12 +20,17 @@ const SECTIONS = [
   { name: "Inventory", command: "holdfast audit access", capability: "audit", List: AccessInventory },
 ] as const;
 
+type Section = (typeof SECTIONS)[number];
+
 export function Access({ tab, query }: { tab?: string; query: URLSearchParams }) {
   const { may } = useViewer();
-  const allowed = SECTIONS.filter(({ capability }) => may(capability));
+  // Auditors can read the list of people, but start at the inventory.
+  const needs = ({ name, capability }: Section) => (name === "People" && !may(capability) && may("audit") ? "audit" : capability);
+  const allowed = SECTIONS.filter((other) => may(needs(other)));
+  const start = SECTIONS.find(({ capability }) => may(capability)) ?? SECTIONS[0];
   const wanted = tab === "users" || tab === "entities" ? "people" : tab;
-  const section = SECTIONS.find(({ name }) => name.toLowerCase() === wanted) ?? allowed[0] ?? SECTIONS[0];
-  const { command, capability, List } = section;
+  const section = SECTIONS.find(({ name }) => name.toLowerCase() === wanted) ?? start;
+  const { command, List } = section;
   const offered = SECTIONS.filter((other) => other === section || allowed.length === 0 || allowed.includes(other));
   return (
     <Page
@@ -38,7 +43,7 @@ export function Access({ tab, query }: { tab?: string; query: URLSearchParams })
         current={section.name.toLowerCase()}
         items={offered.map(({ name }) => [name, `#/access/${name.toLowerCase()}`])}
       />
-      <Requires capability={capability}>
+      <Requires capability={needs(section)}>
         <List query={query} />
       </Requires>
     </Page>

@@ -9,6 +9,7 @@ import { Table } from "../../components/Table";
 import { Badge, Tags } from "../../components/Text";
 import { useQuery } from "../../lib/hooks";
 import { GrantList } from "./Grants";
+import { Scim } from "./Scim";
 import { claimLines, SsoDialog } from "./SsoDialog";
 import { SsoReadyDialog } from "./SsoReadyDialog";
 
@@ -95,8 +96,11 @@ function Providers() {
 
 export function Sso() {
   return (
-    <Requires capability="read" environment={VAULT_ENVIRONMENT}>
-      <Providers />
-    </Requires>
+    <>
+      <Requires capability="read" environment={VAULT_ENVIRONMENT}>
+        <Providers />
+      </Requires>
+      <Scim />
+    </>
   );
 }

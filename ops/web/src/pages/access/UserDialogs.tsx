@@ -9,6 +9,7 @@ import { dateTime, duration } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
 import { GrantFields, LifetimeFields, loginGrantsOf } from "./Grants";
+import { EndDateField, endDateOf } from "./Lifecycle";
 
 async function invite(name: string, form: FormValues, body: object): Promise<string> {
   const { token, expires_at } = await change<{ token: string; expires_at: string }>("POST", api`/users/${name}/invitation`, {
@@ -30,7 +31,7 @@ const LinkLifetime = () => <Field label="Link expires after" name="link_ttl" ini
 export function InviteDialog() {
   const [requiresTotp, setRequiresTotp] = useState(true);
   const submit = (form: FormValues) =>
-    invite(form.text("name"), form, { grants: loginGrantsOf(form), requires_totp: requiresTotp });
+    invite(form.text("name"), form, { grants: loginGrantsOf(form), requires_totp: requiresTotp, ends_at: endDateOf(form) });
   return (
     <FormDialog title="Invite a user" submit="Create link" onSubmit={submit}>
       <p>You get a one-time link, with which they set their own password.</p>
@@ -40,6 +41,7 @@ export function InviteDialog() {
       </div>
       <GrantFields />
       <LifetimeFields ttl="8h" longest="1d" />
+      <EndDateField />
       <Checkbox checked={requiresTotp} onChange={setRequiresTotp}>
         Require a second factor
       </Checkbox>

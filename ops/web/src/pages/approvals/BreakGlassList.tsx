@@ -64,14 +64,14 @@ function ProfileDialog() {
         name="requesters"
         from="requesters"
         required
-        hint="User names, email addresses, or role:NAME."
+        hint="User names, email addresses, group:NAME or role:NAME."
       />
       <NamePicker
         label="Approvers"
         name="approvers"
-        from="people"
+        from="approvers"
         required
-        hint="User names or email addresses. Two of them must approve each request."
+        hint="User names, email addresses or group:NAME. Two people must approve each request."
       />
       <Checkbox name="mfa">Require a login with a second factor</Checkbox>
     </FormDialog>
@@ -82,8 +82,9 @@ function Profiles() {
   const query = useQuery<{ profiles: BreakGlassProfile[] }>("/break-glass/profiles", getAsSelf);
   const { may, token } = useViewer();
   const names = [token.principal, ...token.roles.map((role) => `role:${role}`)];
-  // A grant's token does not show the roles of the login that would make the request.
-  const mayRequest = ({ requesters }: BreakGlassProfile) => grant.get() || requesters.some((name) => names.includes(name));
+  // A grant's token does not show the roles of the login that would make the request, and no token shows its groups.
+  const mayRequest = ({ requesters }: BreakGlassProfile) =>
+    grant.get() || requesters.some((name) => names.includes(name) || name.startsWith("group:"));
   const add = (
     <DialogButton label="New profile" icon="plus">
       <ProfileDialog />

@@ -1,6 +1,7 @@
 import { getAsSelf } from "../../api/client";
 import { acknowledgeIncident, incidentOf } from "../../api/incident-alerts";
-import type { Alert, BreakGlassRequest } from "../../api/types";
+import type { Alert } from "../../api/alerts";
+import type { BreakGlassRequest } from "../../api/types";
 import { ActionButton } from "../../components/Dialog";
 import { Person } from "../../components/Person";
 import { count } from "../../lib/format";

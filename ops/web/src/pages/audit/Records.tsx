@@ -19,7 +19,8 @@ function RecordDialog(record: AuditRecord) {
           Program: record.program,
           Operation: record.operation,
           Environment: record.environment,
-          Subject: record.subject,
+          Subject: record.subject_name || record.subject,
+          "Recorded subject": record.subject_name && record.subject,
           Version: record.version,
           Outcome: <Badge>{record.outcome}</Badge>,
           Reason: record.reason,
@@ -68,10 +69,16 @@ export function Records({ records }: { records: AuditRecord[] }) {
         Time: ({ stamp }) => <time dateTime={stamp}>{dateTime(stamp)}</time>,
         Actor: ({ actor, actor_name }) => <Person principal={actor} name={actor_name} />,
         Operation: ({ operation }) => <code>{operation}</code>,
-        Subject: ({ environment, subject, actor, actor_name }) => (
+        Subject: ({ environment, subject, subject_name, actor, actor_name }) => (
           <>
             <EnvironmentBadge name={environment} />{" "}
-            {environment ? subject : <WithNames text={(subject === actor && actor_name) || subject} />}
+            {subject_name ? (
+              <Person principal={subject} name={subject_name} />
+            ) : environment ? (
+              subject
+            ) : (
+              <WithNames text={(subject === actor && actor_name) || subject} />
+            )}
           </>
         ),
         Outcome: ({ outcome }) => <Badge>{outcome}</Badge>,

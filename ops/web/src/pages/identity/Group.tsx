@@ -4,7 +4,7 @@ import { DialogButton, FormDialog } from "../../components/Dialog";
 import type { FormValues } from "../../components/Form";
 import { Card, Empty, Facts, Page } from "../../components/Layout";
 import { NamePicker } from "../../components/NamePicker";
-import { Person } from "../../components/Person";
+import { nameOf, Person } from "../../components/Person";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table, type Columns } from "../../components/Table";
 import { Tags, Time } from "../../components/Text";
@@ -69,14 +69,14 @@ function RemoveButton({ group, name, label, field }: Member & { group: string })
   );
 }
 
-function Members({ name: group, members, subgroups, external }: Group) {
+function Members({ name: group, members, subgroups, external, display_names = {} }: Group) {
   const entities = useQuery(members.length > 0 ? "entities" : null, () => list("entities")).data?.items ?? [];
   const logins = new Map(entities.map((entity) => [entity.name, loginsOf(entity)]));
   const names = new Map(entities.map((entity) => [entity.name, labelOf(entity)]));
   const rows = [
     ...subgroups.map((name): Member => ({ name, label: name, field: "subgroups" })),
     ...members
-      .map((name): Member => ({ name, label: names.get(name) ?? name, field: "members" }))
+      .map((name): Member => ({ name, label: names.get(name) ?? nameOf(name, display_names), field: "members" }))
       .sort((a, b) => a.label.localeCompare(b.label)),
   ];
   const columns: Columns<Member> = {

@@ -4,6 +4,7 @@ import { isGenerated } from "../../api/identity";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field } from "../../components/Form";
 import { Card, Empty, Notice, Page } from "../../components/Layout";
+import { NamePicker } from "../../components/NamePicker";
 import { WithNames } from "../../components/Person";
 import { Loaded, Requires } from "../../components/Problem";
 import { Table } from "../../components/Table";
@@ -46,7 +47,7 @@ function ItemActions({ name, item: { id, detail, actions } }: { name: string; it
               <p>It stops working for everyone. A paused connection does not even remove expired database users.</p>
             )}
             {action === "transfer" && <p>It keeps working as it was set up, so check first where it sends values.</p>}
-            {action === "transfer" && <Field label="New owner" name="owner" required />}
+            {action === "transfer" && <NamePicker label="New owner" name="owner" from="people" isSingle required />}
             {action === "sign-off" && <p>You confirm that they cannot use it. Holdfast does not revoke it.</p>}
             {action === "sign-off" && (
               <Field label="Reason" name="reason" hint="It is recorded in the audit log with your name." required />

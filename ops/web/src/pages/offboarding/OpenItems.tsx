@@ -1,4 +1,5 @@
 import { Notice } from "../../components/Layout";
+import { WithNames } from "../../components/Person";
 import { Message, Time } from "../../components/Text";
 import type { Verdict } from "./inventory";
 
@@ -9,7 +10,10 @@ export function OpenItems({ open, gaps }: Verdict) {
       <ul>
         {open.map(({ id, remedy, expires_at }) => (
           <li key={id}>
-            <code>{id}</code>: <Message text={remedy} />
+            <code>
+              <WithNames text={id} />
+            </code>
+            : <Message text={remedy} />
             {expires_at && (
               <>
                 . Otherwise it expires <Time at={expires_at} />

@@ -1,7 +1,8 @@
 import { api, get, getAsSelf } from "../../api/client";
 import type { Viewer } from "../../api/permissions";
 import { useViewer } from "../../api/session";
-import type { Alert, ApprovalItem, BreakGlassRequest } from "../../api/types";
+import type { Alert } from "../../api/alerts";
+import type { ApprovalItem, BreakGlassRequest } from "../../api/types";
 import { Card, Empty } from "../../components/Layout";
 import { nameOf, WithNames, type Names } from "../../components/Person";
 import { Loaded } from "../../components/Problem";

@@ -1,7 +1,6 @@
 import { Icon, type IconName } from "../../components/Icon";
 import { Card } from "../../components/Layout";
 
-// Only links: opening the access review is itself recorded as a review, so the overview must not load it.
 const TASKS: { title: string; text: string; href: string; icon: IconName }[] = [
   {
     title: "People and their access",
@@ -9,7 +8,18 @@ const TASKS: { title: string; text: string; href: string; icon: IconName }[] = [
     href: "#/access/inventory",
     icon: "access",
   },
-  { title: "Review permissions", text: "Permissions and logins that nobody uses", href: "#/posture/review", icon: "approvals" },
+  {
+    title: "Active people and leavers",
+    text: "Each person's state, end date and last activity",
+    href: "#/access/people",
+    icon: "clock",
+  },
+  {
+    title: "Access reviews",
+    text: "Who was kept or removed, and unused permissions",
+    href: "#/posture/review",
+    icon: "approvals",
+  },
   {
     title: "Emergency access",
     text: "Break-glass incidents and their reviews",

@@ -8,14 +8,14 @@ import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Choice } from "../../components/Form";
 import { Card, Empty, Notice } from "../../components/Layout";
 import { nameOf, Person, type Names } from "../../components/Person";
-import { Loaded, Requires } from "../../components/Problem";
+import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
 import { count, dateTime, parseDuration, sentence } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
 import { PolicyImpact } from "../access/PolicyTest";
 import { RuleLines } from "../access/RuleLines";
-import { PosturePage } from "./PosturePage";
+import { ReviewPage } from "./ReviewPage";
 
 interface Proposal {
   policy: string;
@@ -141,14 +141,12 @@ function Contents({ period }: { period: string }) {
   );
 }
 
-export function AccessReview() {
+export function UnusedPermissions() {
   const [period, setPeriod] = useState<(typeof PERIODS)[number]>("90d");
   return (
-    <PosturePage tab="access review" command={`holdfast policy review --within ${period}`}>
-      <Requires capability="audit">
-        <Choice label="Period" options={PERIODS} value={period} onChange={setPeriod} />
-        <Contents period={period} />
-      </Requires>
-    </PosturePage>
+    <ReviewPage tab="unused permissions" command={`holdfast policy review --within ${period}`}>
+      <Choice label="Period" options={PERIODS} value={period} onChange={setPeriod} />
+      <Contents period={period} />
+    </ReviewPage>
   );
 }
