@@ -262,6 +262,7 @@ def test_an_auditor_finds_an_offboarding_by_the_address_and_reads_names(company)
     table = output(company, query, 0)
     assert f"entity of {leaver.email}" in table and "left out" not in table
     assert "records of other environments and of the system" in output(company, f"{query} -e production", 0)
+    assert "left out" not in output(company, f"audit query --subject {SECRET}", 0)
     assert "nobody has the name" in output(company, "audit query --subject rja@example.org", 0)
 
 

@@ -4,6 +4,8 @@ use super::coverage::{self, SearchDepth};
 use super::filter::Filter;
 use crate::api::people;
 use crate::request::{Caller, ServiceContext};
+use node_domain::folder::Folder;
+use node_domain::ids::EnvironmentName;
 use node_domain::state::group_name;
 use node_domain::{Rejection, State};
 use proto::v1;
@@ -45,7 +47,7 @@ pub(super) async fn resolve(
     }
     if query.environment.is_empty() {
         resolve_subject(state, &query.subject, filter, &mut caveats);
-    } else {
+    } else if !is_about_secrets(state, query) {
         caveats.notes.push(format!(
             "only the environment {} was searched: records of other environments and of the system, such as logins and changes of \
              policies, are left out",
@@ -53,6 +55,17 @@ pub(super) async fn resolve(
         ));
     }
     Ok(caveats)
+}
+
+/// Whether the query asks about secrets, so that its environment is part of the question.
+fn is_about_secrets(state: &State, query: &v1::QueryRequest) -> bool {
+    let environment = EnvironmentName::parse(&query.environment).ok().and_then(|name| state.environment(&name).ok());
+    let path = query.subject.trim_end_matches('*');
+    let has_secret = environment.filter(|_| !path.is_empty()).is_some_and(|environment| {
+        environment.secrets.get(path).is_some()
+            || Folder::parse(path).is_ok_and(|folder| environment.under(&folder, "").next().is_some())
+    });
+    has_secret || query.secret_id > 0 || query.operation.starts_with("secret.")
 }
 
 /// A subject may as well be a path or a policy, so a name that does not resolve is never an error.
