@@ -132,7 +132,7 @@ fn access_ends_at_the_end_date_before_the_leader_acts_and_the_offboarding_then_o
 #[test]
 fn nobody_logs_in_after_their_end_date() {
     let world = staff().and(done(end_in(ANA, Some(MINUTE_MS)))).and(later_ms(MINUTE_MS));
-    world.when("nobody", sso("ana")).then_refuses("was not accepted");
+    world.when("nobody", sso("ana")).then_fails_with("was not accepted");
 }
 
 #[test]
@@ -151,7 +151,7 @@ fn an_end_date_outlasts_the_entity_but_not_the_user() {
         world.and(done(identity(IdentityCommand::DeleteUser { name: called("uma") }))).and(done(create_user("uma", &["basic"])));
     let world = world.and(later_ms(MINUTE_MS)).and(done(act_on_due_date())).and(logged_in("uma"));
     assert!(has_access(&world, "uma") && has_left(&world, ANA));
-    world.when("nobody", sso("ana")).then_refuses("was not accepted");
+    world.when("nobody", sso("ana")).then_fails_with("was not accepted");
 }
 
 #[test]
