@@ -65,7 +65,7 @@ async fn enable(session: &Session, mount: &str, ttl_ms: u64) -> Result<(), Failu
     session.out.show(&document, |out| {
         writeln!(out, "url      {}", sanitize(&url))?;
         writeln!(out, "token    {}", token.as_str())?;
-        writeln!(out, "expires  {}", time::expiry(enabled.token_expires_at_ms))
+        writeln!(out, "expires  {}", expiry(&enabled))
     })?;
     session.out.note("the token is shown only once; after the provider's first synchronization, check `holdfast scim status`");
     Ok(())
@@ -97,7 +97,7 @@ async fn status(session: &Session) -> Result<(), Failure> {
 fn write_mount(out: &mut dyn Write, session: &Session, mount: &v1::ScimMount) -> io::Result<()> {
     let token = match mount.token_accessor.as_str() {
         "" => format!("expired or revoked; run `holdfast scim enable {}`", mount.mount),
-        accessor => format!("{accessor}, expires: {}", time::expiry(mount.token_expires_at_ms)),
+        accessor => format!("{accessor}, expires: {}", expiry(mount)),
     };
     let last_write = if mount.last_write_at_ms == 0 { "never".to_owned() } else { time::local(mount.last_write_at_ms) };
     let summary = [
@@ -148,6 +148,10 @@ fn to_json(session: &Session, mount: &v1::ScimMount) -> Value {
         "uncovered_count": mount.uncovered_count,
     });
     display_names::with_names(document, &mount.display_names)
+}
+
+fn expiry(mount: &v1::ScimMount) -> String {
+    if mount.token_expires_at_ms == 0 { "never".to_owned() } else { time::expiry(mount.token_expires_at_ms) }
 }
 
 /// A cluster without a public URL sends only the path, which is then completed with the address that this command has used.
