@@ -33,7 +33,7 @@ async fn rotations_are_verified_and_commands_report_their_effect_on_the_database
     an_emergency_changes_the_leaked_field_or_fails(&fixture).await;
     a_generated_value_rotates_without_a_schedule(&fixture).await;
     a_schedule_keeps_the_form_of_a_value_unless_it_names_one(&fixture).await;
-    an_emergency_revokes_a_user_whose_sessions_use_all_its_connections(&fixture).await;
+    an_emergency_revokes_a_user_at_its_connection_limit(&fixture).await;
     commands_that_affect_leases_print_a_warning(&fixture);
     an_emergency_stays_open_while_the_old_password_logs_in(&fixture).await;
     assert!(fixture.succeeds("rotate schedule old/key --before-expiry 30d").contains("is rotated now"));
@@ -150,7 +150,7 @@ async fn a_schedule_keeps_the_form_of_a_value_unless_it_names_one(fixture: &Fixt
     }
 }
 
-async fn an_emergency_revokes_a_user_whose_sessions_use_all_its_connections(fixture: &Fixture) {
+async fn an_emergency_revokes_a_user_at_its_connection_limit(fixture: &Fixture) {
     fixture.create_user("busy");
     fixture.put("app/busy", &json!({"username": "busy", "password": "old-one"}));
     fixture.sql("ALTER ROLE busy CONNECTION LIMIT 1");

@@ -24,6 +24,7 @@ mod queue;
 mod reachability;
 mod readers;
 mod replicas;
+mod sessions;
 mod start;
 mod steps;
 pub(crate) mod stored_value;

@@ -6,6 +6,7 @@ use super::key_steps::{KeyRotation, issuing_account, step_command};
 use super::ownership::credential_user;
 use super::queue::DueRotation;
 use super::readers::pending_readers;
+use super::sessions::ends_sessions_first;
 use super::target::{newest_value, read, read_for, with_deadline};
 use super::verification::template_user;
 use super::{LeaderTerm, Rotator};
@@ -18,7 +19,7 @@ use node_domain::decide::Purpose;
 use node_domain::ids::{ConnectionName, Stamp};
 use node_domain::rotation::{
     Account, Action, Connection, EnvironmentRotations, ObservedKeys, Phase, RotationSystemCommand, Run, RunStep, Schedule,
-    SecretFacts, SystemKind, TargetObservations, WhichPassword, next_action,
+    SecretFacts, TargetObservations, WhichPassword, next_action,
 };
 use node_domain::sealed::Sealed;
 use node_domain::secret::{Secret, Version};
@@ -194,13 +195,7 @@ impl Rotator {
         let path = job.secret.path.as_str();
         let target = self.target(job, connection).await.map_err(StepError::Unsent)?;
         if ends_sessions_first(run, connection.kind, observed) {
-            for user in [&account.other, &account.user] {
-                if user.is_empty() {
-                    continue;
-                }
-                // A failure must not keep the password from changing. The last step ends the sessions again, and reports it.
-                let _ = self.send("rotation: ending sessions first", path, target.end_sessions(user)).await;
-            }
+            self.end_sessions_first(path, account, &*target).await;
             observed.have_sessions_ended = true;
         }
         match effect {
@@ -466,18 +461,6 @@ fn may_be_unsaved(run: &Run, observed: &TargetObservations) -> bool {
     !observed.was_set && (run.phase == Phase::Setting || run.failed > run.since)
 }
 
-/// Whether an emergency terminates its users' sessions before it changes the password, because they may hold every connection.
-///
-/// It does not once the target has refused a password: each retry would disconnect the application, and revoke nothing.
-fn ends_sessions_first(run: &Run, kind: SystemKind, observed: &TargetObservations) -> bool {
-    let follows_refusal = run.failures > 0 && run.failed < run.since;
-    run.is_emergency()
-        && run.phase == Phase::Setting
-        && kind != SystemKind::Webhook
-        && !follows_refusal
-        && !observed.have_sessions_ended
-}
-
 /// Returns the users to disconnect when `disabled` is locked out. In an emergency an attacker may hold a session, even as the
 /// other user, from when it was last active.
 fn exposed_users<'a>(run: &Run, account: &'a Account, disabled: &str) -> Vec<&'a str> {
@@ -503,7 +486,7 @@ pub(super) fn next_check(run: &Run, observed: &TargetObservations, now: Stamp) -
 mod tests {
     use super::*;
     use node_domain::ids::{ConnectionName, PrincipalName, SecretId};
-    use node_domain::rotation::{RotationCause, RunStart};
+    use node_domain::rotation::{RotationCause, RunStart, SystemKind};
 
     /// `app` has its turn next. The user before it is `other`; empty: there is no other.
     fn run(phase: Phase, other: &str) -> Run {

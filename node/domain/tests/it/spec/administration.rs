@@ -81,7 +81,7 @@ fn a_temporary_grant_is_removed_with_its_tokens_when_it_expires_and_not_before()
 }
 
 #[test]
-fn a_temporary_grant_whose_policy_was_removed_is_no_longer_listed() {
+fn a_temporary_grant_is_not_listed_once_its_policy_is_removed() {
     let world = with_temporary_grants();
     assert_eq!(world.state.effective_grants().count(), 3);
     let mut grants = world.state.identity().user(&guest()).unwrap().grants.clone();
