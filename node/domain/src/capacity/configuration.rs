@@ -2,6 +2,7 @@
 
 use super::Cap;
 use crate::areas::exposures::EXPOSURES_MAX;
+use crate::areas::offboarding::HOLDINGS_MAX;
 use crate::areas::posture::limits::WINDOWS_MAX;
 use crate::areas::protection::{CANARIES_MAX, SILENCES_MAX};
 use crate::areas::scan::CONSENTS_MAX;
@@ -317,5 +318,12 @@ pub(super) static CAPS: &[Cap] = &[
         command: "exposure list",
         remedy: "replace exposed values, and remove their versions with `holdfast secret destroy`",
         measure: |state, meter| meter.total(state.areas.exposures.count()),
+    },
+    Cap {
+        name: "credential-holders",
+        max: HOLDINGS_MAX,
+        command: "audit query --operation pki.issue",
+        remedy: "shorten the lifetime of certificates, and sign off leases that were revoked by force",
+        measure: |state, meter| meter.total(state.areas.offboarding.holdings.count()),
     },
 ];

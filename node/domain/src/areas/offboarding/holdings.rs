@@ -10,7 +10,7 @@ use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 
 /// The most holdings that are stored. Programs get only half, because they may use a new name for each job.
-const HOLDINGS_MAX: usize = 200_000;
+pub(crate) const HOLDINGS_MAX: usize = 200_000;
 /// The most credentials that one holding lists by name.
 const LISTED_MAX: usize = 16;
 /// The expiry of what does not expire.
@@ -103,6 +103,10 @@ impl Holding {
 }
 
 impl Holdings {
+    pub(crate) fn count(&self) -> usize {
+        self.rows.len()
+    }
+
     pub(crate) fn get(&self, holder: &PrincipalName, item: &ItemId) -> Option<&Holding> {
         self.rows.get(&(holder.clone(), item.clone()))
     }

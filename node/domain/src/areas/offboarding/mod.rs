@@ -11,7 +11,7 @@ mod state;
 
 pub use command::{Action, OffboardingCommand, OffboardingEvent, OffboardingSystemCommand};
 pub use ending::{CredentialKind, Ending, credential_in};
-pub(crate) use holdings::NEVER;
+pub(crate) use holdings::{HOLDINGS_MAX, NEVER};
 pub use holdings::{Holding, Holdings, IssuedCredential, IssuedCredentials, MachineAccess};
 pub use item::{ActionKind, Item, ItemId, ItemKind, Leaver};
 pub use state::{Left, Offboarding, OffboardingRow, OwnerState, Ownership};

@@ -87,6 +87,7 @@ fn capacity_fixtures() -> impl Iterator<Item = &'static CapacityFixture> {
         identity::capacity::CAPACITY_FIXTURES,
         keys::CAPACITY_FIXTURES,
         leases::CAPACITY_FIXTURES,
+        offboarding::CAPACITY_FIXTURES,
         pipelines::CAPACITY_FIXTURES,
         pki::CAPACITY_FIXTURES,
         posture::CAPACITY_FIXTURES,

@@ -43,6 +43,16 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
     Some((sample, Vec::new()))
 }
 
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixture {
+    caps: &["credential-holders"],
+    prepare: |world| {
+        people_at(DEPARTURES_LEVEL)(world);
+        world.establish_all([ssh::put_authority("ca"), ssh::put_web()]);
+    },
+    create: |world, _| by("ana", ssh::sign())(world),
+    delete: |world, _| world.establish_all([apply("ssh-certificate:production:ca", Action::SignOff { reason: "lost".into() })]),
+}];
+
 fn people() -> Fact {
     people_at(CONTROLS_LEVEL)
 }

@@ -17,8 +17,9 @@ const SSH_CERTIFICATES: &str = "ssh-certificate:production:ca";
 fn team_at(level: u32) -> World {
     let grants = Grants { policies: vec![policy("admin")], ttl_ms: HOUR_MS, ttl_ms_max: HOUR_MS, ..Grants::default() };
     let machine = IdentityCommand::CreateMachine { name: name("ci"), role_id: [5; 16], grants, secret_ttl_ms: 0, secret_uses: 0 };
-    let mut world = given([people_at(level), leases::with_role(None)]);
-    world.establish_all([pki::root(), pki::put_role(), ssh::put_authority("ca"), ssh::put_web(), identity(machine)]);
+    let admin = put_policy("admin", vec![rule("read", "*")]);
+    let mut world = given([done(admin), done(identity(machine)), people_at(level), leases::with_role(None)]);
+    world.establish_all([pki::root(), pki::put_role(), ssh::put_authority("ca"), ssh::put_web()]);
     world
 }
 
