@@ -37,7 +37,7 @@ fn nobody_reviews_their_other_login_whether_it_is_linked_or_only_looks_like_thei
 fn neither_root_nor_a_token_in_another_name_nor_a_machine_can_decide() {
     let mut world = team().and(by("ana", create_machine("ci", &["admin"]))).and(by("ana", issue_secret_id("ci")));
     let token = world.next_token_hash();
-    world.establish(Command::Login(Box::new(LoginCommand::Machine(MachineLogin { role_id: [7; 16], secret: [6; 32], token }))));
+    world.establish(Command::Login(Box::new(LoginCommand::Machine(MachineLogin { role_id: ROLE_ID, secret: [6; 32], token }))));
     world.use_token("ci", token);
     world = world.and(token_from("ana", "ben")).and(token_from("ana", "zoe"));
     for who in ["root", "ben", "zoe", "ci"] {
