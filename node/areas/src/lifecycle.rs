@@ -64,10 +64,7 @@ impl LifecycleService {
     async fn set_end_date(&self, call: Call<v1::SetEndDateRequest>) -> Reply<v1::LifecycleResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::PersonEndDate);
         let ends = Some(Stamp(0).plus_ms(message.ends_at_ms));
-        let parsed = match message.ends_at_ms {
-            0 => Err(Rejection::invalid("the end date is missing: give the time at which the person's access ends")),
-            _ => self.resolve(&caller, &message.name).await.map(|name| command(LifecycleCommand::SetEndDate { name, ends })),
-        };
+        let parsed = self.resolve(&caller, &message.name).await.map(|name| command(LifecycleCommand::SetEndDate { name, ends }));
         Ok(v1::LifecycleResponse { index: self.0.submit(&caller, &message, parsed).await?.index })
     }
 

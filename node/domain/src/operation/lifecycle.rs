@@ -5,8 +5,8 @@
 macro_rules! lifecycle {
     ($($before:tt)*) => {
         table! { $($before)*
-            /// List people with their state, end date and last activity. `audit` on the system also allows it.
-            PersonList = 1045 "person.list" Identities Query Allowed,
+            /// List people with their state, end date and last activity. Requires `identities` or `audit` on the system.
+            PersonList = 1045 "person.list" nothing Query Allowed,
             /// Set or remove the time at which a person's access ends.
             PersonEndDate = 1046 "person.end-date" Identities AccessChange Admin,
             /// Record that a person's end date has passed. The records that disable them follow.

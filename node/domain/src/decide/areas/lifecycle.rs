@@ -94,6 +94,9 @@ fn end_date_event(
 ) -> Result<Event, Rejection> {
     let now = ctx.context.stamp;
     let lifecycle = &ctx.state.areas.lifecycle;
+    if ends == Some(Stamp(0)) {
+        return Err(Rejection::invalid("the end date is missing: give the time at which the person's access ends"));
+    }
     if ends.is_some_and(|ends| ends <= now) {
         return Err(Rejection::invalid(
             "the end date has passed: to end a person's access now, use `holdfast offboard --revoke`",

@@ -217,8 +217,9 @@ fn is_by_identity(operation: &Operation) -> bool {
         || changes::AUTHORIZED_PER_REQUEST.contains(operation)
 }
 
-/// Restricted operations that map to no single capability: a second bootstrap, and promotions, which only those involved may access.
-const UNMAPPED: &[Operation] = &[Operation::Found, Operation::PromotionRead, Operation::PromotionCancel];
+/// Restricted operations that map to no single capability: a second bootstrap, the list of people, which either of two allows, and
+/// promotions, which only those involved may access.
+const UNMAPPED: &[Operation] = &[Operation::Found, Operation::PersonList, Operation::PromotionRead, Operation::PromotionCancel];
 
 fn every_mapped_capability_is_held_by_an_allowed_caller_in_the_table() {
     for operation in Operation::ALL.iter().filter(|operation| operation.capability().is_some()) {
