@@ -70,7 +70,7 @@ pub use held_items::UsedMachine;
 pub(crate) use lifecycle::person_keys;
 pub use listing::ListFilter;
 pub use loader::StateLoader;
-pub use people::{Duplicate, FoundPerson, ListedPerson, NameMatch, PersonStatus, group_name, is_group_reference};
+pub use people::{Duplicate, FoundPerson, ListedPerson, NameMatch, PersonStatus};
 pub use receipts::{Receipt, ReceiptVersions, Receipts};
 pub use rows::{LoadStateError, StateRow};
 pub(crate) use vault_mounts::AuthMountLimits;

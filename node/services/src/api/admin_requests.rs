@@ -26,7 +26,7 @@ pub fn parse_grant(message: &v1::GrantPoliciesRequest) -> Result<PolicyGrant, Re
 /// # Errors
 /// If the name is ambiguous, or if users can choose it themselves.
 pub async fn resolve_grantee(services: &ServiceContext, caller: &Caller, text: &str) -> Result<String, Rejection> {
-    if let Some(group) = node_domain::state::group_name(text) {
+    if let Some(group) = node_domain::areas::entities::group_name(text) {
         return Ok(Grantee::Group(group.to_owned()).to_string());
     }
     let name = match Grantee::parse(text) {

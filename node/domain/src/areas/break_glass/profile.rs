@@ -1,10 +1,10 @@
 //! Profiles: who may request emergency access, to what, and who approves it.
 
+use crate::areas::entities::is_group_reference;
 use crate::ids::{IdentityName, PolicyName, PrincipalName, RoleName, Stamp};
 use crate::limits;
 use crate::policy::ROOT;
 use crate::rejection::Rejection;
-use crate::state::is_group_reference;
 use crate::token_text::contains_token;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

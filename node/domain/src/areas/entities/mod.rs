@@ -5,6 +5,7 @@
 
 mod command;
 mod entry;
+mod group_reference;
 mod native_command;
 mod plans;
 mod state;
@@ -12,6 +13,8 @@ mod state;
 pub use command::{AliasLogin, Change, EntitiesCommand, EntitiesEvent, EntitiesSystemCommand, GroupSync};
 pub(crate) use entry::GENERATED_NAME_PREFIX;
 pub use entry::{Alias, Entity, EntityId, Entry, EntryBody, Group};
+pub use group_reference::group_name;
+pub(crate) use group_reference::{GROUP_PREFIX, is_group_reference};
 pub use native_command::{
     Action, AliasRef, ENTITIES_FOLDER, EntitySettings, GROUPS_FOLDER, GroupSettings, NamedCommand, Provider,
 };

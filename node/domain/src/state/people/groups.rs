@@ -1,28 +1,12 @@
 //! Resolves `group:NAME`, which stands for a group's members wherever a list of people is accepted.
 
-use crate::areas::entities::{EntityId, Entry, GROUPS_FOLDER};
+use crate::areas::entities::{EntityId, Entry, GROUP_PREFIX};
 use crate::ids::{PrincipalName, Stamp};
 use crate::rejection::Rejection;
 use crate::state::State;
 use data_encoding::HEXLOWER;
 use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// Marks a group in a list of people. No login has such a principal, because the name of a user cannot contain a colon.
-const GROUP_PREFIX: &str = "group:";
-
-/// The name in `group:NAME`, or in `group/NAME` as policies and grants write it. `None` for all other texts.
-#[must_use]
-pub fn group_name(text: &str) -> Option<&str> {
-    let text = text.trim();
-    text.strip_prefix(GROUP_PREFIX).or_else(|| text.strip_prefix(GROUPS_FOLDER))
-}
-
-/// Whether an entry of a stored list of people refers to a group.
-#[must_use]
-pub fn is_group_reference(entry: &PrincipalName) -> bool {
-    entry.as_str().starts_with(GROUP_PREFIX)
-}
 
 impl State {
     /// The group with this name or id, or else the only one that an identity provider calls so.

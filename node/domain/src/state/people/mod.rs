@@ -14,5 +14,4 @@ mod subjects;
 
 pub use directory::{ListedPerson, PersonStatus};
 pub use duplicates::Duplicate;
-pub use groups::{group_name, is_group_reference};
 pub use resolver::{FoundPerson, NameMatch};

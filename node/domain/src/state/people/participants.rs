@@ -1,7 +1,7 @@
 //! Resolves the names in a list of people who get a duty, such as the approvers of a break-glass profile.
 
-use super::groups::{group_name, reference_to};
-use crate::areas::entities::Entry;
+use super::groups::reference_to;
+use crate::areas::entities::{Entry, group_name};
 use crate::identity::Issuer;
 use crate::ids::PrincipalName;
 use crate::limits;

@@ -1,7 +1,7 @@
 //! The subjects under which the audit log records what was done to a person or a group.
 
-use super::{FoundPerson, group_name};
-use crate::areas::entities::{ENTITIES_FOLDER, GENERATED_NAME_PREFIX, GROUPS_FOLDER};
+use super::FoundPerson;
+use crate::areas::entities::{ENTITIES_FOLDER, GENERATED_NAME_PREFIX, GROUPS_FOLDER, group_name};
 use crate::rejection::Rejection;
 use crate::state::State;
 use data_encoding::HEXLOWER;

@@ -4,9 +4,9 @@ use super::coverage::{self, SearchDepth};
 use super::filter::Filter;
 use crate::api::people;
 use crate::request::{Caller, ServiceContext};
+use node_domain::areas::entities::group_name;
 use node_domain::folder::Folder;
 use node_domain::ids::EnvironmentName;
-use node_domain::state::group_name;
 use node_domain::{Rejection, State};
 use proto::v1;
 

@@ -2,9 +2,9 @@
 
 use crate::api::people;
 use node_domain::areas::changes::{ChangeRule, Exception};
+use node_domain::areas::entities::group_name;
 use node_domain::folder::Folder;
 use node_domain::policy::{AccessContext, Capability};
-use node_domain::state::group_name;
 use node_domain::{State, limits};
 use proto::v1;
 

@@ -6,12 +6,13 @@
 
 use super::readiness;
 use crate::areas::break_glass::{Approver, Profile};
+use crate::areas::entities::is_group_reference;
 use crate::decide::SYSTEM_PRINCIPAL;
 use crate::identity::LoginSource;
 use crate::ids::PrincipalName;
 use crate::limits;
 use crate::policy::ROOT;
-use crate::state::{State, is_group_reference};
+use crate::state::State;
 use std::collections::BTreeSet;
 
 impl State {

@@ -2,13 +2,13 @@
 
 use super::{readiness, to_event};
 use crate::areas::break_glass::{BreakGlassEvent, Profile, Requester, profile_path};
+use crate::areas::entities::is_group_reference;
 use crate::decide::guard::alerts;
 use crate::decide::{CommandReply, DecideResult, RequestContext, quota};
 use crate::guard::{AlertKind, Severity};
 use crate::ids::IdentityName;
 use crate::policy::Capability;
 use crate::rejection::{ObjectKind, Rejection};
-use crate::state::is_group_reference;
 use std::sync::Arc;
 
 pub(super) fn put(ctx: &RequestContext<'_>, profile: &Profile) -> DecideResult {

@@ -4,11 +4,12 @@
 use super::groups;
 use crate::areas::administration::Grantee;
 use crate::areas::break_glass::{Approver, Profile, Requester};
+use crate::areas::entities::is_group_reference;
 use crate::identity::{Issuer, LoginSource, user_principal};
 use crate::ids::{PrincipalName, RoleName};
 use crate::limits;
 use crate::rejection::Rejection;
-use crate::state::{NameMatch, State, is_group_reference};
+use crate::state::{NameMatch, State};
 use std::collections::BTreeSet;
 
 impl State {
