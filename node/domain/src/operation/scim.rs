@@ -12,7 +12,7 @@ macro_rules! scim {
             /// Read or search the users that a provider has sent. The mount's SCIM token needs no policy for it.
             ScimRead = 1058 "scim.read" Identities Query Allowed,
             /// Create, change or delete a provider's user. Callers other than the mount's SCIM token also need `identities` on `entity/`.
-            ScimWrite = 1059 "scim.write" Identities AccessChange Admin NotReplayed,
+            ScimWrite = 1059 "scim.write" Identities Setting Admin,
             /// Record a provider's notice that a person with a login has left. The version is 1 if their access had already ended.
             ScimNotice = 1060 "scim.notice" nothing Progress Admin,
             /// Record that a provider's notice matched several people, so that nobody was disabled.

@@ -56,7 +56,8 @@ fn every_kind_of_deactivation_disables_the_person_and_revokes_their_tokens() {
 
 #[test]
 fn ordinary_provisioning_changes_no_access_and_raises_no_alert() {
-    let world = with_ana().when("okta", create(2, "new@example.org", "00unew")).then_records(["scim.write done scim/oidc"]).world;
+    let world =
+        with_ana().when("okta", create(2, "new@example.org", "00unew")).then_records(["scim.write - scim/oidc done"]).world;
     let world = world.when("okta", set_active(1, true)).then_is_done().when("okta", write(2, UserWrite::Delete)).then_is_done();
     assert_eq!(alerts(&world), alerts(&with_ana()));
     assert_eq!(world.state.logins_without_scim("oidc"), [&principal(BOB)]);
@@ -85,7 +86,7 @@ fn enabling_needs_the_permission_to_manage_all_entities() {
     let mut world = with_scim();
     world.rule("ivy", None, "identities", "scim/*", false);
     world.token_for("root", "ivy", vec![policy("of-ivy")], 0);
-    world.when("ivy", enable("oidc", "other")).then_denies("entity/");
+    world.when("ivy", enable("oidc", "other")).then_fails_with("(entity/): no rule allows it");
 }
 
 #[test]
@@ -147,7 +148,7 @@ fn an_address_does_not_disable_a_login_that_is_unverified_or_belongs_to_another_
     let unverified = Attributes { email_verified: Some(false), ..stated("old") };
     let mut world = with_ana().when("nobody", sso_as("eve", "people", unverified)).then_is_done();
     world.establish_all([create(2, "second-account", ""), write(2, UserWrite::Update(vec![addresses(&["ana", "old"])]))]);
-    let world = world.when("okta", set_active(2, false)).then_records(["scim.write done scim/oidc"]).world;
+    let world = world.when("okta", set_active(2, false)).then_records(["scim.write - scim/oidc done"]).world;
     assert!(!is_disabled(&world, ANA) && !is_disabled(&world, "jwt/oidc.people/00ueve"));
 }
 
