@@ -187,14 +187,14 @@ impl State {
         self.hold(issuer, &item, Holding::Machine(MachineAccess { first_login, last_login: ctx.stamp, ended: None }), NEVER, ctx);
     }
 
-    /// Stores a holding. If there is no room for it, offboardings report a gap up to `until`.
+    /// Stores a holding. If there is no capacity for it, offboardings report a gap up to `until`.
     fn hold(&mut self, holder: &PrincipalName, item: &ItemId, holding: Holding, until: Stamp, ctx: &RecordContext<'_>) {
         if [ROOT, SYSTEM_PRINCIPAL].contains(&holder.as_str()) {
             return;
         }
         let is_person = self.is_known_person(holder);
         let holdings = &mut self.areas.offboarding.holdings;
-        if holdings.get(holder, item).is_some() || holdings.make_room(is_person, ctx.stamp, &mut self.digest) {
+        if holdings.get(holder, item).is_some() || holdings.reserve_capacity(is_person, ctx.stamp, &mut self.digest) {
             holdings.put(holder, item, holding, &mut self.digest);
         } else {
             holdings.mark_untracked(is_person, until, &mut self.digest);

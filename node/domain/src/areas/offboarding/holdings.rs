@@ -58,7 +58,7 @@ pub struct MachineAccess {
 #[derive(Clone, Debug, Default)]
 pub struct Holdings {
     rows: Table<HoldingRows>,
-    /// For people (`true`) and for programs: until when credentials are valid for which there was no room.
+    /// For people (`true`) and for programs: until when credentials are valid for which there was no capacity.
     untracked: Table<UntrackedRows>,
     /// Invariant: the keys of `rows`, without empty sets.
     holders: OrdMap<ItemId, OrdSet<PrincipalName>>,
@@ -131,7 +131,7 @@ impl Holdings {
     }
 
     /// Whether one more holding fits. It first removes a few expired ones, so that removal keeps up with creation.
-    pub(crate) fn make_room(&mut self, is_person: bool, now: Stamp, digest: &mut Digest) -> bool {
+    pub(crate) fn reserve_capacity(&mut self, is_person: bool, now: Stamp, digest: &mut Digest) -> bool {
         let expired = self.expiries.iter().take_while(|(expires, _)| *expires <= now).take(limits::EXPIRED_SWEPT_MAX);
         for (holder, item) in expired.map(|(_, key)| key.clone()).collect::<Vec<_>>() {
             self.remove(&holder, &item, digest);
