@@ -51,6 +51,7 @@ impl State {
         if decision.stamp.0.max(self.revision.0).checked_add(decision.events.len() as u64).is_none() {
             return Err(ApplyError { at: Revision(self.revision.0.saturating_add(1)), what: "its stamp or number is too large" });
         }
+        let requesters = self.requesters(decision);
         for (offset, event) in decision.events.iter().enumerate() {
             let stamp = Stamp(decision.stamp.0 + offset as u64);
             let seq = Revision(self.revision.0 + 1);
@@ -59,6 +60,9 @@ impl State {
                 return Err(error("its stamp is not later than the one before"));
             }
             self.fold(event, seq, stamp, decision.actor.as_ref()).map_err(error)?;
+            if let Some(requesters) = &requesters {
+                self.track_request(requesters, event, seq, stamp);
+            }
             self.revision = seq;
             self.stamp = stamp;
         }

@@ -1,4 +1,5 @@
-//! Records who holds certificates, machine logins and leases, as the records that issue them are applied. Nothing here fails.
+//! Records who holds machine logins and leases, as the records that issue them are applied. Nothing here fails.
+//! `requesters.rs` does the same for what depends on the token of a request.
 
 use super::State;
 use crate::areas::AreaEvent;
@@ -7,8 +8,6 @@ use crate::areas::leases::{LeaseSpec, LeasesEvent};
 use crate::areas::offboarding::{
     Holding, IssuedCredential, IssuedCredentials, ItemId, ItemKind, MachineAccess, NEVER, OffboardingEvent,
 };
-use crate::areas::pki::PkiEvent;
-use crate::areas::ssh::{SshEvent, authority_for};
 use crate::event::Event;
 use crate::identity::{IdentityEvent, LoginSource, user_principal};
 use crate::ids::{EnvironmentName, IdentityName, LeaseName, PrincipalName, Stamp};
@@ -17,9 +16,6 @@ use crate::operation::DEPARTURES_LEVEL;
 use crate::policy::{ROOT, SYSTEM_PRINCIPAL};
 use crate::record::RecordContext;
 use std::collections::BTreeSet;
-
-/// A record names its principal, but not its token. So this many tokens of that name are searched for their creators.
-const TOKENS_SEARCHED_MAX: usize = 64;
 
 impl State {
     /// Updates the holdings for a record. Runs before the record itself is folded.
@@ -31,19 +27,6 @@ impl State {
             return;
         }
         match event {
-            Event::Area(AreaEvent::Pki(PkiEvent::Issued { on: target, certificate, .. })) => {
-                let item = ItemId::within(ItemKind::Certificate, &target.environment, &target.authority);
-                self.track_certificate(
-                    &item,
-                    &IssuedCredential { name: certificate.serial.to_string(), expires: certificate.ends },
-                    ctx,
-                );
-            }
-            Event::Area(AreaEvent::Ssh(SshEvent::Signed { place: target, expires, .. })) => {
-                let Ok(authority) = authority_for(&target.name) else { return };
-                let item = ItemId::within(ItemKind::SshCertificate, &target.environment, authority);
-                self.track_certificate(&item, &IssuedCredential { name: ctx.seq.0.to_string(), expires: *expires }, ctx);
-            }
             Event::Area(AreaEvent::Leases(event)) => self.follow_lease(event, ctx),
             Event::Area(AreaEvent::Offboarding(event)) => self.follow_offboarding(event, ctx),
             Event::Identity(IdentityEvent::SecretIdUsed { machine, accessor, .. }) => {
@@ -90,6 +73,7 @@ impl State {
         for lease in self.areas.leases.all().cloned().collect::<Vec<_>>() {
             self.track_lease(&ItemId::within(ItemKind::Lease, &lease.environment, &lease.name), &lease.beginning, ctx);
         }
+        self.adopt_child_names(ctx);
         for leaver in self.disabled_and_deleted_logins() {
             self.areas.offboarding.mark_left(&leaver, ctx.stamp, &mut self.digest);
         }
@@ -131,16 +115,6 @@ impl State {
         }
     }
 
-    fn track_certificate(&mut self, item: &ItemId, certificate: &IssuedCredential, ctx: &RecordContext<'_>) {
-        let Some(actor) = ctx.actor else { return };
-        let issued = self.issued.get(actor).into_iter().flatten().take(TOKENS_SEARCHED_MAX);
-        let creators =
-            issued.filter_map(|accessor| self.token_by_accessor(accessor)).flat_map(|token| self.lineage_principals(token));
-        let mut holders: BTreeSet<PrincipalName> = creators.chain([actor]).cloned().collect();
-        holders.extend(self.secret_id_issuers(actor, |access| access.ended.is_none()));
-        holders.iter().for_each(|holder| self.track_issued(holder, item, certificate, certificate.expires, ctx));
-    }
-
     /// A lease names its own principal. This adds those who could use its token.
     fn track_lease(&mut self, item: &ItemId, spec: &LeaseSpec, ctx: &RecordContext<'_>) {
         let Some(token) = self.token_by_accessor(&spec.token) else { return };
@@ -163,7 +137,7 @@ impl State {
         holders.iter().for_each(|holder| self.track_issued(holder, &item, &user, lease.beginning.latest, ctx));
     }
 
-    fn track_issued(
+    pub(super) fn track_issued(
         &mut self,
         holder: &PrincipalName,
         item: &ItemId,
@@ -222,7 +196,11 @@ impl State {
     }
 
     /// If `principal` is a machine, those whose secret ids it has logged in with.
-    fn secret_id_issuers(&self, principal: &PrincipalName, is_wanted: impl Fn(&MachineAccess) -> bool) -> Vec<PrincipalName> {
+    pub(super) fn secret_id_issuers(
+        &self,
+        principal: &PrincipalName,
+        is_wanted: impl Fn(&MachineAccess) -> bool,
+    ) -> Vec<PrincipalName> {
         let Some(item) = self.machine_item_id(principal) else { return Vec::new() };
         let holdings = &self.areas.offboarding.holdings;
         let mut issuers = holdings.holders_of(&item);

@@ -97,7 +97,7 @@ impl State {
     }
 
     /// The names that may have tokens. It takes one pass over all tokens, however many names there are.
-    fn token_holders<'a>(&self, person: &'a Leaver) -> BTreeSet<&'a PrincipalName> {
+    pub(super) fn token_holders<'a>(&self, person: &'a Leaver) -> BTreeSet<&'a PrincipalName> {
         let aliases = person.principals.iter().filter(|name| name.as_str().starts_with("token/"));
         self.tokens.values().filter_map(|token| person.principals.get(&token.principal)).chain(aliases).collect()
     }
@@ -113,14 +113,6 @@ impl State {
             expires: last_expiry(&tokens),
             ..item(ItemKind::Tokens, name, name, detail)
         })
-    }
-
-    fn child_name_items(&self, person: &Leaver) -> Vec<Item> {
-        let tokens =
-            self.token_holders(person).into_iter().flat_map(|name| self.tokens_named(name)).map(|token| token.accessor).collect();
-        let names = self.descendant_principals(tokens).into_iter().filter(|name| !person.principals.contains(name));
-        let detail = "they have child tokens in this name: offboard it too, for what these set up";
-        names.map(|name| item(ItemKind::ChildName, &name, &name, detail)).collect()
     }
 
     fn duplicate_items(&self, person: &Leaver) -> Vec<Item> {

@@ -119,7 +119,7 @@ impl State {
 }
 
 /// The object that a record writes or deletes, and whether it exists afterwards.
-fn changed_object(event: &Event) -> Option<(ItemId, bool)> {
+pub(super) fn changed_object(event: &Event) -> Option<(ItemId, bool)> {
     use ItemKind as K;
     Some(match event {
         Event::Area(AreaEvent::Stores(event)) => match event {

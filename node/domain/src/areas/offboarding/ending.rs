@@ -54,7 +54,9 @@ impl ItemKind {
             Self::Certificate => Credential("run `holdfast pki revoke` for each, or sign it off if they do not have the keys"),
             Self::SshCertificate => Credential("add the serial numbers to RevokedKeys on your hosts, and then sign it off"),
             Self::Account => Credential("run `holdfast user reset`, or check who uses it and sign it off"),
-            Self::ChildName => Credential("revoke their tokens, which revokes the children"),
+            Self::ChildName => {
+                Credential("revoke their tokens. If it stays, offboard that name too, or check it and sign it off")
+            }
             Self::Duplicate => Credential("offboard that login too, and decide with `holdfast entity duplicates`"),
             Self::Pipeline | Self::Route | Self::Store | Self::Connection => Object("transfer or pause it"),
             Self::Schedule => Object("transfer it"),

@@ -19,7 +19,7 @@ pub(crate) const NEVER: Stamp = Stamp(u64::MAX);
 /// What one principal has of one item. New kinds are added at the end.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Holding {
-    /// Certificates of one CA, or the database user of one lease.
+    /// Certificates of one CA, the database user of one lease, or the records that set something up in another name.
     Issued(IssuedCredentials),
     /// A machine has logged in with a secret id that the holder issued.
     Machine(MachineAccess),
@@ -37,7 +37,7 @@ pub struct IssuedCredentials {
 /// One certificate or database user.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IssuedCredential {
-    /// Its serial number or user name.
+    /// Its serial number, user name or record number.
     pub name: String,
     /// When it expires.
     pub expires: Stamp,

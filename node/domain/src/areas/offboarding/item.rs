@@ -43,7 +43,7 @@ words! {
         BreakGlass "break-glass",
         /// Another user, that the person created, or whose credentials they reset.
         Account "account",
-        /// Another name, in which the person has child tokens.
+        /// Another name, in which the person has child tokens, or has set up something that is still open.
         ChildName "child-name",
         /// A login that is probably the person's too, but is not linked to them.
         Duplicate "duplicate",
@@ -72,8 +72,10 @@ impl ItemKind {
             Self::Pipeline | Self::Route | Self::Store | Self::Connection => &[ActionKind::Pause, ActionKind::Transfer],
             Self::Schedule => &[ActionKind::Transfer],
             // Services may depend on these, or only another system can end them.
-            Self::Machine | Self::Certificate | Self::SshCertificate | Self::ForgottenLease => &[ActionKind::SignOff],
-            Self::Login | Self::Lease | Self::BreakGlass | Self::Account | Self::ChildName | Self::Duplicate => &[],
+            Self::Machine | Self::Certificate | Self::SshCertificate | Self::ForgottenLease | Self::ChildName => {
+                &[ActionKind::SignOff]
+            }
+            Self::Login | Self::Lease | Self::BreakGlass | Self::Account | Self::Duplicate => &[],
         }
     }
 

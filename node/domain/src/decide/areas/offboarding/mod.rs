@@ -76,7 +76,10 @@ fn apply(ctx: &RequestContext<'_>, name: &PrincipalName, id: &ItemId, action: &A
         Action::SignOff { reason } => {
             permit_sign_off(ctx, name, id)?;
             let holders = person.principals.iter().filter(|holder| state.areas.offboarding.holdings.get(holder, id).is_some());
-            let holders = holders.cloned().collect();
+            let holders: Vec<PrincipalName> = holders.cloned().collect();
+            if holders.is_empty() {
+                return Err(Rejection::invalid(format!("{id} has nothing to sign off: revoke the tokens of {name}")));
+            }
             let subject = format!("{subject} of {name}");
             Ok(vec![to_event(OffboardingEvent::SignedOff { subject, item: item.id, holders, reason: parse_reason(reason)? })])
         }

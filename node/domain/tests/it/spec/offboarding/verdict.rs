@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
 const CERTIFICATES: &str = "certificate:production:web";
+const SCRIPT: &str = "child-name:script";
 const SSH_CERTIFICATES: &str = "ssh-certificate:production:ca";
 
 fn team_at(level: u32) -> World {
@@ -47,6 +48,10 @@ fn lease_of(who: &'static str) -> Fact {
 
 fn child_token() -> Fact {
     Box::new(|world| world.token_for("ana", "script", vec![policy("admin")], 0))
+}
+
+fn issue_secret_id() -> Request {
+    identity(IdentityCommand::IssueSecretId { machine: name("ci"), hash: [9; 32], ttl_ms: 0, uses: 0 })
 }
 
 fn sign_off(item: &str) -> Request {
@@ -118,6 +123,50 @@ fn a_certificate_is_open_until_it_is_revoked_or_expires() {
     assert_eq!(open(&world), [SSH_CERTIFICATES]);
     let world = world.when("root", end_access("ana")).then_fails_with("still has a usable credential");
     assert_eq!(open(&world.and(later_ms(HOUR_MS + 1)).and(done(end_access("ana")))), [""; 0]);
+}
+
+#[test]
+fn a_certificate_belongs_to_the_creators_of_its_own_token_however_many_share_the_name() {
+    let mut world = team().and(child_token());
+    for _ in 0..150 {
+        world.token_for("ben", "script", vec![policy("admin")], 0);
+    }
+    let world = world.and(by("script", pki::issue("0a", "a.example.org"))).and(child_token()).and(by("script", ssh::sign()));
+    let state = &world.state;
+    assert_eq!(state.items_of_kind(&state.leaver(&principal("ben")), ItemKind::Certificate).len(), 1);
+    assert!(state.items_of_kind(&state.leaver(&principal("ben")), ItemKind::SshCertificate).is_empty());
+    assert_eq!(open(&world.and(done(disable("ana")))), [SSH_CERTIFICATES]);
+}
+
+#[test]
+fn what_her_child_token_set_up_stays_open_until_it_ends_or_is_signed_off() {
+    for level in [DEPARTURES_LEVEL - 1, DEPARTURES_LEVEL] {
+        for request in [issue_secret_id(), create_user("cat", &["admin"]), put_shop()] {
+            let world = team_at(level).and(child_token()).and(by("script", request));
+            let world = world.and(members::at_feature_level(DEPARTURES_LEVEL)).and(done(disable("ana")));
+            assert_eq!(open(&world), [SCRIPT]);
+            let world = world.when("root", end_access("ana")).then_fails_with("still has a usable credential");
+            assert_eq!(open(&world.and(by("ben", sign_off(SCRIPT)))), [""; 0]);
+        }
+    }
+    let world = team().and(child_token()).and(by("script", create_user("cat", &["admin"]))).and(done(disable("ana")));
+    assert_eq!(open(&world.and(done(disable("cat")))), [""; 0]);
+}
+
+#[test]
+fn a_machine_login_from_a_secret_id_of_her_child_token_needs_a_sign_off() {
+    let world = team().and(child_token()).and(machine_login("script", 1)).and(done(disable("ana"))).and(done(revoke("ci")));
+    assert_eq!(open(&world), [SCRIPT]);
+    assert_eq!(open(&world.and(by("ben", sign_off(SCRIPT)))), [""; 0]);
+}
+
+#[test]
+fn a_child_token_that_set_nothing_up_ends_with_her_tokens() {
+    let mut world = team().and(child_token()).and(by("script", read("app/db")));
+    world.token_for("ben", "script", vec![policy("admin")], 0);
+    let world = world.and(by("script", issue_secret_id()));
+    let world = world.when("ben", sign_off(SCRIPT)).then_fails_with("nothing to sign off");
+    assert_eq!(open(&world.and(done(disable("ana")))), [""; 0]);
 }
 
 #[test]
