@@ -10,7 +10,7 @@ mod item;
 mod state;
 
 pub use command::{Action, OffboardingCommand, OffboardingEvent, OffboardingSystemCommand};
-pub use ending::{CredentialKind, Ending, credential_in};
+pub use ending::{CredentialKind, Ending};
 pub(crate) use holdings::{HOLDINGS_MAX, NEVER};
 pub use holdings::{Holding, Holdings, IssuedCredential, IssuedCredentials, MachineAccess};
 pub use item::{ActionKind, Item, ItemId, ItemKind, Leaver};

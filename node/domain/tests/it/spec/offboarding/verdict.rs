@@ -4,10 +4,10 @@ use super::*;
 use crate::spec::world::HOME;
 use crate::spec::{leases, pki, ssh};
 use node_domain::areas::leases::{LeaseSelector, LeasesCommand};
-use node_domain::areas::offboarding::{CredentialKind, ItemKind, credential_in};
+use node_domain::areas::offboarding::{CredentialKind, ItemKind};
 use node_domain::identity::{Grants, LoginCommand, MachineLogin};
 use node_domain::policy::AccessContext;
-use node_domain::state::AuditSearch;
+use node_domain::state::{AuditSearch, credential_in};
 use std::collections::BTreeSet;
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
