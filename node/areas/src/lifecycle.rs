@@ -12,7 +12,7 @@ use node_services::api::audit::offload_read;
 use node_services::api::{convert, people};
 use node_services::periodic::{PeriodicTask, STEPS_MAX, run_periodically};
 use node_services::request::grpc::Routes;
-use node_services::request::{Call, Caller, Reply, ServiceContext, gated, served};
+use node_services::request::{Call, Caller, Committed, Reply, ServiceContext, gated, served};
 use proto::v1::{self, lifecycle_server::LifecycleServer};
 use std::sync::Arc;
 use std::time::Duration;
@@ -64,21 +64,26 @@ impl LifecycleService {
     async fn set_end_date(&self, call: Call<v1::SetEndDateRequest>) -> Reply<v1::LifecycleResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::PersonEndDate);
         let ends = Some(Stamp(0).plus_ms(message.ends_at_ms));
-        let parsed = self.resolve(&caller, &message.name).await.map(|name| command(LifecycleCommand::SetEndDate { name, ends }));
-        Ok(v1::LifecycleResponse { index: self.0.submit(&caller, &message, parsed).await?.index })
+        let name = self.resolve(&caller, &message.name).await;
+        let parsed = name.clone().map(|name| command(LifecycleCommand::SetEndDate { name, ends }));
+        let committed = self.0.submit(&caller, &message, parsed).await?;
+        Ok(response(&committed, name.as_ref().ok()))
     }
 
     async fn delete_end_date(&self, call: Call<v1::DeleteEndDateRequest>) -> Reply<v1::LifecycleResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::PersonEndDate);
         let name = self.resolve(&caller, &message.name).await;
-        let parsed = name.map(|name| command(LifecycleCommand::SetEndDate { name, ends: None }));
-        Ok(v1::LifecycleResponse { index: self.0.submit(&caller, &message, parsed).await?.index })
+        let parsed = name.clone().map(|name| command(LifecycleCommand::SetEndDate { name, ends: None }));
+        let committed = self.0.submit(&caller, &message, parsed).await?;
+        Ok(response(&committed, name.as_ref().ok()))
     }
 
     async fn sign_out(&self, call: Call<v1::SignOutRequest>) -> Reply<v1::LifecycleResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::PersonSignOut);
-        let parsed = self.resolve(&caller, &message.name).await.map(|name| command(LifecycleCommand::SignOut { name }));
-        Ok(v1::LifecycleResponse { index: self.0.submit(&caller, &message, parsed).await?.index })
+        let name = self.resolve(&caller, &message.name).await;
+        let parsed = name.clone().map(|name| command(LifecycleCommand::SignOut { name }));
+        let committed = self.0.submit(&caller, &message, parsed).await?;
+        Ok(response(&committed, name.as_ref().ok()))
     }
 
     /// Resolves any name of a person to a login or an entity. A caller who may not look people up must give a principal.
@@ -89,6 +94,11 @@ impl LifecycleService {
             caller.token(&view).is_ok_and(|token| people::may_look_up(&view.state, &caller.access(&view, token), name));
         if may_look_up { found } else { people::as_principal(name) }
     }
+}
+
+fn response(committed: &Committed, name: Option<&PrincipalName>) -> v1::LifecycleResponse {
+    let disabled = name.is_some_and(|name| committed.view.state.is_principal_disabled(name));
+    v1::LifecycleResponse { index: committed.index, disabled }
 }
 
 fn login_or_entity(state: &State, name: &str) -> Result<PrincipalName, Rejection> {

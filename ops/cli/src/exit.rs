@@ -242,7 +242,9 @@ impl<T> ErrorContext<T> for Result<T, CloudLoginError> {
 impl Failure {
     pub(crate) fn from_rpc(what: &str, error: &ClientError) -> Failure {
         let exit = Exit::from_code(error.code);
-        let why = format!("{} (request {}, node {})", error.message, error.request_id, error.endpoint);
+        let is_unknown_call = error.code == Code::Unimplemented && error.message.is_empty();
+        let message = if is_unknown_call { "the server does not know this operation" } else { error.message.as_str() };
+        let why = format!("{message} (request {}, node {})", error.request_id, error.endpoint);
         let failure = Failure::new(exit, format!("cannot {what}"), why).caused_by(Cause::from_rpc(error));
         let failure = Failure { reason: error.reason().map(Box::new), ..failure };
         match &error.hint {

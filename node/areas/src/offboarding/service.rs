@@ -45,7 +45,8 @@ impl OffboardingService {
         let verdict = if message.with_verdict { Some(self.verdict(&caller, &committed, &person).await?) } else { None };
         let all = state.inventory(&person);
         let is_visible = |item: &Item| is_visible_to(&caller, &committed, item);
-        let items: Vec<_> = all.iter().filter(|item| is_visible(item)).take(LISTED_ITEMS_MAX).map(to_proto).collect();
+        let items: Vec<_> =
+            all.iter().filter(|item| is_visible(item)).take(LISTED_ITEMS_MAX).map(|item| to_proto(state, item)).collect();
         let unknown = state.owned_objects().filter(|item| state.owner_of(&item.id).1 == OwnerState::Unknown && is_visible(item));
         let unknown_owner = unknown.take(LISTED_ITEMS_MAX).map(|item| item.id.to_string()).collect();
         Ok(v1::OffboardingInventory {
@@ -200,12 +201,12 @@ fn command(command: OffboardingCommand) -> Command {
     Command::Area(Box::new(AreaCommand::Offboarding(command)))
 }
 
-fn to_proto(item: &Item) -> v1::OffboardingItem {
+fn to_proto(state: &State, item: &Item) -> v1::OffboardingItem {
     v1::OffboardingItem {
         id: item.id.to_string(),
         kind: item.id.kind.word().to_owned(),
         active: item.is_active,
         detail: item.detail.clone(),
-        actions: item.actions().map(|action| action.word().to_owned()).collect(),
+        actions: state.item_actions(item).into_iter().map(|action| action.word().to_owned()).collect(),
     }
 }

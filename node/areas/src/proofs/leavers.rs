@@ -101,10 +101,11 @@ fn caveat(state: &State, exposures: &ExposureView<'_>) -> String {
 }
 
 /// Returns a coverage gap if users of an identity provider have credentials or integrations that outlast a login. The provider
-/// does not notify Holdfast when they leave.
+/// does not notify Holdfast when they leave, unless SCIM covers them.
 fn provider_gap(state: &State, known: &BTreeSet<PrincipalName>) -> Option<String> {
     let enabled = known.iter().filter(|name| state.display_name(name.as_str()).is_some() && state.can_log_in(name));
-    let everyone = Leaver { principals: enabled.cloned().collect(), entity: None };
+    let covered = state.logins_with_scim();
+    let everyone = Leaver { principals: enabled.filter(|name| !covered.contains(name)).cloned().collect(), entity: None };
     let kinds = [ItemKind::OrphanToken, ItemKind::SecretId].into_iter().chain(ItemKind::OWNED);
     let items = kinds.flat_map(|kind| state.items_of_kind(&everyone, kind)).filter(|item| item.is_active).count();
     let issued = state.tokens().filter(|token| token.terms.parent.is_none() && !token.login.is_auth_method());

@@ -14,22 +14,42 @@ use crate::rejection::Rejection;
 use crate::state::State;
 use std::collections::BTreeSet;
 
+/// Who ends a person's access.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum DecidedBy {
+    /// An administrator or an end date. This takes over a provider's block, so that only an administrator can admit the person.
+    Holdfast,
+    /// An identity provider, which can lift its own block.
+    Provider,
+}
+
 impl State {
     /// The events that disable a person, revoke the tokens of all their logins, open their offboarding and raise an alert. Child
     /// tokens and leases are revoked with those tokens. Nothing is rotated, and nothing that they set up for others stops.
     ///
     /// `person` comes from [`State::leaver`]. `cause` completes the alert's "… was disabled because", as in "their end date has
-    /// passed". The result is empty if they are already disabled and have no tokens. It checks no permission.
+    /// passed". The result is empty if they are already disabled, other than by SCIM, and have no tokens. It checks no
+    /// permission.
     ///
     /// # Errors
     /// While a member runs an earlier release, or if a login needs an entity to be disabled and cannot get one.
     pub fn departure_events(&self, context: &Context, person: &Leaver, cause: &str) -> Result<Vec<Event>, Rejection> {
+        self.departure_by(DecidedBy::Holdfast, context, person, cause)
+    }
+
+    pub(super) fn departure_by(
+        &self,
+        by: DecidedBy,
+        context: &Context,
+        person: &Leaver,
+        cause: &str,
+    ) -> Result<Vec<Event>, Rejection> {
         self.check_feature(DEPARTURES_LEVEL, "ending a person's access")?;
         let entities = &self.areas.entities;
         let mut logins = entities.principals_below(person.entity.into_iter().collect());
         logins.extend(person.principals.iter().flat_map(|principal| entities.all_logins_of(principal)));
         logins.retain(|login| ![ROOT, SYSTEM_PRINCIPAL].contains(&login.as_str()));
-        let mut events = disable_entities(self, context, person.entity, &logins)?;
+        let mut events = disable_entities(self, context, person.entity, &logins, by)?;
         events.extend(logins.iter().filter_map(|login| self.revocation_of(login)));
         if !events.is_empty() {
             events.extend(self.departure_alert(person, &logins, cause));

@@ -196,7 +196,9 @@ pub(crate) fn decide_as(
         Command::Found(spec) => return bootstrap::initialize(state, context, *spec, 0),
         Command::FoundAtLevel { founding: spec, level } => return bootstrap::initialize(state, context, *spec, level),
         Command::Login(login) => return log_in(state, context, &login),
-        Command::System(system_command) => return decide_system_command(state, context, &system_command),
+        Command::System(system_command) => {
+            return Ok(areas::with_revocation_alerts(state, decide_system_command(state, context, &system_command)?));
+        }
         command => command,
     };
     let token = token.ok_or(Rejection::NotAuthenticated)?;
@@ -225,7 +227,7 @@ fn decide_new(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
     new_names::check(ctx.state, &events)?;
     disclosure::review(ctx, &mut events)?;
     two_person::record_effects(ctx, &mut events)?;
-    Ok((events, reply))
+    Ok(areas::with_revocation_alerts(ctx.state, (events, reply)))
 }
 
 /// Passes a command to its handler.

@@ -4,7 +4,7 @@ use super::held_items::last_expiry;
 use super::{Duplicate, State};
 use crate::areas::break_glass::{Requester, profile_path};
 use crate::areas::entities::ENTITIES_FOLDER;
-use crate::areas::offboarding::{Item, ItemId, ItemKind, Leaver};
+use crate::areas::offboarding::{ActionKind, Item, ItemId, ItemKind, Leaver};
 use crate::identity::{LoginSource, user_principal};
 use crate::ids::PrincipalName;
 use crate::policy::{AccessContext, Capability};
@@ -49,6 +49,18 @@ impl State {
         self.authorize(access, capability, item.id.environment.as_ref(), item.subject.as_str()).map(drop)
     }
 
+    /// The actions that would have an effect on an item now. A disabled entity's tokens can still be revoked, because enabling the
+    /// entity would make them valid again. So can an entity that only SCIM has disabled, because a reactivation would enable it.
+    #[must_use]
+    pub fn item_actions(&self, item: &Item) -> Vec<ActionKind> {
+        let kind = item.id.kind;
+        let entry = || self.areas.entities.find(false, &item.id.name);
+        let is_provisional =
+            kind == ItemKind::Entity && entry().is_some_and(|entry| self.areas.scim.has_disabled(entry.id, entry.version));
+        let is_open = item.is_active || kind == ItemKind::Tokens || is_provisional;
+        kind.actions().iter().copied().filter(|action| is_open || *action == ActionKind::Transfer).collect()
+    }
+
     /// The items of one kind.
     #[must_use]
     pub fn items_of_kind(&self, person: &Leaver, kind: ItemKind) -> Vec<Item> {
@@ -91,7 +103,10 @@ impl State {
     fn entity_item(&self, person: &Leaver) -> Option<Item> {
         let (entry, entity) = self.areas.entities.entity(person.entity?)?;
         let groups: Vec<&str> = self.areas.entities.groups_of(entry.id).map(|(_, group)| group.name.as_str()).collect();
-        let detail = if groups.is_empty() { "in no group".to_owned() } else { format!("member of {}", groups.join(", ")) };
+        let mut detail = if groups.is_empty() { "in no group".to_owned() } else { format!("member of {}", groups.join(", ")) };
+        if self.areas.scim.has_disabled(entry.id, entry.version) {
+            detail.push_str("; disabled only by SCIM: the provider can reactivate it until you revoke it");
+        }
         let subject = format!("{ENTITIES_FOLDER}{}", entity.name);
         Some(Item { is_active: !entity.disabled, ..item(ItemKind::Entity, &entity.name, subject, detail) })
     }
@@ -133,7 +148,13 @@ impl State {
             .filter(|token| token.is_valid_at(self.stamp) && !is_leaver(&token.principal))
             .filter(|token| self.lineage_principals(token).into_iter().any(is_leaver))
             .map(|token| {
-                let detail = format!("for {}", token.principal);
+                let detail = match self.areas.scim.connections().find(|connection| connection.token == token.accessor) {
+                    Some(connection) => format!(
+                        "the identity provider's SCIM token: replace it with `holdfast scim enable {}`, or leavers are not reported",
+                        connection.mount
+                    ),
+                    None => format!("for {}", token.principal),
+                };
                 Item { expires: last_expiry(&[token]), ..item(ItemKind::OrphanToken, token.accessor, &token.principal, detail) }
             })
             .collect();

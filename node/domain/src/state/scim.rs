@@ -47,6 +47,19 @@ impl State {
         logins.filter(|login| self.can_log_in(login) && !is_covered(login)).collect()
     }
 
+    /// The enabled logins whose departure a provider can report: a user matches them, at a mount whose token is valid.
+    #[must_use]
+    pub fn logins_with_scim(&self) -> BTreeSet<&PrincipalName> {
+        let mut covered = BTreeSet::new();
+        for connection in self.areas.scim.connections().filter(|connection| self.scim_token(connection).is_some()) {
+            let unmatched: BTreeSet<&PrincipalName> = self.logins_without_scim(&connection.mount).into_iter().collect();
+            let profiles = self.areas.people.profiles().filter(|profile| profile.provider == connection.mount);
+            let logins = profiles.map(|profile| &profile.principal);
+            covered.extend(logins.filter(|login| self.can_log_in(login) && !unmatched.contains(login)));
+        }
+        covered
+    }
+
     /// The people whom a user means: by the external id, or else by the best of its names and addresses. `was_active` says whether
     /// the user was active until now. If not, an active user who matches equally well has taken over the login.
     pub(crate) fn people_matching(&self, user: &ScimUser, was_active: bool) -> Matches {

@@ -160,15 +160,6 @@ pub struct Item {
     pub expires: Option<Stamp>,
 }
 
-impl Item {
-    /// The actions that would have an effect now. A disabled entity's tokens can still be revoked, because enabling the entity
-    /// would make them valid again.
-    pub fn actions(&self) -> impl Iterator<Item = ActionKind> {
-        let is_open = self.is_active || self.id.kind == ItemKind::Tokens;
-        self.id.kind.actions().iter().copied().filter(move |action| is_open || *action == ActionKind::Transfer)
-    }
-}
-
 /// One person, under all of their names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leaver {

@@ -3,6 +3,7 @@
 use super::{LoginKeys, MatchKind, ScimCommand, ScimConnection, ScimEvent, ScimId, ScimRow, ScimUser};
 use crate::areas::Area;
 use crate::areas::credentials::NoRequest;
+use crate::areas::entities::EntityId;
 use crate::ids::{EnvironmentName, Stamp};
 use crate::record::{Digest, RecordContext, Table};
 use crate::schemas;
@@ -19,6 +20,8 @@ pub struct Scim {
     names: OrdSet<(String, String, ScimId)>,
     /// The users that are not deleted, by mount and oldest first. SCIM pages by position, which a vector finds without a scan.
     listed: OrdMap<String, Vector<(Stamp, ScimId)>>,
+    /// Invariant: each entity and version of every user's deactivation, with the id of that user.
+    blocks: OrdSet<(EntityId, u64, ScimId)>,
 }
 
 schemas! {
@@ -83,7 +86,15 @@ impl Scim {
         found
     }
 
+    /// Whether a deactivation wrote this version of an entity, so that a reactivation would enable it.
+    #[must_use]
+    pub fn has_disabled(&self, entity: EntityId, version: u64) -> bool {
+        let key = |byte| (entity, version, ScimId([byte; 16]));
+        self.blocks.range(key(0)..=key(u8::MAX)).next().is_some()
+    }
+
     fn index(&mut self, user: &ScimUser) {
+        self.blocks.extend(blocks_of(user));
         self.names.extend(user.names().map(|name| (user.mount.clone(), name, user.id)));
         if !user.is_deleted {
             let listed = self.listed.entry(user.mount.clone()).or_default();
@@ -99,6 +110,9 @@ impl Scim {
         for name in user.names() {
             self.names.remove(&(user.mount.clone(), name, id));
         }
+        for block in blocks_of(&user) {
+            self.blocks.remove(&block);
+        }
         if next.is_none_or(|next| next.is_deleted || (&next.mount, next.created) != (&user.mount, user.created))
             && let Some(listed) = self.listed.get_mut(&user.mount)
             && let Ok(position) = listed.binary_search(&(user.created, id))
@@ -106,6 +120,10 @@ impl Scim {
             listed.remove(position);
         }
     }
+}
+
+fn blocks_of(user: &ScimUser) -> impl Iterator<Item = (EntityId, u64, ScimId)> {
+    user.deactivation.iter().flat_map(|left| &left.entities).map(|(entity, version)| (*entity, *version, user.id))
 }
 
 impl Area for Scim {

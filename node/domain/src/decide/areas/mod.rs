@@ -28,6 +28,7 @@ pub(super) mod stores;
 mod transit;
 
 pub(super) use entities::{AuthenticatedUser, disable_entities};
+pub(super) use scim::with_revocation_alerts;
 pub(super) use ssh::redeem_otp;
 
 use super::{Context, DecideResult, RequestContext};

@@ -310,7 +310,12 @@ fn show(session: &Session, mut body: Value, records: &[v1::AuditRecord], with_de
 fn row(record: &v1::AuditRecord) -> [String; 11] {
     let actor = display_names::label(&record.actor, &record.actor_name);
     let subject = display_names::label(&record.subject, &record.subject_name);
-    let subject = if record.version == 0 { subject } else { format!("{subject}@v{}", record.version) };
+    // The subject of these operations is a person, who has no versions.
+    let subject = match (record.operation.as_str(), record.version) {
+        (_, 0) | ("scim.notice", _) => subject,
+        ("access-review.decide", review) => format!("{subject} in review {review}"),
+        (_, version) => format!("{subject}@v{version}"),
+    };
     [
         record.seq.to_string(),
         time::local(record.stamp_ms),

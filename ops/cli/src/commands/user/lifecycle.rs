@@ -43,7 +43,12 @@ impl EndDate {
             let request = v1::SetEndDateRequest { name: name.clone(), ends_at_ms };
             (client.lifecycle().set_end_date(request).await, format!("the access of {name} ends at {}", time::local(ends_at_ms)))
         };
-        let index = response.context(|| format!("change the end date of {name}"))?.index;
+        let v1::LifecycleResponse { index, disabled } = response.context(|| format!("change the end date of {name}"))?;
+        if disabled {
+            session.out.warn(&format!(
+                "{name} is still disabled: to admit them, run `holdfast user enable` or `holdfast entity enable`"
+            ));
+        }
         session.out.done(&json!({ "name": name, "ends": time::utc(ends_at_ms), "index": index }), &message)
     }
 }
@@ -52,8 +57,9 @@ impl SignOut {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let SignOut { name } = self;
         let response = session.client().await?.lifecycle().sign_out(v1::SignOutRequest { name: name.clone() }).await;
-        let index = response.context(|| format!("sign {name} out"))?.index;
-        let message = format!("signed {name} out everywhere (record {index}); they can log in again");
+        let v1::LifecycleResponse { index, disabled } = response.context(|| format!("sign {name} out"))?;
+        let outlook = if disabled { "they are still disabled" } else { "they can log in again" };
+        let message = format!("signed {name} out everywhere (record {index}); {outlook}");
         session.out.done(&json!({ "name": name, "index": index }), &message)
     }
 }

@@ -4,6 +4,7 @@ use super::logins::link_login;
 use super::{apply_changes, changed_event, is_federated};
 use crate::areas::entities::{AliasLogin, Change, ENTITIES_FOLDER, Entity, EntityId, EntryBody};
 use crate::decide::Context;
+use crate::decide::departure::DecidedBy;
 use crate::event::Event;
 use crate::ids::PrincipalName;
 use crate::operation::Operation;
@@ -12,12 +13,14 @@ use crate::state::State;
 use std::collections::BTreeSet;
 
 /// The events that disable `entity` and the entities of `logins`. Only an entity can block a login through an identity provider, so
-/// one that has none gets one first.
+/// one that has none gets one first. Holdfast also writes an entity that only SCIM has disabled: a reactivation does not enable
+/// the new version.
 pub(in crate::decide) fn disable_entities(
     state: &State,
     context: &Context,
     entity: Option<EntityId>,
     logins: &BTreeSet<PrincipalName>,
+    by: DecidedBy,
 ) -> Result<Vec<Event>, Rejection> {
     let mut entities = state.areas.entities.clone();
     let mut events = Vec::new();
@@ -30,7 +33,11 @@ pub(in crate::decide) fn disable_entities(
     }
     let linked = logins.iter().filter_map(|login| Some(entities.entity_for(login)?.0.id));
     let ids: BTreeSet<EntityId> = linked.chain(entity).collect();
-    for (entry, entity) in ids.into_iter().filter_map(|id| entities.entity(id)).filter(|(_, entity)| !entity.disabled) {
+    for (entry, entity) in ids.into_iter().filter_map(|id| entities.entity(id)) {
+        let takes_over = by == DecidedBy::Holdfast && state.areas.scim.has_disabled(entry.id, entry.version);
+        if entity.disabled && !takes_over {
+            continue;
+        }
         let change = Change::update(entry, EntryBody::Entity(Entity { disabled: true, ..entity.clone() }));
         events.push(changed_event(Operation::EntityPut, &format!("{ENTITIES_FOLDER}{}", entity.name), vec![change]));
     }

@@ -5,6 +5,7 @@ use crate::areas::AreaEvent;
 use crate::areas::entities::{Change, ENTITIES_FOLDER, EntitiesEvent, Entity, EntityId, EntryBody};
 use crate::areas::offboarding::Leaver;
 use crate::areas::scim::{Deactivation, LoginKeys, ScimEvent, ScimUser, scim_path};
+use crate::decide::departure::DecidedBy;
 use crate::decide::{RequestContext, alert};
 use crate::event::Event;
 use crate::guard::{AlertKind, Severity};
@@ -33,7 +34,7 @@ pub(super) fn deactivate(ctx: &RequestContext<'_>, user: &mut ScimUser) -> Resul
     let cause = format!("the identity provider of the mount {} reported that they have left", user.mount);
     let mut events = Vec::new();
     for person in &matches.people {
-        events.extend(state.departure_events(ctx.context, person, &cause)?);
+        events.extend(state.departure_by(DecidedBy::Provider, ctx.context, person, &cause)?);
     }
     // Once everyone whom it could mean is disabled, it no longer matters who was meant.
     if (matches.people.len() > 1 || matches.is_contested) && !events.is_empty() {

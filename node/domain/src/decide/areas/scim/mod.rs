@@ -1,9 +1,11 @@
 //! Who may use SCIM, and the provider's token. `users` stores what the provider sends, and `access` ends and restores access.
 
 mod access;
+mod revocations;
 mod users;
 
 pub(super) use access::check_first_login;
+pub(in crate::decide) use revocations::with_revocation_alerts;
 
 use crate::areas::credentials::NoRequest;
 use crate::areas::entities::ENTITIES_FOLDER;

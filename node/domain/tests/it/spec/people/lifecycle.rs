@@ -55,7 +55,7 @@ fn ask(command: LifecycleCommand) -> Request {
     Box::new(|_| Command::Area(Box::new(AreaCommand::Lifecycle(command))))
 }
 
-fn end_in(name: &'static str, ms: Option<u64>) -> Request {
+pub(super) fn end_in(name: &'static str, ms: Option<u64>) -> Request {
     Box::new(move |world| {
         ask(LifecycleCommand::SetEndDate { name: principal(name), ends: ms.map(|ms| world.now.plus_ms(ms)) })(world)
     })
@@ -66,7 +66,7 @@ fn sign_out(name: &str) -> Request {
 }
 
 /// What the leader's task submits.
-fn act_on_due_date() -> Request {
+pub(super) fn act_on_due_date() -> Request {
     Box::new(|world| {
         let key = world.state.due_departures(world.now).next().expect("an end date has passed").clone();
         Command::System(Box::new(SystemCommand::Area(AreaSystemCommand::Lifecycle(LifecycleSystemCommand::End(key)))))

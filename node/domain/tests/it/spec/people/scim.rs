@@ -3,6 +3,7 @@
 use super::*;
 use crate::golden::{assert_golden, hex};
 use crate::spec::guard::alerts;
+use node_domain::areas::offboarding::{self, ActionKind, Item, ItemKind, OffboardingCommand};
 use node_domain::areas::scim::{AttributeChange, Email, ScimCommand, ScimId, TextField, UserWrite};
 use node_domain::areas::{Area, AreaEvent, AreaRow};
 use node_domain::decide::after_restore::{AfterRestore, Restore};
@@ -112,6 +113,47 @@ fn a_reactivation_never_lifts_the_block_of_an_administrator() {
     let after = with_ana().and(done(set_active(1, false))).and(done(disable_entity(ANA)));
     for world in [before, after] {
         assert!(is_disabled(&world.when("okta", set_active(1, true)).then_is_done(), ANA));
+    }
+}
+
+#[test]
+fn an_offboarding_takes_over_the_block_of_the_provider() {
+    let world = with_ana().and(done(set_active(1, false)));
+    let entity = item_of(&world, ANA, ItemKind::Entity);
+    assert!(!entity.is_active);
+    assert_eq!(world.state.item_actions(&entity), [ActionKind::Revoke]);
+    let world = world.and(done(revoke(ANA, &entity))).and(done(set_active(1, false)));
+    assert!(world.state.item_actions(&item_of(&world, ANA, ItemKind::Entity)).is_empty());
+    assert!(is_disabled(&world.when("okta", set_active(1, true)).then_is_done(), ANA));
+}
+
+#[test]
+fn an_end_date_takes_over_the_block_of_the_provider_once_it_has_passed() {
+    let world = with_ana().and(done(super::lifecycle::end_in(ANA, Some(60_000)))).and(done(set_active(1, false)));
+    assert!(!is_disabled(&world.clone().when("okta", set_active(1, true)).then_is_done(), ANA));
+    let world = world.and(later_ms(60_000)).and(done(super::lifecycle::act_on_due_date()));
+    assert!(is_disabled(&world.when("okta", set_active(1, true)).then_is_done(), ANA));
+}
+
+#[test]
+fn revoking_the_token_raises_an_alert_unless_scim_is_disabled_or_the_token_replaced() {
+    let mut world = with_ana();
+    world.rule("ivy", None, "identities", "*", false);
+    world.token_for("root", "ivy", vec![policy("of-ivy")], 0);
+    let world = world.when("ivy", enable("oidc", "okta")).then_is_done();
+    let token = item_of(&world, "ivy", ItemKind::OrphanToken);
+    assert!(token.detail.contains("`holdfast scim enable oidc`"), "{}", token.detail);
+    assert!(world.state.logins_with_scim().into_iter().eq([&principal(ANA)]));
+    let accessor = world.state.areas().scim.connection("oidc").unwrap().token;
+    let by_accessor: Request = Box::new(move |_| Command::RevokeToken { accessor });
+    for request in [revoke("ivy", &token), revoke("scim/oidc", &item_of(&world, "scim/oidc", ItemKind::Tokens)), by_accessor] {
+        let after = world.clone().and(done(request));
+        assert!(alerts(&after).contains(&"offboarding critical scim/oidc ×1".to_owned()), "{:?}", alerts(&after));
+        assert!(after.state.logins_with_scim().is_empty());
+    }
+    for request in [enable("oidc", "next"), scim(ScimCommand::Disable { mount: "oidc".into() })] {
+        let after = alerts(&world.clone().and(done(request)));
+        assert!(!after.iter().any(|alert| alert.starts_with("offboarding")), "{after:?}");
     }
 }
 
@@ -237,6 +279,16 @@ fn with_two_anas() -> World {
 
 fn is_disabled(world: &World, login: &str) -> bool {
     world.state.is_principal_disabled(&principal(login))
+}
+
+fn item_of(world: &World, login: &str, kind: ItemKind) -> Item {
+    world.state.items_of_kind(&world.state.leaver(&principal(login)), kind).remove(0)
+}
+
+fn revoke(login: &str, item: &Item) -> Request {
+    let command =
+        OffboardingCommand::Apply { name: principal(login), item: item.id.clone(), action: offboarding::Action::Revoke };
+    Box::new(|_| Command::Area(Box::new(AreaCommand::Offboarding(command))))
 }
 
 fn scim(command: ScimCommand) -> Request {
