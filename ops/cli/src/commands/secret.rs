@@ -10,6 +10,7 @@ pub(super) mod destroy;
 mod diff;
 mod edit;
 mod get;
+mod history;
 mod metadata;
 mod put;
 mod rollback;
@@ -47,7 +48,7 @@ pub(crate) enum Command {
     /// Find secrets by path, tag, owner, type and custom metadata.
     Search(search::Search),
     /// Show all versions of a secret, without values.
-    History(browse::History),
+    History(history::History),
     /// Show who has read a secret, and who was refused.
     Readers(Readers),
     /// Compare two versions; values stay masked.
