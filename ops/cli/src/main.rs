@@ -28,6 +28,7 @@ mod numbers;
 mod output;
 mod platform;
 mod process;
+mod project_view;
 mod resolver;
 mod secret_file;
 mod secret_path;

@@ -2,7 +2,10 @@
 //!
 //! The file comes with a checkout, so it is not trusted. It has no setting for a server, a CA or a token, and unknown settings are refused.
 
+mod version3;
+
 use std::{
+    collections::BTreeMap,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };
@@ -10,6 +13,7 @@ use std::{
 use serde::Deserialize;
 
 use crate::{
+    delivery::Expression,
     documents::{deserialize, toml},
     exit::Failure,
     input,
@@ -21,9 +25,11 @@ pub(crate) const PROJECT_FILE: &str = ".holdfast.toml";
 /// reject.
 pub(crate) const PROJECT_HEADER: &str = "# Holdfast's settings for this repository";
 /// A change of meaning needs a new version, which a file must then state in `version`.
-const VERSION: u32 = 2;
+const VERSION: u32 = 3;
 /// The first version with `folder`.
 const FOLDER_VERSION: u32 = 2;
+/// The first version with `shared`, `required`, `[variables]` and the personal override.
+const VARIABLES_VERSION: u32 = 3;
 
 /// Only the file's version, which is parsed first because later versions may change the other settings.
 #[derive(Deserialize)]
@@ -38,8 +44,20 @@ pub(crate) struct ProjectFile {
     #[serde(default)]
     pub(crate) version: u32,
     pub(crate) environment: String,
-    /// The default folder of commands. `run` passes it on after `prefixes`.
-    folder: Option<String>,
+    /// The default folder of commands. `run` passes it on after `prefixes` or `shared`. It ends with a slash.
+    pub(crate) folder: Option<String>,
+    /// Folders that `folder` hides; later ones hide earlier ones. Each ends with a slash.
+    #[serde(default)]
+    pub(crate) shared: Vec<String>,
+    /// Variables without which the program does not start.
+    #[serde(default)]
+    pub(crate) required: Vec<String>,
+    /// `[variables]` as written.
+    #[serde(default)]
+    variables: BTreeMap<String, String>,
+    /// `[variables]`, parsed.
+    #[serde(skip)]
+    pub(crate) composed: BTreeMap<String, Expression>,
     pub(crate) ttl: Option<String>,
     pub(crate) cache_ttl: Option<String>,
     #[serde(default)]
@@ -82,14 +100,20 @@ impl ProjectFile {
             let hint = "run `holdfast init` in your own folder, or give -e and a full path, and --no-project for `run`";
             return Err(ProjectFile::invalid(root, "it belongs to another user").hint(hint));
         }
-        let text = input::read_text_file(&path)?;
-        let version = detect_version(&text);
+        ProjectFile::parse(root, &input::read_text_file(&path)?)
+    }
+
+    /// Parses and validates the text of a project file. `root` is only for errors.
+    pub(crate) fn parse(root: &Path, text: &str) -> Result<ProjectFile, Failure> {
+        let version = detect_version(text);
         if version > VERSION {
             let why = format!("it has version {version}, and this release knows version {VERSION}");
             return Err(ProjectFile::invalid(root, why).hint("upgrade holdfast"));
         }
-        let parsed = toml::read(&text).and_then(deserialize::from_node);
-        let mut file: ProjectFile = parsed.map_err(|error| ProjectFile::invalid(root, error.to_string()))?;
+        let document = toml::read(text).map_err(|error| ProjectFile::invalid(root, error.to_string()))?;
+        version3::check_settings(root, &document, version)?;
+        let mut file: ProjectFile =
+            deserialize::from_node(document).map_err(|error| ProjectFile::invalid(root, error.to_string()))?;
         file.version = version;
         file.environment = file.environment.trim().to_owned();
         if !may_be_environment(&file.environment) {
@@ -102,7 +126,20 @@ impl ProjectFile {
             let invalid = || ProjectFile::invalid(root, "folder must be a path such as app/, without an environment");
             file.folder = Some(project_folder(&text).ok_or_else(invalid)?);
         }
+        if file.has_variables() {
+            file.validate_variables().map_err(|why| ProjectFile::invalid(root, why))?;
+        }
         Ok(file)
+    }
+
+    /// Whether the file has version 3, in which every command uses the project's variables.
+    pub(crate) fn has_variables(&self) -> bool {
+        self.version >= VARIABLES_VERSION
+    }
+
+    /// Like [`ProjectFile::has_variables`], without validating the file.
+    pub(crate) fn has_variables_in(root: &Path) -> bool {
+        input::read_text_file(&root.join(PROJECT_FILE)).is_ok_and(|text| detect_version(&text) >= VARIABLES_VERSION)
     }
 
     /// Reads the `folder` setting. A file that cannot have one is not validated, so that a broken older file does not fail
@@ -125,7 +162,7 @@ impl ProjectFile {
         if self.has_no_selection() {
             vec![None]
         } else {
-            self.prefixes.iter().flatten().chain(&self.folder).cloned().map(Some).collect()
+            self.prefixes.iter().flatten().chain(&self.shared).chain(&self.folder).cloned().map(Some).collect()
         }
     }
 
