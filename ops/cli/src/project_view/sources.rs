@@ -1,0 +1,1 @@
+//! Builds the selection that a project file describes.

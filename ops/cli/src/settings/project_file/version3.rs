@@ -1,0 +1,1 @@
+//! The settings that version 3 of the project file adds.
