@@ -59,7 +59,8 @@ pub(super) fn with_certificate(
 /// may list the environments.
 pub(super) fn check_environment(caller: &Caller, state: &State, name: &str) {
     let known = || state.environments().map(|environment| environment.metadata.name.as_str());
-    if matches!(name, "" | "*") || known().any(|known| known == name) {
+    // Permissions in `vault`, such as the one for sessions, apply before that environment is created.
+    if matches!(name, "" | "*" | "vault") || known().any(|known| known == name) {
         return;
     }
     caller.warn(match proto_text::nearest(name, known()) {
