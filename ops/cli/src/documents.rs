@@ -101,6 +101,8 @@ pub(crate) enum Warning {
     EscapedNewline,
     /// A value has a line break or tab where a backslash was probably meant, as in a Windows path.
     LostBackslash,
+    /// A value looks encrypted by dotenvx.
+    Dotenvx,
 }
 
 /// Warnings with their line numbers.

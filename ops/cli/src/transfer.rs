@@ -373,6 +373,11 @@ fn format_warning(warning: Warning, preposition: &str, location: &str) -> String
                  DOMAIN\\user: write `\\\\`, or use single quotes in YAML and dotenv"
             )
         }
+        Warning::Dotenvx => {
+            format!(
+                "the value {at} looks encrypted by dotenvx, and is not decrypted: import the output of `dotenvx decrypt --stdout`"
+            )
+        }
         Warning::List => format!("the value {at} is a list: it is stored as JSON text"),
         Warning::Manifest => {
             "this is a Kubernetes Secret: its data entries become secrets, and its metadata and type are not kept".to_owned()

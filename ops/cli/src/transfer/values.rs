@@ -56,6 +56,8 @@ pub(super) fn collect_warnings(plain: &Plain, line: usize, warnings: &mut Warnin
             (Warning::LostBackslash, has_lost_backslash(text)),
             (Warning::Invisible, find_invisible(text).is_some()),
             (Warning::Masked, is_masked(text)),
+            // Unlike the prefixes of `ENCRYPTED`, this one is an ordinary word, so the value is not refused.
+            (Warning::Dotenvx, text.starts_with("encrypted:")),
             (Warning::TrailingNewline, has_stray_newline(text)),
             (Warning::EscapedNewline, text.starts_with("-----BEGIN ") && text.contains("-----\\n")),
         ];
@@ -117,6 +119,13 @@ mod tests {
             let message = form.parse(text).err().unwrap_or_else(|| panic!("{text} was read")).to_string();
             assert!(message.contains(way), "{message}");
         }
+    }
+
+    #[test]
+    fn a_value_of_dotenvx_is_kept_with_a_warning() {
+        let contents = FileFormat::Dotenv.parse("A=1\nB=\"encrypted:BDqDBibm4wsYqMpCjTQ6\"\n").unwrap();
+        assert_eq!(contents.entries.len(), 2);
+        assert!(contents.warnings.concat().contains("line 2 looks encrypted by dotenvx"), "{:?}", contents.warnings);
     }
 
     #[test]
