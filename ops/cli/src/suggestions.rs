@@ -1,5 +1,7 @@
 //! Suggestions for unknown commands and flags, including those of other tools (`vault`, `op`, `gh`, `chamber`, `docker`, shells).
 
+mod tasks;
+
 use std::ffi::OsString;
 
 use clap::{
@@ -8,13 +10,14 @@ use clap::{
 };
 use proto_text::correct_typo;
 
+use self::tasks::Guess;
+
 /// Words that are not accepted as commands, because they are ambiguous or a wrong guess would do harm, each with a suggestion.
 const COMMAND_TIPS: &[(&[&str], &str)] = &[
     (&["kv", "item"], "`holdfast get PATH`, `put`, `ls` and `rm`: paths have no mount or item prefix"),
     (&["reveal"], "`holdfast get PATH --reveal`"),
     (&["update"], "`holdfast put PATH` for a value, or `holdfast secret metadata PATH`"),
     (&["grep"], "`holdfast search TEXT`, which searches paths but not values"),
-    (&["log"], "`holdfast history PATH` for versions, or `holdfast audit query` for the audit log"),
     (&["restore"], "`holdfast undelete PATH`, or `holdfast snapshot restore` for a backup"),
     (&["auth"], "`holdfast login URL`"),
     (&["setup", "configure"], "`holdfast login URL` for this computer, and `holdfast init` for a repository"),
@@ -63,7 +66,10 @@ const FLAG_SYNONYMS: &[(&str, &[&str])] = &[
     ("description", &["note", "comment", "message"]),
     ("dry-run", &["preview", "plan"]),
     ("env", &["environment", "stage"]),
+    ("env-file", &["envfile", "dotenv"]),
     ("field", &["key"]),
+    ("mask", &["redact", "hide", "censor"]),
+    ("only", &["only-secrets", "secret", "secrets", "keys", "select", "filter"]),
     ("out", &["file", "output-file"]),
     ("overwrite", &["force", "replace"]),
     ("prefix", &["path", "folder", "project"]),
@@ -71,6 +77,8 @@ const FLAG_SYNONYMS: &[(&str, &[&str])] = &[
     ("reveal", &["show", "plain", "unmask"]),
     ("token-file", &["token"]),
     ("ttl", &["expires", "expires-in", "expiry", "lifetime"]),
+    ("upgrade", &["migrate", "convert"]),
+    ("watch", &["restart", "reload"]),
 ];
 
 /// Replaces clap's tips for an unknown flag or command, which name whatever shares a few letters with it.
@@ -87,7 +95,12 @@ pub(crate) fn with_suggestion(mut error: clap::Error, root: &clap::Command) -> c
     let path = names.strip_prefix(&["secret"]).unwrap_or(names.as_slice()).join(" ");
     let tip = match error.kind() {
         ErrorKind::UnknownArgument if flag.starts_with('-') => flag_tip(&normalize(&flag), &path, command, root),
-        ErrorKind::InvalidSubcommand => command_tip(&normalize(&word), &path, command),
+        ErrorKind::InvalidSubcommand => command_tip(&normalize(&word), &path, command, root),
+        // Only the formats of files include this one.
+        ErrorKind::InvalidValue if context(ContextKind::ValidValue).contains("dotenv") => {
+            let format = normalize(&context(ContextKind::InvalidValue));
+            Guess::Flag { command: "export", flag: &format }.advice().map(|advice| format!("in holdfast, use {advice}"))
+        }
         _ => return error,
     };
     if error.remove(ContextKind::SuggestedArg).is_some() {
@@ -116,15 +129,21 @@ fn flag_tip(flag: &str, path: &str, command: &clap::Command, root: &clap::Comman
     let all: Vec<&str> =
         root.get_arguments().filter_map(clap::Arg::get_long).chain(own.iter().copied()).chain(["help"]).collect();
     let synonym = FLAG_SYNONYMS.iter().find(|(suggestion, aliases)| aliases.contains(&flag) && all.contains(suggestion));
-    match synonym.map(|(suggestion, _)| *suggestion).or_else(|| correct_typo(flag, all)).or_else(|| find_variant(flag, &own)) {
-        Some(closest) => Some(format!("did you mean --{closest}?")),
-        None => (command.is_subcommand_required_set() && has_flag(command, flag))
+    let closest =
+        synonym.map(|(suggestion, _)| *suggestion).or_else(|| correct_typo(flag, all)).or_else(|| find_variant(flag, &own));
+    let guess = Guess::Flag { command: path, flag };
+    match (closest, guess.advice().or_else(|| guess.advice_for_part())) {
+        (Some(closest), _) => Some(format!("did you mean --{closest}?")),
+        (None, Some(advice)) => Some(format!("in holdfast, use {advice}")),
+        (None, None) => (command.is_subcommand_required_set() && has_flag(command, flag))
             .then(|| format!("write --{flag} after the command that takes it")),
     }
 }
 
-fn command_tip(word: &str, path: &str, noun: &clap::Command) -> Option<String> {
-    if let Some(suggestion) = equivalent(word, path, noun) {
+fn command_tip(word: &str, path: &str, noun: &clap::Command, root: &clap::Command) -> Option<String> {
+    // Other tools have their everyday commands at the top level, or below `secrets` or `env`.
+    let guess = ["", "env"].contains(&path).then_some(Guess::Command(word));
+    if let Some(suggestion) = equivalent(word, path, noun).or_else(|| Some(guess?.advice()?.to_owned())) {
         return Some(format!("in holdfast, use {suggestion}"));
     }
     let names: Vec<&str> = noun.get_subcommands().flat_map(clap::Command::get_name_and_visible_aliases).collect();
@@ -132,8 +151,25 @@ fn command_tip(word: &str, path: &str, noun: &clap::Command) -> Option<String> {
         let alias = correct_typo(word, noun.get_subcommands().flat_map(clap::Command::get_all_aliases))?;
         Some(noun.find_subcommand(alias)?.get_name())
     };
-    let closest = correct_typo(word, names.iter().copied()).or_else(|| find_variant(word, &names)).or_else(renamed)?;
-    Some(format!("did you mean `{closest}`?"))
+    let closest = correct_typo(word, names.iter().copied()).or_else(|| find_variant(word, &names)).or_else(renamed);
+    // Many words are one edit away from a name of two letters: `scp` is no typo of `cp`.
+    if let Some(closest) = closest.filter(|closest| closest.len() > 2 || closest.chars().next() == word.chars().next()) {
+        return Some(format!("did you mean `{closest}`?"));
+    }
+    let guess = guess?;
+    find_in_other_group(word, root).or_else(|| Some(format!("in holdfast, use {}", guess.advice_for_part()?)))
+}
+
+/// Suggests the commands of this name at the top level or in a group, unless so many groups have one that it says nothing.
+fn find_in_other_group(word: &str, root: &clap::Command) -> Option<String> {
+    const SHOWN_MAX: usize = 3;
+    let has_command = |group: &clap::Command| group.find_subcommand(word).is_some_and(|command| !command.is_hide_set());
+    if has_command(root) {
+        return Some(format!("did you mean `holdfast {word}`?"));
+    }
+    let groups = root.get_subcommands().filter(|group| !group.is_hide_set() && has_command(group));
+    let lines: Vec<String> = groups.map(|group| format!("`holdfast {} {word}`", group.get_name())).collect();
+    (1..=SHOWN_MAX).contains(&lines.len()).then(|| format!("did you mean {}?", lines.join(" or ")))
 }
 
 /// Returns the Holdfast equivalent of another tool's command.
@@ -250,10 +286,15 @@ mod tests {
             ("--reveal get a", "after the command"),
             ("policies", "`policy`?"),
             ("env lsit", "`list`?"),
+            ("secrets export", "`holdfast export`?"),
+            ("query", "`holdfast audit query`?"),
+            ("run --restart -- true", "--watch?"),
         ] {
             assert!(message(line).contains(tip), "{}", message(line));
         }
-        for line in ["get a --to b", "ls --note", "ls --value", "ls --file a", "run --shell", "get a -x", "pull", "env use"] {
+        for line in
+            ["get a --to b", "ls --note", "ls --value", "ls --file a", "run --shell", "get a -x", "pull", "env use", "scp"]
+        {
             let text = message(line);
             assert!(!text.contains("tip:") && !text.contains("--token-file"), "{text}");
         }
