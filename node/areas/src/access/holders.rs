@@ -179,6 +179,11 @@ impl<'a> Holder<'a> {
             (_, Some(incident)) => add(&self.token.policies, format!("break-glass request {}", incident.id())),
             _ => add(&self.token.policies, "direct".to_owned()),
         }
+        if let Some(scope) = state.token_scope(&self.token) {
+            let grants = state.grants_of(&self.token);
+            let names: Vec<_> = grants.policies().map(|policy| policy.name.clone()).collect();
+            add(&names, format!("parent token, {scope}"));
+        }
         for role in self.token.roles.iter().filter_map(|name| state.role(name)) {
             add(&role.policies, format!("role {}", role.name));
         }

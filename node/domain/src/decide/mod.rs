@@ -29,6 +29,7 @@ mod repair;
 mod retention;
 mod retries;
 mod rotation;
+mod scoped_tokens;
 mod secrets;
 mod tokens;
 mod transact;
@@ -204,6 +205,7 @@ pub(crate) fn decide_as(
     let token = token.ok_or(Rejection::NotAuthenticated)?;
     let ctx = RequestContext { state, context, token };
     areas::protection::check_not_suspended(&ctx, &command)?;
+    ctx.check_within_scope(&command)?;
     areas::acl::check_command(&ctx, &command)?;
     if let Some(receipt) = state.receipts.find(&context.request) {
         return ctx.replay_receipt(receipt, &command);

@@ -16,9 +16,15 @@ impl RequestContext<'_> {
     pub(super) fn create_token(&self, spec: TokenSpec, attributes: Option<TokenAttributes>) -> DecideResult {
         self.check_may_create_token(&spec)?;
         self.check_no_batch("cannot create tokens")?;
-        self.check_principal(&spec)?;
+        let scope = attributes.as_ref().and_then(|attributes| attributes.metadata.get(TokenAttributes::SCOPE));
+        // A scoped token has the caller's own name, and cannot be the author of a setting.
+        if scope.is_none() {
+            self.check_principal(&spec)?;
+        }
         self.check_may_hold_tokens(&spec.principal)?;
-        if attributes.as_ref().is_some_and(|attributes| self.is_copy_of_login(&spec, attributes)) {
+        if let Some(scope) = scope {
+            self.check_scoped_token(&spec, scope)?;
+        } else if attributes.as_ref().is_some_and(|attributes| self.is_copy_of_login(&spec, attributes)) {
             self.check_grantable(None, &spec.policies, super::policies::PROPOSE)?;
         } else {
             self.check_grants(&spec.policies, &spec.roles)?;

@@ -42,6 +42,9 @@ impl TokenAttributes {
     /// group.
     pub const INHERITED: &str = "holdfast:inherited";
 
+    /// A reserved key in `metadata`: the [`TokenScope`](crate::policy::TokenScope) of a read-only or names-only token.
+    pub const SCOPE: &str = "holdfast:scope";
+
     /// Creates empty attributes for a token.
     #[must_use]
     pub fn new(token: Accessor) -> TokenAttributes {

@@ -36,6 +36,7 @@ mod overlap;
 mod pattern;
 mod role;
 mod rule;
+mod token_scope;
 mod tree;
 pub mod vault_settings;
 mod verdict;
@@ -50,6 +51,7 @@ pub use grants::Grants;
 pub use pattern::PathPattern;
 pub use role::Role;
 pub use rule::{Policy, Rule};
+pub use token_scope::TokenScope;
 pub use verdict::{AccessContext, RuleRef, Verdict};
 pub use view::{PolicyView, Summary};
 

@@ -2,6 +2,7 @@
 
 use super::acl::AclRequest;
 use super::rule::{Policy, Rule};
+use super::token_scope::TokenScope;
 use crate::ids::{ClockTime, EnvironmentName, Stamp};
 use crate::rejection::{Access, NO_RULE, Rejection};
 use crate::token::Token;
@@ -67,6 +68,8 @@ pub enum Verdict {
     NoRule,
     /// The token is bound to other environments.
     OutOfScope,
+    /// The token has this scope, which does not include the request.
+    Restricted(Box<TokenScope>),
 }
 
 impl Verdict {
@@ -81,7 +84,7 @@ impl Verdict {
     pub fn deciding_rule(&self) -> Option<&RuleRef> {
         match self {
             Verdict::Allowed(matched) | Verdict::Denied(matched) => Some(matched),
-            Verdict::NoRule | Verdict::OutOfScope => None,
+            Verdict::NoRule | Verdict::OutOfScope | Verdict::Restricted(_) => None,
         }
     }
 
@@ -92,6 +95,7 @@ impl Verdict {
             Verdict::Allowed(matched) => format!("policy {} allows {}", matched.policy.name, matched.rule().path),
             Verdict::Denied(matched) => format!("policy {} denies {}", matched.policy.name, matched.rule().path),
             Verdict::NoRule => NO_RULE.to_owned(),
+            Verdict::Restricted(scope) => format!("the token is {scope}"),
             Verdict::OutOfScope => {
                 let names: Vec<_> = token.terms.environments.iter().map(EnvironmentName::as_str).collect();
                 format!("the token is valid in {} only", names.join(", "))

@@ -208,7 +208,7 @@ impl State {
         })
     }
 
-    /// Combines the verdict of the token's native rules with its bindings and its Vault policies.
+    /// Combines the verdict of the token's native rules with its bindings, its scope and its Vault policies.
     fn evaluate_with(
         &self,
         access: &AccessContext<'_>,
@@ -216,6 +216,9 @@ impl State {
         extent: Extent,
         by_rules: impl FnOnce(&Grants) -> Verdict,
     ) -> Verdict {
+        if let Some(scope) = self.excluding_scope(access.token, target, extent) {
+            return Verdict::Restricted(Box::new(scope));
+        }
         let grants = self.grants_of(access.token);
         if grants.has_acl() {
             return self.evaluate_with_acl(access, &grants, target, extent, by_rules(&grants));
@@ -223,7 +226,7 @@ impl State {
         if access.is_out_of_scope(target.1) { Verdict::OutOfScope } else { by_rules(&grants) }
     }
 
-    /// Whether a native deny rule or an environment binding refuses this, whatever the token's Vault policies say.
+    /// Whether a native deny rule, an environment binding or a scope refuses this, whatever the token's Vault policies say.
     #[must_use]
     pub fn forbids(
         &self,
@@ -234,7 +237,9 @@ impl State {
     ) -> bool {
         let grants = self.grants_of(access.token);
         let verdict = grants.evaluate(capability, Some(environment), subject, &self.condition_context(access, &grants));
-        access.is_out_of_scope(Some(environment)) || matches!(verdict, Verdict::Denied(_))
+        access.is_out_of_scope(Some(environment))
+            || matches!(verdict, Verdict::Denied(_))
+            || self.excluding_scope(access.token, (capability, Some(environment), subject), Extent::One).is_some()
     }
 
     /// Evaluates whether anything may be listed under `prefix`.
@@ -292,9 +297,10 @@ impl State {
         self.policy(policy).is_some_and(PolicyView::has_denials)
     }
 
-    /// Returns the token's compiled rules, which are cached.
+    /// Returns the token's compiled rules, which are cached. A scoped token has its parent's, of which its scope allows only a part.
     #[must_use]
     pub fn grants_of(&self, token: &Token) -> Arc<Grants> {
+        let token = self.policy_holder(token);
         let entity = self.entity_of(token).map(|(entry, _)| (entry.id.0, self.areas.entities.generation.clone()));
         let compile = |policies: &[PolicyName]| {
             let mut grants = Grants::from_views(self.policies_of(policies, &token.roles));
@@ -354,7 +360,7 @@ fn connection_verdict(name: &str, evaluate: impl Fn(&str) -> Verdict) -> Verdict
     let weight = |verdict: &Verdict| match verdict {
         Verdict::NoRule => 0,
         Verdict::Allowed(_) => 1,
-        Verdict::Denied(_) | Verdict::OutOfScope => 2,
+        Verdict::Denied(_) | Verdict::OutOfScope | Verdict::Restricted(_) => 2,
     };
     let by_name = evaluate(name);
     let by_path = evaluate(&format!("{CONNECTIONS}{name}"));

@@ -1,12 +1,14 @@
-//! What a child token takes from the login that it derives from: its age, and the policies of the login's entity and groups.
+//! What a child token takes from the login that it derives from: its age, and the policies of the login's entity and groups. A
+//! scoped token takes all its rules from its parent.
 //!
 //! The second factor needs no lookup. It is copied to each child, and never changes afterwards.
 
 use super::State;
+use super::acl::{Extent, Target};
 use crate::identity::TokenAttributes;
 use crate::ids::{PolicyName, Stamp};
-use crate::policy::{AccessContext, ConditionContext, Grants, ROOT};
-use crate::token::Token;
+use crate::policy::{AccessContext, ConditionContext, Grants, ROOT, TokenScope};
+use crate::token::{Login, Token};
 use std::borrow::Cow;
 
 /// From this feature level on, child tokens record their inherited policies. Older members would show the record to clients.
@@ -72,6 +74,32 @@ impl State {
         let inherited = policies.iter().filter(|name| by_entity.contains(name) || is_listed(by_ancestor, name));
         let names: Vec<&str> = inherited.filter(|name| !only_denies(name)).map(PolicyName::as_str).collect();
         (!names.is_empty()).then(|| names.join(SEPARATOR))
+    }
+
+    /// The scope of a read-only or names-only token.
+    #[must_use]
+    pub fn token_scope(&self, token: &Token) -> Option<TokenScope> {
+        // This also spares almost every request the lookup.
+        if token.login != Login::Token || !token.policies.is_empty() || !token.roles.is_empty() {
+            return None;
+        }
+        TokenScope::decode(self.identity.token_attributes(&token.accessor)?.metadata.get(TokenAttributes::SCOPE)?)
+    }
+
+    /// The token's scope, if it has one that does not include the target. No scope includes the system.
+    pub(super) fn excluding_scope(&self, token: &Token, target: Target<'_>, extent: Extent) -> Option<TokenScope> {
+        let (capability, environment, subject) = target;
+        self.token_scope(token).filter(|scope| match extent {
+            _ if environment.is_none() => true,
+            Extent::Any => !scope.includes_some(capability, subject),
+            Extent::One | Extent::Possible | Extent::All => !scope.includes(capability, subject),
+        })
+    }
+
+    /// The token whose policies and entity decide the requests of `token`: itself, or the parent of a scoped token.
+    pub(crate) fn policy_holder<'t>(&'t self, token: &'t Token) -> &'t Token {
+        let parent = self.token_scope(token).and_then(|_| self.lineage(token).nth(1));
+        parent.filter(|parent| parent.principal == token.principal).unwrap_or(token)
     }
 
     fn inherited_policies(&self, token: &Token) -> Option<&str> {

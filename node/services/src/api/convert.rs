@@ -323,6 +323,10 @@ pub fn token_to_proto(state: &State, token: &Token) -> v1::Token {
         parent: token.terms.parent.map_or_else(String::new, |parent| parent.to_string()),
         last_used_at_ms: 0,
         identity_policies: Vec::new(),
+        scope: state.token_scope(token).map(|scope| v1::TokenScope {
+            names_only: scope.is_names_only,
+            folders: scope.folders.into_iter().map(String::from).collect(),
+        }),
     }
 }
 

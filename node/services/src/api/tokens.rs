@@ -10,6 +10,7 @@ use node_domain::command::TokenSpec;
 use node_domain::identity::{IdentityCommand, TokenAttributes, VaultTokenSpec};
 use node_domain::ids::{Accessor, PrincipalName, Stamp};
 use node_domain::operation::Operation;
+use node_domain::policy::TokenScope;
 use node_domain::{Command, Rejection};
 use proto::v1;
 use std::sync::Arc;
@@ -110,7 +111,7 @@ pub async fn create_token(
             .first()
             .map(|_| TokenAttributes { holder: Some(principal.clone()), ..TokenAttributes::new(Accessor::from_hash(&hash)) });
         let policies = convert::policies(&policy_names)?;
-        let attributes = attributes.or(shared);
+        let attributes = with_scope(attributes.or(shared), message.scope.as_ref(), Accessor::from_hash(&hash))?;
         let spec = TokenSpec {
             roles: convert::roles(&message.roles)?,
             renewal_ms: message.renewal_ms,
@@ -149,6 +150,26 @@ pub async fn create_token(
         .wrap(&caller.follow_up().with_operation(Operation::Wrap), description, contents, message.wrap_ttl_ms, None)
         .await?;
     Ok(v1::CreateTokenResponse { token: String::new(), details, wrapped: Some(wrapped), warnings })
+}
+
+/// Adds the requested scope to a new token's attributes.
+fn with_scope(
+    attributes: Option<TokenAttributes>,
+    scope: Option<&v1::TokenScope>,
+    token: Accessor,
+) -> Result<Option<TokenAttributes>, Rejection> {
+    let key = TokenAttributes::SCOPE;
+    match (attributes, scope) {
+        (Some(attributes), None) if attributes.metadata.contains_key(key) => {
+            Err(Rejection::invalid(format!("the metadata key {key} is reserved: choose another")))
+        }
+        (attributes, None) => Ok(attributes),
+        (Some(_), Some(_)) => Err(Rejection::invalid("a read-only or names-only token takes no policy")),
+        (None, Some(scope)) => {
+            let metadata = [(key.to_owned(), TokenScope::new(scope.names_only, &scope.folders)?.encode())].into();
+            Ok(Some(TokenAttributes { metadata, ..TokenAttributes::new(token) }))
+        }
+    }
 }
 
 /// Renews a token with the command that `command` builds from the accessor and the increment.

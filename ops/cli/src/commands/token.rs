@@ -126,6 +126,7 @@ impl Command {
                     orphan,
                     wrap_ttl_ms: wrap_ttl.unwrap_or(0),
                     roles,
+                    scope: None,
                 };
                 create(session, request, out.as_deref()).await
             }

@@ -22,6 +22,7 @@ impl State {
 
     /// When each policy and role of a token was last written; `None` for a deleted one.
     pub(super) fn policy_stamps(&self, token: &Token) -> Vec<Option<Stamp>> {
+        let token = self.policy_holder(token);
         let roles = || token.roles.iter().map(|name| self.roles.get(name));
         let given = self.policies_by_entity(token);
         let own = self.own_policies(token);

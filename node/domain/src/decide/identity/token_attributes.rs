@@ -138,6 +138,10 @@ impl RequestContext<'_> {
             let why = "one of its child tokens has lost a policy, and orphaning it would give it back: revoke that token first";
             return Err(Rejection::invalid(why));
         }
+        if self.state.tokens().any(|child| child.terms.parent == Some(accessor) && self.state.token_scope(child).is_some()) {
+            let why = "one of its child tokens is read-only or names-only, and cannot outlive it: revoke that token first";
+            return Err(Rejection::invalid(why));
+        }
         // The children would have expired with it. As orphans they must not outlive a new login.
         let latest = self.context.stamp.plus_ms(limits::LOGIN_TTL_MS_MAX);
         let outlasts_logins = |token: &Token| {

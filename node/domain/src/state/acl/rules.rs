@@ -51,6 +51,7 @@ impl State {
         namespace: Option<&EnvironmentName>,
         is_relative: bool,
     ) -> Rules<'_> {
+        let token = self.policy_holder(token);
         let sets = grants.acl.iter().take_while(|set| set.origin == Origin::Named || self.gets_default(token));
         let namespaces = sets.map(|set| {
             let namespace = if set.is_built_in { namespace } else { set.namespace.as_ref() };

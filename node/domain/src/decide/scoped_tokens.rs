@@ -1,0 +1,74 @@
+//! Scoped tokens: read-only or names-only children of the caller's token.
+//!
+//! Such a token has no policies and no entity of its own. It is evaluated with its parent's current rules, and then limited to its
+//! [`TokenScope`]. Some operations need only the caller's name, such as changing one's password or withdrawing one's request, so the
+//! operations that it may request are listed here too.
+
+use super::{RequestContext, areas, describe_briefly};
+use crate::command::{Command, TokenSpec};
+use crate::operation::{Effect, Operation, SCOPED_TOKENS_LEVEL};
+use crate::policy::{Capability, TokenScope};
+use crate::rejection::{Access, Rejection, SYSTEM};
+
+impl RequestContext<'_> {
+    /// Checks a request for a token with this stored scope.
+    pub(super) fn check_scoped_token(&self, spec: &TokenSpec, scope: &str) -> Result<(), Rejection> {
+        self.state.check_feature(SCOPED_TOKENS_LEVEL, "a read-only or names-only token")?;
+        let own = &self.token.principal;
+        let why = if TokenScope::decode(scope).is_none() {
+            "needs a valid scope".to_owned()
+        } else if spec.principal != *own {
+            format!("has your own name, {own}")
+        } else if !spec.policies.is_empty() || !spec.roles.is_empty() {
+            "follows the policies of your own token, so it takes no policy or role".to_owned()
+        } else if spec.orphan {
+            "is revoked with your own token, so it cannot be an orphan".to_owned()
+        } else {
+            return Ok(());
+        };
+        Err(Rejection::invalid(format!("a read-only or names-only token {why}")))
+    }
+
+    /// Denies a scoped token every command but those that read or list secrets, or concern the token itself.
+    pub(super) fn check_within_scope(&self, command: &Command) -> Result<(), Rejection> {
+        let Some(scope) = self.state.token_scope(self.token) else { return Ok(()) };
+        // The first is refused anyway. The second precedes a command that is checked here.
+        if matches!(command, Command::Malformed { .. }) || areas::acl::is_authorization_check(command) {
+            return Ok(());
+        }
+        let (operation, environment, subject) = describe_briefly(command);
+        if is_allowed(operation) {
+            return Ok(());
+        }
+        let principal = self.token.principal.to_string();
+        let access = match operation.effect() {
+            Effect::SecretChange => Access { principal, capability: "change".to_owned(), subject, environment },
+            _ => Access {
+                principal,
+                capability: "perform".to_owned(),
+                subject: operation.word().to_owned(),
+                environment: if environment.is_empty() { SYSTEM.to_owned() } else { environment },
+            },
+        };
+        Err(Rejection::denied(access, format!("the token is {scope}")))
+    }
+}
+
+/// Whether a scoped token may request the operation. Its permissions are checked afterwards: it lacks those for other tokens, and for
+/// testing the policies of others.
+fn is_allowed(operation: Operation) -> bool {
+    let is_listing = operation.effect() == Effect::Query && operation.capability() == Some(Capability::List);
+    is_listing
+        || matches!(
+            operation,
+            Operation::SecretRead
+                | Operation::CatchUp
+                | Operation::EnvironmentList
+                | Operation::MaintenanceList
+                | Operation::PolicyTest
+                | Operation::TokenLookupSelf
+                | Operation::TokenLookup
+                | Operation::TokenRenew
+                | Operation::TokenRevoke
+        )
+}
