@@ -17,6 +17,7 @@ closed_set! {
         Move "move",
     }
     WatchEvent.change;
+    SecretActivity.change;
 }
 
 closed_set! {

@@ -83,6 +83,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     get("/environments/{environment}/watch", "Secrets.Watch"),
     post("/environments/{environment}/watch", "Secrets.WatchPaths"),
     get("/environments/{environment}/history/{*path}", "Secrets.History"),
+    get("/environments/{environment}/activity", "Secrets.Activity"),
     get("/environments/{environment}/readers/{*path}", "Audit.Readers"),
     put_field("/environments/{environment}/metadata/{*path}", "Secrets.SetMetadata", "metadata"),
     post("/environments/{environment}/undelete/{*path}", "Secrets.Undelete"),

@@ -49,6 +49,16 @@ impl RequestScope for v1::WatchPathsRequest {
     }
 }
 
+impl RequestScope for v1::ActivityRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
+
+    fn subject(&self) -> &str {
+        if self.path.is_empty() { &self.prefix } else { &self.path }
+    }
+}
+
 impl RequestScope for v1::TestManyRequest {
     fn environment(&self) -> &str {
         &self.environment

@@ -1,6 +1,7 @@
 //! The built-in gRPC services. Each handler parses its request, submits it through the [`ServiceContext`], and responds from the
 //! view that contains the outcome. New features are in `node-areas`.
 
+mod activity;
 pub mod admin_requests;
 pub(crate) mod alerts;
 pub mod audit;

@@ -2,7 +2,7 @@
 
 use crate::api::cursor;
 use crate::api::rotation::{copies, warnings};
-use crate::api::{convert, listing, read, watch};
+use crate::api::{activity, convert, listing, read, watch};
 use crate::request::grpc::Messages;
 use crate::request::{Call, Caller, Committed, Reply, RequestScope, ServiceContext, served};
 use futures::{Stream, StreamExt};
@@ -279,6 +279,13 @@ impl SecretsService {
             index: done.index,
             display_names,
         })
+    }
+
+    async fn activity(&self, call: Call<v1::ActivityRequest>) -> Reply<v1::ActivityResponse> {
+        let (caller, message) = self.0.receive(call, Operation::SecretHistory);
+        let query = activity::Query::parse(&message);
+        let done = self.0.submit(&caller, &message, query.as_ref().map(activity::Query::command).map_err(Clone::clone)).await?;
+        activity::page(&self.0, &caller, &done, &query?, &message).await
     }
 
     async fn rollback(&self, call: Call<v1::RollbackRequest>) -> Reply<v1::PutResponse> {

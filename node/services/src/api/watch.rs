@@ -308,7 +308,7 @@ fn changes_permissions(record: &StoredRecord) -> bool {
     )
 }
 
-fn describe_change(event: &Event) -> Option<(v1::WatchChange, Vec<u64>)> {
+pub(super) fn describe_change(event: &Event) -> Option<(v1::WatchChange, Vec<u64>)> {
     Some(match event {
         Event::SecretVersionAdded { version, .. } => (v1::WatchChange::Put, vec![*version]),
         Event::SecretMetadataChanged { .. } => (v1::WatchChange::Metadata, Vec::new()),

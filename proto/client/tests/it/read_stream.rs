@@ -62,7 +62,7 @@ macro_rules! refused {
 refused! {
     put(PutRequest) -> PutResponse, patch(PatchRequest) -> PutResponse, get(GetRequest) -> GetResponse,
     set_metadata(SetMetadataRequest) -> SetMetadataResponse,
-    find_names(FindNamesRequest) -> ListResponse,
+    find_names(FindNamesRequest) -> ListResponse, activity(ActivityRequest) -> ActivityResponse,
     list(ListRequest) -> ListResponse, search(SearchRequest) -> ListResponse, history(HistoryRequest) -> HistoryResponse,
     rollback(RollbackRequest) -> PutResponse, delete(VersionsRequest) -> VersionsResponse,
     undelete(VersionsRequest) -> VersionsResponse, destroy(VersionsRequest) -> VersionsResponse,
