@@ -222,18 +222,19 @@ pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
 }
 
 fn session(cli: &Cli) -> Result<Session, Failure> {
+    let globals = Globals { has_environment_flag: cli.has_environment_flag, ..cli.globals.clone() };
     let mut session = match &cli.command {
         // These need no settings, and must work with a broken profile: a ticket contains its cluster's address, and after `sudo`
         // the owner of a node's data may be unable to read the invoking user's profile.
+        Command::Init(_) => Session::offline(&globals),
         Command::Program(_)
-        | Command::Init(_)
         | Command::Install(_)
         | Command::Session(commands::session::Command::Prune { follow: Some(_) })
         | Command::Cluster(cluster::Command::Join(_))
         | Command::Operator(operator::Command::Recover(_)) => Session::offline(&cli.globals),
         Command::Audit(audit) if audit.is_offline() => Session::offline(&cli.globals),
         Command::Scan(scan) if !scan.needs_cluster() => Session::offline(&cli.globals),
-        _ => Session::new(Globals { has_environment_flag: cli.has_environment_flag, ..cli.globals.clone() }, &variable)?,
+        _ => Session::new(globals, &variable)?,
     };
     session.out.entry.clone_from(&cli.entry);
     if let Some(environment) = session.out.entry.as_mut().and_then(EntrySelector::take_environment) {

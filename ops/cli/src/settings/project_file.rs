@@ -87,7 +87,7 @@ pub(crate) struct TemplateConfig {
 
 impl ProjectFile {
     /// The nearest folder with a project file, from `folder` upwards.
-    pub(super) fn find_root(folder: &Path) -> Option<PathBuf> {
+    pub(crate) fn find_root(folder: &Path) -> Option<PathBuf> {
         folder.ancestors().find(|folder| folder.join(PROJECT_FILE).is_file()).map(Path::to_owned)
     }
 
