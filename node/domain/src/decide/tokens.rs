@@ -101,8 +101,11 @@ impl RequestContext<'_> {
     }
 
     pub(super) fn revoke_token(&self, accessor: Accessor) -> DecideResult {
-        let is_own = self.token.accessor == accessor && self.check_default_policy().is_ok();
         let found = self.state.token_by_accessor(&accessor);
+        let is_scoped_child =
+            |token: &Token| token.terms.parent == Some(self.token.accessor) && self.state.token_scope(token).is_some();
+        let is_own =
+            (self.token.accessor == accessor && self.check_default_policy().is_ok()) || found.is_some_and(is_scoped_child);
         if !is_own && self.permit_system(Capability::Tokens, found.map_or("", |token| token.principal.as_str())).is_err() {
             // The same error for every accessor, so that it reveals neither whether the token exists nor its owner.
             return Err(Rejection::no_rule(Access {
