@@ -47,7 +47,7 @@ pub(crate) enum Command {
     List(browse::List),
     /// Find secrets by path, tag, owner, type and custom metadata.
     Search(search::Search),
-    /// Show all versions of a secret, without values.
+    /// Show the versions of a secret, or who changed what in a folder; never values.
     History(history::History),
     /// Show who has read a secret, and who was refused.
     Readers(Readers),
