@@ -53,8 +53,8 @@ const FLAG_TIPS: &[(&[&str], &[&str], &str)] = &[
     ),
     (
         &["token create"],
-        &["read", "read-only", "write", "allow", "scope", "path", "prefix"],
-        "a policy. For read access: `holdfast policy create NAME --allow 'ENVIRONMENT:FOLDER/*:read,list'`, then \
+        &["read", "write", "allow", "scope"],
+        "--read-only or --names-only for a part of your own access. For other access, create a policy: `holdfast policy create NAME --allow 'ENVIRONMENT:FOLDER/*:read,list'`, then \
          `holdfast token create NAME --policy NAME`",
     ),
 ];

@@ -1,5 +1,7 @@
 //! `holdfast token`.
 
+mod scope;
+
 use std::{
     io::{self, IsTerminal, Write},
     path::{Path, PathBuf},
@@ -23,6 +25,8 @@ use crate::{
 pub(crate) enum Command {
     /// Create a token. It is shown once and not stored.
     #[command(after_help = "Examples:
+  holdfast token create --read-only --prefix shop/ --out app.token   your own access, for reading only
+  holdfast token create --names-only --ttl 2h -o raw                 for a tool that must see no value
   holdfast token create ana --policy developer --ttl 8h
   holdfast token create ci/deploy --policy deploy,read-staging --ttl 1h --out ci.token
   holdfast token create ana --role on-call --ttl 8h
@@ -30,8 +34,11 @@ pub(crate) enum Command {
   holdfast policy put ci --allow 'production:app/*:read,list'
   holdfast token create ci --policy ci --orphan --ttl 30d --out ci.token   for CI: it outlasts your own login")]
     Create {
-        /// The principal that the audit log records for this token's requests.
-        principal: String,
+        /// The principal that the audit log records for this token's requests. Omit it with --read-only or --names-only.
+        #[arg(required_unless_present_any = ["read_only", "names_only", "folders"])]
+        principal: Option<String>,
+        #[command(flatten)]
+        scope: scope::ScopeArgs,
         /// Policies of the token.
         #[arg(long = "policy", value_name = "POLICY", value_delimiter = ',')]
         policies: Vec<String>,
@@ -102,6 +109,7 @@ impl Command {
         match self {
             Command::Create {
                 principal,
+                scope,
                 policies,
                 roles,
                 ttl,
@@ -115,7 +123,7 @@ impl Command {
                 out,
             } => {
                 let request = v1::CreateTokenRequest {
-                    principal,
+                    principal: principal.unwrap_or_default(),
                     policies,
                     ttl_ms: ttl.unwrap_or(0),
                     renewal_ms: renewable.unwrap_or(0),
@@ -128,7 +136,7 @@ impl Command {
                     roles,
                     scope: None,
                 };
-                create(session, request, out.as_deref()).await
+                create(session, request, scope, out.as_deref()).await
             }
             Command::Renew { accessor, increment } => renew(session, accessor, increment).await,
             Command::List => list(session).await,
@@ -138,13 +146,21 @@ impl Command {
     }
 }
 
-async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option<&Path>) -> Result<(), Failure> {
-    let principal = request.principal.clone();
+async fn create(
+    session: &Session,
+    mut request: v1::CreateTokenRequest,
+    wanted: scope::ScopeArgs,
+    file: Option<&Path>,
+) -> Result<(), Failure> {
     let has_lifetime = request.ttl_ms > 0 || request.ttl_ms_max > 0 || request.renewal_ms > 0;
     // Create the file first: a token that cannot be saved would be lost.
     let file = file.map(ReservedFile::create).transpose()?;
     let client = session.client().await?;
-    let response = client.tokens().create(request).await.context(|| format!("create a token for {principal}"))?;
+    wanted.apply(&client, &mut request).await?;
+    let principal = request.principal.clone();
+    let is_scoped = request.scope.is_some();
+    let response = client.tokens().create(request).await.context(|| format!("create a token for {principal}"));
+    let response = if is_scoped { scope::check(response)? } else { response? };
     response.warnings.iter().for_each(|warning| session.out.warn(&format!("the new token: {warning}")));
     if let Some(wrapped) = response.wrapped {
         return super::unwrap::print_wrap_token(session, wrapped);
@@ -152,7 +168,9 @@ async fn create(session: &Session, request: v1::CreateTokenRequest, file: Option
     let details = response.details.unwrap_or_default();
     // Warn about an expiry inherited from the parent token. The server warns only when it shortens an explicitly requested
     // lifetime.
-    if !has_lifetime && !details.parent.is_empty() && details.expires_at_ms > 0 {
+    if is_scoped {
+        session.out.note(&scope::summary(&details));
+    } else if !has_lifetime && !details.parent.is_empty() && details.expires_at_ms > 0 {
         let expiry = time::local(details.expires_at_ms);
         session.out.warn(&format!(
             "the new token expires at {expiry}, or earlier when you log out; --orphan makes it independent of your login"
@@ -193,7 +211,7 @@ async fn list(session: &Session) -> Result<(), Failure> {
             [
                 token.accessor.clone(),
                 display_names::label(&token.principal, &token.display_name),
-                token.policies.join(","),
+                if token.scope.is_some() { format!("({})", scope::describe(token)) } else { token.policies.join(",") },
                 token.roles.join(","),
                 created,
                 expires,
@@ -287,6 +305,7 @@ fn write_details(out: &mut dyn Write, token: &v1::Token) -> io::Result<()> {
             ("principal", token.principal.clone()),
             ("person", token.display_name.clone()),
             ("policies", token.policies.join(", ")),
+            ("scope", scope::describe(token)),
             ("inherited", token.identity_policies.join(", ")),
             ("roles", token.roles.join(", ")),
             ("created", format!("{} by {}", time::local(token.created_at_ms), token.created_by)),
@@ -334,7 +353,7 @@ pub(crate) fn to_json(token: &v1::Token) -> Value {
         "ended": time::has_passed(token.expires_at_ms),
         "last_used": time::utc(token.last_used_at_ms),
     });
-    display_names::with_name(document, &token.display_name)
+    display_names::with_name(scope::with_scope(document, token), &token.display_name)
 }
 
 #[cfg(test)]

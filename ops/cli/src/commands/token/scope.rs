@@ -1,0 +1,96 @@
+//! `token create --read-only` and `--names-only`: a narrower child of the user's own token.
+
+use clap::Args;
+use proto_client::{Client, v1};
+use serde_json::{Value, json};
+
+use crate::{
+    exit::{Cause, ErrorContext, Exit, Failure},
+    output::time,
+    resolver::split_environment,
+    secret_path::relative,
+};
+
+const UPGRADE: &str = "ask an administrator to upgrade the cluster, or to create a token with a policy that allows only this";
+
+/// The options that limit a token to a part of the caller's access.
+#[derive(Args)]
+pub(crate) struct ScopeArgs {
+    /// Create a token in your own name that can only list and read what you can.
+    #[arg(long, conflicts_with_all = ["names_only", "policies", "roles", "orphan"])]
+    read_only: bool,
+    /// Create a token in your own name that can only list what you can, and read no value.
+    #[arg(long, conflicts_with_all = ["policies", "roles", "orphan"])]
+    names_only: bool,
+    /// Limit a read-only or names-only token to this folder; repeatable.
+    #[arg(long = "prefix", value_name = "FOLDER")]
+    folders: Vec<String>,
+}
+
+impl ScopeArgs {
+    /// Adds the scope to a request, if one is wanted, and the caller's name if it has none.
+    pub(super) async fn apply(self, client: &Client, request: &mut v1::CreateTokenRequest) -> Result<(), Failure> {
+        if !self.read_only && !self.names_only {
+            return Ok(());
+        }
+        for text in &self.folders {
+            if let Some((environment, path)) = split_environment(client, text).await? {
+                let why = "a token's folders apply in each of its environments";
+                let hint = format!("write `--prefix {path} --bind-env {environment}`");
+                return Err(Failure::usage(format!("cannot limit the token to {text}"), why, hint));
+            }
+        }
+        let own = client.tokens().lookup_self(v1::LookupSelfRequest {}).await.context(|| "look up your token".to_owned())?;
+        if !request.principal.is_empty() && request.principal != own.principal {
+            let what = format!("cannot create a read-only or names-only token for {}", request.principal);
+            let why = format!("such a token has your own name, {}, so that its reads are recorded as yours", own.principal);
+            return Err(Failure::usage(what, why, "leave out the name. A token with another name needs --policy instead"));
+        }
+        request.principal = own.principal;
+        let folders = self.folders.iter().map(|text| relative(text).to_owned()).collect();
+        request.scope = Some(v1::TokenScope { names_only: self.names_only, folders });
+        Ok(())
+    }
+}
+
+/// Checks the answer to a request with a scope. A token without one is never passed on.
+pub(super) fn check(response: Result<v1::CreateTokenResponse, Failure>) -> Result<v1::CreateTokenResponse, Failure> {
+    match response {
+        Ok(response) if response.details.as_ref().is_some_and(|token| token.scope.is_some()) => Ok(response),
+        Err(failure) if failure.exit == Exit::Denied => Err(failure.hint(
+            "use the token of your login. It needs the rule 'vault:token/create:tokens', which the starter policy developer has",
+        )),
+        // An older server ignores the scope, and refuses a token without a policy.
+        Err(failure) if *failure.cause() != Cause::NoPolicy => Err(failure),
+        _ => {
+            let why = "the server's release does not support it";
+            Err(Failure::new(Exit::Unexpected, "cannot create a read-only or names-only token", why).hint(UPGRADE))
+        }
+    }
+}
+
+/// What a new scoped token can do, and when it stops working.
+pub(super) fn summary(token: &v1::Token) -> String {
+    let environments =
+        if token.environments.is_empty() { "all your environments".to_owned() } else { token.environments.join(", ") };
+    let end = match token.expires_at_ms {
+        0 => "until your own token is revoked".to_owned(),
+        at_ms => format!("until {} or until you log out", time::local(at_ms)),
+    };
+    format!("the token is {}. It is valid in {environments}, {end}", describe(token))
+}
+
+/// Such as `read-only in shop/api/`; empty for a token without a scope.
+pub(super) fn describe(token: &v1::Token) -> String {
+    let Some(scope) = &token.scope else { return String::new() };
+    let access = if scope.names_only { "names-only" } else { "read-only" };
+    if scope.folders.is_empty() { access.to_owned() } else { format!("{access} in {}", scope.folders.join(", ")) }
+}
+
+/// Adds `scope` to the JSON of a token that has one.
+pub(super) fn with_scope(mut document: Value, token: &v1::Token) -> Value {
+    if let Some(scope) = &token.scope {
+        document["scope"] = json!({ "names_only": scope.names_only, "folders": scope.folders });
+    }
+    document
+}
