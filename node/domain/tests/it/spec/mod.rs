@@ -52,6 +52,7 @@ mod roles;
 pub(crate) mod rotation;
 mod round_trip;
 mod scan;
+mod scoped_tokens;
 mod secrecy;
 mod soft_delete;
 pub(crate) mod ssh;

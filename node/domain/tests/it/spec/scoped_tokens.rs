@@ -1,0 +1,86 @@
+//! A read-only or names-only token has a part of its parent's current access, and nothing else.
+
+use super::*;
+use node_domain::Command;
+use node_domain::command::TokenSpec;
+use node_domain::identity::{IdentityCommand, TokenAttributes, VaultTokenSpec};
+use node_domain::ids::Accessor;
+use node_domain::operation::SCOPED_TOKENS_LEVEL;
+use node_domain::policy::TokenScope;
+use proptest::collection::vec;
+use proptest::proptest;
+
+/// Creates the token of `tool`, after `change` has edited the request.
+fn create_scoped(scope: &'static str, change: fn(&mut TokenSpec)) -> Request {
+    Box::new(move |world| {
+        let hash = world.next_token_hash();
+        world.use_token("tool", hash);
+        let mut spec = TokenSpec::plain(hash, principal("ana"), Vec::new(), 0);
+        change(&mut spec);
+        let mut note = TokenAttributes::new(Accessor::from_hash(&hash));
+        note.metadata.insert(TokenAttributes::SCOPE.to_owned(), scope.to_owned());
+        Command::Identity(Box::new(IdentityCommand::CreateToken(Box::new(VaultTokenSpec { spec, note }))))
+    })
+}
+
+fn team(level: u32) -> World {
+    given([
+        members::at_feature_level(level),
+        granted("ana", "read list create update delete tokens identities", "*"),
+        added("shop/a", 1),
+        added("shop-eu/a", 1),
+    ])
+}
+
+#[test]
+fn a_read_only_token_reads_in_its_folders_in_its_parents_name_and_changes_nothing() {
+    team(SCOPED_TOKENS_LEVEL)
+        .when("ana", create_scoped("read-only shop/", |_| {}))
+        .when("tool", read("shop/a"))
+        .then_reads(["shop/a v1"])
+        .by("ana")
+        .when("tool", read("shop-eu/a"))
+        .then_denies("ana may not read shop-eu/a in production: the token is read-only and limited to shop/")
+        .when("tool", delete("shop/a"))
+        .then_denies("ana may not change shop/a in production: the token is read-only and limited to shop/")
+        .when("tool", create_token("ana", &["of-ana"]))
+        .then_denies("ana may not perform token.create in the system: the token is read-only and limited to shop/");
+}
+
+#[test]
+fn a_scoped_token_loses_what_its_parent_loses() {
+    team(SCOPED_TOKENS_LEVEL)
+        .when("ana", create_scoped("read-only", |_| {}))
+        .and(denied("ana", "read", "shop/*"))
+        .when("tool", read("shop/a"))
+        .then_denies("ana may not read shop/a in production: policy of-ana denies shop/*");
+}
+
+#[test]
+fn a_scoped_token_is_a_child_in_the_callers_name_without_policies() {
+    team(SCOPED_TOKENS_LEVEL)
+        .when("ana", create_scoped("names-only", |spec| spec.principal = principal("ben")))
+        .then_refuses("a read-only or names-only token has your own name, ana")
+        .when("ana", create_scoped("names-only", |spec| spec.policies = vec![policy("root")]))
+        .then_refuses("a read-only or names-only token follows the policies of your own token, so it takes no policy or role")
+        .when("ana", create_scoped("names-only", |spec| spec.orphan = true))
+        .then_refuses("a read-only or names-only token is revoked with your own token, so it cannot be an orphan")
+        .when("ana", create_scoped("everything", |_| {}))
+        .then_refuses("a read-only or names-only token needs a valid scope");
+}
+
+#[test]
+fn no_scoped_token_is_created_while_a_member_would_not_enforce_its_scope() {
+    let rejection = team(SCOPED_TOKENS_LEVEL - 1).when("ana", create_scoped("read-only", |_| {})).rejection();
+    assert!(rejection.to_string().contains("let every node run this release first"), "{rejection}");
+}
+
+proptest! {
+    #[test]
+    fn a_valid_scope_is_stored_without_a_change_of_meaning(is_names_only: bool, folders in vec("[a-c/ .*]{0,5}", 0..3)) {
+        if let Ok(scope) = TokenScope::new(is_names_only, &folders) {
+            assert_eq!(scope.folders.len(), folders.len());
+            assert_eq!(TokenScope::decode(&scope.encode()), Some(scope));
+        }
+    }
+}
