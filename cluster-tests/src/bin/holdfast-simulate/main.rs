@@ -8,9 +8,9 @@
 //! `storage/crypto/src/injected_bugs.rs` lists classic bugs, which a debug build enables with `HOLDFAST_FAULT=bug:NAME`. `--bugs`
 //! searches for each and fails if one is missed. The seed that finds a bug must pass without it.
 //!
-//! Two bugs are masked by other defenses, so no random run can expose them: a value that is not bound to its environment, and a
-//! partial snapshot under its final name. `holdfast-simulate/probes.rs` checks them directly. A vote written after the log is not
-//! in the list, because openraft waits for each vote.
+//! Two bugs are masked by other defenses, so no random run can expose them: a ciphertext whose associated data omits the
+//! environment, and a snapshot that is written in place, without an atomic rename. `holdfast-simulate/probes.rs` checks them
+//! directly. No injected bug persists a Raft vote after later log entries, because openraft waits until each vote is durable.
 
 mod bugs;
 mod probes;

@@ -1,4 +1,5 @@
-//! A fixed-rate load: each authenticated client sends requests on a fixed schedule, regardless of how long earlier ones took.
+//! A fixed-rate load: each authenticated client follows a fixed schedule, with one request in flight. Latency is measured from
+//! the scheduled time.
 
 use std::time::{Duration, Instant};
 

@@ -1,11 +1,11 @@
-//! An administrator without root sets up single sign-on, and a login page finds it.
+//! An administrator without root sets up single sign-on, and unauthenticated clients can list the auth method.
 
 use super::oidc::{Issuer, parameter};
 use super::*;
 
 const REDIRECT: &str = "http://localhost:8250/oidc/callback";
 
-/// Returns a client whose token has only these native rules.
+/// Returns a client whose token has only these rules, in a Holdfast policy.
 async fn client_with_rules<'a>(root: &Client<'a>, name: &str, rules: Value) -> Client<'a> {
     let token = format!("authorization: Bearer {}", root.token);
     let arguments = [&["--request", "PUT", "--header", &token][..], &crate::http::JSON].concat();
@@ -26,7 +26,7 @@ async fn log_in<'a>(anonymous: &Client<'a>, issuer: &Issuer) -> Client<'a> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_role_without_policies_needs_none_and_grants_none() {
+async fn an_administrator_can_create_a_role_without_policies_and_its_logins_lack_the_default_policy() {
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
@@ -37,6 +37,7 @@ async fn a_role_without_policies_needs_none_and_grants_none() {
     root.expect_ok("POST", "secret/data/default/db", json!({ "data": { "password": "two" } }), &[]).await;
     let settings =
         |path: &str| json!({ "environment": "vault", "path": path, "capabilities": ["read", "create", "update", "metadata"] });
+    // Where the auth mount, its configuration, its roles and its OIDC client secret are stored.
     let rules = json!([
         { "environment": "*", "path": "*", "capabilities": ["identities"] },
         settings("logins/oidc"),
@@ -53,7 +54,7 @@ async fn a_role_without_policies_needs_none_and_grants_none() {
     admin.expect_ok("POST", "auth/oidc/role/people", role.clone(), &[]).await;
     assert_eq!(admin.expect_error("GET", "team/db", Value::Null).await, 403);
 
-    // The administrator does not hold `default`, so its rules never reach the role, not even when root writes the role again.
+    // The administrator lacks the `default` policy, so this role's tokens do not get it, even after root rewrites the configuration.
     root.put_native_policy("default").await;
     root.expect_ok("POST", "auth/oidc/config", config, &[]).await;
     admin.expect_ok("POST", "auth/oidc/role/people", role, &[]).await;
