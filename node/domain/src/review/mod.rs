@@ -13,12 +13,11 @@ mod subjects;
 pub use entries::{EntryState, ReviewEntry, ReviewProgress};
 
 use crate::areas::pipelines::{PRINCIPAL_PREFIX, Pipeline};
-use crate::decide::SYSTEM_PRINCIPAL;
 use crate::identity::{machine_principal, user_principal};
 use crate::ids::{PolicyName, PrincipalName, RoleName};
 use crate::limits;
 use crate::operation::Operation;
-use crate::policy::{Capabilities, Policy, PolicyView, ROOT, Rule};
+use crate::policy::{Capabilities, Policy, PolicyView, ROOT, Rule, SYSTEM_PRINCIPAL};
 use crate::state::State;
 use crate::token::Token;
 use rule_use::RuleUse;

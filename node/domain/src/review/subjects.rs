@@ -2,10 +2,9 @@
 
 use super::PrincipalUsage;
 use crate::areas::reviews::{ReviewSubject, SubjectKind};
-use crate::decide::SYSTEM_PRINCIPAL;
 use crate::identity::{LoginSource, machine_principal, user_principal};
 use crate::ids::{PolicyName, PrincipalName, Stamp};
-use crate::policy::ROOT;
+use crate::policy::{ROOT, SYSTEM_PRINCIPAL};
 use crate::state::State;
 use crate::token::Token;
 use std::collections::BTreeSet;
