@@ -51,9 +51,10 @@ def test_ten_years(clock, team, issuer):
             team.sh(ADMIN, "holdfast token create reports --policy shop --orphan --ttl 32d --out reports.token")
         accept_scheduled_rotations(team)
         assert_applications_work(team)
+        # Otherwise they would be dormant, and the operator would disable them.
+        team.company.login("ana", "ben", "cleo", "dana")
         operator.work()
         if day in EVENTFUL:
-            team.company.login("ana", "ben", "cleo", "dana")
             journeys.assert_store_is_current(team)
             journeys.assert_deployment_works(team, issuer)
             journeys.test_use_emergency_access(team)
