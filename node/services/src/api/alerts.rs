@@ -106,9 +106,10 @@ fn parse_severity(word: &str) -> Result<Severity, Rejection> {
 fn alert_to_proto(state: &State, alert: &Alert) -> v1::Alert {
     let outbox = &state.guard().outbox;
     let (by, at) = alert.acknowledged.as_ref().map(|(by, at)| (by.to_string(), at.as_ms())).unwrap_or_default();
-    let labels = [&alert.subject, &by].map(|text| (text.clone(), state.label_text(text)));
+    let name_of = |text: &str| Some(state.label_text(text)).filter(|label| label != text).unwrap_or_default();
     v1::Alert {
-        display_names: labels.into_iter().filter(|(text, label)| text != label).collect(),
+        subject_name: name_of(&alert.subject),
+        acknowledged_by_name: name_of(&by),
         id: alert.id,
         kind: alert.kind.word().to_owned(),
         severity: alert.severity.word().to_owned(),

@@ -82,14 +82,16 @@ async fn list(session: &Session, open_only: bool, limit: u32) -> Result<(), Fail
     session.out.show(&body, |out| {
         let row = |alert: &v1::Alert| {
             let state = match (alert.owed.is_empty(), alert.acknowledged_by.is_empty()) {
-                (_, false) => format!("acknowledged by {}", display_names::lookup(&alert.display_names, &alert.acknowledged_by)),
+                (_, false) => {
+                    format!("acknowledged by {}", display_names::label(&alert.acknowledged_by, &alert.acknowledged_by_name))
+                }
                 (false, true) => format!("pending for {}", alert.owed.join(", ")),
                 (true, true) if alert.no_sink => "no sink".to_owned(),
                 (true, true) => "delivered".to_owned(),
             };
             let last = time::local(alert.last_at_ms);
             let count = format!("×{}", alert.count);
-            let subject = display_names::lookup(&alert.display_names, &alert.subject);
+            let subject = display_names::label(&alert.subject, &alert.subject_name);
             [alert.id.to_string(), last, alert.severity.clone(), alert.kind.clone(), count, subject, state]
         };
         table::rows(out, &["ID", "LAST", "SEVERITY", "KIND", "COUNT", "SUBJECT", "STATE"], response.alerts.iter().map(row))
@@ -103,7 +105,7 @@ async fn show(session: &Session, id: u64) -> Result<(), Failure> {
     session.out.show(&to_json(&alert), |out| {
         let acknowledged = match alert.acknowledged_by.as_str() {
             "" => String::new(),
-            by => format!("{}, {}", display_names::lookup(&alert.display_names, by), time::local(alert.acknowledged_at_ms)),
+            by => format!("{}, {}", display_names::label(by, &alert.acknowledged_by_name), time::local(alert.acknowledged_at_ms)),
         };
         table::key_values(
             out,
@@ -111,7 +113,7 @@ async fn show(session: &Session, id: u64) -> Result<(), Failure> {
                 ("alert", alert.id.to_string()),
                 ("kind", alert.kind.clone()),
                 ("severity", alert.severity.clone()),
-                ("subject", display_names::lookup(&alert.display_names, &alert.subject)),
+                ("subject", display_names::label(&alert.subject, &alert.subject_name)),
                 ("text", alert.text.clone()),
                 ("first", time::local(alert.first_at_ms)),
                 ("last", time::local(alert.last_at_ms)),
@@ -152,5 +154,7 @@ fn to_json(alert: &v1::Alert) -> Value {
         "acknowledged_by": alert.acknowledged_by,
         "acknowledged": time::utc(alert.acknowledged_at_ms),
     });
-    display_names::with_names(document, &alert.display_names)
+    let labels = [(&alert.subject, &alert.subject_name), (&alert.acknowledged_by, &alert.acknowledged_by_name)];
+    let names = labels.into_iter().filter(|(_, name)| !name.is_empty()).map(|(text, name)| (text.clone(), name.clone()));
+    display_names::with_names(document, &names.collect())
 }

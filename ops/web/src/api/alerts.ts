@@ -1,5 +1,3 @@
-import type { Names } from "../lib/names";
-
 export interface Alert {
   id: number;
   kind: string;
@@ -10,5 +8,5 @@ export interface Alert {
   count: number;
   acknowledged_by: string;
   /** Earlier releases omit it. */
-  display_names?: Names;
+  acknowledged_by_name?: string;
 }

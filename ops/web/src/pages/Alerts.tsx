@@ -54,10 +54,10 @@ function AlertList() {
                   </>
                 ),
                 Last: ({ last_at }) => <Time at={last_at} />,
-                Actions: ({ id, acknowledged_by, display_names }) =>
+                Actions: ({ id, acknowledged_by, acknowledged_by_name }) =>
                   acknowledged_by ? (
                     <span class="muted">
-                      acknowledged by <Person principal={acknowledged_by} names={display_names} />
+                      acknowledged by <Person principal={acknowledged_by} name={acknowledged_by_name} />
                     </span>
                   ) : (
                     <ActionButton label="Acknowledge" about={`alert ${id}`} run={() => acknowledge(id)} />
