@@ -326,4 +326,11 @@ pub(super) static CAPS: &[Cap] = &[
         remedy: "shorten the lifetime of certificates, and sign off leases that were revoked by force",
         measure: |state, meter| meter.total(state.areas.offboarding.holdings.count()),
     },
+    Cap {
+        name: "scim-users",
+        max: limits::SCIM_USERS_MAX,
+        command: "scim status",
+        remedy: "let the identity provider delete the users who have left",
+        measure: |state, meter| meter.total(state.areas.scim.total_count()),
+    },
 ];

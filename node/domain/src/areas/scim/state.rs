@@ -86,6 +86,12 @@ impl Scim {
         found
     }
 
+    /// The number of users of all mounts that are not deleted.
+    #[must_use]
+    pub fn total_count(&self) -> usize {
+        self.listed.values().map(Vector::len).sum()
+    }
+
     /// Whether a deactivation wrote this version of an entity, so that a reactivation would enable it.
     #[must_use]
     pub fn has_disabled(&self, entity: EntityId, version: u64) -> bool {

@@ -88,6 +88,7 @@ fn capacity_fixtures() -> impl Iterator<Item = &'static CapacityFixture> {
         keys::CAPACITY_FIXTURES,
         leases::CAPACITY_FIXTURES,
         offboarding::CAPACITY_FIXTURES,
+        people::scim::CAPACITY_FIXTURES,
         pipelines::CAPACITY_FIXTURES,
         pki::CAPACITY_FIXTURES,
         posture::CAPACITY_FIXTURES,

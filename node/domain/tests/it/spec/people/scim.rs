@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::golden::{assert_golden, hex};
+use crate::spec::capacity::{CapacityFixture, item};
 use crate::spec::guard::alerts;
 use node_domain::areas::offboarding::{self, ActionKind, Item, ItemKind, OffboardingCommand};
 use node_domain::areas::scim::{AttributeChange, Email, ScimCommand, ScimId, TextField, UserWrite};
@@ -36,6 +37,13 @@ pub(in crate::spec) fn matrix_sample(operation: Operation) -> Option<(Sample, Ve
     };
     Some((sample, Vec::new()))
 }
+
+pub(in crate::spec) const CAPACITY_FIXTURES: &[CapacityFixture] = &[CapacityFixture {
+    caps: &["scim-users"],
+    prepare: |world| *world = with_scim().without_invariant_checks(),
+    create: |world, number| world.establish_all([write_numbered(number, UserWrite::Create(named(item(number), item(number))))]),
+    delete: |world, number| world.establish_all([write_numbered(number, UserWrite::Delete)]),
+}];
 
 #[test]
 fn every_kind_of_deactivation_disables_the_person_and_revokes_their_tokens() {
@@ -305,6 +313,10 @@ fn enable(mount: &'static str, holder: &'static str) -> Request {
 
 fn write(id: u8, write: UserWrite) -> Request {
     scim(ScimCommand::Write { mount: "oidc".into(), id: ScimId([id; 16]), write })
+}
+
+fn write_numbered(number: u32, write: UserWrite) -> Request {
+    scim(ScimCommand::Write { mount: "oidc".into(), id: ScimId(u128::from(number).to_be_bytes()), write })
 }
 
 fn create(id: u8, name: &str, external_id: &str) -> Request {
