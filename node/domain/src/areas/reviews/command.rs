@@ -49,7 +49,12 @@ impl Described for ReviewsCommand {
             ReviewsCommand::Finish { .. } => Operation::AccessReviewFinish,
             ReviewsCommand::Read => Operation::AccessReviewRead,
         };
-        (operation, String::new(), PATH.to_owned())
+        let subject = match self {
+            // A refusal names the first of the people or machines, as a decision would.
+            ReviewsCommand::Decide { keep, remove, .. } => remove.iter().chain(keep).next().map_or(PATH, PrincipalName::as_str),
+            _ => PATH,
+        };
+        (operation, String::new(), subject.to_owned())
     }
 }
 

@@ -3,8 +3,8 @@
 use crate::areas::credentials::NoRequest;
 use crate::areas::offboarding::{ItemKind, OffboardingEvent};
 use crate::areas::reviews::{
-    RETAINED_DECISIONS_MAX, REVIEW_DECISIONS_MAX, REVIEW_NAMES_MAX, REVIEW_REMOVALS_MAX, REVIEWS_MAX, Review, ReviewOutcome,
-    ReviewSubject, ReviewsCommand, ReviewsEvent, SubjectKind,
+    PATH, RETAINED_DECISIONS_MAX, REVIEW_DECISIONS_MAX, REVIEW_NAMES_MAX, REVIEW_REMOVALS_MAX, REVIEWS_MAX, Review,
+    ReviewOutcome, ReviewSubject, ReviewsCommand, ReviewsEvent, SubjectKind,
 };
 use crate::areas::{AreaEvent, Described};
 use crate::decide::{CommandReply, Context, DecideResult, RequestContext};
@@ -22,7 +22,7 @@ type Events = Result<Vec<Event>, Rejection>;
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &ReviewsCommand) -> DecideResult {
     let (operation, _, subject) = command.describe();
     ctx.state.check_level(operation)?;
-    ctx.permit_system(super::required_capability(operation)?, &subject)?;
+    ctx.permit_system(super::required_capability(operation)?, PATH)?;
     let events = match command {
         ReviewsCommand::Read => vec![Event::Observed { operation, environment: None, subject }],
         ReviewsCommand::Start => start(ctx.state)?,
