@@ -240,7 +240,9 @@ class Verdicts(ReportCase):
         self.assertIn("development:vital/*", self.read("report/permissions.csv"))
 
         self.restart_with_faults()
-        self.assertEqual(self.having("exception", self.report("")), set(QUESTIONS) - absent - lost - {"change_approvals"})
+        # These fail in test_change_approvals.py and test_provider_notices.py.
+        elsewhere = {"change_approvals", "provider_notices"}
+        self.assertEqual(self.having("exception", self.report("")), set(QUESTIONS) - absent - lost - elsewhere)
         controls = json.loads(self.read("report/report.json"))["controls_digest"]
         self.sh(f"holdfast audit export --out all && holdfast audit verify --report report --controls {controls} --bundle all")
 

@@ -13,9 +13,9 @@ NOT_SETTINGS = {"version", "updated_at", "updated_by", "index", "warning", "warn
 NOT_SETTINGS |= {"expect", "if_version", "unchecked"}
 STATUS = {"lag_records", "oldest_pending_at", "last_error", "failed_at", "breaker", "opened_at", "next_at"}
 STATUS |= {"crl_number", "crl_begins_at"}
-# Writes that are no edits of settings: secrets, credentials, keys, marks without fields, and the update itself.
+# Writes that are no edits of settings: secrets, credentials, keys, marks without fields, a single date, and the update itself.
 NOT_EDITS = {"SecretsPut", "SecretsPatch", "SecretsSetMetadata", "UsersSetPassword", "SshPutAuthority", "PkiChangeIssuer"}
-NOT_EDITS |= {"DetectionAddCanary", "SnapshotNamesPut", "EditsUpdate"}
+NOT_EDITS |= {"DetectionAddCanary", "SnapshotNamesPut", "ScimEnable", "LifecycleSetEndDate", "EditsUpdate"}
 
 
 def flat(document, above=""):

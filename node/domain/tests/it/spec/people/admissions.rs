@@ -137,7 +137,8 @@ fn narrowing_keeps_an_admission_and_widening_ends_it_with_an_alert() {
         let widened = narrowed.clone().and(by("ida", bots(wider)));
         assert_refused(&approval(&widened, "uma", "job"), ADMIT);
     }
-    let extended = narrowed.and(by("ida", ci_role("hers", "bots")));
+    let world = narrowed.and(done(create_user("oda", &["admin", "bots"]))).and(logged_in("oda"));
+    let extended = world.and(by("oda", ci_role("hers", "bots")));
     assert_eq!((extended.state.lapsed_workloads().count(), alerts(&extended)), (1, 1));
 }
 
