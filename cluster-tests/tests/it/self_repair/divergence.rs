@@ -46,24 +46,23 @@ fn divergence_marker(cluster: &ProcessCluster, node: usize) -> PathBuf {
 
 /// Reads from `node` until its state is repaired, and returns how many reads failed. No read may return a wrong value.
 async fn refusals_until_repaired(cluster: &ProcessCluster, client: &Client, node: usize) -> usize {
-    let node_client = cluster.client(Some(node)).await.with_timeout(Duration::from_millis(300));
-    let deadline = Instant::now() + REPAIR_TIMEOUT;
+    // The client retries until its timeout, which must therefore be shorter than the fastest repair.
+    let node_client = cluster.client(Some(node)).await.with_timeout(Duration::from_millis(50));
     let mut refused = 0;
-    for number in (0..30).cycle() {
-        let get = v1::GetRequest { environment: ENVIRONMENT.into(), path: format!("app/{number}"), version: 0 };
-        match node_client.secrets().get(get).await {
-            Ok(response) => {
-                let Some(v1::value::Kind::Bytes(bytes)) = response.value.and_then(|value| value.kind) else {
-                    panic!("app/{number}")
-                };
-                assert_eq!(String::from_utf8_lossy(&bytes), value(number), "app/{number}");
-            }
-            Err(_) => refused += 1,
+    let read_continuously = async {
+        for number in (0..30).cycle() {
+            let get = v1::GetRequest { environment: ENVIRONMENT.into(), path: format!("app/{number}"), version: 0 };
+            let Ok(response) = node_client.secrets().get(get).await else {
+                refused += 1;
+                continue;
+            };
+            let Some(v1::value::Kind::Bytes(bytes)) = response.value.and_then(|value| value.kind) else { panic!("app/{number}") };
+            assert_eq!(String::from_utf8_lossy(&bytes), value(number), "app/{number}");
         }
-        if repair_count(client, "done", node).await > 0 {
-            break;
-        }
-        assert!(Instant::now() < deadline, "not repaired within {REPAIR_TIMEOUT:?}: {}", cluster.log_tails());
+    };
+    tokio::select! {
+        () = read_continuously => unreachable!("the reads never end"),
+        () = until_repaired(client, node) => {}
     }
     refused
 }
