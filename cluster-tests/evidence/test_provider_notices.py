@@ -3,11 +3,11 @@
 import json
 
 from support import VERIFIERS, Case, until
-from testkit.scim import ScimClient
+from testkit.scim import USER, ScimClient
 
 
 class ProviderNotices(Case):
-    def test_a_report_that_understates_the_time_is_rejected(self) -> None:
+    def test_the_time_after_a_notice_is_verified_and_an_ambiguous_notice_is_an_exception(self) -> None:
         self.sh("""set -e; openssl genpkey -algorithm ed25519 | openssl pkey -pubout > provider.pem
             holdfast policy put staff --allow 'development:*:list'; holdfast audit keys --out trusted.keys""")
         keys = {"bound_issuer": "https://idp.example.org", "jwt_validation_pubkeys": [self.read("provider.pem")]}
@@ -30,3 +30,11 @@ class ProviderNotices(Case):
         self.record_again()
         for verifier in VERIFIERS:
             self.sh(f"! {verifier} --keys trusted.keys --report report > out 2>&1 && grep 'proofs contradict' out")
+
+        for name in ("bob", "cat"):
+            self.sh(f"holdfast entity put {name} && holdfast entity link {name} jwt/people/{name}@example.org")
+        both = [{"value": "bob@example.org"}, {"value": "cat@example.org"}]
+        status, _ = provider.call("POST", "/Users", {"schemas": [USER], "userName": "someone", "emails": both, "active": False})
+        assert status >= 400
+        self.sh("holdfast audit report --framework soc2 --out second")
+        assert json.loads(self.read("second/report.json"))["questions"]["provider_notices"]["verdict"] == "exception"
