@@ -39,6 +39,10 @@ fn format_field(name: &str, value: &Value) -> String {
             if name.ends_with("at_ms") { time::local(ms) } else { proto_time::duration::exact(ms) }
         );
     }
+    // This field has no unit in its name. It is log time, in microseconds.
+    if let Some(us) = value.as_u64().filter(|us| *us >= 1000 && name == "due") {
+        return format!("{label}: {}", time::local(us / 1000));
+    }
     match value {
         Value::Object(fields) if VERBATIM.contains(&name) => {
             let pairs: Vec<_> = fields.iter().map(|(key, value)| format!("{key}={}", format_value(value))).collect();
@@ -82,5 +86,10 @@ mod tests {
         ] {
             assert_eq!(summary(detail), text);
         }
+    }
+
+    #[test]
+    fn a_due_date_is_a_time() {
+        assert_eq!(summary(r#"{"due":1799067610335242}"#), format!("due: {}", time::local(1_799_067_610_335)));
     }
 }
