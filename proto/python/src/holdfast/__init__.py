@@ -5,6 +5,8 @@ import holdfast
 with holdfast.Client() as client:
     client.put("db/password", "hunter2")
     password = client.get("db/password").reveal()
+
+In a repository with a `.holdfast.toml`, `holdfast.load_env()` sets the variables that `holdfast run` would set.
 """
 
 from importlib import import_module
@@ -20,6 +22,7 @@ from ._errors import (
     SecretNotFoundError,
     SecretsManagementError,
 )
+from ._load_env import load_env, variable
 from ._models import (
     AuditRecord,
     Backup,
@@ -208,4 +211,6 @@ __all__ = [
     "Totals",
     "Version",
     "Written",
+    "load_env",
+    "variable",
 ]

@@ -33,7 +33,12 @@ def config_directory() -> Path:
 
 
 def read_text(path: str | os.PathLike[str], what: str) -> str:
-    """Reads UTF-8, or UTF-16 and UTF-32 with a byte order mark, with any line endings."""
+    """Reads a text file with any line endings."""
+    return read_verbatim(path, what).replace("\r\n", "\n").replace("\r", "\n")
+
+
+def read_verbatim(path: str | os.PathLike[str], what: str) -> str:
+    """Reads UTF-8, or UTF-16 and UTF-32 with a byte order mark."""
     try:
         with open(path, "rb") as file:
             content = file.read(_SIZE_BYTES_MAX + 1)
@@ -47,7 +52,7 @@ def read_text(path: str | os.PathLike[str], what: str) -> str:
         text = None
     if text is None or "\0" in text:
         raise misconfigured(f"the {what} {path} is not UTF-8 text; save it as UTF-8")
-    return text.replace("\r\n", "\n").replace("\r", "\n")
+    return text
 
 
 def read_toml(path: Path, what: str) -> dict[str, Any]:

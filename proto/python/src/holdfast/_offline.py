@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from ._errors import SecretsManagementError, is_refusal
 from ._runtime import T
-from ._secret import Secret, decode
+from ._secret import Number, Secret, decode
 from ._transport import Transport
 from ._wire import Json
 
@@ -114,7 +114,8 @@ class OfflineCache:
             for entry in entries:
                 expiry = entry["expires_at_ms"] / 1000
                 expires_at = datetime.fromtimestamp(expiry, timezone.utc) if expiry else None
-                secret = Secret(entry["path"], decode(json.loads(entry["json"])), version=entry["version"], expires_at=expires_at)
+                value = decode(json.loads(entry["json"], parse_float=Number))
+                secret = Secret(entry["path"], value, version=entry["version"], expires_at=expires_at)
                 recent[missing[secret.path]] = (secret, min(now + _REUSE_SECONDS, expiry or float("inf")))
             age = timedelta(seconds=max(0, int(now - min(entry["read_at_ms"] for entry in entries) / 1000)))
             _log.warning("offline: using secrets cached %s ago; this use is reported when the cluster is reachable", age)

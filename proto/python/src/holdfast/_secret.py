@@ -14,6 +14,17 @@ Value: TypeAlias = Union[str, bytes, Mapping[str, Any], "Secret"]
 _BYTES = "$base64"
 
 
+class Number(float):
+    """A number in a field, which remembers how it was written: `holdfast run` passes on `1.10`, not `1.1`."""
+
+    def __init__(self, text: str) -> None:
+        self.text = text
+
+    def __deepcopy__(self, _memo: object) -> float:
+        """`reveal_fields` returns a copy, and so plain floats."""
+        return float(self)
+
+
 class Secret:
     """One version of a secret. Printing or logging it shows the path and version; only the `reveal` methods give the value.
 
@@ -95,6 +106,28 @@ class Secret:
         raise TypeError(f"{self!r} cannot be pickled; read the secret in the process that needs it")
 
 
+def as_variable(secret: Secret, field: str | None = None) -> Secret | None:
+    """A secret or one of its fields as `holdfast run` passes it on, where fields are compact, sorted JSON. None for null."""
+    value = secret._value  # pyright: ignore[reportPrivateUsage]
+    if field is not None:
+        if not isinstance(value, dict) or field not in value:
+            known = f"it has {', '.join(value)}" if isinstance(value, dict) else "it is a single value"
+            raise SecretNotFoundError(f"{secret.path} has no field {field!r}; {known}", reason="not-found")
+        if (value := value[field]) is None:
+            return None
+    path = secret.path if field is None else f"{secret.path}#{field}"
+    text = value if isinstance(value, str | bytes) else _compact_json(value)
+    return Secret(path, text, version=secret.version, expires_at=secret.expires_at, source=secret.source)
+
+
+def from_bytes(name: str, value: bytes) -> Secret:
+    """Text if it is UTF-8, like a secret that was read."""
+    try:
+        return Secret(name, value.decode())
+    except UnicodeDecodeError:
+        return Secret(name, value)
+
+
 def encode(value: object) -> object:
     if isinstance(value, Secret):
         return encode(value.reveal_bytes() if value.fields is None else value.reveal_fields())
@@ -116,3 +149,12 @@ def decode(value: str | dict[str, Any]) -> str | bytes | dict[str, Any]:
 
 def _is_bytes(fields: dict[str, Any]) -> bool:
     return len(fields) == 1 and isinstance(fields.get(_BYTES), str)
+
+
+def _compact_json(value: object) -> str:
+    if isinstance(value, dict):
+        members = sorted(cast("dict[str, object]", value).items())
+        return "{" + ",".join(f"{_compact_json(name)}:{_compact_json(member)}" for name, member in members) + "}"
+    if isinstance(value, list):
+        return "[" + ",".join(map(_compact_json, cast("list[object]", value))) + "]"
+    return value.text if isinstance(value, Number) else json.dumps(value, ensure_ascii=False)

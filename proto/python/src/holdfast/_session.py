@@ -4,6 +4,7 @@ import contextlib
 import json
 import logging
 import os
+import re
 import time
 from pathlib import Path
 from typing import NamedTuple
@@ -12,7 +13,13 @@ from ._errors import SecretsManagementError, misconfigured
 from ._files import read_text, read_toml, state_directory
 from ._wire import Json
 
+PROJECT_FILE = ".holdfast.toml"
+# The first version of that file with `shared`, `required`, `[variables]` and the personal override.
+VARIABLES_VERSION = 3
+
 _log = logging.getLogger("holdfast")
+# The comment with which `holdfast init` starts a file implies version 1.
+_HEADER = "# Holdfast's settings for this repository"
 
 
 class SessionCache(NamedTuple):
@@ -20,12 +27,22 @@ class SessionCache(NamedTuple):
     cache_file: Path
 
 
+class Project(NamedTuple):
+    """A project, and how `holdfast run` treats its file if that has no version and may have been written for 0.3.0."""
+
+    root: Path
+    # The checkout is a deployment, which gets the whole environment.
+    is_ignored: bool = False
+    # Each secret also gets the variable of its full path.
+    has_full_paths: bool = False
+
+
 def find_project() -> Path | None:
     try:
         start = Path.cwd()
     except OSError:
         return None
-    return next((folder for folder in (start, *start.parents) if os.path.isfile(folder / ".holdfast.toml")), None)
+    return next((folder for folder in (start, *start.parents) if os.path.isfile(folder / PROJECT_FILE)), None)
 
 
 def find_session() -> tuple[Json, Path] | None:
@@ -49,33 +66,53 @@ def find_session() -> tuple[Json, Path] | None:
         raise misconfigured(f"the session file {description} is damaged; run `holdfast session start` again") from None
 
 
-def _read_project(root: Path) -> Json:
-    settings = read_toml(root / ".holdfast.toml", "project file")
-    if settings.get("version", 0) not in (0, 1, 2):
-        raise misconfigured(f"{root}/.holdfast.toml has a version that this release does not know; upgrade holdfast")
+def read_project(root: Path) -> Json:
+    settings = read_toml(root / PROJECT_FILE, "project file")
+    if settings.get("version", 0) not in range(VARIABLES_VERSION + 1):
+        raise misconfigured(
+            f"{root / PROJECT_FILE} has a version that this release does not know; "
+            f"write a number up to {VARIABLES_VERSION} without quotes, or upgrade holdfast-sdk"
+        )
     return settings
 
 
-def project_environment() -> str | None:
-    root = find_project()
-    name = _read_project(root).get("environment") if root else None
+def project_version(root: Path) -> int:
+    """0 for a file without a version. It never fails, so that a broken file affects only the clients that need it."""
+    text = ""
+    with contextlib.suppress(SecretsManagementError):
+        text = read_text(root / PROJECT_FILE, "project file")
+        if (version := read_project(root).get("version")) is not None:
+            return int(version)
+    return int(bool(re.search(rf"^[ \t]*({_HEADER}|version)", text, re.MULTILINE)))
+
+
+def project_environment(root: Path) -> str | None:
+    name = read_project(root).get("environment")
     return name.strip() if isinstance(name, str) else None
+
+
+def has_ended_session(root: Path) -> bool:
+    """The command line leaves folders in `projects` when it wipes a session: one by path, and one by inode."""
+    return any(any(state_directory().glob(f"projects/{name}")) for name in (_project_id(root), f"{root.stat().st_ino}-*"))
+
+
+def has_had_session(root: Path) -> bool:
+    """Whether a session was ever started in this project on this machine."""
+    return (state_directory() / "sessions" / _project_id(root)).exists() or has_ended_session(root) or _may_have_moved(root)
 
 
 def check_without_session(environment: str) -> None:
     """When a session ends, its application must not move on to the profile's environment, which may be production."""
     if (root := find_project()) is None:
         return
-    own = _read_project(root).get("environment", environment)
+    own = read_project(root).get("environment", environment)
     if own == environment:
         return
     message = (
         f"{root}/.holdfast.toml names the environment {own}, but no session is active and the profile names {environment}; "
         "run `holdfast session start`, or choose with environment= or HOLDFAST_ENV"
     )
-    # The command line leaves folders in `projects` when it wipes a session: one by path, and one by inode.
-    traces = (f"sessions/{_project_id(root)}", f"projects/{_project_id(root)}", f"projects/{root.stat().st_ino}-*")
-    if any(any(state_directory().glob(trace)) for trace in traces) or _may_have_moved(root):
+    if has_had_session(root):
         raise misconfigured(f"the session has ended: {message}")
     _log.warning("%s", message)
 

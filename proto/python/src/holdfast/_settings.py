@@ -1,5 +1,6 @@
 """Finds the cluster and the credentials: arguments, environment variables, a development session, then the profile."""
 
+import contextlib
 import functools
 import logging
 import os
@@ -11,12 +12,26 @@ from typing import Any, TypeAlias, cast
 from urllib.parse import urlsplit
 
 from ._auth import CertificateLogin, Login
-from ._errors import misconfigured
+from ._errors import AccessDeniedError, SecretsManagementError, misconfigured
 from ._files import config_directory, read_toml, state_directory, variable
-from ._session import SessionCache, check_without_session, find_project, find_session, project_environment
+from ._session import (
+    PROJECT_FILE,
+    VARIABLES_VERSION,
+    Project,
+    SessionCache,
+    check_without_session,
+    find_project,
+    find_session,
+    has_ended_session,
+    has_had_session,
+    project_environment,
+    project_version,
+    read_project,
+)
 
 File: TypeAlias = str | os.PathLike[str]
 
+_log = logging.getLogger("holdfast")
 _DEFAULT_ADDRESS = "https://127.0.0.1:7100"
 _PROFILE_KEYS = ("addr", "ca_file", "token_file", "environment", "server_name")
 
@@ -37,45 +52,126 @@ class Settings:
     not_found_advice: str = ""
     renew_token: bool = False
     session: SessionCache | None = None
+    project: Project | None = None
 
     @property
     def has_credentials(self) -> bool:
         return (self.token, self.token_file, self.login) != (None, None, None)
 
 
-def discover(given: Settings, profile_file: File | None) -> Settings:
-    """Completes the arguments. If nothing at all names a cluster or a credential, starts or finds the local server."""
+def discover(given: Settings, profile_file: File | None, *, like_run: bool = False) -> Settings:
+    """Completes the arguments. If nothing at all names a cluster or a credential, starts or finds the local server.
+
+    With `like_run` or a project file of version 3, the environment and the session are chosen as `holdfast run` chooses them.
+    """
     if sum(value is not None for value in (given.token, given.token_file, given.login)) > 1:
         raise misconfigured("pass only one of token, token_file and login")
     # A profile that the caller names is an argument, so it wins over variables that may describe another cluster.
     layers = [given, _read_profile(profile_file), _from_variables()] if profile_file else [given, _from_variables(), _profile()]
+    root = find_project()
+    version = project_version(root) if root else None
+    project = root and (_unversioned_project(root, layers) if version == 0 else Project(root))
+    if project and not profile_file and (like_run or version == VARIABLES_VERSION):
+        layers = _with_choices_of_run(project, *layers)
+    elif not profile_file and not any(layer.has_credentials for layer in layers[:2]):
+        layers = _with_session(*layers)
 
-    def first(name: str) -> Any:
-        return next((value for layer in layers if (value := getattr(layer, name))), None)
-
-    may_use_session = not profile_file and not any(layer.has_credentials for layer in layers[:2])
-    session = _from_session() if may_use_session else None
-    # A session's token is sent only to the session's own cluster.
-    if session and set(given.addresses or layers[1].addresses) <= set(session.addresses):
-        layers.insert(2, session)
-    addresses = first("addresses") or [_DEFAULT_ADDRESS]
-    last_login = Settings(token_file=_existing(state_directory() / "logins" / _login_name(addresses)))
-    fallback = Settings(token_file=_existing(state_directory() / "token"))
-    credentials = next((layer for layer in (*layers[:-1], last_login, layers[-1], fallback) if layer.has_credentials), Settings())
+    addresses = _first(layers, "addresses") or [_DEFAULT_ADDRESS]
     names = ("environment", "ca_file", "cert_file", "key_file", "server_name")
-    settings = replace(credentials, addresses=addresses, **{name: first(name) for name in names})
-    if session and settings.environment != session.environment:
-        settings = replace(settings, session=None)
-    if may_use_session and not session and settings.environment and not (given.environment or layers[1].environment):
-        check_without_session(settings.environment)
-
-    if not (first("addresses") or settings.has_credentials or settings.ca_file or settings.cert_file or profile_file):
+    settings = replace(
+        _credentials(layers), addresses=addresses, project=project, **{name: _first(layers, name) for name in names}
+    )
+    if not (_first(layers, "addresses") or settings.has_credentials or settings.ca_file or settings.cert_file or profile_file):
         return _local(settings.environment)
     if bool(settings.cert_file) != bool(settings.key_file):
         raise misconfigured("a client certificate needs both cert_file and key_file (HOLDFAST_CERT_FILE, HOLDFAST_KEY_FILE)")
     if isinstance(settings.login, CertificateLogin) and not settings.cert_file:
         raise misconfigured("CertificateLogin needs cert_file and key_file (HOLDFAST_CERT_FILE, HOLDFAST_KEY_FILE)")
-    return replace(settings, environment=settings.environment or project_environment())
+    return replace(settings, environment=settings.environment or (root and project_environment(root)))
+
+
+def _first(layers: Sequence[Settings], name: str) -> Any:
+    return next((value for layer in layers if (value := getattr(layer, name))), None)
+
+
+def _credentials(layers: Sequence[Settings]) -> Settings:
+    last_login = Settings(token_file=_existing(_login_file("logins", layers)))
+    fallback = Settings(token_file=_existing(state_directory() / "token"))
+    return next((layer for layer in (*layers[:-1], last_login, layers[-1], fallback) if layer.has_credentials), Settings())
+
+
+def _with_session(given: Settings, variables: Settings, profile: Settings) -> list[Settings]:
+    chosen = given.environment or variables.environment
+    session = _from_session()
+    if not session and profile.environment and not chosen:
+        check_without_session(profile.environment)
+    # A session's token is sent only to the session's own cluster.
+    if not session or not set(given.addresses or variables.addresses) <= set(session.addresses):
+        return [given, variables, profile]
+    return [given, variables, session if chosen in (None, session.environment) else replace(session, session=None), profile]
+
+
+def _with_choices_of_run(project: Project, given: Settings, variables: Settings, profile: Settings) -> list[Settings]:
+    """The layers, with the session or the environment that `holdfast run` would use. Given credentials are its --token-file."""
+    root = project.root
+    chosen = given.environment or variables.environment
+    has_named_profile = variable("HOLDFAST_CONFIG") is not None
+    addresses = _first([given, variables, profile], "addresses") or [_DEFAULT_ADDRESS]
+    session = None if given.has_credentials else _from_session()
+    is_same_cluster = session and not set(addresses).isdisjoint(session.addresses)
+    if session and (is_same_cluster or not (given.addresses or variables.addresses or has_named_profile)):
+        wanted = chosen or project_environment(root)
+        if wanted == session.environment:
+            return _in_session(root, session, [given, variables, profile])
+        if not is_same_cluster:
+            raise misconfigured(
+                f"cannot read {wanted}: the session is for {session.environment}, and your own settings are for another cluster; "
+                "name the session's cluster with HOLDFAST_ADDR or HOLDFAST_CONFIG, or run `holdfast session end`"
+            )
+    if chosen:
+        return [given, variables, profile]
+    if project.is_ignored:
+        _log.warning("using the profile's %s, and ignoring %s, which has no version", profile.environment, root / PROJECT_FILE)
+        return [given, variables, profile]
+    has_ended = not given.has_credentials and (has_ended_session(root) if session else has_had_session(root))
+    if has_ended and not session and project_version(root) == 0 and read_project(root).get("policies"):
+        message = f"the development session has ended, and the policies of {PROJECT_FILE} need one; run `holdfast session start`"
+        raise AccessDeniedError(message, reason="unauthenticated")
+    own = project_environment(root)
+    # A deployed checkout that names its profile must not switch to its developers' environment.
+    used = profile.environment if has_named_profile and profile.environment and not has_ended else own
+    if profile.environment and profile.environment != own:
+        _log.warning("using %s: %s names %s, and the profile names %s", used, root / PROJECT_FILE, own, profile.environment)
+    return [given, variables, Settings(environment=used), profile]
+
+
+def _in_session(root: Path, session: Settings, layers: Sequence[Settings]) -> list[Settings]:
+    given, variables, profile = layers
+    if variables.has_credentials and project_version(root) == VARIABLES_VERSION:
+        return [given, variables, Settings(environment=session.environment), profile]
+    if variables.has_credentials:
+        _log.warning(
+            "using the session's token instead of HOLDFAST_TOKEN or HOLDFAST_TOKEN_FILE; version = 3 in %s reverses that",
+            PROJECT_FILE,
+        )
+    # A session's token is sent only to the session's own nodes.
+    own = [address for address in given.addresses or variables.addresses if address in session.addresses]
+    return [replace(given, addresses=own), replace(variables, addresses=(), token=None, token_file=None), session, profile]
+
+
+def _unversioned_project(root: Path, layers: Sequence[Settings]) -> Project:
+    """0.3.0 applied such a file only to sessions, so it may not be meant for a user who has never started one."""
+    if not _first(layers, "environment") or has_had_session(root):
+        return Project(root)
+    is_own_choice = _first(layers[:2], "environment") or variable("HOLDFAST_CONFIG")
+    # A workload's login stores no method.
+    is_person = _credentials(layers).token_file == _login_file("logins", layers) and _login_file("login-methods", layers).exists()
+    if not is_own_choice and not is_person:
+        with contextlib.suppress(SecretsManagementError):
+            if project_environment(root) == layers[-1].environment:
+                return Project(root, has_full_paths=True)
+        return Project(root, is_ignored=True)
+    return Project(root, has_full_paths=True)
 
 
 def parse_addresses(addresses: str | Sequence[str] | None) -> list[str]:
@@ -124,7 +220,7 @@ def _announce_local(directory: Path) -> str:
         f"no Holdfast cluster is configured, so secrets are stored on this machine, in {directory}. "
         "Set HOLDFAST_ADDR or HOLDFAST_CONFIG to use a cluster, or HOLDFAST_LOCAL=on if this is intended"
     )
-    logging.getLogger("holdfast").warning("%s", notice)
+    _log.warning("%s", notice)
     return notice
 
 
@@ -187,9 +283,11 @@ def _read_profile(file: File) -> Settings:
     )
 
 
-def _login_name(addresses: Sequence[str]) -> str:
-    """The file in which `holdfast login` keeps the token for these addresses."""
-    return "+".join(sorted(re.sub(r"[^A-Za-z0-9.]", "_", address.removeprefix("https://")) for address in addresses))[:200]
+def _login_file(folder: str, layers: Sequence[Settings]) -> Path:
+    """Where `holdfast login` keeps the token or the method for the cluster of these layers."""
+    addresses: Sequence[str] = _first(layers, "addresses") or [_DEFAULT_ADDRESS]
+    name = "+".join(sorted(re.sub(r"[^A-Za-z0-9.]", "_", address.removeprefix("https://")) for address in addresses))
+    return state_directory() / folder / name[:200]
 
 
 def _existing(path: Path) -> Path | None:

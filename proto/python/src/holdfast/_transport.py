@@ -1,5 +1,6 @@
 """Sends requests to the cluster: retries with one request ID, fails over between nodes, and raises typed errors."""
 
+import functools
 import json
 import logging
 import os
@@ -78,10 +79,19 @@ class Transport:
         route = f"/environments/{_wire.url_path(environment or self.environment)}/{resource}"
         return route if path is None else f"{route}/{_wire.url_path(path)}"
 
-    async def call(self, method: str, target: str, body: Mapping[str, Any] | None = None, timeout: float | None = None) -> Json:
+    async def call(
+        self,
+        method: str,
+        target: str,
+        body: Mapping[str, Any] | None = None,
+        timeout: float | None = None,
+        *,
+        decoder: json.JSONDecoder | None = None,
+    ) -> Json:
+        exchange = functools.partial(self._exchange, decoder=decoder)
         self.nodes.in_flight.add(call := object())
         try:
-            answer = await self._authenticated(self._exchange, method, target, body, timeout or self.timeout, None)
+            answer = await self._authenticated(exchange, method, target, body, timeout or self.timeout, None)
         finally:
             self.nodes.in_flight.discard(call)
         if method != "GET":
@@ -159,13 +169,13 @@ class Transport:
         self.is_closed = True
         await self.runtime.close()
 
-    async def _exchange(self, request: Request, node: int) -> Json:
+    async def _exchange(self, request: Request, node: int, decoder: json.JSONDecoder | None = None) -> Json:
         status, content, headers = await self.runtime.send(request)
         self.timelines.observe(status, headers.get(_timelines.HEADER))
         if status >= 300 or not content.startswith(b"{"):
             raise _Problem(status, content)
         self.nodes.answered(node, headers.get("holdfast-leader"))
-        return json.loads(content)
+        return decoder.decode(content.decode()) if decoder else json.loads(content)
 
     async def _open(self, request: Request, node: int) -> tuple[Response, str, int]:
         response = await self.runtime.open(request)

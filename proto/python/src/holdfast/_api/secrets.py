@@ -1,6 +1,7 @@
 """Reading, writing, listing and watching secrets."""
 
 import builtins
+import json
 from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
 from contextlib import aclosing
 from typing import Any, Literal, TypeAlias
@@ -11,7 +12,7 @@ from .._errors import SecretsManagementError
 from .._models import Change, Health, Indicator, SecretInfo, Source, Version, Written, parse
 from .._offline import OfflineCache, SecretId
 from .._reference import parse_reference
-from .._secret import Secret, Value, decode, encode
+from .._secret import Number, Secret, Value, decode, encode
 from .._transport import Transport
 from .._watch import Watch
 from .._wire import Duration, Json
@@ -19,6 +20,7 @@ from .._wire import Duration, Json
 Versions: TypeAlias = Literal["newest", "all"] | Sequence[int]
 
 _BATCH_MAX = 256
+_VALUE_DECODER = json.JSONDecoder(parse_float=Number)
 
 
 class Secrets:
@@ -31,15 +33,21 @@ class Secrets:
     async def get(self, path: str, *, version: int | None = None, cached: bool = True) -> Secret:
         """Reads a secret. The newest version comes from the cache, unless `cached` is false."""
         is_cached = cached and version is None and self._is_cached
-        if not self.offline.exists:
-            return await (self.cache.get(path) if is_cached else self._fresh(path, version))
+        try:
+            if not self.offline.exists:
+                return await (self.cache.get(path) if is_cached else self._fresh(path, version))
 
-        async def online() -> builtins.list[Secret]:
-            return [await (self.cache.get(path) if is_cached else self._fresh(path, version))]
+            async def online() -> builtins.list[Secret]:
+                return [await (self.cache.get(path) if is_cached else self._fresh(path, version))]
 
-        return (await self.offline.secrets([SecretId(self.transport.environment, path, version or 0)], online, fallback=cached))[
-            0
-        ]
+            secret_id = SecretId(self.transport.environment, path, version or 0)
+            return (await self.offline.secrets([secret_id], online, fallback=cached))[0]
+        except SecretsManagementError as error:
+            if self.transport.settings.project and "/" not in path and error.reason in ("not-found", "denied"):
+                advice = f"; `get` takes a full path. To read a variable of the project, call variable({path!r})"
+                # Concurrent readers of one path share an error.
+                error.args = (error.args[0].removesuffix(advice) + advice,)
+            raise
 
     async def get_many(self, paths: Iterable[str]) -> dict[str, Secret]:
         """Reads secrets from the cluster, 256 in each request. Raises the error of the first one that cannot be read."""
@@ -59,6 +67,21 @@ class Secrets:
 
         (secret,) = await self.offline.secrets([SecretId(environment or self.transport.environment, path, version or 0)], online)
         return secret.field(field) if field else secret
+
+    async def variable(self, name: str, *, allow: Iterable[str] = ()) -> Secret:
+        """Reads one variable of the project, with the value that `holdfast run` gives it. It does not use the cache.
+
+        `allow` names variables that the project may set although they control how programs run, like `run --allow`.
+        """
+        from .._project.environment import open_project
+
+        return await open_project(self, _wire.strings(allow, "allow")).read_one(name)
+
+    async def load_env(self, *, preserve_env: bool = False, allow: Iterable[str] = ()) -> dict[str, str]:
+        """Sets the project's variables in `os.environ`, and returns them. Unlike `holdfast.load_env`, it always reads them."""
+        from .._project.environment import load_env
+
+        return await load_env(self, _wire.strings(allow, "allow"), preserve_env=preserve_env)
 
     async def put(
         self,
@@ -192,7 +215,8 @@ class Secrets:
         self, path: str, timeout: float | None, version: int | None = None, environment: str | None = None
     ) -> tuple[Secret, int]:
         target = self.transport.route("secrets", path, environment)
-        answer = await self.transport.call("GET", target if version is None else f"{target}?version={version:d}", None, timeout)
+        target += "" if version is None else f"?version={version:d}"
+        answer = await self.transport.call("GET", target, None, timeout, decoder=_VALUE_DECODER)
         return _secret(path, answer), answer["index"]
 
     async def _fresh(self, path: str, version: int | None) -> Secret:
@@ -210,7 +234,8 @@ class Secrets:
         secrets: builtins.list[Secret] = []
         for start in range(0, len(paths), _BATCH_MAX):
             batch = paths[start : start + _BATCH_MAX]
-            answer = await self.transport.call("POST", self.transport.route("read"), {"items": [{"path": p} for p in batch]})
+            body = {"items": [{"path": path} for path in batch]}
+            answer = await self.transport.call("POST", self.transport.route("read"), body, decoder=_VALUE_DECODER)
             for path, result in zip(batch, answer["results"], strict=True):
                 # A refused item has no reason. Read alone, it raises the exact error with its code and request ID.
                 secrets.append(_secret(path, result["found"]) if "found" in result else await self._fresh(path, None))

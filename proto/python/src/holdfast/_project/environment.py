@@ -1,0 +1,84 @@
+"""Sets a project's variables in this process, and finds those that `holdfast run` has already set."""
+
+import os
+import sys
+from collections.abc import Collection
+from typing import TYPE_CHECKING
+
+from .._errors import SecretsManagementError, misconfigured
+from .._files import variable
+from .._session import PROJECT_FILE, VARIABLES_VERSION, find_project
+from .reader import Reader
+from .resolver import Resolver
+from .sources import load_sources
+
+if TYPE_CHECKING:
+    from .._api.secrets import Secrets
+
+# `holdfast run` sets it to `ENVIRONMENT:NAME,NAME:FOLDER`: what it gave the program, and from which project.
+_RUN_MARKER = "HOLDFAST_PROJECT"
+# Linux limits one variable, with its name, to this many memory pages (execve(2)).
+_VARIABLE_PAGES_MAX = 32
+
+
+class Variables(dict[str, str]):
+    """Prints only its names, because a prompt or a notebook shows the result of a call."""
+
+    def __repr__(self) -> str:
+        return f"<Variables {', '.join(self)}>"
+
+
+def open_project(api: "Secrets", allow: Collection[str]) -> Resolver:
+    settings = api.transport.settings
+    if settings.project is None:
+        raise no_project()
+    reader = Reader(api)
+    return Resolver(load_sources(settings.project, reader.environment, allow, is_in_session=bool(settings.session)), reader)
+
+
+def no_project() -> SecretsManagementError:
+    return misconfigured(
+        f"there is no {PROJECT_FILE} in the working directory or above it; "
+        "start the program in its repository, or run `holdfast init FOLDER` there"
+    )
+
+
+async def load_env(api: "Secrets", allow: Collection[str], *, preserve_env: bool) -> Variables:
+    """Sets all variables or none."""
+    resolver = open_project(api, allow)
+    values = await resolver.read_all()
+    changes = {name: value for name, value in values.items() if not (preserve_env and name in os.environ)}
+    for name, value in changes.items():
+        if value:
+            _check_fits(name, value.reveal_bytes())
+    for name, value in changes.items():
+        if value:
+            # The same bytes as from `run`, whatever the locale.
+            os.environ[name] = os.fsdecode(value.reveal_bytes())
+        else:
+            os.environ.pop(name, None)
+    if resolver.version >= VARIABLES_VERSION:
+        os.environ["HOLDFAST_ENV"] = api.transport.environment
+    return Variables({name: os.environ[name] for name in sorted(values) if name in os.environ})
+
+
+def inherited_from_run(environment: str | None) -> Variables | None:
+    """What `holdfast run` gave this process or an ancestor, unless that was for another project or environment."""
+    used, _, rest = os.environ.get(_RUN_MARKER, "").partition(":")
+    names, _, folder = rest.partition(":")
+    root = find_project()
+    if not folder or (environment or variable("HOLDFAST_ENV") or used) != used or (root and str(root) != folder):
+        return None
+    given = names.split(",") if names else []
+    # A program in between may have passed on only a part of its environment.
+    return Variables({name: os.environ[name] for name in given}) if all(name in os.environ for name in given) else None
+
+
+def _check_fits(name: str, value: bytes) -> None:
+    advice = "move its secret out of the project's folders, and read it with Client.get"
+    if b"\0" in value:
+        raise misconfigured(f"cannot set the variable {name}: its value contains a zero byte; {advice}")
+    # This process could hold a larger one, but could then start no other program.
+    if sys.platform == "linux" and len(name) + len(value) + 2 > (limit := _VARIABLE_PAGES_MAX * os.sysconf("SC_PAGE_SIZE")):
+        why = f"its value has {len(value)} bytes, and Linux allows {limit >> 10} KiB for one variable"
+        raise misconfigured(f"cannot set the variable {name}: {why}; {advice}")

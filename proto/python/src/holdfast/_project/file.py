@@ -1,0 +1,122 @@
+"""Checks `.holdfast.toml`. The file comes with a checkout, so it is not trusted, and unknown settings are refused."""
+
+import os
+import re
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import cast
+
+from .._errors import SecretsManagementError, misconfigured
+from .._session import PROJECT_FILE, VARIABLES_VERSION, project_version, read_project
+from .._wire import Json
+from .composition import Expression, ExpressionError
+from .names import NAME
+
+# Each setting, with the first version that has it.
+_SETTINGS = {
+    **dict.fromkeys(("version", "environment", "prefixes", "env_files", "keep_case"), 0),
+    **dict.fromkeys(("ttl", "cache_ttl", "policies", "template"), 0),
+    "folder": 2,
+    **dict.fromkeys(("shared", "required", "variables"), VARIABLES_VERSION),
+}
+_ENVIRONMENT = re.compile(r"[a-z][a-z0-9-]*")
+_SEGMENT = re.compile(r"[A-Za-z0-9_.@=,+~-]+")
+
+
+@dataclass(frozen=True)
+class ProjectFile:
+    version: int
+    environment: str
+    # Lowest precedence first. An empty one is the whole environment.
+    folders: list[str]
+    env_files: list[Path] = field(default_factory=list[Path])
+    keep_case: bool = False
+    required: list[str] = field(default_factory=list[str])
+    composed: dict[str, Expression] = field(default_factory=dict[str, Expression])
+
+
+class _SettingError(Exception):
+    pass
+
+
+def read_project_file(root: Path) -> ProjectFile:
+    # Another user may have planted the file, for example in /tmp. A checkout that is mounted into a container has a foreign
+    # owner, so the working directory's owner is accepted too.
+    if hasattr(os, "geteuid") and (root / PROJECT_FILE).lstat().st_uid not in (0, os.geteuid(), os.stat(".").st_uid):
+        raise cannot_use(root / PROJECT_FILE, "it belongs to another user; run `holdfast init` in your own folder")
+    try:
+        return _parse(root, read_project(root), project_version(root))
+    except _SettingError as error:
+        raise cannot_use(root / PROJECT_FILE, str(error)) from None
+
+
+def cannot_use(path: Path, why: str) -> SecretsManagementError:
+    return misconfigured(f"cannot use {path}: {why}")
+
+
+def _parse(root: Path, table: Json, version: int) -> ProjectFile:
+    _check_settings(table, version)
+    environment = table.get("environment")
+    if not isinstance(environment, str) or not _ENVIRONMENT.fullmatch(environment.strip()):
+        raise _SettingError("environment must be a name of lower-case letters, digits and dashes")
+    if not isinstance(keep_case := table.get("keep_case", False), bool):
+        raise _SettingError("keep_case must be true or false, without quotes")
+    folders = _strings(table, "prefixes") + [_folder("each entry of shared", text) for text in _strings(table, "shared")]
+    folders += [_folder("folder", table["folder"])] if "folder" in table else []
+    # An empty list selects nothing; only a file without any list selects the whole environment.
+    has_selection = table.get("template") or table.keys() & {"folder", "prefixes", "env_files"}
+    return ProjectFile(
+        version,
+        environment.strip(),
+        folders if has_selection else [""],
+        env_files=[root / (os.path.expanduser(name) if name.startswith("~/") else name) for name in _strings(table, "env_files")],
+        keep_case=keep_case,
+        required=[_name("required", name) for name in _strings(table, "required")],
+        composed=_composed(table.get("variables", {})),
+    )
+
+
+def _check_settings(table: Json, version: int) -> None:
+    for key in table:
+        if key not in _SETTINGS:
+            raise _SettingError(f"unknown setting {key!r}; valid settings are {', '.join(_SETTINGS)}")
+        if version < _SETTINGS[key]:
+            raise _SettingError(f"{key} needs the line version = {_SETTINGS[key]}")
+    if version >= VARIABLES_VERSION and "prefixes" in table:
+        raise _SettingError(f"version {version} has no prefixes; list the shared folders in shared")
+    if version >= VARIABLES_VERSION and "folder" not in table:
+        raise _SettingError(f'version {version} needs the setting folder, such as folder = "app/"')
+
+
+def _strings(table: Json, key: str) -> list[str]:
+    items = table.get(key, [])
+    if not isinstance(items, list) or not all(isinstance(item, str) for item in cast("list[object]", items)):
+        raise _SettingError(f'{key} must be a list of quoted strings, such as ["one", "two"]')
+    return cast("list[str]", items)
+
+
+def _folder(what: str, text: object) -> str:
+    segments = text.strip().removeprefix("/").removesuffix("/").split("/") if isinstance(text, str) else [""]
+    if not all(_SEGMENT.fullmatch(segment) and segment not in (".", "..", "+") for segment in segments):
+        raise _SettingError(f"{what} must be a path such as app/, without an environment")
+    return "/".join(segments) + "/"
+
+
+def _name(where: str, name: str) -> str:
+    if not NAME.fullmatch(name):
+        raise _SettingError(f"{name!r} in {where} is not a variable's name of letters, digits and _")
+    return name
+
+
+def _composed(table: object) -> dict[str, Expression]:
+    if not isinstance(table, dict):
+        raise _SettingError("variables must be a table, which starts with the line [variables]")
+    composed: dict[str, Expression] = {}
+    for name, text in cast("dict[str, object]", table).items():
+        if not isinstance(text, str):
+            raise _SettingError(f"{name} in [variables] must be a quoted string; other settings belong above [variables]")
+        try:
+            composed[_name("[variables]", name)] = Expression(text)
+        except ExpressionError as error:
+            raise _SettingError(f"{name} in [variables]: {error}") from None
+    return composed

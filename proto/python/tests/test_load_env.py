@@ -1,0 +1,254 @@
+"""`holdfast.load_env` and `variable` give what `holdfast run` gives."""
+
+import json
+import os
+import random
+import sys
+from pathlib import Path
+
+import pytest
+from testkit import REPOSITORY
+
+import holdfast
+
+VECTORS = json.loads((REPOSITORY / "proto/tests/vectors/project.json").read_text())
+SOURCES = str(REPOSITORY / "proto/python/src")
+
+
+@pytest.fixture(autouse=True)
+def restored_environment(configured, monkeypatch):
+    monkeypatch.setattr(os, "environ", dict(os.environ))
+
+
+@pytest.fixture
+def project(root):
+    def write(settings="", version=3, environment=root.environment):
+        start = f'version = {version}\nfolder = "api/"\n' if version else ""
+        Path(".holdfast.toml").write_text(f'{start}environment = "{environment}"\n{settings}')
+
+    return write
+
+
+@pytest.fixture
+def run(cli):
+    """The variables that `holdfast run` adds, or None if it fails."""
+
+    def variables(*options):
+        done = cli("run", *options, "--no-mask", "--", "env", "-0", check=False)
+        given = dict(line.split("=", 1) for line in done.stdout.split("\0")[:-1])
+        return None if done.returncode else {name: text for name, text in given.items() if not is_own(name)}
+
+    return variables
+
+
+def is_own(name):
+    return name.startswith(("HOLDFAST_", "XDG_", "PATH", "LLVM_"))
+
+
+def paths_read(root):
+    return sorted(record.subject for record in root.audit.query(operation="secret.read"))
+
+
+@pytest.mark.parametrize("case", VECTORS["projects"], ids=lambda case: case["name"])
+def test_a_shared_vector_holds_for_the_sdk_and_for_run(case, root, run):
+    for name, text in {".holdfast.toml": case["project"], **case.get("files", {})}.items():
+        Path(name).write_text(text.replace(case.get("environment", "development"), root.environment))
+    for path, value in case["secrets"].items():
+        root.put(path, value)
+    if "error" in case:
+        before = dict(os.environ)
+        with pytest.raises(holdfast.SecretsManagementError) as raised:
+            holdfast.load_env()
+        assert all(name in str(raised.value) for name in case["names"]), raised.value
+        assert isinstance(raised.value, holdfast.SecretNotFoundError) == (case["error"] == "missing")
+        assert os.environ == before and run() is None
+        return
+    assert holdfast.load_env() == case["variables"]
+    assert case["variables"].items() <= os.environ.items()
+    assert "reads" not in case or paths_read(root) == case["reads"]
+    assert {name: holdfast.variable(name).reveal() for name in case["variables"]} == case["variables"]
+    assert run() == case["variables"]
+
+
+def test_random_env_files_mean_the_same(project, run):
+    project('env_files = ["app.env"]')
+    rng = random.Random(117)
+    pieces = ["'", '"', "`", "\\", "\\n", " ", "#", " #", "\n", "\r\n", "\r", "\nB=", "\nexport C=", "x", "y=", "$A", "\u00a0"]
+    for _ in range(300 if os.environ.get("HOLDFAST_DRILLS") else 30):
+        quote = rng.choice(["", "", "'", '"', "`"])
+        text = f"A={quote}{''.join(rng.choices(pieces, k=rng.randrange(5)))}{quote}\n"
+        Path("app.env").write_bytes(text.encode())
+        try:
+            loaded = holdfast.load_env()
+        except holdfast.SecretsManagementError:
+            loaded = None
+        assert loaded == run(), text
+
+
+def test_numbers_keep_their_digits_and_bytes_stay_bytes(project, root, cli, run):
+    project()
+    Path("db.json").write_text('{"api/db": {"rate": 1.10, "list": [1e3, {"b": "\\u0001é", "a": 0.5}]}}')
+    cli("import", "db.json", "--prefix", "/")
+    assert holdfast.load_env() == run() and os.environ["DB_RATE"] == "1.10"
+    assert type(root.get("api/db").reveal_fields()["rate"]) is float
+    root.put("api/key", b"\xff")
+    assert os.fsencode(holdfast.load_env()["KEY"]) == holdfast.variable("KEY").reveal_bytes() == b"\xff"
+
+
+@pytest.mark.parametrize(
+    ("value", "message"), [("a\0b", "zero byte"), ("x" * 32 * os.sysconf("SC_PAGE_SIZE"), "Linux allows")], ids=range(2)
+)
+def test_no_variable_is_set_if_one_does_not_fit(project, root, run, value, message):
+    project()
+    root.put("api/first", "fits")
+    root.put("api/second", value)
+    with pytest.raises(holdfast.SecretsManagementError, match=f"SECOND.*{message}"):
+        holdfast.load_env()
+    assert "FIRST" not in os.environ and run() is None
+
+
+def test_existing_variables_are_replaced_unless_they_are_preserved(project, root):
+    project('[variables]\nURL = "${HOST}"')
+    root.put("api/host", "stored")
+    root.put("api/db", {"password": None})
+    os.environ.update(HOST="shell", DB_PASSWORD="shell")
+    loaded = holdfast.load_env(preserve_env=True)
+    assert (loaded["HOST"], loaded["DB_PASSWORD"], loaded["URL"]) == ("shell", "shell", "stored")
+    loaded = holdfast.load_env()
+    assert os.environ["HOST"] == "stored" and "DB_PASSWORD" not in os.environ
+    assert repr(loaded) == "<Variables DB, HOST, URL>"
+
+
+def test_protected_variables_need_consent(project, root, run):
+    project('[variables]\nNODE_OPTIONS = "--x"')
+    root.put("api/editor", "vi")
+    with pytest.raises(holdfast.SecretsManagementError, match=r"allow=\['NODE_OPTIONS'\]"):
+        holdfast.load_env()
+    assert holdfast.load_env(allow=["NODE_OPTIONS"]) == run("--allow", "NODE_OPTIONS") == {"NODE_OPTIONS": "--x"}
+    assert holdfast.load_env(allow=["NODE_OPTIONS", "EDITOR"]) == run("--allow", "NODE_OPTIONS,EDITOR")
+
+
+def test_one_variable_reads_only_what_it_needs(project, root, connect):
+    project('shared = ["shared/"]\nrequired = ["ABSENT"]\n[variables]\nURL = "${DB_USER}@${HOST}"\nBROKEN = "${ABSENT}"')
+    for path in "shared/host", "api/host", "api/other":
+        root.put(path, path)
+    root.put("shared/db", {"user": "ana"})
+    client = connect()
+    assert client.variable("URL").reveal() == "ana@api/host"
+    assert paths_read(root) == ["api/host", "shared/db"]
+    assert str(client.variable("DB_USER")) == "<Secret shared/db#user v1>"
+    for name, message in ("BROKEN", "ABSENT is missing"), ("NONE", "no variable NONE"), ("db-user", "such as DB_USER"):
+        with pytest.raises(holdfast.SecretNotFoundError, match=message):
+            client.variable(name)
+
+
+def test_a_client_loads_the_variables_of_its_own_environment(project, root, connect):
+    project(environment="development")
+    root.put("api/key", "own")
+    del os.environ["HOLDFAST_ENV"]
+    assert connect().load_env() == {"KEY": "own"}
+    assert os.environ["HOLDFAST_ENV"] == root.environment
+
+
+def test_get_says_how_to_read_a_variable_only_in_a_project(project, root, connect, token):
+    with pytest.raises(holdfast.SecretNotFoundError) as raised:
+        connect().get("KEY")
+    assert "variable" not in str(raised.value)
+    project()
+    root.put("api/KEY", "x")
+    for client in connect(), connect(token=token("read", "list", path="api/*")):
+        with pytest.raises((holdfast.SecretNotFoundError, holdfast.AccessDeniedError), match=r"call variable\('KEY'\)"):
+            client.get("KEY")
+        assert client.variable("KEY").reveal() == "x"
+
+
+def test_without_a_project_nothing_is_loaded(root):
+    for read in holdfast.load_env, root.load_env, lambda: holdfast.variable("KEY"):
+        with pytest.raises(holdfast.SecretsManagementError, match="holdfast init FOLDER"):
+            read()
+
+
+@pytest.mark.parametrize("settings", ["", 'prefixes = ["api", "ENV:other/"]', 'prefixes = ["api"]\nenv_files = ["app.env"]'])
+@pytest.mark.parametrize("header", ["", "# Holdfast's settings for this repository\n"])
+def test_older_files_give_what_run_gives(project, root, run, header, settings):
+    root.put("api/db", {"user": "ana"})
+    root.put("other/db", "plain")
+    Path("app.env").write_text("MODE=debug\nWHO=holdfast:///api/db?version=1#user\n")
+    for environment in root.environment, "development":
+        project(header + settings.replace("ENV", root.environment), version=0, environment=environment)
+        assert holdfast.load_env() == run()
+
+
+@pytest.mark.parametrize("version", [0, 2, 3])
+def test_the_environment_is_chosen_as_run_chooses_it(project, cluster, root, run, version):
+    project(version=version)
+    root.put("api/origin", "project")
+    with holdfast.Client(profile=cluster.profile, environment="staging") as staging:
+        staging.put("api/origin", "profile")
+    profile = Path(os.environ["XDG_CONFIG_HOME"], "holdfast/client.toml")
+    profile.parent.mkdir(parents=True)
+    files = f'ca_file = "{cluster.ca_file}"\ntoken_file = "{cluster.kit}/root-token"\n'
+    profile.write_text(f'addr = "{cluster.addresses[0]}"\n{files}environment = "staging"\n')
+    for named in "", str(profile):
+        del os.environ["HOLDFAST_ENV"], os.environ["HOLDFAST_CONFIG"]
+        os.environ.update({"HOLDFAST_CONFIG": named} if named else {})
+        expected = run()
+        assert set(expected.values()) == {"profile" if named or not version else "project"}
+        if version == 3:
+            with holdfast.Client() as client:
+                assert client.variable("ORIGIN").reveal() == expected["ORIGIN"]
+        assert holdfast.load_env() == expected
+        os.environ.update(HOLDFAST_ENV="", HOLDFAST_CONFIG="")
+
+
+@pytest.mark.parametrize("version", [2, 3])
+def test_the_token_is_chosen_as_run_chooses_it(project, cluster, root, cli, run, token, version, caplog):
+    project(version=version)
+    root.put("api/key", "session")
+    with holdfast.Client(profile=cluster.profile, environment="production") as production:
+        production.put("api/key", "own token")
+    cli("session", "start")
+    try:
+        assert holdfast.variable("KEY", environment="production").reveal() == run("-e", "production")["KEY"] == "own token"
+        os.environ["HOLDFAST_TOKEN"] = token("list")
+        if version == 3:
+            with pytest.raises(holdfast.AccessDeniedError):
+                holdfast.load_env()
+            assert run() is None
+        else:
+            assert holdfast.load_env() == run() == {"KEY": "session"}
+            assert "the session's token instead of HOLDFAST_TOKEN" in caplog.text
+    finally:
+        cli("session", "end")
+
+
+def test_a_session_works_offline(project, root, policy, relay, cli, connect):
+    policies = [policy("read", "list"), policy("read", path="offline-cache")]
+    project(f'shared = ["shared/"]\npolicies = {policies}\n[variables]\nURL = "${{HOST}}/${{DB_RATE}}"')
+    root.put("shared/host", "db")
+    root.put("api/db", {"rate": 0.5})
+    os.environ["HOLDFAST_ADDR"] = relay.address
+    cli("session", "start")
+    try:
+        relay.cut()
+        assert connect(profile=None, timeout=0.1).load_env()["URL"] == "db/0.5"
+    finally:
+        relay.is_down = False
+        cli("session", "end")
+
+
+@pytest.mark.parametrize("version", [2, 3])
+def test_under_run_its_variables_stay_and_no_token_is_needed(project, root, cli, token, version):
+    project(version=version, environment="development")
+    for name in "host", "key", "plain":
+        root.put(f"api/{name}", "stored")
+    Path("extra.env").write_text("HOST=extra\n")
+    del os.environ["HOLDFAST_ENV"]
+    os.environ["HOLDFAST_TOKEN"] = token("read", "list")
+    program = (
+        f"import sys; sys.path.insert(0, {SOURCES!r}); import holdfast; loaded = holdfast.load_env();"
+        "print(*loaded, holdfast.variable('HOST').reveal(), open(loaded['KEY']).read())"
+    )
+    options = ("-e", root.environment, "--env-file", "extra.env", "--file", "KEY", "--no-mask")
+    assert cli("run", *options, "--", sys.executable, "-c", program).stdout == "HOST KEY PLAIN extra stored\n"
+    assert paths_read(root).count("api/plain") == 1
