@@ -3,19 +3,36 @@
 //! A [`Reader`] reads from the cluster or from an offline cache. It records the requested secrets (its [`ReadSet`], which a
 //! [`Watcher`] watches) and the results (its [`Snapshot`], which a development session caches).
 
+mod assignment;
+mod composition;
+mod expression;
 mod leases;
+mod listed_folder;
+mod problem;
+mod protected;
 mod reader;
 mod reference;
+mod resolution;
+mod selected;
 mod selection;
 mod snapshot;
+mod source;
 mod token_source;
 mod watch;
 
 pub(crate) use crate::secret_file::{Destination, FileId, FileRecord, FolderContents, StagedFile, write_private};
+pub(crate) use assignment::Assignment;
+pub(crate) use composition::Order;
+pub(crate) use expression::{Expression, NAME_BYTES_MAX, URL_ESCAPED, is_valid_name};
 pub(crate) use leases::Leases;
+pub(crate) use listed_folder::{ListedFolder, owner_names};
+pub(crate) use problem::Problem;
+pub(crate) use protected::{is_connection_setting, is_protected};
 pub(crate) use reader::Reader;
 pub(crate) use reference::Reference;
-pub(crate) use selection::{SelectedVariables, Selection, empty_folder_message, is_protected};
+pub(crate) use selected::{SelectedVariables, empty_folder_message};
+pub(crate) use selection::{Selection, VariableValue};
 pub(crate) use snapshot::{Entry, Folder, Listing, ReadSet, SecretId, Snapshot};
+pub(crate) use source::Source;
 pub(crate) use token_source::{Method, TokenSource};
 pub(crate) use watch::{RETRY, Watcher};

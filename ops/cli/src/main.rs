@@ -16,6 +16,7 @@ mod dev_session;
 mod documents;
 mod exit;
 mod flag_rules;
+mod git;
 mod help;
 mod http_client;
 mod input;

@@ -16,35 +16,30 @@
 mod listing;
 mod personal_override;
 mod sources;
+#[cfg(test)]
+mod tests;
+
+use std::{collections::BTreeMap, path::PathBuf};
 
 pub(crate) use self::{
     listing::{Variable, VariableList},
     personal_override::OVERRIDE_FILE,
-    sources::project_selection,
+    sources::{check_consent, project_selection, unversioned_selection},
 };
-pub(crate) use crate::delivery::{Problem, Source};
+pub(crate) use crate::delivery::{Problem, Source, VariableValue};
 use crate::{
     delivery::{Reader, SelectedVariables, Selection},
     exit::Failure,
     output::Output,
     settings::{ProjectFile, Session},
-    value::Plain,
 };
 
 /// A project's sources of variables in one environment. Opening it reads only local files.
 pub(crate) struct ProjectView {
     pub(crate) file: ProjectFile,
     pub(crate) environment: String,
+    root: PathBuf,
     selection: Selection,
-}
-
-/// One variable that was read.
-pub(crate) struct VariableValue {
-    pub(crate) source: Source,
-    /// The field that supplies it, if the source is a secret of a folder.
-    pub(crate) field: Option<String>,
-    /// A whole secret keeps its fields; [`Plain::raw`] is what a program gets. `None` for a field that is null.
-    pub(crate) value: Option<Plain>,
 }
 
 impl ProjectView {
@@ -59,7 +54,7 @@ impl ProjectView {
         let file = ProjectFile::read(root)?;
         let environment = session.environment()?;
         let selection = project_selection(root, &file, &environment)?;
-        Ok(Some(ProjectView { file, environment, selection }))
+        Ok(Some(ProjectView { file, environment, root: root.to_owned(), selection }))
     }
 
     /// Prints the warnings and notes about the local files, such as which of their lines do not apply in this environment.
@@ -75,7 +70,22 @@ impl ProjectView {
 
     /// Reads one variable, and only the secrets that it needs. `None` if the project has no such variable.
     pub(crate) async fn read_one(&self, reader: &mut Reader, name: &str) -> Result<Option<VariableValue>, Failure> {
-        self.selection.read_one(reader, name).await
+        Ok(self.read_named(reader, &[name.to_owned()]).await?.remove(name))
+    }
+
+    /// Like [`ProjectView::read_one`], for several variables in as few calls.
+    pub(crate) async fn read_named(
+        &self,
+        reader: &mut Reader,
+        names: &[String],
+    ) -> Result<BTreeMap<String, VariableValue>, Failure> {
+        self.selection.read_named(reader, names).await
+    }
+
+    /// Reads what `run` gives to a program outside a session. `allow` names the protected variables that the project may set.
+    pub(crate) async fn read(self, reader: &mut Reader, allow: &[String]) -> Result<SelectedVariables, Failure> {
+        check_consent(&self.root, &self.selection, allow, false)?;
+        Selection { allow: allow.to_vec(), ..self.selection }.read(reader).await
     }
 
     /// Reads the variables that exist, for comparing environments. It does not enforce `required`, and leaves out a variable

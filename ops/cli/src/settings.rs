@@ -31,9 +31,9 @@ pub(crate) use self::client::LONG_TIMEOUT;
 use self::credentials::{TokenOrigin, login_name, read_token};
 pub(crate) use self::{
     connection::{Connection, cache_home, state_home},
-    credentials::GRANTS_FOLDER,
+    credentials::{GRANTS_FOLDER, WITHHELD_TOKEN_FILE},
     globals::Globals,
-    project_file::{PROJECT_FILE, PROJECT_HEADER, ProjectFile, TemplateConfig},
+    project_file::{PROJECT_FILE, PROJECT_HEADER, ProjectFile, TemplateConfig, has_trusted_owner},
     unquoted::Unquoted,
 };
 use crate::{exit::Failure, output::Output, secret_file};

@@ -4,6 +4,7 @@ mod engine;
 mod filters;
 mod hook;
 mod prefetch;
+mod project;
 mod rendered;
 mod writer;
 
@@ -52,7 +53,7 @@ impl Body {
 
     fn unconditional_lookups(&self) -> Vec<&str> {
         match self {
-            Body::Jinja { text, .. } => prefetch::unconditional_lookups(text),
+            Body::Jinja { text, .. } => prefetch::unconditional_lookups(text, "secret"),
             Body::Value(text) => vec![text.as_str()],
         }
     }

@@ -55,7 +55,7 @@ pub(crate) fn is_system_variable(name: &str) -> bool {
 type VariableValue = Option<Zeroizing<Vec<u8>>>;
 
 /// Variables by name, each with the secret that it comes from.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Variables(BTreeMap<String, (String, VariableValue)>, Case);
 
 /// The case of the letters in a variable's name.
@@ -75,6 +75,16 @@ impl Variables {
     /// The name of the variable for a path or field.
     pub(crate) fn name(&self, name: &str) -> String {
         if self.1 == Case::Upper { variable_name(name) } else { identifier(name) }
+    }
+
+    /// The value of a variable. A null field has none.
+    pub(crate) fn get(&self, name: &str) -> Option<&[u8]> {
+        Some(self.0.get(name)?.1.as_ref()?.as_slice())
+    }
+
+    /// Whether the variable has a value, or is a null field.
+    pub(crate) fn contains(&self, name: &str) -> bool {
+        self.0.contains_key(name)
     }
 
     /// Adds `other`, whose variables override those of the same name.
@@ -107,13 +117,24 @@ impl Variables {
     /// As `add`.
     pub(crate) fn add_fields(&mut self, path: &str, prefix: &str, plain: &Plain) -> Result<(), Failure> {
         for field in plain.field_names() {
-            let value = plain.field(field).filter(|_| !plain.is_null(field));
-            self.insert(self.name(&format!("{prefix}{field}")), format!("{path} ({field})"), value)?;
+            self.add_field(self.name(&format!("{prefix}{field}")), path, field, plain)?;
         }
         Ok(())
     }
 
-    fn insert(&mut self, name: String, source: String, value: VariableValue) -> Result<(), Failure> {
+    /// Adds the variable `name` for one field.
+    ///
+    /// # Errors
+    /// As `add`.
+    pub(crate) fn add_field(&mut self, name: String, path: &str, field: &str, plain: &Plain) -> Result<(), Failure> {
+        self.insert(name, format!("{path} ({field})"), plain.field(field).filter(|_| !plain.is_null(field)))
+    }
+
+    /// Adds the variable with exactly this name. `source` is for the error.
+    ///
+    /// # Errors
+    /// As `add`.
+    pub(crate) fn insert(&mut self, name: String, source: String, value: VariableValue) -> Result<(), Failure> {
         if let Some((other, _)) = self.0.get(&name) {
             let why = format!("{other} and {source} would both be {name}");
             return Err(Failure::usage("cannot name the variables", why, "give a narrower folder, or move one of them"));

@@ -1,8 +1,9 @@
 //! `holdfast export`: writes secrets as a dotenv, Docker, Compose, JSON or YAML file.
 
 mod all;
+mod project;
 
-use std::{io, path::PathBuf};
+use std::{collections::HashSet, io, path::PathBuf};
 
 use clap::{
     Args, ValueEnum,
@@ -23,6 +24,7 @@ use crate::{
     input::DOCUMENT_BYTES_MAX,
     output::Format,
     process::Signals,
+    project_view::ProjectView,
     resolver::Purpose,
     secret_file::write_atomically,
     settings::Session,
@@ -33,11 +35,14 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
+  holdfast export --format compose --out app.env
   holdfast export -e development --prefix app/ --variables --out .env
   holdfast export -e staging --format yaml > staging.yaml
   holdfast export -e staging --prefix app --format docker --variables --out app.env
   holdfast export -e staging --prefix app --format dotenv --variables --reveal
   holdfast export --all --out holdfast.json
+
+In a project of version 3, export without --prefix writes the variables that `holdfast run` gives.
 
 Formats and what reads them:
   dotenv   shells (set -a; . ./.env), the dotenv libraries of Node and Python, holdfast import
@@ -54,11 +59,11 @@ same secrets, those with fields too.";
 pub(crate) struct Export {
     /// Export every environment with versions and metadata, and policies and roles, as JSON for `import --all`. With --prefix,
     /// only that folder or environment.
-    #[arg(long, conflicts_with_all = ["format", "variables"])]
+    #[arg(long, conflicts_with_all = ["format", "variables", "allow"])]
     all: bool,
-    /// Folder to export; the names in the output are the paths below it.
+    /// Folder to export; the names in the output are the paths below it. A later one overrides an earlier one.
     #[arg(long, value_name = "FOLDER")]
-    prefix: Option<String>,
+    prefix: Vec<String>,
     /// Output format (default: from the extension of --out, or dotenv).
     #[arg(long, value_parser = writable_formats())]
     format: Option<FileFormat>,
@@ -71,6 +76,9 @@ pub(crate) struct Export {
     /// Convert paths to variable names: db/api-key becomes DB_API_KEY.
     #[arg(long)]
     variables: bool,
+    /// Export these variables although they control how programs run.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    allow: Vec<String>,
     /// Allow printing values to a terminal.
     #[arg(long)]
     reveal: bool,
@@ -86,28 +94,64 @@ impl Export {
         if self.all {
             return self.export_all(session, &client).await;
         }
-        let (environment, prefix) = resolve_prefix(session, &client, self.prefix.as_deref()).await?;
-        let listed = secrets_below(&client, &environment, &prefix).await?;
-        let paths: Vec<_> = listed.into_iter().filter(|secret| !secret.deleted).map(|secret| secret.path).collect();
-        let (found, failed) = read(session, &client, &environment, &paths).await?;
-        let done = found.len();
-        if paths.is_empty() {
-            let scope = if prefix.is_empty() { String::new() } else { format!(" below {prefix}") };
-            let message = format!("there is no secret{scope} in {environment}");
-            if self.overwrite {
-                let hint = "run `holdfast ls` to see what exists; the file is unchanged";
-                return Err(Failure::new(Exit::NotFound, "nothing was exported", message).hint(hint));
+        if self.prefix.is_empty() {
+            if let Some(view) = ProjectView::open(session)? {
+                return self.export_project(session, &client, view).await;
             }
-            session.out.warn(&message);
+            project::warn_of_omissions(session);
         }
-        let mut entries = self.assign_names(found, &prefix)?;
-        let risky: Vec<String> = entries.iter().map(|(name, _)| name.clone()).filter(|name| is_system_variable(name)).collect();
+        self.export_folders(session, &client).await
+    }
+
+    async fn export_project(&self, session: &Session, client: &Client, view: ProjectView) -> Result<(), Failure> {
+        let environment = view.environment.clone();
+        let entries = project::read(session, client, view, &self.allow).await?;
+        if entries.is_empty() {
+            self.report_empty(session, &format!("the project has no variables in {environment}"))?;
+        }
+        self.write_entries(session, &entries)?;
+        let noun = if entries.len() == 1 { "variable" } else { "variables" };
+        session.out.note(&format!("exported {} {noun} of {environment}", entries.len()));
+        Ok(())
+    }
+
+    /// Reads the folders from the last to the first, so that a secret that a later folder overrides is not read.
+    async fn read_folders(&self, session: &Session, client: &Client) -> Result<FolderSecrets, Failure> {
+        let mut prefixes: Vec<_> = self.prefix.iter().map(|prefix| Some(prefix.as_str())).collect();
+        if prefixes.is_empty() {
+            prefixes.push(None);
+        }
+        let mut secrets = FolderSecrets::default();
+        let mut taken = HashSet::new();
+        for prefix in prefixes.into_iter().rev() {
+            let (environment, prefix) = resolve_prefix(session, client, prefix).await?;
+            let listed = secrets_below(client, &environment, &prefix).await?;
+            let mut paths: Vec<_> = listed.into_iter().filter(|secret| !secret.deleted).map(|secret| secret.path).collect();
+            if paths.is_empty() {
+                let scope = if prefix.is_empty() { String::new() } else { format!(" below {prefix}") };
+                self.report_empty(session, &format!("there is no secret{scope} in {environment}"))?;
+            }
+            paths.retain(|path| !taken.contains(&self.name(path, &prefix)));
+            taken.extend(paths.iter().map(|path| self.name(path, &prefix)));
+            let (found, failed) = read(session, client, &environment, &paths).await?;
+            secrets.entries.splice(..0, self.assign_names(found, &prefix)?);
+            secrets.failed.extend(failed);
+            if !secrets.environments.contains(&environment) {
+                secrets.environments.insert(0, environment);
+            }
+        }
+        Ok(secrets)
+    }
+
+    async fn export_folders(&self, session: &Session, client: &Client) -> Result<(), Failure> {
+        let FolderSecrets { mut entries, failed, environments } = self.read_folders(session, client).await?;
+        let done = entries.len();
+        let is_risky = |name: &String| is_system_variable(name) && !self.allow.contains(name);
+        let risky: Vec<String> = entries.iter().map(|(name, _)| name.clone()).filter(is_risky).collect();
         if self.variables {
             entries.retain(|(name, _)| !risky.contains(name));
         }
-        let rendered = self.output_format(session)?.format(&entries)?;
-        self.write(session, &rendered.text)?;
-        rendered.warnings.iter().for_each(|remark| session.out.note(remark));
+        self.write_entries(session, &entries)?;
         if !risky.is_empty() {
             let handling = match self.variables {
                 true => "they are left out; export without --variables to include them",
@@ -115,8 +159,25 @@ impl Export {
             };
             session.out.warn(&format!("the variables {} can change how programs run: {handling}", join_truncated(&risky)));
         }
-        session.out.note(&format!("exported {} of {environment}", count_secrets(entries.len())));
-        batch_result("exported", done, paths.len(), failed)
+        session.out.note(&format!("exported {} of {}", count_secrets(entries.len()), join_truncated(&environments)));
+        batch_result("exported", done, done + failed.len(), failed)
+    }
+
+    /// An empty source is a warning, but it must not replace a working file.
+    fn report_empty(&self, session: &Session, message: &str) -> Result<(), Failure> {
+        if self.overwrite {
+            let hint = "run `holdfast ls` to see what exists; the file is unchanged";
+            return Err(Failure::new(Exit::NotFound, "nothing was exported", message).hint(hint));
+        }
+        session.out.warn(message);
+        Ok(())
+    }
+
+    fn write_entries(&self, session: &Session, entries: &[(String, Plain)]) -> Result<(), Failure> {
+        let rendered = self.output_format(session)?.format(entries)?;
+        self.write(session, &rendered.text)?;
+        rendered.warnings.iter().for_each(|remark| session.out.note(remark));
+        Ok(())
     }
 
     async fn export_all(&self, session: &Session, client: &Client) -> Result<(), Failure> {
@@ -130,9 +191,12 @@ impl Export {
                 "use --out FILE.json, without -o",
             ));
         }
-        let only = match &self.prefix {
-            Some(prefix) => Some(Location::resolve(session, client, prefix, Purpose::Folder).await?.to_folder()),
-            None => None,
+        let only = match self.prefix.as_slice() {
+            [prefix] => Some(Location::resolve(session, client, prefix, Purpose::Folder).await?.to_folder()),
+            [] => None,
+            _ => {
+                return Err(Failure::usage("cannot export", "--all takes only one --prefix", "export each to a file of its own"));
+            }
         };
         let collection = FullExport::read(session, client, only).await?;
         let text = collection.archive.to_json();
@@ -160,16 +224,18 @@ impl Export {
         }
     }
 
+    /// The name in the output of a secret below `prefix`.
+    fn name(&self, path: &str, prefix: &str) -> String {
+        let relative = path.strip_prefix(prefix).unwrap_or(path);
+        if self.variables { variable_name(relative) } else { relative.to_owned() }
+    }
+
     /// Maps each path to its name in the output. Fails if two secrets would get the same name.
     fn assign_names(&self, found: Vec<(String, Plain)>, prefix: &str) -> Result<Vec<(String, Plain)>, Failure> {
-        let name = |path: &str| {
-            let relative = path.strip_prefix(prefix).unwrap_or(path);
-            if self.variables { variable_name(relative) } else { relative.to_owned() }
-        };
         let mut seen = std::collections::HashMap::new();
         let mut entries = Vec::with_capacity(found.len());
         for (path, plain) in found {
-            let name = name(&path);
+            let name = self.name(&path, prefix);
             if let Some(other) = seen.insert(name.clone(), path.clone()) {
                 let why = format!("{other} and {path} would both be {name}");
                 return Err(Failure::usage("cannot export as variables", why, "omit --variables, or give a narrower --prefix"));
@@ -193,6 +259,15 @@ impl Export {
             _ => Failure::io(format!("cannot write {}", path.display()), &error),
         })
     }
+}
+
+/// What was read from the folders of `--prefix`.
+#[derive(Default)]
+struct FolderSecrets {
+    /// By their names in the output.
+    entries: Vec<(String, Plain)>,
+    failed: Vec<Failure>,
+    environments: Vec<String>,
 }
 
 type ReadResults = (Vec<(String, Plain)>, Vec<Failure>);
@@ -224,7 +299,16 @@ mod tests {
     use super::*;
 
     fn export(variables: bool) -> Export {
-        Export { all: false, prefix: None, format: None, out: None, overwrite: false, variables, reveal: false }
+        Export {
+            all: false,
+            prefix: Vec::new(),
+            allow: Vec::new(),
+            format: None,
+            out: None,
+            overwrite: false,
+            variables,
+            reveal: false,
+        }
     }
 
     #[test]

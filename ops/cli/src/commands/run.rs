@@ -1,6 +1,8 @@
 //! `holdfast run`: runs a program with secrets as environment variables.
 
+mod inheritance;
 pub(super) mod launch;
+mod secret_files;
 mod supervisor;
 mod updates;
 
@@ -11,6 +13,7 @@ use rustix::process::Signal;
 
 use self::{
     launch::Launch,
+    secret_files::SecretFiles,
     supervisor::{OnChange, Supervisor},
 };
 use crate::{
@@ -21,7 +24,7 @@ use crate::{
     output::time,
     process::parse_signal,
     resolver::{self, Purpose},
-    settings::{PROJECT_FILE, Session, is_ci},
+    settings::{PROJECT_FILE, ProjectFile, Session, is_ci},
 };
 
 const EXAMPLES: &str = "\
@@ -30,13 +33,16 @@ Examples:
   holdfast run --prefix shared/ --prefix app/ -- ./server --port 8080
   holdfast run --prefix app/ --only DB_PASSWORD,API_KEY -- sh -c 'psql \"$DB_URL\"'
   holdfast run --env-file secrets.env --mask -- ./deploy.sh
+  holdfast run --file TLS_KEY -- sh -c './server --key \"$TLS_KEY\"'
   holdfast run --prefix app/ --watch --splay 30s -- ./server
 
 A variable is named after the path below the folder, in upper case, with _ for every other character: app/db/api-key is DB_API_KEY.
 A secret with fields is JSON in one variable, and each field is a variable too: app/login is LOGIN, LOGIN_USER and LOGIN_PASSWORD.
 An env file names variables itself: DB_PASSWORD=holdfast://production/db/login#password
+In a project, .holdfast.toml can share folders, compose values and require variables, and .holdfast.local.env overrides them for you.
 A folder does not set variables that control how programs run, such as PATH, LD_PRELOAD and PYTHONPATH, unless --allow or --only names them.
-The program does not get HOLDFAST_TOKEN. Its exit code is the exit code of this command. No file and no argument holds a value.";
+The program does not get HOLDFAST_TOKEN. Its exit code is the exit code of this command. No argument holds a value, and no file
+without --file.";
 
 /// Between SIGTERM and SIGKILL.
 const STOP_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
@@ -61,6 +67,9 @@ pub(crate) struct Run {
     /// Variables, or folders of --prefix, that may be missing. With --watch, the loss of any other leaves the program as it is.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     optional: Vec<String>,
+    /// Set these variables to the path of a private file that holds the value. The file is deleted when the program exits.
+    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = secret_files::parse_name)]
+    file: Vec<String>,
     /// Do not convert names to upper case, as TF_VAR_db_password needs.
     #[arg(long)]
     keep_case: bool,
@@ -102,19 +111,24 @@ impl Run {
         let access = SecretAccess::open(session, &self.session).await?;
         let selection = self.selection(&access)?;
         let (selected, reader) = access.read(async |reader: &mut Reader| selection.read(reader).await).await?;
-        selected.warnings.iter().for_each(|warning| session.out.warn(warning));
-        let launch = Launch::new(&self.command, access.settings.token(), self.pass_token)?;
+        selected.report(&session.out);
+        let mut launch = Launch::new(&self.command, access.settings.token(), self.pass_token)?;
+        launch.choices = inheritance::choices(&access, &selected.variables, self.pass_token)?;
+        let files = SecretFiles::new(&self.file, &selection, &selected.variables)?;
+        launch::warn_of_full_paths(&session.out, &selected);
         launch::note_overrides(&session.out, &selected.variables);
         let is_default = !self.no_mask && is_ci();
         let masking = if self.mask { Some(Scope::All) } else { is_default.then_some(Scope::Logs) };
-        if masking.is_none() && !self.watch {
+        if masking.is_none() && !self.watch && self.file.is_empty() {
             // `exec` replaces this process, so the program keeps direct access to its terminal, its signals and its parent.
             return Err(launch.failure(&launch.command(&selected.variables)?.exec()));
         }
         let stop_timeout = self.stop_timeout.unwrap_or(STOP_TIMEOUT_DEFAULT);
         let splay = self.splay.unwrap_or_default();
         let on_change = self.watch.then_some(OnChange { signal: self.signal, stop_timeout, splay });
-        Supervisor { access: &access, selection: &selection, launch, masking, on_change }.run(selected, reader).await
+        Supervisor { access: &access, selection: &selection, launch, files: &files, masking, on_change }
+            .run(selected, reader)
+            .await
     }
 
     fn selection(&self, access: &SecretAccess) -> Result<Selection, Failure> {
@@ -132,9 +146,17 @@ impl Run {
             } else if let Some(last) = settings.project_prefixes().last() {
                 settings.out.note(&format!("--env-file replaces the folders of {PROJECT_FILE}; add --prefix {last} to get both"));
             }
+        } else if settings.project_root().is_some_and(ProjectFile::has_variables_in) {
+            settings
+                .out
+                .note(&format!("--prefix replaces the variables of {PROJECT_FILE}, including composed and required ones"));
         }
+        let project_lines = selection.assignments.len();
         for file in &self.env_file {
             selection.add_env_file(file)?;
+        }
+        for line in &selection.assignments[project_lines..] {
+            selection.foreign_names.remove(&line.name);
         }
         Ok(Selection {
             only: self.only.clone(),

@@ -26,6 +26,7 @@ Templates are Jinja:
 
   password = {{ secret("db/password") }}
   user = {{ secret("production:db/login").user }}
+  url = {{ variable("DATABASE_URL") }}   {# as `holdfast run` sets it in a project #}
   {% for name, value in secrets("app/") | items %}{{ name }}={{ value | shellquote }}
   {% endfor %}
   {% set db = credentials("orders-db") %}postgres://{{ db.username }}:{{ db.password | urlencode }}@db/orders

@@ -2,7 +2,14 @@
 
 use std::fmt;
 
-use crate::transfer::join_truncated;
+use crate::{
+    exit::{Exit, Failure},
+    settings::PROJECT_FILE,
+    transfer::join_truncated,
+};
+
+/// How many problems one error lists.
+const SHOWN_MAX: usize = 50;
 
 /// A fault in a project's variables. `needed_by` is the composed variable that refers to `name`, or `None` for `required`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,6 +22,28 @@ pub(crate) enum Problem {
     Missing { name: String, needed_by: Option<String> },
     /// No source has exactly this name, but it may be a field of one of these secrets. Only reading them can tell.
     Unverified { name: String, needed_by: Option<String>, paths: Vec<String> },
+}
+
+impl Problem {
+    /// Fails with all of `problems`, if there are any.
+    pub(super) fn check(problems: &[Problem]) -> Result<(), Failure> {
+        let mut sentences: Vec<_> = problems.iter().take(SHOWN_MAX).map(Problem::to_string).collect();
+        if problems.len() > SHOWN_MAX {
+            sentences.push(format!("and {} more", problems.len() - SHOWN_MAX));
+        }
+        let why = sentences.join("; ");
+        match problems.first() {
+            None => Ok(()),
+            Some(Problem::Missing { name, .. }) => {
+                Err(Failure::new(Exit::NotFound, "the project's variables are incomplete", why)
+                    .hint(format!("store it with `holdfast put {name}` in this environment, or correct {PROJECT_FILE}")))
+            }
+            Some(_) => {
+                let hint = format!("correct [variables] in {PROJECT_FILE}; a composed value cannot use the secret that it hides");
+                Err(Failure::usage("cannot compose the project's variables", why, hint))
+            }
+        }
+    }
 }
 
 /// One sentence, without a full stop.

@@ -58,6 +58,10 @@ impl Reader {
         }
     }
 
+    pub(crate) fn settings(&self) -> &Session {
+        &self.settings
+    }
+
     pub(crate) fn is_offline(&self) -> bool {
         matches!(self.origin, Origin::Cache(_))
     }

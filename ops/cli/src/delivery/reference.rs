@@ -25,7 +25,10 @@ impl Reference {
         if !lower.starts_with(SCHEME) {
             return match (lower.starts_with("holdfast:/"), lower.contains(SCHEME)) {
                 (true, _) => Err(format!("a reference begins with {SCHEME}")),
-                (_, true) => Err("a reference must be the whole value; use `holdfast template` to combine values".to_owned()),
+                (_, true) => {
+                    Err("a reference must be the whole value; combine values in [variables] of .holdfast.toml, or in a template"
+                        .to_owned())
+                }
                 _ => Ok(None),
             };
         }

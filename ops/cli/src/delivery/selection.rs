@@ -5,30 +5,24 @@ use std::{
     path::Path,
 };
 
-use zeroize::Zeroizing;
-
 use super::{
-    reader::{Reader, is_missing},
-    reference::Reference,
-    snapshot::SecretId,
+    assignment::{Assignment, Assignments},
+    listed_folder::ListedFolder,
+    problem::Problem,
+    protected::is_protected,
+    reader::Reader,
+    resolution::{Request, Resolution},
+    selected::SelectedVariables,
+    source::Source,
 };
 use crate::{
-    documents::{Warning, dotenv},
-    exit::{Exit, Failure},
-    input,
+    exit::Failure,
     transfer::join_truncated,
+    value::Plain,
     variables::{self, Variables},
 };
 
-/// Variables from which common tools take code, search paths or trusted certificates, besides [`variables::is_system_variable`].
-const PROTECTED: &str = "BASHOPTS BUNDLE_GEMFILE CDPATH CLASSPATH CURL_CA_BUNDLE CURL_HOME EDITOR GCONV_PATH GEM_HOME \
-    GEM_PATH GIT_ASKPASS GIT_EDITOR GIT_EXEC_PATH GIT_EXTERNAL_DIFF GIT_PAGER GIT_PROXY_COMMAND GIT_SSH GIT_SSH_COMMAND GIT_TEMPLATE_DIR \
-    GLIBC_TUNABLES GOFLAGS GOROOT JAVA_HOME LESSOPEN LOCPATH LUA_CPATH LUA_PATH MAKEFILES NODE_EXTRA_CA_CERTS NODE_PATH \
-    NODE_TLS_REJECT_UNAUTHORIZED OPENSSL_CONF OPENSSL_ENGINES OPENSSL_MODULES PAGER PERL5LIB PERLLIB PHPRC PHP_INI_SCAN_DIR PROMPT_COMMAND \
-    PYTHONBREAKPOINT PYTHONHOME PYTHONINSPECT PYTHONPATH PYTHONPLATLIBDIR PYTHONPYCACHEPREFIX PYTHONSTARTUP PYTHONUSERBASE \
-    REQUESTS_CA_BUNDLE RUBYLIB RUSTC_WRAPPER SSH_ASKPASS SSL_CERT_DIR SSL_CERT_FILE SUDO_ASKPASS VISUAL XDG_CONFIG_HOME ZDOTDIR";
-
-/// The sources of a program's variables: folders, then env files. Later sources override earlier ones.
+/// The sources of a program's variables: folders, then assignments. Later sources override earlier ones.
 #[derive(Default)]
 pub(crate) struct Selection {
     /// `None` means the whole environment.
@@ -40,6 +34,8 @@ pub(crate) struct Selection {
     pub(crate) allow: Vec<String>,
     /// Identifies additional protected variables, which a folder may set only if `only` or `allow` lists them.
     pub(crate) also_protected: Option<fn(&str) -> bool>,
+    /// Variables that must have a value.
+    pub(crate) required: Vec<String>,
     /// Variables and folders that may be missing.
     pub(crate) optional: Vec<String>,
     pub(crate) keep_case: bool,
@@ -47,102 +43,79 @@ pub(crate) struct Selection {
     pub(crate) preserve_env: bool,
     /// Also exports each secret under a variable named after its full path, unless that name is taken.
     pub(crate) also_full_paths: bool,
-    /// Warnings about the env files.
+    /// Does not read a secret whose name a later source has, so its fields set no variables either.
+    pub(crate) skips_hidden: bool,
+    /// Assignments that were written for another environment. It is a warning if one of them overrides a secret.
+    pub(crate) foreign_names: BTreeSet<String>,
+    /// Warnings about the local files.
     pub(crate) warnings: Vec<String>,
+    pub(crate) notes: Vec<String>,
 }
 
-/// One line of an env file.
-pub(crate) struct Assignment {
-    name: String,
-    text: Zeroizing<Vec<u8>>,
-    reference: Option<Reference>,
-}
-
-/// The variables that a selection resolves to, with warnings for the user.
-#[derive(Default)]
-pub(crate) struct SelectedVariables {
-    pub(crate) variables: Variables,
-    pub(crate) warnings: Vec<String>,
-    /// The variables that `optional` covers neither by name nor by folder, each with the precedence of its source.
-    required: BTreeMap<String, usize>,
-    /// A message for each required folder without secrets.
-    empty_folders: BTreeSet<String>,
-}
-
-impl SelectedVariables {
-    /// Fails if a required folder has become empty or a required variable has disappeared since `previous`.
-    pub(crate) fn check_none_lost(&self, previous: &SelectedVariables) -> Result<(), Failure> {
-        let present: BTreeSet<_> = self.variables.iter().map(|(name, _)| name).collect();
-        let names = previous.variables.iter().map(|(name, _)| name);
-        // A variable of the same name from a source with lower precedence is not a substitute.
-        let is_lost = |name: &&str| previous.required.get(*name) > self.required.get(*name).filter(|_| present.contains(name));
-        let lost: Vec<_> = names.filter(is_lost).collect();
-        let why = match self.empty_folders.difference(&previous.empty_folders).next() {
-            Some(message) => message.clone(),
-            None if lost.is_empty() => return Ok(()),
-            None => format!("there is no longer a value for {}", join_truncated(&lost)),
-        };
-        Err(Failure::new(Exit::NotFound, "secrets are missing that --optional does not name", why))
-    }
-}
-
-/// Returns the message for an empty folder.
-pub(crate) fn empty_folder_message(environment: &str, prefix: &str) -> String {
-    let below = if prefix.is_empty() { String::new() } else { format!(" below {prefix}") };
-    format!("there are no secrets{below} in {environment} that this token may list")
+/// One variable that was read.
+pub(crate) struct VariableValue {
+    pub(crate) source: Source,
+    /// The field that supplies it, if the source is a secret of a folder.
+    pub(crate) field: Option<String>,
+    /// A whole secret keeps its fields; [`Plain::raw`] is what a program gets. `None` for a field that is null.
+    pub(crate) value: Option<Plain>,
 }
 
 impl Selection {
-    /// Adds the lines of a dotenv file, whose values are references or literal text.
-    pub(crate) fn add_env_file(&mut self, path: &Path) -> Result<(), Failure> {
-        let invalid = |why: String| {
-            let hint = "write each line as NAME=holdfast://ENVIRONMENT/PATH#FIELD, or as NAME=text";
-            Failure::usage(format!("cannot use {}", path.display()), why, hint)
-        };
-        let (entries, warnings) = dotenv::parse(&input::read_text_file(path)?).map_err(|error| invalid(error.to_string()))?;
-        if entries.is_empty() {
+    /// Adds the lines of a dotenv file, whose values are references or literal text. `name` is how messages call the file.
+    pub(crate) fn add_named_env_file(&mut self, path: &Path, name: &Path) -> Result<(), Failure> {
+        let source = |reference| Source::EnvFile { file: name.display().to_string(), reference };
+        let lines = Assignment::read_file(path, source, &mut self.warnings)?;
+        if lines.is_empty() {
             self.warnings.push(format!("{} sets no variables", path.display()));
         }
-        for dotenv::Entry { name, value, line, .. } in entries {
-            let reference = Reference::parse(&value).map_err(|why| invalid(format!("line {line}: {why}")))?;
-            if warnings.contains(&(Warning::Reference, line)) {
-                self.warnings.push(format!("{}, line {line}: {name} is passed on as written, without expansion", path.display()));
-            }
-            self.assignments.push(Assignment { name, text: Zeroizing::new(value.into_bytes()), reference });
-        }
+        self.assignments.extend(lines);
         Ok(())
     }
 
-    /// Drops the literal values of the env files, and their references to other environments. Returns the names of those variables.
-    pub(crate) fn keep_references_to(&mut self, environment: &str) -> Vec<String> {
-        let is_same_env = |reference: &Reference| reference.environment.as_ref().is_none_or(|named| named == environment);
-        self.assignments.extract_if(.., |line| !line.reference.as_ref().is_some_and(is_same_env)).map(|line| line.name).collect()
+    pub(crate) fn add_env_file(&mut self, path: &Path) -> Result<(), Failure> {
+        self.add_named_env_file(path, path)
     }
 
-    /// The variables that the env files set.
-    pub(crate) fn assigned_names(&self) -> impl Iterator<Item = &str> {
-        self.assignments.iter().map(|line| line.name.as_str())
+    /// The assignments that no later one overrides.
+    pub(crate) fn final_assignments(&self) -> Assignments<'_> {
+        self.assignments.iter().map(|line| (line.name.as_str(), line)).collect()
     }
 
-    pub(crate) async fn read(&self, reader: &mut Reader) -> Result<SelectedVariables, Failure> {
-        let mut selected = SelectedVariables { warnings: self.warnings.clone(), ..SelectedVariables::default() };
-        self.check_optional()?;
-        let mut unread = Vec::new();
-        for (precedence, prefix) in self.prefixes.iter().enumerate() {
-            unread.extend(self.read_folder(reader, prefix.as_deref(), precedence, &mut selected).await?);
+    /// The names in `required` and in composed values. The latter come with the variable that refers to them.
+    pub(crate) fn needed_names<'a>(&'a self, lines: &Assignments<'a>) -> Vec<(&'a str, Option<&'a str>)> {
+        let mut names: Vec<_> = self.required.iter().map(|name| (name.as_str(), None)).collect();
+        for line in lines.values().copied() {
+            names.extend(line.dependencies().iter().map(|name| (name.as_str(), Some(line.name.as_str()))));
         }
-        let is_named = |name: &str| self.only.iter().chain(&self.allow).any(|named| named == name);
-        let needs_consent = |name: &str| is_protected(name) || self.also_protected.is_some_and(|applies| applies(name));
-        let withheld = selected.variables.remove_if(|name| needs_consent(name) && !is_named(name));
-        self.read_assignments(reader, &mut selected.variables).await?;
-        selected.required.extend(self.assignments.iter().map(|line| (line.name.clone(), self.prefixes.len())));
-        selected.required.retain(|name, _| !self.optional.contains(name));
+        names
+    }
+
+    /// Whether a folder sets this variable only if the user names it.
+    pub(crate) fn needs_consent(&self, name: &str) -> bool {
+        is_protected(name) || self.also_protected.is_some_and(|applies| applies(name))
+    }
+
+    /// Lists the folders, lowest first.
+    pub(crate) async fn list_folders(&self, reader: &mut Reader) -> Result<Vec<ListedFolder>, Failure> {
+        let mut folders = Vec::new();
+        for precedence in 0..self.prefixes.len() {
+            folders.push(ListedFolder::list(self, precedence, reader).await?);
+        }
+        Ok(folders)
+    }
+
+    /// Reads a program's variables. Fails if anything is missing that is not optional.
+    pub(crate) async fn read(&self, reader: &mut Reader) -> Result<SelectedVariables, Failure> {
+        self.check_optional()?;
+        let mut resolution = Resolution::read(self, Request { only: &self.only, is_lenient: false }, reader).await?;
+        self.check_complete(&mut resolution)?;
+        let Resolution { mut selected, mut unread, withheld, .. } = resolution;
         if !self.only.is_empty() {
             unread.extend(withheld);
-            unread.extend(self.assignments.iter().map(|line| line.name.clone()).filter(|name| !self.only.contains(name)));
             self.check_case(&selected.variables)?;
             let mut only = self.only.clone();
-            only.retain(|name| !self.optional.contains(name) || selected.variables.iter().any(|(known, _)| known == name));
+            only.retain(|name| !self.optional.contains(name) || selected.variables.get(name).is_some());
             selected.variables.retain_only(&only, &unread)?;
         } else if !withheld.is_empty() {
             selected.warnings.push(format!(
@@ -157,76 +130,61 @@ impl Selection {
         Ok(selected)
     }
 
-    /// Reads the selected secrets of a folder, and returns the variable names of those that were skipped.
-    async fn read_folder(
+    /// Reads the variables that exist. It ignores `required`, and leaves out a variable that refers to something missing.
+    pub(crate) async fn read_available(&self, reader: &mut Reader) -> Result<SelectedVariables, Failure> {
+        Ok(Resolution::read(self, Request { only: &[], is_lenient: true }, reader).await?.selected)
+    }
+
+    /// Reads those of `names` that exist, and only the secrets that they need.
+    pub(crate) async fn read_named(
         &self,
         reader: &mut Reader,
-        prefix: Option<&str>,
-        precedence: usize,
-        selected: &mut SelectedVariables,
-    ) -> Result<Vec<String>, Failure> {
-        let (folder, paths) = reader.list(prefix.unwrap_or_default()).await?;
-        if prefix.is_some() && folder.prefix.is_empty() {
-            selected.warnings.push(format!("--prefix is empty: the whole environment {} is meant", folder.environment));
+        names: &[String],
+    ) -> Result<BTreeMap<String, VariableValue>, Failure> {
+        let mut values = BTreeMap::new();
+        if names.is_empty() {
+            return Ok(values);
         }
-        let is_required = !self.optional.iter().any(|name| is_same_folder(name, prefix));
-        if paths.is_empty() && is_required {
-            let message = empty_folder_message(&folder.environment, prefix.unwrap_or_default());
-            selected.empty_folders.insert(message.clone());
-            selected.warnings.push(message);
-        }
-        let mut variables = Variables::with_case(self.keep_case);
-        let mut by_full_path = Variables::default();
-        // A folder with an explicit environment must not supply the full-path variables of the command's own environment.
-        let also_full_paths = self.also_full_paths && prefix.is_none_or(|prefix| !prefix.contains(':'));
-        let wants_full_path = |path: &str| also_full_paths && self.wants(&variables::variable_name(path));
-        let (wanted, others): (Vec<_>, Vec<_>) =
-            paths.iter().partition(|path| self.wants(&variables.name(folder.relative(path))) || wants_full_path(path));
-        let ids: Vec<_> = wanted.into_iter().map(|path| folder.id(path)).collect();
-        let is_optional = |id: &SecretId| !is_required || self.optional.contains(&variables.name(folder.relative(&id.path)));
-        let values = reader.values(&ids, is_optional).await?;
-        for (id, value) in values {
-            variables.add(&id.path, folder.relative(&id.path), &value)?;
-            if also_full_paths {
-                // Ignore collisions: these names exist only for compatibility, and no program can rely on an ambiguous one.
-                let _ = by_full_path.add(&id.path, &id.path, &value);
-            }
-        }
-        by_full_path.overlay(std::mem::take(&mut selected.variables));
-        selected.variables = by_full_path;
-        let unread = others.into_iter().map(|path| variables.name(folder.relative(path))).collect();
-        selected.required.extend(variables.iter().filter(|_| is_required).map(|(name, _)| (name.to_owned(), precedence)));
-        selected.variables.overlay(variables);
-        Ok(unread)
-    }
-
-    async fn read_assignments(&self, reader: &mut Reader, variables: &mut Variables) -> Result<(), Failure> {
-        // A line that a later file overrides is not read.
-        let last: BTreeMap<_, _> = self.assignments.iter().map(|line| (&line.name, line)).collect();
-        let wanted: Vec<_> = last.into_values().filter(|line| self.only.is_empty() || self.only.contains(&line.name)).collect();
-        let ids = wanted.iter().filter_map(|line| line.reference.as_ref()).map(|reference| reader.secret_id(reference));
-        let ids = ids.collect::<Result<Vec<_>, _>>()?;
-        reader.load(&ids).await?;
-        for line in wanted {
-            let value = match &line.reference {
-                Some(reference) => match reader.resolve(reference).await {
-                    Err(failure) if is_missing(&failure) && self.optional.contains(&line.name) => {
-                        continue;
-                    }
-                    value => value?,
-                },
-                None => Some(line.text.clone()),
+        let Resolution { mut selected, folders, composed, .. } =
+            Resolution::read(self, Request { only: names, is_lenient: false }, reader).await?;
+        Problem::check(&composed.missing)?;
+        for name in names {
+            let Some(origin) = selected.origins.remove(name) else { continue };
+            let whole = match &origin.source {
+                Source::Secret { path, .. } if origin.field.is_none() => {
+                    let mut listed = folders.iter().rev().map(|listed| &listed.folder);
+                    listed.find(|folder| path.starts_with(&folder.prefix)).map(|folder| folder.id(path))
+                }
+                _ => None,
             };
-            variables.set(&line.name, value);
+            let value = match whole.and_then(|id| reader.snapshot.secrets.get(&id)) {
+                Some(entry) => Some(entry.plain.clone()),
+                None => selected.variables.get(name).map(Plain::bytes),
+            };
+            values.insert(name.clone(), VariableValue { source: origin.source, field: origin.field, value });
         }
-        Ok(())
+        Ok(values)
     }
 
-    /// Whether the secret with this variable name must be read to satisfy `only`. Any `NAME_*` matches too, because it may be one
-    /// of the secret's fields, which are unknown until it is read.
-    fn wants(&self, name: &str) -> bool {
-        let is_part = |only: &String| only.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with('_'));
-        self.only.is_empty() || self.only.iter().any(is_part)
+    /// Fails if a composed value refers to a missing variable, or a required one has no value.
+    fn check_complete(&self, resolution: &mut Resolution) -> Result<(), Failure> {
+        let Resolution { selected, withheld, composed, .. } = resolution;
+        let is_waived = |name: &String| {
+            self.optional.contains(name)
+                || (!self.only.is_empty() && !self.only.contains(name))
+                || (self.preserve_env && std::env::var_os(name).is_some())
+        };
+        let is_absent = |name: &String| selected.variables.get(name).is_none() && !composed.incomplete.contains(name);
+        let absent = self.required.iter().filter(|name| is_absent(name) && !is_waived(name));
+        let mut problems: Vec<_> = absent.map(|name| Problem::Missing { name: name.clone(), needed_by: None }).collect();
+        problems.append(&mut composed.missing);
+        let is_needed = |name: &&String| {
+            problems.iter().any(|problem| matches!(problem, Problem::Missing { name: missing, .. } if missing == *name))
+        };
+        Problem::check(&problems).map_err(|failure| match withheld.iter().find(is_needed) {
+            Some(name) => failure.hint(format!("{name} controls how programs run; to set it from a secret, give --allow {name}")),
+            None => failure,
+        })
     }
 
     fn check_optional(&self) -> Result<(), Failure> {
@@ -237,7 +195,7 @@ impl Selection {
     }
 
     fn check_case(&self, found: &Variables) -> Result<(), Failure> {
-        let is_missing = |name: &&String| !found.iter().any(|(known, _)| known == name.as_str());
+        let is_missing = |name: &&String| found.get(name).is_none();
         let lower = self.only.iter().filter(is_missing).find(|name| name.contains(char::is_lowercase));
         match lower.filter(|_| !self.keep_case && !self.prefixes.is_empty()) {
             Some(name) => Err(Failure::usage(
@@ -250,39 +208,6 @@ impl Selection {
     }
 }
 
-fn is_same_folder(name: &str, prefix: Option<&str>) -> bool {
+pub(super) fn is_same_folder(name: &str, prefix: Option<&str>) -> bool {
     prefix.is_some_and(|prefix| prefix.trim_matches('/') == name.trim_matches('/'))
-}
-
-/// Whether a user who may only write a secret could take over the program through this variable.
-pub(crate) fn is_protected(name: &str) -> bool {
-    // Some tools, such as npm, read their variables in either case.
-    let name = name.to_ascii_uppercase();
-    variables::is_system_variable(&name)
-        || name.starts_with("GIT_CONFIG")
-        || PROTECTED.split_whitespace().any(|known| known == name)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_what_may_be_wanted_is_read() {
-        assert!(Selection::default().wants("ANYTHING"));
-        let some = Selection { only: vec!["DB_PASSWORD".into(), "LOGIN_USER".into()], ..Selection::default() };
-        for (name, wanted) in [("DB_PASSWORD", true), ("LOGIN", true), ("DB", true), ("DB_PASS", false), ("LOG", false)] {
-            assert_eq!(some.wants(name), wanted, "{name}");
-        }
-    }
-
-    #[test]
-    fn variables_that_load_code_are_protected_in_either_case() {
-        for name in ["PATH", "PYTHONPATH", "GIT_SSH_COMMAND", "GIT_CONFIG_COUNT", "npm_config_node_options", "ZDOTDIR"] {
-            assert!(is_protected(name), "{name}");
-        }
-        for name in ["DB_PATH", "GIT_TOKEN", "NODE_ENV", "SSL_KEY"] {
-            assert!(!is_protected(name), "{name}");
-        }
-    }
 }

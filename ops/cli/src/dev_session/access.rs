@@ -8,12 +8,12 @@ use proto_client::Client;
 
 use super::{cache, files, lifecycle, project::Project, reports, store::DevSession};
 use crate::{
-    delivery::{Reader, Selection, Snapshot, TokenSource, is_protected},
+    delivery::{Reader, Selection, Snapshot, TokenSource},
     exit::{Exit, Failure},
     output::time,
+    project_view::{check_consent, unversioned_selection},
     secret_path::may_be_environment,
     settings::{PROJECT_FILE, ProjectFile, Session, session_paths},
-    templates::resolve_path,
 };
 
 /// How long the cluster is waited for while there is a cache to fall back on. An election takes about a second.
@@ -54,10 +54,21 @@ impl SecretAccess {
         let mut why = "no development session is active here".to_owned();
         if let Some(session) = session.filter(|session| !user.selects_other_cluster(&session.record.connection)) {
             let wanted = user.prefer_project()?.environment()?;
-            if wanted == session.record.environment {
+            let variable = other_token_variable(&user, &session);
+            if wanted != session.record.environment {
+                why = format!("the session is for {}, not for {wanted}", session.record.environment);
+            } else if let Some(variable) = variable.filter(|_| user.project_root().is_some_and(ProjectFile::has_variables_in)) {
+                why = format!("{variable} is set, and is used instead of the development session");
+                user.out.note(&why);
+            } else {
+                if let Some(variable) = variable {
+                    user.out.warn(&format!(
+                        "using the development session's token, not {variable}; to use that, give --token-file, or run `holdfast \
+                         init --upgrade`"
+                    ));
+                }
                 return Ok(SecretAccess { is_offline: flags.offline, ..SecretAccess::from_session(&user, session).await? });
             }
-            why = format!("the session is for {}, not for {wanted}", session.record.environment);
             if !user.is_same_cluster(&session.record.connection) {
                 let hint = "name the session's cluster with --addr or HOLDFAST_CONFIG, or run `holdfast session end`";
                 return Err(Failure::usage(
@@ -127,16 +138,8 @@ impl SecretAccess {
                     .warn(&format!("{PROJECT_FILE} lists {prefix}, so those secrets come from {named}, not from {given}"));
             }
         }
-        // By starting a session, the user trusts the repository to set protected variables. Connection settings always need
-        // explicit consent, because they could redirect a token.
-        let is_unsafe = |name: &&str| is_connection_setting(name) || (self.session.is_none() && is_protected(name));
-        let refused: Vec<&str> =
-            selection.assigned_names().filter(is_unsafe).filter(|name| !allowed.iter().any(|known| known == name)).collect();
-        if refused.is_empty() {
-            return Ok(Selection { also_protected: Some(is_connection_setting), ..selection });
-        }
-        let why = format!("its env files set variables that control how programs run or connect: {}", refused.join(", "));
-        Err(ProjectFile::invalid(root, why).hint(format!("if you trust this repository, give --allow {}", refused.join(","))))
+        check_consent(root, &selection, allowed, self.session.is_some())?;
+        Ok(selection)
     }
 
     /// Returns the selection from the project file.
@@ -151,23 +154,9 @@ impl SecretAccess {
         // In 0.3.0 the environment had to come from another setting.
         let also_full_paths = self.settings.has_unused_legacy_project() && self.settings.without_project().environment().is_ok();
         if used == file.environment || !also_full_paths {
-            return Ok(Selection { also_full_paths, ..Project::load(root)?.selection });
+            return Ok(Selection { also_full_paths, ..Project::load(root, Some(&used))?.selection });
         }
-        let mut selection =
-            Selection { prefixes: file.folders(), keep_case: file.keep_case, also_full_paths, ..Selection::default() };
-        let env_files = file.env_files.iter().flatten().map(|name| resolve_path(&root.join(PROJECT_FILE), name));
-        // Developers often do not commit their env files.
-        let (present, missing): (Vec<_>, Vec<_>) = env_files.partition(|path| path.exists());
-        present.iter().try_for_each(|path| selection.add_env_file(path))?;
-        let mut skipped = selection.keep_references_to(&used);
-        skipped.extend(missing.iter().map(|path| path.display().to_string()));
-        let own = &file.environment;
-        if !skipped.is_empty() {
-            let skipped = skipped.join(", ");
-            selection.warnings.push(format!(
-                "not used in {used}, because {PROJECT_FILE} is for {own}: {skipped}. To use them, give --env-file and --prefix"
-            ));
-        }
+        let selection = Selection { also_full_paths, ..unversioned_selection(root, &file, &used)? };
         if !file.has_no_selection() {
             self.settings.out.note(&format!("passing on only what {PROJECT_FILE} lists; --no-project passes on all of {used}"));
         }
@@ -238,12 +227,9 @@ impl SecretAccess {
     }
 }
 
-/// Whether a client of Holdfast in the started program would take its server or its CA from this variable.
-fn is_connection_setting(name: &str) -> bool {
-    let suffix = ["HOLDFAST_", "VAULT_", "BAO_"].iter().find_map(|start| name.strip_prefix(start));
-    suffix.is_some_and(|rest| {
-        rest.ends_with("ADDR") || ["CONFIG", "CA_FILE", "CACERT", "CACERT_BYTES", "CAPATH", "SKIP_VERIFY"].contains(&rest)
-    }) || ["HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "SSL_CERT_FILE", "SSL_CERT_DIR"].contains(&name)
+/// The variable that supplies a token, unless that is the session's own, as it is under `run --pass-token`.
+fn other_token_variable(user: &Session, session: &DevSession) -> Option<&'static str> {
+    user.token_variable.filter(|_| !session.token().is_ok_and(|token| user.uses_token(&token)))
 }
 
 fn offline_warning(used: &Snapshot) -> String {

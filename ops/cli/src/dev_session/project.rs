@@ -8,6 +8,7 @@ use crate::{
     delivery::Selection,
     exit::Failure,
     output::time,
+    project_view::project_selection,
     settings::{PROJECT_FILE, ProjectFile},
     templates::{Template, resolve_path},
 };
@@ -30,17 +31,15 @@ pub(crate) struct Project {
 }
 
 impl Project {
-    pub(crate) fn load(root: &Path) -> Result<Project, Failure> {
+    /// The selection is for `used`, or else for the file's own environment.
+    pub(crate) fn load(root: &Path, used: Option<&str>) -> Result<Project, Failure> {
         let file = ProjectFile::read(root)?;
         let path = root.join(PROJECT_FILE);
         let invalid = |why: String| ProjectFile::invalid(root, why);
         let ttl_ms = file.ttl.as_deref().map_or(Ok(TTL_MS_DEFAULT), parse_ttl).map_err(|why| invalid(format!("ttl: {why}")))?;
         let cache_ttl_ms = file.cache_ttl.as_deref().map_or(Ok(TTL_MS_MAX), time::parse_duration_ms);
         let cache_ttl_ms = cache_ttl_ms.map_err(|why| invalid(format!("cache_ttl: {why}")))?;
-        let mut selection = Selection { prefixes: file.folders(), keep_case: file.keep_case, ..Selection::default() };
-        for env_file in file.env_files.iter().flatten() {
-            selection.add_env_file(&resolve_path(&path, env_file))?;
-        }
+        let selection = project_selection(root, &file, used.unwrap_or(&file.environment))?;
         for table in &file.template {
             if table.command.is_some() || table.owner.is_some() || table.group.is_some() {
                 return Err(invalid("command, owner and group are settings of `holdfast agent`, not of a session".to_owned()));

@@ -4,7 +4,7 @@ use proto_text::{normalize_newlines, toml_hint};
 use toml::de::{DeTable, DeValue};
 
 use super::{
-    ParseError, line_column,
+    LineCursor, ParseError, line_column,
     node::{Kind, Member, Node},
 };
 
@@ -20,20 +20,53 @@ pub(crate) fn read(text: &str) -> Result<Node, ParseError> {
         let rest = text.get(start..).unwrap_or_default();
         ParseError::new(line, column, format!("this is not TOML: {}", toml_hint(error.message(), rest)))
     })?;
-    Ok(Node { line: 1, column: 1, kind: convert_table(text, table.into_inner()) })
+    let mut kind = convert_table(text, table.into_inner());
+    // Tables are sorted by name. To scan the text only once, positions are looked up afterwards, in ascending order.
+    let mut places = Vec::new();
+    collect_places(&mut kind, &mut places);
+    places.sort_unstable_by_key(|place| *place.column);
+    let mut cursor = LineCursor::new(text);
+    for place in places {
+        (*place.line, *place.column) = cursor.position(*place.column);
+    }
+    Ok(Node { line: 1, column: 1, kind })
+}
+
+/// The position of a name or a value. Until it is looked up, `column` holds the offset in the text.
+struct Place<'a> {
+    line: &'a mut usize,
+    column: &'a mut usize,
+}
+
+fn collect_places<'a>(kind: &'a mut Kind, places: &mut Vec<Place<'a>>) {
+    let mut nodes = Vec::new();
+    match kind {
+        Kind::List(items) => nodes.extend(items.iter_mut()),
+        Kind::Object(members) => {
+            for Member { line, column, value, .. } in members {
+                places.push(Place { line, column });
+                nodes.push(value);
+            }
+        }
+        _ => {}
+    }
+    for Node { line, column, kind } in nodes {
+        places.push(Place { line, column });
+        collect_places(kind, places);
+    }
 }
 
 fn convert_table(text: &str, table: DeTable<'_>) -> Kind {
     let member = |(name, value): (toml::Spanned<_>, toml::Spanned<_>)| {
-        let (line, column) = line_column(text, name.span().start);
-        Member { name: String::from(name.into_inner()), line, column, value: convert_value(text, value) }
+        let column = name.span().start;
+        Member { name: String::from(name.into_inner()), line: 0, column, value: convert_value(text, value) }
     };
     Kind::Object(table.into_iter().map(member).collect())
 }
 
 fn convert_value(text: &str, value: toml::Spanned<DeValue<'_>>) -> Node {
     let span = value.span();
-    let (line, column) = line_column(text, span.start);
+    let column = span.start;
     let kind = match value.into_inner() {
         DeValue::String(string) => Kind::Text(string.into_owned()),
         DeValue::Array(items) => Kind::List(items.into_iter().map(|item| convert_value(text, item)).collect()),
@@ -42,7 +75,7 @@ fn convert_value(text: &str, value: toml::Spanned<DeValue<'_>>) -> Node {
             Kind::Plain(text.get(span).unwrap_or_default().to_owned())
         }
     };
-    Node { line, column, kind }
+    Node { line: 0, column, kind }
 }
 
 #[cfg(test)]

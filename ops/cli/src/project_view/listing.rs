@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::{
-    delivery::{ListedFolder, Problem, Selection, Source, composition, owner_names},
+    delivery::{ListedFolder, Order, Problem, Selection, Source, owner_names},
     variables::Variables,
 };
 
@@ -37,10 +37,10 @@ impl VariableList {
                 paths.iter().rev().for_each(|path| list.add(selection, name, listed.source(path)));
             }
         }
-        selection.assignments.iter().for_each(|line| list.add(selection, &line.name, line.source()));
+        selection.assignments.iter().for_each(|line| list.add(selection, &line.name, line.source.clone()));
         list.variables.values_mut().for_each(|variable| variable.hidden.reverse());
         let lines = selection.final_assignments();
-        list.problems.extend(composition::order(&lines).cycles.into_iter().map(|names| Problem::Cycle { names }));
+        list.problems.extend(Order::new(&lines).cycles);
         for (name, needed_by) in selection.needed_names(&lines) {
             if !list.variables.contains_key(name) {
                 let name = name.to_owned();

@@ -1,3 +1,42 @@
 //! The personal override: an optional dotenv file beside the project file, which Git ignores.
 
+use std::path::Path;
+
+use crate::{
+    delivery::{Assignment, Selection, Source},
+    exit::Failure,
+    git::could_be_committed,
+    settings::{PROJECT_FILE, ProjectFile, has_trusted_owner},
+};
+
 pub(crate) const OVERRIDE_FILE: &str = ".holdfast.local.env";
+
+/// Adds the override's lines if it exists and applies in `environment`, and otherwise says why it does not.
+pub(super) fn add(selection: &mut Selection, root: &Path, file: &ProjectFile, environment: &str) -> Result<(), Failure> {
+    let path = root.join(OVERRIDE_FILE);
+    if path.symlink_metadata().is_err() {
+        return Ok(());
+    }
+    if !file.has_variables() {
+        let needed = format!("it needs version 3 of {PROJECT_FILE}, which `holdfast init --upgrade` writes");
+        selection.warnings.push(format!("{OVERRIDE_FILE} is not used: {needed}"));
+        return Ok(());
+    }
+    if environment != file.environment {
+        selection.notes.push(format!("{OVERRIDE_FILE} is skipped in {environment}: it applies only in {}", file.environment));
+        return Ok(());
+    }
+    if !has_trusted_owner(&path) {
+        let hint = "remove it, or change its owner if you trust it";
+        return Err(Failure::usage(format!("cannot use {}", path.display()), "it belongs to another user", hint));
+    }
+    if could_be_committed(root, &path) {
+        selection.warnings.push(format!(
+            "git tracks or does not ignore {OVERRIDE_FILE}, so it could apply to your colleagues too; add it to .gitignore, and run \
+             `git rm --cached {OVERRIDE_FILE}` if it is tracked"
+        ));
+    }
+    let lines = Assignment::read_file(&path, |reference| Source::Override { reference }, &mut selection.warnings)?;
+    selection.assignments.extend(lines);
+    Ok(())
+}

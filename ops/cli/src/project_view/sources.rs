@@ -1,1 +1,100 @@
 //! Builds the selection that a project file describes.
+
+use std::{collections::BTreeSet, path::Path};
+
+use super::personal_override;
+use crate::{
+    delivery::{Assignment, Selection, is_connection_setting, is_protected},
+    exit::Failure,
+    settings::{PROJECT_FILE, ProjectFile},
+    templates::resolve_path,
+};
+
+/// The sources of the project's variables in `environment`. Reads the local files.
+pub(crate) fn project_selection(root: &Path, file: &ProjectFile, environment: &str) -> Result<Selection, Failure> {
+    let mut selection = folder_selection(file);
+    if file.has_variables() && environment != file.environment {
+        let skipped = add_references(&mut selection, root, file, environment)?;
+        selection
+            .notes
+            .extend(skipped.map(|message| format!("{message}. There, env_files supply only references to {environment}")));
+    } else {
+        for name in file.env_files.iter().flatten() {
+            selection.add_named_env_file(&resolve_path(&root.join(PROJECT_FILE), name), name)?;
+        }
+        if environment != file.environment {
+            let lines = selection.final_assignments().into_values();
+            let foreign: BTreeSet<_> = lines.filter(|line| !line.refers_to(environment)).map(|line| line.name.clone()).collect();
+            selection.foreign_names = foreign;
+        }
+    }
+    selection.assignments.extend(file.composed.iter().map(|(name, expression)| Assignment::composed(name, expression)));
+    for name in file.names_with_references() {
+        selection.warnings.push(format!(
+            "{name} is passed on as written: [variables] resolves only ${{NAME}}, so put a holdfast:// reference in one of env_files"
+        ));
+    }
+    personal_override::add(&mut selection, root, file, environment)?;
+    Ok(selection)
+}
+
+/// Like [`project_selection`], for a file without a version that 0.3.0 ignored in `environment`.
+pub(crate) fn unversioned_selection(root: &Path, file: &ProjectFile, environment: &str) -> Result<Selection, Failure> {
+    let mut selection = folder_selection(file);
+    let skipped = add_references(&mut selection, root, file, environment)?;
+    selection.warnings.extend(skipped.map(|message| format!("{message}. To use them, give --env-file and --prefix")));
+    personal_override::add(&mut selection, root, file, environment)?;
+    Ok(selection)
+}
+
+/// Fails if the project's files set a variable that needs the user's consent, and `allowed` does not name it.
+///
+/// By starting a session, the user trusts the repository to set protected variables. Connection settings always need explicit
+/// consent, because they could redirect a token.
+pub(crate) fn check_consent(root: &Path, selection: &Selection, allowed: &[String], has_session: bool) -> Result<(), Failure> {
+    let is_unsafe = |name: &str| is_connection_setting(name) || (!has_session && is_protected(name));
+    let lines = selection.final_assignments().into_values();
+    let refused: Vec<_> = lines.filter(|line| is_unsafe(&line.name) && !allowed.contains(&line.name)).collect();
+    if refused.is_empty() {
+        return Ok(());
+    }
+    let described: Vec<_> = refused.iter().map(|line| format!("{} (from {})", line.name, line.source)).collect();
+    let names: Vec<_> = refused.iter().map(|line| line.name.as_str()).collect();
+    let why = format!("the project sets variables that control how programs run or connect: {}", described.join(", "));
+    Err(ProjectFile::invalid(root, why).hint(format!("if you trust this repository, give --allow {}", names.join(","))))
+}
+
+fn folder_selection(file: &ProjectFile) -> Selection {
+    Selection {
+        prefixes: file.folders(),
+        required: file.required.clone(),
+        keep_case: file.keep_case,
+        skips_hidden: file.has_variables(),
+        also_protected: Some(is_connection_setting),
+        ..Selection::default()
+    }
+}
+
+/// Adds only those lines of the env files that refer to `environment`, so that values do not cross environments. Returns a
+/// message if it skipped anything.
+fn add_references(
+    selection: &mut Selection,
+    root: &Path,
+    file: &ProjectFile,
+    environment: &str,
+) -> Result<Option<String>, Failure> {
+    let mut missing = Vec::new();
+    for name in file.env_files.iter().flatten() {
+        let path = resolve_path(&root.join(PROJECT_FILE), name);
+        // Developers often do not commit their env files.
+        if path.exists() {
+            selection.add_named_env_file(&path, name)?;
+        } else {
+            missing.push(path.display().to_string());
+        }
+    }
+    let foreign = selection.assignments.extract_if(.., |line| !line.refers_to(environment));
+    let skipped = foreign.map(|line| line.name).chain(missing).collect::<Vec<_>>().join(", ");
+    let own = &file.environment;
+    Ok((!skipped.is_empty()).then(|| format!("not used in {environment}, because {PROJECT_FILE} is for {own}: {skipped}")))
+}

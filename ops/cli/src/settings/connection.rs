@@ -51,6 +51,15 @@ impl Session {
         self.flags.token_file.is_some()
     }
 
+    /// Whether a login is stored for this cluster, with another token than the one in use.
+    pub(crate) fn has_other_login(&self) -> bool {
+        self.load_login().is_ok_and(|(_, login)| !self.uses_token(&login))
+    }
+
+    pub(crate) fn uses_token(&self, token: &Token) -> bool {
+        self.token.as_ref().is_some_and(|own| own.expose() == token.expose())
+    }
+
     /// Whether the user chose the timeout.
     pub(crate) fn has_explicit_timeout(&self) -> bool {
         self.flags.timeout.is_some()
@@ -65,7 +74,7 @@ impl Session {
         match &self.token_origin {
             TokenOrigin::File(path) => Some(path),
             TokenOrigin::Login => self.login_file.as_deref(),
-            TokenOrigin::Missing | TokenOrigin::Variable(_) => None,
+            TokenOrigin::Missing | TokenOrigin::Withheld | TokenOrigin::Variable(_) => None,
         }
     }
 

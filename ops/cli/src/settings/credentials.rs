@@ -13,6 +13,10 @@ pub(super) const TOKEN_VARIABLES: [&str; 2] = ["HOLDFAST_TOKEN", "HOLDFAST_TOKEN
 /// The folder in the state directory that holds the tokens of break-glass grants.
 pub(crate) const GRANTS_FOLDER: &str = "break-glass";
 
+/// What `run` sets `HOLDFAST_TOKEN_FILE` to when it keeps a given token to itself, so that a client in the program does not fall
+/// back to a stored one. No file can have this path, so clients that do not know it fail too.
+pub(crate) const WITHHELD_TOKEN_FILE: &str = "/dev/null/holdfast-run-needs--pass-token";
+
 /// Where the token in use came from.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum TokenOrigin {
@@ -23,6 +27,8 @@ pub(super) enum TokenOrigin {
     /// The last login to this cluster.
     Login,
     File(PathBuf),
+    /// There is none, because of [`WITHHELD_TOKEN_FILE`].
+    Withheld,
 }
 
 impl TokenOrigin {
@@ -32,6 +38,7 @@ impl TokenOrigin {
             TokenOrigin::Missing => {
                 "no token was given: `holdfast login` gets one; or set HOLDFAST_TOKEN, or give --token-file".into()
             }
+            TokenOrigin::Withheld => "`holdfast run` did not pass its token on to this program: give it --pass-token".into(),
             TokenOrigin::Variable(name) => {
                 format!("the cluster does not accept the token of {name}: set another, or unset it and use `holdfast login`")
             }
@@ -92,7 +99,7 @@ pub(super) fn resolve_token(
         return Ok((Some(token), TokenOrigin::Variable(text)));
     }
     if let Some(path) = variables(file).filter(|path| !path.is_empty()) {
-        return from_file(path.into());
+        return if path == WITHHELD_TOKEN_FILE { Ok((None, TokenOrigin::Withheld)) } else { from_file(path.into()) };
     }
     if let Some(path) = login_path {
         return Ok((Some(read_token(&path, out)?), TokenOrigin::Login));

@@ -30,6 +30,22 @@ const VERSION: u32 = 3;
 const FOLDER_VERSION: u32 = 2;
 /// The first version with `shared`, `required`, `[variables]` and the personal override.
 const VARIABLES_VERSION: u32 = 3;
+/// The settings of all versions.
+const SETTINGS: [&str; 13] = [
+    "version",
+    "environment",
+    "folder",
+    "shared",
+    "required",
+    "variables",
+    "prefixes",
+    "env_files",
+    "keep_case",
+    "ttl",
+    "cache_ttl",
+    "policies",
+    "template",
+];
 
 /// Only the file's version, which is parsed first because later versions may change the other settings.
 #[derive(Deserialize)]
@@ -93,10 +109,7 @@ impl ProjectFile {
 
     pub(crate) fn read(root: &Path) -> Result<ProjectFile, Failure> {
         let path = root.join(PROJECT_FILE);
-        // Reject a file planted by another user, for example in /tmp. The working directory's owner is accepted too, because a
-        // checkout that is mounted into a container has a foreign owner.
-        let owner = |path: &Path| path.symlink_metadata().ok().map(|found| found.uid());
-        if ![Some(0), Some(rustix::process::geteuid().as_raw()), owner(Path::new("."))].contains(&owner(&path)) {
+        if !has_trusted_owner(&path) {
             let hint = "run `holdfast init` in your own folder, or give -e and a full path, and --no-project for `run`";
             return Err(ProjectFile::invalid(root, "it belongs to another user").hint(hint));
         }
@@ -112,8 +125,15 @@ impl ProjectFile {
         }
         let document = toml::read(text).map_err(|error| ProjectFile::invalid(root, error.to_string()))?;
         version3::check_settings(root, &document, version)?;
-        let mut file: ProjectFile =
-            deserialize::from_node(document).map_err(|error| ProjectFile::invalid(root, error.to_string()))?;
+        let may_be_newer = version3::has_unknown_setting(&document);
+        let mut file: ProjectFile = deserialize::from_node(document).map_err(|error| {
+            let failure = ProjectFile::invalid(root, error.to_string());
+            if may_be_newer {
+                failure.hint(settings_hint() + ". For a setting of a later release, upgrade holdfast")
+            } else {
+                failure
+            }
+        })?;
         file.version = version;
         file.environment = file.environment.trim().to_owned();
         if !may_be_environment(&file.environment) {
@@ -172,9 +192,19 @@ impl ProjectFile {
     }
 
     pub(crate) fn invalid(root: &Path, why: impl Into<String>) -> Failure {
-        let hint = "correct the file; `holdfast init --help` shows what it may contain";
-        Failure::usage(format!("cannot use {}", root.join(PROJECT_FILE).display()), why, hint)
+        Failure::usage(format!("cannot use {}", root.join(PROJECT_FILE).display()), why, settings_hint())
     }
+}
+
+/// False for a file that another user planted, for example in /tmp. The working directory's owner is accepted too, because a
+/// checkout that is mounted into a container has a foreign owner.
+pub(crate) fn has_trusted_owner(path: &Path) -> bool {
+    let owner = |path: &Path| path.symlink_metadata().ok().map(|found| found.uid());
+    [Some(0), Some(rustix::process::geteuid().as_raw()), owner(Path::new("."))].contains(&owner(path))
+}
+
+fn settings_hint() -> String {
+    format!("correct the file; its settings are {}", SETTINGS.join(", "))
 }
 
 fn has_line(text: &str, start: &str) -> bool {

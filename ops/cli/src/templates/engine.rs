@@ -17,26 +17,26 @@ use minijinja::{
     syntax::SyntaxConfig,
     value::{Kwargs, ValueKind},
 };
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
+use percent_encoding::percent_encode;
 use zeroize::Zeroizing;
 
 use super::{
     Rendered,
     filters::{self, NullProbe},
+    prefetch,
+    project::ProjectVariables,
 };
 use crate::{
-    delivery::{FolderContents, Leases, Reader, Reference},
+    delivery::{FolderContents, Leases, Reader, Reference, URL_ESCAPED},
     documents::node::{Kind, Node},
     exit::Failure,
     value::Plain,
 };
 
-/// The maximum number of distinct `secret`, `secrets` and `credentials` calls in one template.
+/// The maximum number of distinct `secret`, `secrets`, `variable` and `credentials` calls in one template.
 const LOOKUPS_MAX: usize = 1_000;
 /// The instruction limit of one pass, which stops runaway loops.
 pub(super) const FUEL: u64 = 5_000_000;
-/// All but the unreserved characters of RFC 3986. The built-in filter leaves `/`, which breaks a password in a URL.
-const URL_ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 /// The source of our own errors, whose details never quote a value.
 #[derive(Debug)]
@@ -55,6 +55,7 @@ impl std::error::Error for Unprintable {}
 enum Lookup {
     Secret(String),
     Folder { text: String, is_optional: bool },
+    Variable(String),
     Credentials(String),
 }
 
@@ -74,6 +75,10 @@ pub(super) async fn render(name: &str, text: &str, reader: &mut Reader, leases: 
     let environment = environment(&shared);
     let template = environment.template_from_named_str(name, text).map_err(|error| failure(name, &error))?;
     let mut folders = FolderContents::new();
+    let mut project = ProjectVariables::default();
+    let names: Vec<_> =
+        prefetch::unconditional_lookups(text, "variable").into_iter().take(LOOKUPS_MAX).map(str::to_owned).collect();
+    project.load(reader, &names).await?;
     for _ in 0..=LOOKUPS_MAX {
         let rendered = template.render(());
         let Some(lookup) = lookups().missing.take() else {
@@ -82,7 +87,7 @@ pub(super) async fn render(name: &str, text: &str, reader: &mut Reader, leases: 
                 .map_err(|error| failure(name, &error))?;
             return Ok(Rendered { contents: Zeroizing::new(text.into_bytes()), folders });
         };
-        let value = fetch(&lookup, reader, leases, &mut folders).await?;
+        let value = fetch(&lookup, reader, leases, &mut project, &mut folders).await?;
         lookups().resolved.insert(lookup, value);
     }
     let why = format!("it looks up more than {LOOKUPS_MAX} secrets one by one");
@@ -127,6 +132,7 @@ async fn fetch(
     lookup: &Lookup,
     reader: &mut Reader,
     leases: &mut Leases,
+    project: &mut ProjectVariables,
     folders: &mut FolderContents,
 ) -> Result<Value, Failure> {
     Ok(match lookup {
@@ -142,6 +148,9 @@ async fn fetch(
             }
             let values = reader.values(&ids, |_| *is_optional).await?;
             Value::from_pairs(values.iter().map(|(id, value)| (folder.relative(&id.path), plain_to_value(value))))
+        }
+        Lookup::Variable(name) => {
+            project.value(reader, name).await?.map_or(Value::from(()), |plain| bytes_to_value(&plain.raw()))
         }
         Lookup::Credentials(role) => {
             let (username, password) = leases.credentials(reader, role).await?;
@@ -162,7 +171,9 @@ fn environment<'a>(lookups: &Arc<Mutex<Lookups>>) -> Environment<'a> {
         let text = if value.is_undefined() { String::new() } else { to_text(value)? };
         out.write_str(&text).map_err(|_| Error::from(ErrorKind::WriteFailure))
     });
-    for (name, kind) in [("secret", Lookup::Secret as fn(String) -> Lookup), ("credentials", Lookup::Credentials)] {
+    for (name, kind) in
+        [("secret", Lookup::Secret as fn(String) -> Lookup), ("variable", Lookup::Variable), ("credentials", Lookup::Credentials)]
+    {
         let shared = Arc::clone(lookups);
         environment.add_function(name, move |argument: String| resolve(&shared, kind(argument)));
     }
@@ -182,6 +193,7 @@ fn environment<'a>(lookups: &Arc<Mutex<Lookups>>) -> Environment<'a> {
             .map(|bytes| bytes_to_value(&bytes))
             .map_err(|_| unprintable("the result of b64decode: it got no base64"))
     });
+    // The built-in filter leaves `/`, which breaks a password in a URL.
     environment
         .add_filter("urlencode", |value: Value| to_bytes(&value).map(|bytes| percent_encode(&bytes, URL_ESCAPED).to_string()));
     environment.add_filter("shellquote", |value: Value| to_text(&value).map(|text| format!("'{}'", text.replace('\'', r"'\''"))));

@@ -1,4 +1,4 @@
-//! Finds the `secret("…")` calls that run whenever a template renders successfully, so that they can be read together.
+//! Finds the `secret("…")` and `variable("…")` calls that run whenever a template renders successfully, so that they can be read together.
 //!
 //! MiniJinja has no stable syntax tree, so this scans source that it has already accepted. A doubtful call is left out: that costs a
 //! round trip, whereas a needless read would be in the audit log.
@@ -8,8 +8,8 @@ const CONDITIONAL_BLOCKS: [&str; 5] = ["if", "for", "macro", "call", "block"];
 /// What follows these may not be evaluated. Comparisons can be chained, as in `a < b < c`.
 const SHORT_CIRCUITS: [&str; 7] = ["and", "or", "in", "<", ">", "==", "!"];
 
-/// Returns the literal arguments of the `secret` calls that always run.
-pub(super) fn unconditional_lookups(mut source: &str) -> Vec<&str> {
+/// Returns the literal arguments of the calls to `function` that always run.
+pub(super) fn unconditional_lookups<'a>(mut source: &'a str, function: &str) -> Vec<&'a str> {
     let mut found = Vec::new();
     let mut depth = 0_usize;
     while let Some((_, rest)) = source.split_once('{') {
@@ -27,11 +27,11 @@ pub(super) fn unconditional_lookups(mut source: &str) -> Vec<&str> {
             Some((keyword, expression)) if is_statement => (*keyword, expression),
             _ => ("", tokens.as_slice()),
         };
-        if may_redefine_secret(keyword, expression) {
+        if may_redefine(function, keyword, expression) {
             break;
         }
         if depth == 0 && ["", "set", "with", "if"].contains(&keyword) {
-            found.extend(literal_arguments(expression));
+            found.extend(literal_arguments(function, expression));
         }
         if CONDITIONAL_BLOCKS.contains(&keyword) {
             depth += 1;
@@ -43,21 +43,21 @@ pub(super) fn unconditional_lookups(mut source: &str) -> Vec<&str> {
     found
 }
 
-fn may_redefine_secret(keyword: &str, tokens: &[&str]) -> bool {
+fn may_redefine(function: &str, keyword: &str, tokens: &[&str]) -> bool {
     match keyword {
-        "macro" => tokens.iter().take_while(|token| **token != "(").any(|token| *token == "secret"),
-        "set" | "with" => tokens.split(|token| *token == "secret").skip(1).any(|after| after.first() != Some(&"(")),
+        "macro" => tokens.iter().take_while(|token| **token != "(").any(|token| *token == function),
+        "set" | "with" => tokens.split(|token| *token == function).skip(1).any(|after| after.first() != Some(&"(")),
         _ => false,
     }
 }
 
-fn literal_arguments<'a>(tokens: &[&'a str]) -> Vec<&'a str> {
+fn literal_arguments<'a>(function: &str, tokens: &[&'a str]) -> Vec<&'a str> {
     if tokens.contains(&"if") {
         return Vec::new();
     }
     let end = tokens.iter().position(|token| SHORT_CIRCUITS.contains(token)).unwrap_or(tokens.len());
     let arguments = tokens[..end].windows(4).enumerate().filter_map(|(at, call)| match *call {
-        ["secret", "(", literal, ")"] if !tokens[..at].ends_with(&["."]) && !literal.contains('\\') => {
+        [name, "(", literal, ")"] if name == function && !tokens[..at].ends_with(&["."]) && !literal.contains('\\') => {
             literal.strip_prefix(['"', '\''])?.strip_suffix(['"', '\''])
         }
         _ => None,
@@ -135,7 +135,7 @@ mod tests {
             "{{ secret('yes') }}{% macro secret(x) %}{% endmacro %}{{ secret('no') }}",
         ];
         for source in sources {
-            assert_eq!(unconditional_lookups(source), ["yes"], "{source}");
+            assert_eq!(unconditional_lookups(source, "secret"), ["yes"], "{source}");
         }
     }
 }

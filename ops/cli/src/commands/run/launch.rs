@@ -13,12 +13,13 @@ use proto_client::Token;
 use zeroize::Zeroizing;
 
 use crate::{
-    delivery::Snapshot,
+    delivery::{SelectedVariables, Snapshot},
     exit::{Exit, Failure},
     masking::{VALUE_BYTES_MIN, values_to_mask},
     output::Output,
     platform::page_kib,
     process::withhold_credentials,
+    settings::PROJECT_FILE,
     transfer::join_truncated,
     variables::Variables,
 };
@@ -35,6 +36,8 @@ pub(crate) struct Launch<'a> {
     arguments: &'a [OsString],
     pub(crate) token: Option<&'a Token>,
     pub(super) passes_token: bool,
+    /// Variables that tell Holdfast clients in the program which environment and token to use.
+    pub(super) choices: Vec<(&'static str, String)>,
 }
 
 impl<'a> Launch<'a> {
@@ -42,7 +45,7 @@ impl<'a> Launch<'a> {
         let [program, arguments @ ..] = argv else {
             return Err(Failure::usage("no program is named", "nothing follows --", "name one, such as -- npm start"));
         };
-        Ok(Launch { program, arguments, token, passes_token })
+        Ok(Launch { program, arguments, token, passes_token, choices: Vec::new() })
     }
 
     pub(crate) fn command(&self, variables: &Variables) -> Result<Command, Failure> {
@@ -53,6 +56,7 @@ impl<'a> Launch<'a> {
         } else {
             withhold_credentials(&mut command, self.token);
         }
+        command.envs(self.choices.iter().cloned());
         check_no_nul(variables)?;
         check_sizes(variables)?;
         command.envs(variables.iter().map(|(name, value)| (name, OsStr::from_bytes(value))));
@@ -93,7 +97,7 @@ impl<'a> Launch<'a> {
 /// Rejects a value with a NUL byte, which an environment variable cannot contain.
 pub(crate) fn check_no_nul(variables: &Variables) -> Result<(), Failure> {
     let Some((name, _)) = variables.iter().find(|(_, value)| value.contains(&0)) else { return Ok(()) };
-    let next = "name the variables it needs with --only; `holdfast get PATH > FILE` writes bytes to a file";
+    let next = "name the variables it needs with --only; `run --file NAME` and `holdfast get PATH > FILE` write bytes to a file";
     Err(Failure::usage(format!("cannot set the variable {name}"), "its value contains a zero byte", next))
 }
 
@@ -109,7 +113,7 @@ pub(super) fn check_sizes(variables: &Variables) -> Result<(), Failure> {
                 value.len(),
                 VARIABLE_PAGES_MAX * page_kib
             );
-            let next = "leave this secret out, and write it to a file with `holdfast template` or `holdfast get PATH > FILE`";
+            let next = "leave this secret out, or write it to a file with `run --file NAME`, `holdfast template` or `holdfast get PATH > FILE`";
             return Err(Failure::new(Exit::CannotStart, format!("cannot set the variable {name}"), why).hint(next));
         }
     }
@@ -144,11 +148,26 @@ pub(crate) fn note_overrides(out: &Output, variables: &Variables) {
     if !without_value.is_empty() {
         out.note(&format!("the program gets no variable {}: the field is null", join_truncated(&without_value)));
     }
-    let differs = |name: &str, value: &[u8]| std::env::var_os(name).is_some_and(|set| set.as_bytes() != value);
-    let names: Vec<_> = variables.iter().filter(|(name, value)| differs(name, value)).map(|(name, _)| name).collect();
+    let names: Vec<_> = variables.iter().filter(|(name, value)| overrides_inherited(name, value)).map(|(name, _)| name).collect();
     if !names.is_empty() {
         out.note(&format!("{} had another value here; the program gets the secret", names.join(", ")));
     }
+}
+
+/// Warns if a variable overrides an inherited one under a name that exists only for compatibility, which nobody would expect.
+pub(super) fn warn_of_full_paths(out: &Output, selected: &SelectedVariables) {
+    let overrides = |name: &&String| selected.variables.get(name).is_some_and(|value| overrides_inherited(name, value));
+    let names: Vec<_> = selected.full_path_names.iter().filter(overrides).collect();
+    if !names.is_empty() {
+        out.warn(&format!(
+            "the value of {} is replaced by a secret whose full path has that name; to stop that, add version = 1 to {PROJECT_FILE}",
+            join_truncated(&names)
+        ));
+    }
+}
+
+fn overrides_inherited(name: &str, value: &[u8]) -> bool {
+    std::env::var_os(name).is_some_and(|set| set.as_bytes() != value)
 }
 
 /// Returns the values to mask, and prints a note about values and fields that are too short to mask.

@@ -1,4 +1,4 @@
-//! `run --mask` and `run --watch`, where this process supervises the program as its child.
+//! `run --mask`, `run --file` and `run --watch`, where this process supervises the program as its child.
 //!
 //! The program is running, waiting for its restart, or stopping: see [`State`]. Changes in the cluster are watched in every
 //! state, so a restart uses the newest variables, however long the old program took to exit.
@@ -15,6 +15,7 @@ use zeroize::Zeroizing;
 
 use super::{
     launch::Launch,
+    secret_files::SecretFiles,
     updates::{Update, UpdatePublisher},
 };
 use crate::{
@@ -44,6 +45,7 @@ pub(super) struct Supervisor<'a> {
     pub(super) access: &'a SecretAccess,
     pub(super) selection: &'a Selection,
     pub(super) launch: Launch<'a>,
+    pub(super) files: &'a SecretFiles,
     pub(super) masking: Option<Scope>,
     /// None without `--watch`.
     pub(super) on_change: Option<OnChange>,
@@ -73,15 +75,22 @@ impl Supervisor<'_> {
     /// Starts and supervises the program, and exits with its status. Returns only on failure. `reader` is the reader that
     /// produced `selected`.
     pub(super) async fn run(self, selected: SelectedVariables, reader: Reader) -> Result<(), Failure> {
-        let Supervisor { access, selection, .. } = self;
+        let Supervisor { access, selection, files, .. } = self;
         let mut watcher = Watcher::default();
         let has_failed = reader.is_offline();
         if self.on_change.is_some() && !has_failed {
             watcher.check(&access.client, &reader.read_set).await?;
         }
         let first = Arc::new(Update::new(selected, reader.snapshot, self.launch.token));
-        let updates =
-            UpdatePublisher { access, selection, tokens: access.token_source(), watcher, read_set: reader.read_set, has_failed };
+        let updates = UpdatePublisher {
+            access,
+            selection,
+            files,
+            tokens: access.token_source(),
+            watcher,
+            read_set: reader.read_set,
+            has_failed,
+        };
         let mut signals = Signals::listen()?;
         let mut program = self.start(&first, &first)?;
         let (sender, newest) = watch::channel(first);
@@ -89,6 +98,7 @@ impl Supervisor<'_> {
             status = self.supervise(&mut program, &mut signals, newest) => status?,
             never = updates.publish(&sender), if self.on_change.is_some() => match never {},
         };
+        files.remove().unwrap_or_else(|failure| access.settings.out.warn(&format!("{failure:#}")));
         tokio::select! {
             drained = program.child.drain(status) => status = drained,
             // The reader of the output may have stalled.
@@ -177,6 +187,7 @@ impl Supervisor<'_> {
         let name = self.launch.program.to_string_lossy();
         update.selected.warnings.iter().for_each(|warning| out.warn(warning));
         if let Some(signal) = on_change.signal {
+            self.files.write(&update.selected.variables).unwrap_or_else(|failure| out.warn(&format!("{failure:#}")));
             out.note(&format!("secrets changed; signalling {name}"));
             program.child.signal(signal);
             program.applied = update;
@@ -218,7 +229,8 @@ impl Supervisor<'_> {
     }
 
     fn start(&self, update: &Arc<Update>, also_masked: &Update) -> Result<Program, Failure> {
-        let mut command = self.launch.command(&update.selected.variables)?;
+        let mut command = self.launch.command(&self.files.with_paths(&update.selected.variables))?;
+        self.files.write(&update.selected.variables)?;
         if let Some(token) = update.token.as_ref().filter(|_| self.launch.passes_token) {
             command.env("HOLDFAST_TOKEN", token.expose());
         }

@@ -9,7 +9,7 @@ use proto_client::Token;
 use tokio::sync::watch;
 use zeroize::Zeroizing;
 
-use super::launch;
+use super::{launch, secret_files::SecretFiles};
 use crate::{
     delivery::{ReadSet, Reader, SelectedVariables, Selection, Snapshot, TokenSource, Watcher},
     dev_session::SecretAccess,
@@ -36,7 +36,11 @@ impl Update {
     pub(super) fn masked_values(&self, out: &Output) -> &[Zeroizing<Vec<u8>>] {
         self.masked.get_or_init(|| {
             let token = self.token.as_ref().map(|token| Zeroizing::new(token.expose().as_bytes().to_vec()));
-            launch::masked_values(out, &self.snapshot, &[]).into_iter().chain(token).collect()
+            launch::masked_values(out, &self.snapshot, &[])
+                .into_iter()
+                .chain(self.selected.masked.iter().cloned())
+                .chain(token)
+                .collect()
         })
     }
 
@@ -49,6 +53,7 @@ impl Update {
 pub(super) struct UpdatePublisher<'a> {
     pub(super) access: &'a SecretAccess,
     pub(super) selection: &'a Selection,
+    pub(super) files: &'a SecretFiles,
     pub(super) tokens: TokenSource,
     pub(super) watcher: Watcher,
     /// What the last read requested, and so what to watch.
@@ -109,8 +114,9 @@ impl UpdatePublisher<'_> {
         self.read_set = reader.read_set;
         let selected = read?;
         selected.check_none_lost(&previous.selected)?;
-        launch::check_no_nul(&selected.variables)?;
-        launch::check_sizes(&selected.variables)?;
+        let variables = self.files.with_paths(&selected.variables);
+        launch::check_no_nul(&variables)?;
+        launch::check_sizes(&variables)?;
         Ok(Update::new(selected, reader.snapshot, self.tokens.token().or(settings.token())))
     }
 }

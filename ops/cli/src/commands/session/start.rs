@@ -1,9 +1,6 @@
 //! `holdfast session start`.
 
-use std::{
-    path::Path,
-    process::{Command, Stdio},
-};
+use std::path::Path;
 
 use clap::Args;
 
@@ -11,6 +8,7 @@ use crate::{
     delivery::{FileId, Leases, Reader},
     dev_session::{self, DevSession, Project, SecretAccess},
     exit::{Exit, Failure},
+    git::could_be_committed,
     settings::Session,
     templates::{Rendered, Template},
 };
@@ -21,10 +19,12 @@ const EXAMPLES: &str = r#"Examples:
 
 It reads .holdfast.toml from this folder, or the nearest one above it:
 
+  version = 3
   environment = "development"
   ttl = "8h"
   policies = ["shop-dev"]           # of the token; your own if omitted
-  prefixes = ["shared/", "shop/"]   # variables for `run`
+  folder = "shop/"                  # variables for `run`
+  shared = ["shared/"]
   env_files = ["secrets.env"]
 
   [[template]]                      # files to write
@@ -45,7 +45,7 @@ pub(crate) struct Start {
 
 impl Start {
     pub(super) async fn run(self, user: &Session) -> Result<(), Failure> {
-        let mut project = Project::load(super::project_root(user)?)?;
+        let mut project = Project::load(super::project_root(user)?, None)?;
         project.ttl_ms = self.ttl.unwrap_or(project.ttl_ms);
         if let Some(other) = user.explicit_environment().filter(|name| *name != project.environment) {
             let why = format!("-e or HOLDFAST_ENV names {other}, but .holdfast.toml names {}", project.environment);
@@ -108,10 +108,10 @@ async fn provision(user: &Session, project: &Project, mut session: DevSession) -
     let mut leases = Leases::default();
     let read = async |reader: &mut Reader| {
         let files = Template::render_all(&Vec::from_iter(&project.templates), reader, &mut leases).await?;
-        Ok((files, project.selection.read(reader).await?.warnings))
+        Ok((files, project.selection.read(reader).await?))
     };
-    let ((files, warnings), _) = access.read(read).await?;
-    warnings.iter().for_each(|warning| user.out.warn(warning));
+    let ((files, selected), _) = access.read(read).await?;
+    selected.report(&user.out);
     leases.warn_unrenewed(&user.out);
     let Some(session) = &mut access.session else { return Ok(()) };
     write_files(user, project, session, &files)?;
@@ -136,11 +136,4 @@ fn write_files(user: &Session, project: &Project, session: &mut DevSession, file
     staged.into_iter().try_for_each(|file| file.commit().map(drop))?;
     old.retain(|file| FileId::at(&file.path) == Some(file.id) && new.iter().all(|new| new.id != file.id));
     session.save_files([old, new].concat())
-}
-
-/// Whether Git does not ignore `file`. False outside a repository, or if Git is not installed.
-fn could_be_committed(root: &Path, file: &Path) -> bool {
-    let mut git = Command::new("git");
-    git.args(["-c", "core.fsmonitor=false", "check-ignore", "--quiet", "--"]).arg(file).current_dir(root).stderr(Stdio::null());
-    git.status().is_ok_and(|status| status.code() == Some(1))
 }

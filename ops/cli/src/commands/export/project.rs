@@ -1,0 +1,41 @@
+//! `export` in a project: the variables that `run` gives to a program.
+
+use proto_client::Client;
+
+use crate::{
+    delivery::Reader,
+    exit::Failure,
+    project_view::ProjectView,
+    settings::{PROJECT_FILE, ProjectFile, Session},
+    transfer::join_truncated,
+    value::Plain,
+};
+
+/// Reads the variables of a project of version 3. `allow` names the protected ones that it may set.
+pub(super) async fn read(
+    session: &Session,
+    client: &Client,
+    view: ProjectView,
+    allow: &[String],
+) -> Result<Vec<(String, Plain)>, Failure> {
+    let selected = view.read(&mut Reader::online(session, client), allow).await?;
+    selected.report(&session.out);
+    Ok(selected.variables.iter().map(|(name, value)| (name.to_owned(), Plain::bytes(value.as_slice()))).collect())
+}
+
+/// With an older project file, `export` has only the project's own folder. Warns of the other sources that `run` uses.
+pub(super) fn warn_of_omissions(session: &Session) {
+    let Some(file) = session.project_root().and_then(|root| ProjectFile::read(root).ok()) else { return };
+    let Some(own) = &file.folder else { return };
+    let folders = session.project_prefixes();
+    let mut omitted: Vec<_> = folders.iter().filter(|folder| *folder != own).cloned().collect();
+    let flags: Vec<_> = folders.iter().map(|folder| format!("--prefix {folder}")).collect();
+    let alternative = if omitted.is_empty() { String::new() } else { format!(", or give {}", flags.join(" ")) };
+    omitted.extend(file.env_files.iter().flatten().map(|path| path.display().to_string()));
+    if !omitted.is_empty() {
+        session.out.warn(&format!(
+            "this omits {}, which {PROJECT_FILE} lists for `run`. To export everything, run `holdfast init --upgrade`{alternative}",
+            join_truncated(&omitted)
+        ));
+    }
+}

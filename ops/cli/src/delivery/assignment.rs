@@ -1,0 +1,77 @@
+//! A variable that a file sets by name: a line of an env file, of `[variables]`, or of the personal override.
+
+use std::{collections::BTreeMap, path::Path};
+
+use zeroize::Zeroizing;
+
+use super::{expression::Expression, reference::Reference, source::Source};
+use crate::{
+    documents::{Warning, dotenv},
+    exit::Failure,
+    input,
+};
+
+/// The assignment that applies, for each name.
+pub(crate) type Assignments<'a> = BTreeMap<&'a str, &'a Assignment>;
+
+pub(crate) struct Assignment {
+    pub(crate) name: String,
+    pub(crate) source: Source,
+    pub(super) value: Value,
+}
+
+pub(super) enum Value {
+    Text(Zeroizing<Vec<u8>>),
+    Reference(Reference),
+    Composed(Expression),
+}
+
+impl Assignment {
+    pub(crate) fn composed(name: &str, expression: &Expression) -> Assignment {
+        let mut names: Vec<_> = expression.names().map(str::to_owned).collect();
+        names.sort_unstable();
+        names.dedup();
+        Assignment { name: name.to_owned(), source: Source::Composed { names }, value: Value::Composed(expression.clone()) }
+    }
+
+    /// Reads the lines of a dotenv file, whose values are references or literal text. `source` gets each line's reference.
+    pub(crate) fn read_file(
+        path: &Path,
+        source: impl Fn(Option<Reference>) -> Source,
+        warnings: &mut Vec<String>,
+    ) -> Result<Vec<Assignment>, Failure> {
+        let invalid = |why: String| {
+            let hint = "write each line as NAME=holdfast://ENVIRONMENT/PATH#FIELD, or as NAME=text";
+            Failure::usage(format!("cannot use {}", path.display()), why, hint)
+        };
+        let (entries, remarks) = dotenv::parse(&input::read_text_file(path)?).map_err(|error| invalid(error.to_string()))?;
+        let mut lines = Vec::new();
+        for dotenv::Entry { name, value, line, .. } in entries {
+            let reference = Reference::parse(&value).map_err(|why| invalid(format!("line {line}: {why}")))?;
+            if remarks.contains(&(Warning::Reference, line)) {
+                warnings.push(format!("{}, line {line}: {name} is passed on as written, without expansion", path.display()));
+            }
+            let value = reference.clone().map_or_else(|| Value::Text(Zeroizing::new(value.into_bytes())), Value::Reference);
+            lines.push(Assignment { name, source: source(reference), value });
+        }
+        Ok(lines)
+    }
+
+    /// Whether it is a reference that is resolved in `environment`, if that is the one in use.
+    pub(crate) fn refers_to(&self, environment: &str) -> bool {
+        self.reference().is_some_and(|reference| reference.environment.as_ref().is_none_or(|named| named == environment))
+    }
+
+    pub(super) fn reference(&self) -> Option<&Reference> {
+        if let Value::Reference(reference) = &self.value { Some(reference) } else { None }
+    }
+
+    pub(super) fn expression(&self) -> Option<&Expression> {
+        if let Value::Composed(expression) = &self.value { Some(expression) } else { None }
+    }
+
+    /// The variables that a composed value refers to, each once.
+    pub(super) fn dependencies(&self) -> &[String] {
+        if let Source::Composed { names } = &self.source { names } else { &[] }
+    }
+}
