@@ -38,7 +38,7 @@ pub(crate) enum Command {
         #[arg(required_unless_present_any = ["read_only", "names_only", "folders"])]
         principal: Option<String>,
         #[command(flatten)]
-        scope: scope::ScopeArgs,
+        scope: Box<scope::ScopeArgs>,
         /// Policies of the token.
         #[arg(long = "policy", value_name = "POLICY", value_delimiter = ',')]
         policies: Vec<String>,
@@ -136,7 +136,7 @@ impl Command {
                     roles,
                     scope: None,
                 };
-                create(session, request, scope, out.as_deref()).await
+                create(session, request, *scope, out.as_deref()).await
             }
             Command::Renew { accessor, increment } => renew(session, accessor, increment).await,
             Command::List => list(session).await,
