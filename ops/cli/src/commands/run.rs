@@ -114,6 +114,7 @@ impl Run {
         selected.report(&session.out);
         let mut launch = Launch::new(&self.command, access.settings.token(), self.pass_token)?;
         launch.choices = inheritance::choices(&access, &selected.variables, self.pass_token)?;
+        launch.choices.project_root.take_if(|_| !self.prefix.is_empty());
         let files = SecretFiles::new(&self.file, &selection, &selected.variables)?;
         launch::warn_of_full_paths(&session.out, &selected);
         launch::note_overrides(&session.out, &selected.variables);

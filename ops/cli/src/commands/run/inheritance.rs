@@ -1,5 +1,7 @@
 //! Passes `run`'s choice of environment and token on to Holdfast clients in the program, which would otherwise choose again.
 
+use std::{ffi::OsString, path::PathBuf, process::Command};
+
 use crate::{
     dev_session::{DevSession, SecretAccess},
     exit::Failure,
@@ -9,23 +11,48 @@ use crate::{
 
 const ENVIRONMENT: &str = "HOLDFAST_ENV";
 const TOKEN_FILE: &str = "HOLDFAST_TOKEN_FILE";
+/// `ENVIRONMENT:NAME,NAME:DIRECTORY`. It tells the SDKs that the program already has these variables of that project.
+const PROJECT: &str = "HOLDFAST_PROJECT";
+/// Beyond this, [`PROJECT`] is left out, so that it cannot exceed the kernel's limit for one variable.
+const PROJECT_BYTES_MAX: usize = 64 << 10;
 
-/// Returns the variables that carry those choices. Without a project file of version 3, programs may rely on choosing for
-/// themselves, so it only warns.
-pub(super) fn choices(
-    access: &SecretAccess,
-    variables: &Variables,
-    passes_token: bool,
-) -> Result<Vec<(&'static str, String)>, Failure> {
+/// What the program inherits besides its secrets.
+#[derive(Default)]
+pub(super) struct Choices {
+    environment: Option<String>,
+    /// The project's directory, if the program gets that project's variables.
+    pub(super) project_root: Option<PathBuf>,
+    withholds_token: bool,
+}
+
+impl Choices {
+    pub(super) fn apply(&self, command: &mut Command, variables: &Variables) {
+        let Some(environment) = &self.environment else { return };
+        command.env(ENVIRONMENT, environment).env_remove(PROJECT);
+        if self.withholds_token {
+            command.env(TOKEN_FILE, WITHHELD_TOKEN_FILE);
+        }
+        if let Some(root) = &self.project_root {
+            let names: Vec<_> = variables.iter().map(|(name, _)| name).collect();
+            let mut marker = OsString::from(format!("{environment}:{}:", names.join(",")));
+            marker.push(root);
+            if marker.len() <= PROJECT_BYTES_MAX {
+                command.env(PROJECT, marker);
+            }
+        }
+    }
+}
+
+/// Without a project file of version 3, programs may rely on choosing for themselves, so this only warns.
+pub(super) fn choices(access: &SecretAccess, variables: &Variables, passes_token: bool) -> Result<Choices, Failure> {
     let settings = &access.settings;
     let withholds_token = !passes_token
         && access.session.is_none()
         && (settings.has_token_flag() || settings.token_variable.is_some())
         && !variables.contains("HOLDFAST_TOKEN")
         && !variables.contains(TOKEN_FILE);
-    if settings.project_root().is_some_and(ProjectFile::has_variables_in) {
-        let token = withholds_token.then(|| (TOKEN_FILE, WITHHELD_TOKEN_FILE.to_owned()));
-        return Ok([(ENVIRONMENT, settings.environment()?)].into_iter().chain(token).collect());
+    if let Some(root) = settings.project_root().filter(|root| ProjectFile::has_variables_in(root)) {
+        return Ok(Choices { environment: Some(settings.environment()?), project_root: Some(root.to_owned()), withholds_token });
     }
     if !variables.contains(ENVIRONMENT) {
         warn_of_environment(settings);
@@ -37,7 +64,7 @@ pub(super) fn choices(
              --pass-token passes the token on",
         );
     }
-    Ok(Vec::new())
+    Ok(Choices::default())
 }
 
 fn warn_of_environment(settings: &Session) {

@@ -12,6 +12,7 @@ use std::{
 use proto_client::Token;
 use zeroize::Zeroizing;
 
+use super::inheritance::Choices;
 use crate::{
     delivery::{SelectedVariables, Snapshot},
     exit::{Exit, Failure},
@@ -36,8 +37,7 @@ pub(crate) struct Launch<'a> {
     arguments: &'a [OsString],
     pub(crate) token: Option<&'a Token>,
     pub(super) passes_token: bool,
-    /// Variables that tell Holdfast clients in the program which environment and token to use.
-    pub(super) choices: Vec<(&'static str, String)>,
+    pub(super) choices: Choices,
 }
 
 impl<'a> Launch<'a> {
@@ -45,7 +45,7 @@ impl<'a> Launch<'a> {
         let [program, arguments @ ..] = argv else {
             return Err(Failure::usage("no program is named", "nothing follows --", "name one, such as -- npm start"));
         };
-        Ok(Launch { program, arguments, token, passes_token, choices: Vec::new() })
+        Ok(Launch { program, arguments, token, passes_token, choices: Choices::default() })
     }
 
     pub(crate) fn command(&self, variables: &Variables) -> Result<Command, Failure> {
@@ -56,7 +56,7 @@ impl<'a> Launch<'a> {
         } else {
             withhold_credentials(&mut command, self.token);
         }
-        command.envs(self.choices.iter().cloned());
+        self.choices.apply(&mut command, variables);
         check_no_nul(variables)?;
         check_sizes(variables)?;
         command.envs(variables.iter().map(|(name, value)| (name, OsStr::from_bytes(value))));
