@@ -11,6 +11,7 @@ mod agent;
 mod cli;
 mod commands;
 mod completion;
+#[allow(dead_code)]
 mod delivery;
 mod dev_session;
 mod documents;
@@ -29,6 +30,7 @@ mod numbers;
 mod output;
 mod platform;
 mod process;
+#[allow(dead_code, unused_imports)]
 mod project_view;
 mod resolver;
 mod secret_file;
