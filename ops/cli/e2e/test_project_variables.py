@@ -1,0 +1,128 @@
+"""Version 3 of the project file in `run`, sessions, `export` and templates. The resolution's rules have shared unit test vectors."""
+
+import json
+import os
+
+from harness import Case
+
+HEAD = 'version = 3\nenvironment = "development"\nfolder = "$APP/api/"\nshared = ["$APP/shared/"]\n'
+PROJECT = HEAD + 'required = ["URL"]\n[variables]\nURL = "pg://app:${DB_PASSWORD|url}@${DB_HOST}/shop"\nMODE = "literal"\n'
+OLDER = 'version = 2\nenvironment = "development"\nfolder = "$APP/api/"\nprefixes = ["$APP/shared/"]\n'
+URL = "pg://app:p%40ss%2Fword@own-db/shop"
+SESSIONS = "vault:token/create:tokens"
+
+
+class ProjectCase(Case):
+    def setUp(self):
+        super().setUp()
+        self.variables["HOLDFAST_ENV"] = ""
+        self.put("shared/db-password", "p@ss/word")
+        self.put("shared/db-host", "shared-db")
+        self.put("api/DB_HOST", "own-db")
+        self.write(".holdfast.toml", PROJECT)
+
+    def reads(self) -> list[str]:
+        return sorted(record["subject"].split("/", 1)[1] for record in self.records("--actor $APP --operation secret.read"))
+
+
+class Values(ProjectCase):
+    def test_run_export_and_a_template_agree_and_read_nothing_that_is_hidden(self):
+        token = self.token("development:$APP/*:read,list")
+        expected = {"DB_HOST": "own-db", "DB_PASSWORD": "p@ss/word", "MODE": "literal", "URL": URL}
+        self.assertEqual(self.sh(f"holdfast run -- printenv {' '.join(expected)}", HOLDFAST_TOKEN=token).split(), [*expected.values()])
+        self.assertEqual(self.reads(), ["api/DB_HOST", "shared/db-password"])
+        self.assertEqual(json.loads(self.sh("holdfast export --format json")), expected)
+        self.write("t", "{{ variable('URL') }} {% if true %}{{ variable('MODE') }}{% endif %}")
+        self.assertEqual(self.sh("holdfast template t"), f"{URL} literal")
+        self.assertEqual(self.sh("holdfast run --only URL -- sh -c 'echo $URL ${DB_HOST-unset}'"), f"{URL} unset\n")
+        self.write("t", "{{ variable('NONE') }}")
+        self.fails(3, "no variable NONE", "holdfast template t")
+        self.fails(2, "version 3", "holdfast template t --no-project -e development")
+
+    def test_what_is_missing_is_named_before_anything_starts(self):
+        self.write(".holdfast.toml", HEAD + 'required = ["KEY"]\n[variables]\nURL = "${NONE}"\n')
+        said = "KEY is missing (required); NONE is missing (used by URL)"
+        for command in ["run -- echo started", "export"]:
+            self.assertEqual(self.fails(3, said, f"holdfast {command}").stdout, "")
+        self.sh("holdfast run --optional KEY,URL -- true && holdfast run --only DB_HOST -- true")
+
+    def test_the_override_applies_only_in_the_projects_own_environment(self):
+        self.write(".holdfast.local.env", "DB_HOST=localhost\n")
+        self.assertIn("@localhost/", self.fails(0, ".holdfast.local.env sets DB_HOST", "holdfast run -- printenv URL").stdout)
+        self.fails(0, "does not ignore", "git init -q && holdfast run -q -- true")
+        self.assertEqual(self.attempt("echo .holdfast.local.env > .gitignore; holdfast run -q -- true").stderr, "")
+        self.fails(0, "git tracks", "git add -f .holdfast.local.env && holdfast run -q -- true")
+        self.put("api/DB_HOST", "staging-db", "staging")
+        self.write("dev.env", "DB_HOST=file\n")
+        self.write(".holdfast.toml", HEAD + 'env_files = ["dev.env"]\n')
+        done = self.fails(0, "is skipped in staging", "holdfast run -e staging -- printenv DB_HOST HOLDFAST_ENV")
+        self.assertEqual((done.stdout, "not used in staging" in done.stderr), ("staging-db\nstaging\n", True))
+
+    def test_masking_covers_the_secrets_in_a_composed_value(self):
+        self.write(".holdfast.toml", PROJECT + 'NESTED = "?next=${URL|url}"\n')
+        self.assertEqual(self.sh("holdfast run --mask -- printenv URL MODE NESTED"), "pg://app:***@***/shop\nliteral\n?next=***\n")
+
+    def test_a_file_holds_a_value_only_while_the_program_runs(self):
+        self.sh("head -c 200000 /dev/zero | holdfast put $APP/api/blob -")
+        program = """sh -c 'cat "$URL"; echo; wc -c < "$BLOB"; stat -c %a "$URL" "${URL%/*}"; echo "${URL%/*}"; exit 9'"""
+        *shown, folder = self.fails(9, "", f"holdfast run --file URL,BLOB -- {program}").stdout.split()
+        self.assertEqual((shown, os.path.exists(folder)), ([URL, "200000", "600", "700"], False))
+        self.fails(3, "--file NONE", "holdfast run --file BLOB,NONE -- true")
+        self.fails(127, "no such program", "mkdir runtime && XDG_RUNTIME_DIR=$PWD/runtime holdfast run --file BLOB -- no-such-program")
+        self.assertEqual(os.listdir(self.home / "runtime"), [])
+
+    def test_a_watch_composes_again_and_rewrites_the_file(self):
+        self.spawn("""holdfast run --watch --file URL -- sh -c 'cat "$URL"; exec sleep 600'""")
+        self.expect("log", URL)
+        self.put("shared/db-password", "newer")
+        self.expect("log", "pg://app:newer@own-db/shop")
+
+    def test_a_mistake_in_the_file_says_how_to_correct_it(self):
+        for words, text in [
+            ("without quotes", OLDER.replace("2", '"2"', 1)),
+            ("upgrade holdfast", HEAD.replace("3", "4", 1)),
+            ("its settings are version, environment, folder, shared", HEAD + "share = []\n"),
+            ("above [variables]", PROJECT + "keep_case = true\n"),
+            ("the limit is 1000", HEAD + "[variables]\n" + "".join(f'V{n} = ""\n' for n in range(20_000))),
+        ]:
+            self.write(".holdfast.toml", text)
+            self.fails(2, words, "holdfast run -- true")
+
+
+class Tokens(ProjectCase):
+    def test_a_given_token_is_used_instead_of_the_session_and_is_not_replaced_in_the_program(self):
+        self.sh("holdfast policy put $APP-names --allow 'development:*:list'")
+        self.sh("holdfast token create $APP-tool --policy $APP-names --ttl 1h --out names")
+        token = self.token("development:$APP/*:read,list", SESSIONS)
+        self.fails(5, "--pass-token", "holdfast run -- holdfast get $APP/api/DB_HOST", HOLDFAST_TOKEN=token)
+        self.addCleanup(self.attempt, "holdfast session end")
+        self.sh("holdfast session start", HOLDFAST_TOKEN=token)
+        self.assertEqual(self.sh("holdfast run --pass-token -- holdfast run --offline -- printenv URL"), f"{URL}\n")
+        self.fails(4, "instead of the development session", "holdfast run -- true", HOLDFAST_TOKEN_FILE="names")
+        self.write(".holdfast.toml", OLDER)
+        self.fails(0, "not HOLDFAST_TOKEN_FILE", "holdfast run -q -- true", HOLDFAST_TOKEN_FILE="names")
+        self.fails(0, "saved login or session", "holdfast run -q --token-file token -- true")
+
+
+class OlderFiles(ProjectCase):
+    def test_export_names_what_it_omits_and_takes_several_folders(self):
+        self.write(".holdfast.toml", OLDER)
+        self.assertNotIn("p@ss", self.fails(0, f"omits {self.app}/shared/", "holdfast export -q").stdout)
+        both = self.sh("holdfast export --variables --format json --prefix $APP/shared --prefix $APP/api")
+        self.assertEqual(json.loads(both), {"DB_HOST": "own-db", "DB_PASSWORD": "p@ss/word"})
+
+    def test_run_keeps_their_meaning_and_warns_where_that_would_surprise(self):
+        self.put("api/DB_HOST", "staging-db", "staging")
+        self.write(".holdfast.toml", OLDER + 'env_files = ["dev.env"]\n')
+        self.write("dev.env", "DB_HOST=file\n")
+        self.write(".holdfast.local.env", "DB_HOST=personal\n")
+        done = self.attempt("holdfast run -q -e staging -- printenv DB_HOST HOLDFAST_ENV")
+        self.assertEqual(done.stdout, "file\n\n")
+        for words in ["DB_HOST (from dev.env)", "HOLDFAST_ENV=staging", ".holdfast.local.env is not used"]:
+            self.assertIn(words, done.stderr)
+
+    def test_an_override_by_a_full_path_alone_is_a_warning(self):
+        self.write(".holdfast.toml", 'environment = "development"\nprefixes = ["$APP/api/"]\n')
+        name = f"{self.app.upper()}_API_DB_HOST"
+        self.fails(0, f"{name} is replaced", f"{name}=mine holdfast run -q -e development -- true")
+        self.assertEqual(self.attempt("DB_HOST=mine holdfast run -q -e development -- true").stderr, "")
