@@ -36,7 +36,6 @@ mod new_node;
 pub(crate) mod offboard;
 pub(crate) mod operator;
 pub(crate) mod pdca;
-mod permissions;
 pub(crate) mod pipeline;
 pub(crate) mod pki;
 pub(crate) mod policy;
@@ -74,7 +73,7 @@ use proto_client::{Client, v1};
 use crate::{
     exit::{ErrorContext, Failure},
     output,
-    resolver::{resolve_existing, resolve_in, resolve_prefix, split_environment},
+    resolver::{permissions, resolve_existing, resolve_in, resolve_prefix, split_environment},
     secret_path::folder,
     settings::Session,
 };

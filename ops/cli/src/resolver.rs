@@ -8,6 +8,8 @@
 
 mod existence;
 mod mistakes;
+pub(crate) mod permissions;
+pub(crate) mod suppliers;
 
 use proto_client::{Client, v1};
 use tokio::sync::OnceCell;

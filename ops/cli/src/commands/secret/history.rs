@@ -1,7 +1,6 @@
 //! `holdfast secret history`: the versions of a secret, or who changed what in a folder. It shows no values.
 
 mod activity;
-mod variable;
 
 use clap::Args;
 use proto_client::{Client, v1};
@@ -15,7 +14,7 @@ use crate::{
     numbers::split_version,
     output::{table, time},
     project_view::ProjectView,
-    resolver::{as_argument, default_folder, resolve_existing, resolve_prefix, split_environment},
+    resolver::{as_argument, default_folder, resolve_existing, resolve_prefix, split_environment, suppliers},
     secret_path::folder,
     settings::Session,
 };
@@ -117,7 +116,7 @@ async fn locate(session: &Session, client: &Client, text: &str) -> Result<(Strin
     let name = split_environment(client, text).await?.map_or_else(|| text.to_owned(), |(_, name)| name);
     let there = session.clone().with_environment(&environment);
     let Some(view) = ProjectView::open(&there)? else { return Ok((environment, path)) };
-    let mut suppliers = variable::find(&there, client, &view, &name).await?.into_iter();
+    let mut suppliers = suppliers::find(&there, client, &view, &name).await?.into_iter();
     let Some(first) = suppliers.next() else { return Ok((environment, path)) };
     if first.path != path {
         session.out.note(&format!("this is the history of {}", first.path));
@@ -214,6 +213,6 @@ async fn missing_hint(session: &Session, client: &Client, text: &str, environmen
         return None;
     }
     let view = ProjectView::open_any(session).ok()??;
-    let supplier = variable::find(session, client, &view, text).await.ok()?.into_iter().next()?;
+    let supplier = suppliers::find(session, client, &view, text).await.ok()?.into_iter().next()?;
     Some(format!("{text} comes from {}: {}", supplier.path, command(&supplier.path)))
 }

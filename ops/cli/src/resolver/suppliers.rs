@@ -12,16 +12,16 @@ use crate::{
 
 /// A secret that supplies a variable, or once did.
 #[derive(PartialEq, Eq)]
-pub(super) struct Supplier {
-    pub(super) environment: String,
-    pub(super) path: String,
+pub(crate) struct Supplier {
+    pub(crate) environment: String,
+    pub(crate) path: String,
 }
 
 /// Returns the secrets of the variable `name`: the one that applies, those that it hides, and then deleted ones.
 ///
 /// # Errors
 /// If the variable exists, but only in a file.
-pub(super) async fn find(session: &Session, client: &Client, view: &ProjectView, name: &str) -> Result<Vec<Supplier>, Failure> {
+pub(crate) async fn find(session: &Session, client: &Client, view: &ProjectView, name: &str) -> Result<Vec<Supplier>, Failure> {
     let list = view.list(&mut Reader::online(session, client)).await?;
     let in_view = |path: &str| Supplier { environment: view.environment.clone(), path: path.to_owned() };
     let supplier = |source: &Source| match source {

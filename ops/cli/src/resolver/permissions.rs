@@ -13,7 +13,7 @@ const PATHS_PER_CALL: usize = 256;
 const BATCHES_IN_FLIGHT: usize = 8;
 
 /// Whether the caller has a capability on a path. An empty environment is the system scope. The check itself needs no permission.
-pub(super) async fn has_permission(client: &Client, environment: &str, path: &str, capability: &str) -> Result<bool, Failure> {
+pub(crate) async fn has_permission(client: &Client, environment: &str, path: &str, capability: &str) -> Result<bool, Failure> {
     let environment = environment.to_owned();
     let path = path.to_owned();
     let capability = capability.to_owned();
@@ -22,7 +22,7 @@ pub(super) async fn has_permission(client: &Client, environment: &str, path: &st
 }
 
 /// [`has_permission`] for each path and capability, in order.
-pub(super) async fn test_permissions(
+pub(crate) async fn test_permissions(
     client: &Client,
     environment: &str,
     checks: Vec<(&str, &str)>,
@@ -37,7 +37,7 @@ pub(super) async fn test_permissions(
 }
 
 /// Whether the caller may list anything below a folder, which is empty or ends in `/`.
-pub(super) async fn may_list_below(client: &Client, environment: &str, folder: &str) -> Result<bool, Failure> {
+pub(crate) async fn may_list_below(client: &Client, environment: &str, folder: &str) -> Result<bool, Failure> {
     match test_many(client, environment, "list", &[folder]).await {
         Err(error) if error.code == Code::Unimplemented => {
             Ok(listable_environments(client).await?.iter().any(|(other, is_listable)| *is_listable && other.name == environment))
@@ -47,7 +47,7 @@ pub(super) async fn may_list_below(client: &Client, environment: &str, folder: &
 }
 
 /// All environments, each with whether one of the caller's rules allows listing something in it.
-pub(super) async fn listable_environments(client: &Client) -> Result<Vec<(v1::Environment, bool)>, Failure> {
+pub(crate) async fn listable_environments(client: &Client) -> Result<Vec<(v1::Environment, bool)>, Failure> {
     let token = client.tokens().lookup_self(v1::LookupSelfRequest {}).await.context(|| "look up your token".to_owned())?;
     let mut policies = [token.policies, token.identity_policies].concat();
     let role_service = client.roles();
@@ -61,7 +61,7 @@ pub(super) async fn listable_environments(client: &Client) -> Result<Vec<(v1::En
         rules.extend(none_if_refused(policy)?.unwrap_or_default().rules);
     }
     rules.retain(|rule| !rule.deny && rule.capabilities.iter().any(|capability| capability == "list"));
-    let listable = super::location::environments(client).await?.into_iter().map(|environment| {
+    let listable = super::environments(client).await?.into_iter().map(|environment| {
         let has_rule = is_root || rules.iter().any(|rule| rule.environment == "*" || rule.environment == environment.name);
         let is_in_scope = token.environments.is_empty() || token.environments.contains(&environment.name);
         (environment, has_rule && is_in_scope)
