@@ -9,6 +9,7 @@ pub(crate) mod break_glass;
 mod bulk;
 pub(crate) mod cert_role;
 pub(crate) mod change;
+pub(crate) mod check;
 pub(crate) mod cluster;
 pub(crate) mod connection;
 pub(crate) mod creds;
@@ -73,7 +74,7 @@ use proto_client::{Client, v1};
 use crate::{
     exit::{ErrorContext, Failure},
     output,
-    resolver::{permissions, resolve_existing, resolve_in, resolve_prefix, split_environment},
+    resolver::{permissions, resolve_existing, resolve_in, resolve_prefix, resolve_readable, split_environment},
     secret_path::folder,
     settings::Session,
 };
@@ -129,6 +130,8 @@ commands! {
     Run(run::Run),
     /// Set the environment and the folders that a repository uses.
     Init(init::Init),
+    /// List what a project lacks in an environment, without reading a value.
+    Check(check::Check),
     /// Render a template with secrets in it to a file.
     Template(template::Template),
     /// Log in, render templates, and keep their files up to date.
@@ -298,6 +301,7 @@ pub(crate) fn dispatch(command: Command, session: &Session, tree: fn() -> clap::
         Command::Copy(command) => Box::pin(command.run(session)),
         Command::Run(command) => Box::pin(command.run(session)),
         Command::Init(command) => Box::pin(async move { command.run(session) }),
+        Command::Check(command) => Box::pin(command.run(session)),
         Command::Template(command) => Box::pin(command.run(session)),
         Command::Agent(command) => Box::pin(command.run(session)),
         Command::Session(command) => Box::pin(command.run(session)),

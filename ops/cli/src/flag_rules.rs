@@ -58,6 +58,7 @@ const DEPENDENCIES: &[Dependency] = &[
     ),
     needs("audit verify", &["controls"], &["report"], "without --report"),
     needs("audit verify", &["readers"], &["bundle"], "without --bundle"),
+    needs("check", &["overwrite"], &["write-example"], "without --write-example"),
     needs("cluster invite", &["port", "peer-port", "zone", "set", "id", "learner"], &["host"], "without --host"),
     needs("cluster standby invite", &["port", "peer-port", "zone", "set", "id", "learner"], &["host"], "without --host"),
     needs(

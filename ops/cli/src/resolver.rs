@@ -3,21 +3,35 @@
 //! `production:db/password` includes its environment. If the project file sets a default folder, a name without a slash is
 //! relative to that folder, and so is a path that starts with `./`. Any other path is a full path.
 //!
-//! Which secrets exist never changes the result. It only decides whether a likely mistake is rejected. Resolving an ordinary path
-//! makes no request.
+//! Which secrets exist never changes what a path means. It only decides whether a likely mistake is rejected. Resolving an ordinary
+//! path makes no request.
+//!
+//! With a project file of version 3, a name without a slash is a variable, which the project's view maps to a secret:
+//! [`resolve_readable`] finds it in any source, and [`resolve_existing`] and [`resolve_write`] only in the project's own folder.
 
+mod effects;
 mod existence;
+mod file_names;
+mod lookup;
 mod mistakes;
+mod names;
 pub(crate) mod permissions;
 pub(crate) mod suppliers;
 
 use proto_client::{Client, v1};
 use tokio::sync::OnceCell;
 
-pub(crate) use self::mistakes::{check_text, suggest_environment, value_as_path};
+pub(crate) use self::{
+    effects::{Write, Writes},
+    existence::has_fields,
+    file_names::match_file_names,
+    lookup::ambiguous,
+    mistakes::{check_text, suggest_environment, value_as_path},
+    names::{ProjectNames, has_variables},
+};
 use crate::{
     exit::{ErrorContext, Failure},
-    secret_path::{folder, may_be_environment, relative},
+    secret_path::{folder, is_path_character, may_be_environment, relative},
     settings::{PROJECT_FILE, Session},
 };
 
@@ -36,13 +50,35 @@ pub(crate) enum Purpose {
     Folder,
 }
 
-/// The environment and the full path.
+/// An argument, before any variable is looked up.
+pub(crate) struct Typed {
+    pub(crate) environment: String,
+    /// The full path. For a name, it is in the project's own folder.
+    pub(crate) path: String,
+    /// The name as typed, if it may be a variable of a project of version 3.
+    pub(crate) name: Option<String>,
+}
+
+/// Where a command writes.
+pub(crate) struct WriteTarget {
+    pub(crate) environment: String,
+    pub(crate) path: String,
+    /// The project's variables, if they were needed to find the path. [`Writes::check`] uses them again.
+    pub(crate) names: Option<ProjectNames>,
+}
+
+/// The environment and the full path. A name is not looked up as a variable.
 pub(crate) async fn resolve(
     session: &Session,
     client: &Client,
     text: &str,
     purpose: Purpose,
 ) -> Result<(String, String), Failure> {
+    parse(session, client, text, purpose).await.map(|typed| (typed.environment, typed.path))
+}
+
+/// Applies the environment and the project's folder, and rejects likely mistakes.
+pub(crate) async fn parse(session: &Session, client: &Client, text: &str, purpose: Purpose) -> Result<Typed, Failure> {
     check_text(text)?;
     let named = split(client, text).await?;
     let (environment, typed) = match named {
@@ -60,12 +96,44 @@ pub(crate) async fn resolve(
     if named.is_none() {
         mistakes::check_environment(session, client, text, &environment, &path, purpose).await?;
     }
-    Ok((environment, path))
+    let is_name = path != typed && typed != "." && !typed.contains('/') && typed.chars().all(is_path_character);
+    Ok(Typed { environment, path, name: (is_name && has_variables(session)).then(|| typed.to_owned()) })
 }
 
-/// Resolves the path of something that exists.
+/// Resolves the path of something that exists, for a command that may change it.
 pub(crate) async fn resolve_existing(session: &Session, client: &Client, text: &str) -> Result<(String, String), Failure> {
-    resolve(session, client, text, Purpose::Lookup).await
+    let typed = parse(session, client, text, Purpose::Lookup).await?;
+    let Some(names) = typed.project(session, client).await? else { return Ok((typed.environment, typed.path)) };
+    let path = lookup::for_change(session, client, &names, &typed).await?;
+    Ok((typed.environment, path))
+}
+
+/// Resolves the path of something that exists, for a command that changes nothing.
+pub(crate) async fn resolve_readable(session: &Session, client: &Client, text: &str) -> Result<(String, String), Failure> {
+    let typed = parse(session, client, text, Purpose::Lookup).await?;
+    let Some(names) = typed.project(session, client).await? else { return Ok((typed.environment, typed.path)) };
+    suppliers::for_read(session, client, &names, typed).await
+}
+
+/// Resolves the path that the command `verb` writes.
+pub(crate) async fn resolve_write(
+    session: &Session,
+    client: &Client,
+    text: &str,
+    purpose: Purpose,
+    verb: &str,
+) -> Result<WriteTarget, Failure> {
+    let typed = parse(session, client, text, purpose).await?;
+    let names = typed.project(session, client).await?;
+    let path = names.as_ref().map(|names| lookup::for_write(session, names, &typed, verb)).transpose()?;
+    Ok(WriteTarget { environment: typed.environment, path: path.unwrap_or(typed.path), names })
+}
+
+impl Typed {
+    /// The project's variables, if this is a name.
+    pub(crate) async fn project(&self, session: &Session, client: &Client) -> Result<Option<ProjectNames>, Failure> {
+        if self.name.is_some() { ProjectNames::for_lookup(session, client, &self.environment).await } else { Ok(None) }
+    }
 }
 
 /// Resolves the target of a copy or move of the path `source`. It is in `environment` unless it names another.
@@ -123,6 +191,13 @@ pub(crate) fn default_folder(session: &Session, flag: &str) -> Result<(String, S
         ));
     }
     Ok((environment, project_dir.unwrap_or_default()))
+}
+
+/// The folders that `run` reads besides the project's own, if an older project file makes other commands ignore them.
+pub(crate) fn other_folders(session: &Session) -> Option<String> {
+    let own = session.project_folder().ok()?.filter(|_| !has_variables(session))?;
+    let others: Vec<String> = session.project_prefixes().into_iter().filter(|prefix| !prefix.starts_with(&own)).collect();
+    (!others.is_empty()).then(|| others.join(", "))
 }
 
 /// Prints a note if a new secret is outside the project's folders, so that `holdfast run` would not read it.

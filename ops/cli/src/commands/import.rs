@@ -1,8 +1,9 @@
 //! `holdfast import`: imports secrets from a file or from a running Vault.
 
 mod all;
-mod names;
+mod file_name;
 mod preflight;
+mod variables;
 mod vault;
 mod writer;
 
@@ -19,10 +20,11 @@ use crate::{
         change::{Proposal, put_item},
         location::Location,
         resolve_prefix,
-        secret::batch_result,
+        secret::{batch_result, note_references},
     },
     exit::{Cause, ErrorContext, Exit, Failure},
     input,
+    resolver::{Write, Writes},
     settings::Session,
     transfer::{FileFormat, join_truncated, make_relative},
     value::Plain,
@@ -146,13 +148,25 @@ impl FileImport {
         let client = session.client().await?;
         let (environment, prefix) = resolve_prefix(session, &client, self.prefix.as_deref()).await?;
         let folder = Location { environment: environment.clone(), path: prefix.clone() };
-        names::match_existing(session, &client, &folder, &mut entries).await?;
+        if session.environment_flag().is_none() && self.prefix.as_ref().is_none_or(|prefix| !prefix.contains(':')) {
+            file_name::warn_of_other_environment(session, &client, &self.file, &environment).await;
+        }
+        let project = variables::load_project(session, &client, &folder).await?;
+        variables::rename_to_existing(session, &client, &folder, project.as_ref(), &mut entries).await?;
+        let supplied =
+            project.as_ref().map(|project| variables::remove_supplied(&self, session, project, &mut entries)).transpose()?;
         let entries: Vec<Entry> = entries.into_iter().map(|(name, plain)| (format!("{prefix}{name}"), plain)).collect();
+        Writes::new(&environment, entries.iter().map(|(path, plain)| Write::new(path, plain)))
+            .check(session, &client, project)
+            .await?;
+        if session.project_root().is_some() {
+            note_references(session, entries.iter().map(|(_, plain)| plain));
+        }
         if self.dry_run {
             let dry_run = DryRun::plan(&self, session, &client, &environment, &prefix, entries).await?;
             return dry_run.show(session, &environment);
         }
-        let mut outcomes = Vec::new();
+        let mut outcomes = Vec::from_iter(supplied.iter().flatten().map(|name| (folder.join(name), EntryOutcome::Skipped)));
         let mut changed = entries;
         if self.overwrite || (self.propose && self.skip_existing) {
             let existing = preflight::find_existing(session, &client, &environment, &prefix, &changed, self.overwrite).await?;
@@ -185,6 +199,8 @@ impl FileImport {
             true => self.transact(session, &client, &environment, changed).await?,
             false => writer::write(&self, session, &client, &environment, changed).await,
         });
+        let created = outcomes.iter().filter(|(_, outcome)| matches!(outcome, EntryOutcome::Written(1)));
+        Writes::new(&environment, created.map(|(path, _)| Write::at(path))).warn_if_unchecked(session, &client).await;
         self.report(session, &environment, outcomes)
     }
 

@@ -41,7 +41,13 @@ impl Location {
             let project = if purpose == Purpose::Folder { None } else { session.project_folder()? };
             return Ok(Location { path: project.unwrap_or_default(), ..whole });
         }
-        let (environment, path) = resolver::resolve(session, client, text, purpose).await?;
+        let (environment, path) = match purpose {
+            Purpose::Lookup => resolver::resolve_readable(session, client, text).await?,
+            Purpose::Prompt => {
+                resolver::resolve_write(session, client, text, purpose, "edit").await.map(|to| (to.environment, to.path))?
+            }
+            _ => resolver::resolve(session, client, text, purpose).await?,
+        };
         Ok(Location { environment, path })
     }
 

@@ -15,6 +15,7 @@ mod metadata;
 mod put;
 mod rollback;
 mod search;
+mod variable_list;
 
 pub(crate) use browse::List;
 pub(crate) use compare::Compare;
@@ -22,7 +23,7 @@ pub(crate) use copy::{Copy, copy_environment};
 pub(crate) use delete::Delete;
 pub(crate) use edit::Edit;
 pub(crate) use get::{Get, batch_result};
-pub(crate) use put::Put;
+pub(crate) use put::{Put, note_references};
 
 pub(crate) use crate::variables::variable_name;
 

@@ -5,7 +5,7 @@ use proto_client::{Answers, Client, ClientError, v1};
 use serde_json::json;
 
 use crate::{
-    commands::{folder, maintenance, resolve_existing},
+    commands::{folder, maintenance, resolve_readable},
     exit::{ErrorContext, Failure},
     output::{mask::sanitize, time},
     settings::Session,
@@ -33,12 +33,12 @@ impl Watch {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let (environment, path) = match self.prefix.as_ref().or(self.path.first()) {
-            Some(text) => resolve_existing(session, &client, text).await?,
+            Some(text) => resolve_readable(session, &client, text).await?,
             None => (session.environment()?, session.project_folder()?.unwrap_or_default()),
         };
         let mut paths = Vec::new();
         for text in &self.path {
-            let (path_env, secret) = resolve_existing(session, &client, text).await?;
+            let (path_env, secret) = resolve_readable(session, &client, text).await?;
             if path_env != environment {
                 let why = format!("the first secret is in {environment}");
                 return Err(Failure::usage(

@@ -55,6 +55,33 @@ impl VariableList {
         list
     }
 
+    /// The variables of one folder, outside a project. `paths` are sorted.
+    pub(crate) fn of_folder(folder: &str, paths: impl DoubleEndedIterator<Item = String>) -> VariableList {
+        let selection = Selection::default();
+        let mut list = VariableList { variables: BTreeMap::new(), problems: Vec::new(), naming: Variables::default() };
+        for path in paths.rev() {
+            let name = list.variable_name(path.strip_prefix(folder).unwrap_or(&path));
+            list.add(&selection, &name, Source::Secret { path, is_shared: false });
+        }
+        list.variables.values_mut().for_each(|variable| variable.hidden.reverse());
+        list
+    }
+
+    /// The variable that `name` means, with its own name: the one with exactly that name, or else the one that a secret of that
+    /// name would supply.
+    pub(crate) fn find(&self, name: &str) -> Option<(&String, &Variable)> {
+        self.variables.get_key_value(name).or_else(|| self.variables.get_key_value(&self.variable_name(name)))
+    }
+
+    /// The secrets of the project's own folder that have the same variable as a secret `name`. Several are a collision.
+    pub(crate) fn own_paths(&self, name: &str) -> Vec<&str> {
+        let sources = self.variables.get(&self.variable_name(name)).into_iter().flat_map(Variable::sources);
+        sources
+            .filter(|source| matches!(source, Source::Secret { is_shared: false, .. }))
+            .filter_map(Source::folder_path)
+            .collect()
+    }
+
     /// The variable that a secret gets, given its path below a folder: `db/api-key` is `DB_API_KEY`, unless `keep_case` is set.
     pub(crate) fn variable_name(&self, relative_path: &str) -> String {
         self.naming.name(relative_path)

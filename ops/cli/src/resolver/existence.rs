@@ -1,4 +1,4 @@
-//! Checks whether a path that looks like a mistake already exists, without reading any value.
+//! Checks whether a path already exists, and in which form, without reading any value.
 
 use proto_client::{Client, v1};
 use tonic::Code;
@@ -58,4 +58,11 @@ pub(super) async fn may_overwrite(client: &Client, environment: &str, path: &str
         Ok(None) => legacy_text::may_overwrite(client, environment, path).await,
         Err(_) => false,
     }
+}
+
+/// Whether the newest version of a secret has fields.
+pub(crate) async fn has_fields(client: &Client, environment: &str, path: &str) -> Result<bool, Failure> {
+    let request = v1::HistoryRequest { environment: environment.to_owned(), path: path.to_owned() };
+    let versions = client.secrets().history(request).await.context(|| format!("find {path} in {environment}"))?.versions;
+    Ok(versions.iter().max_by_key(|version| version.version).is_some_and(|version| version.structured))
 }

@@ -2,27 +2,60 @@
 
 use proto_client::{Client, v1};
 
+use super::{ProjectNames, Typed, has_fields, has_variables};
 use crate::{
-    delivery::Reader,
+    delivery::Folder,
     exit::{ErrorContext, Exit, Failure},
-    project_view::{ProjectView, Source, Variable, VariableList},
-    secret_path::{folder, relative},
+    numbers::split_version,
+    project_view::{Source, Variable},
     settings::Session,
 };
 
 /// A secret that supplies a variable, or once did.
 #[derive(PartialEq, Eq)]
-pub(crate) struct Supplier {
-    pub(crate) environment: String,
-    pub(crate) path: String,
+struct Supplier {
+    environment: String,
+    path: String,
+}
+
+/// Returns the environment and the path of the secret that a name means to a command that changes nothing.
+pub(super) async fn for_read(
+    session: &Session,
+    client: &Client,
+    names: &ProjectNames,
+    typed: Typed,
+) -> Result<(String, String), Failure> {
+    let text = typed.name.as_deref().unwrap_or_default();
+    let name = split_version(text).filter(|_| !names.has_secret(&typed.path)).map_or(text, |(name, _)| name);
+    let found = if names.has_folder(&typed.path) { Vec::new() } else { find(session, client, names, name).await? };
+    let mut suppliers = found.into_iter();
+    let Some(first) = suppliers.next() else { return Ok((typed.environment, typed.path)) };
+    let path = format!("{}{}", first.path, &text[name.len()..]);
+    if path != typed.path {
+        session.out.note(&format!("{name} is the secret {}", first.path));
+    }
+    for other in suppliers {
+        session.out.note(&format!("{} is another secret for {name}, which is hidden or deleted", other.path));
+    }
+    Ok((first.environment, path))
+}
+
+/// In an older project, a name means only its own folder. If `path` is missing there, returns the secret that `run` uses instead.
+pub(crate) async fn in_older_project(session: &Session, client: &Client, path: &str) -> Option<String> {
+    let own = session.project_folder().ok()??;
+    let name = path.strip_prefix(&own).filter(|name| !name.contains('/') && !has_variables(session))?;
+    let environment = session.environment().ok()?;
+    let names = ProjectNames::load(session, client, &environment).await.ok()??;
+    let source = names.variable(name)?.1.sources().find_map(Source::folder_path)?;
+    (source != path && names.folders.iter().all(|at| at.environment == environment)).then(|| source.to_owned())
 }
 
 /// Returns the secrets of the variable `name`: the one that applies, those that it hides, and then deleted ones.
 ///
 /// # Errors
 /// If the variable exists, but only in a file.
-pub(crate) async fn find(session: &Session, client: &Client, view: &ProjectView, name: &str) -> Result<Vec<Supplier>, Failure> {
-    let list = view.list(&mut Reader::online(session, client)).await?;
+async fn find(session: &Session, client: &Client, names: &ProjectNames, name: &str) -> Result<Vec<Supplier>, Failure> {
+    let view = &names.view;
     let in_view = |path: &str| Supplier { environment: view.environment.clone(), path: path.to_owned() };
     let supplier = |source: &Source| match source {
         Source::Secret { path, .. } => Some(in_view(path)),
@@ -32,9 +65,9 @@ pub(crate) async fn find(session: &Session, client: &Client, view: &ProjectView,
         }),
         Source::Composed { .. } => None,
     };
-    let variable = list.variables.get(name).or_else(|| list.variables.get(&list.variable_name(name)));
+    let variable = names.variable(name).map(|(_, variable)| variable);
     let mut found: Vec<Supplier> = variable.into_iter().flat_map(Variable::sources).filter_map(supplier).collect();
-    found.extend(deleted_paths(client, view, &list, name).await?.iter().map(String::as_str).map(in_view));
+    found.extend(deleted_paths(client, names, names.listed_folders(), name).await?.iter().map(String::as_str).map(in_view));
     found.dedup();
     match variable.map(|variable| &variable.source) {
         Some(source) if found.is_empty() => Err(no_secret(name, source)),
@@ -42,20 +75,29 @@ pub(crate) async fn find(session: &Session, client: &Client, view: &ProjectView,
             session.out.note(&format!("{name} is set in {source}, so no secret applies"));
             Ok(found)
         }
-        None if found.is_empty() => Ok(list.field_candidates(name).into_iter().map(in_view).collect()),
+        None if found.is_empty() => {
+            for path in names.list.field_candidates(&names.list.variable_name(name)) {
+                found.extend(has_fields(client, &view.environment, path).await?.then(|| in_view(path)));
+            }
+            Ok(found)
+        }
         _ => Ok(found),
     }
 }
 
-/// The deleted secrets that would supply `name`, from the highest folder to the lowest.
-async fn deleted_paths(client: &Client, view: &ProjectView, list: &VariableList, name: &str) -> Result<Vec<String>, Failure> {
+/// The deleted secrets of these folders that would supply `name`.
+pub(super) async fn deleted_paths(
+    client: &Client,
+    names: &ProjectNames,
+    folders: impl IntoIterator<Item = &Folder>,
+    name: &str,
+) -> Result<Vec<String>, Failure> {
+    let list = &names.list;
     let wanted = list.variable_name(name);
     let mut paths = Vec::new();
-    // Only an older project file can name a folder of another environment.
-    for text in view.file.folders().into_iter().rev().flatten().filter(|text| !text.contains(':')) {
-        let prefix = folder(relative(&text));
+    for Folder { environment, prefix } in folders {
         let request = v1::ListRequest {
-            environment: view.environment.clone(),
+            environment: environment.clone(),
             prefix: prefix.clone(),
             recursive: true,
             include_deleted: true,
@@ -63,7 +105,7 @@ async fn deleted_paths(client: &Client, view: &ProjectView, list: &VariableList,
         };
         let listed = client.secrets().list_all(request).await.context(|| format!("list the secrets of {prefix}"))?;
         let deleted = listed.entries.into_iter().filter_map(|entry| entry.secret).filter(|secret| secret.deleted);
-        let is_named = |path: &String| path.strip_prefix(&prefix).is_some_and(|below| list.variable_name(below) == wanted);
+        let is_named = |path: &String| path.strip_prefix(prefix).is_some_and(|below| list.variable_name(below) == wanted);
         paths.extend(deleted.map(|secret| secret.path).filter(is_named));
     }
     Ok(paths)
@@ -77,6 +119,5 @@ fn no_secret(name: &str, source: &Source) -> Failure {
         }
         _ => "if the file is committed, `git log` shows who changed it".to_owned(),
     };
-    Failure::new(Exit::NotFound, format!("cannot read the history of {name}"), format!("it is set in {source}, not by a secret"))
-        .hint(hint)
+    Failure::new(Exit::NotFound, format!("{name} has no versions"), format!("it is set in {source}, not by a secret")).hint(hint)
 }

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::location;
 use crate::{
     advice::environments,
-    commands::{folder, resolve_existing},
+    commands::{folder, resolve_readable},
     exit::{ErrorContext, Failure},
     output::{coverage, display_names, table, time},
     settings::Session,
@@ -36,7 +36,7 @@ pub(crate) struct Readers {
 impl Readers {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = resolve_existing(session, &client, &self.path).await?;
+        let (environment, path) = resolve_readable(session, &client, &self.path).await?;
         let request = v1::ReadersRequest { environment, path, from_ms: self.since.since.unwrap_or(0), exclude_promotions: true };
         let response = client.audit().readers(request.clone()).await.context(|| format!("list who has read {}", self.path))?;
         let reader = |reader: &v1::SecretReader| {

@@ -4,17 +4,20 @@ use std::{collections::HashMap, io::Write};
 
 use proto_client::{Client, v1};
 use serde_json::json;
+use tonic::Code;
 
-use super::{Entry, FileImport, exit_result, names, warn_of_empty};
+use super::{Entry, FileImport, exit_result, warn_of_empty};
 use crate::{
-    commands::{bulk, permissions::test_permissions},
-    exit::{Exit, Failure},
+    commands::{bulk, list_below, permissions::test_permissions},
+    exit::{ErrorContext, Exit, Failure},
     output::table,
     settings::Session,
     value::Plain,
 };
 
 const VALUE_BYTES_MAX: usize = 1 << 20;
+/// The server's limit for `FindNames`.
+const NAMES_MAX: usize = 1024;
 
 /// The existing value at a path, compared with the imported one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,7 +47,7 @@ pub(super) async fn find_existing(
     compare: bool,
 ) -> Result<Vec<Existing>, Failure> {
     let wanted = entries.iter().filter_map(|(path, _)| path.strip_prefix(folder)).map(str::to_owned).collect();
-    let listed = names::find(client, environment, folder, wanted, v1::ListRequest::default()).await?;
+    let listed = find_names(client, environment, folder, wanted, v1::ListRequest::default()).await?;
     let versions: HashMap<_, _> = listed
         .into_iter()
         .filter_map(|entry| entry.secret)
@@ -65,6 +68,27 @@ pub(super) async fn find_existing(
         (Some(version), _) => Existing::Present(*version),
     };
     Ok(entries.iter().map(classify).collect())
+}
+
+/// Returns the secrets in a folder that have these names or variable names, and possibly others. With too many names, or with
+/// nodes up to 0.4.0, it lists the whole folder with `options`.
+pub(super) async fn find_names(
+    client: &Client,
+    environment: &str,
+    folder: &str,
+    names: Vec<String>,
+    options: v1::ListRequest,
+) -> Result<Vec<v1::ListEntry>, Failure> {
+    if names.len() <= NAMES_MAX {
+        let request =
+            v1::FindNamesRequest { environment: environment.to_owned(), prefix: folder.to_owned(), names, ..Default::default() };
+        match client.secrets().find_names(request).await {
+            Err(error) if matches!(error.code, Code::Unimplemented | Code::InvalidArgument) => {}
+            Ok(page) if !page.next_cursor.is_empty() => {}
+            page => return Ok(page.context(|| format!("list the secrets of {environment}"))?.entries),
+        }
+    }
+    list_below(client, environment, folder, options, Some).await
 }
 
 /// The predicted action for each entry.

@@ -6,7 +6,7 @@ use proto_client::v1;
 use super::{
     Expect,
     metadata::MetadataFlags,
-    put::{purpose_of_write, read_value},
+    put::{note_references, purpose_of_write, read_value},
     report_write,
 };
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
     },
     exit::{Cause, ErrorContext, Exit, Failure},
     output::time,
-    resolver::{self, Purpose},
+    resolver::{self, Purpose, Write, WriteTarget, Writes},
     settings::Session,
     value::Plain,
 };
@@ -45,7 +45,9 @@ pub(crate) struct Create {
 impl Create {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = resolver::resolve(session, &client, &self.path, purpose_of_write(self.value.is_some())).await?;
+        let purpose = purpose_of_write(self.value.is_some());
+        let WriteTarget { environment, path, names } =
+            resolver::resolve_write(session, &client, &self.path, purpose, "put").await?;
         let plain = match self.value {
             Some(text) if text.is_empty() => {
                 let next = "check the variable that it comes from; `holdfast put PATH -` stores an empty value";
@@ -59,6 +61,9 @@ impl Create {
             }
             source => read_value(session, &path, source.as_slice(), false)?,
         };
+        let writes = Writes::new(&environment, [Write::new(&path, &plain)]);
+        writes.check(session, &client, names).await?;
+        note_references(session, [&plain]);
         let expect = Expect { if_absent: true, if_version: None }.to_proto();
         if self.proposal.propose {
             let item = put_item(&path, expect, &plain, self.metadata.to_proto());
@@ -75,6 +80,7 @@ impl Create {
             failure
                 .hint_for(&Cause::SecretVersion, format!("`holdfast put {}` adds a version to a secret that exists", self.path))
         })?;
+        writes.warn_if_unchecked(session, &client).await;
         resolver::note_if_outside_project(session, &path);
         report_write(session, &path, &environment, &response)
     }

@@ -6,11 +6,13 @@ use clap::Args;
 use proto_client::{Client, v1};
 use serde_json::json;
 
-use super::summary_to_json;
+use super::{summary_to_json, variable_list};
 use crate::{
-    commands::{PAGE_ENTRIES_MAX, folder, resolve_existing},
+    commands::{PAGE_ENTRIES_MAX, folder},
     exit::{ErrorContext, Failure},
     output::{table, time},
+    project_view::ProjectView,
+    resolver::{self, Purpose},
     settings::Session,
 };
 
@@ -20,9 +22,12 @@ use crate::{
   holdfast ls
   holdfast ls db -r
   holdfast ls production:db
-  holdfast ls -r --deleted -o json")]
+  holdfast ls -r --deleted -o json
+
+With a project file of version 3, `holdfast ls` shows each variable, where it comes from, and what it hides. `holdfast ls .` shows the secrets
+of the project's own folder.")]
 pub(crate) struct List {
-    /// A folder such as db, or one secret (default: the project or environment).
+    /// A folder such as db, one secret or one variable (default: the project or environment).
     prefix: Option<String>,
     /// List all levels, instead of one level with its folders.
     #[arg(short, long, short_alias = 'R')]
@@ -38,9 +43,28 @@ pub(crate) struct List {
 impl List {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = match &self.prefix {
-            Some(text) => resolve_existing(session, &client, text).await?,
-            None => (session.environment()?, session.project_folder()?.unwrap_or_default()),
+        let (environment, path) = if let Some(text) = &self.prefix {
+            let typed = resolver::parse(session, &client, text, Purpose::Lookup).await?;
+            if let Some(names) =
+                typed.project(session, &client).await?.filter(|names| !self.deleted && !names.has_folder(&typed.path))
+                && let Some(variable) = typed.name.as_ref().and_then(|name| names.variable(name))
+            {
+                return variable_list::show(session, &typed.environment, &[variable]);
+            }
+            (typed.environment, typed.path)
+        } else {
+            // A deleted secret is no variable.
+            if !self.deleted
+                && let Some(view) = ProjectView::open(session)?
+            {
+                return variable_list::show_all(session, &client, &view, self.limit).await;
+            }
+            if let Some(others) = resolver::other_folders(session) {
+                session
+                    .out
+                    .note(&format!("`run` also reads {others}; after `holdfast init --upgrade`, ls shows all its variables"));
+            }
+            (session.environment()?, session.project_folder()?.unwrap_or_default())
         };
         let path = if path == "/" { String::new() } else { path };
         let mut request = v1::ListRequest {

@@ -17,7 +17,7 @@ use crate::{
     },
     exit::{ErrorContext, Exit, Failure},
     output::{self, mask::sanitize, table},
-    resolver::as_argument,
+    resolver::{Write, Writes, as_argument},
     settings::Session,
 };
 
@@ -133,6 +133,7 @@ pub(super) async fn delete(
         }
     }
     let paths: Vec<_> = targets.iter().map(|target| target.path.as_str()).collect();
+    Writes::new(&environment, paths.iter().copied().map(Write::at)).report_deletion(session, client).await;
     let document = json!({ "environment": environment, "deleted": paths, "index": index });
     let undo_hint = if paths.len() <= LISTED_PATHS_MAX {
         let arguments = Vec::from_iter(paths.iter().map(|path| as_argument(session, path))).join(" ");
@@ -186,6 +187,8 @@ pub(super) async fn undelete(
     // Collect the futures first: otherwise the closure over borrowed targets would have to be valid for every lifetime.
     let calls: Vec<_> = calls.collect();
     let results: Vec<_> = stream::iter(calls).buffered(CALLS_IN_FLIGHT).collect().await;
+    let restored = targets.iter().zip(&results).filter(|(_, result)| result.is_ok()).map(|(target, _)| Write::at(&target.path));
+    Writes::new(&environment, restored).warn(session, client).await;
     let failed: Vec<_> = results.into_iter().filter_map(Result::err).collect();
     let done = targets.len() - failed.len();
     let document = json!({ "environment": environment, "undeleted": done });

@@ -1,6 +1,7 @@
 //! `holdfast diff`: compares two environments, folders, secrets or versions, or a file with a folder. It changes nothing.
 
 mod operands;
+mod project;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -12,12 +13,16 @@ use futures::future::{join, try_join4};
 use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
-use self::operands::{Operand, counterpart, read_file};
+use self::{
+    operands::{Operand, counterpart, read_file},
+    project::Side,
+};
 use super::diff::{Change, changes, read_version, write_changes};
 use crate::{
-    commands::{bulk, location::Location, permissions::test_permissions, resolve_existing, resolve_prefix},
+    commands::{bulk, location::Location, permissions::test_permissions, resolve_prefix, resolve_readable},
     exit::{Exit, Failure},
     output::{mask::sanitize, table},
+    resolver::other_folders,
     settings::Session,
     transfer::FileFormat,
     value::Plain,
@@ -31,7 +36,8 @@ use crate::{
   holdfast diff .env
   holdfast diff api/key@1 api/key@2 --reveal
 
-It covers the secrets that you may list. Each value that it compares is recorded as a read.")]
+It covers the secrets that you may list. Each value that it compares is recorded as a read.
+With a project file of version 3, an environment without a path means the project's variables there.")]
 pub(crate) struct Compare {
     /// An environment, folder, secret, version or file.
     from: String,
@@ -61,6 +67,8 @@ enum Verdict {
 struct Comparison {
     from: String,
     to: String,
+    /// The title of the column of names.
+    title: &'static str,
     verdicts: BTreeMap<String, Verdict>,
 }
 
@@ -69,7 +77,7 @@ type Listing = BTreeMap<String, v1::SecretSummary>;
 impl Compare {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let Comparison { from, to, verdicts } = self.compare(session, &client).await?;
+        let Comparison { from, to, title, verdicts } = self.compare(session, &client).await?;
         let (same, rows): (Vec<_>, Vec<_>) = verdicts.into_iter().partition(|(_, verdict)| matches!(verdict, Verdict::Same));
         let document = json!({
             "from": from,
@@ -78,7 +86,7 @@ impl Compare {
             "same": same.len(),
             "differences": Vec::from_iter(rows.iter().map(|(name, verdict)| verdict.to_json(name, self.reveal))),
         });
-        session.out.show(&document, |out| self.write(out, from.as_str(), to.as_str(), &rows, same.len()))?;
+        session.out.show(&document, |out| self.write(out, title, from.as_str(), to.as_str(), &rows, same.len()))?;
         if self.exit_code && !rows.is_empty() { Err(Failure::silent(Exit::Conflict)) } else { Ok(()) }
     }
 
@@ -131,7 +139,15 @@ impl Compare {
         match (first == from.environment, second == to.environment) {
             (true, false) => from = counterpart(client, from, &to).await?,
             (false, true) => to = counterpart(client, to, &from).await?,
-            _ => {}
+            (true, true) => {
+                if let Some(left) = Side::open(session, client, first).await?
+                    && let Some(right) = Side::open(session, client, second).await?
+                {
+                    return self.compare_projects(session, client, left, right).await;
+                }
+                warn_of_other_folders(session, &from);
+            }
+            (false, false) => {}
         }
         if to.is_folder() || from.resolves_to_folder(client).await? || to.resolves_to_folder(client).await? {
             from = from.to_folder();
@@ -168,7 +184,7 @@ impl Compare {
         if let Some(single) = verdicts.remove("") {
             verdicts.insert(from.path.clone(), single);
         }
-        Ok(Comparison { from: from.to_string(), to: to.to_string(), verdicts })
+        Ok(Comparison { from: from.to_string(), to: to.to_string(), title: "SECRET", verdicts })
     }
 
     /// Compares a file with a folder, by default the one that `import` would write to.
@@ -184,6 +200,12 @@ impl Compare {
             Some(text) => Location::parse(session, client, text).await?.to_folder(),
             None => resolve_prefix(session, client, None).await.map(|(environment, path)| Location { environment, path })?,
         };
+        if folder.is_none_or(|text| text == location.environment) {
+            if let Some(side) = Side::open(session, client, &location.environment).await? {
+                return self.compare_file_with_project(session, client, file, form, side).await;
+            }
+            warn_of_other_folders(session, &location);
+        }
         let stored = location.list(client, false).await?;
         if stored.is_empty() {
             session.out.warn(&format!("{location} has no secrets that you may list"));
@@ -204,16 +226,20 @@ impl Compare {
             }
         }
         let (from, to) = ordered(is_first, file.to_owned(), location.to_string());
-        Ok(Comparison { from, to, verdicts })
+        Ok(Comparison { from, to, title: "SECRET", verdicts })
     }
 
-    fn write(&self, out: &mut dyn Write, from: &str, to: &str, rows: &[(String, Verdict)], same: usize) -> io::Result<()> {
+    fn write(
+        &self,
+        out: &mut dyn Write,
+        title: &str,
+        from: &str,
+        to: &str,
+        rows: &[(String, Verdict)],
+        same: usize,
+    ) -> io::Result<()> {
         if !rows.is_empty() {
-            table::rows(
-                out,
-                &["SECRET", "DIFFERENCE"],
-                rows.iter().map(|(name, verdict)| [name.clone(), verdict.text(from, to)]),
-            )?;
+            table::rows(out, &[title, "DIFFERENCE"], rows.iter().map(|(name, verdict)| [name.clone(), verdict.text(from, to)]))?;
         }
         for (name, verdict) in rows.iter().filter(|_| self.reveal) {
             if let Verdict::Differs(changes) = verdict {
@@ -227,6 +253,16 @@ impl Compare {
     }
 }
 
+/// Warns that the comparison of an older project's own folder leaves out others that its program gets.
+fn warn_of_other_folders(session: &Session, compared: &Location) {
+    if let Some(others) = other_folders(session) {
+        session.out.warn(&format!(
+            "only {} is compared, but `run` also reads {others}; after `holdfast init --upgrade`, diff compares all variables",
+            compared.path
+        ));
+    }
+}
+
 fn ordered<T>(is_first: bool, this: T, other: T) -> (T, T) {
     if is_first { (this, other) } else { (other, this) }
 }
@@ -236,14 +272,14 @@ async fn compare_versions(
     client: &Client,
     [(from, old), (to, new)]: [(&str, u64); 2],
 ) -> Result<Comparison, Failure> {
-    let from = resolve_existing(session, client, from).await?;
-    let to = resolve_existing(session, client, to).await?;
+    let from = resolve_readable(session, client, from).await?;
+    let to = resolve_readable(session, client, to).await?;
     let (before, after) = join(read_version(client, &from.0, &from.1, old), read_version(client, &to.0, &to.1, new)).await;
     let (old, before) = before?;
     let (new, after) = after?;
     let name = |(environment, path): &(String, String), version: u64| format!("{environment}:{path}@v{version}");
     let verdicts = BTreeMap::from([(from.1.clone(), Verdict::from_values((Ok(before), Ok(after))))]);
-    Ok(Comparison { from: name(&from, old), to: name(&to, new), verdicts })
+    Ok(Comparison { from: name(&from, old), to: name(&to, new), title: "SECRET", verdicts })
 }
 
 /// Returns verdicts for the names that the other listing lacks. A name is reported as missing only if the caller may list it

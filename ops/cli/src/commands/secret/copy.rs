@@ -25,6 +25,7 @@ use crate::{
         edits::{EditLog, Mode},
         table,
     },
+    resolver::{Write, Writes},
     settings::{LONG_TIMEOUT, PROJECT_FILE, Session, is_ci},
 };
 
@@ -146,6 +147,9 @@ impl Transfer {
         check_approved(&session, &to.environment, &response)?;
         if request.is_move && from.is_folder() {
             warn_stale_prefixes(&session, &from, &to);
+        }
+        if !self.dry_run {
+            Writes::new(&to.environment, response.items.iter().map(|item| Write::at(&item.to))).warn(&session, &client).await;
         }
         match &response.written {
             Some(written) => report_write(&session, &to.path, &to.environment, written),

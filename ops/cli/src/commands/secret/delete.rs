@@ -17,6 +17,7 @@ use crate::{
     },
     exit::{Cause, ErrorContext, Failure},
     numbers,
+    resolver::{Write, Writes},
     settings::Session,
 };
 
@@ -150,7 +151,9 @@ impl Delete {
         let response = client.secrets().delete(self.versions.request(&environment, &path)).await;
         let deleted = self.versions.report(session, "delete", "deleted", &path, response);
         let next = "run `holdfast ls` to see what exists; to delete a folder, add -r";
-        deleted.map_err(|failure| failure.hint_for(&Cause::Missing(ObjectKind::Secret), next))
+        deleted.map_err(|failure| failure.hint_for(&Cause::Missing(ObjectKind::Secret), next))?;
+        Writes::new(&environment, [Write::at(&path)]).report_deletion(session, &client).await;
+        Ok(())
     }
 }
 
@@ -180,7 +183,9 @@ impl Undelete {
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
         let response = client.secrets().undelete(self.versions.request(&environment, &path)).await;
-        self.versions.report(session, "undelete", "undeleted", &path, response)
+        self.versions.report(session, "undelete", "undeleted", &path, response)?;
+        Writes::new(&environment, [Write::at(&path)]).warn(session, &client).await;
+        Ok(())
     }
 }
 

@@ -10,7 +10,7 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use crate::{
-    commands::resolve_existing,
+    commands::resolve_readable,
     exit::{ErrorContext, Exit, Failure},
     numbers,
     output::mask::sanitize,
@@ -40,7 +40,7 @@ pub(crate) struct Diff {
 impl Diff {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
-        let (environment, path) = resolve_existing(session, &client, &self.path).await?;
+        let (environment, path) = resolve_readable(session, &client, &self.path).await?;
         let (to, after) = read_version(&client, &environment, &path, self.to.unwrap_or(0)).await?;
         let no_previous = || {
             let why = format!("{} has only one version", self.path);

@@ -23,8 +23,10 @@ use crate::{
     exit::{Cause, ErrorContext, Exit, Failure},
     input::terminal,
     output::{self, mask::sanitize_lines},
+    resolver::{Write, Writes},
     settings::Session,
     transfer::join_truncated,
+    value::Plain,
 };
 
 /// Without a terminal the editor may be a script, which would repeat its mistake for ever.
@@ -42,7 +44,7 @@ It starts $VISUAL, $EDITOR or vi. A folder opens as YAML: change, add or remove 
 Your changes are saved together, unless someone else has changed the same secrets.
 After an error you can edit again. An empty file cancels.")]
 pub(crate) struct Edit {
-    /// A secret, a folder or an environment (default: the project or environment).
+    /// A secret, a variable of the project, a folder or an environment (default: the project's own folder, or the environment).
     path: Option<String>,
     #[command(flatten)]
     proposal: Proposal,
@@ -163,22 +165,31 @@ async fn save(
     let changes = draft.changes()?;
     changes.notes.iter().for_each(|note| session.out.note(note));
     check_not_deleted(client, location, changes.values.keys().filter(|name| versions.contains_key(*name)).collect()).await?;
-    for (name, value) in changes.values {
-        let version = versions.get(&name).copied();
-        let action = match (&value, version) {
+    let paths: Vec<String> = changes.values.keys().map(|name| location.join(name)).collect();
+    let mut writes = Writes::new(&location.environment, []);
+    for (path, value) in paths.iter().zip(changes.values.values()) {
+        match value {
+            Some(value) => writes.written.push(Write::new(path, value)),
+            None => writes.removed.extend([path.as_str()]),
+        }
+    }
+    writes.check(session, client, None).await?;
+    for (name, value) in &changes.values {
+        let version = versions.get(name).copied();
+        let action = match (value, version) {
             (None, None) => continue,
             (None, Some(_)) => "deleted",
             (Some(_), None) => "created",
             (Some(_), Some(_)) => "changed",
         };
-        let put = |value| Change::Put(v1::TransactPut { value: Some(v1::Value::from(&value)), metadata: None });
+        let put = |value: &Plain| Change::Put(v1::TransactPut { value: Some(v1::Value::from(value)), metadata: None });
         let expect = Some(v1::Expectation { kind: Some(version.map_or(Kind::Absent(true), Kind::Version)) });
         items.push(v1::TransactItem {
-            path: location.join(&name),
+            path: location.join(name),
             expect,
-            change: Some(value.map_or(Change::Delete(true), put)),
+            change: Some(value.as_ref().map_or(Change::Delete(true), put)),
         });
-        actions.push((location.join(&name), action));
+        actions.push((location.join(name), action));
     }
     if items.is_empty() {
         return Ok(SaveOutcome::Written(Vec::new()));
@@ -190,6 +201,10 @@ async fn save(
     let request = v1::TransactRequest { environment: location.environment.clone(), items };
     let response = client.secrets().transact(request).await.context(|| format!("save {location}"))?;
     response.warnings.iter().for_each(|warning| session.out.warn(warning));
+    let paths_with =
+        |wanted: &'static str| actions.iter().filter(move |(_, action)| *action == wanted).map(|(path, _)| Write::at(path));
+    Writes::new(&location.environment, paths_with("created")).warn_if_unchecked(session, client).await;
+    Writes::new(&location.environment, paths_with("deleted")).report_deletion(session, client).await;
     Ok(SaveOutcome::Written(
         actions.into_iter().zip(response.versions).map(|((path, action), version)| (path, action, version)).collect(),
     ))

@@ -1,5 +1,7 @@
 //! `holdfast secret get`.
 
+mod variable;
+
 use std::io::{self, Write};
 
 use clap::Args;
@@ -7,10 +9,10 @@ use proto_client::{Client, v1};
 use serde_json::json;
 use zeroize::Zeroizing;
 
+use self::variable::Target;
 use super::{variable_name, version_to_json};
 use crate::{
     advice::environments,
-    commands::resolve_existing,
     documents::{
         env_lines,
         node::{Kind, Node},
@@ -40,7 +42,7 @@ Examples:
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Get {
-    /// Paths of the secrets; several are read in one request.
+    /// Paths of the secrets, or names of the project's variables; several are read in one request.
     #[arg(required_unless_present = "path", value_name = "PATH")]
     paths: Vec<String>,
     /// The path, as an option.
@@ -68,6 +70,10 @@ struct FetchedSecret {
     version: v1::Version,
     index: u64,
     source: Option<v1::StoreSource>,
+    /// The project's variable that was asked for.
+    variable: Option<String>,
+    /// Where that variable comes from, if it is not one whole secret and so has no path or version.
+    origin: Option<String>,
 }
 
 impl FetchedSecret {
@@ -79,6 +85,8 @@ impl FetchedSecret {
             version: response.version.unwrap_or_default(),
             index: response.index,
             source: response.source,
+            variable: None,
+            origin: None,
         }
     }
 
@@ -89,11 +97,22 @@ impl FetchedSecret {
             "version": version_to_json(&self.version),
             "index": self.index,
         });
+        if let Some(origin) = &self.origin {
+            body = json!({ "environment": self.environment, "origin": origin });
+        }
+        if let Some(variable) = &self.variable {
+            body["variable"] = json!(variable);
+        }
         if let Some(source) = &self.source {
             body["source"] =
                 json!({ "store": source.store, "confirmed_at": time::utc(source.confirmed_at_ms), "stale": source.stale });
         }
         Node::from(&body).with("value", self.plain.to_node())
+    }
+
+    /// The last segment of its path.
+    fn name(&self) -> &str {
+        self.path.rsplit('/').next().unwrap_or(&self.path)
     }
 
     fn warn_if_stale(&self, session: &Session) {
@@ -108,16 +127,15 @@ impl Get {
     pub(crate) async fn run(mut self, session: &Session) -> Result<(), Failure> {
         self.paths.extend(self.path.take());
         let client = session.client().await?;
-        match self.paths.as_slice() {
-            [path] => {
-                let (environment, path) = resolve_existing(session, &client, path).await?;
-                self.show_one(session, &client, &environment, &path).await
-            }
-            _ => self.show_many(session, &client).await,
+        if self.paths.len() > 1 {
+            return self.show_many(session, &client).await;
         }
+        let (environment, mut targets) = variable::resolve(&self, session, &client).await?;
+        self.show_one(session, &client, &environment, targets.pop().expect("clap requires a path")).await
     }
 
-    async fn show_one(&self, session: &Session, client: &Client, environment: &str, path: &str) -> Result<(), Failure> {
+    async fn show_one(&self, session: &Session, client: &Client, environment: &str, target: Target) -> Result<(), Failure> {
+        let path = target.path.as_str();
         if let Some(ttl_ms) = self.wrap_ttl {
             let environment = environment.to_owned();
             let path = path.to_owned();
@@ -130,7 +148,10 @@ impl Get {
             let next = format!("`holdfast ls {path}` shows what is in it, `holdfast export --prefix {path}` gives all values");
             return Err(Failure::usage(format!("{path} is a folder"), "a folder cannot be read as one secret", next));
         }
-        let found = self.fetch(client, environment, path).await?;
+        let found = match target.resolved {
+            Some(resolved) => resolved?,
+            None => FetchedSecret { variable: target.variable, ..self.fetch(client, environment, path).await? },
+        };
         found.warn_if_stale(session);
         if let Some(field) = &self.field {
             return print_field(session, &found, field);
@@ -173,8 +194,9 @@ impl Get {
             let next = "use -o env or -o json, or name one path";
             return Err(Failure::usage("cannot print several secrets as bytes", why, next));
         }
-        let (environment, paths) = resolve_paths(session, client, &self.paths).await?;
-        let results = read_many(client, &environment, &paths, self.version.unwrap_or(0)).await?;
+        let (environment, targets) = variable::resolve(self, session, client).await?;
+        let paths: Vec<String> = targets.iter().map(|target| target.path.clone()).collect();
+        let results = read_many(client, &environment, targets, self.version.unwrap_or(0)).await?;
         // Errors of batch items carry no cause, so check for a missing environment here. Machine-readable output keeps each
         // item's error.
         if matches!(format, Format::Table | Format::Raw)
@@ -196,36 +218,24 @@ impl Get {
     }
 }
 
-/// Resolves paths, which must all be in one environment so that they can be read as a batch.
-async fn resolve_paths(session: &Session, client: &Client, arguments: &[String]) -> Result<(String, Vec<String>), Failure> {
-    let mut environment = None;
-    let mut paths = Vec::with_capacity(arguments.len());
-    for text in arguments {
-        let (path_env, path) = resolve_existing(session, client, text).await?;
-        if environment.get_or_insert_with(|| path_env.clone()) != &path_env {
-            return Err(Failure::usage(
-                "cannot read them together",
-                "they are in several environments",
-                "read one environment at a time",
-            ));
-        }
-        paths.push(path);
-    }
-    Ok((environment.unwrap_or_default(), paths))
-}
-
 /// Reads all paths in batches. Each path succeeds or fails independently.
 async fn read_many(
     client: &Client,
     environment: &str,
-    paths: &[String],
+    targets: Vec<Target>,
     version: u64,
 ) -> Result<Vec<Result<FetchedSecret, Failure>>, Failure> {
-    let items: Vec<_> = paths.iter().map(|path| v1::GetManyItem { path: path.clone(), version }).collect();
+    let unread = targets.iter().filter(|target| target.resolved.is_none());
+    let items: Vec<_> = unread.map(|target| v1::GetManyItem { path: target.path.clone(), version }).collect();
     let response = client.secrets().read_all(environment, &items, |_| ()).await.context(|| "read the secrets".to_owned())?;
-    let results = paths.iter().zip(response.results).map(|(path, result)| match result {
-        Ok(found) => Ok(FetchedSecret::new(environment, path, found)),
-        Err(refusal) => Err(exit::item_failure(&format!("read {path}"), &refusal)),
+    let mut read = response.results.into_iter();
+    let results = targets.into_iter().filter_map(|Target { path, variable, resolved }| {
+        resolved.or_else(|| {
+            Some(match read.next()? {
+                Ok(found) => Ok(FetchedSecret { variable, ..FetchedSecret::new(environment, &path, found) }),
+                Err(refusal) => Err(exit::item_failure(&format!("read {path}"), &refusal)),
+            })
+        })
     });
     Ok(results.collect())
 }
@@ -256,7 +266,8 @@ fn write_table(out: &mut dyn Write, results: &[Outcome<'_>], reveal: bool) -> io
     let row = |(path, result): &Outcome<'_>| match result {
         Ok(found) => {
             let value = if reveal { found.plain.display_text() } else { MASK.to_owned() };
-            [(*path).clone(), format!("v{}", found.version.version), value]
+            let version = if found.origin.is_some() { String::new() } else { format!("v{}", found.version.version) };
+            [(*path).clone(), version, value]
         }
         Err(failure) => [(*path).clone(), String::new(), failure.why().to_owned()],
     };
@@ -277,6 +288,9 @@ fn write_details(out: &mut dyn Write, found: &FetchedSecret, reveal: bool) -> io
         ("created", format!("{} by {}", time::local(version.created_at_ms), version.created_by)),
         ("expires", time::local(version.expires_at_ms)),
     ];
+    if let Some(origin) = &found.origin {
+        facts = vec![("variable", found.path.clone()), ("environment", found.environment.clone()), ("source", origin.clone())];
+    }
     let source =
         |source: &v1::StoreSource| format!("store {}, confirmed {}", source.store, time::relative(source.confirmed_at_ms));
     facts.extend(found.source.as_ref().map(|store| ("pulled from", source(store))));
@@ -321,7 +335,7 @@ fn print_env(session: &Session, found: &FetchedSecret) -> Result<(), Failure> {
         }
         Plain::Bytes(bytes) => {
             let text = std::str::from_utf8(bytes).map_err(|_| env_failure(&found.path, "the value is not text"))?;
-            vec![(variable_name(found.path.rsplit('/').next().unwrap_or(&found.path)), text.to_owned())]
+            vec![(found.variable.clone().unwrap_or_else(|| variable_name(found.name())), text.to_owned())]
         }
     };
     print_assignments(session, &found.path, &texts)
@@ -340,7 +354,10 @@ fn env_failure(path: &str, why: &str) -> Failure {
 fn print_many_env(session: &Session, results: &[Outcome<'_>]) -> Result<(), Failure> {
     let mut variables = Variables::default();
     for found in results.iter().filter_map(|(_, result)| result.as_ref().ok()) {
-        variables.add(&found.path, found.path.rsplit('/').next().unwrap_or(&found.path), &found.plain)?;
+        match &found.variable {
+            Some(name) => variables.set(name, Some(found.plain.raw())),
+            None => variables.add(&found.path, found.name(), &found.plain)?,
+        }
     }
     print_assignments(session, "them", &safe_variables(session, variables)?)
 }
@@ -376,6 +393,8 @@ mod tests {
             version: v1::Version::default(),
             index: 1,
             source: None,
+            variable: None,
+            origin: None,
         }
     }
 

@@ -13,8 +13,7 @@ use crate::{
     exit::{ErrorContext, Exit, Failure},
     numbers::split_version,
     output::{table, time},
-    project_view::ProjectView,
-    resolver::{as_argument, default_folder, resolve_existing, resolve_prefix, split_environment, suppliers},
+    resolver::{as_argument, default_folder, resolve_prefix, resolve_readable, suppliers},
     secret_path::folder,
     settings::Session,
 };
@@ -47,7 +46,7 @@ impl History {
             let requests = project_requests(session, &client).await?;
             return self.show_changes(session, &client, requests).await;
         };
-        let (environment, path) = locate(session, &client, text).await?;
+        let (environment, path) = resolve_readable(session, &client, text).await?;
         if path.ends_with('/') || (path.is_empty() && text.ends_with(':')) {
             return self.show_changes(session, &client, vec![folder_request(environment, path)]).await;
         }
@@ -105,26 +104,6 @@ async fn project_requests(session: &Session, client: &Client) -> Result<Vec<v1::
         requests.push(folder_request(environment, prefix));
     }
     Ok(requests)
-}
-
-/// The environment and the path that `text` means. In a project of version 3, a name without a slash is a variable.
-async fn locate(session: &Session, client: &Client, text: &str) -> Result<(String, String), Failure> {
-    let (environment, path) = resolve_existing(session, client, text).await?;
-    if text.contains('/') || path.is_empty() || path.ends_with('/') {
-        return Ok((environment, path));
-    }
-    let name = split_environment(client, text).await?.map_or_else(|| text.to_owned(), |(_, name)| name);
-    let there = session.clone().with_environment(&environment);
-    let Some(view) = ProjectView::open(&there)? else { return Ok((environment, path)) };
-    let mut suppliers = suppliers::find(&there, client, &view, &name).await?.into_iter();
-    let Some(first) = suppliers.next() else { return Ok((environment, path)) };
-    if first.path != path {
-        session.out.note(&format!("this is the history of {}", first.path));
-    }
-    for other in suppliers {
-        session.out.note(&format!("{} is another secret for {name}, which is hidden or deleted", other.path));
-    }
-    Ok((first.environment, first.path))
 }
 
 async fn fetch_versions(
@@ -208,11 +187,9 @@ async fn missing_hint(session: &Session, client: &Client, text: &str, environmen
     if nearby.changes.iter().any(|record| record.path.starts_with(&below) || record.moved_to.starts_with(&below)) {
         return Some(format!("for the changes in the folder, add a slash: {}", command(&below)));
     }
-    // In a project of version 3, `locate` has already searched.
-    if text.contains(['/', ':']) || ProjectView::open(session).ok()?.is_some() {
+    if text.contains(['/', ':']) {
         return None;
     }
-    let view = ProjectView::open_any(session).ok()??;
-    let supplier = suppliers::find(session, client, &view, text).await.ok()?.into_iter().next()?;
-    Some(format!("{text} comes from {}: {}", supplier.path, command(&supplier.path)))
+    let supplier = suppliers::in_older_project(session, client, path).await?;
+    Some(format!("{text} comes from {supplier}: {}", command(&supplier)))
 }

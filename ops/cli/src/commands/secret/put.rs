@@ -8,10 +8,11 @@ use proto_client::{Client, v1};
 use super::{Expect, metadata::MetadataFlags, report_write};
 use crate::{
     commands::change::{Proposal, item, put_item},
+    documents::env_lines::is_variable,
     exit::{Cause, ErrorContext, Failure},
     input::{self, GenerateSpec},
-    resolver::{self, Purpose},
-    settings::Session,
+    resolver::{self, Purpose, Write, WriteTarget, Writes},
+    settings::{PROJECT_FILE, Session},
     value::Plain,
 };
 
@@ -66,20 +67,28 @@ impl Put {
         let client = session.client().await?;
         let has_source = !self.sources.is_empty() || self.generate.is_some() || !self.remove.is_empty();
         let purpose = if self.patch && !has_source { Purpose::Prompt } else { purpose_of_write(has_source) };
-        let (environment, path) = resolver::resolve(session, &client, &self.path, purpose).await?;
+        let WriteTarget { environment, path, names } =
+            resolver::resolve_write(session, &client, &self.path, purpose, "put").await?;
+        let value = if self.patch { self.fields_to_set(session)? } else { self.value(session)? };
+        let writes = Writes::new(&environment, [Write::new(&path, &value)]);
+        writes.check(session, &client, names).await?;
+        note_references(session, [&value]);
         if self.proposal.propose {
             let item = if self.patch {
-                let patch = v1::ProposedPatch { set: Some(self.fields_to_set(session)?), remove: self.remove.clone() };
+                let patch = v1::ProposedPatch { set: to_fields(&value), remove: self.remove.clone() };
                 item(&path, self.expect.to_proto(), v1::proposed_item::Change::Patch(patch))
             } else {
-                put_item(&path, self.expect.to_proto(), &self.value(session)?, self.metadata.to_proto())
+                put_item(&path, self.expect.to_proto(), &value, self.metadata.to_proto())
             };
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
         let response = match self.patch {
-            true => self.patch(session, &client, environment.clone(), path.clone()).await?,
-            false => self.put(session, &client, environment.clone(), path.clone()).await?,
+            true => self.patch(&client, environment.clone(), path.clone(), &value).await?,
+            false => self.put(session, &client, environment.clone(), path.clone(), &value).await?,
         };
+        if response.version == 1 {
+            writes.warn_if_unchecked(session, &client).await;
+        }
         if let Some(generate) = self.generate {
             let environment = environment.clone();
             let generator = Some(generate.generator());
@@ -110,12 +119,12 @@ impl Put {
         client: &Client,
         environment: String,
         path: String,
+        plain: &Plain,
     ) -> Result<v1::PutResponse, Failure> {
-        let plain = self.value(session)?;
         let request = v1::PutRequest {
             environment,
             path,
-            value: Some(v1::Value::from(&plain)),
+            value: Some(v1::Value::from(plain)),
             expect: self.expect.to_proto(),
             metadata: self.metadata.to_proto(),
         };
@@ -128,17 +137,17 @@ impl Put {
 
     async fn patch(
         &self,
-        session: &Session,
         client: &Client,
         environment: String,
         path: String,
+        fields: &Plain,
     ) -> Result<v1::PutResponse, Failure> {
-        let set = Some(self.fields_to_set(session)?);
+        let set = to_fields(fields);
         let request = v1::PatchRequest { environment, path, set, remove: self.remove.clone(), expect: self.expect.to_proto() };
         client.secrets().patch(request).await.context(|| format!("patch {}", self.path))
     }
 
-    fn fields_to_set(&self, session: &Session) -> Result<v1::Fields, Failure> {
+    fn fields_to_set(&self, session: &Session) -> Result<Plain, Failure> {
         let only_fields = "a patch takes fields: NAME=-, NAME=@FILE or NAME=?";
         if self.metadata.to_proto().is_some() {
             let next = "`holdfast secret metadata` changes it";
@@ -148,11 +157,29 @@ impl Put {
             [] => Plain::Fields(Default::default()),
             sources => input::read_value(sources, false, &session.out)?,
         };
-        let kind = v1::Value::from(&fields).kind;
-        let Some(v1::value::Kind::Fields(set)) = kind else {
+        if !matches!(fields, Plain::Fields(_)) {
             return Err(Failure::usage("cannot patch a whole value", only_fields, "without --patch the whole value is replaced"));
-        };
-        Ok(set)
+        }
+        Ok(fields)
+    }
+}
+
+fn to_fields(plain: &Plain) -> Option<v1::Fields> {
+    if let Some(v1::value::Kind::Fields(fields)) = v1::Value::from(plain).kind { Some(fields) } else { None }
+}
+
+/// Points to `[variables]` if a value looks as if it should refer to another one, because stored values are never interpreted.
+pub(crate) fn note_references<'a>(session: &Session, values: impl IntoIterator<Item = &'a Plain>) {
+    let names_variable =
+        |rest: &str| rest.split_once('}').is_some_and(|(inner, _)| inner.split(['|', ':']).next().is_some_and(is_variable));
+    let has_reference = |text: &str| text.starts_with("holdfast://") || text.split("${").skip(1).any(names_variable);
+    if values.into_iter().any(|value| matches!(value, Plain::Bytes(bytes) if str::from_utf8(bytes).is_ok_and(has_reference))) {
+        let upgrade =
+            if resolver::has_variables(session) { "" } else { ". That needs version 3 of the file: `holdfast init --upgrade`" };
+        session.out.note(&format!(
+            "a reference in a value is stored as text, and never expanded. To compose a value, write a line such as \
+             URL = \"postgres://app:${{DB_PASSWORD|url}}@db\" below [variables] in {PROJECT_FILE}{upgrade}"
+        ));
     }
 }
 

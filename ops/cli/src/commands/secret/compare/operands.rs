@@ -10,11 +10,12 @@ use crate::{
     commands::{location::Location, permissions::has_permission},
     exit::{Exit, Failure},
     input, numbers,
+    project_view::VariableList,
+    resolver::match_file_names,
     secret_path::relative,
     settings::Session,
     transfer::FileFormat,
     value::Plain,
-    variables::variable_name,
 };
 
 /// One argument.
@@ -86,18 +87,18 @@ pub(super) fn read_file(
     form: FileFormat,
     stored: &Listing,
 ) -> Result<BTreeMap<String, Plain>, Failure> {
-    let contents = form.parse(&input::read_text(file)?)?;
-    contents.warnings.iter().for_each(|remark| session.out.note(remark));
-    let mut values: BTreeMap<String, Plain> =
-        contents.entries.into_iter().map(|(name, value)| (relative(&name).to_owned(), value)).collect();
-    for name in stored.keys() {
-        let alias = variable_name(name);
-        if !values.contains_key(name)
-            && !stored.contains_key(&alias)
-            && let Some(value) = values.remove(&alias)
-        {
-            values.insert(name.clone(), value);
-        }
+    let mut values = parse_file(session, file, form)?;
+    let list = VariableList::of_folder("", stored.keys().cloned());
+    for (name, secrets) in match_file_names(&list, "", values.keys().map(String::as_str), false) {
+        let value = values.remove(&name);
+        values.extend(secrets.into_iter().next().zip(value));
     }
     Ok(values)
+}
+
+/// Reads a file's values, keyed by their names in it.
+pub(super) fn parse_file(session: &Session, file: &str, form: FileFormat) -> Result<BTreeMap<String, Plain>, Failure> {
+    let contents = form.parse(&input::read_text(file)?)?;
+    contents.warnings.iter().for_each(|remark| session.out.note(remark));
+    Ok(contents.entries.into_iter().map(|(name, value)| (relative(&name).to_owned(), value)).collect())
 }

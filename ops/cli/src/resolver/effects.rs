@@ -1,0 +1,244 @@
+//! What a write does to a project's variables: which secrets it collides with, which it hides, and what hides it.
+
+use std::{
+    cmp::Ordering,
+    collections::{BTreeSet, HashMap, HashSet},
+};
+
+use proto_client::{Client, v1};
+
+use super::{ProjectNames, existence, has_variables, permissions::has_permission};
+use crate::{
+    exit::{Exit, Failure},
+    project_view::{Problem, Variable},
+    settings::Session,
+    transfer::join_truncated,
+    value::Plain,
+};
+
+/// A secret that is written, with the names of its fields as far as they are known.
+pub(crate) struct Write<'a> {
+    pub(crate) path: &'a str,
+    pub(crate) fields: Vec<&'a str>,
+}
+
+impl<'a> Write<'a> {
+    pub(crate) fn new(path: &'a str, value: &'a Plain) -> Write<'a> {
+        Write { path, fields: value.field_names() }
+    }
+
+    pub(crate) fn at(path: &'a str) -> Write<'a> {
+        Write { path, fields: Vec::new() }
+    }
+}
+
+/// Writes to one environment.
+pub(crate) struct Writes<'a> {
+    pub(crate) environment: &'a str,
+    pub(crate) written: Vec<Write<'a>>,
+    /// Paths that the same transaction deletes.
+    pub(crate) removed: HashSet<&'a str>,
+}
+
+/// Each is a clause for a message.
+#[derive(Default)]
+struct Effects {
+    new_collisions: BTreeSet<String>,
+    old_collisions: BTreeSet<String>,
+    possible_collisions: BTreeSet<String>,
+    hides: BTreeSet<String>,
+    hidden: BTreeSet<String>,
+}
+
+/// A variable that a write supplies through one folder.
+struct Supply<'a> {
+    path: &'a str,
+    variable: String,
+    /// The folder's index in the order of precedence.
+    rank: usize,
+    is_new: bool,
+    is_field: bool,
+}
+
+impl<'a> Writes<'a> {
+    pub(crate) fn new(environment: &'a str, written: impl IntoIterator<Item = Write<'a>>) -> Writes<'a> {
+        Writes { environment, written: written.into_iter().collect(), removed: HashSet::new() }
+    }
+
+    /// With version 3, refuses writes that would make `run` fail, and reports what they hide. `loaded` saves another listing.
+    pub(crate) async fn check(&self, session: &Session, client: &Client, loaded: Option<ProjectNames>) -> Result<(), Failure> {
+        if !has_variables(session) {
+            return Ok(());
+        }
+        let names = if loaded.is_some() { loaded } else { self.load(session, client).await };
+        let Some(names) = names else { return Ok(()) };
+        let effects = self.effects(client, &names, &names.paths().collect()).await;
+        if !effects.new_collisions.is_empty() {
+            let why = format!("{}, so `holdfast run` would fail for everyone", joined(&effects.new_collisions));
+            let hint = "write to the existing secret, or choose another name";
+            return Err(Failure::new(Exit::Conflict, "nothing was written", why).hint(hint));
+        }
+        effects.report(session);
+        Ok(())
+    }
+
+    /// With an earlier version, warns of what [`Writes::check`] would have found. The secrets have just been created.
+    pub(crate) async fn warn_if_unchecked(&self, session: &Session, client: &Client) {
+        if !has_variables(session) {
+            self.warn(session, client).await;
+        }
+    }
+
+    /// With any version, reports the effects of secrets that have just been created or restored.
+    pub(crate) async fn warn(&self, session: &Session, client: &Client) {
+        if let Some(names) = self.load(session, client).await {
+            self.effects(client, &names, &HashSet::new()).await.report(session);
+        }
+    }
+
+    /// With version 3, reports what the variables of secrets that have just been deleted now are.
+    pub(crate) async fn report_deletion(&self, session: &Session, client: &Client) {
+        let loaded = if has_variables(session) { self.load(session, client).await } else { None };
+        let Some(names) = loaded else { return };
+        let live: HashSet<&str> = names.paths().collect();
+        let gone: BTreeSet<_> = self.supplies(&names, &live).into_iter().filter(|at| at.is_new).map(|at| at.variable).collect();
+        let replaced = gone.iter().filter_map(|name| Some(format!("{name} now comes from {}", names.variable(name)?.1.source)));
+        let replaced: BTreeSet<_> = replaced.collect();
+        if !replaced.is_empty() {
+            session.out.note(&joined(&replaced));
+        }
+        let is_caused = |problem: &&Problem| matches!(problem, Problem::Missing { name, .. } if gone.contains(name));
+        let missing: BTreeSet<_> = names.list.problems.iter().filter(is_caused).map(ToString::to_string).collect();
+        if !missing.is_empty() {
+            session.out.warn(&format!("{}, so `holdfast run` now fails in {}", joined(&missing), self.environment));
+        }
+    }
+
+    /// Lists the project if a write is in one of its folders. A failure does not stop a write to an explicit path.
+    async fn load(&self, session: &Session, client: &Client) -> Option<ProjectNames> {
+        let prefixes = session.project_prefixes();
+        self.written.iter().find(|write| prefixes.iter().any(|prefix| write.path.starts_with(prefix)))?;
+        match ProjectNames::load(session, client, self.environment).await {
+            Ok(names) => names.filter(|names| names.folders.iter().all(|at| at.environment == self.environment)),
+            Err(failure) if has_variables(session) => {
+                session.out.warn(&format!("the effect on the project's variables was not checked: {failure:#}"));
+                None
+            }
+            Err(_) => None,
+        }
+    }
+
+    fn supplies(&self, names: &ProjectNames, existing: &HashSet<&str>) -> Vec<Supply<'a>> {
+        let mut supplies = Vec::new();
+        for (rank, folder) in names.folders.iter().enumerate() {
+            for Write { path, fields } in &self.written {
+                let Some(below) = path.strip_prefix(&folder.prefix) else { continue };
+                let is_new = !existing.contains(path);
+                supplies.push(Supply { path, variable: names.list.variable_name(below), rank, is_new, is_field: false });
+                // Which fields an existing secret has is unknown, so each counts as new.
+                let variables = fields.iter().map(|field| names.list.variable_name(&format!("{below}/{field}")));
+                supplies.extend(variables.map(|variable| Supply { path, variable, rank, is_new: true, is_field: true }));
+            }
+        }
+        supplies
+    }
+
+    async fn effects(&self, client: &Client, names: &ProjectNames, existing: &HashSet<&str>) -> Effects {
+        let mut effects = Effects::default();
+        let supplies = self.supplies(names, existing);
+        let written: HashSet<&str> = self.written.iter().map(|write| write.path).collect();
+        let mut first_paths = HashMap::new();
+        let mut stored_fields = HashMap::new();
+        for supply in &supplies {
+            let first: &str = first_paths.entry((supply.rank, &supply.variable)).or_insert(supply.path);
+            if first != supply.path {
+                effects.add(supply, first, supply.rank);
+            }
+            for source in names.list.variables.get(&supply.variable).into_iter().flat_map(Variable::sources) {
+                match source.folder_path() {
+                    None => effects.add(supply, &source.to_string(), usize::MAX),
+                    Some(path) if path == supply.path || self.removed.contains(path) => {}
+                    Some(path) => {
+                        rank_of(names, path, &supply.variable).into_iter().for_each(|rank| effects.add(supply, path, rank))
+                    }
+                }
+            }
+            let owners = if supply.is_new { names.list.field_candidates(&supply.variable) } else { Vec::new() };
+            for owner in owners.into_iter().filter(|owner| !written.contains(owner) && !self.removed.contains(owner)) {
+                if !stored_fields.contains_key(owner) {
+                    stored_fields.insert(owner, field_names(client, names, owner).await);
+                }
+                let Some(fields) = &stored_fields[owner] else {
+                    effects.possible_collisions.insert(format!("a field of {owner} may also be {}", supply.variable));
+                    continue;
+                };
+                for field in fields {
+                    let rank = rank_of(names, &format!("{owner}/{field}"), &supply.variable);
+                    rank.into_iter().for_each(|rank| effects.add(supply, &format!("{owner} ({field})"), rank));
+                }
+            }
+        }
+        effects
+    }
+}
+
+impl Effects {
+    /// Records that `other`, whose precedence is `rank`, supplies the same variable.
+    fn add(&mut self, supply: &Supply<'_>, other: &str, rank: usize) {
+        let Supply { path, variable, .. } = supply;
+        let own = if supply.is_field { format!("a field of {path}") } else { (*path).to_owned() };
+        let collision = || {
+            let mut paths = vec![other.to_owned(), own.clone()];
+            paths.sort_unstable();
+            Problem::Collision { name: variable.clone(), paths }.to_string()
+        };
+        match rank.cmp(&supply.rank) {
+            Ordering::Equal if supply.is_new => self.new_collisions.insert(collision()),
+            Ordering::Equal => self.old_collisions.insert(collision()),
+            Ordering::Less => supply.is_new && self.hides.insert(format!("{own} hides {other}")),
+            Ordering::Greater => self.hidden.insert(format!("{other} hides {own}")),
+        };
+    }
+
+    fn report(self, session: &Session) {
+        let collisions = &self.new_collisions | &self.old_collisions;
+        for (clauses, consequence) in [
+            (collisions, "so `holdfast run` fails for everyone. Remove one of them with `holdfast rm PATH`"),
+            (self.possible_collisions, "which `holdfast run -- true` would show"),
+            (self.hidden, "so `holdfast run` does not give this project the written value"),
+        ] {
+            if !clauses.is_empty() {
+                session.out.warn(&format!("{}, {consequence}", joined(&clauses)));
+            }
+        }
+        if !self.hides.is_empty() {
+            session.out.note(&format!("in this project, {}", joined(&self.hides)));
+        }
+    }
+}
+
+/// The index of the highest folder through which `path` is `variable`.
+fn rank_of(names: &ProjectNames, path: &str, variable: &str) -> Option<usize> {
+    names
+        .folders
+        .iter()
+        .rposition(|at| path.strip_prefix(&at.prefix).is_some_and(|below| names.list.variable_name(below) == variable))
+}
+
+/// The names of a stored secret's fields; `None` if they are unknown. Only a secret with fields is read, and only with version 3.
+async fn field_names(client: &Client, names: &ProjectNames, path: &str) -> Option<Vec<String>> {
+    let environment = &names.view.environment;
+    if !existence::has_fields(client, environment, path).await.ok()? {
+        return Some(Vec::new());
+    }
+    if !names.view.file.has_variables() || !has_permission(client, environment, path, "read").await.ok()? {
+        return None;
+    }
+    let request = v1::GetRequest { environment: environment.clone(), path: path.to_owned(), version: 0 };
+    let value = Plain::from(client.secrets().get(request).await.ok()?.value);
+    Some(value.field_names().into_iter().map(str::to_owned).collect())
+}
+
+fn joined(clauses: &BTreeSet<String>) -> String {
+    join_truncated(&Vec::from_iter(clauses))
+}
