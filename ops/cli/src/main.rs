@@ -11,7 +11,6 @@ mod agent;
 mod cli;
 mod commands;
 mod completion;
-#[allow(dead_code)]
 mod delivery;
 mod dev_session;
 mod documents;
@@ -30,7 +29,6 @@ mod numbers;
 mod output;
 mod platform;
 mod process;
-#[allow(dead_code, unused_imports)]
 mod project_view;
 mod resolver;
 mod secret_file;

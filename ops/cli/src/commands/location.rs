@@ -24,31 +24,46 @@ pub(super) struct Location {
 impl Location {
     /// Reads `ENVIRONMENT`, `ENVIRONMENT:PATH` or `PATH`. In a project, `ENVIRONMENT` means the project's folder there.
     pub(super) async fn parse(session: &Session, client: &Client, text: &str) -> Result<Location, Failure> {
-        Location::resolve(session, client, text, Purpose::Lookup).await
+        if let Some(whole) = Location::find_project(session, client, text).await? {
+            return Ok(whole);
+        }
+        resolver::resolve_readable(session, client, text).await.map(|(environment, path)| Location { environment, path })
+    }
+
+    /// Like [`Location::parse`], for an argument that must be a folder, and so is never a variable.
+    pub(super) async fn parse_folder(session: &Session, client: &Client, text: &str) -> Result<Location, Failure> {
+        Ok(Location::resolve(session, client, text, Purpose::Lookup).await?.to_folder())
     }
 
     /// Resolves the location to open in an editor. It need not exist yet.
     pub(super) async fn for_editor(session: &Session, client: &Client, text: Option<&str>) -> Result<Location, Failure> {
-        match text {
-            Some(text) => Location::resolve(session, client, text, Purpose::Prompt).await,
-            None => resolver::default_folder(session, "").map(|(environment, path)| Location { environment, path }),
+        let Some(text) = text else {
+            return resolver::default_folder(session, "").map(|(environment, path)| Location { environment, path });
+        };
+        if let Some(whole) = Location::find_project(session, client, text).await? {
+            return Ok(whole);
         }
+        let target = resolver::resolve_write(session, client, text, Purpose::Prompt, "edit").await?;
+        Ok(Location { environment: target.environment, path: target.path })
     }
 
-    /// Like [`Location::parse`]. For [`Purpose::Folder`], `ENVIRONMENT` always means the whole environment.
+    /// Like [`Location::parse`], without variables. For [`Purpose::Folder`], `ENVIRONMENT` always means the whole environment.
     pub(super) async fn resolve(session: &Session, client: &Client, text: &str, purpose: Purpose) -> Result<Location, Failure> {
-        if let Some(whole) = Location::find_environment(client, text).await? {
-            let project = if purpose == Purpose::Folder { None } else { session.project_folder()? };
-            return Ok(Location { path: project.unwrap_or_default(), ..whole });
-        }
-        let (environment, path) = match purpose {
-            Purpose::Lookup => resolver::resolve_readable(session, client, text).await?,
-            Purpose::Prompt => {
-                resolver::resolve_write(session, client, text, purpose, "edit").await.map(|to| (to.environment, to.path))?
-            }
-            _ => resolver::resolve(session, client, text, purpose).await?,
+        let whole = match purpose {
+            Purpose::Folder => Location::find_environment(client, text).await?,
+            _ => Location::find_project(session, client, text).await?,
         };
+        if let Some(whole) = whole {
+            return Ok(whole);
+        }
+        let (environment, path) = resolver::resolve(session, client, text, purpose).await?;
         Ok(Location { environment, path })
+    }
+
+    /// Returns the project's folder in the environment named `text`, if that exists. Outside a project, it is the root.
+    async fn find_project(session: &Session, client: &Client, text: &str) -> Result<Option<Location>, Failure> {
+        let Some(whole) = Location::find_environment(client, text).await? else { return Ok(None) };
+        Ok(Some(Location { path: session.project_folder()?.unwrap_or_default(), ..whole }))
     }
 
     /// Returns the root of the environment named `text`, if it exists.

@@ -197,7 +197,7 @@ impl Compare {
         folder: Option<&str>,
     ) -> Result<Comparison, Failure> {
         let location = match folder {
-            Some(text) => Location::parse(session, client, text).await?.to_folder(),
+            Some(text) => Location::parse_folder(session, client, text).await?,
             None => resolve_prefix(session, client, None).await.map(|(environment, path)| Location { environment, path })?,
         };
         if folder.is_none_or(|text| text == location.environment) {

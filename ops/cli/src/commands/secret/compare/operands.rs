@@ -11,7 +11,7 @@ use crate::{
     exit::{Exit, Failure},
     input, numbers,
     project_view::VariableList,
-    resolver::match_file_names,
+    resolver::{Purpose, match_file_names},
     secret_path::relative,
     settings::Session,
     transfer::FileFormat,
@@ -56,7 +56,7 @@ impl<'a> Operand<'a> {
 }
 
 async fn has_secrets(session: &Session, client: &Client, text: &str) -> Result<bool, Failure> {
-    let location = Location::parse(session, client, text).await?;
+    let location = Location::resolve(session, client, text, Purpose::Lookup).await?;
     let may_list = has_permission(client, &location.environment, &location.path, "list").await?;
     Ok((may_list && !location.list(client, false).await?.is_empty()) || location.resolves_to_folder(client).await?)
 }

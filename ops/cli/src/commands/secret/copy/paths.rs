@@ -34,7 +34,7 @@ impl Paths {
         is_move: bool,
     ) -> Result<(Location, Location), Failure> {
         let from = if self.recursive || matches!(self.from.as_str(), "" | "/") {
-            Location::parse(session, client, &self.from).await?.to_folder()
+            Location::parse_folder(session, client, &self.from).await?
         } else {
             let (environment, path) = resolve_existing(session, client, &self.from).await?;
             Location { environment, path }
