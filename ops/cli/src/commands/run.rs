@@ -113,8 +113,9 @@ impl Run {
         let (selected, reader) = access.read(async |reader: &mut Reader| selection.read(reader).await).await?;
         selected.report(&session.out);
         let mut launch = Launch::new(&self.command, access.settings.token(), self.pass_token)?;
-        launch.choices = inheritance::choices(&access, &selected.variables, self.pass_token)?;
-        launch.choices.project_root.take_if(|_| !self.prefix.is_empty());
+        launch.choices = inheritance::choices(&access, &selected, self.pass_token)?;
+        let is_only_env_files = !self.env_file.is_empty() && selection.prefixes.is_empty();
+        launch.choices.project.take_if(|_| !self.prefix.is_empty() || is_only_env_files);
         let files = SecretFiles::new(&self.file, &selection, &selected.variables)?;
         launch::warn_of_full_paths(&session.out, &selected);
         launch::note_overrides(&session.out, &selected.variables);

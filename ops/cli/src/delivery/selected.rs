@@ -22,6 +22,8 @@ pub(crate) struct SelectedVariables {
     pub(crate) masked: Vec<Zeroizing<Vec<u8>>>,
     /// The variables that exist only under the name of a secret's full path.
     pub(crate) full_path_names: BTreeSet<String>,
+    /// The variables that were left out because this process has them, with `--preserve-env`.
+    pub(crate) preserved: Vec<String>,
     pub(super) origins: BTreeMap<String, Origin>,
     /// The variables that `optional` covers neither by name nor by folder, each with the precedence of its source.
     pub(super) required: BTreeMap<String, usize>,

@@ -125,7 +125,7 @@ impl Selection {
             ));
         }
         if self.preserve_env {
-            selected.variables.remove_if(|name| std::env::var_os(name).is_some());
+            selected.preserved = selected.variables.remove_if(|name| std::env::var_os(name).is_some());
         }
         Ok(selected)
     }

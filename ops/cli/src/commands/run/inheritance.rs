@@ -3,6 +3,7 @@
 use std::{ffi::OsString, path::PathBuf, process::Command};
 
 use crate::{
+    delivery::SelectedVariables,
     dev_session::{DevSession, SecretAccess},
     exit::Failure,
     settings::{self, ProjectFile, Session, WITHHELD_TOKEN_FILE},
@@ -20,39 +21,58 @@ const PROJECT_BYTES_MAX: usize = 64 << 10;
 #[derive(Default)]
 pub(super) struct Choices {
     environment: Option<String>,
-    /// The project's directory, if the program gets that project's variables.
-    pub(super) project_root: Option<PathBuf>,
+    /// `None` unless the program gets a project's variables.
+    pub(super) project: Option<ProjectUse>,
     withholds_token: bool,
+}
+
+/// The parts of [`PROJECT`] that stay the same when the program is restarted.
+pub(super) struct ProjectUse {
+    root: PathBuf,
+    environment: String,
+    /// The variables that `--preserve-env` left as they were.
+    preserved: Vec<String>,
 }
 
 impl Choices {
     pub(super) fn apply(&self, command: &mut Command, variables: &Variables) {
-        let Some(environment) = &self.environment else { return };
-        command.env(ENVIRONMENT, environment).env_remove(PROJECT);
+        if let Some(environment) = &self.environment {
+            command.env(ENVIRONMENT, environment).env_remove(PROJECT);
+        }
         if self.withholds_token {
             command.env(TOKEN_FILE, WITHHELD_TOKEN_FILE);
         }
-        if let Some(root) = &self.project_root {
-            let names: Vec<_> = variables.iter().map(|(name, _)| name).collect();
-            let mut marker = OsString::from(format!("{environment}:{}:", names.join(",")));
-            marker.push(root);
-            if marker.len() <= PROJECT_BYTES_MAX {
-                command.env(PROJECT, marker);
-            }
+        let Some(ProjectUse { root, environment, preserved }) = &self.project else { return };
+        command.env_remove(PROJECT);
+        let names: Vec<_> = variables.iter().map(|(name, _)| name).chain(preserved.iter().map(String::as_str)).collect();
+        let mut marker = OsString::from(format!("{environment}:{}:", names.join(",")));
+        marker.push(root);
+        // An older project file that selects nothing adds nothing.
+        if marker.len() <= PROJECT_BYTES_MAX && (self.environment.is_some() || !names.is_empty()) {
+            command.env(PROJECT, marker);
         }
     }
 }
 
-/// Without a project file of version 3, programs may rely on choosing for themselves, so this only warns.
-pub(super) fn choices(access: &SecretAccess, variables: &Variables, passes_token: bool) -> Result<Choices, Failure> {
+/// Without a project file of version 3, programs may rely on choosing for themselves, so this only warns. They still get
+/// [`PROJECT`], which only `load_env` reads: it would otherwise undo `-e`, `--env-file` and `--file`.
+pub(super) fn choices(access: &SecretAccess, selected: &SelectedVariables, passes_token: bool) -> Result<Choices, Failure> {
     let settings = &access.settings;
+    let variables = &selected.variables;
+    let project = settings.project_root().and_then(|root| {
+        Some(ProjectUse {
+            root: root.to_owned(),
+            environment: settings.environment().ok()?,
+            preserved: selected.preserved.clone(),
+        })
+    });
     let withholds_token = !passes_token
         && access.session.is_none()
         && (settings.has_token_flag() || settings.token_variable.is_some())
         && !variables.contains("HOLDFAST_TOKEN")
         && !variables.contains(TOKEN_FILE);
-    if let Some(root) = settings.project_root().filter(|root| ProjectFile::has_variables_in(root)) {
-        return Ok(Choices { environment: Some(settings.environment()?), project_root: Some(root.to_owned()), withholds_token });
+    if settings.project_root().is_some_and(ProjectFile::has_variables_in) {
+        return Ok(Choices { environment: Some(settings.environment()?), project, withholds_token });
     }
     if !variables.contains(ENVIRONMENT) {
         warn_of_environment(settings);
@@ -64,7 +84,7 @@ pub(super) fn choices(access: &SecretAccess, variables: &Variables, passes_token
              --pass-token passes the token on",
         );
     }
-    Ok(Choices::default())
+    Ok(Choices { project, ..Choices::default() })
 }
 
 fn warn_of_environment(settings: &Session) {
