@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import subprocess
 import sys
 from pathlib import Path
 
@@ -249,6 +250,35 @@ def test_under_run_its_variables_stay_and_no_token_is_needed(project, root, cli,
         f"import sys; sys.path.insert(0, {SOURCES!r}); import holdfast; loaded = holdfast.load_env();"
         "print(*loaded, holdfast.variable('HOST').reveal(), open(loaded['KEY']).read())"
     )
-    options = ("-e", root.environment, "--env-file", "extra.env", "--file", "KEY", "--no-mask")
-    assert cli("run", *options, "--", sys.executable, "-c", program).stdout == "HOST KEY PLAIN extra stored\n"
+    os.environ["HOLDFAST_KEPT"] = "shell"
+    root.put("api/holdfast-kept", "stored")
+    options = ("-e", root.environment, "--env-file", "extra.env", "--file", "KEY", "--preserve-env", "--no-mask")
+    assert cli("run", *options, "--", sys.executable, "-c", program).stdout == "HOLDFAST_KEPT HOST KEY PLAIN extra stored\n"
     assert paths_read(root).count("api/plain") == 1
+
+
+def test_under_run_a_client_never_falls_back_to_a_stronger_token(project, root, cli, token):
+    project(environment="development")
+    root.put("api/key", "stored")
+    os.environ["HOLDFAST_TOKEN"] = token("read", "list")
+    program = f"import sys; sys.path.insert(0, {SOURCES!r}); import holdfast; print(holdfast.Client().variable('KEY').reveal())"
+    assert "give it --pass-token" in cli("run", "--", sys.executable, "-c", program, check=False).stderr
+    assert cli("run", "--pass-token", "--no-mask", "--", sys.executable, "-c", program).stdout == "stored\n"
+
+
+def test_the_variables_of_another_run_are_not_taken(project, root):
+    project()
+    root.put("api/key", "stored")
+    for marker in f"{root.environment}:KEY:/elsewhere", f"staging:KEY:{Path.cwd()}", f"{root.environment}:KEY,LOST:{Path.cwd()}":
+        os.environ.update(KEY="inherited", HOLDFAST_PROJECT=marker)
+        assert holdfast.load_env() == {"KEY": "stored"}, marker
+
+
+def test_an_override_is_reported_and_so_is_one_that_git_does_not_ignore(project, caplog):
+    project()
+    Path(".holdfast.local.env").write_text("HOST=localhost\nURL=${HOST}\n")
+    subprocess.run(["git", "init", "--quiet"], check=True)
+    holdfast.load_env()
+    for text in ".holdfast.local.env sets HOST, URL", "does not ignore", "line 2: URL is set as written":
+        assert text in caplog.text
+    assert "localhost" not in caplog.text

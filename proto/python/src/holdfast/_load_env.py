@@ -33,23 +33,24 @@ def load_env(*, environment: str | None = None, preserve_env: bool = False, allo
     """
     from ._project.environment import inherited_from_run
 
-    if (inherited := inherited_from_run(environment)) is not None:
-        return inherited
+    if inherited := inherited_from_run(environment):
+        return inherited.variables
     with _connect(environment) as api:
         return run_blocking(api.load_env(preserve_env=preserve_env, allow=allow))
 
 
-def variable(name: str, *, environment: str | None = None, allow: Iterable[str] = ()) -> Secret:
+def variable(name: str, *, environment: str | None = None) -> Secret:
     """Reads one of the variables of `load_env`, and only the secrets that it needs. It does not change `os.environ`.
 
     url = holdfast.variable("DATABASE_URL").reveal()
     """
     from ._project.environment import inherited_from_run
 
-    if name in (inherited := inherited_from_run(environment) or {}):
-        return from_bytes(name, os.fsencode(inherited[name]))
-    with _connect(environment) as api:
-        return run_blocking(api.variable(name, allow=allow))
+    inherited = inherited_from_run(environment)
+    if inherited and name in inherited.variables:
+        return from_bytes(name, os.fsencode(inherited.variables[name]))
+    with _connect(inherited.environment if inherited else environment) as api:
+        return run_blocking(api.variable(name))
 
 
 @contextmanager

@@ -17,8 +17,12 @@ _BYTES = "$base64"
 class Number(float):
     """A number in a field, which remembers how it was written: `holdfast run` passes on `1.10`, not `1.1`."""
 
-    def __init__(self, text: str) -> None:
-        self.text = text
+    text: str
+
+    def __new__(cls, text: str) -> "Number":
+        number = super().__new__(cls, text)
+        number.text = text
+        return number
 
     def __deepcopy__(self, _memo: object) -> float:
         """`reveal_fields` returns a copy, and so plain floats."""

@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 
 from ._auth import CertificateLogin, Login
 from ._errors import AccessDeniedError, SecretsManagementError, misconfigured
-from ._files import config_directory, read_toml, state_directory, variable
+from ._files import config_directory, read_text, read_toml, state_directory, variable
 from ._session import (
     PROJECT_FILE,
     VARIABLES_VERSION,
@@ -33,6 +33,7 @@ File: TypeAlias = str | os.PathLike[str]
 
 _log = logging.getLogger("holdfast")
 _DEFAULT_ADDRESS = "https://127.0.0.1:7100"
+_UPGRADE_ADVICE = "to use that one, run `holdfast init --upgrade`"
 _PROFILE_KEYS = ("addr", "ca_file", "token_file", "environment", "server_name")
 
 
@@ -121,11 +122,21 @@ def _with_choices_of_run(project: Project, given: Settings, variables: Settings,
     is_same_cluster = session and not set(addresses).isdisjoint(session.addresses)
     if session and (is_same_cluster or not (given.addresses or variables.addresses or has_named_profile)):
         wanted = chosen or project_environment(root)
-        if wanted == session.environment:
-            return _in_session(root, session, [given, variables, profile])
+        has_own_token = variables.has_credentials and not _has_same_token(variables, session)
+        if wanted == session.environment and not (has_own_token and project_version(root) == VARIABLES_VERSION):
+            if has_own_token:
+                _log.warning("using the session's token instead of HOLDFAST_TOKEN or HOLDFAST_TOKEN_FILE; %s", _UPGRADE_ADVICE)
+            # A session's token is sent only to the session's own nodes.
+            nodes = [address for address in given.addresses or variables.addresses if address in session.addresses]
+            return [
+                replace(given, addresses=nodes),
+                replace(variables, addresses=(), token=None, token_file=None),
+                session,
+                profile,
+            ]
         if not is_same_cluster:
             raise misconfigured(
-                f"cannot read {wanted}: the session is for {session.environment}, and your own settings are for another cluster; "
+                f"cannot read {wanted}: the development session does not apply, and your own settings are for another cluster; "
                 "name the session's cluster with HOLDFAST_ADDR or HOLDFAST_CONFIG, or run `holdfast session end`"
             )
     if chosen:
@@ -145,18 +156,12 @@ def _with_choices_of_run(project: Project, given: Settings, variables: Settings,
     return [given, variables, Settings(environment=used), profile]
 
 
-def _in_session(root: Path, session: Settings, layers: Sequence[Settings]) -> list[Settings]:
-    given, variables, profile = layers
-    if variables.has_credentials and project_version(root) == VARIABLES_VERSION:
-        return [given, variables, Settings(environment=session.environment), profile]
-    if variables.has_credentials:
-        _log.warning(
-            "using the session's token instead of HOLDFAST_TOKEN or HOLDFAST_TOKEN_FILE; version = 3 in %s reverses that",
-            PROJECT_FILE,
-        )
-    # A session's token is sent only to the session's own nodes.
-    own = [address for address in given.addresses or variables.addresses if address in session.addresses]
-    return [replace(given, addresses=own), replace(variables, addresses=(), token=None, token_file=None), session, profile]
+def _has_same_token(variables: Settings, session: Settings) -> bool:
+    """True under `run --pass-token` in a session."""
+    with contextlib.suppress(SecretsManagementError):
+        own, other = (layer.token or read_text(layer.token_file or "", "token file").strip() for layer in (variables, session))
+        return own == other
+    return False
 
 
 def _unversioned_project(root: Path, layers: Sequence[Settings]) -> Project:

@@ -68,14 +68,11 @@ class Secrets:
         (secret,) = await self.offline.secrets([SecretId(environment or self.transport.environment, path, version or 0)], online)
         return secret.field(field) if field else secret
 
-    async def variable(self, name: str, *, allow: Iterable[str] = ()) -> Secret:
-        """Reads one variable of the project, with the value that `holdfast run` gives it. It does not use the cache.
+    async def variable(self, name: str) -> Secret:
+        """Reads one variable of the project, with the value that `holdfast run` gives it. It does not use the cache."""
+        from .._project.environment import read_variable
 
-        `allow` names variables that the project may set although they control how programs run, like `run --allow`.
-        """
-        from .._project.environment import open_project
-
-        return await open_project(self, _wire.strings(allow, "allow")).read_one(name)
+        return await read_variable(self, name)
 
     async def load_env(self, *, preserve_env: bool = False, allow: Iterable[str] = ()) -> dict[str, str]:
         """Sets the project's variables in `os.environ`, and returns them. Unlike `holdfast.load_env`, it always reads them."""

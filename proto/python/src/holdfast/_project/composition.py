@@ -25,6 +25,7 @@ class Placeholder(NamedTuple):
 
 class Expression:
     def __init__(self, text: str) -> None:
+        self.has_reference = "holdfast://" in text
         self._parts: list[bytes | Placeholder] = []
         end = 0
         for token in _TOKEN.finditer(text):

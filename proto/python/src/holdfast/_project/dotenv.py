@@ -3,8 +3,6 @@
 import re
 from typing import NamedTuple
 
-from .names import NAME
-
 _LEFT = re.compile(r"(?:export\s+)?([A-Za-z0-9_./-]+)")
 _DOUBLE_QUOTED = re.compile(r'"([^"\\]*(?:\\.[^"\\]*)*)"', re.DOTALL)
 _ESCAPE = re.compile(r"\\(.)", re.DOTALL)
@@ -23,6 +21,8 @@ class Entry(NamedTuple):
     name: str
     value: str
     line: int
+    # Whether it has a `${…}` that a shell or a dotenv library would expand.
+    looks_expandable: bool
 
     def __repr__(self) -> str:
         """Without the value: test runners and error trackers print the arguments of a traceback."""
@@ -71,7 +71,8 @@ class _Parser:
             value = self._unquoted(name, right, is_export=left.lstrip().startswith("export"))
         elif not _is_blank(self._until_newline(self._at)):
             raise self._error("there is text after the closing quote; if the value contains quotes, enclose it in the other kind")
-        return Entry(name, value, self._line)
+        is_literal = right.lstrip(" \t").startswith(("'", "`"))
+        return Entry(name, value, self._line, not is_literal and "}" in right.replace("\\$", "").partition("${")[2])
 
     def _quoted(self) -> str | None:
         quote = self._text[self._at : self._at + 1]
@@ -115,7 +116,7 @@ class _Parser:
             raise self._error(
                 "a backslash ends this line, and the next one is indented; write the value on one line, or in quotes"
             )
-        if is_export and re.search(rf"[ \t]{NAME.pattern}=", value):
+        if is_export and re.search(r"[ \t][A-Za-z_][A-Za-z0-9_]*=", value):
             raise self._error("this line sets several variables; put each on a line of its own, or quote the value")
         return value
 

@@ -3,19 +3,20 @@
 import os
 import sys
 from collections.abc import Collection
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, NamedTuple
 
 from .._errors import SecretsManagementError, misconfigured
 from .._files import variable
+from .._secret import Secret
 from .._session import PROJECT_FILE, VARIABLES_VERSION, find_project
 from .reader import Reader
 from .resolver import Resolver
-from .sources import load_sources
+from .sources import Sources, load_sources
 
 if TYPE_CHECKING:
     from .._api.secrets import Secrets
 
-# `holdfast run` sets it to `ENVIRONMENT:NAME,NAME:FOLDER`: what it gave the program, and from which project.
+# `holdfast run` sets it to `ENVIRONMENT:NAME,NAME:DIRECTORY`: what it gave the program, and from which project.
 _RUN_MARKER = "HOLDFAST_PROJECT"
 # Linux limits one variable, with its name, to this many memory pages (execve(2)).
 _VARIABLE_PAGES_MAX = 32
@@ -28,12 +29,13 @@ class Variables(dict[str, str]):
         return f"<Variables {', '.join(self)}>"
 
 
-def open_project(api: "Secrets", allow: Collection[str]) -> Resolver:
-    settings = api.transport.settings
-    if settings.project is None:
-        raise no_project()
-    reader = Reader(api)
-    return Resolver(load_sources(settings.project, reader.environment, allow, is_in_session=bool(settings.session)), reader)
+class Inherited(NamedTuple):
+    environment: str
+    variables: Variables
+
+
+async def read_variable(api: "Secrets", name: str) -> Secret:
+    return await Resolver(await _sources(api), Reader(api)).read_one(name)
 
 
 def no_project() -> SecretsManagementError:
@@ -45,33 +47,43 @@ def no_project() -> SecretsManagementError:
 
 async def load_env(api: "Secrets", allow: Collection[str], *, preserve_env: bool) -> Variables:
     """Sets all variables or none."""
-    resolver = open_project(api, allow)
-    values = await resolver.read_all()
+    sources = await _sources(api)
+    sources.check_consent(allow, is_in_session=api.transport.settings.session is not None)
+    values = await Resolver(sources, Reader(api)).read_all(allow, inherited=os.environ if preserve_env else ())
     changes = {name: value for name, value in values.items() if not (preserve_env and name in os.environ)}
     for name, value in changes.items():
         if value:
             _check_fits(name, value.reveal_bytes())
+    if sources.file.version >= VARIABLES_VERSION:
+        os.environ["HOLDFAST_ENV"] = api.transport.environment
     for name, value in changes.items():
         if value:
             # The same bytes as from `run`, whatever the locale.
             os.environ[name] = os.fsdecode(value.reveal_bytes())
         else:
             os.environ.pop(name, None)
-    if resolver.version >= VARIABLES_VERSION:
-        os.environ["HOLDFAST_ENV"] = api.transport.environment
     return Variables({name: os.environ[name] for name in sorted(values) if name in os.environ})
 
 
-def inherited_from_run(environment: str | None) -> Variables | None:
+def inherited_from_run(environment: str | None) -> Inherited | None:
     """What `holdfast run` gave this process or an ancestor, unless that was for another project or environment."""
     used, _, rest = os.environ.get(_RUN_MARKER, "").partition(":")
-    names, _, folder = rest.partition(":")
-    root = find_project()
-    if not folder or (environment or variable("HOLDFAST_ENV") or used) != used or (root and str(root) != folder):
+    listed, _, folder = rest.partition(":")
+    if not folder or str(find_project() or folder) != folder or (environment is not None and environment != used):
         return None
-    given = names.split(",") if names else []
-    # A program in between may have passed on only a part of its environment.
-    return Variables({name: os.environ[name] for name in given}) if all(name in os.environ for name in given) else None
+    if environment is None and variable("HOLDFAST_ENV") not in (None, used):
+        return None
+    names = sorted(listed.split(",")) if listed else []
+    # A program in between, such as tox, may have passed on only a part of its environment.
+    if not all(name in os.environ for name in names):
+        return None
+    return Inherited(used, Variables({name: os.environ[name] for name in names}))
+
+
+async def _sources(api: "Secrets") -> Sources:
+    if (project := api.transport.settings.project) is None:
+        raise no_project()
+    return await api.transport.runtime.offload(lambda: load_sources(project, api.transport.environment))
 
 
 def _check_fits(name: str, value: bytes) -> None:

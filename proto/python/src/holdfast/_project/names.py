@@ -3,7 +3,8 @@
 import re
 from collections.abc import Iterator
 
-NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]*")
+# A name that the project file may use.
+NAME = re.compile(r"[A-Za-z_][A-Za-z0-9_]{0,255}")
 
 # Variables from which common tools take code, options, search paths or trusted certificates.
 _PROTECTED = re.compile(
