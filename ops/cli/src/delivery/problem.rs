@@ -25,24 +25,20 @@ pub(crate) enum Problem {
 }
 
 impl Problem {
-    /// Fails with all of `problems`, if there are any.
-    pub(super) fn check(problems: &[Problem]) -> Result<(), Failure> {
-        let mut sentences: Vec<_> = problems.iter().take(SHOWN_MAX).map(Problem::to_string).collect();
-        if problems.len() > SHOWN_MAX {
-            sentences.push(format!("and {} more", problems.len() - SHOWN_MAX));
+    /// Fails if there are any `cycles`.
+    pub(super) fn check_cycles(cycles: &[Problem]) -> Result<(), Failure> {
+        if cycles.is_empty() {
+            return Ok(());
         }
-        let why = sentences.join("; ");
-        match problems.first() {
-            None => Ok(()),
-            Some(Problem::Missing { name, .. }) => {
-                Err(Failure::new(Exit::NotFound, "the project's variables are incomplete", why)
-                    .hint(format!("store it with `holdfast put {name}` in this environment, or correct {PROJECT_FILE}")))
-            }
-            Some(_) => {
-                let hint = format!("correct [variables] in {PROJECT_FILE}; a composed value cannot use the secret that it hides");
-                Err(Failure::usage("cannot compose the project's variables", why, hint))
-            }
-        }
+        let hint = format!("correct [variables] in {PROJECT_FILE}; a composed value cannot use the secret that it hides");
+        Err(Failure::usage("cannot compose the project's variables", describe(cycles), hint))
+    }
+
+    /// Fails if anything is `missing` in `environment`.
+    pub(super) fn check_missing(missing: &[Problem], environment: &str) -> Result<(), Failure> {
+        let Some(Problem::Missing { name, .. }) = missing.first() else { return Ok(()) };
+        Err(Failure::new(Exit::NotFound, format!("the project's variables are incomplete in {environment}"), describe(missing))
+            .hint(format!("store each one, as with `holdfast put {name} -e {environment}`, or correct {PROJECT_FILE}")))
     }
 }
 
@@ -65,4 +61,9 @@ impl fmt::Display for Problem {
             }
         }
     }
+}
+
+fn describe(problems: &[Problem]) -> String {
+    let more = (problems.len() > SHOWN_MAX).then(|| format!("and {} more", problems.len() - SHOWN_MAX));
+    problems.iter().take(SHOWN_MAX).map(Problem::to_string).chain(more).collect::<Vec<_>>().join("; ")
 }

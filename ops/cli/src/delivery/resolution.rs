@@ -44,7 +44,7 @@ impl Resolution {
         let (lines, unwanted): (Assignments<'_>, Assignments<'_>) =
             all_lines.clone().into_iter().partition(|line| wanted.as_ref().is_none_or(|wanted| wanted.contains(line.0)));
         let order = Order::new(&lines);
-        Problem::check(&order.cycles)?;
+        Problem::check_cycles(&order.cycles)?;
         let mut resolution = Resolution { folders: selection.list_folders(reader).await?, ..Resolution::default() };
         resolution.selected.warnings.clone_from(&selection.warnings);
         resolution.selected.notes.clone_from(&selection.notes);
@@ -65,6 +65,11 @@ impl Resolution {
         resolution.composed = order.build(&lines, &selection.optional, &mut resolution.selected.variables)?;
         resolution.selected.masked = std::mem::take(&mut resolution.composed.masked);
         Ok(resolution)
+    }
+
+    /// The environment of the last folder. Only a project, which always has a folder, can require or compose variables.
+    pub(super) fn environment(&self) -> &str {
+        self.folders.last().map_or("", |listed| &listed.folder.environment)
     }
 
     fn warn_of_folders(&mut self, selection: &Selection) {

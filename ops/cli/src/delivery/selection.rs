@@ -108,8 +108,8 @@ impl Selection {
     /// Reads a program's variables. Fails if anything is missing that is not optional.
     pub(crate) async fn read(&self, reader: &mut Reader) -> Result<SelectedVariables, Failure> {
         self.check_optional()?;
-        let mut resolution = Resolution::read(self, Request { only: &self.only, is_lenient: false }, reader).await?;
-        self.check_complete(&mut resolution)?;
+        let resolution = Resolution::read(self, Request { only: &self.only, is_lenient: false }, reader).await?;
+        self.check_complete(&resolution)?;
         let Resolution { mut selected, mut unread, withheld, .. } = resolution;
         if !self.only.is_empty() {
             unread.extend(withheld);
@@ -145,9 +145,9 @@ impl Selection {
         if names.is_empty() {
             return Ok(values);
         }
-        let Resolution { mut selected, folders, composed, .. } =
-            Resolution::read(self, Request { only: names, is_lenient: false }, reader).await?;
-        Problem::check(&composed.missing)?;
+        let resolution = Resolution::read(self, Request { only: names, is_lenient: false }, reader).await?;
+        Problem::check_missing(&resolution.composed.missing, resolution.environment())?;
+        let Resolution { mut selected, folders, .. } = resolution;
         for name in names {
             let Some(origin) = selected.origins.remove(name) else { continue };
             let whole = match &origin.source {
@@ -167,7 +167,7 @@ impl Selection {
     }
 
     /// Fails if a composed value refers to a missing variable, or a required one has no value.
-    fn check_complete(&self, resolution: &mut Resolution) -> Result<(), Failure> {
+    fn check_complete(&self, resolution: &Resolution) -> Result<(), Failure> {
         let Resolution { selected, withheld, composed, .. } = resolution;
         let is_waived = |name: &String| {
             self.optional.contains(name)
@@ -177,11 +177,11 @@ impl Selection {
         let is_absent = |name: &String| selected.variables.get(name).is_none() && !composed.incomplete.contains(name);
         let absent = self.required.iter().filter(|name| is_absent(name) && !is_waived(name));
         let mut problems: Vec<_> = absent.map(|name| Problem::Missing { name: name.clone(), needed_by: None }).collect();
-        problems.append(&mut composed.missing);
+        problems.extend_from_slice(&composed.missing);
         let is_needed = |name: &&String| {
             problems.iter().any(|problem| matches!(problem, Problem::Missing { name: missing, .. } if missing == *name))
         };
-        Problem::check(&problems).map_err(|failure| match withheld.iter().find(is_needed) {
+        Problem::check_missing(&problems, resolution.environment()).map_err(|failure| match withheld.iter().find(is_needed) {
             Some(name) => failure.hint(format!("{name} controls how programs run; to set it from a secret, give --allow {name}")),
             None => failure,
         })
