@@ -40,10 +40,6 @@ pub(super) fn check_settings(root: &Path, document: &Node, version: u32) -> Resu
                 if let Some(inner) = members(&member.value).iter().find(|inner| SETTINGS.contains(&inner.name.as_str())) {
                     return refuse(inner, "is a setting, but it is in the table [variables]", "move that line above [variables]");
                 }
-                // TOML parsers differ in how they would spell a number or a date as text.
-                if let Some(inner) = members(&member.value).iter().find(|inner| !matches!(inner.value.kind, Kind::Text(_))) {
-                    return refuse(inner, "in [variables] must be a quoted string", "write it as in PORT = \"3000\"");
-                }
             }
             _ => {}
         }
