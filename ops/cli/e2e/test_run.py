@@ -45,6 +45,7 @@ class Variables(Case):
         for code, words, value in [
             (3, "its fields are user", "holdfast:///$APP/login#password"),
             (3, "missing", "holdfast:///$APP/missing"),
+            (3, "three slashes: holdfast:///shop/key", "holdfast://shop/key"),
             (2, "line 1", "holdfast://development"),
             (2, "whole value", "pg://u:holdfast:///$APP/login#user@db"),
         ]:

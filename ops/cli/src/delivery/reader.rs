@@ -13,7 +13,7 @@ use super::{
     snapshot::{Entry, Folder, Listing, ReadSet, SecretId, Snapshot},
 };
 use crate::{
-    exit::{self, ErrorContext, Exit, Failure},
+    exit::{self, Cause, ErrorContext, Exit, Failure},
     output::time,
     secret_path::relative,
     settings::Session,
@@ -214,7 +214,7 @@ impl Reader {
 
     /// Resolves a reference to its bytes. Returns `None` for a field that is null.
     pub(crate) async fn resolve(&mut self, reference: &Reference) -> Result<Option<Zeroizing<Vec<u8>>>, Failure> {
-        let plain = self.value(&self.secret_id(reference)?).await?;
+        let plain = self.value(&self.secret_id(reference)?).await.map_err(|failure| with_syntax_hint(failure, reference))?;
         let Some(field) = &reference.field else { return Ok(Some(plain.raw())) };
         let missing = || {
             let names = plain.field_names().join(", ");
@@ -222,6 +222,17 @@ impl Reader {
             Failure::new(Exit::NotFound, format!("{} has no field {field}", reference.path), why).hint("correct the reference")
         };
         Ok(Some(plain.field(field).ok_or_else(missing)?).filter(|_| !plain.is_null(field)))
+    }
+}
+
+/// An unknown environment in a reference is usually the first folder of a path that was written after two slashes.
+fn with_syntax_hint(failure: Failure, reference: &Reference) -> Failure {
+    match (failure.reason().cloned().and_then(Cause::from_reason), &reference.environment) {
+        (Some(Cause::MissingEnvironment(_)), Some(name)) => failure.hint(format!(
+            "a reference starts with an environment. If {name} is a folder, write three slashes: holdfast:///{name}/{}",
+            reference.path
+        )),
+        _ => failure,
     }
 }
 
