@@ -4,6 +4,7 @@ from . import releases
 from .environment import PROCESSORS
 from .suites import PRODUCT, Browser, Nextest, Pytest, Script, Suite
 
+CONSUMERS = "cluster-tests/consumers"
 DRILLS = "cluster-tests/drills"
 JOURNEYS = "cluster-tests/journeys"
 RECOVERY = "cluster-tests/recovery"
@@ -77,6 +78,7 @@ DEFAULT: list[Suite] = [
     Pytest("deployments", "ops/released/deployments", imports=[E2E]),
     Pytest("evidence", "cluster-tests/evidence"),
     Pytest("delivery", E2E),
+    Pytest("delivery", CONSUMERS, ["test_consumers.py::Runtimes::*"], [E2E]),
     Pytest("runner", "ops/testrunner/tests", imports=["ops"], programs=()),
     Nextest("timing", ["timed"], slots=PROCESSORS, exclusive=True),
 ]
@@ -100,6 +102,7 @@ OPTIONAL: list[Suite] = [
     Script("drills", f"{DRILLS}/chaos-planted-bugs.sh", programs=CHAOS),
     Script("drills", "ops/released/check.sh 3dd53686 85061645", variables=LONG_FORM),
     Pytest("drills", RECOVERY, RECOVERY_DRILLS, variables=LONG_FORM),
+    Pytest("drills", E2E, ["test_random_projects.py"], variables=LONG_FORM),
     journeys("drills", "test_installation.py::*killed_again*", "test_one_address.py", "test_total_loss.py", variables=LONG_FORM),
     journeys("drills", "test_one_person.py", variables=LONG_FORM),
     Nextest("mysql", ["mysql8"], slots=2, needs=["mysql"]),
@@ -107,6 +110,7 @@ OPTIONAL: list[Suite] = [
     Pytest("kubernetes", "cluster-tests/kubelets", together=True, needs=["kubelet"], slots=PROCESSORS, exclusive=True),
     Pytest("chart", "cluster-tests/kubernetes", needs=["helm"]),
     Pytest("witness", E2E, ["test_witnesses.py"], needs=["litewitness"]),
+    Pytest("consumers", CONSUMERS, ["test_consumers.py::Tools::*"], [E2E], needs=["compose", "direnv"]),
     Script("terraform", f"{DRILLS}/terraform.sh"),
     Pytest("scim", "cluster-tests/scim", tools="scim-testers"),
     Pytest("grpc", "cluster-tests/grpc", needs=["grpc"]),

@@ -41,6 +41,10 @@ while [ "$1" != -- ]; do
                 export "$variable=$folder/bin"
             fi
             ;;
+        compose | direnv)
+            install "$1" "a project's variables in Docker Compose and direnv; they need micromamba"
+            PATH=$folder/bin:$PATH
+            ;;
         helm | kubelet)
             for tool in "${1/helm/kubernetes}" helm; do
                 install "$tool" "the Helm chart; it needs micromamba"
