@@ -128,7 +128,7 @@ class ScopedTokens(Team):
                 "token create $APP-ana --policy developer",
                 "token list",
                 "session start",
-                "promote development staging --prefix $APP/ --yes",
+                "promote plan --from development --to staging --prefix $APP",
                 "user list",
             ]:
                 self.fails(4, "the token is read-only", f"holdfast {command}", **token)
@@ -142,6 +142,7 @@ class ScopedTokens(Team):
         self.sh("holdfast policy put $APP --allow production:$APP/*:read")
         token = self.create("--read-only")
         revoked = json.loads(self.sh("holdfast token create --names-only -o json", **self.ana))
+        self.sh("holdfast entity put $APP-ana && holdfast entity link $APP-ana $APP-ana")
         self.sh("holdfast group put $APP --policy $APP --member $APP-ana")
         self.sh("holdfast get production:$APP/key", **token)
         self.sh("holdfast group remove $APP $APP-ana")
