@@ -92,12 +92,22 @@ impl ReviewsService {
         let without_names = decide_command(message, Logins::default());
         let permitted =
             |_: &State| self.0.predict_rejection(caller, &without_names).filter(Rejection::is_denial).map_or(Ok(()), Err);
-        people::resolve(&self.0, caller, permitted).await?;
+        if let Err(denial) = people::resolve(&self.0, caller, permitted).await {
+            // The names are submitted as they were typed, so that the record of the denial has its target.
+            return Logins::parse(message).map_err(|_| denial);
+        }
         match find_logins(self.0.view().state.clone(), message.clone()).await {
             // The person may just have logged in.
             Err(_) => find_logins(self.0.catch_up(caller).await.state.clone(), message.clone()).await,
             found => found,
         }
+    }
+}
+
+impl Logins {
+    fn parse(message: &v1::DecideReviewRequest) -> Result<Logins, Rejection> {
+        let parse = |names: &[String]| names.iter().map(|name| PrincipalName::parse(name)).collect::<Result<Vec<_>, _>>();
+        Ok(Logins { keep: parse(&message.keep)?, remove: parse(&message.remove)? })
     }
 }
 
