@@ -31,8 +31,9 @@ class ProviderNotices(Case):
         for verifier in VERIFIERS:
             self.sh(f"! {verifier} --keys trusted.keys --report report > out 2>&1 && grep 'proofs contradict' out")
 
+        accessor = self.http("GET", "/v1/sys/auth")["data"]["jwt/"]["accessor"]
         for name in ("bob", "cat"):
-            self.sh(f"holdfast entity put {name} && holdfast entity link {name} jwt/people/{name}@example.org")
+            self.http("POST", "/v1/identity/entity-alias", {"name": f"{name}@example.org", "mount_accessor": accessor})
         both = [{"value": "bob@example.org"}, {"value": "cat@example.org"}]
         status, _ = provider.call("POST", "/Users", {"schemas": [USER], "userName": "someone", "emails": both, "active": False})
         assert status >= 400
