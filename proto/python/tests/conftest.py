@@ -97,10 +97,10 @@ def token(root, policy):
 def cli():
     """Runs the command line with the settings that `Client()` would find."""
 
-    def run(*arguments, check=True):
+    def run(*arguments, check=True, text=True):
         variables = {name: value for name, value in os.environ.items() if name.startswith(("HOLDFAST_", "XDG_", "PATH", "LLVM_"))}
         variables["HOLDFAST_TIMEOUT"] = "60s"
-        done = subprocess.run([BIN / "holdfast", *arguments], env=variables, capture_output=True, text=True, input="")
+        done = subprocess.run([BIN / "holdfast", *arguments], env=variables, capture_output=True, text=text, input="")
         assert not (check and done.returncode), done.stderr
         return done
 

@@ -8,7 +8,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from testkit import REPOSITORY
+from testkit import IS_DRILL, REPOSITORY
 
 import holdfast
 
@@ -35,8 +35,8 @@ def run(cli):
     """The variables that `holdfast run` adds, or None if it fails."""
 
     def variables(*options):
-        done = cli("run", *options, "--no-mask", "--", "env", "-0", check=False)
-        given = dict(line.split("=", 1) for line in done.stdout.split("\0")[:-1])
+        done = cli("run", *options, "--no-mask", "--", "env", "-0", check=False, text=False)
+        given = dict(line.split("=", 1) for line in os.fsdecode(done.stdout).split("\0")[:-1])
         return None if done.returncode else {name: text for name, text in given.items() if not is_own(name)}
 
     return variables
@@ -75,7 +75,7 @@ def test_random_env_files_mean_the_same(project, run):
     project('env_files = ["app.env"]')
     rng = random.Random(117)
     pieces = ["'", '"', "`", "\\", "\\n", " ", "#", " #", "\n", "\r\n", "\r", "\nB=", "\nexport C=", "x", "y=", "$A", "\u00a0"]
-    for _ in range(300 if os.environ.get("HOLDFAST_DRILLS") else 30):
+    for _ in range(1000 if IS_DRILL else 30):
         quote = rng.choice(["", "", "'", '"', "`"])
         text = f"A={quote}{''.join(rng.choices(pieces, k=rng.randrange(5)))}{quote}\n"
         Path("app.env").write_bytes(text.encode())
@@ -88,12 +88,13 @@ def test_random_env_files_mean_the_same(project, run):
 
 def test_numbers_keep_their_digits_and_bytes_stay_bytes(project, root, cli, run):
     project()
-    Path("db.json").write_text('{"api/db": {"rate": 1.10, "list": [1e3, {"b": "\\u0001é", "a": 0.5}]}}')
-    cli("import", "db.json", "--prefix", "/")
+    Path("db.json").write_text('{"db": {"rate": 1.10, "list": [1e3, {"b": "\\u0001é", "a": 0.5}]}}')
+    cli("import", "db.json")
     assert holdfast.load_env() == run() and os.environ["DB_RATE"] == "1.10"
     assert type(root.get("api/db").reveal_fields()["rate"]) is float
     root.put("api/key", b"\xff")
-    assert os.fsencode(holdfast.load_env()["KEY"]) == holdfast.variable("KEY").reveal_bytes() == b"\xff"
+    assert holdfast.load_env() == run()
+    assert os.fsencode(os.environ["KEY"]) == holdfast.variable("KEY").reveal_bytes() == b"\xff"
 
 
 @pytest.mark.parametrize(
