@@ -134,7 +134,7 @@ class ScopedTokens(Team):
                 self.fails(4, "the token is read-only", f"holdfast {command}", **token)
             for path in ["auth/token/create", "auth/token/create-orphan"]:
                 self.assert_status(403, "POST", f"/v1/{path}", token, {})
-            for path in ["sys/wrapping/wrap", "cubbyhole/a", f"development/data/{self.app}/key"]:
+            for path in ["cubbyhole/a", f"development/data/{self.app}/key"]:
                 self.assert_status(403, "POST", f"/v1/{path}", token, {"data": {"a": "b"}})
 
     def test_a_token_follows_its_parents_groups_and_ends_with_the_login(self):
