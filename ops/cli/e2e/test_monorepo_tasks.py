@@ -242,7 +242,7 @@ class MonorepoTasks(Case):
 
     def task_27_share_a_value_once(self):
         def is_done(done):
-            first, second = (self.attempt(f"{self.ben} unwrap", done.stdout) for _ in range(2))
+            first, second = (self.attempt(f"{self.ben} unwrap -", done.stdout) for _ in range(2))
             return "shared-password" in first.stdout and second.returncode != 0
 
         self.guess("holdfast share DB_PASSWORD", is_done, PATH="DB_PASSWORD")

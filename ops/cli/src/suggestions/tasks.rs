@@ -19,7 +19,7 @@ struct Task {
 const TASKS: &[Task] = &[
     Task {
         keywords: "example sample skeleton scaffold",
-        flags: ("export", "key name only-name no-value without-value empty blank template redact mask"),
+        flags: ("export", "key name only-name no-value omit-value without-value empty blank template redact mask"),
         advice: "`holdfast check --write-example`, which writes the names of the project's variables to .env.example",
     },
     Task {
@@ -47,7 +47,8 @@ const TASKS: &[Task] = &[
     Task {
         keywords: "shared common inherit include extend",
         flags: ("init", "import parent base"),
-        advice: "`holdfast init FOLDER --shared OTHER_FOLDER`, which gives a project the secrets of another folder too",
+        advice: "`holdfast init FOLDER --shared OTHER_FOLDER`, which gives a project the secrets of another folder too. \
+                 To write a shared secret, name its full path",
     },
     Task {
         keywords: "inject render envsubst subst substitute tpl",
@@ -58,7 +59,8 @@ const TASKS: &[Task] = &[
     Task {
         keywords: "share send one-time onetime",
         flags: ("get", "once wrap"),
-        advice: "`holdfast get PATH --wrap-ttl 1h`, which prints a single-use token. The recipient runs `holdfast unwrap`",
+        advice: "`holdfast get PATH --wrap-ttl 1h -o raw`, which prints a single-use token. The recipient gives it to \
+                 `holdfast unwrap -`",
     },
     Task {
         keywords: "mcp ai llm assistant copilot",
@@ -98,7 +100,7 @@ const TASKS: &[Task] = &[
         flags: ("run exec", "file"),
         advice: "`holdfast run --file NAME -- COMMAND`, which sets NAME to the path of a temporary file with its value",
     },
-    Task { keywords: "download dump dotenv", flags: ("", ""), advice: "`holdfast export --out .env`" },
+    Task { keywords: "download dump dotenv", flags: ("get", "all"), advice: "`holdfast export --out .env`" },
     Task { keywords: "upload", flags: ("", ""), advice: "`holdfast import FILE`" },
     Task {
         keywords: "var variable printenv which where explain origin",
@@ -107,7 +109,7 @@ const TASKS: &[Task] = &[
     },
     Task {
         keywords: "switch checkout",
-        flags: ("", ""),
+        flags: ("get put set ls list run exec export check", "config"),
         advice: "`-e NAME` or HOLDFAST_ENV to choose the environment. The default is `environment` in .holdfast.toml",
     },
     Task { keywords: "leak", flags: ("", ""), advice: "`holdfast scan`" },
@@ -129,7 +131,9 @@ impl Guess<'_> {
 
     /// The advice for the task that one of its words names. This is less certain than a correction of a typo.
     pub(super) fn advice_for_part(self) -> Option<&'static str> {
-        self.find(&Vec::from_iter(self.text().split('-')))
+        // `--no-cache` does not ask for a cache.
+        let words = Vec::from_iter(self.text().split('-'));
+        self.find(&words).filter(|_| !words.contains(&"no"))
     }
 
     fn text(&self) -> &str {
