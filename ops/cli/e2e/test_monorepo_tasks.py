@@ -241,11 +241,14 @@ class MonorepoTasks(Case):
         self.guess("holdfast export --format shell", is_done)
 
     def task_27_share_a_value_once(self):
+        line = "holdfast share DB_PASSWORD"
+        unwrap = self.advice(line, r"recipient.*?`holdfast ([^`]+)`")[1]
+
         def is_done(done):
-            first, second = (self.attempt(f"{self.ben} unwrap -", done.stdout) for _ in range(2))
+            first, second = (self.attempt(f"{self.ben} {unwrap}", done.stdout) for _ in range(2))
             return "shared-password" in first.stdout and second.returncode != 0
 
-        self.guess("holdfast share DB_PASSWORD", is_done, PATH="DB_PASSWORD")
+        self.guess(line, is_done, PATH="DB_PASSWORD")
 
     def task_28_give_a_program_a_key_file(self):
         self.guess("holdfast run --file TLS_KEY -- sh -c 'cat $TLS_KEY'", prints(API["TLS_KEY"]))
