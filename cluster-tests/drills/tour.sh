@@ -83,7 +83,8 @@ developer() {
     follow use/first-steps.md PATH="$programs:$PATH"
     printed "the login" '^logged in as developer'
     printed "the secret in the program" '^postgres://localhost/shop$'
-    printed "the new secret" '^shop/SESSION_KEY +v1'
+    printed "the new secret" '^SESSION_KEY +shop/SESSION_KEY'
+    printed "the personal override" '^postgres://localhost/mine$'
     has_no_warnings
 }
 

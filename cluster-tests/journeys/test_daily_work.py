@@ -104,7 +104,8 @@ def test_the_compose_guide_delivers_exact_values(dev):
     dev.put(AWKWARD)
     # `config` resolves the files as `up` does, and needs no Docker engine.
     config = f"{tool.stdout.strip()}/bin/docker-compose config --format json --output resolved.json"
-    guide = Guide("use/compose.md", {"--prefix shop": "--prefix $APP", "docker compose up -d": config})
+    guide = Guide("use/compose.md", {"docker compose up -d": config})
+    dev.sh("holdfast init $APP --require DB_PASSWORD")
     for section, names in {"Pass variables": ["DB_PASSWORD"], "Write an env file": AWKWARD}.items():
         (dev.folder / "compose.yaml").write_text(guide.blocks(section, "yaml")[0])
         guide.run(section, cwd=dev.folder, variables=dev.variables | {"DOCKER_HOST": f"unix://{dev.folder}/none"})
