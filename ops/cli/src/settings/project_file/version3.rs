@@ -20,11 +20,13 @@ pub(super) fn check_settings(root: &Path, document: &Node, version: u32) -> Resu
     let refuse = |member: &Member, why: &str, hint: &str| {
         Err(ProjectFile::invalid(root, format!("line {}: {} {why}", member.line, member.name)).hint(hint))
     };
+    // This comes first, because an unreadable version makes the settings of version 3 look misplaced.
+    let is_number = |member: &Member| matches!(&member.value.kind, Kind::Plain(text) if text.parse::<u32>().is_ok());
+    if let Some(member) = members(document).iter().find(|member| member.name == "version" && !is_number(member)) {
+        return refuse(member, "must be a whole number", "write it without quotes, as in version = 3");
+    }
     for member in members(document) {
         match member.name.as_str() {
-            "version" if !matches!(&member.value.kind, Kind::Plain(text) if text.parse::<u32>().is_ok()) => {
-                return refuse(member, "must be a whole number", "write it without quotes, as in version = 3");
-            }
             "shared" | "required" | "variables" if version < VARIABLES_VERSION => {
                 return refuse(member, "needs version = 3", "run `holdfast init --upgrade`, or write version = 3 and a folder");
             }
