@@ -86,6 +86,16 @@ def test_random_env_files_mean_the_same(project, run):
         assert loaded == run(), text
 
 
+@pytest.mark.parametrize("line", ["A=holdfast:///key?version=0", "A=holdfast:///key#none", "A=holdfast:/key", "\x1cA=1"])
+def test_a_line_that_run_refuses_is_refused(project, root, run, line):
+    project()
+    root.put("key", "canary")
+    Path(".holdfast.local.env").write_text(line)
+    with pytest.raises(holdfast.SecretsManagementError):
+        holdfast.load_env()
+    assert run() is None
+
+
 def test_numbers_keep_their_digits_and_bytes_stay_bytes(project, root, cli, run):
     project()
     Path("db.json").write_text('{"db": {"rate": 1.10, "list": [1e3, {"b": "\\u0001é", "a": 0.5}]}}')

@@ -3,7 +3,11 @@
 import re
 from typing import NamedTuple
 
-_LEFT = re.compile(r"(?:export\s+)?([A-Za-z0-9_./-]+)")
+# Unicode's whitespace. Python's own also includes four control characters.
+_SPACE = r"[^\S\x1c-\x1f]"
+_LEFT = re.compile(rf"{_SPACE}*(?:export{_SPACE}+)?([A-Za-z0-9_./-]+){_SPACE}*")
+# Only whitespace or a comment.
+_BLANK = re.compile(rf"{_SPACE}*(#|\Z)")
 _DOUBLE_QUOTED = re.compile(r'"([^"\\]*(?:\\.[^"\\]*)*)"', re.DOTALL)
 _ESCAPE = re.compile(r"\\(.)", re.DOTALL)
 # A backslash before any other character is literal, as in shells.
@@ -49,7 +53,7 @@ class _Parser:
     def entries(self) -> list[Entry]:
         entries: dict[str, Entry] = {}
         while (start := self._at) < len(self._text):
-            if not _is_blank(self._until_newline(start)):
+            if not _BLANK.match(self._until_newline(start)):
                 entry = self._entry()
                 if first := entries.get(entry.name):
                     raise self._error(f"{entry.name} is already defined on line {first.line}")
@@ -62,14 +66,14 @@ class _Parser:
         left, equals, right = self._until_newline(self._at).partition("=")
         if not equals:
             raise self._error("there is no `=`; a comment begins with #, and a multi-line value must be in quotes")
-        if not (match := _LEFT.fullmatch(left.strip())):
+        if not (match := _LEFT.fullmatch(left)):
             raise self._error("invalid variable name before `=`; a name may contain only ASCII letters, digits and _ . / -")
         name = match[1]
         self._at += len(left) + 1 + len(right) - len(right.lstrip(" \t"))
         value = self._quoted()
         if value is None:
             value = self._unquoted(name, right, is_export=left.lstrip().startswith("export"))
-        elif not _is_blank(self._until_newline(self._at)):
+        elif not _BLANK.match(self._until_newline(self._at)):
             raise self._error("there is text after the closing quote; if the value contains quotes, enclose it in the other kind")
         is_literal = right.lstrip(" \t").startswith(("'", "`"))
         return Entry(name, value, self._line, not is_literal and "}" in right.replace("\\$", "").partition("${")[2])
@@ -84,7 +88,7 @@ class _Parser:
             return None
         end = self._text.find(quote, self._at + 1)
         # Unless the closing one ends its line, a backtick is an ordinary character.
-        if quote == "`" and (end < 0 or not _is_blank(self._until_newline(end + 1))):
+        if quote == "`" and (end < 0 or not _BLANK.match(self._until_newline(end + 1))):
             return None
         if end < 0:
             raise self._error("the quote ' is never closed")
@@ -126,8 +130,3 @@ class _Parser:
 
     def _error(self, reason: str) -> DotenvError:
         return DotenvError(f"line {self._line}: {reason}")
-
-
-def _is_blank(text: str) -> bool:
-    """Whether the text is only whitespace or a comment."""
-    return text.lstrip()[:1] in ("", "#")

@@ -154,8 +154,9 @@ class Resolver:
         needs += [(used, f"used by {name}") for name in order for used in self._composed[name].names]
         missing = [f"{name} is missing ({why})" for name, why in needs if name not in self._composed and not values.get(name)]
         if missing:
-            message = f"the project's variables are incomplete in {self._reader.environment}: {'; '.join(missing)}"
-            raise SecretNotFoundError(f"{message}. Store each with `holdfast put NAME`", reason="not-found")
+            environment = self._reader.environment
+            message = f"the project's variables are incomplete in {environment}: {'; '.join(missing)}"
+            raise SecretNotFoundError(f"{message}. Store each with `holdfast put NAME -e {environment}`", reason="not-found")
         for name in order:
             parts = {used: secret.reveal_bytes() for used in self._composed[name].names if (secret := values[used])}
             values[name] = from_bytes(name, self._composed[name].evaluate(name, parts))

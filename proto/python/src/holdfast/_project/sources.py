@@ -3,6 +3,7 @@
 import contextlib
 import logging
 import os
+import re
 import subprocess
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
@@ -23,6 +24,8 @@ OVERRIDE_FILE = ".holdfast.local.env"
 
 _log = logging.getLogger("holdfast")
 _GIT_SECONDS = 10
+# `resolve` takes it for the newest version, but `holdfast run` refuses it.
+_VERSION_ZERO = re.compile(r"\?version=[vV]?0+\b")
 
 # What a line sets its variable to. A `Secret` is literal text.
 Line: TypeAlias = Secret | Reference | Expression
@@ -114,6 +117,8 @@ def _read_env_file(path: Path) -> dict[str, Line]:
     for entry in entries:
         if entry.looks_expandable:
             _log.warning("%s, line %d: %s is set as written, without expansion", path, entry.line, entry.name)
+        if is_meant_as_reference(entry.value) and _VERSION_ZERO.search(entry.value):
+            raise cannot_use(path, f"line {entry.line}: versions start at 1; omit the number for the newest")
         try:
             lines[entry.name] = (
                 parse_reference(entry.value) if is_meant_as_reference(entry.value) else Secret(entry.name, entry.value)
