@@ -25,6 +25,9 @@ def test_the_examples_of_a_page_run_in_order(page, configured, cluster, root, is
     jwt = issuer.sign(iss="https://gitlab.com", project_id="815", ref_protected="true")
     keys = {"KEY_ID": aws["access_key_id"], "SECRET_KEY": aws["secret_access_key"]}
     monkeypatch.setattr(os, "environ", {**os.environ, **keys, "ROLE_ID": issued["role_id"], "HOLDFAST_ID_TOKEN": jwt})
+    if page == "python.md":
+        root.put("service/database-url", "postgres://db/shop")
+        Path(".holdfast.toml").write_text(f'version = 3\nenvironment = "{name}"\nfolder = "service/"\n')
     names = {"__name__": "manual"}
     try:
         assert examples(page)
