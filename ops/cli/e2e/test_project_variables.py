@@ -67,6 +67,8 @@ class Values(ProjectCase):
         program = """sh -c 'cat "$URL"; echo; wc -c < "$BLOB"; stat -c %a "$URL" "${URL%/*}"; echo "${URL%/*}"; exit 9'"""
         *shown, folder = self.fails(9, "", f"holdfast run --file URL,BLOB -- {program}").stdout.split()
         self.assertEqual((shown, os.path.exists(folder)), ([URL, "200000", "600", "700"], False))
+        self.write("odd.env", "../outside=text\n")
+        self.fails(2, "not a path", "XDG_RUNTIME_DIR=$PWD holdfast run --env-file odd.env --file ../outside -- true")
         self.fails(3, "--file NONE", "holdfast run --file BLOB,NONE -- true")
         self.fails(127, "no such program", "mkdir runtime && XDG_RUNTIME_DIR=$PWD/runtime holdfast run --file BLOB -- no-such-program")
         self.assertEqual(os.listdir(self.home / "runtime"), [])

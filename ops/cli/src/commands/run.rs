@@ -68,7 +68,7 @@ pub(crate) struct Run {
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     optional: Vec<String>,
     /// Set these variables to the path of a private file that holds the value. The file is deleted when the program exits.
-    #[arg(long, value_name = "NAME", value_delimiter = ',', value_parser = secret_files::parse_name)]
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
     file: Vec<String>,
     /// Do not convert names to upper case, as TF_VAR_db_password needs.
     #[arg(long)]
@@ -108,6 +108,7 @@ pub(crate) struct Run {
 impl Run {
     /// Returns only if the program could not be started.
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        secret_files::check_names(&self.file)?;
         let access = SecretAccess::open(session, &self.session).await?;
         let selection = self.selection(&access)?;
         let (selected, reader) = access.read(async |reader: &mut Reader| selection.read(reader).await).await?;

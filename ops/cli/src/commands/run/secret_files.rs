@@ -74,9 +74,12 @@ impl SecretFiles {
     }
 }
 
-/// Parses a value of `--file`. It also becomes the file's name.
-pub(super) fn parse_name(text: &str) -> Result<String, String> {
-    if is_variable(text) { Ok(text.to_owned()) } else { Err("give a variable's name, as in --file TLS_KEY".to_owned()) }
+/// Checks the values of `--file`, which also become file names. An env file can have names with `/` and `.`.
+pub(super) fn check_names(names: &[String]) -> Result<(), Failure> {
+    if names.iter().all(|name| is_variable(name)) {
+        return Ok(());
+    }
+    Err(Failure::usage("cannot use --file", "it takes a variable's name, not a path", "write it as in --file TLS_KEY"))
 }
 
 /// Prefers a location in memory, so that no value reaches a disk.
