@@ -5,7 +5,6 @@
 
 mod assignment;
 mod composition;
-mod expression;
 mod leases;
 mod listed_folder;
 mod problem;
@@ -23,7 +22,6 @@ mod watch;
 pub(crate) use crate::secret_file::{Destination, FileId, FileRecord, FolderContents, StagedFile, write_private};
 pub(crate) use assignment::Assignment;
 pub(crate) use composition::Order;
-pub(crate) use expression::{Expression, NAME_BYTES_MAX, URL_ESCAPED, is_valid_name};
 pub(crate) use leases::Leases;
 pub(crate) use listed_folder::{ListedFolder, owner_names};
 pub(crate) use problem::Problem;

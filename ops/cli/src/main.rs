@@ -15,6 +15,7 @@ mod delivery;
 mod dev_session;
 mod documents;
 mod exit;
+mod expression;
 mod flag_rules;
 mod git;
 mod help;

@@ -23,7 +23,6 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 pub(crate) use self::{
     listing::{Variable, VariableList},
-    personal_override::OVERRIDE_FILE,
     sources::{check_consent, project_selection, unversioned_selection},
 };
 pub(crate) use crate::delivery::{Problem, Source, VariableValue};

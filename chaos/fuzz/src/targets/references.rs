@@ -1,7 +1,7 @@
 //! `holdfast://` references, as env files and templates contain them, the `secret("…")` calls of templates, and composed values.
 
 #[allow(unreachable_pub)]
-#[path = "../../../../ops/cli/src/delivery/expression.rs"]
+#[path = "../../../../ops/cli/src/expression.rs"]
 mod expression;
 #[path = "../../../../ops/cli/src/templates/prefetch.rs"]
 mod prefetch;

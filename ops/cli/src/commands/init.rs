@@ -14,10 +14,9 @@ use crate::{
     documents::env_lines::is_variable,
     exit::{Exit, Failure},
     input,
-    project_view::OVERRIDE_FILE,
     resolver::check_text,
     secret_path::{folder, may_be_environment, project_folder, relative},
-    settings::{PROJECT_FILE, PROJECT_HEADER, ProjectFile, Session},
+    settings::{OVERRIDE_FILE, PROJECT_FILE, PROJECT_HEADER, ProjectFile, Session},
 };
 
 const EXAMPLES: &str = r#"Examples:

@@ -4,10 +4,11 @@ use std::{collections::BTreeMap, path::Path};
 
 use zeroize::Zeroizing;
 
-use super::{expression::Expression, reference::Reference, source::Source};
+use super::{reference::Reference, source::Source};
 use crate::{
     documents::{Warning, dotenv},
     exit::Failure,
+    expression::Expression,
     input,
 };
 

@@ -7,10 +7,13 @@ use zeroize::Zeroizing;
 
 use super::{
     assignment::{Assignment, Assignments, Value},
-    expression::{COMPOSED_BYTES_MAX, URL_ESCAPED},
     problem::Problem,
 };
-use crate::{exit::Failure, variables::Variables};
+use crate::{
+    exit::Failure,
+    expression::{COMPOSED_BYTES_MAX, URL_ESCAPED},
+    variables::Variables,
+};
 
 /// The composed variables in an order in which they can be built, unless there are cycles.
 #[derive(Default)]

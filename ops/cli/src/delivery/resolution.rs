@@ -14,7 +14,12 @@ use super::{
     selection::Selection,
     source::Source,
 };
-use crate::{exit::Failure, project_view::OVERRIDE_FILE, settings::PROJECT_FILE, transfer::join_truncated, variables::Variables};
+use crate::{
+    exit::Failure,
+    settings::{OVERRIDE_FILE, PROJECT_FILE},
+    transfer::join_truncated,
+    variables::Variables,
+};
 
 /// What to read of a selection.
 #[derive(Clone, Copy)]

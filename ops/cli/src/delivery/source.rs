@@ -3,6 +3,7 @@
 use std::fmt;
 
 use super::reference::Reference;
+use crate::settings::{OVERRIDE_FILE, PROJECT_FILE};
 
 /// The source of a variable. It contains no value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,8 +31,8 @@ impl fmt::Display for Source {
         match self {
             Source::Secret { path, .. } => formatter.write_str(path),
             Source::EnvFile { file, .. } => formatter.write_str(file),
-            Source::Composed { .. } => write!(formatter, "[variables] in {}", crate::settings::PROJECT_FILE),
-            Source::Override { .. } => formatter.write_str(crate::project_view::OVERRIDE_FILE),
+            Source::Composed { .. } => write!(formatter, "[variables] in {PROJECT_FILE}"),
+            Source::Override { .. } => formatter.write_str(OVERRIDE_FILE),
         }
     }
 }

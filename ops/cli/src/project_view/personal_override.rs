@@ -6,10 +6,8 @@ use crate::{
     delivery::{Assignment, Selection, Source},
     exit::Failure,
     git::could_be_committed,
-    settings::{PROJECT_FILE, ProjectFile, has_trusted_owner},
+    settings::{OVERRIDE_FILE, PROJECT_FILE, ProjectFile, has_trusted_owner},
 };
-
-pub(crate) const OVERRIDE_FILE: &str = ".holdfast.local.env";
 
 /// Adds the override's lines if it exists and applies in `environment`, and otherwise says why it does not.
 pub(super) fn add(selection: &mut Selection, root: &Path, file: &ProjectFile, environment: &str) -> Result<(), Failure> {

@@ -6,8 +6,9 @@ use serde::Deserialize;
 
 use super::*;
 use crate::{
-    delivery::{Entry, Expression, Folder, Listing, SecretId, Snapshot},
+    delivery::{Entry, Folder, Listing, SecretId, Snapshot},
     exit::Exit,
+    expression::Expression,
     settings::Globals,
     value::Plain,
 };

@@ -13,14 +13,16 @@ use std::{
 use serde::Deserialize;
 
 use crate::{
-    delivery::Expression,
     documents::{deserialize, toml},
     exit::Failure,
+    expression::Expression,
     input,
     secret_path::{may_be_environment, project_folder},
 };
 
 pub(crate) const PROJECT_FILE: &str = ".holdfast.toml";
+/// The personal override, beside the project file.
+pub(crate) const OVERRIDE_FILE: &str = ".holdfast.local.env";
 /// The comment with which `init` starts a file. It implies version 1 without a `version` key, which earlier releases would
 /// reject.
 pub(crate) const PROJECT_HEADER: &str = "# Holdfast's settings for this repository";

@@ -27,9 +27,10 @@ use super::{
     project::ProjectVariables,
 };
 use crate::{
-    delivery::{FolderContents, Leases, Reader, Reference, URL_ESCAPED},
+    delivery::{FolderContents, Leases, Reader, Reference},
     documents::node::{Kind, Node},
     exit::Failure,
+    expression::URL_ESCAPED,
     value::Plain,
 };
 

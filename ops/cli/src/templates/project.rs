@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use crate::{
     delivery::{Reader, Source},
     exit::{Exit, Failure},
-    project_view::{OVERRIDE_FILE, ProjectView},
-    settings::PROJECT_FILE,
+    project_view::ProjectView,
+    settings::{OVERRIDE_FILE, PROJECT_FILE},
     value::Plain,
 };
 

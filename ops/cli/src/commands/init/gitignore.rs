@@ -3,7 +3,7 @@
 use std::{fs, io, path::Path};
 
 use super::replace;
-use crate::project_view::OVERRIDE_FILE;
+use crate::settings::OVERRIDE_FILE;
 
 /// Adds the override to the `.gitignore` in `root`, and returns whether it did. It does nothing outside a working tree, or if a
 /// `.gitignore` of that tree has the line. Git itself is not asked, because it also applies rules that colleagues do not have.

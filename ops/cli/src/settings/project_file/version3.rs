@@ -4,9 +4,9 @@ use std::{collections::BTreeSet, path::Path};
 
 use super::{ProjectFile, SETTINGS, VARIABLES_VERSION};
 use crate::{
-    delivery::{Expression, NAME_BYTES_MAX, is_valid_name},
     documents::node::{Kind, Member, Node},
     exit::Failure,
+    expression::{Expression, NAME_BYTES_MAX, is_valid_name},
     secret_path::project_folder,
 };
 
