@@ -158,6 +158,9 @@ class Version2(ProjectCase):
         self.fails(3, f"from {self.shared}db/password", "holdfast get DB_PASSWORD")
         self.fails(0, "would both be SESSION_KEY", "holdfast put -q SESSION_KEY <<< x")
 
+    def test_a_denied_search_of_the_audit_log_points_to_history(self):
+        self.fails(4, "`holdfast history --since 1d`", "holdfast audit query", HOLDFAST_TOKEN=self.token("development:*:list"))
+
     def test_a_reference_in_a_value_points_to_composed_variables(self):
         self.fails(0, "[variables]", "printf 'db://${DB_PASSWORD}' | holdfast put URL")
         self.assertEqual(self.attempt("holdfast put OTHER", "a${%}$b").stderr, "")

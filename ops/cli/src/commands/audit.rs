@@ -28,7 +28,10 @@ pub(super) use report::list_to_csv;
 
 use clap::Subcommand;
 
-use crate::{exit::Failure, settings::Session};
+use crate::{
+    exit::{Exit, Failure},
+    settings::Session,
+};
 
 /// The journal.
 #[derive(Subcommand)]
@@ -74,7 +77,13 @@ impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         match self {
             Command::Tail(command) => command.run(session).await,
-            Command::Query(command) => command.run(session).await,
+            Command::Query(command) => command.run(session).await.inspect_err(|failure| {
+                if failure.exit == Exit::Denied {
+                    session
+                        .out
+                        .note("`holdfast history --since 1d` shows who changed secrets, and needs only the list permission");
+                }
+            }),
             Command::Seen(command) => command.run(session).await,
             Command::Access(command) => command.run(session).await,
             Command::Inventory(command) => command.run(session).await,
