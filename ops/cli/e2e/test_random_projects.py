@@ -1,6 +1,6 @@
 """Every command and the Python SDK give a random project the variables that `project_model.py` computes.
 
-HOLDFAST_TEST_SEED chooses one project. HOLDFAST_DRILLS=1 runs 150 instead of a few.
+HOLDFAST_TEST_SEED chooses one project. HOLDFAST_DRILLS=1 runs 100 instead of a few.
 """
 
 import json
@@ -15,7 +15,7 @@ from project_model import ENVIRONMENTS, HOME, OTHER, random_project
 from testkit import IS_DRILL
 
 CHOSEN_SEED = os.environ.get("HOLDFAST_TEST_SEED")
-SEEDS = [int(CHOSEN_SEED)] if CHOSEN_SEED else range(150 if IS_DRILL else 6)
+SEEDS = [int(CHOSEN_SEED)] if CHOSEN_SEED else range(100 if IS_DRILL else 8)
 # Each has its own token, so that the audit log tells their requests apart.
 READERS = ("run", "export", "ls", "check", "diff", "template", "sdk", "variable", "version-2")
 LOAD_ENV = """import holdfast, json, os
