@@ -33,7 +33,7 @@ pub(crate) use self::{
     connection::{Connection, cache_home, state_home},
     credentials::{GRANTS_FOLDER, WITHHELD_TOKEN_FILE},
     globals::Globals,
-    project_file::{OVERRIDE_FILE, PROJECT_FILE, PROJECT_HEADER, ProjectFile, TemplateConfig, has_trusted_owner},
+    project_file::{OVERRIDE_FILE, PROJECT_FILE, PROJECT_HEADER, ProjectFile, TemplateConfig, has_trusted_owner, resolve_path},
     unquoted::Unquoted,
 };
 use crate::{exit::Failure, output::Output, secret_file};

@@ -8,9 +8,7 @@ mod project;
 mod rendered;
 mod writer;
 
-use std::path::{Path, PathBuf};
-
-use proto_text::expand_home;
+use std::path::Path;
 
 pub(crate) use self::{
     hook::Hook,
@@ -22,7 +20,7 @@ use crate::{
     exit::{Exit, Failure},
     input,
     output::time,
-    settings::TemplateConfig,
+    settings::{TemplateConfig, resolve_path},
 };
 
 /// A file to keep up to date.
@@ -119,11 +117,6 @@ impl Template {
         let destination = Destination::new(path, table.mode.as_deref(), table.owner.as_deref(), table.group.as_deref())?;
         Ok(Template { body, destination, hook })
     }
-}
-
-/// Resolves `path` relative to the directory of the configuration file.
-pub(crate) fn resolve_path(config: &Path, path: &Path) -> PathBuf {
-    config.parent().unwrap_or(Path::new("")).join(expand_home(path))
 }
 
 pub(crate) fn is_same_file(left: &Path, right: &Path) -> bool {

@@ -10,8 +10,8 @@ use crate::{
     documents::{deserialize, toml},
     exit::Failure,
     input,
-    settings::TemplateConfig,
-    templates::{Template, resolve_path},
+    settings::{TemplateConfig, resolve_path},
+    templates::Template,
 };
 
 const KUBERNETES_TOKEN_FILE: &str = "/var/run/secrets/kubernetes.io/serviceaccount/token";

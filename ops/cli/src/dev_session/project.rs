@@ -9,8 +9,8 @@ use crate::{
     exit::Failure,
     output::time,
     project_view::project_selection,
-    settings::{PROJECT_FILE, ProjectFile},
-    templates::{Template, resolve_path},
+    settings::{PROJECT_FILE, ProjectFile, resolve_path},
+    templates::Template,
 };
 
 const HOUR_MS: u64 = 60 * 60 * 1000;

@@ -6,8 +6,7 @@ use super::personal_override;
 use crate::{
     delivery::{Assignment, Selection, is_connection_setting, is_protected},
     exit::Failure,
-    settings::{PROJECT_FILE, ProjectFile},
-    templates::resolve_path,
+    settings::{PROJECT_FILE, ProjectFile, resolve_path},
 };
 
 /// The sources of the project's variables in `environment`. Reads the local files.

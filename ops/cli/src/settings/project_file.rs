@@ -10,6 +10,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use proto_text::expand_home;
 use serde::Deserialize;
 
 use crate::{
@@ -196,6 +197,11 @@ impl ProjectFile {
     pub(crate) fn invalid(root: &Path, why: impl Into<String>) -> Failure {
         Failure::usage(format!("cannot use {}", root.join(PROJECT_FILE).display()), why, settings_hint())
     }
+}
+
+/// Resolves `path` relative to the directory of the configuration file.
+pub(crate) fn resolve_path(config: &Path, path: &Path) -> PathBuf {
+    config.parent().unwrap_or(Path::new("")).join(expand_home(path))
 }
 
 /// False for a file that another user planted, for example in /tmp. The working directory's owner is accepted too, because a
