@@ -24,10 +24,10 @@ const CHANGES_DEFAULT: usize = 1000;
 /// Shows versions or changes.
 #[derive(Args)]
 #[command(after_help = "Examples:
-  holdfast history db/password              its versions, and who deleted any
-  holdfast history db/password --since 30d  who wrote, moved, deleted or restored it
-  holdfast history shop/ --since 1d         who changed what in a folder
-  holdfast history --since 1d               the same for the project's folders")]
+  holdfast history db/password               its versions, and who deleted any
+  holdfast history db/password --since 30d   who wrote, moved, deleted or restored it
+  holdfast history shop/ --since 1d          who changed what in a folder
+  holdfast history --since 1d                the same for the project's folders")]
 pub(crate) struct History {
     /// A secret, a variable of the project, or a folder with its final slash (default: the project's folders, or the environment).
     path: Option<String>,
