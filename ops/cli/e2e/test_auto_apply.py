@@ -34,6 +34,7 @@ class AutoApply(Case):
         applied = self.json(f"{BEN} change approve {self.propose()}")
         self.assertEqual((applied["state"], applied["closed_by"]), ("applied", f"{self.app}-ana"))
         self.assertEqual(applied["items"][0]["new_version"], 2)
+        self.assertEqual([one["state"] for one in self.json(f"{ANA} approvals")["outcomes"]], ["applied"])
         readers = self.json("holdfast secret readers $APP/key")["readers"]
         self.assertNotIn(f"{self.app}-ben", [one["principal"] for one in readers])
 

@@ -13,7 +13,8 @@ const OUTCOMES_SHOWN: usize = 10;
 /// appear too.
 const SHOWN_FOR_MS: u64 = 2 * limits::CHANGE_AGE_MS;
 
-/// Returns the outcomes of the caller's recent requests, newest first. Omits requests that the caller closed.
+/// Returns the outcomes of the caller's recent requests, newest first. Omits requests that the caller closed, unless an
+/// approval may have applied them in the caller's name.
 pub(super) fn for_caller(state: &State, access: &AccessContext<'_>) -> Vec<v1::RequestOutcome> {
     let caller = &access.token.principal;
     let now = access.now;
@@ -24,9 +25,11 @@ pub(super) fn for_caller(state: &State, access: &AccessContext<'_>) -> Vec<v1::R
     let plans = state.guard().promotions.plans().filter(|plan| is_own(&plan.requested_by, plan.created));
     let plans = plans.filter(|plan| state.may_see_promotion(access, plan)).map(|plan| promotion_outcome(state, plan, now));
     let mut outcomes: Vec<_> = changes.chain(plans).collect();
+    let may_be_automatic =
+        |id| state.areas().changes.requests().any(|request| request.id == id && state.allows_auto_apply(&request.change));
     outcomes.retain(|outcome| {
         !matches!(outcome.state(), Some(v1::RequestState::Open | v1::RequestState::Cancelled))
-            && outcome.closed_by != caller.as_str()
+            && (outcome.closed_by != caller.as_str() || may_be_automatic(outcome.id))
     });
     outcomes.sort_by_key(|outcome| Reverse(outcome.id));
     outcomes.truncate(OUTCOMES_SHOWN);

@@ -37,10 +37,24 @@ pub enum AutoApply {
 }
 
 impl State {
+    /// Whether a rule covers the change, and all that do have the option.
+    #[must_use]
+    pub fn allows_auto_apply(&self, change: &Change) -> bool {
+        let changes = &self.areas.changes;
+        let rules: Vec<&ChangeRule> = match change {
+            Change::Secrets { environment, items } => {
+                items.iter().flat_map(ChangeItem::changed_paths).flat_map(|path| changes.covering(environment, path)).collect()
+            }
+            Change::Rule { before, .. } => changes.rule(&before.environment, &before.folder).into_iter().collect(),
+            Change::Admin(_) => Vec::new(),
+        };
+        !rules.is_empty() && rules.into_iter().all(ChangeRule::has_auto_apply)
+    }
+
     /// Whether the last approval applies a request. It says nothing about whether the request has its approvals yet.
     #[must_use]
     pub fn auto_apply(&self, request: &ChangeRequest, now: Stamp) -> AutoApply {
-        if !request.is_open(now) || !rules_allow(self, &request.change) {
+        if !request.is_open(now) || !self.allows_auto_apply(&request.change) {
             return AutoApply::Off;
         }
         let Some(ProposingLogin { accessor, address }) = self.areas.changes.proposing_login(request.id) else {
@@ -58,19 +72,7 @@ impl State {
 /// The record that accompanies a proposal whose rules have the option.
 pub(super) fn record(ctx: &RequestContext<'_>, request: &ChangeRequest) -> Option<Event> {
     let login = ProposingLogin { accessor: ctx.token.accessor, address: ctx.context.address };
-    rules_allow(ctx.state, &request.change)
+    ctx.state
+        .allows_auto_apply(&request.change)
         .then(|| to_event(ChangesEvent::AutoApplyRequested { request: RequestRef::to(request), login }))
-}
-
-/// Whether a rule covers the change, and all that do have the option.
-fn rules_allow(state: &State, change: &Change) -> bool {
-    let changes = &state.areas.changes;
-    let rules: Vec<&ChangeRule> = match change {
-        Change::Secrets { environment, items } => {
-            items.iter().flat_map(ChangeItem::changed_paths).flat_map(|path| changes.covering(environment, path)).collect()
-        }
-        Change::Rule { before, .. } => changes.rule(&before.environment, &before.folder).into_iter().collect(),
-        Change::Admin(_) => Vec::new(),
-    };
-    !rules.is_empty() && rules.into_iter().all(ChangeRule::has_auto_apply)
 }
