@@ -85,7 +85,10 @@ class RandomProjects(Case):
         for reader, names in wanted.items():
             self.check_reads(reader, environment, names, records[reader])
         calls = {reader: len({record["request_id"] for record in records[reader]}) for reader in ("run", "version-2")}
-        self.assertLessEqual(calls["run"], calls["version-2"], "the calls of run, with version 3 and 2")
+        # Version 2 gets a folder inside a later one with that one's batch. Version 3 skips it there if it is hidden there.
+        folders = self.project.folders
+        nested = sum(any(folder.startswith(later) for later in folders[at + 1 :]) for at, folder in enumerate(folders))
+        self.assertLessEqual(calls["run"], calls["version-2"] + nested, "the calls of run, with version 3 and 2")
 
     def version_2_options(self, environment):
         """Version 2 gets the override as it always could: as an env file on the command line."""
