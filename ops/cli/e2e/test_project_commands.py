@@ -21,7 +21,9 @@ class ProjectCase(Case):
 class Init(ProjectCase):
     def test_options_convert_and_extend_the_file_and_keep_its_comments(self):
         self.sh("git init --quiet . && mkdir below && printf target > .gitignore")
-        self.write(".holdfast.toml", '# ours\nenvironment = "development"\nprefixes = [\n  "$APP/shared", # team\n  "$APP/api"\n]\n')
+        self.write(
+            ".holdfast.toml", '# ours\nenvironment = "development"\nprefixes = [\n  "$APP/shared", # team\n  "$APP/api"\n]\n'
+        )
         self.fails(0, "0.5.0 cannot read", "holdfast init --upgrade")
         self.sh("cd below && holdfast init --require LEVEL,DB_PASSWORD && holdfast init --require LEVEL")
         found = self.json("holdfast init $APP/api --shared $APP/more")
@@ -59,7 +61,9 @@ class Version3(ProjectCase):
         self.assertEqual([row["name"] for row in self.json("holdfast ls session-key")["variables"]], ["SESSION_KEY"])
         self.assertEqual(len(self.json("holdfast ls .")["entries"]), 3)
         names = "LEVEL ./LEVEL URL DB_PASSWORD DB_PASSWORD@v1 LOGIN_USER"
-        self.assertEqual(self.sh(f"for name in {names}; do holdfast get $name; echo; done"), "trace\ndebug\ndb://pw\npw\npw\nana\n")
+        self.assertEqual(
+            self.sh(f"for name in {names}; do holdfast get $name; echo; done"), "trace\ndebug\ndb://pw\npw\npw\nana\n"
+        )
         self.assertEqual(self.sh('eval "$(holdfast get URL db-password -o env)"; echo $URL $DB_PASSWORD'), "db://pw pw\n")
         self.fails(2, "only a stored secret", "holdfast get URL --version 1")
         self.fails(3, f"{self.own}NONE", "holdfast get NONE")

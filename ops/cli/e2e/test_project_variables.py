@@ -1,4 +1,4 @@
-"""Version 3 of the project file in `run`, sessions, `export` and templates. The resolution's rules have shared unit test vectors."""
+"""Version 3 of the project file in `run`, sessions, `export` and templates. Its rules have shared unit test vectors."""
 
 import json
 import os
@@ -29,7 +29,9 @@ class Values(ProjectCase):
     def test_run_export_and_a_template_agree_and_read_nothing_that_is_hidden(self):
         token = self.token("development:$APP/*:read,list")
         expected = {"DB_HOST": "own-db", "DB_PASSWORD": "p@ss/word", "MODE": "literal", "URL": URL}
-        self.assertEqual(self.sh(f"holdfast run -- printenv {' '.join(expected)}", HOLDFAST_TOKEN=token).split(), [*expected.values()])
+        self.assertEqual(
+            self.sh(f"holdfast run -- printenv {' '.join(expected)}", HOLDFAST_TOKEN=token).split(), [*expected.values()]
+        )
         self.assertEqual(self.reads(), ["api/DB_HOST", "shared/db-password"])
         self.assertEqual(json.loads(self.sh("holdfast export --format json")), expected)
         self.write("t", "{{ variable('URL') }} {% if true %}{{ variable('MODE') }}{% endif %}")
@@ -60,7 +62,9 @@ class Values(ProjectCase):
 
     def test_masking_covers_the_secrets_in_a_composed_value(self):
         self.write(".holdfast.toml", PROJECT + 'NESTED = "?next=${URL|url}"\n')
-        self.assertEqual(self.sh("holdfast run --mask -- printenv URL MODE NESTED"), "pg://app:***@***/shop\nliteral\n?next=***\n")
+        self.assertEqual(
+            self.sh("holdfast run --mask -- printenv URL MODE NESTED"), "pg://app:***@***/shop\nliteral\n?next=***\n"
+        )
 
     def test_a_file_holds_a_value_only_while_the_program_runs(self):
         self.sh("head -c 200000 /dev/zero | holdfast put $APP/api/blob -")
@@ -70,7 +74,9 @@ class Values(ProjectCase):
         self.write("odd.env", "../outside=text\n")
         self.fails(2, "not a path", "XDG_RUNTIME_DIR=$PWD holdfast run --env-file odd.env --file ../outside -- true")
         self.fails(3, "--file NONE", "holdfast run --file BLOB,NONE -- true")
-        self.fails(127, "no such program", "mkdir runtime && XDG_RUNTIME_DIR=$PWD/runtime holdfast run --file BLOB -- no-such-program")
+        self.fails(
+            127, "no such program", "mkdir runtime && XDG_RUNTIME_DIR=$PWD/runtime holdfast run --file BLOB -- no-such-program"
+        )
         self.assertEqual(os.listdir(self.home / "runtime"), [])
 
     def test_a_watch_composes_again_and_rewrites_the_file(self):
