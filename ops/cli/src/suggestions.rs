@@ -21,7 +21,6 @@ const COMMAND_TIPS: &[(&[&str], &str)] = &[
     (&["restore"], "`holdfast undelete PATH`, or `holdfast snapshot restore` for a backup"),
     (&["auth"], "`holdfast login URL`"),
     (&["shell"], "`holdfast run -- bash`, or another shell"),
-    (&["rename"], "`holdfast secret move FROM TO`"),
     (&["setup", "configure", "project"], "`holdfast login URL` for this computer, and `holdfast init` for a repository"),
     (&["seal", "unseal", "rekey"], "a subcommand of `holdfast operator`"),
     (&["cert", "certs", "certificate", "x509", "ca"], "`holdfast pki`, or `holdfast cert-role` for logins"),
