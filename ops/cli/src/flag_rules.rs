@@ -146,7 +146,6 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("scan", &["prefix"], &["own"], "without --own"),
     needs("template", &["mode", "owner", "group", "exec", "watch"], &["out"], "without --out"),
     needs("template", &["exec-timeout"], &["exec"], "without --exec"),
-    needs("token create", &["prefix"], &["read-only", "names-only"], "without --read-only or --names-only"),
     needs("token create", &["max-ttl"], &["renewable", "!ttl"], "on a token with --ttl that cannot be renewed. Add --renewable"),
 ];
 

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::{
     exit::{Cause, ErrorContext, Exit, Failure},
     output::time,
-    resolver::split_environment,
+    resolver::{check_text, split_environment},
     secret_path::relative,
 };
 
@@ -30,8 +30,11 @@ pub(crate) struct ScopeArgs {
 impl ScopeArgs {
     /// Adds the scope to a request, if one is wanted, and the caller's name if it has none.
     pub(super) async fn apply(self, client: &Client, request: &mut v1::CreateTokenRequest) -> Result<(), Failure> {
+        self.folders.iter().try_for_each(|text| check_text(text))?;
         if !self.read_only && !self.names_only {
-            return Ok(());
+            let why = "--prefix has no effect without --read-only or --names-only";
+            let unused = || Failure::usage("cannot create the token", why, "add one of them, or limit the token with --policy");
+            return if self.folders.is_empty() { Ok(()) } else { Err(unused()) };
         }
         for text in &self.folders {
             if let Some((environment, path)) = split_environment(client, text).await? {
