@@ -50,6 +50,8 @@ pub enum Login {
     Certificate,
     /// A JWT from an external issuer, or an LDAP login.
     Jwt,
+    /// Like `Token`, for a read-only or names-only token. No release before feature level 19 can store it.
+    Scoped,
 }
 
 /// A token's limits other than its expiry: renewal, uses, networks, environments and parent.
@@ -101,7 +103,7 @@ impl Login {
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
-            Login::Token => "token",
+            Login::Token | Login::Scoped => "token",
             Login::Founding => "founding",
             Login::Password => "password",
             Login::Machine => "machine",
@@ -110,14 +112,20 @@ impl Login {
         }
     }
 
-    /// Whether the token came from a login, which excludes `Token` and `Founding`.
+    /// Whether the token came from a login, which excludes `Token`, `Scoped` and `Founding`.
     #[must_use]
     pub fn is_auth_method(self) -> bool {
-        !matches!(self, Login::Token | Login::Founding)
+        !matches!(self, Login::Token | Login::Scoped | Login::Founding)
     }
 }
 
 impl Token {
+    /// Whether it is a read-only or names-only token.
+    #[must_use]
+    pub fn is_scoped(&self) -> bool {
+        self.login == Login::Scoped
+    }
+
     /// Whether it may be used from `address`. A token that is bound to networks is rejected if the address is unknown.
     #[must_use]
     pub fn allows_address(&self, address: Option<IpAddr>) -> bool {

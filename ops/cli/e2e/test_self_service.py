@@ -173,7 +173,13 @@ class ScopedTokens(Team):
         self.assert_status(403, "POST", "/v1/auth/token/create", token, {})
         root = {"HOLDFAST_TOKEN": self.cluster.root_token}
         self.assert_status(400, "POST", "/v1/auth/token/revoke-orphan", root, {"token": parent["client_token"]})
-        self.assert_status(400, "POST", "/v1/auth/token/create", root, {"meta": {"holdfast:scope": "read-only"}})
+
+    def test_metadata_that_looks_like_a_scope_is_only_metadata(self):
+        self.put("key", "value")
+        body = {"policies": ["default"], "no_default_policy": True, "meta": {"holdfast:scope": "read-only"}}
+        created = request(self.cluster, "POST", "/v1/auth/token/create", body, self.ana["HOLDFAST_TOKEN"])["auth"]
+        self.assertEqual(created["metadata"], body["meta"])
+        self.assert_status(403, "GET", f"/v1/development/data/{self.app}/key", {"HOLDFAST_TOKEN": created["client_token"]})
 
     def test_options_that_cannot_apply_are_refused(self):
         for words, flags in [

@@ -263,7 +263,7 @@ fn dispatch(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
         Command::CreateEnvironment { name, id, description, wrapped_key } => {
             ctx.create_environment(name, id, description, 1, wrapped_key)
         }
-        Command::CreateToken(spec) => ctx.create_token(*spec, None),
+        Command::CreateToken(spec) => ctx.create_token(*spec, None, crate::token::Login::Token),
         Command::LookupSelf => ctx.lookup_self(),
         Command::ListTokens => ctx.observe_system(Capability::Tokens, Operation::TokenList, String::new()),
         Command::RevokeToken { accessor } => ctx.revoke_token(accessor),

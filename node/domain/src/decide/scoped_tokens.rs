@@ -1,23 +1,21 @@
 //! Scoped tokens: read-only or names-only children of the caller's token.
 //!
 //! Such a token has no policies and no entity of its own. It is evaluated with its parent's current rules, and then limited to its
-//! [`TokenScope`]. Some operations need only the caller's name, such as changing one's password or withdrawing one's request, so the
+//! [`TokenScope`](crate::policy::TokenScope). Some operations need only the caller's name, such as changing one's password or withdrawing one's request, so the
 //! operations that it may request are listed here too.
 
 use super::{RequestContext, areas, describe_briefly};
 use crate::command::{Command, TokenSpec};
 use crate::operation::{Effect, Operation, SCOPED_TOKENS_LEVEL};
-use crate::policy::{Capability, TokenScope};
+use crate::policy::Capability;
 use crate::rejection::{Access, Rejection, SYSTEM};
 
 impl RequestContext<'_> {
-    /// Checks a request for a token with this stored scope.
-    pub(super) fn check_scoped_token(&self, spec: &TokenSpec, scope: &str) -> Result<(), Rejection> {
+    /// Checks a request for a scoped token.
+    pub(super) fn check_scoped_token(&self, spec: &TokenSpec) -> Result<(), Rejection> {
         self.state.check_feature(SCOPED_TOKENS_LEVEL, "a read-only or names-only token")?;
         let own = &self.token.principal;
-        let why = if TokenScope::decode(scope).is_none() {
-            "needs a valid scope".to_owned()
-        } else if spec.principal != *own {
+        let why = if spec.principal != *own {
             format!("has your own name, {own}")
         } else if !spec.policies.is_empty() || !spec.roles.is_empty() {
             "follows the policies of your own token, so it takes no policy or role".to_owned()

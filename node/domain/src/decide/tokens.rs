@@ -13,17 +13,18 @@ use crate::rejection::{Access, ObjectKind, Rejection};
 use crate::token::{Login, Token};
 
 impl RequestContext<'_> {
-    pub(super) fn create_token(&self, spec: TokenSpec, attributes: Option<TokenAttributes>) -> DecideResult {
+    /// `login` is `Token` or `Scoped`.
+    pub(super) fn create_token(&self, spec: TokenSpec, attributes: Option<TokenAttributes>, login: Login) -> DecideResult {
         self.check_may_create_token(&spec)?;
         self.check_no_batch("cannot create tokens")?;
-        let scope = attributes.as_ref().and_then(|attributes| attributes.metadata.get(TokenAttributes::SCOPE));
+        let is_scoped = login == Login::Scoped;
         // A scoped token has the caller's own name, and cannot be the author of a setting.
-        if scope.is_none() {
+        if !is_scoped {
             self.check_principal(&spec)?;
         }
         self.check_may_hold_tokens(&spec.principal)?;
-        if let Some(scope) = scope {
-            self.check_scoped_token(&spec, scope)?;
+        if is_scoped {
+            self.check_scoped_token(&spec)?;
         } else if attributes.as_ref().is_some_and(|attributes| self.is_copy_of_login(&spec, attributes)) {
             self.check_grantable(None, &spec.policies, super::policies::PROPOSE)?;
         } else {
@@ -40,7 +41,7 @@ impl RequestContext<'_> {
             roles: spec.roles,
             created: self.context.stamp,
             created_by: self.token.principal.clone(),
-            login: Login::Token,
+            login,
             mfa: self.token.mfa,
             expires,
             terms: token_limits,
@@ -102,8 +103,7 @@ impl RequestContext<'_> {
 
     pub(super) fn revoke_token(&self, accessor: Accessor) -> DecideResult {
         let found = self.state.token_by_accessor(&accessor);
-        let is_scoped_child =
-            |token: &Token| token.terms.parent == Some(self.token.accessor) && self.state.token_scope(token).is_some();
+        let is_scoped_child = |token: &Token| token.terms.parent == Some(self.token.accessor) && token.is_scoped();
         let is_own =
             (self.token.accessor == accessor && self.check_default_policy().is_ok()) || found.is_some_and(is_scoped_child);
         if !is_own && self.permit_system(Capability::Tokens, found.map_or("", |token| token.principal.as_str())).is_err() {

@@ -3,6 +3,7 @@
 use super::{Grants, Invite, Invitee, Issuer, NameGlob, PasswordHash, SecretIdOptions, VaultTokenSpec, Wrapped};
 use crate::ids::{Accessor, EnvironmentName, IdentityName, SecretId, SecretPath, TokenHash};
 use crate::operation::Operation;
+use crate::token::TokenSpec;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
@@ -134,6 +135,12 @@ pub enum IdentityCommand {
     RequireTotp {
         name: IdentityName,
         required: bool,
+    },
+    /// Creates a read-only or names-only token. It needs `SCOPED_TOKENS_LEVEL`.
+    CreateScopedToken {
+        spec: Box<TokenSpec>,
+        /// An encoded [`TokenScope`](crate::policy::TokenScope).
+        scope: String,
     },
 }
 
@@ -316,6 +323,7 @@ impl IdentityCommand {
             C::SetMachineGrants { name, .. } => (Operation::MachineGrant, name.to_string()),
             C::IssueSecretIdWith(spec) => (Operation::MachineSecretId, spec.machine.to_string()),
             C::CreateToken(request) => (Operation::TokenCreate, request.spec.principal.to_string()),
+            C::CreateScopedToken { spec, .. } => (Operation::TokenCreate, spec.principal.to_string()),
             C::RevokeAlone { accessor } | C::RevokeWrapped { accessor } => (Operation::TokenRevoke, accessor.to_string()),
             C::UpdateRole(update) => update.describe(),
             C::Cubbyhole(spec) => match spec {

@@ -42,7 +42,8 @@ impl TokenAttributes {
     /// group.
     pub const INHERITED: &str = "holdfast:inherited";
 
-    /// A reserved key in `metadata`: the [`TokenScope`](crate::policy::TokenScope) of a read-only or names-only token.
+    /// The key in `metadata` of a [scoped](crate::token::Token::is_scoped) token's [`TokenScope`](crate::policy::TokenScope). On any
+    /// other token it has no meaning, because callers can write it.
     pub const SCOPE: &str = "holdfast:scope";
 
     /// Creates empty attributes for a token.

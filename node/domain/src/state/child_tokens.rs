@@ -8,7 +8,7 @@ use super::acl::{Extent, Target};
 use crate::identity::TokenAttributes;
 use crate::ids::{PolicyName, Stamp};
 use crate::policy::{AccessContext, ConditionContext, Grants, ROOT, TokenScope};
-use crate::token::{Login, Token};
+use crate::token::Token;
 use std::borrow::Cow;
 
 /// From this feature level on, child tokens record their inherited policies. Older members would show the record to clients.
@@ -79,8 +79,8 @@ impl State {
     /// The scope of a read-only or names-only token.
     #[must_use]
     pub fn token_scope(&self, token: &Token) -> Option<TokenScope> {
-        // This also spares almost every request the lookup.
-        if token.login != Login::Token || !token.policies.is_empty() || !token.roles.is_empty() {
+        // Any other token's metadata is what its creator wrote.
+        if !token.is_scoped() {
             return None;
         }
         TokenScope::decode(self.identity.token_attributes(&token.accessor)?.metadata.get(TokenAttributes::SCOPE)?)

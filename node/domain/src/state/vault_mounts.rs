@@ -156,7 +156,7 @@ impl State {
         let principal = token.principal.as_str();
         let name = match token.login {
             // A token without `expires_latest` was exempt from these limits when it was created.
-            Login::Token if token.terms.expires_latest.is_some() => return self.token_store_limits(),
+            Login::Token | Login::Scoped if token.terms.expires_latest.is_some() => return self.token_store_limits(),
             Login::Jwt if self.areas.pipelines.run_of_token(&token.accessor).is_some() => return AuthMountLimits::default(),
             Login::Password => principal,
             Login::Machine => principal.strip_prefix("machine/").unwrap_or(principal),
@@ -177,7 +177,9 @@ impl State {
             .token_attributes(&token.accessor)
             .and_then(|attributes| attributes.metadata.get(TokenAttributes::PERIODIC));
         let has_period = match token.login {
-            Login::Token | Login::Founding => flag.map_or(token.terms.expires_latest.is_none(), |flag| flag == "true"),
+            Login::Token | Login::Scoped | Login::Founding => {
+                flag.map_or(token.terms.expires_latest.is_none(), |flag| flag == "true")
+            }
             _ => self.token_limits(token).is_periodic() || self.areas.pipelines.run_of_token(&token.accessor).is_some(),
         };
         has_period && token.terms.renewal_ms > 0

@@ -9,7 +9,7 @@ use node_core::status::Refused;
 use node_domain::command::TokenSpec;
 use node_domain::identity::{IdentityCommand, TokenAttributes, VaultTokenSpec};
 use node_domain::ids::{Accessor, PrincipalName, Stamp};
-use node_domain::operation::Operation;
+use node_domain::operation::{Operation, SCOPED_TOKENS_LEVEL};
 use node_domain::policy::TokenScope;
 use node_domain::{Command, Rejection};
 use proto::v1;
@@ -111,7 +111,6 @@ pub async fn create_token(
             .first()
             .map(|_| TokenAttributes { holder: Some(principal.clone()), ..TokenAttributes::new(Accessor::from_hash(&hash)) });
         let policies = convert::policies(&policy_names)?;
-        let attributes = with_scope(attributes.or(shared), message.scope.as_ref(), Accessor::from_hash(&hash))?;
         let spec = TokenSpec {
             roles: convert::roles(&message.roles)?,
             renewal_ms: message.renewal_ms,
@@ -122,11 +121,18 @@ pub async fn create_token(
             orphan: message.orphan,
             ..TokenSpec::plain(hash, principal, policies, message.ttl_ms)
         };
-        Ok::<_, Rejection>(match attributes {
-            Some(attributes) => {
+        Ok::<_, Rejection>(match (attributes.or(shared), &message.scope) {
+            (Some(_), Some(_)) => return Err(Rejection::invalid("a read-only or names-only token takes no policy")),
+            (None, Some(scope)) => {
+                // An older leader could not decode the command.
+                services.check_feature(SCOPED_TOKENS_LEVEL, "a read-only or names-only token")?;
+                let scope = TokenScope::new(scope.names_only, &scope.folders)?.encode();
+                Command::Identity(Box::new(IdentityCommand::CreateScopedToken { spec: Box::new(spec), scope }))
+            }
+            (Some(attributes), None) => {
                 Command::Identity(Box::new(IdentityCommand::CreateToken(Box::new(VaultTokenSpec { spec, note: attributes }))))
             }
-            None => Command::CreateToken(Box::new(spec)),
+            (None, None) => Command::CreateToken(Box::new(spec)),
         })
     };
     let committed = services.submit(&caller, &message, parse()).await?;
@@ -150,26 +156,6 @@ pub async fn create_token(
         .wrap(&caller.follow_up().with_operation(Operation::Wrap), description, contents, message.wrap_ttl_ms, None)
         .await?;
     Ok(v1::CreateTokenResponse { token: String::new(), details, wrapped: Some(wrapped), warnings })
-}
-
-/// Adds the requested scope to a new token's attributes.
-fn with_scope(
-    attributes: Option<TokenAttributes>,
-    scope: Option<&v1::TokenScope>,
-    token: Accessor,
-) -> Result<Option<TokenAttributes>, Rejection> {
-    let key = TokenAttributes::SCOPE;
-    match (attributes, scope) {
-        (Some(attributes), None) if attributes.metadata.contains_key(key) => {
-            Err(Rejection::invalid(format!("the metadata key {key} is reserved: choose another")))
-        }
-        (attributes, None) => Ok(attributes),
-        (Some(_), Some(_)) => Err(Rejection::invalid("a read-only or names-only token takes no policy")),
-        (None, Some(scope)) => {
-            let metadata = [(key.to_owned(), TokenScope::new(scope.names_only, &scope.folders)?.encode())].into();
-            Ok(Some(TokenAttributes { metadata, ..TokenAttributes::new(token) }))
-        }
-    }
 }
 
 /// Renews a token with the command that `command` builds from the accessor and the increment.

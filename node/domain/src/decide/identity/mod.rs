@@ -60,6 +60,7 @@ impl RequestContext<'_> {
             C::IssueSecretIdWith(spec) => self.issue_secret_id(*spec),
             C::Cubbyhole(spec) => self.decide_cubbyhole(spec),
             C::CreateToken(request) => self.create_vault_token(*request),
+            C::CreateScopedToken { spec, scope } => self.create_scoped_token(*spec, scope),
             C::RevokeAlone { accessor } => self.revoke_orphan(accessor),
             C::UpdateRole(update) => self.update_role(*update),
             C::RevokeWrapped { accessor } => self.revoke_wrapped(accessor),

@@ -7,13 +7,13 @@ use crate::identity::{IdentityEvent, TokenAttributes, VaultTokenSpec};
 use crate::ids::{Accessor, EnvironmentName, PrincipalName};
 use crate::limits;
 use crate::operation::ENTITIES_LEVEL;
-use crate::policy::Capability;
 use crate::policy::acl::Scope;
 use crate::policy::vault_settings::{ORPHAN_ENDPOINT, ORPHANS, VAULT_ENV};
+use crate::policy::{Capability, TokenScope};
 use crate::redaction::contains_token;
 use crate::rejection::Rejection;
 use crate::state::State;
-use crate::token::{Token, TokenSpec};
+use crate::token::{Login, Token, TokenSpec};
 use std::collections::BTreeSet;
 
 /// The policy that every token has in Vault, unless it is made without it.
@@ -30,7 +30,7 @@ impl RequestContext<'_> {
         if holder.as_ref().is_some_and(|holder| *holder == spec.principal && !holder.as_str().starts_with("token/")) {
             return Err(Rejection::invalid("only a child token with your own name, policies and roles can share your entity"));
         }
-        let created = self.create_token(spec, Some(attributes))?;
+        let created = self.create_token(spec, Some(attributes), Login::Token)?;
         if let Some(holder) = holder {
             self.check_alias(&holder)?;
             let entities = &self.state.areas.entities;
@@ -42,6 +42,16 @@ impl RequestContext<'_> {
             self.check_grants(&policies, &roles)?;
         }
         Ok(created)
+    }
+
+    pub(super) fn create_scoped_token(&self, spec: TokenSpec, scope: String) -> DecideResult {
+        if TokenScope::decode(&scope).is_none() {
+            return Err(Rejection::invalid("a read-only or names-only token needs a valid scope"));
+        }
+        let metadata = [(TokenAttributes::SCOPE.to_owned(), scope)].into();
+        let attributes = TokenAttributes { metadata, ..TokenAttributes::new(Accessor::from_hash(&spec.hash)) };
+        check_metadata(&attributes)?;
+        self.create_token(spec, Some(attributes), Login::Scoped)
     }
 
     /// Whether the token would be a child with exactly the caller's access. It shares their entity, and so follows changes of their groups.

@@ -17,8 +17,18 @@ fn create_scoped(scope: &'static str, change: fn(&mut TokenSpec)) -> Request {
         world.use_token("tool", hash);
         let mut spec = TokenSpec::plain(hash, principal("ana"), Vec::new(), 0);
         change(&mut spec);
-        let mut note = TokenAttributes::new(Accessor::from_hash(&hash));
-        note.metadata.insert(TokenAttributes::SCOPE.to_owned(), scope.to_owned());
+        Command::Identity(Box::new(IdentityCommand::CreateScopedToken { spec: Box::new(spec), scope: scope.to_owned() }))
+    })
+}
+
+/// Creates the token of `tool` as any release can: without a policy, and with metadata that looks like a scope.
+fn create_lookalike() -> Request {
+    Box::new(move |world| {
+        let hash = world.next_token_hash();
+        world.use_token("tool", hash);
+        let spec = TokenSpec::plain(hash, principal("ana"), vec![policy("default")], 0);
+        let mut note = TokenAttributes { is_bare: true, ..TokenAttributes::new(Accessor::from_hash(&hash)) };
+        note.metadata.insert(TokenAttributes::SCOPE.to_owned(), "read-only".to_owned());
         Command::Identity(Box::new(IdentityCommand::CreateToken(Box::new(VaultTokenSpec { spec, note }))))
     })
 }
@@ -73,6 +83,17 @@ fn a_scoped_token_is_a_child_in_the_callers_name_without_policies() {
 fn no_scoped_token_is_created_while_a_member_would_not_enforce_its_scope() {
     let rejection = team(SCOPED_TOKENS_LEVEL - 1).when("ana", create_scoped("read-only", |_| {})).rejection();
     assert!(rejection.to_string().contains("let every node run this release first"), "{rejection}");
+}
+
+#[test]
+fn metadata_that_looks_like_a_scope_gives_a_token_nothing_at_any_feature_level() {
+    for level in [SCOPED_TOKENS_LEVEL - 1, SCOPED_TOKENS_LEVEL] {
+        let world = team(level).when("ana", create_lookalike()).then_is_done();
+        let token = world.state.token_by_accessor(&world.accessor("tool")).unwrap();
+        assert!(token.policies.is_empty() && token.terms.parent.is_some());
+        assert_eq!(world.state.token_scope(token), None);
+        assert!(world.when("tool", read("shop/a")).rejection().is_denial());
+    }
 }
 
 proptest! {

@@ -220,7 +220,8 @@ impl Check<'_> {
         // An exception needs a login or a token created by root. Otherwise anyone who may create tokens could use the exempt
         // name.
         let proves_name = |ancestor: &Token| {
-            ancestor.principal == token.principal && (ancestor.login != Login::Token || ancestor.created_by.as_str() == ROOT)
+            ancestor.principal == token.principal
+                && (!matches!(ancestor.login, Login::Token | Login::Scoped) || ancestor.created_by.as_str() == ROOT)
         };
         let writers: Vec<_> = state.lineage(token).any(proves_name).then_some(&caller).into_iter().chain(route).collect();
         let unmet = rules.into_iter().filter(|rule| !writers.iter().any(|writer| rule.exceptions.contains(*writer)));
