@@ -98,6 +98,11 @@ impl State {
         std::iter::successors(Some(token), |token| self.token_by_accessor(token.terms.parent.as_ref()?))
     }
 
+    /// The token's direct children.
+    pub(crate) fn children<'a>(&'a self, accessor: &Accessor) -> impl Iterator<Item = &'a Token> + use<'a> {
+        self.token_children.get(accessor).into_iter().flatten().filter_map(move |child| self.token_by_accessor(child))
+    }
+
     /// The number of the token's direct children.
     #[must_use]
     pub fn children_count(&self, accessor: &Accessor) -> usize {

@@ -142,13 +142,12 @@ impl RequestContext<'_> {
                  with them";
             return Err(Rejection::invalid(why));
         }
-        let has_lost_policy =
-            |child: &Token| child.terms.parent == Some(accessor) && self.state.own_policies(child).len() < child.policies.len();
-        if self.state.tokens().any(has_lost_policy) {
+        let has_lost_policy = |child: &Token| self.state.own_policies(child).len() < child.policies.len();
+        if self.state.children(&accessor).any(has_lost_policy) {
             let why = "one of its child tokens has lost a policy, and orphaning it would give it back: revoke that token first";
             return Err(Rejection::invalid(why));
         }
-        if self.state.tokens().any(|child| child.terms.parent == Some(accessor) && self.state.token_scope(child).is_some()) {
+        if self.state.children(&accessor).any(Token::is_scoped) {
             let why = "one of its child tokens is read-only or names-only, and cannot outlive it: revoke that token first";
             return Err(Rejection::invalid(why));
         }
@@ -156,9 +155,9 @@ impl RequestContext<'_> {
         let latest = self.context.stamp.plus_ms(limits::LOGIN_TTL_MS_MAX);
         let outlasts_logins = |token: &Token| {
             let end = if token.terms.renewal_ms > 0 { token.terms.expires_latest } else { token.expires };
-            token.terms.parent == Some(accessor) && end.is_none_or(|end| end > latest)
+            end.is_none_or(|end| end > latest)
         };
-        if !self.holds_root() && self.state.tokens().any(outlasts_logins) {
+        if !self.holds_root() && self.state.children(&accessor).any(outlasts_logins) {
             let why = "one of its child tokens can outlive a login: only a holder of the policy root may orphan that token";
             return Err(Rejection::invalid(why));
         }

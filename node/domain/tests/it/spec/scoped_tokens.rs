@@ -96,6 +96,17 @@ fn metadata_that_looks_like_a_scope_gives_a_token_nothing_at_any_feature_level()
     }
 }
 
+#[test]
+fn only_its_own_scoped_child_keeps_a_token_from_being_revoked_alone() {
+    let revoke_alone = || -> Request {
+        Box::new(|world| Command::Identity(Box::new(IdentityCommand::RevokeAlone { accessor: world.accessor("ana") })))
+    };
+    let world = || team(SCOPED_TOKENS_LEVEL).when("ana", create_token("job", &["of-ana"])).then_is_done();
+    world().when("ana", create_scoped("read-only", |_| {})).when("root", revoke_alone()).then_fails_with("cannot outlive it");
+    let of_job = create_scoped("read-only", |spec| spec.principal = principal("job"));
+    world().when("job", of_job).then_is_done().when("root", revoke_alone()).then_is_done();
+}
+
 proptest! {
     #[test]
     fn a_valid_scope_is_stored_without_a_change_of_meaning(is_names_only: bool, folders in vec("[a-c/ .*]{0,5}", 0..3)) {
