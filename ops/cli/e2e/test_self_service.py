@@ -130,8 +130,13 @@ class ScopedTokens(Team):
                 "session start",
                 "promote plan --from development --to staging --prefix $APP",
                 "user list",
+                "transit list",
+                "lease list",
+                "rotate status",
             ]:
                 self.fails(4, "the token is read-only", f"holdfast {command}", **token)
+            for path in ["sys/mounts", "sys/auth"]:
+                request(self.cluster, "GET", f"/v1/{path}", token=token["HOLDFAST_TOKEN"])
             for path in ["auth/token/create", "auth/token/create-orphan"]:
                 self.assert_status(403, "POST", f"/v1/{path}", token, {})
             for path in ["cubbyhole/a", f"development/data/{self.app}/key"]:

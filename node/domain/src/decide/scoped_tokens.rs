@@ -7,7 +7,6 @@
 use super::{RequestContext, areas, describe_briefly};
 use crate::command::{Command, TokenSpec};
 use crate::operation::{Effect, Operation, SCOPED_TOKENS_LEVEL};
-use crate::policy::Capability;
 use crate::rejection::{Access, Rejection, SYSTEM};
 
 impl RequestContext<'_> {
@@ -55,18 +54,20 @@ impl RequestContext<'_> {
 /// Whether a scoped token may request the operation. Its permissions are checked afterwards: it lacks those for other tokens, and for
 /// testing the policies of others.
 fn is_allowed(operation: Operation) -> bool {
-    let is_listing = operation.effect() == Effect::Query && operation.capability() == Some(Capability::List);
-    is_listing
-        || matches!(
-            operation,
-            Operation::SecretRead
-                | Operation::CatchUp
-                | Operation::EnvironmentList
-                | Operation::MaintenanceList
-                | Operation::PolicyTest
-                | Operation::TokenLookupSelf
-                | Operation::TokenLookup
-                | Operation::TokenRenew
-                | Operation::TokenRevoke
-        )
+    matches!(
+        operation,
+        Operation::SecretRead
+            | Operation::SecretList
+            | Operation::SecretSearch
+            | Operation::SecretHistory
+            | Operation::SecretWatch
+            | Operation::CatchUp
+            | Operation::EnvironmentList
+            | Operation::MaintenanceList
+            | Operation::PolicyTest
+            | Operation::TokenLookupSelf
+            | Operation::TokenLookup
+            | Operation::TokenRenew
+            | Operation::TokenRevoke
+    )
 }
