@@ -186,6 +186,20 @@ class ScopedTokens(Team):
         self.assertEqual(created["metadata"], body["meta"])
         self.assert_status(403, "GET", f"/v1/development/data/{self.app}/key", {"HOLDFAST_TOKEN": created["client_token"]})
 
+    def test_the_inventory_shows_only_what_the_scope_leaves_of_the_parents_rules(self):
+        for parent, flags, expected in [
+            (self.ana, "--names-only", f"allow list on development:{self.app}/api/*"),
+            ({}, "--read-only", f"allow read, list on *:{self.app}/api/*"),
+        ]:
+            token = json.loads(self.sh(f"holdfast token create {flags} --prefix $APP/api -o json", **parent))
+            entries = self.json("holdfast audit inventory --kind token")["entries"]
+            [entry] = [entry for entry in entries if entry.get("accessor") == token["accessor"]]
+            allowed = [rule for rule in entry["rules"] if not rule.get("deny")]
+            self.assertIn(expected, [rule["text"] for rule in allowed])
+            self.assertEqual({rule["path"] for rule in allowed}, {f"{self.app}/api/*"})
+            self.assertLessEqual({word for rule in allowed for word in rule["capabilities"]}, {"read", "list"})
+            self.assertFalse(entry.get("administrator") or entry.get("root"), entry)
+
     def test_options_that_cannot_apply_are_refused(self):
         for words, flags in [
             ("leave out the name", "ci --read-only"),

@@ -23,6 +23,7 @@ mod remaining_admins;
 mod replay;
 mod routes;
 pub(crate) mod rules;
+mod scoped_rules;
 mod selection;
 mod service;
 mod timeline;

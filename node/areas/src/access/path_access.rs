@@ -5,7 +5,7 @@
 
 use super::holders::Holder;
 use super::query::Target;
-use super::{rules, strings};
+use super::{rules, scoped_rules, strings};
 use node_domain::policy::acl::{AclCapability, AclRequest, Scope};
 use node_domain::policy::{AccessContext, Capability, Conditions, Verdict};
 use proto::v1;
@@ -52,6 +52,10 @@ pub(super) fn entry(holder: &Holder<'_>, target: &Target) -> Option<v1::AccessEn
     let is_sealed = holder.state.areas().protection.seal_of(&target.environment, holder.state.stamp()).is_some();
     if capabilities.is_empty() || holder.blocked_reason().is_some() || (is_sealed && !holder.is_break_glass()) {
         return None;
+    }
+    if let Some(mut scope) = holder.state.token_scope(&holder.token) {
+        scope.folders.retain(|folder| folder.contains(target.path.as_str()));
+        all_rules = scoped_rules::narrow(&scope, all_rules);
     }
     let mut entry =
         v1::AccessEntry { capabilities: strings(capabilities), rules: rules::with_sources(holder, all_rules), ..holder.entry() };

@@ -54,8 +54,7 @@ impl Permissions {
                 "" => vec![String::new()],
                 own => reachable.iter().filter(|name| own == "*" || own == *name).cloned().collect(),
             };
-            let is_total = rule.policy == ROOT || (rule.deny && rule.environment.is_empty());
-            let capabilities = if is_total { strings([EVERYTHING]) } else { rule.capabilities };
+            let capabilities = if rules::is_total(&rule) { strings([EVERYTHING]) } else { rule.capabilities };
             for environment in environments {
                 permissions.0.entry(environment.clone()).or_default().extend(capabilities.iter().map(|capability| Permission {
                     deny: rule.deny,

@@ -2,12 +2,12 @@
 //! native or Vault.
 
 use super::holders::{Holder, Source};
-use super::strings;
+use super::{scoped_rules, strings};
 use node_domain::State;
 use node_domain::areas::break_glass::{AccessRequest, RequestKind};
 use node_domain::ids::PolicyName;
 use node_domain::policy::acl::{AclCapability, DEFAULT_POLICY};
-use node_domain::policy::{ROOT, Rule};
+use node_domain::policy::{Capability, ROOT, Rule};
 use proto::v1;
 
 pub(super) const CONSTRAINED: &str = "the request meets the parameter and wrapping constraints";
@@ -35,6 +35,9 @@ pub(super) fn for_holder(holder: &Holder<'_>) -> Vec<v1::AccessRule> {
             let words = strings(rule.capabilities.iter().map(AclCapability::word));
             vault(&policy.name, pattern, words, !rule.constraints.is_empty())
         }));
+    }
+    if let Some(scope) = state.token_scope(&holder.token) {
+        all = scoped_rules::narrow(&scope, all);
     }
     with_sources(holder, all)
 }
@@ -73,11 +76,17 @@ pub(super) fn vault(policy: &PolicyName, path: String, capabilities: Vec<String>
     })
 }
 
+/// Whether the rule concerns every capability. A token's scope leaves only `read` and `list` of the policy root.
+pub(super) fn is_total(rule: &v1::AccessRule) -> bool {
+    let is_whole_root = rule.policy == ROOT && rule.capabilities.iter().any(|word| word == Capability::Policies.word());
+    is_whole_root || (rule.deny && rule.environment.is_empty())
+}
+
 pub(super) fn with_text(rule: v1::AccessRule) -> v1::AccessRule {
     let is_vault = rule.environment.is_empty();
     let effect = if rule.deny { "deny" } else { "allow" };
     let what = match rule.capabilities.as_slice() {
-        _ if rule.policy == ROOT || (is_vault && rule.deny) => "everything".to_owned(),
+        _ if is_total(&rule) => "everything".to_owned(),
         [] => "nothing".to_owned(),
         words => words.join(", "),
     };

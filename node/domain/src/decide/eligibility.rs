@@ -118,7 +118,9 @@ impl<'a> Approvers<'a> {
         for who in names {
             let first = candidates.len();
             let login = state.recorded_login(who, now).filter(|_| !state.awaits_enrolment(who));
-            let is_usable = |token: &&Token| state.is_active_at(token, now) && state.restricting_grant(&token.accessor).is_none();
+            let is_usable = |token: &&Token| {
+                !token.is_scoped() && state.is_active_at(token, now) && state.restricting_grant(&token.accessor).is_none()
+            };
             for token in login.iter().chain(state.tokens_of(who).filter(is_usable)) {
                 let own = &candidates[first..];
                 if own.len() >= limits::APPROVER_TRIALS_MAX || own.iter().any(|known| are_alike(state, &known.token, token)) {

@@ -174,6 +174,9 @@ impl State {
 
     /// Whether any of a token's rules allows managing logins, ignoring conditions and deny rules.
     pub(crate) fn may_manage_logins(&self, token: &Token) -> bool {
+        if token.is_scoped() {
+            return false;
+        }
         let grants = self.grants_of(token);
         let mut rules = grants.policies().flat_map(|policy| &policy.rules);
         rules.any(|rule| !rule.deny && rule.capabilities.has(Capability::Identities))

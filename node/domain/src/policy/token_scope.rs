@@ -67,7 +67,9 @@ impl TokenScope {
             || (self.has(capability) && self.folders.iter().any(|folder| folder.as_str().starts_with(prefix)))
     }
 
-    fn has(&self, capability: Capability) -> bool {
+    /// Whether it includes `capability` anywhere.
+    #[must_use]
+    pub fn has(&self, capability: Capability) -> bool {
         capability == Capability::List || (capability == Capability::Read && !self.is_names_only)
     }
 

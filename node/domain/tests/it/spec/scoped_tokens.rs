@@ -107,6 +107,13 @@ fn only_its_own_scoped_child_keeps_a_token_from_being_revoked_alone() {
     world().when("job", of_job).then_is_done().when("root", revoke_alone()).then_is_done();
 }
 
+#[test]
+fn the_scoped_token_of_an_administrator_is_not_administrative() {
+    let world = team(SCOPED_TOKENS_LEVEL).when("ana", create_scoped("read-only", |_| {})).then_is_done();
+    let is_administrative = |who| world.state.is_administrative(world.state.token_by_accessor(&world.accessor(who)).unwrap());
+    assert_eq!([is_administrative("ana"), is_administrative("tool")], [true, false]);
+}
+
 proptest! {
     #[test]
     fn a_valid_scope_is_stored_without_a_change_of_meaning(is_names_only: bool, folders in vec("[a-c/ .*]{0,5}", 0..3)) {

@@ -32,7 +32,7 @@ pub(super) fn may_approve(state: &State, request: &AdminRequest, token: &Token) 
         Some(LoginSource::Issuer(issuer)) => issuer.is_interactive(),
         source => matches!(source, Some(LoginSource::User(_))),
     };
-    if !is_person || !matches!(request, AdminRequest::Confirm(_) | AdminRequest::ConfirmProvider { .. }) {
+    if !is_person || token.is_scoped() || !matches!(request, AdminRequest::Confirm(_) | AdminRequest::ConfirmProvider { .. }) {
         return false;
     }
     let grants = state.grants_of(token);

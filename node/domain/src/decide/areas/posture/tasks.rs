@@ -127,7 +127,7 @@ impl State {
         let grants = self.grants_of(token);
         let mut rules = grants.estimate();
         let needed = [Capability::Policies, Capability::Tokens, Capability::Identities];
-        rules.any(|rule| !rule.deny && needed.iter().any(|capability| rule.matches(*capability, None, "")))
+        !token.is_scoped() && rules.any(|rule| !rule.deny && needed.iter().any(|capability| rule.matches(*capability, None, "")))
     }
 
     /// The state of a task that was started at `started`, with the reason if it has failed.
