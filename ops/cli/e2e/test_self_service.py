@@ -200,6 +200,16 @@ class ScopedTokens(Team):
             self.assertLessEqual({word for rule in allowed for word in rule["capabilities"]}, {"read", "list"})
             self.assertFalse(entry.get("administrator") or entry.get("root"), entry)
 
+    def test_the_hint_of_a_denial_fits_its_reason(self):
+        self.sh("holdfast user create $APP-bound --policy developer --bind-env development --password-file password")
+        bound = {"HOLDFAST_TOKEN": self.sh("holdfast login $APP-bound --password-file password -o raw").strip()}
+        for words, parent in [
+            ("your token is bound to development", bound),
+            ("names-only token cannot create tokens", self.create("--names-only")),
+            ("vault:token/create:tokens", {"HOLDFAST_TOKEN": self.token("development:$APP/*:read")}),
+        ]:
+            self.fails(4, words, "holdfast token create --read-only", **parent)
+
     def test_options_that_cannot_apply_are_refused(self):
         for words, flags in [
             ("leave out the name", "ci --read-only"),

@@ -156,11 +156,10 @@ async fn create(
     // Create the file first: a token that cannot be saved would be lost.
     let file = file.map(ReservedFile::create).transpose()?;
     let client = session.client().await?;
-    wanted.apply(&client, &mut request).await?;
+    let parent = wanted.apply(&client, &mut request).await?;
     let principal = request.principal.clone();
-    let is_scoped = request.scope.is_some();
     let response = client.tokens().create(request).await.context(|| format!("create a token for {principal}"));
-    let response = if is_scoped { scope::check(response)? } else { response? };
+    let response = if let Some(parent) = &parent { scope::check(response, parent)? } else { response? };
     response.warnings.iter().for_each(|warning| session.out.warn(&format!("the new token: {warning}")));
     if let Some(wrapped) = response.wrapped {
         return super::unwrap::print_wrap_token(session, wrapped);

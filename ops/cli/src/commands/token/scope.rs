@@ -28,13 +28,13 @@ pub(crate) struct ScopeArgs {
 }
 
 impl ScopeArgs {
-    /// Adds the scope to a request, if one is wanted, and the caller's name if it has none.
-    pub(super) async fn apply(self, client: &Client, request: &mut v1::CreateTokenRequest) -> Result<(), Failure> {
+    /// Adds the scope to a request, if one is wanted, and the caller's name if it has none. Returns the caller's token in that case.
+    pub(super) async fn apply(self, client: &Client, request: &mut v1::CreateTokenRequest) -> Result<Option<v1::Token>, Failure> {
         self.folders.iter().try_for_each(|text| check_text(text))?;
         if !self.read_only && !self.names_only {
             let why = "--prefix has no effect without --read-only or --names-only";
             let unused = || Failure::usage("cannot create the token", why, "add one of them, or limit the token with --policy");
-            return if self.folders.is_empty() { Ok(()) } else { Err(unused()) };
+            return if self.folders.is_empty() { Ok(None) } else { Err(unused()) };
         }
         for text in &self.folders {
             if let Some((environment, path)) = split_environment(client, text).await? {
@@ -49,26 +49,43 @@ impl ScopeArgs {
             let why = format!("such a token has your own name, {}, so that its reads are recorded as yours", own.principal);
             return Err(Failure::usage(what, why, "leave out the name. A token with another name needs --policy instead"));
         }
-        request.principal = own.principal;
+        request.principal.clone_from(&own.principal);
         let folders = self.folders.iter().map(|text| relative(text).to_owned()).collect();
         request.scope = Some(v1::TokenScope { names_only: self.names_only, folders });
-        Ok(())
+        Ok(Some(own))
     }
 }
 
 /// Checks the answer to a request with a scope. A token without one is never passed on.
-pub(super) fn check(response: Result<v1::CreateTokenResponse, Failure>) -> Result<v1::CreateTokenResponse, Failure> {
+pub(super) fn check(
+    response: Result<v1::CreateTokenResponse, Failure>,
+    parent: &v1::Token,
+) -> Result<v1::CreateTokenResponse, Failure> {
     match response {
         Ok(response) if response.details.as_ref().is_some_and(|token| token.scope.is_some()) => Ok(response),
-        Err(failure) if failure.exit == Exit::Denied => Err(failure.hint(
-            "use the token of your login. It needs the rule 'vault:token/create:tokens', which the starter policy developer has",
-        )),
+        Err(failure) if failure.exit == Exit::Denied => Err(failure.hint(denial_hint(parent))),
         // An older server ignores the scope, and refuses a token without a policy.
         Err(failure) if *failure.cause() != Cause::NoPolicy => Err(failure),
         _ => {
             let why = "the server's release does not support it";
             Err(Failure::new(Exit::Unexpected, "cannot create a read-only or names-only token", why).hint(UPGRADE))
         }
+    }
+}
+
+/// What to do when `parent` may not create the token.
+fn denial_hint(parent: &v1::Token) -> String {
+    if parent.scope.is_some() {
+        "a read-only or names-only token cannot create tokens. Use the token of your login".to_owned()
+    } else if parent.environments.is_empty() {
+        "use the token of your login. It needs the rule 'vault:token/create:tokens', which the starter policy developer has"
+            .to_owned()
+    } else {
+        format!(
+            "your token is bound to {}, so it cannot create tokens. Use a login that is not bound to an environment, and give --bind-env \
+             to this command instead. If you have none, ask an administrator for a token",
+            parent.environments.join(", ")
+        )
     }
 }
 
