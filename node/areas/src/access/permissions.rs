@@ -3,7 +3,6 @@
 use super::holders::Holder;
 use super::{rules, strings};
 use ipnet::IpNet;
-use node_domain::policy::ROOT;
 use std::collections::{BTreeMap, BTreeSet};
 
 const EVERYTHING: &str = "everything";

@@ -63,7 +63,7 @@ use crate::policy::{AccessContext, Capability};
 use crate::rejection::{Reason, Rejection};
 use crate::state::acl::Delegation;
 use crate::state::{Permit, State};
-use crate::token::Token;
+use crate::token::{Login, Token};
 use proto_record::codec;
 use serde::{Deserialize, Serialize};
 use std::net::IpAddr;
@@ -263,7 +263,7 @@ fn dispatch(ctx: &RequestContext<'_>, command: Command) -> DecideResult {
         Command::CreateEnvironment { name, id, description, wrapped_key } => {
             ctx.create_environment(name, id, description, 1, wrapped_key)
         }
-        Command::CreateToken(spec) => ctx.create_token(*spec, None, crate::token::Login::Token),
+        Command::CreateToken(spec) => ctx.create_token(*spec, None, Login::Token),
         Command::LookupSelf => ctx.lookup_self(),
         Command::ListTokens => ctx.observe_system(Capability::Tokens, Operation::TokenList, String::new()),
         Command::RevokeToken { accessor } => ctx.revoke_token(accessor),
