@@ -2,6 +2,9 @@
 
 import json
 import os
+import re
+import shutil
+import tomllib
 
 from harness import Case
 
@@ -110,6 +113,27 @@ class Tokens(ProjectCase):
         self.write(".holdfast.toml", OLDER)
         self.fails(0, "not HOLDFAST_TOKEN_FILE", "holdfast run -q -- true", HOLDFAST_TOKEN_FILE="names")
         self.fails(0, "saved login or session", "holdfast run -q --token-file token -- true")
+
+    def test_the_program_inherits_the_connection_flags_and_does_not_replace_a_profiles_token(self):
+        profile = tomllib.loads(self.cluster.profile.read_text())
+        address = profile["addr"] if isinstance(profile["addr"], str) else profile["addr"][0]
+        ca_file, strong = (self.cluster.profile.parent / profile[name] for name in ["ca_file", "token_file"])
+        self.token("development:$APP/*:read,list")
+        self.write("ro.toml", f'addr = "{address}"\nca_file = "{ca_file}"\ntoken_file = "token"\n')
+        run, put = "holdfast --profile-file ro.toml run", "holdfast put Z --generate 16"
+        self.fails(5, "--pass-token", f"{run} -- {put}")
+        self.fails(4, "may not", f"{run} --pass-token -- {put}")
+        self.assertEqual(self.sh(f"{run} -- printenv HOLDFAST_CONFIG"), f"{self.home}/ro.toml\n")
+        flags = f"--addr {address} --ca-file {ca_file} --token-file token"
+        shown = self.sh(f"holdfast {flags} run -- printenv HOLDFAST_ADDR HOLDFAST_CA_FILE")
+        self.assertEqual(shown.split(), [address, str(ca_file)])
+        logins = self.home / ".local/state/holdfast/logins"
+        logins.mkdir(parents=True)
+        shutil.copy(strong, logins / re.sub(r"[^\w.]", "_", address.removeprefix("https://")))
+        self.assertIn("not the token of --profile-file", self.fails(5, "--pass-token", f"{run} -q -- {put}").stderr)
+        self.write(".holdfast.toml", OLDER)
+        done = self.fails(0, "set HOLDFAST_CONFIG instead", f"{run} -q -- printenv HOLDFAST_CONFIG")
+        self.assertEqual(done.stdout, f"{self.cluster.profile}\n")
 
 
 class OlderFiles(ProjectCase):

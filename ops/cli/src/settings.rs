@@ -66,6 +66,8 @@ pub(crate) struct Session {
     token: Option<Token>,
     /// Where that token came from.
     token_origin: TokenOrigin,
+    /// The profile's token file, if it exists. Another token may take precedence.
+    profile_token_file: Option<PathBuf>,
     /// The setup code file of the profile's kit, if it has one.
     pub(crate) setup_code_file: Option<PathBuf>,
     /// The file that stores the login token for this cluster.

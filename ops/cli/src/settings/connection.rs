@@ -1,12 +1,17 @@
 //! Connection settings that a development session stores, and restores in another shell.
 
-use std::path::{Path, PathBuf};
+use std::{
+    ffi::{OsStr, OsString},
+    path::{Path, PathBuf},
+};
 
 use proto_client::Token;
 use proto_text::shell_word;
 use serde::{Deserialize, Serialize};
 
 use super::{Session, credentials::TokenOrigin, xdg_dir};
+
+const PROFILE_VARIABLE: &str = "HOLDFAST_CONFIG";
 
 /// How a cluster is reached.
 #[derive(Clone, Serialize, Deserialize)]
@@ -28,7 +33,6 @@ impl Connection {
 impl Session {
     /// Returns the connection settings with absolute paths, so that they work from any directory.
     pub(crate) fn connection(&self) -> Connection {
-        let absolute = |path: &Path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
         Connection {
             addresses: self.addresses.clone(),
             ca_file: self.ca_file.as_deref().map(absolute),
@@ -49,6 +53,30 @@ impl Session {
 
     pub(crate) fn has_token_flag(&self) -> bool {
         self.flags.token_file.is_some()
+    }
+
+    /// The variables with which a child process chooses the same cluster as the flags do, unless it inherits them anyway.
+    pub(crate) fn flag_variables(&self, with_certificate: bool) -> Vec<(&'static str, OsString)> {
+        let flags = &self.flags;
+        let mut files = vec![(PROFILE_VARIABLE, &flags.profile_file), ("HOLDFAST_CA_FILE", &flags.ca_file)];
+        if with_certificate {
+            files.extend([("HOLDFAST_CERT_FILE", &flags.cert_file), ("HOLDFAST_KEY_FILE", &flags.key_file)]);
+        }
+        let mut variables = Vec::new();
+        for (name, file) in files {
+            variables.extend(file.as_deref().filter(|file| !is_inherited(name, file)).map(|file| (name, absolute(file).into())));
+        }
+        let addresses = flags.addr.join(",");
+        if !addresses.is_empty() && !is_inherited("HOLDFAST_ADDR", &addresses) {
+            variables.push(("HOLDFAST_ADDR", addresses.into()));
+        }
+        variables
+    }
+
+    /// The token file of the profile that `--profile-file` names, unless `HOLDFAST_CONFIG` names that profile too.
+    pub(crate) fn profile_flag_token_file(&self) -> Option<&Path> {
+        let is_flag = self.flags.profile_file.as_ref().is_some_and(|file| !is_inherited(PROFILE_VARIABLE, file));
+        self.profile_token_file.as_deref().filter(|_| is_flag)
     }
 
     /// Whether a login is stored for this cluster, with another token than the one in use.
@@ -95,4 +123,13 @@ pub(crate) fn state_home() -> Option<PathBuf> {
 /// `$XDG_CACHE_HOME/holdfast`.
 pub(crate) fn cache_home() -> Option<PathBuf> {
     xdg_dir(&|name| std::env::var(name).ok(), "XDG_CACHE_HOME", ".cache")
+}
+
+fn absolute(path: &Path) -> PathBuf {
+    std::path::absolute(path).unwrap_or_else(|_| path.to_owned())
+}
+
+/// Whether this process's variable `name` has this value.
+fn is_inherited(name: &str, value: impl AsRef<OsStr>) -> bool {
+    std::env::var_os(name).is_some_and(|set| set == value.as_ref())
 }

@@ -104,8 +104,7 @@ pub(super) fn resolve_token(
     if let Some(path) = login_path {
         return Ok((Some(read_token(&path, out)?), TokenOrigin::Login));
     }
-    // The profile's token file may be missing: a kit's token is eventually revoked, and its file deleted.
-    match profile_path.filter(|path| path.exists()).or_else(|| fallback_token_file(variables)) {
+    match profile_path.or_else(|| fallback_token_file(variables)) {
         Some(path) => from_file(path),
         None => Ok((None, TokenOrigin::Missing)),
     }

@@ -36,7 +36,9 @@ impl Session {
         }
         let login_file = login_file(&addresses, variables);
         let stored_login = login_file.clone().filter(|file| file.is_file());
-        let (token, token_origin) = resolve_token(globals.token_file, stored_login, profile.token_file, variables, &out)?;
+        // The profile's token file may be missing: a kit's token is eventually revoked, and its file deleted.
+        let profile_token_file = profile.token_file.filter(|path| path.exists());
+        let (token, token_origin) = resolve_token(globals.token_file, stored_login, profile_token_file.clone(), variables, &out)?;
         Ok(Session {
             flags,
             out,
@@ -57,6 +59,7 @@ impl Session {
             server_name: profile.server_name,
             token,
             token_origin,
+            profile_token_file,
             setup_code_file: profile.setup_code_file,
             login_file,
             token_variable: TOKEN_VARIABLES.into_iter().find(|name| variables(name).is_some_and(|text| !text.is_empty())),
@@ -84,6 +87,7 @@ impl Session {
             server_name: None,
             token: None,
             token_origin: TokenOrigin::Missing,
+            profile_token_file: None,
             setup_code_file: None,
             login_file: None,
             token_variable: None,

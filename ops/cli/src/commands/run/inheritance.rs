@@ -1,4 +1,4 @@
-//! Passes `run`'s choice of environment and token on to Holdfast clients in the program, which would otherwise choose again.
+//! Passes `run`'s choice of cluster, environment and token on to Holdfast clients in the program, which would otherwise choose again.
 
 use std::{ffi::OsString, path::PathBuf, process::Command};
 
@@ -21,6 +21,8 @@ const PROJECT_BYTES_MAX: usize = 64 << 10;
 #[derive(Default)]
 pub(super) struct Choices {
     environment: Option<String>,
+    /// The variables that stand for the connection flags.
+    connection: Vec<(&'static str, OsString)>,
     /// `None` unless the program gets a project's variables.
     pub(super) project: Option<ProjectUse>,
     withholds_token: bool,
@@ -39,6 +41,7 @@ impl Choices {
         if let Some(environment) = &self.environment {
             command.env(ENVIRONMENT, environment).env_remove(PROJECT);
         }
+        command.envs(self.connection.iter().cloned());
         if self.withholds_token {
             command.env(TOKEN_FILE, WITHHELD_TOKEN_FILE);
         }
@@ -66,16 +69,31 @@ pub(super) fn choices(access: &SecretAccess, selected: &SelectedVariables, passe
             preserved: selected.preserved.clone(),
         })
     });
-    let withholds_token = !passes_token
-        && access.session.is_none()
-        && (settings.has_token_flag() || settings.token_variable.is_some())
-        && !variables.contains("HOLDFAST_TOKEN")
-        && !variables.contains(TOKEN_FILE);
+    let has_given_token = access.session.is_none() && (settings.has_token_flag() || settings.token_variable.is_some());
+    let profile_token = settings.profile_flag_token_file().filter(|_| !has_given_token && settings.project_root().is_some());
+    if let Some(file) = profile_token.filter(|file| settings.token_file() != Some(*file)) {
+        settings.out.warn(&format!(
+            "using your saved login or session, not the token of --profile-file; to use that, give --token-file {}",
+            file.display()
+        ));
+    }
+    let has_own_token =
+        ["HOLDFAST_TOKEN", TOKEN_FILE].iter().any(|name| variables.get(name).is_some_and(|text| !text.is_empty()));
+    let withholds_token = !passes_token && !has_own_token && (has_given_token || profile_token.is_some());
+    let connection = settings.flag_variables(passes_token);
     if settings.project_root().is_some_and(ProjectFile::has_variables_in) {
-        return Ok(Choices { environment: Some(settings.environment()?), project, withholds_token });
+        return Ok(Choices { environment: Some(settings.environment()?), connection, project, withholds_token });
     }
     if !variables.contains(ENVIRONMENT) {
         warn_of_environment(settings);
+    }
+    let unset: Vec<_> = connection.iter().map(|variable| variable.0).filter(|name| !variables.contains(name)).collect();
+    if !unset.is_empty() && settings.project_root().is_some() {
+        settings.out.warn(&format!(
+            "the connection flags do not apply to a Holdfast client in the program, which may use another cluster or token; set {} \
+             instead, or run `holdfast init --upgrade`",
+            unset.join(", ")
+        ));
     }
     let has_session = || settings.project_root().is_some_and(|root| matches!(DevSession::active(root), Ok(Some(_))));
     if withholds_token && (settings.has_other_login() || has_session()) {
