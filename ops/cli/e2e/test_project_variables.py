@@ -135,6 +135,22 @@ class Tokens(ProjectCase):
         done = self.fails(0, "set HOLDFAST_CONFIG instead", f"{run} -q -- printenv HOLDFAST_CONFIG")
         self.assertEqual(done.stdout, f"{self.cluster.profile}\n")
 
+    def test_no_source_of_the_project_chooses_a_token_or_an_environment_without_consent(self):
+        for name in ["HOLDFAST_TOKEN_FILE", "HOLDFAST_TOKEN", "HOLDFAST_ENV", "HOLDFAST_PROJECT", "HOLDFAST_KEY_FILE"]:
+            self.write(".holdfast.toml", PROJECT + f'{name} = ""\n')
+            self.fails(2, f"--allow {name}", "holdfast run -- true")
+        self.write(".holdfast.toml", HEAD + 'env_files = ["dev.env"]\n')
+        self.write("dev.env", "HOLDFAST_ENV=staging\n")
+        self.write(".holdfast.local.env", "HOLDFAST_TOKEN=\n")
+        self.fails(2, "--allow HOLDFAST_ENV,HOLDFAST_TOKEN", "holdfast run -- true")
+        self.put("shared/holdfast", {"token_file": ""})
+        token = self.token("development:$APP/*:read,list")
+        line = "holdfast run --allow HOLDFAST_ENV,HOLDFAST_TOKEN -- printenv HOLDFAST_ENV HOLDFAST_TOKEN_FILE"
+        done = self.fails(0, "--allow HOLDFAST_TOKEN_FILE", line, HOLDFAST_TOKEN=token)
+        self.assertRegex(done.stdout, "^staging\n/dev/null/")
+        self.write(".holdfast.toml", OLDER + 'env_files = ["dev.env"]\n')
+        self.assertEqual(self.sh("holdfast run -- printenv HOLDFAST_ENV HOLDFAST_TOKEN_FILE"), "staging\n\n")
+
 
 class OlderFiles(ProjectCase):
     def test_export_names_what_it_omits_and_takes_several_folders(self):

@@ -25,7 +25,7 @@ pub(crate) use composition::Order;
 pub(crate) use leases::Leases;
 pub(crate) use listed_folder::{ListedFolder, owner_names};
 pub(crate) use problem::Problem;
-pub(crate) use protected::{is_connection_setting, is_protected};
+pub(crate) use protected::{is_client_setting, is_connection_setting, is_protected};
 pub(crate) use reader::Reader;
 pub(crate) use reference::Reference;
 pub(crate) use selected::{SelectedVariables, empty_folder_message};

@@ -27,6 +27,14 @@ pub(crate) fn is_connection_setting(name: &str) -> bool {
     }) || ["HOME", "XDG_CONFIG_HOME", "XDG_STATE_HOME", "SSL_CERT_FILE", "SSL_CERT_DIR"].contains(&name)
 }
 
+/// Like [`is_connection_setting`], but also for the token, the environment and every other setting of such a client.
+pub(crate) fn is_client_setting(name: &str) -> bool {
+    let suffix = ["VAULT_", "BAO_"].iter().find_map(|start| name.strip_prefix(start));
+    is_connection_setting(name)
+        || name.starts_with("HOLDFAST_")
+        || suffix.is_some_and(|rest| ["TOKEN", "NAMESPACE", "CLIENT_CERT", "CLIENT_KEY"].contains(&rest))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

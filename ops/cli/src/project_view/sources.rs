@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, path::Path};
 
 use super::personal_override;
 use crate::{
-    delivery::{Assignment, Selection, is_connection_setting, is_protected},
+    delivery::{Assignment, Selection, is_client_setting, is_connection_setting, is_protected},
     exit::Failure,
     settings::{PROJECT_FILE, ProjectFile, resolve_path},
 };
@@ -49,9 +49,10 @@ pub(crate) fn unversioned_selection(root: &Path, file: &ProjectFile, environment
 /// Fails if the project's files set a variable that needs the user's consent, and `allowed` does not name it.
 ///
 /// By starting a session, the user trusts the repository to set protected variables. Connection settings always need explicit
-/// consent, because they could redirect a token.
+/// consent, because they could redirect a token. In version 3, so do the settings that choose a token or an environment.
 pub(crate) fn check_consent(root: &Path, selection: &Selection, allowed: &[String], has_session: bool) -> Result<(), Failure> {
-    let is_unsafe = |name: &str| is_connection_setting(name) || (!has_session && is_protected(name));
+    let is_unsafe =
+        |name: &str| selection.also_protected.is_some_and(|applies| applies(name)) || (!has_session && is_protected(name));
     let lines = selection.final_assignments().into_values();
     let refused: Vec<_> = lines.filter(|line| is_unsafe(&line.name) && !allowed.contains(&line.name)).collect();
     if refused.is_empty() {
@@ -69,7 +70,7 @@ fn folder_selection(file: &ProjectFile) -> Selection {
         required: file.required.clone(),
         keep_case: file.keep_case,
         skips_hidden: file.has_variables(),
-        also_protected: Some(is_connection_setting),
+        also_protected: Some(if file.has_variables() { is_client_setting } else { is_connection_setting }),
         ..Selection::default()
     }
 }

@@ -25,6 +25,7 @@ _CONNECTION = re.compile(
     |HOME|XDG_CONFIG_HOME|XDG_STATE_HOME|SSL_CERT_FILE|SSL_CERT_DIR""",
     re.VERBOSE,
 )
+_CLIENT = re.compile(r"HOLDFAST_.*|(VAULT|BAO)_(TOKEN|NAMESPACE|CLIENT_CERT|CLIENT_KEY)")
 
 
 def run_name(path: str, *, keep_case: bool = False) -> str:
@@ -46,3 +47,8 @@ def is_protected(name: str) -> bool:
 def is_connection_setting(name: str) -> bool:
     """Whether a client of Holdfast would take its server or its CA from this variable."""
     return bool(_CONNECTION.fullmatch(name))
+
+
+def is_client_setting(name: str) -> bool:
+    """Like `is_connection_setting`, but also for the token, the environment and every other setting of such a client."""
+    return is_connection_setting(name) or bool(_CLIENT.fullmatch(name))

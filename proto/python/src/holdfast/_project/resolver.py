@@ -14,7 +14,7 @@ from .._reference import Reference
 from .._secret import Secret, as_variable, from_bytes
 from .._session import PROJECT_FILE, VARIABLES_VERSION
 from .composition import Expression, evaluation_order
-from .names import is_connection_setting, is_protected, owner_names, run_name
+from .names import is_protected, owner_names, run_name
 from .reader import Reader
 from .sources import OVERRIDE_FILE, Sources
 
@@ -45,7 +45,7 @@ class Resolver:
         """Folders set only those protected variables that `allow` names. A required variable may be `inherited` instead."""
         order = evaluation_order(self._composed)
         values = await self._read_folders(None)
-        withheld = [name for name in values if (is_protected(name) or is_connection_setting(name)) and name not in allow]
+        withheld = [name for name in values if (is_protected(name) or self._sources.is_setting(name)) and name not in allow]
         if withheld := sorted(set(withheld) - self._sources.lines.keys()):
             _log.warning("not set, because such variables control how programs run; to set them, pass allow=%r", withheld)
         if foreign := [name for name in self._sources.foreign if name in values]:

@@ -18,7 +18,7 @@ from .._session import PROJECT_FILE, VARIABLES_VERSION, Project
 from .composition import Expression
 from .dotenv import DotenvError, parse_dotenv
 from .file import ProjectFile, cannot_use, check_owner, read_project_file
-from .names import is_connection_setting, is_protected
+from .names import is_client_setting, is_connection_setting, is_protected
 
 OVERRIDE_FILE = ".holdfast.local.env"
 
@@ -42,12 +42,16 @@ class Sources:
     foreign: Sequence[str] = ()
     has_full_paths: bool = False
 
+    def is_setting(self, name: str) -> bool:
+        """Whether this variable configures a client of Holdfast, so that the project always needs consent to set it."""
+        return is_client_setting(name) if self.file.version >= VARIABLES_VERSION else is_connection_setting(name)
+
     def check_consent(self, allow: Collection[str], *, is_in_session: bool) -> None:
         """By starting a session, the user trusts the repository to set protected variables.
 
         Connection settings always need explicit consent, because they could redirect a token.
         """
-        unsafe = [name for name in self.lines if is_connection_setting(name) or (is_protected(name) and not is_in_session)]
+        unsafe = [name for name in self.lines if self.is_setting(name) or (is_protected(name) and not is_in_session)]
         if refused := [name for name in unsafe if name not in allow]:
             why = f"the project sets variables that control how programs run or connect: {', '.join(refused)}"
             raise misconfigured(f"{why}; if you trust this repository, pass allow={refused!r}")
