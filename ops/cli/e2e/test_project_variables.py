@@ -55,7 +55,8 @@ class Values(ProjectCase):
         self.write(".holdfast.local.env", "DB_HOST=localhost\n")
         self.assertIn("@localhost/", self.fails(0, ".holdfast.local.env sets DB_HOST", "holdfast run -- printenv URL").stdout)
         self.fails(0, "does not ignore", "git init -q && holdfast run -q -- true")
-        self.assertEqual(self.attempt("echo .holdfast.local.env > .gitignore; holdfast run -q -- true").stderr, "")
+        for line in ["echo .holdfast.local.env > .gitignore; holdfast run -q -- true", "CI=1 holdfast run -q -- true"]:
+            self.assertEqual(self.attempt(line).stderr, "note: .holdfast.local.env sets DB_HOST\n")
         self.fails(0, "git tracks", "git add -f .holdfast.local.env && holdfast run -q -- true")
         self.put("api/DB_HOST", "staging-db", "staging")
         self.write("dev.env", "DB_HOST=file\n")
@@ -68,6 +69,12 @@ class Values(ProjectCase):
         self.assertEqual(
             self.sh("holdfast run --mask -- printenv URL MODE NESTED"), "pg://app:***@***/shop\nliteral\n?next=***\n"
         )
+
+    def test_masking_covers_the_values_of_the_override(self):
+        self.write(".holdfast.toml", PROJECT + 'NESTED = "?next=${URL|url}"\n')
+        self.write(".holdfast.local.env", """DB_PASSWORD=my/own@key\nDB_HOST=mine\nLOGIN='{"key": "inner"}'\nEMPTY=\n""")
+        shown = self.sh("holdfast run --mask -- sh -c 'printenv DB_PASSWORD URL NESTED MODE; echo inner'")
+        self.assertEqual(shown.split(), ["***", "pg://app:***@***/shop", "?next=***", "literal", "***"])
 
     def test_a_file_holds_a_value_only_while_the_program_runs(self):
         self.sh("head -c 200000 /dev/zero | holdfast put $APP/api/blob -")

@@ -158,8 +158,13 @@ impl Output {
     /// Prints a note to standard error, unless `--quiet` is set.
     pub(crate) fn note(&self, text: &str) {
         if !self.quiet {
-            to_stderr(&format!("note: {}", mask::sanitize_lines(text)));
+            self.note_always(text);
         }
+    }
+
+    /// Prints a note even with `--quiet`, for something that is intended but changes the result.
+    pub(crate) fn note_always(&self, text: &str) {
+        to_stderr(&format!("note: {}", mask::sanitize_lines(text)));
     }
 
     /// Prints a warning to standard error, even with `--quiet`.

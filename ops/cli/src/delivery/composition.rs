@@ -8,6 +8,7 @@ use zeroize::Zeroizing;
 use super::{
     assignment::{Assignment, Assignments, Value},
     problem::Problem,
+    source::Source,
 };
 use crate::{
     exit::Failure,
@@ -98,10 +99,12 @@ impl<'a> Order<'a> {
             let value = expression.expand(|name| variables.get(name).unwrap_or_default()).ok_or_else(|| too_large(&line.name))?;
             variables.set(&line.name, Some(value));
             encoded.extend(expression.url_encoded_names().filter(|name| with_secret.contains(name)));
-            let is_secret = |name: &String| match lines.get(name.as_str()).map(|line| &line.value) {
-                Some(Value::Text(_)) => false,
-                Some(Value::Composed(_)) => with_secret.contains(name.as_str()),
-                Some(Value::Reference(_)) | None => true,
+            let is_secret = |name: &String| {
+                lines.get(name.as_str()).is_none_or(|line| match line.value {
+                    Value::Text(_) => matches!(line.source, Source::Override { .. }),
+                    Value::Composed(_) => with_secret.contains(name.as_str()),
+                    Value::Reference(_) => true,
+                })
             };
             if line.dependencies().iter().any(is_secret) {
                 with_secret.insert(&line.name);

@@ -15,10 +15,7 @@ use super::{
     source::Source,
 };
 use crate::{
-    exit::Failure,
-    settings::{OVERRIDE_FILE, PROJECT_FILE},
-    transfer::join_truncated,
-    variables::Variables,
+    exit::Failure, masking::values_to_mask, settings::PROJECT_FILE, transfer::join_truncated, value::Plain, variables::Variables,
 };
 
 /// What to read of a selection.
@@ -68,7 +65,7 @@ impl Resolution {
         resolution.withheld = resolution.selected.variables.remove_if(|name| selection.needs_consent(name) && !is_named(name));
         resolution.add_assignments(selection, &lines, assigned);
         resolution.composed = order.build(&lines, &selection.optional, &mut resolution.selected.variables)?;
-        resolution.selected.masked = std::mem::take(&mut resolution.composed.masked);
+        resolution.selected.masked.append(&mut resolution.composed.masked);
         Ok(resolution)
     }
 
@@ -140,7 +137,6 @@ impl Resolution {
     /// `assigned` has the values of `lines`, except for the composed ones.
     fn add_assignments(&mut self, selection: &Selection, lines: &Assignments<'_>, assigned: Variables) {
         let selected = &mut self.selected;
-        let mut personal = Vec::new();
         let mut foreign = Vec::new();
         for line in lines.values().filter(|line| line.expression().is_some() || assigned.contains(&line.name)) {
             let overridden = selected.origins.insert(line.name.clone(), Origin { source: line.source.clone(), field: None });
@@ -148,7 +144,11 @@ impl Resolution {
                 foreign.push(format!("{} (from {})", line.name, line.source));
             }
             if matches!(line.source, Source::Override { .. }) {
-                personal.push(line.name.as_str());
+                selected.overridden.push(line.name.clone());
+                // It is often a personal key.
+                if let Value::Text(text) = &line.value {
+                    selected.masked.extend(values_to_mask(&Plain::bytes(text.as_slice()), &[]));
+                }
             }
             selected.full_path_names.remove(&line.name);
         }
@@ -158,9 +158,6 @@ impl Resolution {
                  --upgrade`, they no longer do",
                 join_truncated(&foreign)
             ));
-        }
-        if !personal.is_empty() {
-            selected.notes.push(format!("{OVERRIDE_FILE} sets {}", personal.join(", ")));
         }
         // A composed value replaces a field of its name, also if it cannot be built.
         selected.variables.remove_if(|name| lines.get(name).is_some_and(|line| line.expression().is_some()));

@@ -8,6 +8,7 @@ use super::source::Source;
 use crate::{
     exit::{Exit, Failure},
     output::Output,
+    settings::OVERRIDE_FILE,
     transfer::join_truncated,
     variables::Variables,
 };
@@ -18,6 +19,8 @@ pub(crate) struct SelectedVariables {
     pub(crate) variables: Variables,
     pub(crate) warnings: Vec<String>,
     pub(super) notes: Vec<String>,
+    /// The variables that the personal override sets.
+    pub(crate) overridden: Vec<String>,
     /// Values to mask besides the secrets that were read.
     pub(crate) masked: Vec<Zeroizing<Vec<u8>>>,
     /// The variables that exist only under the name of a secret's full path.
@@ -43,6 +46,9 @@ impl SelectedVariables {
     pub(crate) fn report(&self, out: &Output) {
         self.warnings.iter().for_each(|warning| out.warn(warning));
         self.notes.iter().for_each(|note| out.note(note));
+        if !self.overridden.is_empty() {
+            out.note_always(&format!("{OVERRIDE_FILE} sets {}", self.overridden.join(", ")));
+        }
     }
 
     /// Fails if a required folder has become empty or a required variable has disappeared since `previous`.

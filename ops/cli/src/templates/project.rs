@@ -32,7 +32,7 @@ impl ProjectVariables {
         })?;
         for (name, found) in view.read_named(reader, names).await? {
             if matches!(found.source, Source::Override { .. }) {
-                reader.settings().out.note(&format!("{OVERRIDE_FILE} sets {name}"));
+                reader.settings().out.note_always(&format!("{OVERRIDE_FILE} sets {name}"));
             }
             self.values.insert(name, found.value);
         }
