@@ -121,6 +121,15 @@ class Tokens(ProjectCase):
         self.fails(0, "not HOLDFAST_TOKEN_FILE", "holdfast run -q -- true", HOLDFAST_TOKEN_FILE="names")
         self.fails(0, "saved login or session", "holdfast run -q --token-file token -- true")
 
+    def test_a_session_does_not_cache_what_the_override_hides_and_says_so(self):
+        self.variables["HOLDFAST_TOKEN"] = self.token("development:$APP/*:read,list", SESSIONS)
+        self.write(".holdfast.local.env", "DB_HOST=localhost\n")
+        self.addCleanup(self.attempt, "holdfast session end")
+        self.fails(0, "are not cached", "holdfast session start")
+        offline = "HOLDFAST_TOKEN= holdfast run --offline -- printenv URL"
+        self.fails(7, "while .holdfast.local.env or another source hides it", f"rm .holdfast.local.env; {offline}")
+        self.assertEqual(self.sh(f"holdfast session start > /dev/null; {offline}"), f"{URL}\n")
+
     def test_the_program_inherits_the_connection_flags_and_does_not_replace_a_profiles_token(self):
         profile = tomllib.loads(self.cluster.profile.read_text())
         address = profile["addr"] if isinstance(profile["addr"], str) else profile["addr"][0]

@@ -100,7 +100,7 @@ fn check_destinations(project: &Project, active: Option<&DevSession>) -> Result<
     }
 }
 
-/// Reads every secret that the project lists, which fills the offline cache, and writes the project's template files.
+/// Reads every secret that the project uses, which fills the offline cache, and writes the project's template files.
 async fn provision(user: &Session, project: &Project, mut session: DevSession) -> Result<(), Failure> {
     session.record.cache_ttl_ms = project.cache_ttl_ms;
     session.save()?;
@@ -112,6 +112,10 @@ async fn provision(user: &Session, project: &Project, mut session: DevSession) -
     };
     let ((files, selected), _) = access.read(read).await?;
     selected.report(&user.out);
+    if !selected.overridden.is_empty() {
+        user.out
+            .note("secrets that the override hides are not cached; after you remove a line, run `holdfast session start` again");
+    }
     leases.warn_unrenewed(&user.out);
     let Some(session) = &mut access.session else { return Ok(()) };
     write_files(user, project, session, &files)?;
