@@ -7,6 +7,7 @@ import shutil
 import tomllib
 
 from harness import Case
+from pipeline_support import PipelineCase
 
 HEAD = 'version = 3\nenvironment = "development"\nfolder = "$APP/api/"\nshared = ["$APP/shared/"]\n'
 PROJECT = HEAD + 'required = ["URL"]\n[variables]\nURL = "pg://app:${DB_PASSWORD|url}@${DB_HOST}/shop"\nMODE = "literal"\n'
@@ -166,6 +167,28 @@ class Tokens(ProjectCase):
         self.assertRegex(done.stdout, "^staging\n/dev/null/")
         self.write(".holdfast.toml", OLDER + 'env_files = ["dev.env"]\n')
         self.assertEqual(self.sh("holdfast run -- printenv HOLDFAST_ENV HOLDFAST_TOKEN_FILE"), "staging\n\n")
+
+
+class Pipelines(ProjectCase, PipelineCase):
+    def test_a_job_gets_the_projects_variables_without_the_override(self):
+        self.write(".holdfast.local.env", "DB_HOST=localhost\n")
+        run = "holdfast pipeline run $APP"
+        self.assertEqual(self.output(f"{run} --no-mask -- printenv URL API_DB_HOST").split(), [URL, "own-db"])
+        self.define("--issuer github --repository-id 4711 --prefix $APP/api/ --prefix $APP/shared/")
+        self.assertEqual(self.output(f"{run} --unmasked DB_HOST -- printenv URL"), "pg://app:***@own-db/shop\n")
+        masks, variables = self.exported()
+        self.assertEqual((variables["URL"], "p%40ss%2Fword" in masks), (URL, True))
+        self.write(".holdfast.toml", HEAD + 'required = ["KEY"]\n')
+        self.fails(3, "KEY is missing", f"{run} -- true")
+        self.write("ci.env", "KEY=given\n")
+        self.sh(f"{run} --env-file ci.env -- true && {run} --only DB_HOST -- true")
+        self.write(".holdfast.toml", PROJECT + 'HOLDFAST_ENV = "production"\n')
+        self.fails(2, "--allow HOLDFAST_ENV", f"{run} -- true")
+        self.write(".holdfast.toml", PROJECT.replace("$APP/shared/", "other/"))
+        self.fails(1, "does not read other/", f"{run} -q -- printenv URL")
+        self.write(".holdfast.toml", OLDER + 'env_files = ["ci.env"]\n')
+        self.assertEqual(self.fails(1, "", f"{run} -q -- printenv KEY").stderr, "")
+        self.sh("holdfast pipeline end --outcome succeeded")
 
 
 class OlderFiles(ProjectCase):

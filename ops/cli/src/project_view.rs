@@ -23,7 +23,7 @@ use std::{collections::BTreeMap, path::PathBuf};
 
 pub(crate) use self::{
     listing::{Variable, VariableList},
-    sources::{check_consent, project_selection, unversioned_selection},
+    sources::{check_consent, project_selection, team_selection, unversioned_selection},
 };
 pub(crate) use crate::delivery::{Problem, Source, VariableValue};
 use crate::{

@@ -10,6 +10,7 @@ mod history;
 mod identity;
 mod job;
 mod open_run;
+mod project;
 mod step;
 mod store;
 

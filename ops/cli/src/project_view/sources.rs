@@ -11,6 +11,13 @@ use crate::{
 
 /// The sources of the project's variables in `environment`. Reads the local files.
 pub(crate) fn project_selection(root: &Path, file: &ProjectFile, environment: &str) -> Result<Selection, Failure> {
+    let mut selection = team_selection(root, file, environment)?;
+    personal_override::add(&mut selection, root, file, environment)?;
+    Ok(selection)
+}
+
+/// Like [`project_selection`], without the personal override.
+pub(crate) fn team_selection(root: &Path, file: &ProjectFile, environment: &str) -> Result<Selection, Failure> {
     let mut selection = folder_selection(file);
     if file.has_variables() && environment != file.environment {
         let skipped = add_references(&mut selection, root, file, environment)?;
@@ -33,7 +40,6 @@ pub(crate) fn project_selection(root: &Path, file: &ProjectFile, environment: &s
             "{name} is passed on as written: [variables] resolves only ${{NAME}}, so put a holdfast:// reference in one of env_files"
         ));
     }
-    personal_override::add(&mut selection, root, file, environment)?;
     Ok(selection)
 }
 

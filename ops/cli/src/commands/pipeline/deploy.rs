@@ -64,7 +64,7 @@ struct Item {
 impl Deploy {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let items = self.read_items(session)?;
-        let selection = self.variables.selection()?;
+        let selection = self.variables.selection(session)?;
         let mut signals = Signals::listen()?;
         let run = OpenRun::for_step(session, &self.pipeline_name()?, &self.identity).await?;
         let mut outcome = "failed";

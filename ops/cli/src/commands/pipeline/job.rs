@@ -101,7 +101,7 @@ pub(crate) struct End {
 
 impl Run {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let selection = self.variables.selection()?;
+        let selection = self.variables.selection(session)?;
         let mut signals = Signals::listen()?;
         let run = OpenRun::for_step(session, &self.name, &self.identity).await?;
         let masking = (!self.no_mask).then_some(if self.mask { Scope::All } else { Scope::Logs });
@@ -118,7 +118,7 @@ impl Run {
 impl Begin {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let name = &self.name;
-        let selection = self.variables.selection()?;
+        let selection = self.variables.selection(session)?;
         let files = self.export.as_ref().map(|_| github::Files::find()).transpose()?;
         let earlier = open_run::open_records(Some(name))?.pop();
         let run = match &earlier {

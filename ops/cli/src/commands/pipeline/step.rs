@@ -6,13 +6,14 @@ use clap::Args;
 use futures::FutureExt;
 use zeroize::Zeroizing;
 
-use super::{identity, open_run::OpenRun};
+use super::{identity, open_run::OpenRun, project};
 use crate::{
     commands::run::launch::{self, Launch},
     delivery::{Reader, Selection},
     exit::Failure,
     masking::{Mask, Scope},
     process::{Child, Signals, is_stop},
+    settings::Session,
     variables::Variables,
 };
 
@@ -63,9 +64,10 @@ pub(super) struct StepExit {
 }
 
 impl VariableFlags {
-    /// Builds the selection and reads the env files. Call it before opening the run, so that a mistake in a file does not consume
+    /// Builds the selection and reads the env files and the project file. Call it before opening the run, so that a mistake in a file does not consume
     /// the job's identity token.
-    pub(super) fn selection(&self) -> Result<Selection, Failure> {
+    pub(super) fn selection(&self, session: &Session) -> Result<Selection, Failure> {
+        project::read_file(session)?;
         let only = self.only.clone();
         let allow = self.allow.clone();
         let mut selection = Selection { only, allow, keep_case: self.keep_case, ..Selection::default() };
@@ -78,8 +80,9 @@ impl VariableFlags {
         let mut reader = Reader::online(&run.session, &run.client);
         selection.prefixes =
             run.record.read_folders.iter().map(|folder| Some(folder.clone()).filter(|folder| !folder.is_empty())).collect();
+        let selection = project::apply(selection, run)?;
         let selected = selection.read(&mut reader).await.map_err(|failure| run.with_hint(failure))?;
-        selected.warnings.iter().for_each(|warning| out.warn(warning));
+        selected.report(out);
         let variables = selected.variables;
         let mut unmasked = Vec::new();
         launch::check_no_nul(&variables)?;
@@ -90,6 +93,7 @@ impl VariableFlags {
             }
         }
         let mut masked = launch::masked_values(out, &reader.snapshot, &unmasked);
+        masked.extend(selected.masked.into_iter().filter(|value| !unmasked.contains(&value.as_slice())));
         masked.push(Zeroizing::new(run.token.expose().as_bytes().to_vec()));
         Ok(Secrets { variables, masked })
     }

@@ -1,0 +1,46 @@
+//! Adds a project's variables to those of a pipeline's folders.
+
+use std::path::Path;
+
+use super::open_run::OpenRun;
+use crate::{
+    delivery::Selection,
+    exit::Failure,
+    project_view::{check_consent, team_selection},
+    secret_path::folder,
+    settings::{PROJECT_FILE, ProjectFile, Session},
+    transfer::join_truncated,
+};
+
+/// The project file with its directory, if it has version 3.
+pub(super) fn read_file(session: &Session) -> Result<Option<(&Path, ProjectFile)>, Failure> {
+    let root = session.project_root().filter(|root| ProjectFile::has_variables_in(root));
+    root.map(|root| Ok((root, ProjectFile::read(root)?))).transpose()
+}
+
+/// Puts the project's sources above the folders of `step`, and below its env files.
+///
+/// A pipeline that cannot read the project's folders has another purpose, such as publishing a package, so it only gets a warning.
+pub(super) fn apply(step: Selection, run: &OpenRun) -> Result<Selection, Failure> {
+    let Some((root, file)) = read_file(&run.session)? else { return Ok(step) };
+    let folders: Vec<_> = file.folders().iter().flatten().map(|text| folder(text)).collect();
+    let is_readable = |own: &&String| run.record.read_folders.iter().any(|granted| own.starts_with(&folder(granted)));
+    let unreadable: Vec<_> = folders.iter().filter(|own| !is_readable(own)).collect();
+    if !unreadable.is_empty() {
+        run.session.out.warn(&format!(
+            "{PROJECT_FILE} does not apply, so no variable is composed or required: pipeline {} does not read {}. To apply it, add \
+             each as a --prefix of the pipeline",
+            run.record.pipeline,
+            join_truncated(&unreadable)
+        ));
+        return Ok(step);
+    }
+    let mut project = team_selection(root, &file, &run.record.environment)?;
+    check_consent(root, &project, &[step.allow.as_slice(), &step.only].concat(), false)?;
+    let mut prefixes = step.prefixes;
+    prefixes.retain(|prefix| prefix.as_ref().is_none_or(|prefix| !folders.contains(&folder(prefix))));
+    prefixes.append(&mut project.prefixes);
+    project.assignments.extend(step.assignments);
+    project.warnings.extend(step.warnings);
+    Ok(Selection { prefixes, only: step.only, allow: step.allow, keep_case: step.keep_case || file.keep_case, ..project })
+}
