@@ -90,9 +90,11 @@ class Values(ProjectCase):
         )
         self.assertEqual(os.listdir(self.home / "runtime"), [])
 
-    def test_a_watch_composes_again_and_rewrites_the_file(self):
+    def test_a_watch_composes_again_and_rewrites_the_file_but_reads_local_files_only_once(self):
         self.spawn("""holdfast run --watch --file URL -- sh -c 'cat "$URL"; exec sleep 600'""")
         self.expect("log", URL)
+        self.write(".holdfast.local.env", "DB_HOST=localhost\n")
+        self.write(".holdfast.toml", PROJECT.replace("/shop", "/edited"))
         self.put("shared/db-password", "newer")
         self.expect("log", "pg://app:newer@own-db/shop")
 
