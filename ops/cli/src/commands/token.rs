@@ -167,7 +167,7 @@ async fn create(
     let details = response.details.unwrap_or_default();
     // Warn about an expiry inherited from the parent token. The server warns only when it shortens an explicitly requested
     // lifetime.
-    if is_scoped {
+    if parent.is_some() {
         session.out.note(&scope::summary(&details));
     } else if !has_lifetime && !details.parent.is_empty() && details.expires_at_ms > 0 {
         let expiry = time::local(details.expires_at_ms);
