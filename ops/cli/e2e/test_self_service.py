@@ -182,7 +182,7 @@ class ScopedTokens(Team):
     def test_metadata_that_looks_like_a_scope_is_only_metadata(self):
         self.put("key", "value")
         body = {"policies": ["default"], "no_default_policy": True, "meta": {"holdfast:scope": "read-only"}}
-        created = request(self.cluster, "POST", "/v1/auth/token/create", body, self.ana["HOLDFAST_TOKEN"])["auth"]
+        created = request(self.cluster, "POST", "/v1/auth/token/create", body)["auth"]
         self.assertEqual(created["metadata"], body["meta"])
         self.assert_status(403, "GET", f"/v1/development/data/{self.app}/key", {"HOLDFAST_TOKEN": created["client_token"]})
 
