@@ -19,7 +19,11 @@ mod sources;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::PathBuf,
+    sync::Once,
+};
 
 pub(crate) use self::{
     listing::{Variable, VariableList},
@@ -30,7 +34,7 @@ use crate::{
     delivery::{Reader, SelectedVariables, Selection},
     exit::Failure,
     output::Output,
-    settings::{ProjectFile, Session},
+    settings::{PROJECT_FILE, ProjectFile, Session},
 };
 
 /// A project's sources of variables in one environment. Opening it reads only local files.
@@ -54,6 +58,49 @@ impl ProjectView {
         let environment = session.environment()?;
         let selection = project_selection(root, &file, &environment)?;
         Ok(Some(ProjectView { file, environment, root: root.to_owned(), selection }))
+    }
+
+    /// Like [`ProjectView::open_any`], for commands on stored secrets: it leaves out a local file that is missing or invalid.
+    pub(crate) fn open_available(session: &Session) -> Result<Option<ProjectView>, Failure> {
+        // One command may open the view several times.
+        static WARNED: Once = Once::new();
+        let Some(root) = session.project_root() else { return Ok(None) };
+        let file = ProjectFile::read(root)?;
+        let environment = session.environment()?;
+        let mut unusable = Vec::new();
+        let mut selection = sources::team_selection(root, &file, &environment, &mut |failure| {
+            unusable.push(format!("ignoring one of env_files in {PROJECT_FILE}: {failure:#}"));
+            Ok(())
+        })?;
+        if let Err(failure) = personal_override::add(&mut selection, root, &file, &environment) {
+            unusable.push(format!("ignoring the personal override: {failure:#}"));
+        }
+        if file.has_variables() && !unusable.is_empty() {
+            WARNED.call_once(|| unusable.iter().for_each(|warning| session.out.warn(warning)));
+        }
+        Ok(Some(ProjectView { file, environment, root: root.to_owned(), selection }))
+    }
+
+    /// Like [`ProjectView::open`], without the personal override: the project as colleagues and deployments have it.
+    pub(crate) fn open_for_team(session: &Session) -> Result<Option<ProjectView>, Failure> {
+        let Some(root) = session.project_root().filter(|root| ProjectFile::has_variables_in(root)) else { return Ok(None) };
+        let file = ProjectFile::read(root)?;
+        let environment = session.environment()?;
+        let selection = sources::team_selection(root, &file, &environment, &mut Err)?;
+        Ok(Some(ProjectView { file, environment, root: root.to_owned(), selection }))
+    }
+
+    /// The variables that the project's files set, and for which `run` outside a session demands `--allow`.
+    pub(crate) fn refused_names(&self, allow: &[String]) -> Vec<(&str, &Source)> {
+        sources::refused_lines(&self.selection, allow, false).into_iter().map(|line| (line.name.as_str(), &line.source)).collect()
+    }
+
+    /// The variables that are required or part of a composed value, and that `run` takes from a folder only with `--allow`.
+    pub(crate) fn withheld_names(&self, allow: &[String]) -> BTreeSet<&str> {
+        let lines = self.selection.final_assignments();
+        let needed = self.selection.needed_names(&lines).into_iter().map(|(name, _)| name);
+        let is_allowed = |name: &str| allow.iter().any(|allowed| allowed == name);
+        needed.filter(|name| self.selection.needs_consent(name) && !lines.contains_key(name) && !is_allowed(name)).collect()
     }
 
     /// Prints the warnings and notes about the local files, such as which of their lines do not apply in this environment.

@@ -6,27 +6,35 @@ use super::personal_override;
 use crate::{
     delivery::{Assignment, Selection, is_client_setting, is_connection_setting, is_protected},
     exit::Failure,
-    settings::{PROJECT_FILE, ProjectFile, resolve_path},
+    settings::{OVERRIDE_FILE, PROJECT_FILE, ProjectFile, resolve_path},
 };
 
 /// The sources of the project's variables in `environment`. Reads the local files.
 pub(crate) fn project_selection(root: &Path, file: &ProjectFile, environment: &str) -> Result<Selection, Failure> {
-    let mut selection = team_selection(root, file, environment)?;
+    let mut selection = team_selection(root, file, environment, &mut Err)?;
     personal_override::add(&mut selection, root, file, environment)?;
     Ok(selection)
 }
 
-/// Like [`project_selection`], without the personal override.
-pub(crate) fn team_selection(root: &Path, file: &ProjectFile, environment: &str) -> Result<Selection, Failure> {
+/// Like [`project_selection`], without the personal override. `on_unusable` decides whether an env file's failure is an error.
+pub(super) fn team_selection(
+    root: &Path,
+    file: &ProjectFile,
+    environment: &str,
+    on_unusable: &mut impl FnMut(Failure) -> Result<(), Failure>,
+) -> Result<Selection, Failure> {
     let mut selection = folder_selection(file);
     if file.has_variables() && environment != file.environment {
-        let skipped = add_references(&mut selection, root, file, environment)?;
+        let skipped = add_references(&mut selection, root, file, environment, on_unusable)?;
         selection
             .notes
             .extend(skipped.map(|message| format!("{message}. There, env_files supply only references to {environment}")));
     } else {
         for name in file.env_files.iter().flatten() {
-            selection.add_named_env_file(&resolve_path(&root.join(PROJECT_FILE), name), name)?;
+            let path = resolve_path(&root.join(PROJECT_FILE), name);
+            if let Err(failure) = selection.add_named_env_file(&path, name) {
+                on_unusable(if path.exists() { failure } else { failure.hint(missing_file_hint(file)) })?;
+            }
         }
         if environment != file.environment {
             let lines = selection.final_assignments().into_values();
@@ -46,7 +54,7 @@ pub(crate) fn team_selection(root: &Path, file: &ProjectFile, environment: &str)
 /// Like [`project_selection`], for a file without a version that 0.3.0 ignored in `environment`.
 pub(crate) fn unversioned_selection(root: &Path, file: &ProjectFile, environment: &str) -> Result<Selection, Failure> {
     let mut selection = folder_selection(file);
-    let skipped = add_references(&mut selection, root, file, environment)?;
+    let skipped = add_references(&mut selection, root, file, environment, &mut Err)?;
     selection.warnings.extend(skipped.map(|message| format!("{message}. To use them, give --env-file and --prefix")));
     personal_override::add(&mut selection, root, file, environment)?;
     Ok(selection)
@@ -57,10 +65,7 @@ pub(crate) fn unversioned_selection(root: &Path, file: &ProjectFile, environment
 /// By starting a session, the user trusts the repository to set protected variables. Connection settings always need explicit
 /// consent, because they could redirect a token. In version 3, so do the settings that choose a token or an environment.
 pub(crate) fn check_consent(root: &Path, selection: &Selection, allowed: &[String], has_session: bool) -> Result<(), Failure> {
-    let is_unsafe =
-        |name: &str| selection.also_protected.is_some_and(|applies| applies(name)) || (!has_session && is_protected(name));
-    let lines = selection.final_assignments().into_values();
-    let refused: Vec<_> = lines.filter(|line| is_unsafe(&line.name) && !allowed.contains(&line.name)).collect();
+    let refused = refused_lines(selection, allowed, has_session);
     if refused.is_empty() {
         return Ok(());
     }
@@ -68,6 +73,20 @@ pub(crate) fn check_consent(root: &Path, selection: &Selection, allowed: &[Strin
     let names: Vec<_> = refused.iter().map(|line| line.name.as_str()).collect();
     let why = format!("the project sets variables that control how programs run or connect: {}", described.join(", "));
     Err(ProjectFile::invalid(root, why).hint(format!("if you trust this repository, give --allow {}", names.join(","))))
+}
+
+/// The lines that [`check_consent`] refuses.
+pub(super) fn refused_lines<'a>(selection: &'a Selection, allowed: &[String], has_session: bool) -> Vec<&'a Assignment> {
+    let is_unsafe =
+        |name: &str| selection.also_protected.is_some_and(|applies| applies(name)) || (!has_session && is_protected(name));
+    selection.final_assignments().into_values().filter(|line| is_unsafe(&line.name) && !allowed.contains(&line.name)).collect()
+}
+
+fn missing_file_hint(file: &ProjectFile) -> String {
+    let upgrade = if file.has_variables() { "" } else { ", after `holdfast init --upgrade`" };
+    format!(
+        "create it, or remove it from env_files in {PROJECT_FILE}. Your own values belong in the optional {OVERRIDE_FILE}{upgrade}"
+    )
 }
 
 fn folder_selection(file: &ProjectFile) -> Selection {
@@ -88,13 +107,14 @@ fn add_references(
     root: &Path,
     file: &ProjectFile,
     environment: &str,
+    on_unusable: &mut impl FnMut(Failure) -> Result<(), Failure>,
 ) -> Result<Option<String>, Failure> {
     let mut missing = Vec::new();
     for name in file.env_files.iter().flatten() {
         let path = resolve_path(&root.join(PROJECT_FILE), name);
         // Developers often do not commit their env files.
         if path.exists() {
-            selection.add_named_env_file(&path, name)?;
+            selection.add_named_env_file(&path, name).or_else(&mut *on_unusable)?;
         } else {
             missing.push(path.display().to_string());
         }

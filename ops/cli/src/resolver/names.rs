@@ -34,7 +34,7 @@ impl ProjectNames {
     /// Lists the folders of a project file of any version. `None` outside a project.
     pub(crate) async fn load(session: &Session, client: &Client, environment: &str) -> Result<Option<ProjectNames>, Failure> {
         let session = session.clone().with_environment(environment);
-        let Some(view) = ProjectView::open_any(&session)? else { return Ok(None) };
+        let Some(view) = ProjectView::open_available(&session)? else { return Ok(None) };
         let mut reader = Reader::online(&session, client);
         let mut folders = Vec::new();
         for text in view.file.folders() {
