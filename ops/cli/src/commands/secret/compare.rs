@@ -14,7 +14,7 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use self::{
-    operands::{Operand, counterpart, read_file},
+    operands::{Operand, counterpart, name_hint, read_file},
     project::Side,
 };
 use super::diff::{Change, changes, read_version, write_changes};
@@ -161,7 +161,7 @@ impl Compare {
             if listing.is_empty() && !location.path.is_empty() && (from.path != to.path || left.len() + right.len() == 0) {
                 let failure =
                     Failure::new(Exit::NotFound, format!("cannot compare {text}"), format!("{location} has no secrets"));
-                return Err(failure.hint("check the name with `holdfast env list` or `holdfast ls`"));
+                return Err(failure.hint(name_hint(client, [first, second]).await));
             }
         }
         let shared: BTreeSet<&String> = left.keys().filter(|name| right.contains_key(*name)).collect();

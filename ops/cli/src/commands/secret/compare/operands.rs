@@ -11,7 +11,7 @@ use crate::{
     exit::{Exit, Failure},
     input, numbers,
     project_view::VariableList,
-    resolver::{Purpose, match_file_names},
+    resolver::{Purpose, environments, match_file_names, suggest_environment},
     secret_path::relative,
     settings::Session,
     transfer::FileFormat,
@@ -77,6 +77,17 @@ pub(super) async fn counterpart(client: &Client, environment: Location, other: &
     let top_level = environment.list(client, false).await?;
     let is_at_top_level = environment.path.is_empty() && wanted.keys().any(|name| top_level.contains_key(name));
     Ok(if wanted.is_empty() || is_at_top_level { environment } else { same })
+}
+
+/// The advice for operands of which one has no secrets. A word may be an abbreviated or misspelled environment.
+pub(super) async fn name_hint(client: &Client, operands: [&str; 2]) -> String {
+    let known = environments(client).await.unwrap_or_default();
+    let mut words =
+        operands.into_iter().filter(|text| !text.contains(['/', ':']) && known.iter().all(|other| other.name != *text));
+    match words.find_map(|word| Some((word, suggest_environment(word, &known)?))) {
+        Some((word, intended)) => format!("{word} is not an environment; did you mean {intended}?"),
+        None => "check the name with `holdfast env list` or `holdfast ls`".to_owned(),
+    }
 }
 
 /// Reads a file's values, keyed by the names that `import` would use. For example, `API_KEY` maps to an existing secret

@@ -1,4 +1,6 @@
 //! `holdfast diff` in a project of version 3: compares the variables that `run` would give, wherever they come from.
+//!
+//! It leaves out the personal override, so that everyone gets the same result.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,8 +11,8 @@ use crate::{
     commands::{bulk, permissions::test_permissions},
     delivery::Reader,
     exit::{Exit, Failure},
-    project_view::{Problem, ProjectView, Source, VariableList},
-    settings::Session,
+    project_view::{Problem, ProjectView, VariableList},
+    settings::{OVERRIDE_FILE, Session},
     transfer::{FileFormat, join_truncated},
     value::Plain,
 };
@@ -29,7 +31,10 @@ impl Side {
     /// Lists the variables. `None` unless there is a project of version 3.
     pub(super) async fn open(session: &Session, client: &Client, environment: &str) -> Result<Option<Side>, Failure> {
         let session = session.clone().with_environment(environment);
-        let Some(view) = ProjectView::open(&session)? else { return Ok(None) };
+        let Some(view) = ProjectView::open_for_team(&session)? else { return Ok(None) };
+        if environment == view.file.environment && session.project_root().is_some_and(|root| root.join(OVERRIDE_FILE).exists()) {
+            session.out.note(&format!("the comparison leaves out your {OVERRIDE_FILE}"));
+        }
         let mut reader = Reader::online(&session, client);
         let list = view.list(&mut reader).await?;
         let problems: Vec<_> = list.problems.iter().filter(|problem| !matches!(problem, Problem::Unverified { .. })).collect();
@@ -114,12 +119,6 @@ impl Compare {
         for (side, other) in [(&from, &to), (&to, &from)] {
             let unknown = || Verdict::Unknown(format!("no list permission in {}", other.view.environment));
             verdicts.extend(side.unlisted_in(client, other).await?.into_iter().map(|name| (name, unknown())));
-        }
-        let overridden = from.list.variables.iter().chain(&to.list.variables);
-        let overridden: Vec<_> = overridden.filter(|(_, variable)| matches!(variable.source, Source::Override { .. })).collect();
-        if let Some((_, variable)) = overridden.first() {
-            let names = join_truncated(&Vec::from_iter(overridden.iter().map(|(name, _)| name)));
-            session.out.note(&format!("the comparison includes {names} from your {}", variable.source));
         }
         Ok(Comparison { from: from.view.environment, to: to.view.environment, title: "VARIABLE", verdicts })
     }
