@@ -11,11 +11,11 @@ use serde_json::json;
 use self::findings::{Finding, Kind};
 use crate::{
     delivery::Reader,
+    dev_session::Project,
     exit::{Exit, Failure},
     output::table,
     project_view::{ProjectView, Source},
-    settings::{PROJECT_FILE, Session},
-    transfer::join_truncated,
+    settings::{OVERRIDE_FILE, PROJECT_FILE, Session},
 };
 
 const EXAMPLES: &str = "\
@@ -23,8 +23,8 @@ Examples:
   holdfast check -e production
   holdfast check --write-example
 
-It finds required variables and references that are missing, expired secrets, cycles in [variables], and secrets with the same variable.
-It needs only the list permission. The exit code is 3 if something is missing or expired, and 2 for a cycle or a collision.
+It finds required variables and references that are missing, expired secrets, cycles in [variables], secrets with the same variable, and variables that need --allow.
+It needs only the list permission. The exit code is 3 if something is missing or expired, and 2 if the project is invalid.
 `holdfast init --require NAME` makes a variable required.";
 
 /// Checks a project.
@@ -37,6 +37,9 @@ pub(crate) struct Check {
     /// Replace that file even if it contains values.
     #[arg(long, requires = "write_example")]
     overwrite: bool,
+    /// Accept these variables although they control how programs run, as `run --allow` does.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    allow: Vec<String>,
 }
 
 impl Check {
@@ -46,14 +49,21 @@ impl Check {
             return Err(Failure::usage("there is no project to check", why, "run `holdfast init FOLDER --require NAME`"));
         };
         let client = session.client().await?;
-        let list = view.list(&mut Reader::online(session, &client)).await?;
+        // `run` also rejects invalid session settings and templates.
+        Project::load(root, Some(&view.environment))?;
+        let mut reader = Reader::online(session, &client);
+        let list = view.list(&mut reader).await?;
         view.report(&session.out);
-        let findings = findings::find(session, &client, &view, &list).await?;
-        for name in &view.file.required {
-            let variable = list.variables.get(name).filter(|variable| variable.hidden.is_empty());
-            if let Some(source @ Source::Override { .. }) = variable.map(|variable| &variable.source) {
-                session.out.warn(&format!("{name} is required, but only your {source} sets it, so it is missing for others"));
-            }
+        let findings = findings::find(session, &client, &view, &list, &self.allow).await?;
+        let mut for_others = Vec::new();
+        if list.variables.values().any(|variable| matches!(variable.source, Source::Override { .. }))
+            && let Some(team) = ProjectView::open_for_team(session)?
+        {
+            for_others = findings::find(session, &client, &team, &team.list(&mut reader).await?, &self.allow).await?;
+            for_others.retain(|finding| !findings.contains(finding));
+        }
+        for finding in &for_others {
+            session.out.warn(&format!("for others, who lack your {OVERRIDE_FILE}, {}", finding.message));
         }
         let example = self.write_example.map(|given| given.unwrap_or_else(|| root.join(example::FILE_DEFAULT)));
         if let Some(path) = &example {
@@ -61,12 +71,13 @@ impl Check {
             session.out.note(&format!("wrote the names to {}", path.display()));
         }
         let environment = &view.environment;
-        let problems: Vec<&Finding> = findings.iter().filter(|finding| finding.kind != Kind::Unverified).collect();
+        let problems: Vec<&Finding> = findings.iter().filter(|finding| finding.is_problem()).collect();
         let document = json!({
             "environment": environment,
             "variables": list.variables.len(),
             "required": view.file.required,
             "problems": Vec::from_iter(findings.iter().map(Finding::to_json)),
+            "problems_without_override": Vec::from_iter(for_others.iter().map(Finding::to_json)),
             "example": example.as_ref().map(|path| path.to_string_lossy()),
         });
         session.out.show(&document, |out| {
@@ -79,6 +90,8 @@ impl Check {
             }
             let unverified = findings.len() - problems.len();
             let rest = if unverified > 0 { format!(", {unverified} not verified") } else { String::new() };
+            let hidden = for_others.iter().filter(|finding| finding.is_problem()).count();
+            let rest = if hidden > 0 { format!("{rest} ({hidden} more without {OVERRIDE_FILE})") } else { rest };
             let variables = count(list.variables.len(), "variable");
             writeln!(
                 out,
@@ -96,15 +109,20 @@ fn result(environment: &str, problems: &[&Finding]) -> Result<(), Failure> {
         return Ok(());
     }
     let what = format!("the project cannot run in {environment}");
-    let why = join_truncated(&Vec::from_iter(problems.iter().map(|finding| &finding.message)));
-    if problems.iter().any(|finding| matches!(finding.kind, Kind::Missing | Kind::Expired)) {
-        return Err(Failure::new(Exit::NotFound, what, why).hint(format!("`holdfast put NAME -e {environment}` writes a value")));
-    }
-    Err(Failure::usage(
-        what,
-        why,
-        format!("correct [variables] in {PROJECT_FILE}, or remove a duplicate with `holdfast rm PATH`"),
-    ))
+    let why = format!("it has {}, which the output lists", count(problems.len(), "problem"));
+    let has = |kinds: &[Kind]| problems.iter().any(|finding| kinds.contains(&finding.kind));
+    let protected = problems.iter().filter(|finding| matches!(finding.kind, Kind::Refused | Kind::Withheld));
+    let protected = Vec::from_iter(protected.map(|finding| finding.name.as_str())).join(",");
+    let hint = if !protected.is_empty() {
+        format!("if you trust this repository, give --allow {protected} to `check` and to `run`")
+    } else if has(&[Kind::Missing, Kind::Expired]) {
+        format!("`holdfast put NAME -e {environment}` writes a value")
+    } else {
+        format!("correct [variables] in {PROJECT_FILE}, or remove a duplicate with `holdfast rm PATH`")
+    };
+    // `run` asks for consent before it looks for any secret.
+    let is_missing = has(&[Kind::Missing, Kind::Expired, Kind::Withheld]) && !has(&[Kind::Refused]);
+    Err(Failure::new(if is_missing { Exit::NotFound } else { Exit::Usage }, what, why).hint(hint))
 }
 
 fn count(number: usize, noun: &str) -> String {

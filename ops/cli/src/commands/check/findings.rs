@@ -18,6 +18,7 @@ use crate::{
     settings::Session,
 };
 
+#[derive(PartialEq, Eq)]
 pub(super) struct Finding {
     pub(super) kind: Kind,
     /// The variable.
@@ -32,11 +33,20 @@ pub(super) enum Kind {
     Expired,
     Cycle,
     Collision,
+    /// A file of the project sets a protected variable that `--allow` does not name.
+    Refused,
+    /// The project needs a protected variable from a folder, and `--allow` does not name it.
+    Withheld,
     /// Only reading a value, or a permission that the caller lacks, would tell.
     Unverified,
 }
 
 impl Finding {
+    /// Whether it keeps the program from starting.
+    pub(super) fn is_problem(&self) -> bool {
+        self.kind != Kind::Unverified
+    }
+
     pub(super) fn to_json(&self) -> Value {
         json!({ "kind": self.kind, "name": self.name, "message": self.message })
     }
@@ -47,11 +57,25 @@ pub(super) async fn find(
     client: &Client,
     view: &ProjectView,
     list: &VariableList,
+    allow: &[String],
 ) -> Result<Vec<Finding>, Failure> {
     let environment = &view.environment;
     let mut findings = Vec::new();
     for problem in &list.problems {
         findings.push(refine(client, environment, problem).await?);
+    }
+    let protected = |kind, name: &str, origin: String| Finding {
+        kind,
+        name: name.to_owned(),
+        message: format!("{name} controls how programs run or connect, so {origin} sets it only with --allow"),
+    };
+    for (name, source) in view.refused_names(allow) {
+        findings.push(protected(Kind::Refused, name, source.to_string()));
+    }
+    for name in view.withheld_names(allow) {
+        if !findings.iter().any(|finding| finding.kind == Kind::Missing && finding.name == name) {
+            findings.push(protected(Kind::Withheld, name, "a secret".to_owned()));
+        }
     }
     let references = list.variables.iter().filter_map(|(name, variable)| match &variable.source {
         Source::EnvFile { reference, .. } | Source::Override { reference } => {
