@@ -46,6 +46,11 @@ const FLAG_TIPS: &[(&[&str], &[&str], &str)] = &[
         "`holdfast put PATH`, which prompts for the value or reads standard input: a value is never an argument",
     ),
     (&["put", "set", "create"], &["from-file", "file"], "`@FILE` after the path"),
+    (
+        &["put", "set", "create", "edit"],
+        &["shared", "common", "global"],
+        "the secret's full path, as in `holdfast put SHARED_FOLDER/NAME`. `shared` in .holdfast.toml lists those folders",
+    ),
     (&["rollback"], &["version", "to", "to-version", "revision"], "`holdfast rollback PATH VERSION`"),
     (
         &["search"],
@@ -75,7 +80,7 @@ const FLAG_SYNONYMS: &[(&str, &[&str])] = &[
     ("out", &["file", "output-file"]),
     ("overwrite", &["force", "replace"]),
     ("prefix", &["path", "folder", "project"]),
-    ("preserve-env", &["keep-env", "no-override"]),
+    ("preserve-env", &["keep-env"]),
     ("reveal", &["show", "plain", "unmask"]),
     ("token-file", &["token"]),
     ("ttl", &["expires", "expires-in", "expiry", "lifetime"]),
@@ -125,6 +130,9 @@ fn flag_tip(flag: &str, path: &str, command: &clap::Command, root: &clap::Comman
     let applies = |paths: &[&str]| paths.is_empty() || paths.contains(&path);
     if let Some((_, _, suggestion)) = FLAG_TIPS.iter().find(|(paths, aliases, _)| applies(paths) && aliases.contains(&flag)) {
         return Some(format!("in holdfast, use {suggestion}"));
+    }
+    if let Some(advice) = tasks::advice_against_override(path, flag) {
+        return Some(advice.to_owned());
     }
     let visible = command.get_arguments().filter(|known| !known.is_hide_set() && !known.is_global_set());
     let own: Vec<&str> = visible.filter_map(clap::Arg::get_long).collect();

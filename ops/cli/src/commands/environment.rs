@@ -8,13 +8,16 @@ use proto_client::v1;
 use serde_json::{Value, json};
 
 use crate::{
-    exit::{ErrorContext, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::{table, time},
     settings::Session,
 };
 
 /// The approvals that promotions into a new environment need.
 const DEFAULT_APPROVALS: u32 = 1;
+/// The advice for a caller who may not create an environment.
+const DENIED_HINT: &str = "ask an administrator to create it. To try values without one, write them to .holdfast.local.env, or \
+                           copy the secrets to a folder for your branch: `holdfast copy FOLDER/ BRANCH_FOLDER/`";
 
 /// Environments.
 #[derive(Subcommand)]
@@ -119,7 +122,8 @@ async fn list(session: &Session) -> Result<(), Failure> {
 async fn create(session: &Session, name: String, description: String) -> Result<(), Failure> {
     let request = v1::CreateEnvironmentRequest { name: name.clone(), description };
     let created = session.client().await?.environments().create(request).await;
-    let created = created.context(|| format!("create the environment {name}"))?;
+    let created = created.context(|| format!("create the environment {name}"));
+    let created = created.map_err(|failure| if failure.exit == Exit::Denied { failure.hint(DENIED_HINT) } else { failure })?;
     session.out.done(&to_json(&created), &format!("created {}", created.name))
 }
 

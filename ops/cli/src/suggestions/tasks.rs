@@ -155,6 +155,16 @@ impl Guess<'_> {
     }
 }
 
+/// The advice for a flag such as `--no-local` or `--skip-overrides`.
+pub(super) fn advice_against_override(command: &str, flag: &str) -> Option<&'static str> {
+    let has_any = |list: &str| flag.split('-').any(|word| has(list, word.trim_end_matches('s')));
+    let is_meant = has_any("no skip without ignore disable") && has_any("local personal override");
+    (is_meant && has("run exec export get ls list check template", command)).then_some(
+        "to go without the personal override, rename .holdfast.local.env or comment out its lines. To keep your shell's \
+         variables, use `holdfast run --preserve-env`",
+    )
+}
+
 fn has(list: &str, word: &str) -> bool {
     list.split_whitespace().any(|listed| listed == word)
 }
@@ -180,6 +190,10 @@ mod tests {
             ("gen-example", "check --write-example"),
             ("put A --personal", ".holdfast.local.env"),
             ("secrets set A --local-only", ".holdfast.local.env"),
+            ("run --no-local -- true", "rename .holdfast.local.env"),
+            ("export --skip-overrides", "rename .holdfast.local.env"),
+            ("run --no-override -- true", "--preserve-env"),
+            ("put --shared A", "use the secret's full path"),
             ("link A B", "[variables]"),
             ("secret aliases", "[variables]"),
             ("run --require A -- true", "init --require"),

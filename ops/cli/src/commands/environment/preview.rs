@@ -4,7 +4,7 @@
 
 use proto_client::{Client, v1};
 
-use super::{DEFAULT_APPROVALS, is_sensitive, to_json};
+use super::{DEFAULT_APPROVALS, DENIED_HINT, is_sensitive, to_json};
 use crate::{
     commands::{count_secrets, location::environments, permissions::has_permission, secret::copy_environment},
     exit::{ErrorContext, Exit, Failure},
@@ -25,14 +25,13 @@ pub(super) async fn create(session: &Session, name: &str, description: &str, fro
     if existing.is_some_and(|target| target.description != description || !is_unfinished(target)) {
         return Err(refusal(Exit::Conflict, format!("environment {name} exists already")).hint(format!("{copy} copies into it")));
     }
-    let with_approval = format!("run `holdfast env create {name}`, and request the copy with {copy}");
+    let with_approval = format!("run `holdfast env create {name}` or ask an administrator to, and request the copy with {copy}");
     if is_sensitive(source) {
         return Err(refusal(Exit::Conflict, format!("a copy of {from} needs approval")).hint(with_approval));
     }
     if !has_permission(&client, "", name, "governance").await? {
-        return Err(
-            refusal(Exit::Denied, "a copy without approval needs the governance permission".to_owned()).hint(with_approval)
-        );
+        let why = "a copy without approval needs the governance permission".to_owned();
+        return Err(refusal(Exit::Denied, why).hint(DENIED_HINT));
     }
     if let Some(why) = find_bypassed_deny(&client, from, name).await? {
         return Err(refusal(Exit::Conflict, why).hint(format!("add that rule for {name} or for *; or {with_approval}")));
