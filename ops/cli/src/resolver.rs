@@ -11,10 +11,12 @@
 
 mod effects;
 mod existence;
+mod fields;
 mod file_names;
 mod lookup;
 mod mistakes;
 mod names;
+mod other_folder;
 pub(crate) mod permissions;
 pub(crate) mod suppliers;
 
@@ -24,8 +26,9 @@ use tokio::sync::OnceCell;
 pub(crate) use self::{
     effects::{Write, Writes},
     existence::has_fields,
+    fields::{StoredValue, find_hiding_fields},
     file_names::match_file_names,
-    lookup::ambiguous,
+    lookup::{ambiguous, check_not_supplied},
     mistakes::{check_text, suggest_environment, value_as_path},
     names::{ProjectNames, has_variables},
 };
@@ -105,6 +108,14 @@ pub(crate) async fn resolve_existing(session: &Session, client: &Client, text: &
     let typed = parse(session, client, text, Purpose::Lookup).await?;
     let Some(names) = typed.project(session, client).await? else { return Ok((typed.environment, typed.path)) };
     let path = lookup::for_change(session, client, &names, &typed).await?;
+    Ok((typed.environment, path))
+}
+
+/// Like [`resolve_existing`], for a command that cannot use a deleted secret.
+pub(crate) async fn resolve_live(session: &Session, client: &Client, text: &str) -> Result<(String, String), Failure> {
+    let typed = parse(session, client, text, Purpose::Lookup).await?;
+    let Some(names) = typed.project(session, client).await? else { return Ok((typed.environment, typed.path)) };
+    let path = lookup::for_live(session, &names, &typed)?;
     Ok((typed.environment, path))
 }
 
@@ -207,7 +218,9 @@ pub(crate) fn note_if_outside_project(session: &Session, path: &str) {
         path.starts_with(prefix.as_str()) || prefix.split_once(':').is_some_and(|(_, rest)| path.starts_with(rest))
     };
     if let Some(last) = prefixes.last().filter(|_| !prefixes.iter().any(contains)) {
-        session.out.note(&format!("{path} is outside the folders of {PROJECT_FILE}; for this project, write {last}{path}"));
+        // A path with folders may be meant for another project, so it cannot simply be appended.
+        let advice = if path.contains('/') { format!("write a path below {last}") } else { format!("write {last}{path}") };
+        session.out.note(&format!("{path} is outside the folders of {PROJECT_FILE}; for this project, {advice}"));
     }
 }
 

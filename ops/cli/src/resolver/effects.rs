@@ -5,9 +5,9 @@ use std::{
     collections::{BTreeSet, HashMap, HashSet},
 };
 
-use proto_client::{Client, v1};
+use proto_client::Client;
 
-use super::{ProjectNames, existence, has_variables, permissions::has_permission};
+use super::{ProjectNames, StoredValue, has_variables, other_folder};
 use crate::{
     exit::{Exit, Failure},
     project_view::{Problem, Variable},
@@ -19,16 +19,28 @@ use crate::{
 /// A secret that is written, with the names of its fields as far as they are known.
 pub(crate) struct Write<'a> {
     pub(crate) path: &'a str,
-    pub(crate) fields: Vec<&'a str>,
+    fields: Vec<&'a str>,
+    /// Where the value is stored, if the command does not have it.
+    stored: Option<StoredValue<'a>>,
 }
 
 impl<'a> Write<'a> {
     pub(crate) fn new(path: &'a str, value: &'a Plain) -> Write<'a> {
-        Write { path, fields: value.field_names() }
+        Write { path, fields: value.field_names(), stored: None }
     }
 
     pub(crate) fn at(path: &'a str) -> Write<'a> {
-        Write { path, fields: Vec::new() }
+        Write { path, fields: Vec::new(), stored: None }
+    }
+
+    /// A secret that gets a value which is already stored.
+    pub(crate) fn of_stored(path: &'a str, value: StoredValue<'a>) -> Write<'a> {
+        Write { path, fields: Vec::new(), stored: Some(value) }
+    }
+
+    /// A secret whose newest version is restored.
+    pub(crate) fn restored(environment: &'a str, path: &'a str) -> Write<'a> {
+        Write::of_stored(path, StoredValue { environment, path, version: 0 })
     }
 }
 
@@ -73,18 +85,26 @@ impl<'a> Writes<'a> {
         let names = if loaded.is_some() { loaded } else { self.load(session, client).await };
         let Some(names) = names else { return Ok(()) };
         let effects = self.effects(client, &names, &names.paths().collect()).await;
-        if !effects.new_collisions.is_empty() {
-            let why = format!("{}, so `holdfast run` would fail for everyone", joined(&effects.new_collisions));
-            let hint = "write to the existing secret, or choose another name";
-            return Err(Failure::new(Exit::Conflict, "nothing was written", why).hint(hint));
-        }
+        effects.refuse_collisions("write to the existing secret, or choose another name")?;
         effects.report(session);
         Ok(())
     }
 
-    /// With an earlier version, warns of what [`Writes::check`] would have found. The secrets have just been created.
+    /// Like [`Writes::check`], for deleted secrets. Their fields cannot be read yet, so [`Writes::warn`] reports afterwards.
+    pub(crate) async fn check_restore(&self, session: &Session, client: &Client) -> Result<(), Failure> {
+        let loaded = if has_variables(session) { self.load(session, client).await } else { None };
+        let Some(names) = loaded else { return Ok(()) };
+        let effects = self.effects(client, &names, &names.paths().collect()).await;
+        effects.refuse_collisions("restore only one of them, after you move or remove the other")
+    }
+
+    /// Warns of what [`Writes::check`] does not cover: an earlier version, or another project's folder. The secrets have just
+    /// been created.
     pub(crate) async fn warn_if_unchecked(&self, session: &Session, client: &Client) {
-        if !has_variables(session) {
+        if has_variables(session) {
+            let paths = Vec::from_iter(self.written.iter().map(|write| write.path));
+            other_folder::warn_of_collisions(session, client, self.environment, &paths).await;
+        } else {
             self.warn(session, client).await;
         }
     }
@@ -101,7 +121,8 @@ impl<'a> Writes<'a> {
         let loaded = if has_variables(session) { self.load(session, client).await } else { None };
         let Some(names) = loaded else { return };
         let live: HashSet<&str> = names.paths().collect();
-        let gone: BTreeSet<_> = self.supplies(&names, &live).into_iter().filter(|at| at.is_new).map(|at| at.variable).collect();
+        let gone: BTreeSet<_> =
+            self.supplies(&names, &live, &HashMap::new()).into_iter().filter(|at| at.is_new).map(|at| at.variable).collect();
         let replaced = gone.iter().filter_map(|name| Some(format!("{name} now comes from {}", names.variable(name)?.1.source)));
         let replaced: BTreeSet<_> = replaced.collect();
         if !replaced.is_empty() {
@@ -128,15 +149,39 @@ impl<'a> Writes<'a> {
         }
     }
 
-    fn supplies(&self, names: &ProjectNames, existing: &HashSet<&str>) -> Vec<Supply<'a>> {
+    /// Finds the fields of stored values, by written path. It looks only where a field could have the name of another variable.
+    async fn stored_fields(&self, client: &Client, names: &ProjectNames, effects: &mut Effects) -> HashMap<&'a str, Vec<String>> {
+        let supplies = self.supplies(names, &HashSet::new(), &HashMap::new());
+        let all: BTreeSet<&str> =
+            names.list.variables.keys().chain(supplies.iter().map(|supply| &supply.variable)).map(String::as_str).collect();
+        let may_overlap = |variable: &str| {
+            let start = format!("{variable}_");
+            all.range(start.as_str()..).next().is_some_and(|next| next.starts_with(&start))
+                || !names.list.field_candidates(variable).is_empty()
+        };
+        let doubtful: HashSet<&str> = supplies.iter().filter(|at| may_overlap(&at.variable)).map(|at| at.path).collect();
+        let mut found = HashMap::new();
+        for write in &self.written {
+            let Some(value) = write.stored.filter(|_| doubtful.contains(write.path)) else { continue };
+            if let Some(fields) = value.field_names(client, names.view.file.has_variables()).await {
+                found.insert(write.path, fields);
+            } else {
+                effects.possible_collisions.insert(format!("a field of {} may have the name of another variable", write.path));
+            }
+        }
+        found
+    }
+
+    fn supplies(&self, names: &ProjectNames, existing: &HashSet<&str>, stored: &HashMap<&str, Vec<String>>) -> Vec<Supply<'a>> {
         let mut supplies = Vec::new();
         for (rank, folder) in names.folders.iter().enumerate() {
-            for Write { path, fields } in &self.written {
+            for Write { path, fields, .. } in &self.written {
                 let Some(below) = path.strip_prefix(&folder.prefix) else { continue };
                 let is_new = !existing.contains(path);
                 supplies.push(Supply { path, variable: names.list.variable_name(below), rank, is_new, is_field: false });
                 // Which fields an existing secret has is unknown, so each counts as new.
-                let variables = fields.iter().map(|field| names.list.variable_name(&format!("{below}/{field}")));
+                let fields = fields.iter().copied().chain(stored.get(path).into_iter().flatten().map(String::as_str));
+                let variables = fields.map(|field| names.list.variable_name(&format!("{below}/{field}")));
                 supplies.extend(variables.map(|variable| Supply { path, variable, rank, is_new: true, is_field: true }));
             }
         }
@@ -145,7 +190,8 @@ impl<'a> Writes<'a> {
 
     async fn effects(&self, client: &Client, names: &ProjectNames, existing: &HashSet<&str>) -> Effects {
         let mut effects = Effects::default();
-        let supplies = self.supplies(names, existing);
+        let stored = self.stored_fields(client, names, &mut effects).await;
+        let supplies = self.supplies(names, existing, &stored);
         let written: HashSet<&str> = self.written.iter().map(|write| write.path).collect();
         let mut first_paths = HashMap::new();
         let mut stored_fields = HashMap::new();
@@ -166,7 +212,8 @@ impl<'a> Writes<'a> {
             let owners = if supply.is_new { names.list.field_candidates(&supply.variable) } else { Vec::new() };
             for owner in owners.into_iter().filter(|owner| !written.contains(owner) && !self.removed.contains(owner)) {
                 if !stored_fields.contains_key(owner) {
-                    stored_fields.insert(owner, field_names(client, names, owner).await);
+                    let value = StoredValue { environment: self.environment, path: owner, version: 0 };
+                    stored_fields.insert(owner, value.field_names(client, names.view.file.has_variables()).await);
                 }
                 let Some(fields) = &stored_fields[owner] else {
                     effects.possible_collisions.insert(format!("a field of {owner} may also be {}", supply.variable));
@@ -200,6 +247,14 @@ impl Effects {
         };
     }
 
+    fn refuse_collisions(&self, hint: &str) -> Result<(), Failure> {
+        if self.new_collisions.is_empty() {
+            return Ok(());
+        }
+        let why = format!("{}, so `holdfast run` would fail for everyone", joined(&self.new_collisions));
+        Err(Failure::new(Exit::Conflict, "nothing was written", why).hint(hint))
+    }
+
     fn report(self, session: &Session) {
         let collisions = &self.new_collisions | &self.old_collisions;
         for (clauses, consequence) in [
@@ -223,20 +278,6 @@ fn rank_of(names: &ProjectNames, path: &str, variable: &str) -> Option<usize> {
         .folders
         .iter()
         .rposition(|at| path.strip_prefix(&at.prefix).is_some_and(|below| names.list.variable_name(below) == variable))
-}
-
-/// The names of a stored secret's fields; `None` if they are unknown. Only a secret with fields is read, and only with version 3.
-async fn field_names(client: &Client, names: &ProjectNames, path: &str) -> Option<Vec<String>> {
-    let environment = &names.view.environment;
-    if !existence::has_fields(client, environment, path).await.ok()? {
-        return Some(Vec::new());
-    }
-    if !names.view.file.has_variables() || !has_permission(client, environment, path, "read").await.ok()? {
-        return None;
-    }
-    let request = v1::GetRequest { environment: environment.clone(), path: path.to_owned(), version: 0 };
-    let value = Plain::from(client.secrets().get(request).await.ok()?.value);
-    Some(value.field_names().into_iter().map(str::to_owned).collect())
 }
 
 fn joined(clauses: &BTreeSet<String>) -> String {

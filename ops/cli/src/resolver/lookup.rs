@@ -21,17 +21,35 @@ pub(super) fn for_write(session: &Session, names: &ProjectNames, typed: &Typed, 
     if let Some(own) = own_secret(names, name)? {
         return Ok(own);
     }
-    let Some((variable_name, variable)) = names.variable(name).filter(|_| !names.has_folder(&typed.path)) else {
-        return Ok(typed.path.clone());
+    if !names.has_folder(&typed.path) {
+        check_not_supplied(session, names, name, verb, verb)?;
+    }
+    Ok(typed.path.clone())
+}
+
+/// Refuses a new secret `name` if only a shared secret or a file supplies that variable. The hint names the commands `create`
+/// for the own secret, and `change` for the shared one.
+pub(crate) fn check_not_supplied(
+    session: &Session,
+    names: &ProjectNames,
+    name: &str,
+    create: &str,
+    change: &str,
+) -> Result<(), Failure> {
+    let Some((variable_name, variable)) = names.variable(name).filter(|_| names.list.own_paths(name).is_empty()) else {
+        return Ok(());
     };
-    let command = |path: &str| format!("`holdfast {verb} {}`", names.argument(session, path));
-    let own = command(&format!("./{name}"));
+    let command = |verb: &str, path: &str| format!("`holdfast {verb} {}`", names.argument(session, path));
+    let own = command(create, &format!("./{name}"));
     // The personal override must not keep its owner from creating the team's secret.
     let (why, hint) = match variable.sources().find(|source| !matches!(source, Source::Override { .. })) {
-        None => return Ok(typed.path.clone()),
+        None => return Ok(()),
         Some(Source::Secret { path, .. }) => (
             format!("{variable_name} comes from the shared secret {path}"),
-            format!("{} changes it for every project that shares it, and {own} gives this project its own value", command(path)),
+            format!(
+                "{} changes it for every project that shares it, and {own} gives this project its own value",
+                command(change, path)
+            ),
         ),
         Some(source) => (
             format!("{variable_name} is set by {source}, which would hide the secret"),
@@ -54,10 +72,29 @@ pub(super) async fn for_change(
     }
     let deleted = deleted_paths(client, names, names.folders.last(), name).await?;
     // A repeated `rm` or `destroy` of one spelling must not go on to another secret.
-    if deleted.contains(&typed.path) {
+    let path = if deleted.contains(&typed.path) {
+        typed.path.clone()
+    } else if let Some(path) = deleted.into_iter().next().filter(|_| names.list.own_paths(name).is_empty()) {
+        session.out.note(&format!("{name} is the secret {path}"));
+        path
+    } else {
+        return for_live(session, names, typed);
+    };
+    if let Some(live) = names.variable(name).and_then(|(_, variable)| variable.sources().find_map(Source::folder_path)) {
+        session
+            .out
+            .note(&format!("{path} is deleted, and {name} comes from {live}; if you mean that secret, name it by its path"));
+    }
+    Ok(path)
+}
+
+/// Like [`for_change`], but it ignores deleted secrets.
+pub(super) fn for_live(session: &Session, names: &ProjectNames, typed: &Typed) -> Result<String, Failure> {
+    let name = typed.name.as_deref().unwrap_or_default();
+    if names.has_secret(&typed.path) || names.has_folder(&typed.path) || split_version(name).is_some() {
         return Ok(typed.path.clone());
     }
-    if let Some(path) = own_secret(names, name)?.or_else(|| deleted.into_iter().next()) {
+    if let Some(path) = own_secret(names, name)? {
         session.out.note(&format!("{name} is the secret {path}"));
         return Ok(path);
     }

@@ -49,13 +49,15 @@ impl List {
                 typed.project(session, &client).await?.filter(|names| !self.deleted && !names.has_folder(&typed.path))
                 && let Some(variable) = typed.name.as_ref().and_then(|name| names.variable(name))
             {
+                variable_list::note_fields(session, &client, &names.view, &names.list, variable.0).await;
                 return variable_list::show(session, &typed.environment, &[variable]);
             }
             (typed.environment, typed.path)
         } else {
             // A deleted secret is no variable.
             if !self.deleted
-                && let Some(view) = ProjectView::open(session)?
+                && resolver::has_variables(session)
+                && let Some(view) = ProjectView::open_available(session)?
             {
                 return variable_list::show_all(session, &client, &view, self.limit).await;
             }

@@ -175,6 +175,7 @@ pub(super) async fn undelete(
     proposal: &Proposal,
 ) -> Result<(), Failure> {
     let (environment, targets) = find_targets(session, client, selection, true).await?;
+    Writes::new(&environment, targets.iter().map(|target| Write::at(&target.path))).check_restore(session, client).await?;
     if proposal.propose {
         return proposal.submit_items(session, client, &environment, proposed_items(&targets, Change::Undelete)).await;
     }
@@ -187,7 +188,11 @@ pub(super) async fn undelete(
     // Collect the futures first: otherwise the closure over borrowed targets would have to be valid for every lifetime.
     let calls: Vec<_> = calls.collect();
     let results: Vec<_> = stream::iter(calls).buffered(CALLS_IN_FLIGHT).collect().await;
-    let restored = targets.iter().zip(&results).filter(|(_, result)| result.is_ok()).map(|(target, _)| Write::at(&target.path));
+    let restored = targets
+        .iter()
+        .zip(&results)
+        .filter(|(_, result)| result.is_ok())
+        .map(|(target, _)| Write::restored(&environment, &target.path));
     Writes::new(&environment, restored).warn(session, client).await;
     let failed: Vec<_> = results.into_iter().filter_map(Result::err).collect();
     let done = targets.len() - failed.len();

@@ -118,6 +118,7 @@ impl Transfer {
         request.to = to.path.clone();
         request.assume_approved = self.proposal.propose;
         check_usage(&request)?;
+        self.paths.check_variables(session, &client, &from, &to, request.is_move).await?;
         let mode = if self.dry_run || self.proposal.propose { Mode::DryRun } else { Mode::Apply };
         let log = Arc::new(EditLog::new(mode, session.yes || is_ci(), is_confirmed));
         let is_proposal = self.proposal.propose && !self.dry_run;
@@ -149,7 +150,13 @@ impl Transfer {
             warn_stale_prefixes(&session, &from, &to);
         }
         if !self.dry_run {
-            Writes::new(&to.environment, response.items.iter().map(|item| Write::at(&item.to))).warn(&session, &client).await;
+            Writes::new(&to.environment, response.items.iter().map(|item| Write::at(&item.to)))
+                .warn_if_unchecked(&session, &client)
+                .await;
+            if request.is_move {
+                let sources = response.items.iter().map(|item| Write::at(&item.from));
+                Writes::new(&from.environment, sources).report_deletion(&session, &client).await;
+            }
         }
         match &response.written {
             Some(written) => report_write(&session, &to.path, &to.environment, written),

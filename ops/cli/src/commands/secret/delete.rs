@@ -178,13 +178,14 @@ impl Undelete {
             return bulk_delete::undelete(session, &client, &self.chosen, &self.proposal).await;
         };
         let (environment, path) = resolve_existing(session, &client, path).await?;
+        Writes::new(&environment, [Write::at(&path)]).check_restore(session, &client).await?;
         if self.proposal.propose {
             let item = item(&path, None, Change::Undelete(self.versions.to_proposed()));
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
         let response = client.secrets().undelete(self.versions.request(&environment, &path)).await;
         self.versions.report(session, "undelete", "undeleted", &path, response)?;
-        Writes::new(&environment, [Write::at(&path)]).warn(session, &client).await;
+        Writes::new(&environment, [Write::restored(&environment, &path)]).warn(session, &client).await;
         Ok(())
     }
 }

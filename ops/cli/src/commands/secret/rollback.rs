@@ -15,6 +15,7 @@ use crate::{
     exit::{ErrorContext, Exit, Failure},
     numbers,
     output::time,
+    resolver::{StoredValue, Write, Writes},
     settings::Session,
 };
 
@@ -48,6 +49,8 @@ impl Rollback {
                 (previous, self.if_version.or(Some(newest)))
             }
         };
+        let restored = StoredValue { environment: &environment, path: &path, version };
+        Writes::new(&environment, [Write::of_stored(&path, restored)]).check(session, &client, None).await?;
         let expect = Expect { if_absent: false, if_version }.to_proto();
         if self.proposal.propose {
             let item = item(&path, expect, Change::RollbackTo(version));

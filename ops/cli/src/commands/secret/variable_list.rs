@@ -7,7 +7,8 @@ use crate::{
     delivery::Reader,
     exit::Failure,
     output::table,
-    project_view::{Problem, ProjectView, Source, Variable},
+    project_view::{Problem, ProjectView, Source, Variable, VariableList},
+    resolver::find_hiding_fields,
     settings::Session,
     transfer::join_truncated,
 };
@@ -22,6 +23,9 @@ pub(super) async fn show_all(
     let list = view.list(&mut Reader::online(session, client)).await?;
     view.report(&session.out);
     show(session, &view.environment, &Vec::from_iter(list.variables.iter().take(limit.unwrap_or(usize::MAX))))?;
+    for name in list.variables.keys().take(limit.unwrap_or(usize::MAX)) {
+        note_fields(session, client, view, &list, name).await;
+    }
     if list.variables.is_empty() {
         session.out.note(&format!("the project has no variables in {}; `holdfast put NAME` adds one", view.environment));
     }
@@ -30,6 +34,13 @@ pub(super) async fn show_all(
         session.out.warn(&format!("{}; `holdfast check` lists every problem", join_truncated(&problems)));
     }
     Ok(())
+}
+
+/// Says so if the source that is shown for `name` may be hidden by a field.
+pub(super) async fn note_fields(session: &Session, client: &Client, view: &ProjectView, list: &VariableList, name: &str) {
+    if let Some(path) = find_hiding_fields(client, view, list, name).await {
+        session.out.note(&format!("{name} may come from a field of {path} instead; ls reads no value, so it shows no fields"));
+    }
 }
 
 pub(super) fn show(session: &Session, environment: &str, variables: &[(&String, &Variable)]) -> Result<(), Failure> {

@@ -6,7 +6,7 @@ use proto_client::Client;
 use crate::{
     commands::{location::Location, resolve_existing, split_environment},
     exit::{Exit, Failure},
-    resolver,
+    resolver::{self, ProjectNames, StoredValue, Write, Writes},
     settings::Session,
 };
 
@@ -35,8 +35,11 @@ impl Paths {
     ) -> Result<(Location, Location), Failure> {
         let from = if self.recursive || matches!(self.from.as_str(), "" | "/") {
             Location::parse_folder(session, client, &self.from).await?
-        } else {
+        } else if is_move {
             let (environment, path) = resolve_existing(session, client, &self.from).await?;
+            Location { environment, path }
+        } else {
+            let (environment, path) = resolver::resolve_live(session, client, &self.from).await?;
             Location { environment, path }
         };
         if from.path.is_empty() && !self.recursive {
@@ -63,6 +66,55 @@ impl Paths {
             to.path = to.join(from.path.rsplit('/').next().unwrap_or_default());
         }
         Ok((from, to))
+    }
+
+    /// With a project file of version 3, checks the effect on the project's variables as `put` does, before anything is written.
+    pub(super) async fn check_variables(
+        &self,
+        session: &Session,
+        client: &Client,
+        from: &Location,
+        to: &Location,
+        is_move: bool,
+    ) -> Result<(), Failure> {
+        let overlaps = |prefix: &String| to.path.starts_with(prefix) || prefix.starts_with(&to.path);
+        if !resolver::has_variables(session) || !session.project_prefixes().iter().any(overlaps) {
+            return Ok(());
+        }
+        let mut names = None;
+        if let Some(name) = self.target_name(to) {
+            names = ProjectNames::for_lookup(session, client, &to.environment).await?;
+            let is_moved = |names: &ProjectNames| {
+                is_move && names.variable(name).is_some_and(|(_, variable)| variable.source.folder_path() == Some(&from.path))
+            };
+            if let Some(names) = names.as_ref().filter(|names| !is_moved(names)) {
+                let source = if session.environment_flag().is_some() { from.to_string() } else { self.from.clone() };
+                let create = format!("{} {source}", if is_move { "mv" } else { "cp" });
+                resolver::check_not_supplied(session, names, name, &create, &format!("cp --overwrite {source}"))?;
+            }
+        }
+        // If the source cannot be listed, the transfer itself says why.
+        let below: Vec<String> = if from.is_folder() {
+            from.list(client, false).await.unwrap_or_default().into_keys().collect()
+        } else {
+            vec![String::new()]
+        };
+        let pairs = Vec::from_iter(below.iter().map(|name| (from.join(name), to.join(name))));
+        let mut writes = Writes::new(&to.environment, []);
+        for (source, target) in &pairs {
+            writes
+                .written
+                .push(Write::of_stored(target, StoredValue { environment: &from.environment, path: source, version: 0 }));
+            writes.removed.extend(is_move.then_some(source.as_str()));
+        }
+        writes.check(session, client, names).await
+    }
+
+    /// The target as it was typed, if that is a variable's name and not a path.
+    fn target_name(&self, to: &Location) -> Option<&str> {
+        let text = self.to.as_deref()?;
+        let name = text.strip_prefix(&format!("{}:", to.environment)).unwrap_or(text);
+        (!name.contains('/') && !to.is_folder() && to.path.ends_with(&format!("/{name}"))).then_some(name)
     }
 
     /// Warns if the target looks like an environment name. When a single secret is transferred, a bare name is treated as a path,

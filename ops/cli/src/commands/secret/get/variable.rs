@@ -38,7 +38,7 @@ pub(super) async fn resolve(get: &Get, session: &Session, client: &Client) -> Re
     for typed in arguments {
         let found = match (&mut names, &typed.name) {
             (Some(names), Some(name)) if needs_secret || split_version(name).is_some() => find_secret(names, name, &typed.path)?,
-            (Some(names), Some(name)) => find_variable(session, names, name).await?,
+            (Some(names), Some(name)) => find_variable(session, client, names, name).await?,
             _ => None,
         };
         targets.push(found.unwrap_or(Target { path: typed.path, variable: None, resolved: None }));
@@ -59,10 +59,16 @@ fn find_secret(names: &ProjectNames, text: &str, own_path: &str) -> Result<Optio
 }
 
 /// Finds what `run` would give. `None` if the project has no such variable.
-async fn find_variable(session: &Session, names: &mut ProjectNames, text: &str) -> Result<Option<Target>, Failure> {
+async fn find_variable(
+    session: &Session,
+    client: &Client,
+    names: &mut ProjectNames,
+    text: &str,
+) -> Result<Option<Target>, Failure> {
     let name = names.variable(text).map_or_else(|| names.list.variable_name(text), |(name, _)| name.clone());
+    let may_be_field = resolver::find_hiding_fields(client, &names.view, &names.list, &name).await.is_some();
     match names.list.variables.get(&name).map(|variable| &variable.source) {
-        Some(Source::Secret { path, .. }) => {
+        Some(Source::Secret { path, .. }) if !may_be_field => {
             check_unambiguous(names, &name, path)?;
             return Ok(Some(Target { path: path.clone(), variable: Some(name), resolved: None }));
         }
