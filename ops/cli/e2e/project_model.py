@@ -4,7 +4,7 @@ import json
 import random
 import re
 from contextlib import suppress
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from urllib.parse import quote
 
 HOME, OTHER = ENVIRONMENTS = ("development", "staging")
@@ -92,8 +92,8 @@ class Project:
         used = {part.name for parts in composed for part in parts if isinstance(part, Reference)}
         return {*used, *self.required} - {*lines, *(name for name, _, _ in self.all_secrets(environment))}
 
-    def variables(self, environment):
-        """Raises `KeyError` if a composed value refers to a name that has no value."""
+    def variables(self, environment, is_lenient=False):
+        """If a composed value refers to a name that has no value, it raises `KeyError`, or leaves it out if `is_lenient`."""
         found, wanted_fields = self.lines(environment), self.wanted_fields(environment)
         for name, variable, fields in self.all_secrets(environment):
             # A hidden secret keeps only the fields that the project file asks for.
@@ -115,10 +115,19 @@ class Project:
                 paths, names = paths | used.paths, names | used.names | {part.name}
             return Variable(text, "composed", paths, names)
 
-        return {name: final(name) for name in found}
+        variables = {}
+        for name in found:
+            with suppress(*([KeyError] if is_lenient else [])):
+                variables[name] = final(name)
+        return variables
 
-    def values(self, environment):
-        return {name: variable.value for name, variable in self.variables(environment).items() if variable.value is not None}
+    def values(self, environment, is_lenient=False):
+        variables = self.variables(environment, is_lenient)
+        return {name: variable.value for name, variable in variables.items() if variable.value is not None}
+
+    def compared_values(self, environment):
+        """What `diff` compares: the variables without the personal override, and without those that then lack a part."""
+        return replace(self, override={}).values(environment, is_lenient=True)
 
     def listing(self, environment):
         """By name, the sources that names alone reveal, highest first. Fields are not among them."""

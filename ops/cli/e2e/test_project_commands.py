@@ -100,9 +100,90 @@ class Version3(ProjectCase):
         for line in lines:
             self.fails(6, "would both be", f"holdfast {line}", EDITOR="sed -i '$aSESSION_KEY: x'")
         self.sh("holdfast put LOGIN_URL <<< x && holdfast edit", EDITOR="sed -i s/session-key/SESSION_KEY/")
-        self.fails(0, "would both be SESSION_KEY", "holdfast undelete session-key")
+        for line in ["undelete session-key", "undelete -r ./", "rollback ./session-key 1"]:
+            self.fails(6, "would both be SESSION_KEY", f"holdfast {line}")
+        self.sh("cd / && holdfast undelete $APP/api/session-key -e development")
         self.fails(2, "ambiguous", "holdfast get SESSION_KEY")
         self.sh("holdfast rm session-key; holdfast rm session-key; holdfast run -- printenv SESSION_KEY")
+
+    def test_a_copy_or_move_is_checked_before_it_writes(self):
+        self.put("other/SESSION_KEY", "x")
+        self.put("fields/session", {"key": "x"})
+        before = self.sh("holdfast ls -r $APP/")
+        lines = ["mv LEVEL SESSION_KEY", "cp LEVEL Session.Key --dry-run", "cp $APP/other/ ./", "mv $APP/fields/session ./"]
+        for line in lines:
+            self.fails(6, "would both be SESSION_KEY", f"holdfast {line}")
+        for verb in ["cp", "mv"]:
+            self.fails(6, f"`holdfast {verb} LEVEL ./DB_PASSWORD`", f"holdfast {verb} LEVEL DB_PASSWORD")
+        self.fails(0, f"hides {self.shared}db/password", "holdfast cp LEVEL ./DB_PASSWORD --dry-run")
+        self.assertEqual(self.sh("holdfast ls -r $APP/"), before)
+        self.sh("holdfast mv session-key SESSION_KEY && holdfast cp --overwrite LEVEL $APP/shared/db/password")
+        self.fails(0, "DB_PASSWORD is missing", "holdfast mv $APP/shared/db/password $APP/other/password")
+
+    def test_a_rollback_does_not_restore_a_field_that_collides(self):
+        self.put("api/login", {"user": "ana"})
+        self.put("api/login", "text")
+        self.put("api/LOGIN_USER", "ben")
+        self.fails(6, "would both be LOGIN_USER", "holdfast rollback login")
+
+    def test_a_deleted_own_secret_points_to_the_shared_one(self):
+        self.sh("holdfast put ./DB_PASSWORD <<< x && holdfast rm DB_PASSWORD")
+        self.fails(3, f"by its path: {self.shared}db/password", "holdfast cp DB_PASSWORD --to staging")
+        self.fails(0, f"comes from {self.shared}db/password", "holdfast undelete DB_PASSWORD")
+
+    def test_a_write_to_another_project_warns_of_a_collision_there(self):
+        self.put("worker/DB_PASSWORD", "x")
+        done = self.fails(0, "would both be DB_PASSWORD", "holdfast put $APP/worker/db-password <<< x")
+        self.assertIn("outside the folders", done.stderr)
+        self.assertNotIn(self.own + self.app, done.stderr)
+
+    def test_only_commands_that_need_an_env_file_fail_without_it(self):
+        self.write(".holdfast.toml", 'env_files = ["gone.env"]\n' + self.read(".holdfast.toml"))
+        for line in ["put NEW <<< x", "get NEW", "history NEW", "cp NEW OTHER", "rm NEW", "ls"]:
+            self.assertEqual(self.fails(0, "env_files in .holdfast.toml", f"holdfast {line}").stderr.count("gone.env"), 1)
+        for line in ["run -- true", "check", "export"]:
+            self.assertIn(".holdfast.local.env", self.fails(2, "env_files in .holdfast.toml", f"holdfast {line}").stderr)
+        self.write(".holdfast.local.env", "not a line\n")
+        self.fails(0, "ignoring the personal override", "holdfast get LEVEL")
+
+    def test_ls_and_get_consider_a_field_that_hides_a_shared_secret(self):
+        self.put("api/db", {"password": "field"})
+        for line in ["ls", "ls DB_PASSWORD"]:
+            self.fails(0, f"DB_PASSWORD may come from a field of {self.own}db", f"holdfast {line}")
+        self.assertEqual(self.sh("holdfast get DB_PASSWORD; holdfast run -- printenv DB_PASSWORD"), "fieldfield\n")
+
+    def test_the_personal_override_hides_no_difference_and_no_problem(self):
+        self.sh("holdfast init --require MINE")
+        self.append('OTHER = "${PART}"\n')
+        self.put("api/LEVEL", "warn", "staging")
+        self.write(".holdfast.local.env", "LEVEL=warn\nMINE=1\nPART=1\n")
+        self.write(".env", "LEVEL=warn\n")
+        for operands in ["development staging", ".env"]:
+            done = self.fails(6, "leaves out your .holdfast.local.env", f"holdfast diff {operands} --exit-code -o json")
+            found = {row["name"]: row["status"] for row in json.loads(done.stdout)["differences"]}
+            self.assertEqual((found["LEVEL"], found.get("MINE")), ("changed", None))
+        done = self.fails(0, "lack your .holdfast.local.env, PART is missing", "holdfast check")
+        self.assertIn("0 problems (2 more without .holdfast.local.env)", done.stdout)
+
+    def test_check_and_run_agree_on_protected_variables(self):
+        def assert_exit_code(code, options=""):
+            for line in [f"check {options}", f"run {options} -- true"]:
+                self.fails(code, "--allow" if code else "", f"holdfast {line}")
+
+        self.put("api/PYTHONPATH", "lib")
+        assert_exit_code(0)
+        self.sh("holdfast init --require PYTHONPATH")
+        assert_exit_code(3)
+        self.append('NODE_OPTIONS = "--trace-warnings"\n')
+        assert_exit_code(2)
+        assert_exit_code(0, "--allow NODE_OPTIONS,PYTHONPATH")
+
+    def test_hints_lead_to_what_the_user_can_do(self):
+        for operands in ["dev staging", "staging dev"]:
+            self.fails(3, "did you mean development?", f"holdfast diff {operands}")
+        token = self.token("development:*:read,list")
+        for options in ["", "--from development"]:
+            self.fails(4, "ask an administrator", f"holdfast env create branch {options}", HOLDFAST_TOKEN=token)
 
     def test_names_work_without_the_list_permission(self):
         token = self.token(f"development:{self.own}*:read,create,update")
@@ -135,7 +216,7 @@ class Version3(ProjectCase):
         self.write(".holdfast.toml", 'env_files = ["app.env"]\n' + self.read(".holdfast.toml"))
         self.write("app.env", "REFERENCE=holdfast:///$APP/none\nFINE=holdfast:///$APP/api/LEVEL\n")
         self.put("api/login", {"user": "ana"})
-        self.sh("holdfast init --require LOGIN_USER LEVEL_MAX && holdfast cp session-key ./SESSION_KEY")
+        self.sh("holdfast init --require LOGIN_USER LEVEL_MAX && cd / && holdfast put development:$APP/api/SESSION_KEY <<< x")
         done = self.fails(3, "cannot run in development", "holdfast check -o json", HOLDFAST_TOKEN=token)
         expected = dict.fromkeys(["GONE", "LEVEL_MAX", "REFERENCE"], "missing")
         expected |= {"SESSION_KEY": "collision", "A": "cycle", "LOGIN_USER": "unverified"}
@@ -144,7 +225,8 @@ class Version3(ProjectCase):
     def test_the_example_has_the_names_of_the_team_and_replaces_no_value(self):
         self.write(".holdfast.local.env", "MINE=1\n")
         self.sh("holdfast check --write-example && holdfast init --require NEW")
-        self.fails(3, "NEW is missing", "holdfast check --write-example")
+        done = self.fails(3, "1 problem", "holdfast check --write-example")
+        self.assertEqual((done.stdout + done.stderr).count("NEW is missing"), 1)
         self.assertEqual(self.read(".env.example").splitlines()[1:], ["DB_PASSWORD=", "LEVEL=", "NEW=", "SESSION_KEY=", "URL="])
         self.fails(6, "--overwrite", "holdfast check --write-example .holdfast.local.env")
         self.assertEqual(self.read(".holdfast.local.env"), "MINE=1\n")

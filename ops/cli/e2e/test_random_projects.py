@@ -116,7 +116,7 @@ class RandomProjects(Case):
         self.assertEqual(reads, Counter([*used, *(tolerated & reads.keys())]), f"the reads of {reader} in {environment}")
 
     def check_diff(self):
-        left, right = (self.project.values(environment) for environment in ENVIRONMENTS)
+        left, right = (self.project.compared_values(environment) for environment in ENVIRONMENTS)
         expected = {name: "changed" for name in left.keys() & right.keys() if left[name] != right[name]}
         expected |= dict.fromkeys(left.keys() - right.keys(), "only_in_from") | dict.fromkeys(
             right.keys() - left.keys(), "only_in_to"
