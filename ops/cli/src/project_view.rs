@@ -68,7 +68,7 @@ impl ProjectView {
         let file = ProjectFile::read(root)?;
         let environment = session.environment()?;
         let mut unusable = Vec::new();
-        let mut selection = sources::team_selection(root, &file, &environment, &mut |failure| {
+        let mut selection = sources::team_selection_with(root, &file, &environment, &mut |failure| {
             unusable.push(format!("ignoring one of env_files in {PROJECT_FILE}: {failure:#}"));
             Ok(())
         })?;
@@ -86,7 +86,7 @@ impl ProjectView {
         let Some(root) = session.project_root().filter(|root| ProjectFile::has_variables_in(root)) else { return Ok(None) };
         let file = ProjectFile::read(root)?;
         let environment = session.environment()?;
-        let selection = sources::team_selection(root, &file, &environment, &mut Err)?;
+        let selection = team_selection(root, &file, &environment)?;
         Ok(Some(ProjectView { file, environment, root: root.to_owned(), selection }))
     }
 

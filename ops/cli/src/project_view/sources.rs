@@ -11,13 +11,18 @@ use crate::{
 
 /// The sources of the project's variables in `environment`. Reads the local files.
 pub(crate) fn project_selection(root: &Path, file: &ProjectFile, environment: &str) -> Result<Selection, Failure> {
-    let mut selection = team_selection(root, file, environment, &mut Err)?;
+    let mut selection = team_selection(root, file, environment)?;
     personal_override::add(&mut selection, root, file, environment)?;
     Ok(selection)
 }
 
-/// Like [`project_selection`], without the personal override. `on_unusable` decides whether an env file's failure is an error.
-pub(super) fn team_selection(
+/// Like [`project_selection`], without the personal override.
+pub(crate) fn team_selection(root: &Path, file: &ProjectFile, environment: &str) -> Result<Selection, Failure> {
+    team_selection_with(root, file, environment, &mut Err)
+}
+
+/// Like [`team_selection`]. `on_unusable` decides whether an env file's failure is an error.
+pub(super) fn team_selection_with(
     root: &Path,
     file: &ProjectFile,
     environment: &str,
