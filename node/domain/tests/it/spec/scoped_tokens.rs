@@ -88,7 +88,7 @@ fn no_scoped_token_is_created_while_a_member_would_not_enforce_its_scope() {
 #[test]
 fn metadata_that_looks_like_a_scope_gives_a_token_nothing_at_any_feature_level() {
     for level in [SCOPED_TOKENS_LEVEL - 1, SCOPED_TOKENS_LEVEL] {
-        let world = team(level).when("ana", create_lookalike()).then_is_done();
+        let world = team(level).when("root", create_lookalike()).then_is_done();
         let token = world.state.token_by_accessor(&world.accessor("tool")).unwrap();
         assert!(token.policies.is_empty() && token.terms.parent.is_some());
         assert_eq!(world.state.token_scope(token), None);
@@ -101,7 +101,11 @@ fn only_its_own_scoped_child_keeps_a_token_from_being_revoked_alone() {
     let revoke_alone = || -> Request {
         Box::new(|world| Command::Identity(Box::new(IdentityCommand::RevokeAlone { accessor: world.accessor("ana") })))
     };
-    let world = || team(SCOPED_TOKENS_LEVEL).when("ana", create_token("job", &["of-ana"])).then_is_done();
+    let world = || {
+        let mut world = team(SCOPED_TOKENS_LEVEL);
+        world.token_for("ana", "job", vec![policy("of-ana")], 0);
+        world
+    };
     world().when("ana", create_scoped("read-only", |_| {})).when("root", revoke_alone()).then_fails_with("cannot outlive it");
     let of_job = create_scoped("read-only", |spec| spec.principal = principal("job"));
     world().when("job", of_job).then_is_done().when("root", revoke_alone()).then_is_done();
