@@ -250,7 +250,7 @@ def test_a_session_works_offline(project, root, policy, relay, cli, connect):
 
 
 @pytest.mark.parametrize("version", [2, 3])
-def test_under_run_its_variables_stay_and_no_token_is_needed(project, root, cli, token, version):
+def test_under_run_its_variables_stay_and_no_token_is_needed(project, root, cli, token, monkeypatch, version):
     project(version=version, environment="development")
     for name in "host", "key", "plain":
         root.put(f"api/{name}", "stored")
@@ -261,10 +261,10 @@ def test_under_run_its_variables_stay_and_no_token_is_needed(project, root, cli,
         f"import sys; sys.path.insert(0, {SOURCES!r}); import holdfast; loaded = holdfast.load_env();"
         "print(*loaded, holdfast.variable('HOST').reveal(), open(loaded['KEY']).read())"
     )
-    os.environ["HOLDFAST_KEPT"] = "shell"
-    root.put("api/holdfast-kept", "stored")
+    monkeypatch.setenv("KEPT", "shell")
+    root.put("api/kept", "stored")
     options = ("-e", root.environment, "--env-file", "extra.env", "--file", "KEY", "--preserve-env", "--no-mask")
-    assert cli("run", *options, "--", sys.executable, "-c", program).stdout == "HOLDFAST_KEPT HOST KEY PLAIN extra stored\n"
+    assert cli("run", *options, "--", sys.executable, "-c", program).stdout == "HOST KEPT KEY PLAIN extra stored\n"
     assert paths_read(root).count("api/plain") == 1
 
 
