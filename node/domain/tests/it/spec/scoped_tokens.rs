@@ -88,7 +88,8 @@ fn no_scoped_token_is_created_while_a_member_would_not_enforce_its_scope() {
 #[test]
 fn metadata_that_looks_like_a_scope_gives_a_token_nothing_at_any_feature_level() {
     for level in [SCOPED_TOKENS_LEVEL - 1, SCOPED_TOKENS_LEVEL] {
-        let world = team(level).when("root", create_lookalike()).then_is_done();
+        let world = team(level).and(done(put_policy("default", vec![rule("list", "other")])));
+        let world = world.when("root", create_lookalike()).then_is_done();
         let token = world.state.token_by_accessor(&world.accessor("tool")).unwrap();
         assert!(token.policies.is_empty() && token.terms.parent.is_some());
         assert_eq!(world.state.token_scope(token), None);
