@@ -211,7 +211,7 @@ class Version3(ProjectCase):
         token = self.token("development:*:list")
         self.assertIn("4 variables, 0 required, 0 problems", self.sh("holdfast check", HOLDFAST_TOKEN=token))
         self.append('A = "${B}"\nB = "${A}"\n')
-        self.fails(2, "cycle", "holdfast check")
+        self.assertIn("cycle", self.fails(2, "1 problem", "holdfast check").stdout)
         self.append('C = "${GONE}"\n')
         self.write(".holdfast.toml", 'env_files = ["app.env"]\n' + self.read(".holdfast.toml"))
         self.write("app.env", "REFERENCE=holdfast:///$APP/none\nFINE=holdfast:///$APP/api/LEVEL\n")
