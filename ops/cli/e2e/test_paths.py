@@ -130,7 +130,7 @@ class Paths(Case):
             printf 3 | holdfast put ./db/c; printf 4 | holdfast put $APP/B; printf 5 | holdfast put staging:A
             holdfast rollback B 1; holdfast cp B C; holdfast mv C D; holdfast rm D; holdfast undelete D"""
         )
-        self.fails(0, f"write {self.app}/{self.app}-other/E", "printf 6 | holdfast put $APP-other/E")
+        self.fails(0, f"write a path below {self.app}/", "printf 6 | holdfast put $APP-other/E")
         self.assertEqual(self.json("holdfast export"), {"A": "1", "B": "2", "D": "2", "db/c": "3"})
         self.assertEqual(self.json("holdfast export --prefix $APP-other"), {"E": "6"})
         self.assertEqual(self.json("holdfast history B")["secret"]["description"], "why")
