@@ -4,7 +4,6 @@ import json
 import os
 import re
 import shutil
-import tomllib
 
 from harness import Case
 from pipeline_support import PipelineCase
@@ -134,8 +133,8 @@ class Tokens(ProjectCase):
         self.assertEqual(self.sh(f"holdfast session start > /dev/null; {offline}"), f"{URL}\n")
 
     def test_the_program_inherits_the_connection_flags_and_does_not_replace_a_profiles_token(self):
-        profile = tomllib.loads(self.cluster.profile.read_text())
-        address = profile["addr"] if isinstance(profile["addr"], str) else profile["addr"][0]
+        profile = dict(re.findall(r'(\w+) = \[?"([^"]*)', self.cluster.profile.read_text()))
+        address = profile["addr"]
         ca_file, strong = (self.cluster.profile.parent / profile[name] for name in ["ca_file", "token_file"])
         self.token("development:$APP/*:read,list")
         self.write("ro.toml", f'addr = "{address}"\nca_file = "{ca_file}"\ntoken_file = "token"\n')
