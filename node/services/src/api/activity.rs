@@ -110,7 +110,7 @@ pub(super) async fn page(
     };
     // Older records belong to a deleted environment of the same name.
     let created = secret.map_or(environment.metadata.created, |secret| secret.created.max(environment.metadata.created));
-    let since_us = request.since_ms.saturating_mul(1000).max(created.0);
+    let since_us = request.from_ms.saturating_mul(1000).max(created.0);
     let filters = query.filters(secret.map(|secret| secret.id.0));
     let end = if request.before_index == 0 { done.index } else { request.before_index.min(done.index) };
     let visible = state.list_filter(&caller.access(&done.view, caller.token_for_reply(&done.view)?), &query.environment);

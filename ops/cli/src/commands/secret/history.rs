@@ -73,7 +73,7 @@ impl History {
         mut requests: Vec<v1::ActivityRequest>,
     ) -> Result<(), Failure> {
         for request in &mut requests {
-            request.since_ms = self.since.unwrap_or(0);
+            request.from_ms = self.since.unwrap_or(0);
         }
         let environment = requests.last().map(|request| request.environment.clone()).unwrap_or_default();
         let places: Vec<_> = requests.iter().map(|at| format!("{}:{}{}", at.environment, at.prefix, at.path)).collect();
