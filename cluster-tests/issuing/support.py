@@ -10,6 +10,7 @@ from http.client import HTTPException, HTTPSConnection
 from typing import Any
 
 from testkit import BUSY_MACHINE, Cluster, until
+from testkit.cluster import SHORT_SEGMENTS
 from testkit.company.people import PASSWORD
 
 Json = dict[str, Any]
@@ -19,9 +20,9 @@ class RotatingCluster(Cluster):
     """Its commands run in `production`."""
 
     def __init__(self, size: int) -> None:
-        # Failover needs the shipped timeouts, but not the shipped password hash.
+        # Failover needs the shipped timeouts, but not the shipped password hash or segment size.
         cheap_hashes = [setting for setting in BUSY_MACHINE if setting.startswith("login.")]
-        super().__init__(size, *cheap_hashes, shipped_defaults=True)
+        super().__init__(size, SHORT_SEGMENTS, *cheap_hashes, shipped_defaults=True)
         self.held = self.home / "held"
         self.held.mkdir()
         # On one machine, a new leader need not wait 19 seconds for what the old one has sent.

@@ -18,6 +18,8 @@ from .processes import BIN, COVERAGE_VARIABLES, TIED, free_ports, until
 
 TRUST_STORE = str(Path(__file__).with_name("trust-store.crt"))
 BUSY_MACHINE: list[str] = re.findall(r"(?m)^\w.*", Path(__file__).with_name("busy-machine.conf").read_text())
+# A node fills four segments with zeros at its first start, and reads them at every other. By default, each has 16 MiB.
+SHORT_SEGMENTS = "storage.segment_bytes=1048576"
 
 
 def node_flags(ids: Iterable[int]) -> list[str]:
@@ -29,7 +31,8 @@ class Cluster:
     """Creates `home`/kit with these `flags` of `holdfastd kit`, unless it exists. Settings are `name=value`.
 
     `start` or a `with` block starts the nodes. Without `home`, the files are temporary.
-    Nodes get the settings of busy-machine.conf. Benchmarks, and tests of timing and failover, ask for `shipped_defaults`.
+    Nodes get short segments and the settings of busy-machine.conf. Benchmarks, and tests of timing and failover, ask for
+    `shipped_defaults`.
     """
 
     def __init__(
@@ -42,7 +45,7 @@ class Cluster:
         flags: Sequence[str] = (),
         shipped_defaults: bool = False,
     ) -> None:
-        self.base_settings = [] if shipped_defaults else BUSY_MACHINE
+        self.base_settings = [] if shipped_defaults else [SHORT_SEGMENTS, *BUSY_MACHINE]
         self.ids, self.settings, self.programs = range(first, first + size), list(settings), programs
         self.nodes: dict[int, subprocess.Popen[bytes]] = {}
         # Added to the environment of a node at its next start.
