@@ -1,5 +1,6 @@
 """The pytest plugin of ops/test.sh: selects tests by `selection.json`, and writes their outcomes and prices to `report`."""
 
+import gc
 import json
 import os
 import time
@@ -42,6 +43,8 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     # A later line replaces this one, so a test has failed if the process ends without running it.
     for item in session.items:
         _report(_id(item), "failed", [])
+    # The imported modules stay until the end. pytest and Python would search them for garbage several times when they exit.
+    gc.freeze()
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:
