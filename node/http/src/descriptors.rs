@@ -1,7 +1,7 @@
 //! Protobuf descriptors of the gRPC API: its services, messages and doc comments.
 
 use prost::Message;
-use prost_reflect::prost_types::FileDescriptorSet;
+use prost_reflect::prost_types::{DescriptorProto, FileDescriptorSet, ServiceDescriptorProto};
 use prost_reflect::{DescriptorPool, MessageDescriptor, MethodDescriptor};
 use std::collections::HashMap;
 use std::sync::LazyLock;
@@ -28,6 +28,54 @@ static COMMENTS: LazyLock<HashMap<(String, Vec<i32>), String>> = LazyLock::new(|
     non_empty.map(|(file, path, comment)| ((file, path), comment.split_whitespace().collect::<Vec<_>>().join(" "))).collect()
 });
 
+/// The messages and services as plain data, without comments. Every node needs them, and they cost a fraction of [`POOL`], which
+/// only REST and edits need.
+pub(crate) struct Declarations {
+    /// By the name that a field's type or a method's input has, such as `.holdfast.v1.PutRequest`.
+    pub(crate) messages: HashMap<String, DescriptorProto>,
+    /// Those of [`PACKAGE`].
+    pub(crate) services: Vec<ServiceDescriptorProto>,
+}
+
+/// A `FileDescriptorSet`, of whose files only some fields are decoded.
+#[derive(Message)]
+struct PartialSet {
+    #[prost(message, repeated, tag = "1")]
+    file: Vec<PartialFile>,
+}
+
+#[derive(Message)]
+struct PartialFile {
+    #[prost(string, tag = "2")]
+    package: String,
+    #[prost(message, repeated, tag = "4")]
+    message_type: Vec<DescriptorProto>,
+    #[prost(message, repeated, tag = "6")]
+    service: Vec<ServiceDescriptorProto>,
+}
+
+impl Declarations {
+    pub(crate) fn decode() -> Declarations {
+        let mut declarations = Declarations { messages: HashMap::new(), services: Vec::new() };
+        for file in PartialSet::decode(proto::DESCRIPTORS).expect("the contract was compiled").file {
+            declarations.add_messages(&format!(".{}", file.package), file.message_type);
+            if file.package == PACKAGE {
+                declarations.services.extend(file.service);
+            }
+        }
+        declarations
+    }
+
+    fn add_messages(&mut self, scope: &str, messages: Vec<DescriptorProto>) {
+        for mut message in messages {
+            let name = format!("{scope}.{}", message.name());
+            self.add_messages(&name, std::mem::take(&mut message.nested_type));
+            self.messages.insert(name, message);
+        }
+    }
+}
+
+#[cfg(test)]
 pub(crate) fn services() -> impl Iterator<Item = prost_reflect::ServiceDescriptor> {
     POOL.services().filter(|service| service.package_name() == PACKAGE)
 }

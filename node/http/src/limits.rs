@@ -67,7 +67,11 @@ pub const BATCH: JsonLimits = JsonLimits {
 /// The most items of a repeated field, or entries of a map.
 #[must_use]
 pub fn items_max(field: &FieldDescriptor) -> usize {
-    match (field.parent_message().name(), field.name()) {
+    items_max_by_name(field.parent_message().name(), field.name())
+}
+
+fn items_max_by_name(message: &str, field: &str) -> usize {
+    match (message, field) {
         ("EncryptRequest" | "DecryptRequest" | "SignRequest", "items") => TRANSIT_BATCH_MAX,
         ("Fields", "json") | ("PatchRequest" | "ProposedPatch", "remove") => VALUE_OBJECTS_MAX,
         // An SSH role is limited by the total size of its names.
@@ -80,7 +84,11 @@ pub fn items_max(field: &FieldDescriptor) -> usize {
 /// The most bytes of a string or bytes field, of each item of a list of them, or of each value of a map.
 #[must_use]
 pub fn bytes_max(field: &FieldDescriptor) -> usize {
-    match (field.parent_message().name(), field.name()) {
+    bytes_max_by_name(field.parent_message().name(), field.name())
+}
+
+fn bytes_max_by_name(message: &str, field: &str) -> usize {
+    match (message, field) {
         // The services limit secret values themselves, with a dedicated error code. Data to encrypt may fill the message.
         ("Value" | "Fields" | "PlainText" | "SealedText" | "SignedText", _) | (_, "associated_data" | "backup" | "context") => {
             RECEIVE_BYTES_MAX

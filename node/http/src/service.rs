@@ -18,7 +18,7 @@ use node_services::health::endpoints::{self, HealthState};
 use node_services::request::ServiceContext;
 use node_services::scim::{self, ScimError};
 use proto::v1;
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::Duration;
 use tonic::codegen::Service;
 use tonic::{Code, Request, Status};
@@ -29,10 +29,14 @@ const RECORD_TIMEOUT: Duration = Duration::from_millis(500);
 /// Status codes that indicate an outage or overload, and say nothing about the caller's permissions.
 const TRANSIENT_CODES: [Code; 4] = [Code::Unavailable, Code::DeadlineExceeded, Code::Cancelled, Code::ResourceExhausted];
 
+/// Building the routes and the descriptors behind them is a large part of a node's start, and a node may never get an HTTP
+/// request, so the first one builds them.
+type LazyRouter = LazyLock<Router, Box<dyn FnOnce() -> Router + Send>>;
+
 /// All plain HTTP routes, with the processing that every request goes through.
 #[derive(Clone)]
 pub struct HttpService {
-    routes: Router,
+    routes: Arc<LazyRouter>,
     /// `None` on a node that is not unsealed.
     services: Option<Arc<ServiceContext>>,
 }
@@ -48,8 +52,9 @@ pub fn running_service(
     let metrics_services = services.clone();
     let metrics = get(move |requester: Requester| metrics(requester, metrics_services, metrics_health));
     let metrics = Router::new().route("/metrics", metrics).with_state(in_process.clone());
-    let routes =
-        endpoints::routes(health).merge(rest::all_routes(in_process)).merge(metrics).merge(extra_routes).fallback(not_found);
+    let routes = move || {
+        endpoints::routes(health).merge(rest::all_routes(in_process)).merge(metrics).merge(extra_routes).fallback(not_found)
+    };
     HttpService::new(routes, Some(services))
 }
 
@@ -57,30 +62,35 @@ pub fn running_service(
 pub fn sealed_service(in_process: InProcess, health: HealthState, extra_routes: Router) -> HttpService {
     if let Some(reason) = health.fenced().map(str::to_owned) {
         let refuse = move || std::future::ready(problem(&Status::unavailable(reason.clone())));
-        return HttpService::new(endpoints::routes(health).fallback(refuse), None);
+        return HttpService::new(move || endpoints::routes(health).fallback(refuse), None);
     }
-    let routes = endpoints::routes(health).merge(rest::seal_routes(in_process)).merge(extra_routes).fallback(async || {
+    let refuse = async || {
         problem(&Status::unavailable(
             "this node is sealed: run holdfast operator unseal (holdfast operator status shows details)",
         ))
-    });
+    };
+    let routes = move || endpoints::routes(health).merge(rest::seal_routes(in_process)).merge(extra_routes).fallback(refuse);
     HttpService::new(routes, None)
 }
 
 impl HttpService {
-    fn new(routes: Router, services: Option<Arc<ServiceContext>>) -> HttpService {
+    fn new(routes: impl FnOnce() -> Router + Send + 'static, services: Option<Arc<ServiceContext>>) -> HttpService {
         // `with_state` converts the handlers to services once, instead of on each request.
-        HttpService { routes: routes.method_not_allowed_fallback(wrong_method).with_state(()), services }
+        let build = move || -> Router { routes().method_not_allowed_fallback(wrong_method).with_state(()) };
+        HttpService { routes: Arc::new(LazyRouter::new(Box::new(build))), services }
     }
 
     /// Reads the whole body before responding: a client that is still sending may mistake an early response for a broken
     /// connection.
-    pub(super) async fn serve(mut self, request: axum::extract::Request<tonic::body::Body>) -> Response<tonic::body::Body> {
+    pub(super) async fn serve(self, request: axum::extract::Request<tonic::body::Body>) -> Response<tonic::body::Body> {
         // HTTP/2 and later do not use `Connection: close`.
         let can_close = request.version() < Version::HTTP_2;
         let (head, incoming) = request.into_parts();
         let mut response = match body::read(Body::new(incoming)).await {
-            Ok(bytes) => self.routes.call(axum::extract::Request::from_parts(head, Body::from(bytes))).await.into_response(),
+            Ok(bytes) => {
+                let mut routes = Router::clone(&self.routes);
+                routes.call(axum::extract::Request::from_parts(head, Body::from(bytes))).await.into_response()
+            }
             Err(error) if head.uri.path().starts_with(scim::PREFIX) => {
                 ScimError::new(error.code, error.status.message()).into_response()
             }

@@ -1,6 +1,7 @@
 //! Checks the message of a gRPC call before the service decodes it. REST and Vault's API call the services through here, too.
 
 use super::protobuf::Schema;
+use crate::descriptors::{Declarations, PACKAGE};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use node_core::status::Refused;
@@ -23,12 +24,15 @@ const UNRECORDED: [&str; 3] = ["/holdfast.v1.Seal/Init", "/holdfast.v1.Seal/Adop
 
 /// The limits of each method that takes one message, by its path.
 static SCHEMAS: LazyLock<HashMap<String, Schema>> = LazyLock::new(|| {
-    let services = crate::descriptors::services();
-    let methods = services.flat_map(|service| service.methods().collect::<Vec<_>>());
-    let single = methods.filter(|method| !method.is_client_streaming());
-    single
-        .map(|method| (format!("/{}/{}", method.parent_service().full_name(), method.name()), Schema::new(&method.input())))
-        .collect()
+    let declarations = Declarations::decode();
+    let mut schemas = HashMap::new();
+    for service in &declarations.services {
+        for method in service.method.iter().filter(|method| !method.client_streaming()) {
+            let path = format!("/{PACKAGE}.{}/{}", service.name(), method.name());
+            schemas.insert(path, Schema::new(&declarations, method.input_type()));
+        }
+    }
+    schemas
 });
 
 /// Calls a service. A message that exceeds a limit is first reduced to its names (the fields that identify its target, such as

@@ -3,8 +3,10 @@
 //! Two bytes on the wire can decode to a struct of hundreds. The scan allocates only a counter for each field of the messages that it
 //! is inside of. Malformed input ends the scan of that message; the decoder refuses it at the same place.
 
-use super::{bytes_max, items_max};
-use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
+use super::{bytes_max_by_name, items_max_by_name};
+use crate::descriptors::Declarations;
+use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
+use prost_reflect::prost_types::{DescriptorProto, MessageOptions};
 
 /// Fields in one request, at all depths. A full batch for transit has 50,000.
 const FIELDS_MAX: usize = 200_000;
@@ -33,29 +35,40 @@ enum Content {
     Message(Schema),
 }
 
+/// What the limits of a field are looked up by.
+#[derive(Clone, Copy)]
+struct FieldName<'a> {
+    message: &'a str,
+    field: &'a str,
+}
+
 impl Schema {
-    pub(super) fn new(message: &MessageDescriptor) -> Schema {
-        Schema::nested(message, None, 0)
+    /// `message` is a key of [`Declarations::messages`].
+    pub(super) fn new(declarations: &Declarations, message: &str) -> Schema {
+        Schema::nested(declarations, &declarations.messages[message], None, 0)
     }
 
     /// Builds the schema of a nested message. If the message is a map entry, `map` is the map field, whose name and byte limit
     /// apply.
-    fn nested(message: &MessageDescriptor, map: Option<&FieldDescriptor>, depth: usize) -> Schema {
+    fn nested(declarations: &Declarations, message: &DescriptorProto, map: Option<FieldName<'_>>, depth: usize) -> Schema {
         let mut fields = Vec::new();
-        for field in message.fields() {
-            let named = map.unwrap_or(&field);
-            let content = match field.kind() {
-                Kind::Message(inner) if depth < DEPTH_MAX => {
-                    Content::Message(Schema::nested(&inner, field.is_map().then_some(&field), depth + 1))
+        for field in &message.field {
+            let own = FieldName { message: message.name(), field: field.name() };
+            let named = map.unwrap_or(own);
+            let content = match field.r#type() {
+                Type::Message if depth < DEPTH_MAX => {
+                    let inner = &declarations.messages[field.type_name()];
+                    let is_map = inner.options.as_ref().is_some_and(MessageOptions::map_entry);
+                    Content::Message(Schema::nested(declarations, inner, is_map.then_some(own), depth + 1))
                 }
-                Kind::Message(_) | Kind::String | Kind::Bytes => Content::Text(bytes_max(named)),
+                Type::Message | Type::String | Type::Bytes => Content::Text(bytes_max_by_name(named.message, named.field)),
                 _ => Content::Number,
             };
-            let is_repeated = field.is_list() || field.is_map();
-            let count_max = if is_repeated { items_max(&field) } else { OCCURRENCES_MAX };
-            let number = field.number() as usize;
+            let is_repeated = field.label() == Label::Repeated;
+            let count_max = if is_repeated { items_max_by_name(own.message, own.field) } else { OCCURRENCES_MAX };
+            let number = usize::try_from(field.number()).expect("field numbers are positive");
             fields.resize_with(fields.len().max(number + 1), || None);
-            fields[number] = Some(Field { name: named.name().to_owned(), is_repeated, count_max, content });
+            fields[number] = Some(Field { name: named.field.to_owned(), is_repeated, count_max, content });
         }
         Schema(fields)
     }
@@ -148,23 +161,50 @@ fn varint(bytes: &mut &[u8]) -> Option<u64> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::limits::ITEMS_MAX;
+    use crate::limits::{ITEMS_MAX, bytes_max, items_max};
     use prost::Message;
-    use prost_reflect::DescriptorPool;
+    use prost_reflect::{FieldDescriptor, Kind, MessageDescriptor};
     use proto::v1;
     use storage_crypto::SeededEntropy;
     use storage_crypto::entropy::random;
 
     fn schema(name: &str) -> Schema {
-        Schema::new(
-            &DescriptorPool::decode(proto::DESCRIPTORS).unwrap().get_message_by_name(&format!("holdfast.v1.{name}")).unwrap(),
-        )
+        Schema::new(&Declarations::decode(), &format!(".holdfast.v1.{name}"))
     }
 
     fn tagged(count: usize) -> Vec<u8> {
         let metadata = v1::Metadata { tags: Some(v1::Tags { tags: vec!["a".into(); count] }), ..Default::default() };
         v1::PutRequest { environment: "staging".into(), path: "db".into(), metadata: Some(metadata), ..Default::default() }
             .encode_to_vec()
+    }
+
+    fn assert_limits(schema: &Schema, message: &MessageDescriptor, map: Option<&FieldDescriptor>) {
+        for field in message.fields() {
+            let found = schema.0[field.number() as usize].as_ref().unwrap();
+            let named = map.unwrap_or(&field);
+            let is_repeated = field.is_list() || field.is_map();
+            let count_max = if is_repeated { items_max(&field) } else { OCCURRENCES_MAX };
+            assert_eq!((&*found.name, found.is_repeated, found.count_max), (named.name(), is_repeated, count_max));
+            match (field.kind(), &found.content) {
+                (Kind::Message(inner), Content::Message(nested)) => {
+                    assert_limits(nested, &inner, field.is_map().then_some(&field))
+                }
+                (Kind::String | Kind::Bytes, Content::Text(max)) => assert_eq!(*max, bytes_max(named)),
+                (Kind::Message(_) | Kind::String | Kind::Bytes, _) => panic!("{} has the wrong kind of limit", field.full_name()),
+                (_, content) => assert!(matches!(content, Content::Number), "{}", field.full_name()),
+            }
+        }
+    }
+
+    #[test]
+    fn every_field_of_every_request_has_the_limit_of_its_descriptor() {
+        let declarations = Declarations::decode();
+        assert_eq!(declarations.services.len(), crate::descriptors::services().count());
+        for service in crate::descriptors::services() {
+            for input in service.methods().map(|method| method.input()) {
+                assert_limits(&Schema::new(&declarations, &format!(".{}", input.full_name())), &input, None);
+            }
+        }
     }
 
     #[test]
