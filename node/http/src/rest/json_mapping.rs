@@ -55,7 +55,7 @@ fn timestamp_field(name: &str) -> Option<(&str, i64)> {
     let is_timestamp = |name: &str| {
         name == "at"
             || name.ends_with("_at")
-            || matches!(name, "stamp" | "from" | "counted_from" | "to" | "locked_until" | "expires_latest")
+            || matches!(name, "stamp" | "from" | "counted_from" | "to" | "locked_until" | "expires_latest" | "incomplete_before")
     };
     let in_ms = name.strip_suffix("_ms").filter(|name| is_timestamp(name)).map(|name| (name, 1000));
     in_ms.or_else(|| name.strip_suffix("_us").filter(|name| matches!(*name, "stamp" | "at_time")).map(|name| (name, 1_000_000)))
