@@ -1,5 +1,6 @@
 """A member that starts from a snapshot copies the older audit records. Until it has, their loss is predicted and reported."""
 
+import itertools
 import json
 import shutil
 import subprocess
@@ -117,10 +118,13 @@ class AuditCopy(Case):
         small = ("journal.keep_ms=1", "storage.segment_bytes=262144", "replication.entries_kept=0")
         cluster = Cluster(1, f"backup.to={self.location}", *small, home=self.home)
         with testkit.Regions(cluster, 1, round_trip=0) as regions:
-            cluster.run("import", "--format=json", "-", stdin=json.dumps({f"key{number}": "value" for number in range(3000)}))
+            numbers = itertools.count()
             standby = f"--addr={regions.addresses([2])}"
 
             def is_only_archived():
+                # The standby's first segment may end after the leader's, so the archive must keep growing.
+                secrets = {f"key{number}": "value" for number in itertools.islice(numbers, 2000)}
+                cluster.run("import", "--format=json", "-", stdin=json.dumps(secrets))
                 cluster.run("snapshot", "save")
                 cluster.run(standby, "cluster", "raft-snapshot")
                 return cluster.json(standby, "cluster", "status")["journal_first_seq"] > 1
