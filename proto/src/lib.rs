@@ -23,6 +23,9 @@ pub const NODE_METADATA: &str = "holdfast-node";
 /// The metadata key of a final refusal. Its value is a request id: no attempt with that id, message and token was or will be applied.
 pub const FINAL_METADATA: &str = "holdfast-final";
 
+/// The metadata key by which a node states that a failed proxy call did not reach the upstream server. Only such a call may be repeated.
+pub const NOT_SENT_METADATA: &str = "holdfast-not-sent";
+
 /// Every message and service, for reflection.
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptor.bin"));
 
