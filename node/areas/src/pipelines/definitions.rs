@@ -141,5 +141,6 @@ pub(crate) fn to_proto(state: &State, pipeline: &Pipeline) -> v1::Pipeline {
         owner,
         owner_state: owner_state.word().to_owned(),
         paused: state.areas().offboarding.is_pipeline_paused(pipeline.name.as_str()),
+        proxies: Vec::new(),
     }
 }

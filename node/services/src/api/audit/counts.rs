@@ -77,6 +77,7 @@ impl AuditService {
         Ok(v1::ReadersResponse {
             readers: readers.into_iter().map(reader).collect(),
             refused: refused.collect(),
+            users: Vec::new(),
             secret_id: secret.id.0,
             newest_version: secret.newest,
             counted_from_ms,

@@ -103,6 +103,7 @@ impl Put {
             bound_cidrs: self.bind_cidr,
             ttl_ms: self.ttl.unwrap_or(0),
             hold_ms: self.hold.unwrap_or(0),
+            proxies: Vec::new(),
         };
         let put = client.pipelines().put(request).await.context(|| format!("write pipeline {name}"))?;
         session
