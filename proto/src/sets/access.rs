@@ -21,6 +21,8 @@ closed_set! {
         BreakGlass "break-glass",
         /// A route to or from an external store.
         Route "route",
+        /// A credential proxy, which sends a secret to its upstream server.
+        Proxy "proxy",
         /// A token from a login.
         Session "session",
         /// A token that does not come from a login.

@@ -118,7 +118,7 @@ impl AuditService {
         let ((covered, secrets), counted_from_ms) = count_from(&self.0, from_ms, count).await?;
         let principals: Vec<String> = logins.iter().map(ToString::to_string).collect();
         let display_names = people::display_names(state, &principals);
-        Ok(v1::SeenResponse { secrets, counted_from_ms, coverage: Some(covered), principals, display_names })
+        Ok(v1::SeenResponse { secrets, counted_from_ms, coverage: Some(covered), principals, display_names, used: Vec::new() })
     }
 
     pub(super) async fn totals(&self, call: Call<v1::TotalsRequest>) -> Reply<v1::TotalsResponse> {
@@ -149,6 +149,7 @@ impl AuditService {
             read: total.read,
             changed: total.changed,
             refused: total.refused,
+            used: 0,
         });
         Ok(v1::TotalsResponse { secrets: secrets.collect(), counted_from_ms, coverage: Some(covered) })
     }

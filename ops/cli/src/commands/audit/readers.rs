@@ -106,7 +106,7 @@ impl Seen {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let request = v1::SeenRequest { principal: self.principal.clone(), from_ms: self.since.since.unwrap_or(0) };
         let response = session.client().await?.audit().seen(request).await;
-        let v1::SeenResponse { secrets, counted_from_ms, coverage, principals, display_names } =
+        let v1::SeenResponse { secrets, counted_from_ms, coverage, principals, display_names, .. } =
             response.context(|| format!("list what {} has read", self.principal))?;
         let document = |seen: &v1::SeenSecret| {
             json!({
