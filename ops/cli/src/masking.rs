@@ -3,23 +3,18 @@
 //! | module | job |
 //! |---|---|
 //! | `values` | which parts of a secret are hidden |
-//! | `encodings` | the forms in which programs print them |
-//! | `patterns`, `masker` | replacing those forms in a stream |
-//! | `line_masks` | the same forms for a CI runner that masks its log itself |
+//! | `line_masks` | their encodings, for a CI runner that masks its log itself |
+//!
+//! The crate `proto-mask` replaces them in a stream.
 
-mod encodings;
 mod line_masks;
-mod masker;
-mod patterns;
-#[cfg(test)]
-mod tests;
 mod values;
 
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
-pub(crate) use self::{
-    encodings::VALUE_BYTES_MIN, line_masks::line_masks, masker::Masker, patterns::Patterns, values::values_to_mask,
-};
+pub(crate) use proto_mask::{Masker, Patterns, VALUE_BYTES_MIN};
+
+pub(crate) use self::{line_masks::line_masks, values::values_to_mask};
 use crate::output::Output;
 
 /// Which output is masked.

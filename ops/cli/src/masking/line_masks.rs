@@ -3,9 +3,8 @@
 use std::collections::BTreeSet;
 
 use base64::{Engine, engine::general_purpose::STANDARD};
+use proto_mask::{VALUE_BYTES_MIN, encodings};
 use zeroize::Zeroizing;
-
-use super::encodings::{self, VALUE_BYTES_MIN};
 
 /// Where `base64` and `openssl` wrap their output.
 const BASE64_COLUMNS: [usize; 2] = [76, 64];

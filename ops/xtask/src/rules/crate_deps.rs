@@ -14,6 +14,7 @@ const FOLDERS: [&str; 7] = ["proto", "storage", "raft", "node", "chaos", "ops", 
 /// Each package, and the workspace packages that it may depend on. `None` allows all.
 const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("proto", Some(&[])),
+    ("proto-mask", Some(&[])),
     ("proto-reason", Some(&[])),
     ("proto-record", Some(&[])),
     ("proto-text", Some(&[])),
@@ -116,6 +117,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
             "proto",
             "proto-cloud",
             "proto-client",
+            "proto-mask",
             "proto-proof",
             "proto-record",
             "proto-text",

@@ -25,7 +25,7 @@ const IS_BASE64: [bool; 256] = {
 
 /// The state of one masked stream.
 #[derive(Default)]
-pub(crate) struct Masker {
+pub struct Masker {
     /// Input that has not been written yet, without the line breaks of wrapped base64, so that a match can span them.
     pending: Vec<u8>,
     /// Those line breaks, each with the position in `pending` of the byte that follows it.
@@ -43,7 +43,7 @@ pub(crate) struct Masker {
 
 impl Masker {
     /// Processes the next chunk, and appends to `out` all bytes that later input cannot affect.
-    pub(crate) fn push(&mut self, patterns: &Patterns, mut chunk: &[u8], out: &mut Vec<u8>) {
+    pub fn push(&mut self, patterns: &Patterns, mut chunk: &[u8], out: &mut Vec<u8>) {
         while let Some(at) = find_line_end(chunk) {
             self.append(&chunk[..at]);
             self.end_line(chunk[at]);
@@ -54,12 +54,12 @@ impl Masker {
     }
 
     /// Appends what was held back, at the end of the stream.
-    pub(crate) fn finish(&mut self, patterns: &Patterns, out: &mut Vec<u8>) {
+    pub fn finish(&mut self, patterns: &Patterns, out: &mut Vec<u8>) {
         self.scan(patterns, true, out);
     }
 
     /// Whether the output so far differs from the input.
-    pub(crate) fn has_replaced(&self) -> bool {
+    pub fn has_replaced(&self) -> bool {
         self.has_replaced
     }
 

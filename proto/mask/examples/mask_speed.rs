@@ -1,15 +1,8 @@
 //! Measures how fast `holdfast run --mask` filters output. Exits with 1 below 200 MB/s.
 //!
 //! ```sh
-//! cargo run --release -p ops-cli --example mask_speed
+//! cargo run --release -p proto-mask --example mask_speed
 //! ```
-
-#[path = "../src/masking/encodings.rs"]
-mod encodings;
-#[path = "../src/masking/masker.rs"]
-mod masker;
-#[path = "../src/masking/patterns.rs"]
-mod patterns;
 
 use std::{
     hint::black_box,
@@ -18,8 +11,7 @@ use std::{
     time::Instant,
 };
 
-use masker::Masker;
-use patterns::Patterns;
+use proto_mask::{Masker, Patterns};
 
 const MEGABYTES_PER_SECOND_MIN: f64 = 200.0;
 const TEXT_BYTES: usize = 32 << 20;

@@ -9,14 +9,14 @@ use base64::{
 use data_encoding::{HEXLOWER, HEXUPPER};
 
 /// Shorter values are not masked: they occur in ordinary output all the time.
-pub(crate) const VALUE_BYTES_MIN: usize = 4;
+pub const VALUE_BYTES_MIN: usize = 4;
 
 /// Characters besides letters, digits and `-_.` that URL encoders leave alone: RFC 3986, Python's `quote`, JavaScript's
 /// `encodeURIComponent`, HTML forms and Java, PHP's `urlencode`.
 const URL_SAFE: [&[u8]; 5] = [b"~", b"~/", b"~!*'()", b"*", b""];
 
 /// Every form of `value`, without duplicates.
-pub(super) fn all(value: &[u8]) -> Vec<Vec<u8>> {
+pub fn all(value: &[u8]) -> Vec<Vec<u8>> {
     let mut forms = lines(value);
     // A shell's `$(…)` drops the newline that a value ends with.
     let trimmed = Some(value.trim_ascii()).filter(|trimmed| *trimmed != value && trimmed.len() >= VALUE_BYTES_MIN);
@@ -55,7 +55,7 @@ fn base64_forms(value: &[u8]) -> Vec<Vec<u8>> {
 
 /// Returns the base64 of `value` at each of the three possible alignments within a longer text, such as `user:password`. Each
 /// comes with the range of characters that depend only on the value.
-pub(super) fn embedded_base64(value: &[u8]) -> [(String, Range<usize>); 3] {
+pub fn embedded_base64(value: &[u8]) -> [(String, Range<usize>); 3] {
     [0, 1, 2].map(|offset: usize| {
         let encoded = STANDARD_NO_PAD.encode([&[0; 2][..offset], value].concat());
         (encoded, (offset * 8).div_ceil(6)..(offset + value.len()) * 8 / 6)

@@ -13,7 +13,7 @@ const FILTER_WORDS: usize = 1 << (FILTER_BITS - 6);
 const LONG_BYTES: usize = 8;
 
 /// All encodings of a set of values. Not `Debug`, because they are secret.
-pub(crate) struct Patterns {
+pub struct Patterns {
     sorted: Vec<Box<[u8]>>,
     /// The first four bytes of every pattern.
     short_prefixes: Filter,
@@ -26,7 +26,7 @@ struct Filter(Box<[u64; FILTER_WORDS]>);
 
 impl Patterns {
     /// Values of fewer than [`VALUE_BYTES_MIN`] bytes are left out.
-    pub(crate) fn new<V: AsRef<[u8]>>(values: impl IntoIterator<Item = V>) -> Patterns {
+    pub fn new<V: AsRef<[u8]>>(values: impl IntoIterator<Item = V>) -> Patterns {
         let mut sorted: Vec<Box<[u8]>> = Vec::new();
         for value in values.into_iter().filter(|value| value.as_ref().len() >= VALUE_BYTES_MIN) {
             for form in encodings::all(value.as_ref()).iter().filter(|form| form.len() >= VALUE_BYTES_MIN) {
