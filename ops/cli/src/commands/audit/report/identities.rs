@@ -74,7 +74,9 @@ fn classify(entry: &v1::AccessEntry) -> Class {
             | v1::AccessKind::Pipeline
             | v1::AccessKind::Token,
         ) => Class::Other,
-        Some(v1::AccessKind::Session | v1::AccessKind::BreakGlass | v1::AccessKind::Route) => Class::Derived,
+        Some(v1::AccessKind::Session | v1::AccessKind::BreakGlass | v1::AccessKind::Route | v1::AccessKind::Proxy) => {
+            Class::Derived
+        }
         _ => Class::Unknown,
     }
 }
