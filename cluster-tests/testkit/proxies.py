@@ -5,6 +5,7 @@ import select
 import socket
 import socketserver
 import threading
+from collections.abc import Collection
 from pathlib import Path
 from typing import Any
 
@@ -46,13 +47,15 @@ class ForwardProxy(socketserver.ThreadingTCPServer):
     """Connects every CONNECT request to one loopback port. It refuses with another `status` than 200, and hangs with 0."""
 
     daemon_threads = True
+    request_queue_size = 512
 
-    def __init__(self, target: str, source: str = "127.0.0.1") -> None:
-        """The node sees the loopback address `source`."""
+    def __init__(self, target: str, source: str = "127.0.0.1", hosts: Collection[str] | None = None) -> None:
+        """The target sees the loopback address `source`. With `hosts`, a request for any other name gets a 403."""
         super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
         self.target, self.status = ("127.0.0.1", int(target.rpartition(":")[2])), 200
         self.address = f"127.0.0.1:{self.server_address[1]}"
         self.source = source
+        self.hosts = hosts
         self.requests: list[str] = []
         threading.Thread(target=self.serve_forever, args=[0.02], daemon=True).start()
 
@@ -66,13 +69,17 @@ class ForwardProxy(socketserver.ThreadingTCPServer):
             while not (self.status and head.endswith(b"\r\n\r\n")) and (chunk := request.recv(4096)):
                 head += chunk
             self.requests.append(head.decode())
-            request.sendall(f"HTTP/1.1 {self.status} Status\r\n\r\n".encode())
-            if self.status == 200:
+            is_allowed = self.hosts is None or any(head.startswith(f"CONNECT {host}:".encode()) for host in self.hosts)
+            status = self.status if is_allowed else 403
+            request.sendall(f"HTTP/1.1 {status} Status\r\n\r\n".encode())
+            if status == 200:
                 with socket.create_connection(self.target, source_address=(self.source, 0)) as node:
                     _relay(request, node)
 
 
 def _relay(one: socket.socket, other: socket.socket) -> None:
+    for side in (one, other):
+        side.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
     while True:
         for source in select.select([one, other], [], [])[0]:
             if not (chunk := source.recv(65536)):

@@ -1,22 +1,24 @@
 """The company's certificate authority (CA), which is not the cluster's."""
 
 import subprocess
+from collections.abc import Sequence
 from pathlib import Path
 
 from ..fake_clock import FakeClock
 
 
 class Certificates:
-    """A CA, and one server certificate for localhost and 127.0.0.1, in a new `folder`."""
+    """A CA, and one server certificate for the `hosts` and 127.0.0.1, in a new `folder`."""
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, hosts: Sequence[str] = ("localhost",)) -> None:
         folder.mkdir()
         self.ca_file, self.certificate, self.key = folder / "ca.pem", folder / "server.pem", folder / "server.pem.key"
         ca_key = folder / "ca.key"
         _create("Example CA", self.ca_file, ca_key, "-addext", "keyUsage=critical,keyCertSign")
-        extensions = ["basicConstraints=CA:FALSE", "extendedKeyUsage=serverAuth", "subjectAltName=DNS:localhost,IP:127.0.0.1"]
+        names = "".join(f"DNS:{host}," for host in hosts)
+        extensions = ["basicConstraints=CA:FALSE", "extendedKeyUsage=serverAuth", f"subjectAltName={names}IP:127.0.0.1"]
         flags = [word for extension in extensions for word in ("-addext", extension)]
-        _create("localhost", self.certificate, self.key, "-CA", self.ca_file, "-CAkey", ca_key, *flags)
+        _create(hosts[0], self.certificate, self.key, "-CA", self.ca_file, "-CAkey", ca_key, *flags)
 
 
 def _create(name: str, certificate: Path, key: Path, *flags: str | Path) -> None:
