@@ -38,8 +38,9 @@ if [ -n "$cross" ]; then
     done
 fi
 version=$("$runnable/holdfastd" --version | cut -d' ' -f2)
-# The time of the commit makes the versions of two builds differ, so that apt takes the newer one.
+# The time of the commit makes the versions of two builds differ, so that apt takes the newer one. A tagged release has only its number.
 built=$(TZ=UTC git log -1 --date=format-local:%Y%m%d%H%M --format=%cd.%h 2> /dev/null || true)
+[ -z "$(git tag --points-at HEAD "v$version" 2> /dev/null)" ] || built=
 version=$version${built:++$built}
 mkdir -p "$out"
 out=$(cd "$out" && pwd)

@@ -26,9 +26,56 @@ jobs:
           persist-credentials: false
       - run: ops/ci/prepare-runner.sh
       - run: ops/package.sh --target ${{ matrix.target }}
-      - run: ops/dist/checksums.sh
       - uses: actions/upload-artifact@v4
         with:
           name: holdfast-${{ matrix.target }}
           path: target/package
           if-no-files-found: error
+
+  image:
+    needs: package
+    strategy:
+      matrix:
+        include:
+          - { target: x86_64-unknown-linux-gnu, runner: ubuntu-24.04, architecture: amd64 }
+          - { target: aarch64-unknown-linux-gnu, runner: ubuntu-24.04-arm, architecture: arm64 }
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          name: holdfast-${{ matrix.target }}
+          path: target/package
+      - shell: bash
+        run: |
+          version=${GITHUB_REF_NAME#v}
+          docker build -f ops/deploy/container/Containerfile -t "holdfast:$version" target/package
+          docker run --rm "holdfast:$version" --version
+          docker save "holdfast:$version" | gzip > "holdfast-image-$version-${{ matrix.architecture }}.tar.gz"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: holdfast-image-${{ matrix.architecture }}
+          path: holdfast-image-*.tar.gz
+          if-no-files-found: error
+
+  release:
+    needs: [package, image]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: holdfast-*
+          path: target/package
+          merge-multiple: true
+      - run: ops/dist/publish.sh "$GITHUB_REF_NAME" target/package
+        env:
+          GH_TOKEN: ${{ github.token }}

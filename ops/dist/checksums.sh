@@ -5,6 +5,6 @@ cd "$(dirname "$0")/../.."
 cd "${1:-target/package}"
 
 shopt -s nullglob
-packages=(holdfast*.{deb,tar.gz,whl})
+packages=(holdfast*.{deb,tar.gz,tgz,whl})
 [ ${#packages[@]} -gt 0 ] || { echo "error: $PWD has no packages. Build them with ops/package.sh" >&2; exit 1; }
 shasum --algorithm 256 "${packages[@]}" | tee SHA256SUMS
