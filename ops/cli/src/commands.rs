@@ -44,6 +44,7 @@ pub(crate) mod posture;
 pub(crate) mod program;
 pub(crate) mod promote;
 pub(crate) mod protect;
+pub(crate) mod proxy;
 pub(crate) mod role;
 pub(crate) mod rotate;
 pub(crate) mod route;
@@ -227,6 +228,9 @@ commands! {
     /// Give CI jobs their secrets for one run.
     #[command(subcommand)]
     Pipeline(pipeline::Command),
+    /// Manage credential proxies, which let a program use a key without seeing it.
+    #[command(subcommand)]
+    Proxy(proxy::Command),
     /// Request, approve and review emergency access.
     #[command(subcommand, alias = "breakglass")]
     BreakGlass(break_glass::Command),
@@ -338,6 +342,7 @@ pub(crate) fn dispatch(command: Command, session: &Session, tree: fn() -> clap::
         Command::Promote(command) => Box::pin(command.run(session)),
         Command::Change(command) => Box::pin(command.run(session)),
         Command::Pipeline(command) => Box::pin(command.run(session)),
+        Command::Proxy(command) => Box::pin(command.run(session)),
         Command::BreakGlass(command) => Box::pin(command.run(session)),
         Command::Approvals(command) => Box::pin(command.run(session)),
         Command::Rule(command) => Box::pin(command.run(session)),

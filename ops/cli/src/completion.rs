@@ -1,4 +1,4 @@
-//! Dynamic shell completion of environments, folders, secrets, keys and leases, which are fetched from the cluster. Files and
+//! Dynamic shell completion of environments, folders, secrets, keys, proxies and leases, which are fetched from the cluster. Files and
 //! programs are completed here too, because the shell delegates all completion to this program.
 
 use std::{
@@ -52,13 +52,14 @@ fn with_completer(noun: &str, argument: Arg) -> Arg {
             argument.add(ArgValueCompleter::new(environments))
         }
         ("transit", "prefix" | "name") => argument.add(ArgValueCompleter::new(keys)),
+        ("proxy", "name") | (_, "proxy" | "proxies") => argument.add(ArgValueCompleter::new(proxies)),
         ("lease", "prefix" | "lease") => argument.add(ArgValueCompleter::new(leases)),
         ("ls" | "secret" | "run" | "import" | "export" | "watch" | "audit" | "snapshot" | "promote", "prefix")
         | ("secret", "text")
         | ("route" | "init", "prefix")
         | ("rotate" | "init", "folder") => argument.add(ArgValueCompleter::new(folders)),
         ("edit", "path") | ("diff" | "copy", "from" | "to") => argument.add(ArgValueCompleter::new(paths)),
-        ("route", "path") | ("store", "credential") => argument.add(ArgValueCompleter::new(paths)),
+        ("route" | "proxy", "path") | ("store", "credential") => argument.add(ArgValueCompleter::new(paths)),
         ("rotate", "path" | "paths" | "target" | "ca") | ("connection", "admin") => argument.add(ArgValueCompleter::new(paths)),
         ("secret", "path" | "paths" | "from" | "to") | ("get" | "put" | "rm", "path" | "paths") | ("snapshot", "path") => {
             argument.add(ArgValueCompleter::new(paths))
@@ -139,6 +140,14 @@ fn keys(current: &OsStr) -> Vec<CompletionCandidate> {
         let request = v1::ListTransitKeysRequest { environment: environment?, prefix };
         let response = client.transit().list(request).await.ok()?;
         Some(response.names.into_iter().take(CANDIDATES_MAX as usize).collect())
+    });
+    matching_candidates(names, current)
+}
+
+fn proxies(current: &OsStr) -> Vec<CompletionCandidate> {
+    let names = query_cluster(async |client, environment| {
+        let response = client.proxies().list(v1::ListProxiesRequest { environment: environment? }).await.ok()?;
+        Some(response.proxies.into_iter().map(|proxy| proxy.name).collect())
     });
     matching_candidates(names, current)
 }

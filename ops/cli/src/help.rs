@@ -12,7 +12,7 @@ const CONNECTION: &str = "Connection";
 /// Each task with its commands. The command reference has one page for each.
 pub(crate) const GROUPS: [(&str, &str); 8] = [
     ("Read and write secrets", "get put ls rm edit diff copy secret env import export watch promote change wrap unwrap"),
-    ("Give secrets to programs", "init check run template agent session pipeline"),
+    ("Give secrets to programs", "init check run template agent session pipeline proxy"),
     (
         "Log in and control access",
         "login logout token user machine cert-role issuer entity group policy role break-glass approvals offboard scim",

@@ -11,7 +11,7 @@ use super::*;
 use crate::cli;
 
 /// Pairs of values, of which each flag accepts at least one.
-const SAMPLES: [[&str; 2]; 13] = [
+const SAMPLES: [[&str; 2]; 14] = [
     ["a=1", "b=2"],
     ["2", "3"],
     ["1h", "2h"],
@@ -27,6 +27,7 @@ const SAMPLES: [[&str; 2]; 13] = [
     ],
     ["HUP", "TERM"],
     ["aws", "gcp"],
+    ["1/1m", "2/1m"],
     [
         "0000000000000000000000000000000000000000000000000000000000000001",
         "0000000000000000000000000000000000000000000000000000000000000002",
