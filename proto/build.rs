@@ -145,4 +145,9 @@ const SECRETS: &[&str] = &[
     "holdfast.v1.CreatePkiResponse",
     "holdfast.v1.ImportPkiRequest",
     "holdfast.v1.IssuedCertificate",
+    // The targets, headers and bodies of proxied requests.
+    "holdfast.v1.ProxyCallRequest",
+    "holdfast.v1.ProxyRequestHead",
+    "holdfast.v1.ProxyCallResponse",
+    "holdfast.v1.ProxyHeader",
 ];

@@ -122,3 +122,10 @@ redacted! {
     ImportPkiRequest shows environment, authority, signed;
     IssuedCertificate shows certificate, index;
 }
+
+redacted! {
+    ProxyCallRequest shows head, end;
+    ProxyRequestHead shows environment, name;
+    ProxyCallResponse shows head;
+    ProxyHeader shows name;
+}
