@@ -39,8 +39,11 @@ impl Operation {
 
 /// gRPC methods without a REST endpoint, each with its REST equivalent.
 #[cfg(test)]
-const WITHOUT_ENDPOINT: [(&str, &str); 2] =
-    [("Edits.Apply", "query parameters of each edit"), ("Secrets.GetStream", "many requests over one connection of HTTP/2")];
+const WITHOUT_ENDPOINT: [(&str, &str); 3] = [
+    ("Proxies.Call", "none: HTTP routes buffer whole bodies"),
+    ("Edits.Apply", "query parameters of each edit"),
+    ("Secrets.GetStream", "many requests over one connection of HTTP/2"),
+];
 
 const fn get(path: &'static str, rpc: &'static str) -> Operation {
     Operation { method: Method::GET, path, rpc, body: Body::None }
@@ -283,6 +286,10 @@ pub(super) static OPERATIONS: &[Operation] = &[
     get("/environments/{environment}/store-copies", "Routes.ListCopies"),
     post("/environments/{environment}/store-copies/resolve", "Routes.Resolve"),
     post("/environments/{environment}/store-copies/rotate", "Routes.Rotate"),
+    get("/environments/{environment}/proxies", "Proxies.List"),
+    get("/environments/{environment}/proxies/{name}", "Proxies.Get"),
+    put("/environments/{environment}/proxies/{name}", "Proxies.Put"),
+    delete("/environments/{environment}/proxies/{name}", "Proxies.Delete"),
     get("/pipelines", "Pipelines.List"),
     put("/pipelines/{name}", "Pipelines.Put"),
     delete("/pipelines/{name}", "Pipelines.Delete"),
