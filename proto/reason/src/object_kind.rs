@@ -82,6 +82,7 @@ object_kinds! {
     ValueRule "value-rule" "rule for values",
     Version "version" "version",
     AccessReview "access-review" "access review",
+    Proxy "proxy" "proxy",
 }
 
 impl ObjectKind {

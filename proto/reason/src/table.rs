@@ -299,6 +299,45 @@ reasons! {
     /// The node has not received a new root key yet. Another node has it, and this one will shortly.
     RootKeyPending "root-key-pending" Unavailable {
     } => ("this node has not received the current root key yet: use another node, or try again");
+
+    /// No rule of a proxy allows the request's method and path.
+    ProxyRule "proxy-rule" Denied {
+        /// What was denied.
+        access: Access,
+        /// The rule that would allow it, or why none can, as text that continues the message. It may be empty.
+        detail: String,
+    } => ("{access}: no rule of the proxy allows it{detail}");
+
+    /// The caller has made as many calls as the proxy's rate limit allows. The call was not sent.
+    ProxyRateLimit "proxy-rate-limit" Throttled {
+        /// Which limit it is, as text.
+        detail: String,
+        /// How long to wait, in milliseconds.
+        retry_ms: u64,
+    } => ("{detail}: try again in {retry_ms} ms");
+
+    /// An offboarding or a restore has paused the proxy.
+    ProxyPaused "proxy-paused" Conflict {
+        /// The proxy's name.
+        name: String,
+        /// Its environment.
+        environment: String,
+    } => (
+        "proxy {name} in {environment} was paused by an offboarding or a restore: review it, and write it again with \
+         `holdfast proxy put`"
+    );
+
+    /// The node cannot take another proxy call now. The call was neither recorded nor sent.
+    ProxyBusy "proxy-busy" Unavailable {
+        /// Which limit was reached, as text.
+        detail: String,
+    } => ("{detail}");
+
+    /// The upstream server of a proxy could not be reached, or its response was unusable. It may have received the request.
+    UpstreamFailed "upstream-failed" Unavailable {
+        /// What failed, as text.
+        detail: String,
+    } => ("{detail}");
 }
 
 impl Reason {
@@ -311,6 +350,7 @@ impl Reason {
             | Reason::Suspended { access, .. }
             | Reason::ReadLimit { access, .. }
             | Reason::CanaryForwarded { access, .. }
+            | Reason::ProxyRule { access, .. }
             | Reason::SamePerson { access, .. } => Some(access),
             _ => None,
         }
@@ -324,6 +364,7 @@ impl Reason {
             | Reason::Suspended { access, detail }
             | Reason::ReadLimit { access, detail }
             | Reason::CanaryForwarded { access, detail }
+            | Reason::ProxyRule { access, detail }
             | Reason::SamePerson { access, detail, .. } => Some((access, detail)),
             _ => None,
         }
