@@ -2,6 +2,7 @@
 //! (`tests/golden`).
 
 use crate::areas::AreaEvent;
+use crate::areas::proxies::{ProxiesEvent, SecretUse};
 use crate::guard::GuardEvent;
 use crate::identity::IdentityEvent;
 use crate::ids::{
@@ -293,6 +294,12 @@ impl Event {
             }
             _ => self.disclosed(),
         }
+    }
+
+    /// The call through a proxy that this event records.
+    #[must_use]
+    pub fn used(&self) -> Option<&SecretUse> {
+        if let Event::Area(AreaEvent::Proxies(ProxiesEvent::SecretUsed(used))) = self { Some(used) } else { None }
     }
 
     /// Whether the event creates a token by a login, rather than from another token.

@@ -43,6 +43,8 @@ mod proofs;
 #[macro_use]
 mod protection;
 #[macro_use]
+mod proxies;
+#[macro_use]
 mod reviews;
 #[macro_use]
 mod scan;
@@ -72,13 +74,13 @@ pub use levels::SINK_ROUTING_LEVEL;
 pub use levels::{
     ACL_LEVEL, APPROVALS_LEVEL, ARCHIVE_LEVEL, CONTROLS_LEVEL, CREDENTIALS_LEVEL, CUBBYHOLE_LEVEL, EMERGENCIES_LEVEL,
     ENTITIES_LEVEL, EVIDENCE_LEVEL, FINAL_ANSWERS_LEVEL, FOLDERS_LEVEL, ISSUED_KEYS_LEVEL, LDAP_LEVEL, LEASES_LEVEL,
-    NEWEST_LEVEL, PEOPLE_LEVEL, PKI_LEVEL, RECOVERY_LEVEL, ROLE_IDS_LEVEL, ROTATION_CANCEL_LEVEL, ROTATION_LEVEL, SSH_LEVEL,
-    STANDBY_LEVEL, TRANSIT_LEVEL,
+    NEWEST_LEVEL, PEOPLE_LEVEL, PKI_LEVEL, PROXIES_LEVEL, RECOVERY_LEVEL, ROLE_IDS_LEVEL, ROTATION_CANCEL_LEVEL, ROTATION_LEVEL,
+    SSH_LEVEL, STANDBY_LEVEL, TRANSIT_LEVEL,
 };
 
 table! {
     // These areas have their rows in files of their own. New areas go to the end.
-    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys exposures changes administration lifecycle reviews scim]
+    [transit ssh pki entities break_glass scan pipelines audit_streams posture protection proofs stores acl offboarding credentials vault lockout people issued_keys exposures changes administration lifecycle reviews scim proxies]
 
     // A row is `Variant = number "name" Capability Effect GrantClass Flag…`. `operation/effect.rs` explains the last three. The
     // capability is `nothing` if any token is allowed, if the request is unauthenticated, or if the cluster writes the record by

@@ -246,7 +246,9 @@ impl Rejection {
         match self.unrecorded() {
             Rejection::Throttled { retry_ms, .. } => Some(*retry_ms),
             Rejection::Reason(reason) => match **reason {
-                Reason::RateLimit { retry_ms, .. } | Reason::PasswordOverload { retry_ms } => Some(retry_ms),
+                Reason::RateLimit { retry_ms, .. }
+                | Reason::ProxyRateLimit { retry_ms, .. }
+                | Reason::PasswordOverload { retry_ms } => Some(retry_ms),
                 _ => None,
             },
             _ => None,

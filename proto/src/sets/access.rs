@@ -138,6 +138,8 @@ closed_set! {
         SshCertificate "ssh-certificate",
         /// A lease that was dropped without removing its database user.
         ForgottenLease "forgotten-lease",
+        /// A credential proxy.
+        Proxy "proxy",
     }
     OffboardingItem.kind;
 }

@@ -26,6 +26,7 @@ pub mod pki;
 pub mod posture;
 pub mod proofs;
 pub mod protection;
+pub mod proxies;
 pub mod reviews;
 pub mod scan;
 pub mod scim;
@@ -69,6 +70,7 @@ macro_rules! each_area {
             Lifecycle lifecycle: lifecycle::Lifecycle;
             Reviews reviews: reviews::Reviews;
             Scim scim: scim::Scim;
+            Proxies proxies: proxies::Proxies;
         }
     };
 }

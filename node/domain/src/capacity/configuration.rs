@@ -102,6 +102,13 @@ pub(super) static CAPS: &[Cap] = &[
         measure: |state, meter| meter.total(state.areas.pipelines.all().len()),
     },
     Cap {
+        name: "proxies",
+        max: limits::unreserved(limits::PROXIES_MAX),
+        command: "proxy list",
+        remedy: "delete unused ones with `holdfast proxy delete`",
+        measure: |state, meter| meter.total(state.areas.proxies.all().len()),
+    },
+    Cap {
         name: "canaries",
         max: limits::unreserved(CANARIES_MAX),
         command: "detect canary list",

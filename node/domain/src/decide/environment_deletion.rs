@@ -3,7 +3,7 @@
 use super::{CommandReply, DecideResult, RequestContext};
 use crate::areas::{
     AreaRow, break_glass::BreakGlassRow, changes::ChangesRow, leases::LeaseRow, pipelines::PipelinesRow, pki::PkiRow,
-    protection::ProtectionRow, ssh::SshRow, stores::StoresRow, transit::TransitRow,
+    protection::ProtectionRow, proxies::ProxiesRow, ssh::SshRow, stores::StoresRow, transit::TransitRow,
 };
 use crate::event::Event;
 use crate::ids::EnvironmentName;
@@ -154,6 +154,7 @@ impl Dependents<'_> {
             {
                 self.add_object("protective measures", &measure.id);
             }
+            AreaRow::Proxies(ProxiesRow::Proxy(proxy)) if proxy.environment == *own => self.add_object("proxies", &proxy.name),
             AreaRow::Changes(row) => self.add_change(row),
             // Parts of the objects above, history, and rows of other environments.
             AreaRow::Transit(_)
@@ -164,6 +165,7 @@ impl Dependents<'_> {
             | AreaRow::Pipelines(_)
             | AreaRow::BreakGlass(_)
             | AreaRow::Protection(_)
+            | AreaRow::Proxies(_)
             | AreaRow::Offboarding(_) => {}
             // Removed with the environment.
             AreaRow::Scan(_) | AreaRow::Posture(_) => {}

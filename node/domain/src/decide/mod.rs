@@ -38,6 +38,7 @@ mod two_person;
 pub(crate) mod vault_actions;
 mod vault_settings;
 
+pub use areas::ProxyCall;
 pub use areas::changes::AutoApply;
 pub use areas::posture::start_at_level;
 pub use bootstrap::SYSTEM_PRINCIPAL;
@@ -159,6 +160,8 @@ pub enum CommandReply {
     Identity(Box<IdentityReply>),
     /// The reply to a request about alerts, promotions or value rules.
     Guard(Box<GuardReply>),
+    /// A call through a proxy was recorded, and may be sent once.
+    Proxy(Box<ProxyCall>),
 }
 
 impl CommandReply {

@@ -45,6 +45,7 @@ pub(super) const SCAN_CONSENTS: Quota = Quota::with_reserve("scan consents", CON
 pub(super) const CREDENTIALS_ROLES: Quota =
     Quota::with_reserve("dynamic credentials roles", limits::CREDS_ROLES_MAX, "delete one");
 pub(super) const PIPELINES: Quota = Quota::with_reserve("pipelines", limits::PIPELINES_MAX, "delete one");
+pub(super) const PROXIES: Quota = Quota::with_reserve("proxies", limits::PROXIES_MAX, "delete one");
 pub(super) const ROUTES: Quota = Quota::with_reserve("routes", limits::ROUTES_MAX, "delete one");
 pub(super) const SCHEDULES: Quota = Quota::with_reserve("rotation schedules", limits::SCHEDULES_MAX, "schedule folders instead");
 

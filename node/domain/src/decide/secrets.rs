@@ -190,15 +190,7 @@ impl RequestContext<'_> {
         event_index: usize,
     ) -> Result<(Event, Readable), Rejection> {
         let admitted = self.gate().admit(&environment, &path)?;
-        let secret = admitted.secret;
-        let version = secret.readable(version)?;
-        // An expired value stays readable while its rotation is overdue, so that readers do not suffer for the delay.
-        if let Err(expired) = check_not_expired(secret, version, self.context.stamp)
-            && !self.state.awaits_successor(&environment, secret, version.number)
-        {
-            return Err(expired);
-        }
-        super::areas::stores::check_fresh(self.state, &environment, &path, version.number, self.context.stamp)?;
+        let version = self.state.served_version(&environment, admitted.secret, version, self.context.stamp)?;
         Ok(admitted.disclose(version, self.seq(event_index)))
     }
 

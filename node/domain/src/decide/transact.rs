@@ -26,6 +26,7 @@ impl RequestContext<'_> {
                 CommandReply::Done
                 | CommandReply::Readable(_)
                 | CommandReply::Keys(_)
+                | CommandReply::Proxy(_)
                 | CommandReply::Identity(_)
                 | CommandReply::Guard(_) => {}
             }

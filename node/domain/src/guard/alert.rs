@@ -70,6 +70,8 @@ words! {
         ApprovalOutcome "approval-outcome",
         /// A person's access has ended without an administrator's action, and their offboarding is open.
         Offboarding "offboarding",
+        /// The upstream server of a proxy sent the key back in a response.
+        ProxyEcho "proxy-echo",
     }
 }
 

@@ -23,7 +23,7 @@ pub enum Effect {
     Query,
     /// Reveals a value or a key, or data that is derived from one.
     Disclosure,
-    /// Encrypts, decrypts or signs with a key that stays in the cluster.
+    /// Encrypts, decrypts, signs or calls a server with a key that the caller does not see.
     KeyUse,
     /// Changes the versions, metadata or path of a secret.
     SecretChange,
@@ -87,7 +87,7 @@ impl Operation {
     /// Whether a request for this operation can change the state. If so, a refusal must also apply to all its retries.
     #[must_use]
     pub fn may_change_state(self) -> bool {
-        self.effect() != Effect::Query && !matches!(self, Operation::SecretRead | Operation::CubbyholeRead)
+        self.effect() != Effect::Query && !matches!(self, Operation::SecretRead | Operation::CubbyholeRead | Operation::SecretUse)
     }
 
     /// Whether the operation generates a key that exists nowhere else. The response then waits until the key is in the backup

@@ -69,6 +69,8 @@ pub const COMPARISONS_LEVEL: u32 = 19;
 pub const DEPARTURES_LEVEL: u32 = 19;
 /// From this feature level on, a child token can be read-only or names-only.
 pub const SCOPED_TOKENS_LEVEL: u32 = 19;
+/// From this feature level on, there are credential proxies.
+pub const PROXIES_LEVEL: u32 = 19;
 /// This build's feature level, which applies to the last range of operation numbers. A release that raises `LEVEL` in
 /// `node/core/src/feature_level.rs` closes that range in [`Operation::level`], and starts a new one at its own first operation. An empty
 /// range simply takes the new level.

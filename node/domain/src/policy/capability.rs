@@ -35,11 +35,13 @@ pub enum Capability {
     Governance = 1 << 17,
     /// Search text for stored values, without reading them.
     Scan = 1 << 18,
+    /// Make requests through a credential proxy, without seeing its key.
+    Use = 1 << 19,
 }
 
 impl Capability {
     /// Every capability with its name.
-    pub const ALL: [(Capability, &'static str); 19] = [
+    pub const ALL: [(Capability, &'static str); 20] = [
         (Capability::Read, "read"),
         (Capability::Create, "create"),
         (Capability::Update, "update"),
@@ -59,6 +61,7 @@ impl Capability {
         (Capability::Alerts, "alerts"),
         (Capability::Governance, "governance"),
         (Capability::Scan, "scan"),
+        (Capability::Use, "use"),
     ];
 
     /// Parses a capability name.
@@ -81,8 +84,8 @@ impl Capability {
         at.map_or(&[], |at| &Capability::LIST[at..=at])
     }
 
-    const LIST: [Capability; 19] = {
-        let mut list = [Capability::Read; 19];
+    const LIST: [Capability; 20] = {
+        let mut list = [Capability::Read; 20];
         let mut at = 0;
         while at < list.len() {
             list[at] = Capability::ALL[at].0;
@@ -121,7 +124,11 @@ impl Capabilities {
 
     /// What a rule with this set covers: see [`Capabilities::EVERY`].
     pub(crate) fn effective(self) -> Capabilities {
-        if self.covers(Capabilities::EVERY) { Capabilities(self.0 | Capability::Scan as u32) } else { self }
+        if self.covers(Capabilities::EVERY) {
+            Capabilities(self.0 | Capability::Scan as u32 | Capability::Use as u32)
+        } else {
+            self
+        }
     }
 
     /// Whether `capability` is in the set.

@@ -1,7 +1,8 @@
 //! How the state changes when an environment is created, changed or deleted.
 
 use super::{Environment, EnvironmentMetadata, State};
-use crate::ids::{EnvironmentName, Stamp};
+use crate::areas::proxies::Proxy;
+use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::limits;
 use crate::operation::CREDENTIALS_LEVEL;
 use crate::record::{DigestBuilder, ManualRows};
@@ -29,6 +30,13 @@ impl State {
     pub fn first_key_version(&self, name: &EnvironmentName) -> u32 {
         let current = self.environments.get(name).map(|environment| environment.metadata.newest_key());
         current.or(self.keys.deleted.get(name).map(|(version, _)| *version)).unwrap_or(0).saturating_add(1)
+    }
+
+    /// The current path of a proxy's secret, or the one that it was written with if the secret no longer exists.
+    #[must_use]
+    pub fn proxy_secret_path<'a>(&'a self, proxy: &'a Proxy) -> &'a SecretPath {
+        let secret = self.environments.get(&proxy.environment).and_then(|env| env.secret_by_id(proxy.secret));
+        secret.map_or(&proxy.path, |secret| &secret.path)
     }
 
     pub(super) fn fold_environment(&mut self, metadata: EnvironmentMetadata) -> Result<(), &'static str> {

@@ -43,7 +43,7 @@ impl State {
             }
             (K::User | K::Entity | K::SecretId | K::Pipeline | K::Login | K::Account | K::Duplicate, _) => Capability::Identities,
             (K::Tokens | K::OrphanToken | K::Wrapping | K::ChildName, _) => Capability::Tokens,
-            (K::Route | K::Store | K::Connection | K::Schedule | K::BreakGlass, _) => Capability::Governance,
+            (K::Route | K::Store | K::Connection | K::Schedule | K::Proxy | K::BreakGlass, _) => Capability::Governance,
             (K::Lease, _) => Capability::List,
         };
         self.authorize(access, capability, item.id.environment.as_ref(), item.subject.as_str()).map(drop)
@@ -73,7 +73,7 @@ impl State {
             K::OrphanToken => self.orphan_items(person),
             K::Wrapping => self.wrapping_items(person),
             K::SecretId => self.secret_id_items(person),
-            K::Pipeline | K::Route | K::Store | K::Connection | K::Schedule => {
+            K::Pipeline | K::Route | K::Store | K::Connection | K::Schedule | K::Proxy => {
                 self.objects_of_kind(kind).into_iter().filter_map(|item| self.owned_item(person, item)).collect()
             }
             K::Lease => self.lease_items(person),

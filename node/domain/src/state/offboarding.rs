@@ -181,6 +181,7 @@ impl State {
             (ItemKind::Connection, Some(environment)) => {
                 self.rotation.pause_connection(environment, &item.name, &mut self.digest)
             }
+            (ItemKind::Proxy, Some(environment)) => self.areas.proxies.pause(environment, &item.name, &mut self.digest),
             (ItemKind::Pipeline, None) => Ok(()),
             _ => Err("its item cannot be paused"),
         }

@@ -1,9 +1,10 @@
-//! Who owns each route, store, connection, schedule and pipeline. Owners are recorded only here, from the records that write these objects.
+//! Who owns each route, store, connection, schedule, pipeline and proxy. Owners are recorded only here, from the records that write these objects.
 
 use super::State;
 use crate::areas::AreaEvent;
 use crate::areas::offboarding::{Item, ItemId, ItemKind, OwnerState, Ownership};
 use crate::areas::pipelines::{PipelinesEvent, pipeline_path};
+use crate::areas::proxies::{ProxiesEvent, proxy_path};
 use crate::areas::stores::{RouteStep, StoreStep, StoresEvent, route_path, store_path};
 use crate::event::Event;
 use crate::ids::{PrincipalName, SecretPath};
@@ -89,6 +90,13 @@ impl State {
                         None => "has no connection".to_owned(),
                     },
                 })),
+                ItemKind::Proxy => items.extend(self.areas.proxies.of(environment).map(|proxy| Item {
+                    id: ItemId::within(kind, environment, &proxy.name),
+                    subject: proxy_path(proxy.name.as_str()),
+                    is_active: !proxy.is_paused,
+                    expires: None,
+                    detail: format!("sends {} to {}", self.proxy_secret_path(proxy), proxy.settings.origin),
+                })),
                 _ => {}
             }
         }
@@ -137,6 +145,11 @@ pub(super) fn changed_object(event: &Event) -> Option<(ItemId, bool)> {
         Event::Area(AreaEvent::Pipelines(event)) => match event {
             PipelinesEvent::Put { pipeline, .. } => (ItemId::global(K::Pipeline, &pipeline.name), true),
             PipelinesEvent::Deleted { name, .. } => (ItemId::global(K::Pipeline, name), false),
+            _ => return None,
+        },
+        Event::Area(AreaEvent::Proxies(event)) => match event {
+            ProxiesEvent::Put { proxy, .. } => (ItemId::within(K::Proxy, &proxy.environment, &proxy.name), true),
+            ProxiesEvent::Deleted { environment, name, .. } => (ItemId::within(K::Proxy, environment, name), false),
             _ => return None,
         },
         Event::Rotation(event) => match event {

@@ -17,7 +17,7 @@ impl State {
             let encoded = codec::encode(Kind::StateRow, &row);
             match codec::decode(Kind::StateRow, &encoded).map_err(|_| LoadStateError::Encoding)? {
                 // These are not part of the digest.
-                StateRow::Receipt(_) | StateRow::FinalAnswer(_) | StateRow::Activity(_) => {}
+                StateRow::Receipt(_) | StateRow::FinalAnswer(_) | StateRow::Activity(_) | StateRow::ProxyUsage(_) => {}
                 decoded => loaded.load_row(decoded)?,
             }
         }

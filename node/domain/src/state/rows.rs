@@ -2,6 +2,7 @@
 
 use super::{ActivityRow, Environment, EnvironmentMetadata, FinalAnswer, PathTombstone, Receipt, State};
 use crate::areas::AreaRow;
+use crate::areas::proxies::UsageRow;
 use crate::guard::GuardRow;
 use crate::identity::IdentityRow;
 use crate::ids::{ClusterId, EnvironmentName, Revision, SecretPath, Stamp};
@@ -52,6 +53,7 @@ pub enum StateRow {
     /// Oldest first.
     FinalAnswer(Box<FinalAnswer>),
     Activity(ActivityRow),
+    ProxyUsage(Box<UsageRow>),
 }
 
 /// Why rows could not be loaded as a state.
@@ -113,6 +115,7 @@ impl State {
             .chain(self.receipts.iter().map(|receipt| StateRow::Receipt(receipt.clone())))
             .chain(self.final_answers.iter().map(|answer| StateRow::FinalAnswer(Box::new(answer.clone()))))
             .chain(self.activity.rows().map(StateRow::Activity))
+            .chain(self.areas.proxies.usage_rows().map(|row| StateRow::ProxyUsage(Box::new(row))))
     }
 
     /// Creates a state from its header row.
@@ -164,6 +167,7 @@ impl State {
             StateRow::Receipt(receipt) => self.receipts.remember(receipt),
             StateRow::FinalAnswer(answer) => self.final_answers.remember(*answer),
             StateRow::Activity(row) => self.activity.load_row(row),
+            StateRow::ProxyUsage(row) => self.areas.proxies.load_usage(*row),
             StateRow::Reserved(name, path, lost) => {
                 self.environments.get_mut(&name).ok_or(LoadStateError::OutOfOrder)?.reserved.load(path, lost);
             }

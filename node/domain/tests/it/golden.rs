@@ -514,6 +514,7 @@ fn row_name(row: &StateRow) -> &'static str {
         StateRow::Receipt(_) => "Receipt",
         StateRow::FinalAnswer(_) => "FinalAnswer",
         StateRow::Activity(_) => "Activity",
+        StateRow::ProxyUsage(_) => "ProxyUsage",
         StateRow::Role(_) => "Role",
         StateRow::Keys(_) => "Keys",
         StateRow::Identity(_) => "Identity",

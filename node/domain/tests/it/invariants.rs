@@ -322,6 +322,7 @@ fn assert_same_as_listed(one: &StateWithRows<'_>, other: &State) {
             (StateRow::Receipt(one), StateRow::Receipt(other)) => one == other,
             (StateRow::FinalAnswer(one), StateRow::FinalAnswer(other)) => one == other,
             (StateRow::Activity(one), StateRow::Activity(other)) => one == other,
+            (StateRow::ProxyUsage(one), StateRow::ProxyUsage(other)) => one == other,
             (StateRow::Role(one), StateRow::Role(other)) => one == other,
             (StateRow::Identity(one), StateRow::Identity(other)) => one == other,
             (StateRow::Keys(one), StateRow::Keys(other)) => one == other,

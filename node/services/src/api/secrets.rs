@@ -78,6 +78,7 @@ pub(super) fn versions(done: &Committed) -> Vec<u64> {
         CommandReply::Done
         | CommandReply::Readable(_)
         | CommandReply::Keys(_)
+        | CommandReply::Proxy(_)
         | CommandReply::Identity(_)
         | CommandReply::Guard(_) => Vec::new(),
     }

@@ -50,7 +50,7 @@ impl ItemKind {
                 Credential("revoke their tokens. If it stays, offboard that name too, or check it and sign it off")
             }
             Self::Duplicate => Credential("offboard that login too, and decide with `holdfast entity duplicates`"),
-            Self::Pipeline | Self::Route | Self::Store | Self::Connection => Object("transfer or pause it"),
+            Self::Pipeline | Self::Route | Self::Store | Self::Connection | Self::Proxy => Object("transfer or pause it"),
             Self::Schedule => Object("transfer it"),
             Self::BreakGlass => Object("write the profile again without them"),
         }

@@ -55,12 +55,14 @@ words! {
         SshCertificate "ssh-certificate",
         /// A lease that was dropped without removing its database user.
         ForgottenLease "forgotten-lease",
+        /// A credential proxy.
+        Proxy "proxy",
     }
 }
 
 impl ItemKind {
     /// The kinds that have an owner.
-    pub const OWNED: [ItemKind; 5] = [Self::Pipeline, Self::Route, Self::Store, Self::Connection, Self::Schedule];
+    pub const OWNED: [ItemKind; 6] = [Self::Pipeline, Self::Route, Self::Store, Self::Connection, Self::Schedule, Self::Proxy];
 
     /// The actions that exist for it. A credential cannot be transferred, because its creator still knows it.
     #[must_use]
@@ -69,7 +71,9 @@ impl ItemKind {
             Self::User | Self::Entity | Self::Tokens | Self::OrphanToken | Self::Wrapping | Self::SecretId => {
                 &[ActionKind::Revoke]
             }
-            Self::Pipeline | Self::Route | Self::Store | Self::Connection => &[ActionKind::Pause, ActionKind::Transfer],
+            Self::Pipeline | Self::Route | Self::Store | Self::Connection | Self::Proxy => {
+                &[ActionKind::Pause, ActionKind::Transfer]
+            }
             Self::Schedule => &[ActionKind::Transfer],
             // Services may depend on these, or only another system can end them.
             Self::Machine | Self::Certificate | Self::SshCertificate | Self::ForgottenLease | Self::ChildName => {
@@ -81,7 +85,7 @@ impl ItemKind {
 
     fn has_environment(self) -> bool {
         matches!(self, Self::Route | Self::Store | Self::Connection | Self::Schedule | Self::Lease)
-            || matches!(self, Self::Certificate | Self::SshCertificate | Self::ForgottenLease)
+            || matches!(self, Self::Certificate | Self::SshCertificate | Self::ForgottenLease | Self::Proxy)
     }
 }
 

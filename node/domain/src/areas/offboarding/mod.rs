@@ -1,4 +1,4 @@
-//! Owners of routes, stores, connections, schedules and pipelines, and the offboarding of people.
+//! Owners of routes, stores, connections, schedules, pipelines and proxies, and the offboarding of people.
 //!
 //! Ownership says who is responsible for an object. It grants no permission, and an object keeps working when its owner loses one. Tokens,
 //! secret ids and wrappings name their creator in their own rows. For other credentials, `holdings` does.

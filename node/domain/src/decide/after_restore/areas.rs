@@ -40,6 +40,7 @@ impl Restore<'_> {
             A::Offboarding(event) => self.assess_offboarding(event).map(A::Offboarding),
             A::Lifecycle(event) => self.assess_lifecycle(event).map(A::Lifecycle),
             A::Stores(event) => self.assess_stores(event).map(A::Stores),
+            A::Proxies(event) => self.assess_proxies(event).map(A::Proxies),
             A::Changes(event) => assess_changes(event).map(A::Changes),
             A::Scan(event) => assess_scan(event).map(A::Scan),
             A::Scim(event) => self.assess_scim(event).map(A::Scim),

@@ -1,7 +1,8 @@
-//! The rules for stores and routes. A store or route that was deleted or paused must not receive values again.
+//! The rules for stores, routes and proxies. One that was deleted or paused must not receive values again.
 
 use super::AfterRestore::{self, Ignore, Lost, Reapply, Review};
-use super::{Restore, Revocation, reapply_if};
+use super::{Restore, Revocation, reapply, reapply_if};
+use crate::areas::proxies::{ProxiesEvent, Proxy, ProxySettings};
 use crate::areas::stores::{Direction, EnvironmentStores, Route, RouteStep, StoreStep, StoresEvent};
 use crate::ids::EnvironmentName;
 use std::sync::Arc;
@@ -29,6 +30,18 @@ impl Restore<'_> {
         }
     }
 
+    pub(super) fn assess_proxies(&self, event: &ProxiesEvent) -> AfterRestore<ProxiesEvent> {
+        match event {
+            ProxiesEvent::Deleted { .. } => reapply(event),
+            ProxiesEvent::Put { subject, proxy: later } | ProxiesEvent::Restricted { subject, proxy: later } => {
+                let existing = self.current.areas().proxies.get(&later.environment, &later.name);
+                let restricted = existing.and_then(|existing| restriction(existing, later)).map_or(Review, Reapply);
+                restricted.map(|proxy| ProxiesEvent::Restricted { subject: subject.clone(), proxy: Arc::new(proxy) })
+            }
+            ProxiesEvent::SecretUsed(_) => Ignore,
+        }
+    }
+
     /// An event contains the whole row, and `later` may have another destination. So the row to apply is built from the restored
     /// one.
     fn assess_route(&self, environment: &EnvironmentName, step: RouteStep, later: &Route) -> AfterRestore<(RouteStep, Route)> {
@@ -53,6 +66,23 @@ impl Restore<'_> {
             RouteStep::Scanned => Ignore,
         }
     }
+}
+
+/// The restored proxy with the narrower rules of `later`. If it was changed in another way, such as its origin or secret, the old
+/// setting may have been the mistake, so it is paused. `None` if `later` only allows more.
+fn restriction(existing: &Proxy, later: &Proxy) -> Option<Revocation<Proxy>> {
+    let old = &existing.settings;
+    let new = &later.settings;
+    let is_same_destination = (existing.secret, &old.field, &old.origin, &old.header, &old.upstream_ca)
+        == (later.secret, &new.field, &new.origin, &new.header, &new.upstream_ca);
+    if is_same_destination && old.allows_all_of(new) {
+        let settings = ProxySettings { allow: new.allow.clone(), rate_limit: new.rate_limit, ..old.clone() };
+        let is_paused = existing.is_paused || later.is_paused;
+        let is_complete = settings == *new && is_paused == later.is_paused;
+        return Some(Revocation { event: Proxy { settings, is_paused, ..existing.clone() }, is_complete });
+    }
+    let is_widened = is_same_destination && new.allows_all_of(old) && !later.is_paused;
+    (!is_widened).then(|| Revocation { event: Proxy { is_paused: true, ..existing.clone() }, is_complete: false })
 }
 
 /// Deletes the route. If another route could then take over its secrets and send them to a new destination, pauses it instead.

@@ -20,6 +20,7 @@ mod pki;
 pub(super) mod posture;
 mod proofs;
 pub(crate) mod protection;
+mod proxies;
 mod reviews;
 mod scan;
 mod scim;
@@ -28,6 +29,7 @@ pub(super) mod stores;
 mod transit;
 
 pub(super) use entities::{AuthenticatedUser, disable_entities};
+pub use proxies::ProxyCall;
 pub(super) use scim::with_revocation_alerts;
 pub(super) use ssh::redeem_otp;
 
@@ -69,6 +71,7 @@ pub(super) fn permit_retry(ctx: &RequestContext<'_>, command: &AreaCommand) -> R
         AreaCommand::Pki(command) => return pki::permit_retry(ctx, command),
         AreaCommand::Posture(command) => return posture::permit(ctx, command),
         AreaCommand::Proofs(_) => return proofs::permit(ctx),
+        AreaCommand::Proxies(command) => return proxies::permit_retry(ctx, command),
         AreaCommand::Scan(command) => return scan::permit(ctx, command),
         AreaCommand::Scim(command) => return scim::permit(ctx, command),
         // Callers need no permission to revoke their own passwords, and learn at most their number.

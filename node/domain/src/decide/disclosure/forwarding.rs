@@ -1,4 +1,4 @@
-//! A change that brings a secret under a route or a connection is a disclosure by its author.
+//! A change that brings a secret under a route, a connection or a proxy is a disclosure by its author.
 //!
 //! Destinations are compared before and after the change. That also finds the indirect cases: a tag, a move, a store's new address, or
 //! deleting a narrow route so that a wider one applies.
@@ -6,6 +6,7 @@
 use super::ReadBudget;
 use crate::areas::AreaEvent;
 use crate::areas::break_glass::{Action, Effect, ExposureKey, Incident};
+use crate::areas::proxies::{ProxiesEvent, proxy_path};
 use crate::areas::stores::{RouteStep, StoresEvent, store_principal};
 use crate::decide::RequestContext;
 use crate::decide::areas::break_glass;
@@ -35,6 +36,11 @@ enum Destination<'a> {
         kind: SystemKind,
         address: &'a str,
     },
+    /// Every write makes it a new destination: a wider rule can reach an endpoint that returns the key.
+    Proxy {
+        name: &'a IdentityName,
+        version: u64,
+    },
 }
 
 /// The secrets whose destinations an event can change.
@@ -50,7 +56,9 @@ pub(super) fn records(ctx: &RequestContext<'_>, events: &[Event], budget: &mut R
     let is_connected = |environment: &EnvironmentName| {
         !state.areas.stores.of(environment).stores.is_empty() || !state.rotation.environment(environment).connections.is_empty()
     };
-    let scopes = || events.iter().filter_map(scope).filter(|(environment, _)| is_connected(environment));
+    events.iter().try_for_each(|event| check_proxied_move(ctx, event))?;
+    let writes_proxy = events.iter().any(|event| event.operation() == Operation::ProxyPut);
+    let scopes = || events.iter().filter_map(scope).filter(|(environment, _)| writes_proxy || is_connected(environment));
     if scopes().next().is_none() {
         return Ok(Vec::new());
     }
@@ -111,6 +119,9 @@ fn scope(event: &Event) -> Option<(&EnvironmentName, Scope<'_>)> {
             (environment, Scope::Path(path.as_str()))
         }
         Event::SecretRenamed { environment, from, .. } => (environment, Scope::Path(from.as_str())),
+        Event::Area(AreaEvent::Proxies(ProxiesEvent::Put { proxy, .. })) => {
+            (&proxy.environment, Scope::Path(proxy.path.as_str()))
+        }
         Event::Rotation(RotationEvent::SchedulePut { environment, schedule }) => {
             (environment, Scope::from_target(&schedule.target))
         }
@@ -125,7 +136,7 @@ fn scope(event: &Event) -> Option<(&EnvironmentName, Scope<'_>)> {
     })
 }
 
-/// The stores and the connection that receive a secret's values. Paused routes and deleted versions are included, because
+/// The stores, the connection and the proxies that receive a secret's values. Paused routes and deleted versions are included, because
 /// resuming and undeleting need no `read` permission.
 fn destinations<'a>(state: &'a State, environment: &EnvironmentName, secret: &Secret) -> Vec<Destination<'a>> {
     let env = state.areas.stores.of(environment);
@@ -136,7 +147,9 @@ fn destinations<'a>(state: &'a State, environment: &EnvironmentName, secret: &Se
     });
     let connection =
         state.rotation.environment(environment).schedule(secret).and_then(|schedule| connection_of(state, environment, schedule));
-    stores.chain(connection.map(|to| Destination::Connection { name: &to.name, kind: to.kind, address: &to.address })).collect()
+    let connection = connection.map(|to| Destination::Connection { name: &to.name, kind: to.kind, address: &to.address });
+    let proxies = state.areas.proxies.of_secret(secret.id).map(|to| Destination::Proxy { name: &to.name, version: to.version });
+    stores.chain(connection).chain(proxies).collect()
 }
 
 fn connection_of<'a>(state: &'a State, environment: &EnvironmentName, schedule: &Schedule) -> Option<&'a Connection> {
@@ -181,6 +194,16 @@ fn check_webhook_schedule(ctx: &RequestContext<'_>, event: &Event) -> Result<(),
         }
         _ => Ok(()),
     }
+}
+
+/// A proxy follows its secret, and sends what is later written at the new path. So a move needs `read` there, as writing the proxy would.
+fn check_proxied_move(ctx: &RequestContext<'_>, event: &Event) -> Result<(), Rejection> {
+    let Event::SecretRenamed { environment, to, secret, .. } = event else { return Ok(()) };
+    let Some(proxy) = ctx.state.areas.proxies.of_secret(*secret).next() else { return Ok(()) };
+    let destination = Destination::Proxy { name: &proxy.name, version: proxy.version };
+    ctx.permit(Capability::Read, environment, to.clone())
+        .and_then(|_| ctx.check_unconditional(Capability::Read, environment, Scope::Path(to.as_str())))
+        .map_err(|rejection| rejection.with_detail(&destination.explanation()))
 }
 
 impl State {
@@ -252,6 +275,7 @@ impl Destination<'_> {
         match self {
             Destination::Store { name, .. } => store_principal(name).to_string(),
             Destination::Connection { name, .. } => format!("{CONNECTION_PRINCIPALS}{name}"),
+            Destination::Proxy { name, .. } => proxy_path(name.as_str()),
         }
     }
 

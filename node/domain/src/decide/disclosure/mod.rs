@@ -18,11 +18,13 @@ pub(in crate::decide) use forwarding::Scope;
 
 use super::areas::break_glass;
 use super::areas::protection::{self, ReadBudget};
+use super::areas::stores::check_fresh;
+use super::secrets::check_not_expired;
 use super::two_person::next_login;
 use super::{Context, RequestContext};
 use crate::event::Event;
 use crate::identity::Wrapped;
-use crate::ids::{EnvironmentName, Revision, SecretPath, Stamp};
+use crate::ids::{Accessor, EnvironmentName, Revision, SecretPath, Stamp};
 use crate::policy::{AccessContext, Capability};
 use crate::rejection::Rejection;
 use crate::secret::{Secret, Version};
@@ -42,6 +44,8 @@ pub(in crate::decide) enum Recipient<'a> {
     NewStore,
     /// A store or webhook that must stay current for applications to work, even under a protective seal.
     Integration,
+    /// The upstream server of a proxy, for the caller with this token. The caller's `use` is checked on the proxy.
+    Proxy(Option<&'a Accessor>),
 }
 
 /// Decides whether one recipient may get values.
@@ -74,7 +78,9 @@ impl<'a> Gate<'a> {
                 self.check_unsealed(environment, path.as_str())?;
                 self.check_creator(wrapped, environment, path)?;
             }
-            Recipient::NewStore | Recipient::Integration => self.check_unsealed(environment, path.as_str())?,
+            Recipient::NewStore | Recipient::Integration | Recipient::Proxy(_) => {
+                self.check_unsealed(environment, path.as_str())?
+            }
         }
         let env = self.state.environment(environment)?;
         Ok(Admitted { environment: &env.metadata.name, secret: env.secret(path)? })
@@ -87,6 +93,7 @@ impl<'a> Gate<'a> {
             Recipient::Caller(ctx) => Some(&ctx.token.accessor),
             Recipient::Scanner(access) => Some(&access.token.accessor),
             Recipient::Bearer(wrapped) => Some(&wrapped.accessor),
+            Recipient::Proxy(caller) => caller,
             Recipient::NewStore => None,
             Recipient::Integration => return Ok(()),
         };
@@ -128,7 +135,33 @@ impl Admitted<'_> {
 
     /// The record, which will have the number `index`, and the answer that lets a node decrypt the version.
     pub(in crate::decide) fn disclose(&self, version: &Version, index: Revision) -> (Event, Readable) {
-        (self.record(version.number), Readable { secret: self.secret.id, version: version.clone(), index })
+        (self.record(version.number), self.readable(version, index))
+    }
+
+    /// The answer that lets a node decrypt the version, for the record with the number `index`.
+    pub(in crate::decide) fn readable(&self, version: &Version, index: Revision) -> Readable {
+        Readable { secret: self.secret.id, version: version.clone(), index }
+    }
+}
+
+impl State {
+    /// The version with this number, or else the newest, unless it is deleted, expired or stale.
+    pub(in crate::decide) fn served_version<'a>(
+        &self,
+        environment: &EnvironmentName,
+        secret: &'a Secret,
+        number: Option<u64>,
+        now: Stamp,
+    ) -> Result<&'a Version, Rejection> {
+        let version = secret.readable(number)?;
+        // An expired value stays readable while its rotation is overdue, so that readers do not suffer for the delay.
+        if let Err(expired) = check_not_expired(secret, version, now)
+            && !self.awaits_successor(environment, secret, version.number)
+        {
+            return Err(expired);
+        }
+        check_fresh(self, environment, &secret.path, version.number, now)?;
+        Ok(version)
     }
 }
 

@@ -8,7 +8,7 @@ use crate::state::State;
 use crate::token::Token;
 
 /// What a rule can allow on secrets, rather than on the system.
-const SECRET_CAPABILITIES: [Capability; 10] = [
+const SECRET_CAPABILITIES: [Capability; 11] = [
     Capability::Read,
     Capability::Create,
     Capability::Update,
@@ -19,6 +19,7 @@ const SECRET_CAPABILITIES: [Capability; 10] = [
     Capability::Promote,
     Capability::Approve,
     Capability::Scan,
+    Capability::Use,
 ];
 
 /// Turns a denial into a violation if the token has no permissions in `environment`, but has some in another.

@@ -114,6 +114,9 @@ impl State {
     /// # Errors
     /// During a rolling upgrade, if the sink is newer than the cluster's feature level.
     pub fn check_sink_level(&self, kind: SinkKind, kinds: &[AlertKind]) -> Result<(), Rejection> {
+        if kinds.contains(&AlertKind::ProxyEcho) {
+            self.check_feature(crate::operation::PROXIES_LEVEL, "the alert kind proxy-echo")?;
+        }
         if kinds.contains(&AlertKind::Offboarding) {
             self.check_feature(crate::operation::DEPARTURES_LEVEL, "the alert kind offboarding")?;
         }

@@ -17,6 +17,7 @@ use node_domain::areas::{
     pki::{PkiItem, PkiRow},
     posture::PostureRow,
     protection::ProtectionRow,
+    proxies::ProxiesRow,
     scim::ScimRow,
     ssh::SshRow,
     stores::StoresRow,
@@ -65,6 +66,7 @@ pub(super) fn classify(row: &StateRow) -> RowFingerprint {
         | StateRow::Receipt(_)
         | StateRow::FinalAnswer(_)
         | StateRow::Activity(_)
+        | StateRow::ProxyUsage(_)
         | StateRow::Keys(_)
         | StateRow::Recovery(_)
         | StateRow::Members(_)
@@ -90,6 +92,7 @@ fn classify_area(row: &AreaRow) -> RowFingerprint {
         AreaRow::Stores(StoresRow::Store(env, store)) => env_object("stores", env, &store.name, store.version),
         AreaRow::Stores(StoresRow::Route(env, route)) => env_object("routes", env, &route.name, route.version),
         AreaRow::Pipelines(PipelinesRow::Pipeline(pipeline)) => cluster_object("pipelines", Identities, &pipeline.name, pipeline),
+        AreaRow::Proxies(ProxiesRow::Proxy(proxy)) => env_object("proxies", &proxy.environment, &proxy.name, proxy.version),
         AreaRow::Acl(policy) => cluster_object("policies", Policies, &policy.name, &policy.text),
         AreaRow::Entities(entry) => {
             cluster_object("entities, groups and aliases", Identities, &uuid::Uuid::from_bytes(entry.id.0), &entry.about)

@@ -129,6 +129,7 @@ impl Check<'_> {
             | A::Posture(_)
             | A::Protection(_)
             | A::Proofs(_)
+            | A::Proxies(_)
             | A::Reviews(_)
             | A::Acl(_)
             | A::Offboarding(_)

@@ -138,7 +138,8 @@ fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]
             let Reason::CanaryForwarded { access, .. } = rejection.reason()? else { return None };
             return Some((index, access.environment, access.subject));
         }
-        let (environment, path, secret, _) = event.released()?;
+        let used = event.used().map(|used| (&used.environment, &used.path, used.secret, used.version));
+        let (environment, path, secret, _) = event.released().or(used)?;
         trips_canary(state, who, secret, environment.as_str(), path.as_str(), context.stamp)
             .then(|| (index, environment.to_string(), path.to_string()))
     });
@@ -159,6 +160,7 @@ fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]
         Event::Refused { .. } => {
             ("tried to forward", format!("{who} was denied sending the canary {name} elsewhere, from {from}"))
         }
+        event if event.used().is_some() => ("used", format!("{who} used the canary {name} through a proxy, from {from}")),
         _ => ("read", Finding::canary_text(who, environment, path, &from)),
     };
     let subject = format!("{who} {verb} {name}");
