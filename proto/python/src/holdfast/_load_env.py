@@ -5,7 +5,7 @@ from collections.abc import Generator, Iterable
 from contextlib import contextmanager
 
 from ._api.secrets import Secrets
-from ._errors import misconfigured
+from ._errors import SecretNotFoundError, misconfigured
 from ._runtime import run_blocking
 from ._secret import Secret, from_bytes
 from ._session import find_project
@@ -24,7 +24,8 @@ def load_env(*, environment: str | None = None, preserve_env: bool = False, allo
         engine = create_engine(os.environ["DATABASE_URL"])
 
     They come from the `.holdfast.toml` in the working directory or above it. After an error, no variable has changed.
-    If `holdfast run` has started the program, its variables stay as they are, and nothing is read.
+    If `holdfast run` has started the program, its variables stay as they are, and nothing is read. A project that has
+    `proxies` works only that way.
 
     Args:
         environment: Like `run -e`. By default HOLDFAST_ENV, or else the project's environment.
@@ -45,10 +46,14 @@ def variable(name: str, *, environment: str | None = None) -> Secret:
     url = holdfast.variable("DATABASE_URL").reveal()
     """
     from ._project.environment import inherited_from_run
+    from ._project.file import has_proxies
 
     inherited = inherited_from_run(environment)
     if inherited and name in inherited.variables:
         return from_bytes(name, os.fsencode(inherited.variables[name]))
+    if inherited and (root := find_project()) and has_proxies(root):
+        message = f"`holdfast run` gave this program no variable {name}, and a project with proxies reads no others"
+        raise SecretNotFoundError(message, reason="not-found")
     with _connect(inherited.environment if inherited else environment) as api:
         return run_blocking(api.variable(name))
 
@@ -56,13 +61,16 @@ def variable(name: str, *, environment: str | None = None) -> Secret:
 @contextmanager
 def _connect(environment: str | None) -> Generator[Secrets]:
     from ._project.environment import no_project
+    from ._project.file import check_no_proxies
     from ._runtime.threads import ThreadRuntime
 
     if environment is not None and not environment:
         raise misconfigured("environment is empty; pass a name, or None to use HOLDFAST_ENV")
     # Otherwise the search for settings might start the local server.
-    if find_project() is None:
+    if (root := find_project()) is None:
         raise no_project()
+    # A missing token must not hide this error: a token would not help.
+    check_no_proxies(root)
     settings = discover(Settings(environment=environment), None, like_run=True)
     timeout = _FALLBACK_SECONDS if settings.session and settings.session.cache_file.exists() else _TIMEOUT_SECONDS
     transport = Transport(settings, ThreadRuntime(settings), timeout)

@@ -1,6 +1,6 @@
 """What pipeline calls return. A time is None until its step has happened."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 from typing import Generic, TypeVar
 
@@ -32,6 +32,7 @@ class Pipeline:
     owner: str | None = None
     owner_state: str | None = None
     paused: bool | None = None
+    proxies: list[str] = field(default_factory=list[str])
 
 
 @dataclass(frozen=True)

@@ -51,6 +51,7 @@ class AsyncPipelines(Generic[ClientT]):
         audiences: Sequence[str] = (),
         allow_pull_requests: bool = False,
         bound_cidrs: Sequence[str] = (),
+        proxies: Sequence[str] = (),
     ) -> Pipeline:
         """Creates or replaces a pipeline in the client's environment.
 
@@ -65,9 +66,10 @@ class AsyncPipelines(Generic[ClientT]):
             hold: How long a failed run keeps read access.
             jwks: A JSON Web Key Set, instead of `jwks_url`.
             allow_pull_requests: Also accept jobs that a pull request started. Their code or input may come from a fork.
+            proxies: Credential proxies that a run may use. Only `holdfast pipeline run` passes a program's calls to them.
         """
-        if any(isinstance(items, str) for items in (read_folders, write_folders, policies, audiences, bound_cidrs)):
-            raise TypeError("read_folders, write_folders, policies, audiences and bound_cidrs are lists, not strings")
+        if any(isinstance(items, str) for items in (read_folders, write_folders, policies, audiences, bound_cidrs, proxies)):
+            raise TypeError("read_folders, write_folders, policies, audiences, bound_cidrs and proxies are lists, not strings")
         # Empty text usually comes from an unset variable, and must not widen the pipeline.
         if "" in (*read_folders, *write_folders):
             raise ValueError("a folder is empty; name one, or pass '/' for the whole environment")
@@ -91,11 +93,14 @@ class AsyncPipelines(Generic[ClientT]):
             "allow_pull_requests": allow_pull_requests,
             "bound_cidrs": [*bound_cidrs],
         }
-        return parse(Pipeline, await self._transport.call("PUT", _route(name), body))
+        # An older server refuses the field, even if it is empty.
+        if proxies:
+            body["proxies"] = [*proxies]
+        return _pipeline(await self._transport.call("PUT", _route(name), body))
 
     async def list(self) -> builtins.list[Pipeline]:
         """The pipelines of all environments."""
-        return [parse(Pipeline, pipeline) for pipeline in (await self._transport.call("GET", "/pipelines"))["pipelines"]]
+        return [_pipeline(pipeline) for pipeline in (await self._transport.call("GET", "/pipelines"))["pipelines"]]
 
     async def delete(self, name: str) -> None:
         """Deletes a pipeline, and ends its runs."""
@@ -144,6 +149,9 @@ class AsyncPipelines(Generic[ClientT]):
         }
         answer = await self._transport.post_as(route, body, None)
         run = _run(answer["run"])
+        if proxies := answer.get("proxies"):
+            message = "pipeline %s has the proxies %s; to use them, start the program with `holdfast pipeline run`"
+            _log.warning(message, name, ", ".join(proxies))
         return OpenedRun(Secret(f"pipeline-runs/{run.id}", answer["token"]), run, answer["read_folders"], answer["write_folders"])
 
     async def end(self, run_id: int, outcome: Outcome, *, hold: bool = True) -> PipelineRun:
@@ -210,6 +218,10 @@ def _outcome(error: BaseException) -> Outcome:
 
 def _route(name: str) -> str:
     return f"/pipelines/{_wire.url_path(name)}"
+
+
+def _pipeline(document: Json) -> Pipeline:
+    return parse(Pipeline, document, proxies=document.get("proxies", []))
 
 
 def _run(document: Json) -> PipelineRun:

@@ -18,7 +18,7 @@ _SETTINGS = {
     **dict.fromkeys(("version", "environment", "prefixes", "env_files", "keep_case"), 0),
     **dict.fromkeys(("ttl", "cache_ttl", "policies", "template"), 0),
     "folder": 2,
-    **dict.fromkeys(("shared", "required", "variables"), VARIABLES_VERSION),
+    **dict.fromkeys(("shared", "required", "variables", "proxies"), VARIABLES_VERSION),
 }
 # The command line's limits.
 _SHARED_MAX = 32
@@ -52,6 +52,17 @@ def read_project_file(root: Path) -> ProjectFile:
         raise cannot_use(root / PROJECT_FILE, str(error)) from None
 
 
+def has_proxies(root: Path) -> bool:
+    return project_version(root) >= VARIABLES_VERSION and bool(read_project(root).get("proxies"))
+
+
+def check_no_proxies(root: Path) -> None:
+    """Only `holdfast run` can serve a proxy, and it withholds the proxy's secret even if a folder of the project contains it."""
+    if has_proxies(root):
+        why = "it names proxies, whose keys this process must not read; start the program with `holdfast run -- COMMAND`"
+        raise cannot_use(root / PROJECT_FILE, why)
+
+
 def check_owner(path: Path) -> None:
     """Refuses a file that another user planted, for example in /tmp."""
     # A checkout that is mounted into a container has a foreign owner, so the working directory's owner is accepted too.
@@ -65,6 +76,7 @@ def cannot_use(path: Path, why: str) -> SecretsManagementError:
 
 def _parse(root: Path, table: Json, version: int) -> ProjectFile:
     _check_settings(table, version)
+    _strings(table, "proxies")
     environment = table.get("environment")
     if not isinstance(environment, str) or not _ENVIRONMENT.fullmatch(environment.strip()):
         raise _SettingError("environment must be a name of lower-case letters, digits and dashes")

@@ -17,7 +17,7 @@ from .._secret import Secret
 from .._session import PROJECT_FILE, VARIABLES_VERSION, Project
 from .composition import Expression
 from .dotenv import DotenvError, parse_dotenv
-from .file import ProjectFile, cannot_use, check_owner, read_project_file
+from .file import ProjectFile, cannot_use, check_no_proxies, check_owner, read_project_file
 from .names import is_client_setting, is_connection_setting, is_protected
 
 OVERRIDE_FILE = ".holdfast.local.env"
@@ -61,6 +61,7 @@ def load_sources(project: Project, environment: str) -> Sources:
     if project.is_ignored:
         return Sources(ProjectFile(0, environment, [""]), {})
     file = read_project_file(project.root)
+    check_no_proxies(project.root)
     lines = _env_files(project, file, environment)
     foreign = [name for name, line in lines.items() if environment != file.environment and not _refers_to(line, environment)]
     for name in (name for name, expression in file.composed.items() if expression.has_reference):
