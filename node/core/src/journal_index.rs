@@ -17,7 +17,7 @@ use storage::journal_index::{Activity, JournalIndex, Occurrences, RecordFilter, 
 /// How often the indexing lag metric is updated.
 const METRICS_EVERY: Duration = Duration::from_secs(5);
 
-/// A principal that has read a version of a secret.
+/// A principal that has read a version of a secret, or has used it through a proxy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reader {
     pub principal: PrincipalName,
@@ -28,7 +28,7 @@ pub struct Reader {
     pub count: u64,
 }
 
-/// A secret version that a principal has read.
+/// A secret version that a principal has read, or has used through a proxy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReadVersion {
     pub environment: EnvironmentName,
@@ -46,6 +46,7 @@ pub struct ReadVersion {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
     pub read: u64,
+    pub used: u64,
     pub changed: u64,
     pub refused: u64,
 }
@@ -96,6 +97,20 @@ pub async fn readers(
     for (key, tally) in count_by(engine, viewed, since, Some(last), |entry| (entry.subject.to_owned(), entry.version)).await? {
         all.entry(key).or_default().merge(tally);
     }
+    to_readers(all)
+}
+
+/// Like [`readers`], for those who used the secret through a proxy, and so did not see its value.
+///
+/// # Errors
+/// If this node lacks the records or cannot read them.
+pub async fn users(engine: &Engine, secret: SecretId, since: Stamp, last: Revision) -> Result<Vec<Reader>, QueryError> {
+    let filter = RecordFilter { secret: Some(secret.0), ..uses() };
+    to_readers(count_by(engine, filter, since, Some(last), |entry| (entry.actor.to_owned(), entry.version)).await?)
+}
+
+/// Converts counts by principal and version.
+fn to_readers(all: BTreeMap<(String, u64), Occurrences>) -> Result<Vec<Reader>, QueryError> {
     let reader = |((principal, version), Occurrences { count, last_us }): ((String, u64), Occurrences)| {
         Ok(Reader { principal: PrincipalName::parse(&principal)?, version, last: Stamp(last_us), count })
     };
@@ -134,10 +149,9 @@ pub async fn reads_by_token(
 /// If this node lacks the records or cannot read them.
 pub async fn read_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -> Result<Vec<ReadVersion>, QueryError> {
     let filter = RecordFilter { actor: Some(principal.to_string()), ..reads() };
-    let key_of = |entry: &Activity<&str>| (entry.environment.to_owned(), entry.secret, entry.version, entry.subject.to_owned());
-    let mut all = disclosures(engine, filter, since, None, PromotionReadMode::Exclude, key_of).await?;
+    let mut all = disclosures(engine, filter, since, None, PromotionReadMode::Exclude, version_key).await?;
     let viewed = RecordFilter { subject: Some(Subject::Exact(principal.to_string())), ..approver_views() };
-    for ((environment, secret, version, _), tally) in count_by(engine, viewed, since, None, key_of).await? {
+    for ((environment, secret, version, _), tally) in count_by(engine, viewed, since, None, version_key).await? {
         let view = engine.view();
         let name = EnvironmentName::parse(&environment)?;
         let Some(found) = view.state.environment(&name).ok().and_then(|env| env.secret_by_id(SecretId(secret))) else {
@@ -145,6 +159,26 @@ pub async fn read_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -
         };
         all.entry((environment, secret, version, found.path.to_string())).or_default().merge(tally);
     }
+    to_versions(all)
+}
+
+/// Like [`read_by`], for the versions that the principal has used through a proxy.
+///
+/// # Errors
+/// If this node lacks the records or cannot read them.
+pub async fn used_by(engine: &Engine, principal: &PrincipalName, since: Stamp) -> Result<Vec<ReadVersion>, QueryError> {
+    let filter = RecordFilter { actor: Some(principal.to_string()), ..uses() };
+    to_versions(count_by(engine, filter, since, None, version_key).await?)
+}
+
+/// The environment, secret id, version and path of a record.
+type VersionKey = (String, u64, u64, String);
+
+fn version_key(entry: &Activity<&str>) -> VersionKey {
+    (entry.environment.to_owned(), entry.secret, entry.version, entry.subject.to_owned())
+}
+
+fn to_versions(all: BTreeMap<VersionKey, Occurrences>) -> Result<Vec<ReadVersion>, QueryError> {
     let mut seen: Vec<ReadVersion> = Vec::new();
     for ((environment, secret, version, path), Occurrences { count, last_us }) in all {
         let environment = EnvironmentName::parse(&environment)?;
@@ -229,7 +263,7 @@ pub async fn refusals_at(
     Ok(refused)
 }
 
-/// Counts reads, changes and refusals of each secret below a folder since `since`, by requested path.
+/// Counts reads, uses, changes and refusals of each secret below a folder since `since`, by requested path.
 ///
 /// # Errors
 /// If this node lacks the records or cannot read them.
@@ -245,6 +279,7 @@ pub async fn totals(
     let mut totals = BTreeMap::<String, Totals>::new();
     for ((path, operation, outcome, is_secret), tally) in count_by(engine, filter, since, None, key_of).await? {
         let total = match outcome {
+            Outcome::Done if operation == Operation::SecretUse as u16 => &mut totals.entry(path).or_default().used,
             Outcome::Done => match Operation::from_number(operation).filter(|_| is_secret).map(Operation::effect) {
                 Some(Effect::Disclosure) => &mut totals.entry(path).or_default().read,
                 Some(Effect::SecretChange) => &mut totals.entry(path).or_default().changed,
@@ -298,6 +333,11 @@ pub async fn last_uses(engine: &Engine, usage: Vec<UsageSubject>, since: Stamp) 
 /// A filter for successful reads.
 pub(crate) fn reads() -> RecordFilter {
     RecordFilter { operation: Some(Operation::SecretRead as u16), outcome: Some(Outcome::Done), ..RecordFilter::default() }
+}
+
+/// A filter for successful uses through a proxy.
+fn uses() -> RecordFilter {
+    RecordFilter { operation: Some(Operation::SecretUse as u16), ..reads() }
 }
 
 /// A filter for versions that approvers viewed before they were written. The subject of these records is the approver.

@@ -1,4 +1,4 @@
-//! Access reports: who read which secrets, and how often.
+//! Access reports: who read which secrets, who used them through a proxy, and how often.
 
 use super::coverage::{self, SearchDepth};
 use super::moves::{self, Scope};
@@ -7,13 +7,13 @@ use crate::api::watch::{READ_RECORDS, journal_error};
 use crate::api::{convert, people};
 use crate::request::{Call, Reply, ServiceContext};
 use node_core::engine::Engine;
-use node_core::journal_index::{self, PromotionReadMode, QueryError};
+use node_core::journal_index::{self, PromotionReadMode, QueryError, ReadVersion};
 use node_core::status::Refused;
 use node_domain::folder::Folder;
-use node_domain::ids::{EnvironmentName, Revision, Stamp};
+use node_domain::ids::{EnvironmentName, PrincipalName, Revision, Stamp};
 use node_domain::members::READERS_LEVEL;
 use node_domain::operation::Operation;
-use node_domain::{Command, Rejection};
+use node_domain::{Command, Rejection, State};
 use proto::v1;
 use proto_record::leaf::Outcome;
 use storage::journal_index::{RecordFilter, Search, Subject};
@@ -57,10 +57,11 @@ impl AuditService {
                 );
             }
             let readers = journal_index::readers(services, secret.id, since, Revision(last), mode).await.map_err(index_error)?;
+            let users = journal_index::users(services, secret.id, since, Revision(last)).await.map_err(index_error)?;
             let refused = journal_index::refusals_at(services, environment, path, since).await.map_err(index_error)?;
-            Ok((covered, readers, refused))
+            Ok((covered, readers, users, refused))
         };
-        let ((covered, readers, refused), counted_from_ms) = count_from(services, from_ms, count).await?;
+        let ((covered, readers, users, refused), counted_from_ms) = count_from(services, from_ms, count).await?;
         let reader = |reader: journal_index::Reader| v1::SecretReader {
             principal: reader.principal.to_string(),
             display_name: people::display_name(&committed.view.state, reader.principal.as_str()),
@@ -77,7 +78,7 @@ impl AuditService {
         Ok(v1::ReadersResponse {
             readers: readers.into_iter().map(reader).collect(),
             refused: refused.collect(),
-            users: Vec::new(),
+            users: users.into_iter().map(reader).collect(),
             secret_id: secret.id.0,
             newest_version: secret.newest,
             counted_from_ms,
@@ -98,27 +99,19 @@ impl AuditService {
             let mut covered = coverage::for_period(&self.0, from_ms, 0, SearchDepth::Disk).await?;
             people::duplicate_gaps(state, logins).into_iter().for_each(|gap| coverage::add_gap(&mut covered, gap));
             let mut secrets = Vec::new();
+            let mut used = Vec::new();
             for login in logins {
-                for seen in journal_index::read_by(&self.0, login, since).await.map_err(index_error)? {
-                    let current =
-                        state.environment(&seen.environment).ok().and_then(|env_state| env_state.secret_by_id(seen.secret));
-                    secrets.push(v1::SeenSecret {
-                        environment: seen.environment.to_string(),
-                        path: current.map_or(&seen.path, |current| &current.path).to_string(),
-                        secret_id: seen.secret.0,
-                        version: seen.version,
-                        count: seen.count,
-                        last_at_ms: seen.last.as_ms(),
-                        principal: login.to_string(),
-                    });
-                }
+                let to_proto = |version| seen_secret(state, login, &version);
+                secrets
+                    .extend(journal_index::read_by(&self.0, login, since).await.map_err(index_error)?.into_iter().map(to_proto));
+                used.extend(journal_index::used_by(&self.0, login, since).await.map_err(index_error)?.into_iter().map(to_proto));
             }
-            Ok((covered, secrets))
+            Ok((covered, secrets, used))
         };
-        let ((covered, secrets), counted_from_ms) = count_from(&self.0, from_ms, count).await?;
+        let ((covered, secrets, used), counted_from_ms) = count_from(&self.0, from_ms, count).await?;
         let principals: Vec<String> = logins.iter().map(ToString::to_string).collect();
         let display_names = people::display_names(state, &principals);
-        Ok(v1::SeenResponse { secrets, counted_from_ms, coverage: Some(covered), principals, display_names, used: Vec::new() })
+        Ok(v1::SeenResponse { secrets, counted_from_ms, coverage: Some(covered), principals, display_names, used })
     }
 
     pub(super) async fn totals(&self, call: Call<v1::TotalsRequest>) -> Reply<v1::TotalsResponse> {
@@ -149,7 +142,7 @@ impl AuditService {
             read: total.read,
             changed: total.changed,
             refused: total.refused,
-            used: 0,
+            used: total.used,
         });
         Ok(v1::TotalsResponse { secrets: secrets.collect(), counted_from_ms, coverage: Some(covered) })
     }
@@ -157,6 +150,20 @@ impl AuditService {
     /// The operation to record for a report. Falls back to `AuditQuery` until all members support the specific one.
     fn supported_operation(&self, operation: Operation) -> Operation {
         if self.0.view().state.members().level() >= READERS_LEVEL { operation } else { Operation::AuditQuery }
+    }
+}
+
+/// Names the secret by its current path, if it still exists.
+fn seen_secret(state: &State, login: &PrincipalName, seen: &ReadVersion) -> v1::SeenSecret {
+    let current = state.environment(&seen.environment).ok().and_then(|env_state| env_state.secret_by_id(seen.secret));
+    v1::SeenSecret {
+        environment: seen.environment.to_string(),
+        path: current.map_or(&seen.path, |current| &current.path).to_string(),
+        secret_id: seen.secret.0,
+        version: seen.version,
+        count: seen.count,
+        last_at_ms: seen.last.as_ms(),
+        principal: login.to_string(),
     }
 }
 

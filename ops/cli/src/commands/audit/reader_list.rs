@@ -18,6 +18,8 @@ use crate::output::time;
 
 /// The operation numbers of `secret.read` and `secret.forward`.
 const DISCLOSURES: [u16; 2] = [12, 710];
+/// The operation number of `secret.use`.
+const USE: u16 = 1078;
 /// The operation number of `change.seen`, whose subject is the reader.
 const CHANGE_SEEN: u16 = 993;
 /// The operation number of `secret.move`.
@@ -31,6 +33,8 @@ struct SavedOutput {
     path: String,
     secret_id: u64,
     readers: Vec<Reader>,
+    /// Absent if there were no uses, or if the client was 0.5.0 or older.
+    users: Option<Vec<Reader>>,
     last_seq: u64,
     coverage: Value,
 }
@@ -43,7 +47,7 @@ struct Reader {
     last: Value,
 }
 
-/// The reads of one version by one principal, as claimed by the saved list and as found in the export.
+/// The reads or the uses of one version by one principal, as claimed by the saved list and as found in the export.
 #[derive(Default)]
 struct Reads {
     claimed: u64,
@@ -69,9 +73,10 @@ pub(super) struct ReaderList {
     records: RangeInclusive<u64>,
     to_ms: u64,
     reads: BTreeMap<(String, u64), Reads>,
+    uses: BTreeMap<(String, u64), Reads>,
     /// A description of the first record that shows the list to be incomplete.
     gap: Option<String>,
-    /// The secret's path according to its newest read or move. The list's own pairing of path and id is not trusted.
+    /// The secret's path according to its newest read, use or move. The list's own pairing of path and id is not trusted.
     last_path: Option<String>,
     promotions: PromotionReads,
     pending: Option<PendingRead>,
@@ -89,20 +94,15 @@ impl ReaderList {
         let starts =
             gaps.filter(|gap| gap["kind"] == "archived" || gap["kind"] == "missing").filter_map(|gap| gap["seq"].as_u64());
         let records = starts.max().unwrap_or(1)..=saved.last_seq;
-        let mut reads = BTreeMap::new();
-        for reader in &saved.readers {
-            let claimed =
-                Reads { claimed: reader.count, claimed_last_ms: parse_time_ms(&reader.last).unwrap_or(0), ..Reads::default() };
-            if reader.count == 0 || reads.insert((reader.principal.clone(), reader.version), claimed).is_some() {
-                return Err(format!("it lists {} twice, or without a read", reader.principal));
-            }
-        }
+        let reads = claims(&saved.readers, "read")?;
+        let uses = claims(saved.users.as_deref().unwrap_or_default(), "use")?;
         Ok(ReaderList {
             saved,
             from_ms,
             records,
             to_ms: 0,
             reads,
+            uses,
             gap: None,
             last_path: None,
             promotions: PromotionReads::default(),
@@ -122,6 +122,7 @@ impl ReaderList {
         let compared = self.promotions.push(leaf);
         self.count_pending(compared);
         let is_read = DISCLOSURES.contains(&leaf.operation) && leaf.environment == self.saved.environment;
+        let is_use = leaf.operation == USE && leaf.environment == self.saved.environment;
         if is_read && leaf.secret == self.saved.secret_id {
             let reads = self.reads.entry((leaf.actor.to_owned(), leaf.version)).or_default();
             reads.found += 1;
@@ -135,8 +136,14 @@ impl ReaderList {
             reads.found_last_ms = time_ms;
             reads.seen += 1;
             reads.seen_last_ms = time_ms;
-        } else if is_read && leaf.subject == self.saved.path {
-            self.gap.get_or_insert_with(|| format!("{} read another secret at this path (record {})", leaf.actor, leaf.seq));
+        } else if is_use && leaf.secret == self.saved.secret_id {
+            let uses = self.uses.entry((leaf.actor.to_owned(), leaf.version)).or_default();
+            uses.found += 1;
+            uses.found_last_ms = time_ms;
+            self.last_path = Some(leaf.subject.to_owned());
+        } else if (is_read || is_use) && leaf.subject == self.saved.path {
+            let verb = if is_use { "used" } else { "read" };
+            self.gap.get_or_insert_with(|| format!("{} {verb} another secret at this path (record {})", leaf.actor, leaf.seq));
         } else if leaf.operation == MOVE && leaf.environment == self.saved.environment {
             self.add_move(leaf);
         } else if RESTORES.contains(&leaf.operation) {
@@ -171,18 +178,11 @@ impl ReaderList {
         bundle.require_period(&(self.from_ms..u64::MAX), self.records.clone())?;
         self.count_pending(None);
         let lists_promotions = self.reads.values().all(|reads| reads.claimed == reads.found);
-        for ((principal, version), reads) in self.reads {
-            let stated = reads.claimed;
-            let found = if lists_promotions { reads.found } else { reads.seen };
-            let found_last_ms = if lists_promotions { reads.found_last_ms } else { reads.seen_last_ms };
-            if stated != found {
-                return Err(format!("it lists {stated} reads of v{version} by {principal}, but the export has {found}"));
-            }
-            if reads.claimed_last_ms != found_last_ms {
-                return Err(format!("the export has another time for the last read of v{version} by {principal}"));
-            }
+        compare(&self.reads, "read", lists_promotions)?;
+        let SavedOutput { environment, path, readers, users, coverage, .. } = self.saved;
+        if users.is_some() {
+            compare(&self.uses, "use", true)?;
         }
-        let SavedOutput { environment, path, readers, coverage, .. } = self.saved;
         if let Some(other) = self.last_path.filter(|found| *found != path) {
             return Err(format!("it names {path}, but its secret is at {other} in the export"));
         }
@@ -199,8 +199,45 @@ impl ReaderList {
         let from = time::utc(self.from_ms);
         let to = time::utc(self.to_ms).unwrap_or_default();
         let start = from.as_deref().unwrap_or("the first record");
-        let claim = format!("its readers of {environment}:{path} are those in the export from {start} to {to}{caveat}");
-        let document = json!({ "kind": "readers", "readers": readers.len(), "from": from, "to": to, "complete": is_complete });
+        let who = if users.is_some() { "readers and users" } else { "readers" };
+        let mut claim = format!("its {who} of {environment}:{path} are those in the export from {start} to {to}{caveat}");
+        let mut document =
+            json!({ "kind": "readers", "readers": readers.len(), "from": from, "to": to, "complete": is_complete });
+        if let Some(users) = users {
+            document["users"] = users.len().into();
+        } else if let unlisted @ 1.. = self.uses.values().map(|uses| uses.found).sum::<u64>() {
+            claim.push_str(&format!("; it does not list the uses through a proxy, and the export has {unlisted}"));
+            document["unlisted_uses"] = unlisted.into();
+        }
         Ok(VerifiedClaim { claim, document })
     }
+}
+
+/// Indexes a saved list by principal and version. `noun` names what it counts.
+fn claims(listed: &[Reader], noun: &str) -> Result<BTreeMap<(String, u64), Reads>, String> {
+    let mut all = BTreeMap::new();
+    for reader in listed {
+        let claimed =
+            Reads { claimed: reader.count, claimed_last_ms: parse_time_ms(&reader.last).unwrap_or(0), ..Reads::default() };
+        if reader.count == 0 || all.insert((reader.principal.clone(), reader.version), claimed).is_some() {
+            return Err(format!("it lists {} twice, or without a {noun}", reader.principal));
+        }
+    }
+    Ok(all)
+}
+
+/// Compares a saved list with the export. Without `with_promotions`, the list must leave out the reads of promotions.
+fn compare(all: &BTreeMap<(String, u64), Reads>, noun: &str, with_promotions: bool) -> Result<(), String> {
+    for ((principal, version), reads) in all {
+        let stated = reads.claimed;
+        let found = if with_promotions { reads.found } else { reads.seen };
+        let found_last_ms = if with_promotions { reads.found_last_ms } else { reads.seen_last_ms };
+        if stated != found {
+            return Err(format!("it lists {stated} {noun}s of v{version} by {principal}, but the export has {found}"));
+        }
+        if reads.claimed_last_ms != found_last_ms {
+            return Err(format!("the export has another time for the last {noun} of v{version} by {principal}"));
+        }
+    }
+    Ok(())
 }

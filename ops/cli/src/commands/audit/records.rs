@@ -150,6 +150,7 @@ pub(crate) struct Query {
 fn normalize_operation(text: String) -> String {
     match text.as_str() {
         "get" | "read" => "secret.read".to_owned(),
+        "use" => "secret.use".to_owned(),
         "put" => "secret.put".to_owned(),
         "rm" | "delete" => "secret.delete".to_owned(),
         "ls" | "list" => "secret.list".to_owned(),

@@ -1,4 +1,4 @@
-//! The secrets that a person has read.
+//! The secrets that a person has read, and those that they have only used through a proxy.
 
 use std::collections::BTreeSet;
 
@@ -14,6 +14,8 @@ use crate::{
 pub(super) struct Reads {
     /// Each secret with the principal that read it.
     pub(super) secrets: Vec<(String, v1::SeenSecret)>,
+    /// The same for uses through a proxy. They revealed no value, so they need no rotation.
+    pub(super) used: Vec<(String, v1::SeenSecret)>,
     pub(super) names: Names,
     /// Reads before this time are no longer indexed; 0 if all are.
     pub(super) counted_from_ms: u64,
@@ -37,6 +39,7 @@ impl Reads {
             match client.audit().seen(request).await.context(|| format!("list what {principal} has read")) {
                 Ok(mut seen) => {
                     seen.secrets.retain(|secret| !queried.contains(&secret.principal));
+                    seen.used.retain(|secret| !queried.contains(&secret.principal));
                     queried.extend(std::mem::take(&mut seen.principals));
                     reads.merge(principal, seen);
                 }
@@ -69,6 +72,7 @@ impl Reads {
             let reader = if secret.principal.is_empty() { queried.to_owned() } else { secret.principal.clone() };
             self.secrets.push((reader, secret));
         }
+        self.used.extend(seen.used.into_iter().map(|secret| (secret.principal.clone(), secret)));
     }
 }
 

@@ -95,6 +95,9 @@ impl Report {
             out.warn(&format!("cannot list what {name} has read: {why}"));
         }
         exposure::warn_of_gaps(session, &self.checklist.list);
+        if !self.reads.used.is_empty() {
+            out.note(&format!("a use through a proxy did not show {name} the value, so it needs no rotation"));
+        }
         if self.inventory.items.iter().any(|item| !item.actions.is_empty()) {
             out.note("to act on the items, add --revoke, --pause, --transfer-to or --sign-off; --only and --exclude select some of them");
         }
@@ -144,7 +147,12 @@ impl Report {
             writeln!(out)?;
             exposure::write_table(out, &self.checklist.list.exposures)?;
         }
-        if self.reads.secrets.is_empty() {
+        self.write_secrets(out, &["SECRET", "VERSION", "READ AS", "LAST READ"], &self.reads.secrets)?;
+        self.write_secrets(out, &["SECRET", "VERSION", "USED AS", "LAST USED"], &self.reads.used)
+    }
+
+    fn write_secrets(&self, out: &mut dyn Write, titles: &[&str], secrets: &[(String, v1::SeenSecret)]) -> io::Result<()> {
+        if secrets.is_empty() {
             return Ok(());
         }
         let read = |(principal, secret): &(String, v1::SeenSecret)| {
@@ -153,7 +161,7 @@ impl Report {
             [location, version, display_names::lookup(&self.reads.names, principal), time::local(secret.last_at_ms)]
         };
         writeln!(out)?;
-        table::rows(out, &["SECRET", "VERSION", "READ AS", "LAST READ"], self.reads.secrets.iter().map(read))
+        table::rows(out, titles, secrets.iter().map(read))
     }
 
     fn to_json(&self) -> Value {
@@ -168,7 +176,7 @@ impl Report {
             })
         };
         let step = |step: &Step| json!({ "action": step.action.as_str(), "item": step.item, "error": step.error });
-        let document = json!({
+        let mut document = json!({
             "name": self.inventory.name,
             "principals": self.inventory.principals,
             "steps": self.steps.iter().map(step).collect::<Vec<_>>(),
@@ -188,6 +196,9 @@ impl Report {
             "reads_error": self.reads.error,
             "other_readers": self.other_readers,
         });
+        if !self.reads.used.is_empty() {
+            document["uses"] = self.reads.used.iter().map(read).collect();
+        }
         display_names::with_name(document, &self.inventory.display_name)
     }
 }
