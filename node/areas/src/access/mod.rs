@@ -17,6 +17,7 @@ pub(crate) mod holders;
 mod metrics;
 mod path_access;
 mod permissions;
+mod proxies;
 mod query;
 mod records;
 mod remaining_admins;

@@ -1,11 +1,13 @@
-//! Determines what a holder (an identity or token) can do with one secret path, through the native API or the Vault API.
+//! Determines what a holder (an identity or token) can do with one secret path, through the native API, the Vault API or a proxy.
 //!
 //! Some rule conditions, such as the client's address, are unknown without a real request. Policies are therefore evaluated
 //! twice: for the best case and for the worst case. Access that is allowed only in the best case is reported as conditional.
 
 use super::holders::Holder;
 use super::query::Target;
-use super::{rules, scoped_rules, strings};
+use super::{proxies, rules, scoped_rules, strings};
+use node_domain::areas::proxies::proxy_path;
+use node_domain::ids::{EnvironmentName, IdentityName};
 use node_domain::policy::acl::{AclCapability, AclRequest, Scope};
 use node_domain::policy::{AccessContext, Capability, Conditions, Verdict};
 use proto::v1;
@@ -26,11 +28,14 @@ const VAULT_REQUESTS: [(Capability, &str, AclCapability, bool); 11] = [
     (Capability::Destroy, "metadata", AclCapability::Delete, false),
 ];
 
-/// One capability of one holder on the path.
+/// One capability of one holder on one path.
 struct CapabilityCheck<'a> {
     holder: &'a Holder<'a>,
-    target: &'a Target,
+    environment: &'a EnvironmentName,
+    /// The queried path, or for `use` that of the proxy.
+    path: String,
     capability: Capability,
+    proxy: Option<&'a IdentityName>,
 }
 
 /// The holder's entry, if it has any of the capabilities.
@@ -38,10 +43,18 @@ pub(super) fn entry(holder: &Holder<'_>, target: &Target) -> Option<v1::AccessEn
     let mut capabilities = Vec::new();
     let mut all_rules = Vec::new();
     let mut conditions = Vec::new();
-    for &capability in &target.capabilities {
-        let Some(found) = (CapabilityCheck { holder, target, capability }).run() else { continue };
-        capabilities.push(capability.word());
-        let scope = if target.capabilities.len() > 1 { format!("{}: ", capability.word()) } else { String::new() };
+    let mut proxies = Vec::new();
+    let checks = checks(holder, target);
+    for check in &checks {
+        let Some(found) = check.run() else { continue };
+        let word = check.capability.word();
+        capabilities.push(word);
+        proxies.extend(check.proxy.map(ToString::to_string));
+        let scope = match check.proxy {
+            _ if checks.len() == 1 => String::new(),
+            Some(proxy) => format!("{word} of proxy {proxy}: "),
+            None => format!("{word}: "),
+        };
         conditions.extend(found.conditions.iter().map(|condition| format!("{scope}{condition}")));
         for rule in found.rules {
             if !all_rules.contains(&rule) {
@@ -49,6 +62,7 @@ pub(super) fn entry(holder: &Holder<'_>, target: &Target) -> Option<v1::AccessEn
             }
         }
     }
+    capabilities.dedup();
     let is_sealed = holder.state.areas().protection.seal_of(&target.environment, holder.state.stamp()).is_some();
     if capabilities.is_empty() || holder.blocked_reason().is_some() || (is_sealed && !holder.is_break_glass()) {
         return None;
@@ -60,7 +74,23 @@ pub(super) fn entry(holder: &Holder<'_>, target: &Target) -> Option<v1::AccessEn
     let mut entry =
         v1::AccessEntry { capabilities: strings(capabilities), rules: rules::with_sources(holder, all_rules), ..holder.entry() };
     entry.conditions.extend(conditions);
+    entry.proxies = proxies;
     Some(entry)
+}
+
+/// One check for each queried capability. Policies grant `use` on proxies instead of secrets, so it has one for each proxy.
+fn checks<'a>(holder: &'a Holder<'a>, target: &'a Target) -> Vec<CapabilityCheck<'a>> {
+    let mut all = Vec::new();
+    for &capability in &target.capabilities {
+        let check = |path, proxy| CapabilityCheck { holder, environment: &target.environment, path, capability, proxy };
+        if capability == Capability::Use {
+            let callable = proxies::callable(holder.state, target);
+            all.extend(callable.into_iter().map(|proxy| check(proxy_path(proxy.name.as_str()), Some(&proxy.name))));
+        } else {
+            all.push(check(target.path.to_string(), None));
+        }
+    }
+    all
 }
 
 struct Access {
@@ -70,7 +100,7 @@ struct Access {
 
 impl CapabilityCheck<'_> {
     fn run(&self) -> Option<Access> {
-        let CapabilityCheck { holder, target, capability } = *self;
+        let CapabilityCheck { holder, environment, capability, .. } = *self;
         let mut found = Vec::new();
         let mut is_possible = false;
         let mut is_certain = false;
@@ -89,15 +119,14 @@ impl CapabilityCheck<'_> {
             return None;
         }
         for policy in holder.state.grants_of(&holder.token).policies() {
-            let matching =
-                policy.rules.iter().filter(|rule| rule.matches(capability, Some(&target.environment), target.path.as_str()));
+            let matching = policy.rules.iter().filter(|rule| rule.matches(capability, Some(environment), self.path.as_str()));
             found.extend(matching.filter(|rule| self.can_hold(&rule.conditions)).map(|rule| rules::native(&policy.name, rule)));
         }
         Some(Access { conditions: if is_certain { Vec::new() } else { conditions_of(&found) }, rules: found })
     }
 
     fn evaluate(&self, request: Option<&AclRequest>, is_best_case: bool) -> Verdict {
-        let target = (self.capability, Some(&self.target.environment), self.target.path.as_str());
+        let target = (self.capability, Some(self.environment), self.path.as_str());
         self.holder.state.evaluate_assuming(&self.access_context(request), target, |deny, conditions| {
             if deny == is_best_case { self.must_hold(conditions) } else { self.can_hold(conditions) }
         })
@@ -106,14 +135,13 @@ impl CapabilityCheck<'_> {
     /// Whether the access depends on a Vault rule with parameter or wrapping constraints. Such a rule allows nothing outside the
     /// Vault API.
     fn is_constrained(&self, request: Option<&AclRequest>) -> bool {
-        let Target { environment, path, .. } = self.target;
         match request {
             Some(request) => !request.satisfied.is_empty(),
             None => {
                 !self
                     .holder
                     .state
-                    .evaluate(&self.access_context(None), self.capability, Some(environment), path.as_str())
+                    .evaluate(&self.access_context(None), self.capability, Some(self.environment), self.path.as_str())
                     .is_allowed()
                     && self.evaluate(None, false).is_allowed()
             }
@@ -140,7 +168,7 @@ impl CapabilityCheck<'_> {
         let mut requests = Vec::new();
         let wanted = VAULT_REQUESTS.into_iter().filter(|(capability, ..)| *capability == self.capability && state.has_acl(token));
         for (_, part, operation, is_in_all_mounts) in wanted {
-            let found = state.vault_paths_of(&self.target.environment, self.target.path.as_str(), part);
+            let found = state.vault_paths_of(self.environment, self.path.as_str(), part);
             let Some((mut paths, _)) = found.filter(|(_, is_versioned)| *is_versioned || is_in_all_mounts) else { continue };
             for _ in 0..paths.len() {
                 let request = AclRequest { paths: paths.clone(), ..AclRequest::new(operation, "", Scope::Secrets) };

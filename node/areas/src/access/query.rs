@@ -1,7 +1,7 @@
 //! An inventory query, and its evaluation against one state.
 
 use super::holders::{self, Holder};
-use super::{path_access, routes, rules, strings};
+use super::{path_access, proxies, routes, rules, strings};
 use node_domain::ids::{Accessor, EnvironmentName, SecretPath, Stamp};
 use node_domain::policy::Capability;
 use node_domain::secret::Secret;
@@ -47,6 +47,7 @@ pub(super) enum When {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum InventoryPart {
     Logins,
+    /// Routes and proxies.
     Routes,
     Token(Accessor),
 }
@@ -126,6 +127,7 @@ impl Query {
             InventoryPart::Routes => {
                 routes::entries(state, self.target.as_ref())
                     .into_iter()
+                    .chain(proxies::entries(state, self.target.as_ref()))
                     .filter(|entry| entry.kind().is_some_and(|kind| self.matches(kind, &entry.name)))
                     .for_each(visit);
             }
@@ -175,7 +177,9 @@ impl Target {
             ));
         }
         let mut capabilities = request.capabilities.iter().map(|word| Capability::parse(word)).collect::<Result<Vec<_>, _>>()?;
-        capabilities.extend(request.capabilities.is_empty().then_some(Capability::Read));
+        if capabilities.is_empty() {
+            capabilities = vec![Capability::Read, Capability::Use];
+        }
         capabilities.sort_by_key(|capability| *capability as u32);
         capabilities.dedup();
         Ok(Some(Target {

@@ -1,7 +1,7 @@
 //! The timeline of an access query: its result entries, each with the period during which it applied.
 //!
-//! Entries come from parts of the state that are evaluated separately: one token, all logins, or all routes. Equal entries with
-//! overlapping periods are merged.
+//! Entries come from parts of the state that are evaluated separately: one token, all logins, or all routes and proxies. Equal
+//! entries with overlapping periods are merged.
 
 use super::query::{InventoryPart, Query};
 use node_domain::State;

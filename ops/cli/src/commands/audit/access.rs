@@ -27,7 +27,7 @@ struct Filter {
     /// End of the period.
     #[arg(long, value_name = "TIME", value_parser = time::parse_time)]
     until: Option<u64>,
-    /// Only these kinds: user, machine, cert-role, issuer, entity, group, pipeline, break-glass, route, session, token.
+    /// Only these kinds: user, machine, cert-role, issuer, entity, group, pipeline, break-glass, route, proxy, session, token.
     #[arg(long = "kind", value_name = "KIND", value_delimiter = ',')]
     kinds: Vec<String>,
     /// Only entries with this name or of this person, such as ana@example.org or machine/ci.
@@ -49,8 +49,8 @@ It shows who was permitted to. `holdfast secret readers` shows who did read it."
 pub(crate) struct Access {
     /// Path of the secret.
     path: String,
-    /// List who has any of these capabilities.
-    #[arg(long = "capability", value_name = "CAPABILITY", value_delimiter = ',', default_value = "read")]
+    /// List who has any of these capabilities; use means through a proxy [default: read,use].
+    #[arg(long = "capability", value_name = "CAPABILITY", value_delimiter = ',')]
     capabilities: Vec<String>,
     #[command(flatten)]
     filter: Filter,
@@ -149,7 +149,7 @@ fn write_table(out: &mut dyn Write, request: &v1::ListAccessRequest, entries: &[
             rules if is_inventory => rules.iter().map(|rule| (rule.text.clone(), rule_source(rule))).collect(),
             rules => {
                 let sources: BTreeSet<String> = rules.iter().filter(|rule| !rule.deny).map(rule_source).collect();
-                vec![(entry.capabilities.join(", "), Vec::from_iter(sources).join("; "))]
+                vec![(capabilities(entry), Vec::from_iter(sources).join("; "))]
             }
         };
         for (access, source) in lines {
@@ -161,6 +161,12 @@ fn write_table(out: &mut dyn Write, request: &v1::ListAccessRequest, entries: &[
         }
     }
     table::rows(out, titles, rows)
+}
+
+/// Such as `read, use (proxy openai)`.
+fn capabilities(entry: &v1::AccessEntry) -> String {
+    let words = entry.capabilities.join(", ");
+    if entry.proxies.is_empty() { words } else { format!("{words} (proxy {})", entry.proxies.join(", ")) }
 }
 
 fn rule_source(rule: &v1::AccessRule) -> String {
@@ -188,7 +194,7 @@ fn secret_id_count(entry: &v1::AccessEntry) -> Option<u32> {
 }
 
 pub(crate) fn entry_json(entry: &v1::AccessEntry) -> Value {
-    let document = json!({
+    let mut document = json!({
         "kind": entry.kind,
         "name": entry.name,
         "accessor": entry.accessor,
@@ -209,6 +215,9 @@ pub(crate) fn entry_json(entry: &v1::AccessEntry) -> Value {
         "from": time::utc(entry.from_ms),
         "to": time::utc(entry.to_ms),
     });
+    if !entry.proxies.is_empty() {
+        document["proxies"] = json!(entry.proxies);
+    }
     display_names::with_name(document, &entry.display_name)
 }
 
