@@ -129,8 +129,9 @@ fn count_requests(services: &ServiceContext, since: Stamp, review: &mut AccessRe
         let actor = record.actor;
         let environment = record.environment;
         let subject = record.subject;
+        let secret = record.secret;
         let version = record.version;
-        review.record(&RequestGroup { actor, operation, environment, subject, version, count: times.count });
+        review.record(&RequestGroup { actor, operation, environment, subject, secret, version, count: times.count });
     })?;
     if from > first {
         return Ok(since);

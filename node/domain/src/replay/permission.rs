@@ -1,6 +1,8 @@
 //! Infers from an audit record which permissions its request required.
 
+use crate::areas::AreaEvent;
 use crate::areas::leases::creds_prefix;
+use crate::areas::proxies::{ProxiesEvent, SHOWING, proxy_path};
 use crate::event::{Cause, Event};
 use crate::guard::GuardEvent;
 use crate::ids::EnvironmentName;
@@ -93,6 +95,10 @@ impl Requirement {
                     Permission::new(&[Capability::Create], Some(environment), to),
                 ])
             }
+            // The record's subject is the secret, but policies refer to the proxy.
+            Event::Area(AreaEvent::Proxies(ProxiesEvent::SecretUsed(used))) => {
+                require(&used.environment, &proxy_path(used.proxy.as_str()), &[Capability::Use])
+            }
             // A transaction's check item, the only read-only part that gets its own record.
             Event::Observed { operation: Operation::SecretTransact, environment: Some(environment), subject } => {
                 require(environment, subject, &[Capability::List])
@@ -173,6 +179,9 @@ impl Requirement {
             | Operation::LeaseRenew
             | Operation::LeaseRevoke
             | Operation::SshPasswordRevoke => Requirement::Unknown,
+            Operation::ProxyRead | Operation::ProxyList => {
+                Requirement::All(vec![permission(&SHOWING).with_subject_kind(operation, subject)])
+            }
             Operation::SecretWatch if !is_folder(subject) => Requirement::All(vec![permission(&[Capability::Read])]),
             // A refused write does not record whether the secret existed. A refused copy, move or transaction does not record its
             // other paths.

@@ -35,6 +35,8 @@ pub struct RequestGroup<'a> {
     pub operation: Operation,
     pub environment: &'a str,
     pub subject: &'a str,
+    /// The id of the secret that the records name, or 0.
+    pub secret: u64,
     pub version: u64,
     pub count: u64,
 }

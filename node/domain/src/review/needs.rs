@@ -1,8 +1,9 @@
 //! The permissions that recorded requests may have needed.
 
 use super::RequestGroup;
+use crate::areas::proxies::{Proxy, proxy_path};
 use crate::event::Event;
-use crate::ids::EnvironmentName;
+use crate::ids::{EnvironmentName, SecretId};
 use crate::operation::Operation;
 use crate::policy::vault_settings::{ORPHAN_ENDPOINT, ORPHANS, OWN_TOKENS, VAULT_ENV, extra_permission};
 use crate::policy::{Capabilities, Capability, PathPattern, Rule};
@@ -42,6 +43,9 @@ impl Need {
 pub(super) fn infer(state: &State, requests: &RequestGroup<'_>, is_held: impl Fn(&Need) -> bool) -> Vec<Need> {
     if let Some(needs) = for_promotion(state, requests) {
         return needs;
+    }
+    if requests.operation == Operation::SecretUse && requests.secret > 0 {
+        return for_call(state, requests, is_held);
     }
     let RequestGroup { operation, subject, .. } = *requests;
     let environment = EnvironmentName::parse(requests.environment).ok();
@@ -163,6 +167,21 @@ fn for_promotion(state: &State, requests: &RequestGroup<'_>) -> Option<Vec<Need>
         O::PromotionApply if version > 0 => Some(Vec::new()),
         _ => None,
     }
+}
+
+/// A call needs `use` on its proxy, but the audit index has only the secret. So it counts for every proxy that has that secret, or that
+/// was written again since the actor last called it. If the actor may use none of them, the proxy is unknown.
+fn for_call(state: &State, requests: &RequestGroup<'_>, is_held: impl Fn(&Need) -> bool) -> Vec<Need> {
+    let Ok(environment) = EnvironmentName::parse(requests.environment) else { return Vec::new() };
+    let proxies = &state.areas.proxies;
+    let may_have_sent = |proxy: &Proxy| {
+        let last_call = proxies.usage(proxy).and_then(|usage| usage.last_call_of(requests.actor));
+        proxy.secret == SecretId(requests.secret) || last_call.is_some_and(|at| at < proxy.updated)
+    };
+    let need = |scope| Need { capability: Capability::Use, environment: Some(environment.clone()), scope };
+    let candidates = proxies.of(&environment).filter(|proxy| may_have_sent(proxy));
+    let needs: Vec<Need> = candidates.map(|proxy| need(PathScope::Path(proxy_path(proxy.name.as_str())))).collect();
+    if needs.iter().any(is_held) { needs } else { vec![need(PathScope::Unknown)] }
 }
 
 /// The capabilities that a write may have needed. It overestimates, because the audit index records neither metadata changes nor

@@ -17,6 +17,7 @@ pub use command::{ProxiesCommand, ProxiesSystemCommand};
 pub use event::{ProxiesEvent, SecretUse};
 pub use header::KeyHeader;
 pub use origin::Origin;
+pub(crate) use proxy::SHOWING;
 pub use proxy::{FOLDER, Proxy, ProxySettings, RateLimit, SettingsText, proxy_path};
 pub use request::ProxyRequest;
 pub use rule::AllowRule;

@@ -3,12 +3,15 @@
 use super::{AllowRule, KeyHeader, Origin, ProxyRequest, UrlVariable, variables};
 use crate::ids::{EnvironmentName, IdentityName, SecretId, SecretPath, Stamp};
 use crate::limits;
+use crate::policy::Capability;
 use crate::rejection::Rejection;
 use proto_time::duration::exact;
 use serde::{Deserialize, Serialize};
 
 /// What the policy paths of proxies begin with.
 pub const FOLDER: &str = "proxy/";
+/// Each of these on a proxy shows its settings.
+pub(crate) const SHOWING: [Capability; 3] = [Capability::Use, Capability::Metadata, Capability::Governance];
 
 /// The path by which policies and records refer to a proxy.
 #[must_use]

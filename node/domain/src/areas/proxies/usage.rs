@@ -47,6 +47,11 @@ impl Usage {
         self.callers.iter().filter(|(_, usage)| usage.count > 0)
     }
 
+    /// The time of this principal's last call, if it is among the recent callers.
+    pub(crate) fn last_call_of(&self, principal: &str) -> Option<Stamp> {
+        self.callers.get(principal).filter(|usage| usage.count > 0).map(|usage| usage.last_used)
+    }
+
     /// How long calls on this allowance must wait, if it is used up.
     pub(crate) fn wait_ms(&self, allowance: &PrincipalName, limit: RateLimit, now: Stamp) -> Option<u64> {
         let usage = self.callers.get(allowance).filter(|usage| usage.window_calls >= limit.calls)?;

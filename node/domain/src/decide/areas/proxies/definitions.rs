@@ -2,7 +2,7 @@
 
 use super::calls::permit_use;
 use super::{permit, to_event};
-use crate::areas::proxies::{FOLDER, ProxiesEvent, Proxy, ProxySettings, proxy_path};
+use crate::areas::proxies::{FOLDER, ProxiesEvent, Proxy, ProxySettings, SHOWING, proxy_path};
 use crate::decide::{RequestContext, quota};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, IdentityName, SecretPath};
@@ -11,9 +11,6 @@ use crate::policy::{AccessContext, Capability};
 use crate::rejection::Rejection;
 use crate::state::State;
 use std::sync::Arc;
-
-/// Each of these on a proxy shows its settings.
-const SHOWING: [Capability; 3] = [Capability::Use, Capability::Metadata, Capability::Governance];
 
 impl State {
     /// Whether the caller may see this proxy and its settings.

@@ -169,6 +169,7 @@ fn a_review_counts_what_an_ldap_user_has_used_while_they_are_logged_out() {
             operation,
             environment: super::super::world::HOME,
             subject: "db/password",
+            secret: 1,
             version: 1,
             count: 1,
         });

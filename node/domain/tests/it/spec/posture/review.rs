@@ -24,8 +24,9 @@ impl History {
             let what = event.audit_target();
             let environment = what.environment;
             let subject = what.subject;
+            let secret = what.secret;
             let version = what.version;
-            review.record(&RequestGroup { actor, operation: event.operation(), environment, subject, version, count: 1 });
+            review.record(&RequestGroup { actor, operation: event.operation(), environment, subject, secret, version, count: 1 });
         }
         review
     }
@@ -103,7 +104,7 @@ fn a_proposal_keeps_a_rule_when_the_audit_record_does_not_show_which_permission_
         let rules = vec![kept.clone(), rule("delete", "app/*")];
         let world = given([done(put_policy("staff", rules)), holds_token("ana", &["staff"], 0)]);
         let mut review = AccessReview::new(&world.state);
-        review.record(&RequestGroup { actor: "ana", operation, environment, subject, version: 0, count: 1 });
+        review.record(&RequestGroup { actor: "ana", operation, environment, subject, secret: 0, version: 0, count: 1 });
         let proposal = review.proposal(world.state.policy(&policy("staff")).unwrap().for_display()).unwrap();
         let anywhere = Vec::from_iter(proposal.into_iter().map(|one| text(&Rule { environment: None, ..one })));
         assert_eq!(anywhere, [text(&kept)]);
