@@ -72,7 +72,7 @@ fn check_environment(inputs: &Inputs<'_>, env: &Environment, reuses: &Reuses<'_>
         let could_be_unused =
             wants_unused && secret.created < usage.since && !timings.internal.contains(&secret.path) && !subject.is_synced();
         if could_be_unused && may(Capability::Audit) {
-            match usage.was_read(secret.id) {
+            match usage.was_read_or_used(secret.id) {
                 Ok(true) => {}
                 Ok(false) => {
                     let detail = format!("it was not read in the last {}", time_between(usage.since, now));

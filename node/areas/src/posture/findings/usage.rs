@@ -36,7 +36,8 @@ impl<'a> Usage<'a> {
         Usage { engine, viewer, since: Stamp(viewer.now.0.saturating_sub(idle_ms * 1000)), used: OnceCell::new() }
     }
 
-    pub(super) fn was_read(&self, secret: SecretId) -> Result<bool, &'static str> {
+    /// Whether the secret was read, or used through a proxy.
+    pub(super) fn was_read_or_used(&self, secret: SecretId) -> Result<bool, &'static str> {
         Ok(self.used()?.secrets.contains(&secret))
     }
 
@@ -79,7 +80,9 @@ impl<'a> Usage<'a> {
         check_on_disk()?;
         let mut used = UsedIds { secrets: HashSet::new(), tokens: HashSet::new() };
         let counted = index.count(&RecordFilter::default(), from, |record, _| {
-            if record.operation == Operation::SecretRead as u16 && record.outcome == Outcome::Done {
+            let is_read_or_use =
+                matches!(Operation::from_number(record.operation), Some(Operation::SecretRead | Operation::SecretUse));
+            if is_read_or_use && record.outcome == Outcome::Done {
                 used.secrets.insert(SecretId(record.secret));
             }
             if state.token_by_accessor(&Accessor(record.accessor)).is_some() {

@@ -16,6 +16,8 @@ use node_services::authn::mount_credentials;
 use node_services::pki::validity_ms;
 use proto_text::shell_word;
 
+const PROXY: &str = "proxy";
+
 /// OIDC client secrets, LDAP bind passwords and Kubernetes reviewer tokens.
 pub(super) fn credentials(viewer: &Viewer) -> Vec<Finding> {
     check_settings(viewer, PROVIDER_SECRETS, credential)
@@ -74,7 +76,7 @@ fn credential(viewer: &Viewer, environment: &EnvironmentName, secret: &Secret) -
     Some(found(deadline.severity(), detail).due(deadline.date()))
 }
 
-/// The CA certificates by which connections and stores verify their servers.
+/// The CA certificates by which connections, stores and proxies verify their servers.
 pub(super) fn trusted_authorities(viewer: &Viewer, environment: &EnvironmentName) -> Vec<Finding> {
     let state = viewer.state();
     let connections =
@@ -86,13 +88,23 @@ pub(super) fn trusted_authorities(viewer: &Viewer, environment: &EnvironmentName
         });
     let stores = state.areas().stores.of(environment).stores.values();
     let stores = stores.filter_map(|store| Some(("store", store.name.as_str(), store.options.get("ca-cert")?)));
+    let proxies = state.areas().proxies.of(environment).map(|proxy| (PROXY, proxy.name.as_str(), &proxy.settings.upstream_ca));
     let is_visible = viewer.is_auditor() || viewer.may_everywhere(Capability::Governance, environment);
-    let findings = connections.chain(stores).filter(|_| is_visible).filter_map(|(noun, name, pem)| {
+    let findings = connections.chain(stores).chain(proxies).filter(|_| is_visible).filter_map(|(noun, name, pem)| {
         let deadline = Some(viewer.dates.deadline(validity_ms(pem)?)).filter(|deadline| deadline.is_near())?;
         let detail = format!("the CA certificate that it trusts {}", deadline.describe());
-        let fix = format!("holdfast {noun} update {name} -e {environment} --remote-ca {name}-ca.pem");
+        let (fix, needs) = match noun {
+            PROXY => (
+                format!("holdfast proxy get {name} -e {environment}"),
+                "`holdfast proxy put` with those settings, and the server's new CA certificate in --upstream-ca",
+            ),
+            _ => (
+                format!("holdfast {noun} update {name} -e {environment} --remote-ca {name}-ca.pem"),
+                "the server's new CA certificate in that file",
+            ),
+        };
         let found = Finding::new(Kind::CaExpiring, deadline.severity(), &format!("{noun} {name}"), detail, fix);
-        Some(found.in_environment(environment).due(deadline.date()).needs("the server's new CA certificate in that file"))
+        Some(found.in_environment(environment).due(deadline.date()).needs(needs))
     });
     findings.collect()
 }
