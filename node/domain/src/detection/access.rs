@@ -29,6 +29,8 @@ pub(super) struct Access<'a> {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum AccessKind {
     Read,
+    /// A call through a proxy. It reveals no value, so only a canary treats it like a read.
+    Use,
     Write,
     Denial,
     Violation,
@@ -48,6 +50,7 @@ impl<'a> Access<'a> {
         let event = || codec::decode::<Event>(Kind::Event, leaf.detail).ok();
         let kind = match (leaf.outcome, Operation::from_number(leaf.operation)) {
             (Outcome::Done, Some(Operation::SecretRead)) if leaf.secret > 0 => AccessKind::Read,
+            (Outcome::Done, Some(Operation::SecretUse)) => AccessKind::Use,
             (Outcome::Done, Some(Operation::SecretPut | Operation::SecretTransact)) if leaf.secret > 0 => AccessKind::Write,
             (Outcome::Done, Some(Operation::ProtectionLift)) => match event() {
                 Some(Event::Area(AreaEvent::Protection(ProtectionEvent::Lifted { principal, .. }))) => {

@@ -99,10 +99,11 @@ impl Detector {
                 self.secrets.entry(key_of((leaf.environment, leaf.subject))).observe(&mut evaluation, key, repetition);
             }
         }
-        if access.kind == AccessKind::Read && evaluation.is_on(RuleKind::Canary) && self.settings.is_canary(SecretId(leaf.secret))
-        {
+        let is_read_or_use = matches!(access.kind, AccessKind::Read | AccessKind::Use);
+        if is_read_or_use && evaluation.is_on(RuleKind::Canary) && self.settings.is_canary(SecretId(leaf.secret)) {
             let (environment, path) = access.target();
-            let text = |_: &Rule| Finding::canary_text(leaf.actor, environment, path, access.address());
+            let describe = if access.kind == AccessKind::Use { Finding::canary_use_text } else { Finding::canary_text };
+            let text = |_: &Rule| describe(leaf.actor, environment, path, access.address());
             evaluation.raise(RuleKind::Canary, &mut Alarm::default(), text);
         }
         if evaluation.is_on(RuleKind::DistinctSecrets) && access.is_restrictable() && is_over_limit(&mut self.counts, &evaluation)

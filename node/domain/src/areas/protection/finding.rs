@@ -52,6 +52,10 @@ impl Finding {
         format!("{principal} read the canary {environment}:{path} from {from}; no legitimate client reads it")
     }
 
+    pub(crate) fn canary_use_text(principal: &str, environment: &str, path: &str, from: &str) -> String {
+        format!("{principal} used the canary {environment}:{path} through a proxy, from {from}")
+    }
+
     pub(crate) fn limit_text(principal: &str, environment: &str, rule: &Rule) -> String {
         let limit = rule.threshold;
         let window = single_unit(rule.window_ms);

@@ -160,7 +160,7 @@ fn canary_read(state: &State, context: &Context, token: &Token, events: &[Event]
         Event::Refused { .. } => {
             ("tried to forward", format!("{who} was denied sending the canary {name} elsewhere, from {from}"))
         }
-        event if event.used().is_some() => ("used", format!("{who} used the canary {name} through a proxy, from {from}")),
+        event if event.used().is_some() => ("used", Finding::canary_use_text(who, environment, path, &from)),
         _ => ("read", Finding::canary_text(who, environment, path, &from)),
     };
     let subject = format!("{who} {verb} {name}");
