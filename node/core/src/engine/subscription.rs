@@ -26,6 +26,7 @@ impl Activity {
         match event {
             Event::SecretRead { .. } => Activity::Reads,
             Event::SecretVersionAdded { .. } => Activity::Writes,
+            _ if event.used().is_some() => Activity::Reads,
             _ => Activity::Other,
         }
     }

@@ -86,9 +86,9 @@ impl ChangeFeed {
     }
 }
 
-/// Whether the record is neither a read nor the opening of a watch.
+/// Whether the record is not a read, a use through a proxy, or the opening of a watch.
 pub(crate) fn may_concern_watches(record: &StoredRecord) -> bool {
-    let ignored = [Operation::SecretRead as u16, Operation::SecretWatch as u16];
+    let ignored = [Operation::SecretRead as u16, Operation::SecretUse as u16, Operation::SecretWatch as u16];
     !Leaf::decode(&record.leaf).is_ok_and(|leaf| ignored.contains(&leaf.operation))
 }
 
