@@ -240,8 +240,8 @@ class Verdicts(ReportCase):
         self.assertIn("development:vital/*", self.read("report/permissions.csv"))
 
         self.restart_with_faults()
-        # These fail in test_change_approvals.py and test_provider_notices.py.
-        elsewhere = {"change_approvals", "provider_notices"}
+        # These fail in test_change_approvals.py, test_provider_notices.py and ops/cli/e2e/test_proxy_audit.py.
+        elsewhere = {"change_approvals", "provider_notices", "proxies", "uses"}
         self.assertEqual(self.having("exception", self.report("")), set(QUESTIONS) - absent - lost - elsewhere)
         controls = json.loads(self.read("report/report.json"))["controls_digest"]
         self.sh(f"holdfast audit export --out all && holdfast audit verify --report report --controls {controls} --bundle all")

@@ -82,10 +82,10 @@ BUILT_IN_CONTROLS = {
     "8ea5a0c5869ebc950fef1fa03349e8fc46b0f91226e82b89304141f085694ec0",  # hipaa, format 2
     "1afd37c9b2c5699664a1484a3b13b34ea3f7ff61984be86696ce9124836484d0",  # pci, format 2
     "15997fd61d1ca2db2fcefdaa9db2bdbb51e0bab416a6a05a6ef44d463825af10",  # gdpr, format 2
-    "b5ae49c658541242544d9364342f16bde01fa7bbc287014d73f42b402fff0931",  # soc2, format 2
-    "8309e98efe5bf5a909b75ca4568fd2b3475db1ddae5c3203f6ccc6c4a0eba297",  # hipaa, format 2
-    "e9443a4bd876a64d13f0947709a881de2416086774739f3d667f73e6109fd342",  # pci, format 2
-    "8a562f9560ef38cfc92e1f46c6a1391579cfa650300e81be5fab85b9a1a43e30",  # gdpr, format 2
+    "45abeabb07c7276af28d4a795ff17bff6e737720c976ab7b4e84a02dfe8c8367",  # soc2, format 2
+    "4185c16f062067a70715fdef1536af1512ecc8bdff124c12740e397eb1beefcc",  # hipaa, format 2
+    "728516235cbb82100b0855a1dff6b786c2e6d24743ed3bdeee9721e6625c6392",  # pci, format 2
+    "01ebbba57b513f2a751f0f019cc0a3acc49e664abfd7f850519e79468ad02649",  # gdpr, format 2
 }
 # A record has only the number of its operation. Numbers and names never change.
 NAMES_TEXT = """
@@ -160,6 +160,7 @@ NAMES_TEXT = """
 1045:person.list 1046:person.end-date 1047:person.end 1048:person.sign-out
 1070:access-review.start 1071:access-review.decide 1072:access-review.finish 1073:access-review.read
 1055:scim.enable 1056:scim.disable 1057:scim.status 1058:scim.read 1059:scim.write 1060:scim.notice 1061:scim.ambiguous
+1074:proxy.put 1075:proxy.read 1076:proxy.list 1077:proxy.delete 1078:secret.use 1079:proxy.echo
 """
 NAMES = {int(number): name for number, name in (entry.split(":") for entry in NAMES_TEXT.split())}
 LINK = "report.consistency-proof"  # from checkpoint.txt to the checkpoint of report.tlog-proof; earlier releases wrote none
