@@ -1,6 +1,6 @@
 """Entries of the access inventory."""
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
 
 from ._models import parse
@@ -45,6 +45,8 @@ class AccessEntry:
     secret_ids: int
     since: datetime | None
     until: datetime | None
+    # With the capability `use`: the credential proxies through which it can use the secret.
+    proxies: list[str] = field(default_factory=list[str])
 
 
 def parse_rules(document: Json) -> list[AccessRule]:
@@ -53,4 +55,5 @@ def parse_rules(document: Json) -> list[AccessRule]:
 
 def parse_entry(document: Json) -> AccessEntry:
     since, until = (parse_time(document[name]) if name in document else None for name in ("from", "to"))
-    return parse(AccessEntry, document, rules=parse_rules(document), since=since, until=until)
+    proxies = document.get("proxies", [])
+    return parse(AccessEntry, document, rules=parse_rules(document), since=since, until=until, proxies=proxies)

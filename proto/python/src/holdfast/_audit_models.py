@@ -54,7 +54,7 @@ class AuditList(list[_Item]):
 
 @dataclass(frozen=True)
 class SecretReads:
-    """How often a principal has read one version of a secret."""
+    """How often a principal has read one version of a secret, or has used it through a credential proxy."""
 
     principal: str
     environment: str

@@ -127,12 +127,13 @@ class AuditRecord:
 
 @dataclass(frozen=True)
 class Totals:
-    """How often a secret was read, changed and refused."""
+    """How often a secret was read, changed and refused, and how often it was used through a credential proxy."""
 
     path: str
     read: int
     changed: int
     refused: int
+    used: int = 0
 
 
 @dataclass(frozen=True)

@@ -78,6 +78,13 @@ class AsyncAudit:
 
     async def readers(self, path: str, *, since: datetime | None = None) -> AuditList[SecretReads]:
         """Who has read a secret, also at its former paths. It needs `audit` on this path only."""
+        return await self._by_secret("readers", path, since)
+
+    async def users(self, path: str, *, since: datetime | None = None) -> AuditList[SecretReads]:
+        """Like `readers`, for those who used the secret through a credential proxy. They did not see its value."""
+        return await self._by_secret("users", path, since)
+
+    async def _by_secret(self, member: str, path: str, since: datetime | None) -> AuditList[SecretReads]:
         route, environment = self._transport.route("readers", path), self._transport.environment
         period = {"from": _wire.format_time(since)}
         try:
@@ -87,15 +94,22 @@ class AsyncAudit:
             if '"exclude_promotions"' not in str(error):
                 raise
             answer = await self._transport.call("GET", route + _wire.query(period))
-        reads = (parse(SecretReads, one, environment=environment, path=path) for one in answer["readers"])
+        reads = (parse(SecretReads, one, environment=environment, path=path) for one in answer.get(member, []))
         return AuditList(reads, answer.get("coverage"))
 
     async def seen(self, principal: str, *, since: datetime | None = None) -> AuditList[SecretReads]:
         """What a person has read by all their logins, in all environments. A name with a slash selects one principal."""
+        return await self._by_principal("secrets", principal, since)
+
+    async def used(self, principal: str, *, since: datetime | None = None) -> AuditList[SecretReads]:
+        """Like `seen`, for the secrets that the person used through a credential proxy. They did not see those values."""
+        return await self._by_principal("used", principal, since)
+
+    async def _by_principal(self, member: str, principal: str, since: datetime | None) -> AuditList[SecretReads]:
         query = _wire.query({"principal": principal, "from": _wire.format_time(since)})
         answer = await self._transport.call("GET", f"/audit/seen{query}")
         names = answer.get("display_names", {})
-        logins = ((one, one.get("principal") or principal) for one in answer["secrets"])
+        logins = ((one, one.get("principal") or principal) for one in answer.get(member, []))
         reads = (parse(SecretReads, one, principal=login, display_name=names.get(login, "")) for one, login in logins)
         return AuditList(reads, answer.get("coverage"))
 
@@ -177,10 +191,11 @@ class AsyncAudit:
         return await self._transport.runtime.offload(write)
 
     async def totals(self, prefix: str = "", *, since: datetime | None = None) -> AuditList[Totals]:
-        """How often each secret below a folder was read, changed and refused, in the records that the nodes still hold."""
+        """How often each secret below a folder was read, used, changed and refused, in the records that the nodes still hold."""
         query = _wire.query({"environment": self._transport.environment, "prefix": prefix, "from": _wire.format_time(since)})
         answer = await self._transport.call("GET", f"/audit/totals{query}")
-        return AuditList((parse(Totals, totals) for totals in answer["secrets"]), answer.get("coverage"))
+        totals = (parse(Totals, one, used=one.get("used", 0)) for one in answer["secrets"])
+        return AuditList(totals, answer.get("coverage"))
 
     async def summary(self, *, since: datetime | None = None, until: datetime | None = None) -> AuditSummary:
         """Counts the records of all environments by operation and outcome. `until` is exclusive."""
