@@ -31,7 +31,7 @@ Without a flag, nothing is changed. All environments are covered. The exit code 
 and 3 if nobody has the name.";
 
 /// Kinds of items through which a person could learn a new value.
-const GIVES_ACCESS: [v1::OffboardingKind; 11] = [
+const GIVES_ACCESS: [v1::OffboardingKind; 12] = [
     v1::OffboardingKind::User,
     v1::OffboardingKind::Login,
     v1::OffboardingKind::Duplicate,
@@ -43,6 +43,7 @@ const GIVES_ACCESS: [v1::OffboardingKind; 11] = [
     v1::OffboardingKind::Route,
     v1::OffboardingKind::Store,
     v1::OffboardingKind::Connection,
+    v1::OffboardingKind::Proxy,
 ];
 /// Kinds of items whose revocation removes other items.
 const CASCADING: [v1::OffboardingKind; 3] = [v1::OffboardingKind::User, v1::OffboardingKind::Entity, v1::OffboardingKind::Tokens];
@@ -56,10 +57,10 @@ pub(crate) struct Offboard {
     /// Disable their user and entity, and revoke the tokens, wrapping tokens and secret ids that they hold or issued.
     #[arg(long)]
     revoke: bool,
-    /// Pause their routes, stores, connections and pipelines.
+    /// Pause their routes, stores, connections, pipelines and proxies.
     #[arg(long)]
     pause: bool,
-    /// Make this person or principal the owner of their routes, stores, connections, schedules and pipelines.
+    /// Make this person or principal the owner of their routes, stores, connections, schedules, pipelines and proxies.
     #[arg(long, value_name = "PRINCIPAL", value_parser = NonEmptyStringValueParser::new())]
     transfer_to: Option<String>,
     /// Then rotate the secrets whose current values they have read or entered, unless they could still get the new values.
