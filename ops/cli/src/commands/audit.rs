@@ -40,13 +40,13 @@ pub(crate) enum Command {
     Tail(records::Tail),
     /// Search audit records by actor, operation, path and time.
     Query(records::Query),
-    /// Show which secrets a principal has read.
+    /// Show which secrets a principal has read, or used through a proxy.
     Seen(readers::Seen),
-    /// Show who can read a secret, or who could in the past.
+    /// Show who can read or use a secret, or who could in the past.
     Access(access::Access),
     /// List every identity with its permissions, now or in the past.
     Inventory(access::Inventory),
-    /// Count how often each secret was read, changed and refused.
+    /// Count how often each secret was read, used, changed and refused.
     Totals(readers::Totals),
     /// Send the audit log to a SIEM: a file, syslog, HTTP or Splunk.
     #[command(subcommand)]
