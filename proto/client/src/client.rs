@@ -1,6 +1,7 @@
 //! The client: its nodes, and the retry and failover loop.
 
 mod edits;
+mod proxy_failover;
 
 use std::{
     fmt,
@@ -28,6 +29,7 @@ use crate::{
     gateway::GatewayFilter,
     node_choice::{Hint, NodeChoice},
     ping_timeout::{PING_TIMEOUT_MAX, PING_TIMEOUT_MIN},
+    proxy_call::LinkPool,
     retry,
     timelines::{KnownTimelines, StreamTimeline},
 };
@@ -68,6 +70,7 @@ struct Node {
     dialer: Option<TlsDialer>,
     ping_timeout_min: Duration,
     links: Arc<Mutex<Links>>,
+    proxy_links: LinkPool,
 }
 
 struct Links {
@@ -85,7 +88,7 @@ impl Links {
 impl Node {
     fn new(address: &str, endpoint: Endpoint, dialer: Option<TlsDialer>, ping_timeout_min: Duration) -> Node {
         let links = Arc::new(Mutex::new(Links::new(&endpoint, dialer.as_ref(), ping_timeout_min)));
-        Node { address: address.to_owned(), endpoint, dialer, ping_timeout_min, links }
+        Node { address: address.to_owned(), endpoint, dialer, ping_timeout_min, links, proxy_links: LinkPool::default() }
     }
 
     fn link(&self, is_bulk: bool) -> Link {

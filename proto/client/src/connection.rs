@@ -41,7 +41,7 @@ use crate::{
 /// The maximum time for the TCP connection. The TLS handshake may take longer, behind a proxy or on a busy node.
 pub(crate) const TCP_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long to wait for a connection before trying the next node, if there is one.
-const FAILOVER_DELAY: Duration = Duration::from_millis(500);
+pub(crate) const FAILOVER_DELAY: Duration = Duration::from_millis(500);
 /// A firewall may drop direct connections silently. Without a TCP connection after this time, the proxy is tried too (RFC 8305).
 const DIRECT_HEAD_START: Duration = Duration::from_millis(250);
 

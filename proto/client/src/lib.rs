@@ -39,6 +39,7 @@ mod node_choice;
 mod ping_finder;
 mod ping_timeout;
 mod proxy;
+mod proxy_call;
 mod retry;
 mod service;
 mod services;
@@ -50,7 +51,7 @@ mod timelines;
 pub use proto::{Timeline, v1};
 pub use proto_cloud::{Cloud, IdentityError};
 pub use proto_reason::{Access, CODE_METADATA, Fields, Kind, ObjectKind, Reason};
-pub use proxy::has_fallback_proxy;
+pub use proxy::{Tunnels, has_fallback_proxy};
 
 pub use crate::{
     bulk::{CALLS_IN_FLIGHT, Values, write_concurrency},
@@ -61,6 +62,7 @@ pub use crate::{
     error::ClientError,
     error_text::{TransportFailure, of as describe_failure},
     legacy_text::{is_unknown_ca, names_overload},
+    proxy_call::ProxyBody,
     retry::{Attempt, is_overload_code, with_retries},
     services::*,
     streams::{Answers, ReadStream},

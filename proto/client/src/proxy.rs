@@ -3,12 +3,15 @@
 //! Many machines set the variable only for the internet, and their tokens may be bound to their own address. So the proxy is the fallback,
 //! unless `HOLDFAST_PROXY` names it. TLS runs from the client to the node on both routes.
 
-use std::{error::Error, pin::pin};
+use std::{error::Error, pin::pin, time::Duration};
 
 use futures::future::{Either, select};
-use hyper_util::client::{
-    legacy::connect::{HttpConnector, proxy::Tunnel},
-    proxy::matcher::{Intercept, Matcher},
+use hyper_util::{
+    client::{
+        legacy::connect::{HttpConnector, proxy::Tunnel},
+        proxy::matcher::{Intercept, Matcher},
+    },
+    rt::TokioIo,
 };
 use tokio::net::TcpStream;
 use tonic::transport::Uri;
@@ -19,6 +22,9 @@ use crate::{
     dns::Names,
     error_text::{self, TransportFailure},
 };
+
+/// How long [`Tunnels`] waits for a connection.
+const TUNNEL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Neither the proxy nor a direct connection reached a node.
 #[derive(Debug, thiserror::Error)]
@@ -70,6 +76,42 @@ impl Proxy {
     }
 }
 
+/// Opens TCP connections to any host as an HTTPS client does: only through its forward proxy, unless it has none for that host.
+#[derive(Clone)]
+pub struct Tunnels {
+    proxy: String,
+    exceptions: String,
+    connector: HttpConnector<Names>,
+}
+
+impl Tunnels {
+    /// Takes the values of `HTTPS_PROXY` and `NO_PROXY`, which may be empty. `None` if the proxy is not an `http://` proxy.
+    #[must_use]
+    pub fn new(proxy: &str, exceptions: &str) -> Option<Tunnels> {
+        let mut connector = HttpConnector::new_with_resolver(Names::new(TUNNEL_TIMEOUT));
+        connector.enforce_http(false);
+        connector.set_nodelay(true);
+        connector.set_connect_timeout(Some(TUNNEL_TIMEOUT));
+        let is_http = |intercept: Intercept| intercept.uri().scheme_str() == Some("http");
+        let is_usable = proxy.trim().is_empty() || intercept(&Uri::from_static("https://host/"), proxy, "").is_some_and(is_http);
+        is_usable.then(|| Tunnels { proxy: proxy.to_owned(), exceptions: exceptions.to_owned(), connector })
+    }
+
+    /// Connects to the host and port of an `https` URI.
+    ///
+    /// # Errors
+    /// A description of the failure, without the proxy's password.
+    pub async fn open(&self, target: Uri) -> Result<TcpStream, String> {
+        let mut connector = self.connector.clone();
+        let Some(intercept) = intercept(&target, &self.proxy, &self.exceptions) else {
+            return connector.call(target).await.map(TokioIo::into_inner).map_err(|error| error_text::of(&error, ""));
+        };
+        let proxy = Proxy { intercept, connector, is_preferred: true };
+        let opened = tokio::time::timeout(TUNNEL_TIMEOUT, proxy.tunnel(target)).await.unwrap_or_else(|late| Err(late.into()));
+        opened.map_err(|error| format!("through the proxy in HTTPS_PROXY: {}", error_text::of(&*error, "")))
+    }
+}
+
 /// The proxy for `node`, and whether it is preferred.
 fn proxy_for(node: &Uri) -> Option<(Intercept, bool)> {
     let variable = |names: &[&str]| names.iter().flat_map(std::env::var).find(|value| !value.trim().is_empty());
@@ -107,10 +149,15 @@ pub(crate) async fn with_fallback<T, E>(
     }
 }
 
-/// Applies `NO_PROXY`. The library lacks some common forms: `*` for IP addresses, `*.example.com`, `host:port`, and spaces as separators.
+/// A node on this machine is always reached directly.
 pub(crate) fn choose(node: &Uri, proxy: &str, exceptions: &str) -> Option<Intercept> {
+    if is_loopback(node.host()?) { None } else { intercept(node, proxy, exceptions) }
+}
+
+/// Applies `NO_PROXY`. The library lacks some common forms: `*` for IP addresses, `*.example.com`, `host:port`, and spaces as separators.
+fn intercept(node: &Uri, proxy: &str, exceptions: &str) -> Option<Intercept> {
     let entries = exceptions.split([',', ' ']);
-    if is_loopback(node.host()?) || entries.clone().any(|entry| entry == "*") {
+    if entries.clone().any(|entry| entry == "*") {
         return None;
     }
     let port = format!(":{}", node.port_u16().unwrap_or(443));
