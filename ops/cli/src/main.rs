@@ -31,6 +31,7 @@ mod output;
 mod platform;
 mod process;
 mod project_view;
+mod proxy;
 mod resolver;
 mod secret_file;
 mod secret_path;

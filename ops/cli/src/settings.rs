@@ -33,7 +33,10 @@ pub(crate) use self::{
     connection::{Connection, cache_home, state_home},
     credentials::{GRANTS_FOLDER, WITHHELD_TOKEN_FILE},
     globals::Globals,
-    project_file::{OVERRIDE_FILE, PROJECT_FILE, PROJECT_HEADER, ProjectFile, TemplateConfig, has_trusted_owner, resolve_path},
+    project_file::{
+        OVERRIDE_FILE, PROJECT_FILE, PROJECT_HEADER, PROXIES_MAX, ProjectFile, TemplateConfig, has_trusted_owner, is_proxy_name,
+        resolve_path,
+    },
     unquoted::Unquoted,
 };
 use crate::{exit::Failure, output::Output, secret_file};

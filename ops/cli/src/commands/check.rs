@@ -2,6 +2,7 @@
 
 mod example;
 mod findings;
+mod proxies;
 
 use std::path::PathBuf;
 
@@ -23,7 +24,7 @@ Examples:
   holdfast check -e production
   holdfast check --write-example
 
-It finds required variables and references that are missing, expired secrets, cycles in [variables], secrets with the same variable, and variables that need --allow.
+It finds required variables and references that are missing, expired secrets, cycles in [variables], secrets with the same variable, variables that need --allow, and proxies that cannot be used.
 It needs only the list permission. The exit code is 3 if something is missing or expired, and 2 if the project is invalid.
 `holdfast init --require NAME` makes a variable required.";
 
@@ -52,14 +53,16 @@ impl Check {
         // `run` also rejects invalid session settings and templates.
         Project::load(root, Some(&view.environment))?;
         let mut reader = Reader::online(session, &client);
+        let mut findings = proxies::find(&client, &view, &self.allow, &mut reader).await?;
         let list = view.list(&mut reader).await?;
         view.report(&session.out);
-        let findings = findings::find(session, &client, &view, &list, &self.allow).await?;
+        findings.extend(findings::find(&reader, &view, &list, &self.allow).await?);
         let mut for_others = Vec::new();
         if list.variables.values().any(|variable| matches!(variable.source, Source::Override { .. }))
             && let Some(team) = ProjectView::open_for_team(session)?
         {
-            for_others = findings::find(session, &client, &team, &team.list(&mut reader).await?, &self.allow).await?;
+            let team_list = team.list(&mut reader).await?;
+            for_others = findings::find(&reader, &team, &team_list, &self.allow).await?;
             for_others.retain(|finding| !findings.contains(finding));
         }
         for finding in &for_others {
@@ -115,6 +118,8 @@ fn result(environment: &str, problems: &[&Finding]) -> Result<(), Failure> {
     let protected = Vec::from_iter(protected.map(|finding| finding.name.as_str())).join(",");
     let hint = if !protected.is_empty() {
         format!("if you trust this repository, give --allow {protected} to `check` and to `run`")
+    } else if has(&[Kind::Proxy]) {
+        format!("correct {PROJECT_FILE} or the proxy; `holdfast proxy list -e {environment}` shows the proxies")
     } else if has(&[Kind::Missing, Kind::Expired]) {
         format!("`holdfast put NAME -e {environment}` writes a value")
     } else {

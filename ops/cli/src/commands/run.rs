@@ -2,6 +2,7 @@
 
 mod inheritance;
 pub(super) mod launch;
+pub(super) mod proxies;
 mod secret_files;
 mod supervisor;
 mod updates;
@@ -23,6 +24,7 @@ use crate::{
     masking::Scope,
     output::time,
     process::parse_signal,
+    proxy::ProxySet,
     resolver::{self, Purpose},
     settings::{PROJECT_FILE, ProjectFile, Session, is_ci},
 };
@@ -35,12 +37,14 @@ Examples:
   holdfast run --env-file secrets.env --mask -- ./deploy.sh
   holdfast run --file TLS_KEY -- sh -c './server --key \"$TLS_KEY\"'
   holdfast run --prefix app/ --watch --splay 30s -- ./server
+  holdfast run --proxy openai -- my-agent
 
 A variable is named after the path below the folder, in upper case, with _ for every other character: app/db/api-key is DB_API_KEY.
 A secret with fields is JSON in one variable, and each field is a variable too: app/login is LOGIN, LOGIN_USER and LOGIN_PASSWORD.
 An env file names variables itself: DB_PASSWORD=holdfast://production/db/login#password
 In a project, .holdfast.toml can share folders, compose values and require variables, and .holdfast.local.env overrides them for you.
 A folder does not set variables that control how programs run, such as PATH, LD_PRELOAD and PYTHONPATH, unless --allow or --only names them.
+With a proxy, the program's requests to that host get the key from a node, and the program gets only the secrets that you name.
 The program does not get HOLDFAST_TOKEN. Its exit code is the exit code of this command. No argument holds a value, and no file
 without --file.";
 
@@ -52,16 +56,19 @@ const STOP_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Run {
     /// A folder whose secrets the program gets; a later one overrides an earlier one. Default: what
-    /// .holdfast.toml lists, or else the whole environment.
+    /// .holdfast.toml lists, or else the whole environment, unless there is a proxy.
     #[arg(long, value_name = "FOLDER")]
     prefix: Vec<String>,
     /// A dotenv file whose values are holdfast:// references or plain text. It overrides folders and earlier files.
     #[arg(long, value_name = "FILE")]
     env_file: Vec<PathBuf>,
+    /// Let the program use this proxy's key without getting it, besides the proxies that .holdfast.toml lists.
+    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    proxy: Vec<String>,
     /// Set only these variables. Nothing else is read.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     only: Vec<String>,
-    /// Let folders and .holdfast.toml set these variables although they control how programs run.
+    /// Let folders, proxies and .holdfast.toml set these variables although they control how programs run.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     allow: Vec<String>,
     /// Variables, or folders of --prefix, that may be missing. With --watch, the loss of any other leaves the program as it is.
@@ -110,11 +117,24 @@ impl Run {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         secret_files::check_names(&self.file)?;
         let access = SecretAccess::open(session, &self.session).await?;
-        let selection = self.selection(&access)?;
-        let (selected, reader) = access.read(async |reader: &mut Reader| selection.read(reader).await).await?;
+        let proxy_names = proxies::names(&self.proxy, &access.settings)?;
+        proxies::check_no_token(&proxy_names, self.pass_token)?;
+        let mut selection = self.selection(&access)?;
+        if !proxy_names.is_empty() && self.only.is_empty() {
+            // The whole environment is only a default, and a program with proxies gets only what was named.
+            selection.prefixes.retain(Option::is_some);
+        }
+        let read = async |reader: &mut Reader| {
+            let proxies = ProxySet::load(reader, &proxy_names).await?;
+            proxies.check_usable()?;
+            proxies.check_settings(&self.allow)?;
+            Ok((proxies, selection.read(reader).await?))
+        };
+        let ((proxies, selected), reader) = access.read(read).await?;
         selected.report(&session.out);
+        proxies::warn_of_login(&proxies, session, &access).await;
         let mut launch = Launch::new(&self.command, access.settings.token(), self.pass_token)?;
-        launch.choices = inheritance::choices(&access, &selected, self.pass_token)?;
+        launch.choices = inheritance::choices(&access, &selected, self.pass_token, !proxies.is_empty())?;
         let is_only_env_files = !self.env_file.is_empty() && selection.prefixes.is_empty();
         launch.choices.project.take_if(|_| !self.prefix.is_empty() || is_only_env_files);
         let files = SecretFiles::new(&self.file, &selection, &selected.variables)?;
@@ -122,14 +142,14 @@ impl Run {
         launch::note_overrides(&session.out, &selected.variables);
         let is_default = !self.no_mask && is_ci();
         let masking = if self.mask { Some(Scope::All) } else { is_default.then_some(Scope::Logs) };
-        if masking.is_none() && !self.watch && self.file.is_empty() {
+        if masking.is_none() && !self.watch && self.file.is_empty() && proxies.is_empty() {
             // `exec` replaces this process, so the program keeps direct access to its terminal, its signals and its parent.
             return Err(launch.failure(&launch.command(&selected.variables)?.exec()));
         }
         let stop_timeout = self.stop_timeout.unwrap_or(STOP_TIMEOUT_DEFAULT);
         let splay = self.splay.unwrap_or_default();
         let on_change = self.watch.then_some(OnChange { signal: self.signal, stop_timeout, splay });
-        Supervisor { access: &access, selection: &selection, launch, files: &files, masking, on_change }
+        Supervisor { access: &access, selection: &selection, launch, files: &files, proxies: &proxies, masking, on_change }
             .run(selected, reader)
             .await
     }

@@ -21,6 +21,8 @@ pub(crate) struct ListedFolder {
     pub(crate) paths_by_name: BTreeMap<String, Vec<String>>,
     /// Whether `--optional` does not name it.
     pub(super) is_required: bool,
+    /// Whether it has no secrets, not even proxied ones.
+    pub(super) is_empty: bool,
     is_shared: bool,
     also_full_paths: bool,
 }
@@ -51,13 +53,18 @@ impl ListedFolder {
         let (folder, paths) = reader.list(prefix.unwrap_or_default()).await?;
         let naming = Variables::with_case(selection.keep_case);
         let mut paths_by_name: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        let is_empty = paths.is_empty();
         for path in paths {
-            paths_by_name.entry(naming.name(folder.relative(&path))).or_default().push(path);
+            let name = naming.name(folder.relative(&path));
+            if !reader.proxied.withholds(&folder.environment, &path, &name) {
+                paths_by_name.entry(name).or_default().push(path);
+            }
         }
         Ok(ListedFolder {
             folder,
             paths_by_name,
             is_required: !selection.optional.iter().any(|name| is_same_folder(name, prefix)),
+            is_empty,
             is_shared: precedence + 1 < selection.prefixes.len(),
             // A folder with an explicit environment must not supply the full-path variables of the command's own environment.
             also_full_paths: selection.also_full_paths && prefix.is_none_or(|prefix| !prefix.contains(':')),

@@ -9,6 +9,7 @@ use tonic::Code;
 use zeroize::Zeroizing;
 
 use super::{
+    proxied::ProxiedSecrets,
     reference::Reference,
     snapshot::{Entry, Folder, Listing, ReadSet, SecretId, Snapshot},
 };
@@ -33,6 +34,8 @@ pub(crate) struct Reader {
     refusals: BTreeMap<SecretId, v1::Refusal>,
     /// The only environment in which the token of a development session is valid.
     pub(crate) session_environment: Option<String>,
+    /// It refuses to read these, and selections leave them out of their folders.
+    pub(crate) proxied: ProxiedSecrets,
     pub(crate) read_set: ReadSet,
     pub(crate) snapshot: Snapshot,
 }
@@ -53,6 +56,7 @@ impl Reader {
             environments: OnceCell::new(),
             refusals: BTreeMap::new(),
             session_environment: None,
+            proxied: ProxiedSecrets::default(),
             read_set: ReadSet::default(),
             snapshot: Snapshot::default(),
         }
@@ -129,6 +133,7 @@ impl Reader {
     /// deferred to that method.
     pub(crate) async fn load(&mut self, ids: &[SecretId]) -> Result<(), Failure> {
         ids.iter().try_for_each(|id| self.check_session(&id.environment))?;
+        ids.iter().try_for_each(|id| self.proxied.check_readable(id))?;
         let is_new = |id: &&SecretId| !self.snapshot.secrets.contains_key(*id) && !self.refusals.contains_key(*id);
         let missing: BTreeSet<&SecretId> = ids.iter().filter(is_new).collect();
         let missing: Vec<SecretId> = missing.into_iter().cloned().collect();

@@ -9,6 +9,7 @@ use super::{
     composition::{self, Order, Outcome},
     listed_folder::{Demand, FolderVariables, ListedFolder, with_owner_names},
     problem::Problem,
+    proxied::ProxiedSecrets,
     reader::{Reader, is_missing},
     selected::{Origin, SelectedVariables, empty_folder_message},
     selection::Selection,
@@ -47,6 +48,10 @@ impl Resolution {
             all_lines.clone().into_iter().partition(|line| wanted.as_ref().is_none_or(|wanted| wanted.contains(line.0)));
         let order = Order::new(&lines);
         Problem::check_cycles(&order.cycles)?;
+        for line in lines.values() {
+            let mut placeholders = line.dependencies().iter().filter(|name| reader.proxied.proxy_of_variable(name).is_some());
+            placeholders.try_for_each(|name| reader.proxied.check_not_needed(name, &line.name))?;
+        }
         let mut resolution = Resolution { folders: selection.list_folders(reader).await?, ..Resolution::default() };
         resolution.selected.warnings.clone_from(&selection.warnings);
         resolution.selected.notes.clone_from(&selection.notes);
@@ -66,7 +71,19 @@ impl Resolution {
         resolution.add_assignments(selection, &lines, assigned);
         resolution.composed = order.build(&lines, &selection.optional, &mut resolution.selected.variables)?;
         resolution.selected.masked.append(&mut resolution.composed.masked);
+        resolution.remove_proxy_variables(&lines, &reader.proxied);
         Ok(resolution)
+    }
+
+    /// A proxy's variables hide those of every other source.
+    fn remove_proxy_variables(&mut self, lines: &Assignments<'_>, proxied: &ProxiedSecrets) {
+        let selected = &mut self.selected;
+        for name in selected.variables.remove_if(|name| proxied.proxy_of_variable(name).is_some()) {
+            selected.overridden.retain(|overridden| *overridden != name);
+            if let (Some(line), Some(proxy)) = (lines.get(name.as_str()), proxied.proxy_of_variable(&name)) {
+                selected.warnings.push(format!("{name} from {} is not used, because proxy {proxy} sets it", line.source));
+            }
+        }
     }
 
     /// The environment of the last folder. Only a project, which always has a folder, can require or compose variables.
@@ -80,7 +97,7 @@ impl Resolution {
             if prefix.is_some() && listed.folder.prefix.is_empty() {
                 self.selected.warnings.push(format!("--prefix is empty: the whole environment {environment} is meant"));
             }
-            if listed.paths_by_name.is_empty() && listed.is_required {
+            if listed.is_empty && listed.is_required {
                 let message = empty_folder_message(environment, prefix.as_deref().unwrap_or_default());
                 self.selected.empty_folders.insert(message.clone());
                 self.selected.warnings.push(message);

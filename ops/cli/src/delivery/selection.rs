@@ -10,6 +10,7 @@ use super::{
     listed_folder::ListedFolder,
     problem::Problem,
     protected::is_protected,
+    proxied::ProxiedSecrets,
     reader::Reader,
     resolution::{Request, Resolution},
     selected::SelectedVariables,
@@ -109,13 +110,16 @@ impl Selection {
     pub(crate) async fn read(&self, reader: &mut Reader) -> Result<SelectedVariables, Failure> {
         self.check_optional()?;
         let resolution = Resolution::read(self, Request { only: &self.only, is_lenient: false }, reader).await?;
-        self.check_complete(&resolution)?;
+        self.check_complete(&resolution, &reader.proxied)?;
         let Resolution { mut selected, mut unread, withheld, .. } = resolution;
         if !self.only.is_empty() {
             unread.extend(withheld);
-            self.check_case(&selected.variables)?;
             let mut only = self.only.clone();
+            only.retain(|name| reader.proxied.proxy_of_variable(name).is_none());
+            self.check_case(&only, &selected.variables)?;
             only.retain(|name| !self.optional.contains(name) || selected.variables.get(name).is_some());
+            let mut absent = only.iter().filter(|name| !selected.variables.contains(name));
+            absent.try_for_each(|name| reader.proxied.check_not_needed(name, "--only"))?;
             selected.variables.retain_only(&only, &unread)?;
         } else if !withheld.is_empty() {
             selected.warnings.push(format!(
@@ -167,10 +171,11 @@ impl Selection {
     }
 
     /// Fails if a composed value refers to a missing variable, or a required one has no value.
-    fn check_complete(&self, resolution: &Resolution) -> Result<(), Failure> {
+    fn check_complete(&self, resolution: &Resolution, proxied: &ProxiedSecrets) -> Result<(), Failure> {
         let Resolution { selected, withheld, composed, .. } = resolution;
         let is_waived = |name: &String| {
             self.optional.contains(name)
+                || proxied.proxy_of_variable(name).is_some()
                 || (!self.only.is_empty() && !self.only.contains(name))
                 || (self.preserve_env && std::env::var_os(name).is_some())
         };
@@ -178,6 +183,11 @@ impl Selection {
         let absent = self.required.iter().filter(|name| is_absent(name) && !is_waived(name));
         let mut problems: Vec<_> = absent.map(|name| Problem::Missing { name: name.clone(), needed_by: None }).collect();
         problems.extend_from_slice(&composed.missing);
+        for problem in &problems {
+            if let Problem::Missing { name, needed_by } = problem {
+                proxied.check_not_needed(name, needed_by.as_deref().unwrap_or("required"))?;
+            }
+        }
         let is_needed = |name: &&String| {
             problems.iter().any(|problem| matches!(problem, Problem::Missing { name: missing, .. } if missing == *name))
         };
@@ -194,9 +204,9 @@ impl Selection {
         Err(Failure::usage(format!("cannot use --optional {name}"), "it is not one of the folders that are read", hint))
     }
 
-    fn check_case(&self, found: &Variables) -> Result<(), Failure> {
+    fn check_case(&self, only: &[String], found: &Variables) -> Result<(), Failure> {
         let is_missing = |name: &&String| found.get(name).is_none();
-        let lower = self.only.iter().filter(is_missing).find(|name| name.contains(char::is_lowercase));
+        let lower = only.iter().filter(is_missing).find(|name| name.contains(char::is_lowercase));
         match lower.filter(|_| !self.keep_case && !self.prefixes.is_empty()) {
             Some(name) => Err(Failure::usage(
                 format!("there is no variable {name}"),

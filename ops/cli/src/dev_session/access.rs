@@ -55,9 +55,10 @@ impl SecretAccess {
         if let Some(session) = session.filter(|session| !user.selects_other_cluster(&session.record.connection)) {
             let wanted = user.prefer_project()?.environment()?;
             let variable = other_token_variable(&user, &session);
+            let prefers_variable = user.is_token_withheld() || user.project_root().is_some_and(ProjectFile::has_variables_in);
             if wanted != session.record.environment {
                 why = format!("the session is for {}, not for {wanted}", session.record.environment);
-            } else if let Some(variable) = variable.filter(|_| user.project_root().is_some_and(ProjectFile::has_variables_in)) {
+            } else if let Some(variable) = variable.filter(|_| prefers_variable) {
                 why = format!("{variable} is set, and is used instead of the development session");
                 user.out.note(&why);
             } else {

@@ -26,6 +26,7 @@ pub(crate) struct Project {
     pub(crate) cache_ttl_ms: u64,
     /// Empty means those of the user's own token.
     pub(crate) policies: Vec<String>,
+    pub(crate) proxies: Vec<String>,
     pub(crate) selection: Selection,
     pub(crate) templates: Vec<Template>,
 }
@@ -50,8 +51,9 @@ impl Project {
         }
         let environment = file.environment;
         let policies = file.policies;
+        let proxies = file.proxies;
         let templates = Template::load_all(file.template, &path)?;
-        Ok(Project { root: root.to_owned(), environment, ttl_ms, cache_ttl_ms, policies, selection, templates })
+        Ok(Project { root: root.to_owned(), environment, ttl_ms, cache_ttl_ms, policies, proxies, selection, templates })
     }
 }
 

@@ -51,6 +51,11 @@ impl Session {
         (!self.flags.addr.is_empty() || self.flags.profile_file.is_some()) && !self.is_same_cluster(connection)
     }
 
+    /// Whether `run` started this process, and kept its token from it.
+    pub(crate) fn is_token_withheld(&self) -> bool {
+        self.token_origin == TokenOrigin::Withheld
+    }
+
     pub(crate) fn has_token_flag(&self) -> bool {
         self.flags.token_file.is_some()
     }

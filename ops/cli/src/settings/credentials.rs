@@ -38,7 +38,9 @@ impl TokenOrigin {
             TokenOrigin::Missing => {
                 "no token was given: `holdfast login` gets one; or set HOLDFAST_TOKEN, or give --token-file".into()
             }
-            TokenOrigin::Withheld => "`holdfast run` did not pass its token on to this program: give it --pass-token".into(),
+            TokenOrigin::Withheld => {
+                "`holdfast run` did not pass its token on to this program: give it --pass-token, unless it serves proxies".into()
+            }
             TokenOrigin::Variable(name) => {
                 format!("the cluster does not accept the token of {name}: set another, or unset it and use `holdfast login`")
             }

@@ -13,6 +13,7 @@ use std::{
 use proto_text::expand_home;
 use serde::Deserialize;
 
+pub(crate) use self::version3::{PROXIES_MAX, is_proxy_name};
 use crate::{
     documents::{deserialize, toml},
     exit::Failure,
@@ -31,15 +32,16 @@ pub(crate) const PROJECT_HEADER: &str = "# Holdfast's settings for this reposito
 const VERSION: u32 = 3;
 /// The first version with `folder`.
 const FOLDER_VERSION: u32 = 2;
-/// The first version with `shared`, `required`, `[variables]` and the personal override.
+/// The first version with `shared`, `required`, `proxies`, `[variables]` and the personal override.
 const VARIABLES_VERSION: u32 = 3;
 /// The settings of all versions.
-const SETTINGS: [&str; 13] = [
+const SETTINGS: [&str; 14] = [
     "version",
     "environment",
     "folder",
     "shared",
     "required",
+    "proxies",
     "variables",
     "prefixes",
     "env_files",
@@ -71,6 +73,9 @@ pub(crate) struct ProjectFile {
     /// Variables without which the program does not start.
     #[serde(default)]
     pub(crate) required: Vec<String>,
+    /// The proxies that `run` serves to the program.
+    #[serde(default)]
+    pub(crate) proxies: Vec<String>,
     /// `[variables]` as written.
     #[serde(default)]
     variables: BTreeMap<String, String>,

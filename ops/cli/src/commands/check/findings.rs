@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 use tonic::Code;
 
+use super::proxies;
 use crate::{
     commands::{permissions::has_permission, secrets_below},
     delivery::{Reader, Reference},
@@ -15,13 +16,12 @@ use crate::{
     output::time,
     project_view::{Problem, ProjectView, Source, VariableList},
     resolver::has_fields,
-    settings::Session,
 };
 
 #[derive(PartialEq, Eq)]
 pub(super) struct Finding {
     pub(super) kind: Kind,
-    /// The variable.
+    /// The variable, or `proxy/NAME`.
     pub(super) name: String,
     pub(super) message: String,
 }
@@ -37,6 +37,8 @@ pub(super) enum Kind {
     Refused,
     /// The project needs a protected variable from a folder, and `--allow` does not name it.
     Withheld,
+    /// One of the project's proxies cannot be served, or a variable needs its key.
+    Proxy,
     /// Only reading a value, or a permission that the caller lacks, would tell.
     Unverified,
 }
@@ -53,15 +55,15 @@ impl Finding {
 }
 
 pub(super) async fn find(
-    session: &Session,
-    client: &Client,
+    reader: &Reader,
     view: &ProjectView,
     list: &VariableList,
     allow: &[String],
 ) -> Result<Vec<Finding>, Failure> {
     let environment = &view.environment;
-    let mut findings = Vec::new();
-    for problem in &list.problems {
+    let client = reader.client("metadata")?;
+    let mut findings = proxies::find_needs(&reader.proxied, environment, list);
+    for problem in list.problems.iter().filter(|problem| !proxies::explains(&reader.proxied, problem)) {
         findings.push(refine(client, environment, problem).await?);
     }
     let protected = |kind, name: &str, origin: String| Finding {
@@ -85,7 +87,7 @@ pub(super) async fn find(
     });
     let checked: Vec<Option<Finding>> = stream::iter(references).buffered(CALLS_IN_FLIGHT).try_collect().await?;
     findings.extend(checked.into_iter().flatten());
-    let expiries = expiries(session, client, view).await?;
+    let expiries = expiries(reader, client, view).await?;
     for (name, variable) in &list.variables {
         let path = variable.source.folder_path().unwrap_or_default();
         findings.extend(expiries.get(path).and_then(|expires_at_ms| expired(name, path, *expires_at_ms)));
@@ -136,8 +138,7 @@ async fn check_reference(client: &Client, environment: &str, name: &str, to: &Re
 }
 
 /// When each secret of the project's folders expires, by path. A listing of names does not show that.
-async fn expiries(session: &Session, client: &Client, view: &ProjectView) -> Result<HashMap<String, u64>, Failure> {
-    let reader = Reader::online(session, client);
+async fn expiries(reader: &Reader, client: &Client, view: &ProjectView) -> Result<HashMap<String, u64>, Failure> {
     let mut expiries = HashMap::new();
     for text in view.file.folders() {
         let (environment, prefix) = reader.locate(&text.unwrap_or_default()).await?;

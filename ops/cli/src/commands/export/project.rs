@@ -6,6 +6,7 @@ use crate::{
     delivery::Reader,
     exit::Failure,
     project_view::ProjectView,
+    proxy::ProxySet,
     settings::{PROJECT_FILE, ProjectFile, Session},
     transfer::join_truncated,
     value::Plain,
@@ -18,8 +19,11 @@ pub(super) async fn read(
     view: ProjectView,
     allow: &[String],
 ) -> Result<Vec<(String, Plain)>, Failure> {
-    let selected = view.read(&mut Reader::online(session, client), allow).await?;
+    let mut reader = Reader::online(session, client);
+    let proxies = ProxySet::load(&mut reader, &view.file.proxies).await?;
+    let selected = view.read(&mut reader, allow).await?;
     selected.report(&session.out);
+    proxies.warn_of_export(&session.out, "holdfast run");
     Ok(selected.variables.iter().map(|(name, value)| (name.to_owned(), Plain::bytes(value.as_slice()))).collect())
 }
 

@@ -27,6 +27,7 @@ Examples:
   holdfast pipeline run shop --only DB_PASSWORD,DB_USER --unmasked DB_USER -- ./migrate
 
 After `holdfast pipeline begin`, it uses that run and leaves it open. Variables are named as by `holdfast run`: app/db/api-key is DB_API_KEY.
+The program can use the pipeline's proxies, as with `holdfast run --proxy`.
 The exit code is the program's.";
 
 const BEGIN_EXAMPLES: &str = "\
@@ -128,7 +129,9 @@ impl Begin {
         let prepare = async {
             run.record.save(&run.token)?;
             let Some(files) = files else { return Ok(()) };
-            files.export(&session.out, &self.variables.read(selection, &run).await?, run.record.id)
+            let secrets = self.variables.read(selection, &run).await?;
+            secrets.proxies.warn_of_export(&session.out, "holdfast pipeline run");
+            files.export(&session.out, &secrets, run.record.id)
         };
         if let Err(failure) = prepare.await {
             if earlier.is_none() {

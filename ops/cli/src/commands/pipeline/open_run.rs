@@ -70,6 +70,7 @@ impl OpenRun {
             pipeline: run.pipeline,
             environment: run.environment,
             read_folders: opened.read_folders,
+            proxies: opened.proxies,
             connection: session.connection(),
             expires_at_ms: run.expires_at_ms,
             is_held: false,

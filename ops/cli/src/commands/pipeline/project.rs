@@ -35,6 +35,14 @@ pub(super) fn apply(step: Selection, run: &OpenRun) -> Result<Selection, Failure
         ));
         return Ok(step);
     }
+    let lacking: Vec<_> = file.proxies.iter().filter(|name| !run.record.proxies.contains(name)).collect();
+    if !lacking.is_empty() {
+        run.session.out.warn(&format!(
+            "{PROJECT_FILE} lists proxies that pipeline {} does not have, so they are not served: {}. Add each as a --proxy of the pipeline",
+            run.record.pipeline,
+            join_truncated(&lacking)
+        ));
+    }
     let mut project = team_selection(root, &file, &run.record.environment)?;
     check_consent(root, &project, &[step.allow.as_slice(), &step.only].concat(), false)?;
     let mut prefixes = step.prefixes;

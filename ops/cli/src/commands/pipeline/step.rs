@@ -8,11 +8,15 @@ use zeroize::Zeroizing;
 
 use super::{identity, open_run::OpenRun, project};
 use crate::{
-    commands::run::launch::{self, Launch},
+    commands::run::{
+        launch::{self, Launch},
+        proxies::{self, ServedProxies},
+    },
     delivery::{Reader, Selection},
     exit::Failure,
     masking::{Mask, Scope},
     process::{Child, Signals, is_stop},
+    proxy::ProxySet,
     settings::Session,
     variables::Variables,
 };
@@ -29,7 +33,7 @@ pub(super) struct VariableFlags {
     /// Set only these variables. Nothing else is read.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     only: Vec<String>,
-    /// Let folders set these variables although they control how programs run.
+    /// Let folders and proxies set these variables although they control how programs run.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     allow: Vec<String>,
     /// Do not convert names to upper case, as TF_VAR_db_password needs.
@@ -44,6 +48,9 @@ pub(super) struct VariableFlags {
 pub(super) struct Secrets {
     pub(super) variables: Variables,
     pub(super) masked: Vec<Zeroizing<Vec<u8>>>,
+    pub(super) proxies: ProxySet,
+    /// The protected variables that those may set.
+    allow: Vec<String>,
 }
 
 /// Why a program runs.
@@ -81,6 +88,7 @@ impl VariableFlags {
         selection.prefixes =
             run.record.read_folders.iter().map(|folder| Some(folder.clone()).filter(|folder| !folder.is_empty())).collect();
         let selection = project::apply(selection, run)?;
+        let proxies = ProxySet::load(&mut reader, &run.record.proxies).await.map_err(|failure| run.with_hint(failure))?;
         let selected = selection.read(&mut reader).await.map_err(|failure| run.with_hint(failure))?;
         selected.report(out);
         let variables = selected.variables;
@@ -95,7 +103,7 @@ impl VariableFlags {
         let mut masked = launch::masked_values(out, &reader.snapshot, &unmasked);
         masked.extend(selected.masked.into_iter().filter(|value| !unmasked.contains(&value.as_slice())));
         masked.push(Zeroizing::new(run.token.expose().as_bytes().to_vec()));
-        Ok(Secrets { variables, masked })
+        Ok(Secrets { variables, masked, proxies, allow: selection.allow })
     }
 }
 
@@ -121,7 +129,11 @@ pub(super) async fn execute(
         Purpose::Step { passes_token, masking } => (passes_token, masking),
         Purpose::Verification => (false, Some(Scope::All)),
     };
-    let launch = Launch::new(argv, Some(&run.token), passes_token)?;
+    proxies::check_no_token(&run.record.proxies, passes_token)?;
+    secrets.proxies.check_usable()?;
+    secrets.proxies.check_settings(&secrets.allow)?;
+    let mut launch = Launch::new(argv, Some(&run.token), passes_token)?;
+    let served = ServedProxies::start(&secrets.proxies, &mut launch, &run.client, &secrets.variables, &run.session.out).await?;
     launch::note_overrides(&run.session.out, &secrets.variables);
     let mut command = launch.command(&secrets.variables)?;
     command.env_remove(identity::VARIABLE);
@@ -146,6 +158,7 @@ pub(super) async fn execute(
             never = &mut heartbeat => match never {},
         }
     };
+    drop(served);
     // A signal to the whole process group may terminate the program before this process has handled the same signal.
     is_cancelled |= !status.success() && tokio::time::timeout(Duration::from_millis(20), signals.next_stop()).await.is_ok();
     let stop = async {

@@ -37,6 +37,8 @@ pub(super) struct SavedRun {
     pub(super) pipeline: String,
     pub(super) environment: String,
     pub(super) read_folders: Vec<String>,
+    #[serde(default)]
+    pub(super) proxies: Vec<String>,
     pub(super) connection: Connection,
     pub(super) expires_at_ms: u64,
     pub(super) is_held: bool,

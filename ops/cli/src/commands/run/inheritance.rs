@@ -59,7 +59,12 @@ impl Choices {
 
 /// Without a project file of version 3, programs may rely on choosing for themselves, so this only warns. They still get
 /// [`PROJECT`], which only `load_env` reads: it would otherwise undo `-e`, `--env-file` and `--file`.
-pub(super) fn choices(access: &SecretAccess, selected: &SelectedVariables, passes_token: bool) -> Result<Choices, Failure> {
+pub(super) fn choices(
+    access: &SecretAccess,
+    selected: &SelectedVariables,
+    passes_token: bool,
+    has_proxies: bool,
+) -> Result<Choices, Failure> {
     let settings = &access.settings;
     let variables = &selected.variables;
     let project = settings.project_root().and_then(|root| {
@@ -96,7 +101,7 @@ pub(super) fn choices(access: &SecretAccess, selected: &SelectedVariables, passe
         ));
     }
     let has_session = || settings.project_root().is_some_and(|root| matches!(DevSession::active(root), Ok(Some(_))));
-    if withholds_token && (settings.has_other_login() || has_session()) {
+    if withholds_token && !has_proxies && (settings.has_other_login() || has_session()) {
         settings.out.warn(
             "the program does not get the token in use, so a Holdfast client in it would use your saved login or session; \
              --pass-token passes the token on",

@@ -20,7 +20,8 @@ use crate::{
     output::Output,
     platform::page_kib,
     process::withhold_credentials,
-    settings::PROJECT_FILE,
+    proxy::ProxyEnvironment,
+    settings::{PROJECT_FILE, WITHHELD_TOKEN_FILE},
     transfer::join_truncated,
     variables::Variables,
 };
@@ -38,6 +39,8 @@ pub(crate) struct Launch<'a> {
     pub(crate) token: Option<&'a Token>,
     pub(super) passes_token: bool,
     pub(super) choices: Choices,
+    /// Set while a listener serves the program's proxies.
+    pub(super) proxies: Option<ProxyEnvironment>,
 }
 
 impl<'a> Launch<'a> {
@@ -45,7 +48,7 @@ impl<'a> Launch<'a> {
         let [program, arguments @ ..] = argv else {
             return Err(Failure::usage("no program is named", "nothing follows --", "name one, such as -- npm start"));
         };
-        Ok(Launch { program, arguments, token, passes_token, choices: Choices::default() })
+        Ok(Launch { program, arguments, token, passes_token, choices: Choices::default(), proxies: None })
     }
 
     pub(crate) fn command(&self, variables: &Variables) -> Result<Command, Failure> {
@@ -56,13 +59,20 @@ impl<'a> Launch<'a> {
         } else {
             withhold_credentials(&mut command, self.token);
         }
-        self.choices.apply(&mut command, variables);
-        check_no_nul(variables)?;
-        check_sizes(variables)?;
+        let mut variables = variables.clone();
+        if let Some(proxies) = &self.proxies {
+            // Whichever token a Holdfast client in the program would find by itself might be able to read the keys.
+            command.env("HOLDFAST_TOKEN_FILE", WITHHELD_TOKEN_FILE);
+            variables.overlay(proxies.variables.clone());
+        }
+        self.choices.apply(&mut command, &variables);
+        check_no_nul(&variables)?;
+        check_sizes(&variables)?;
         command.envs(variables.iter().map(|(name, value)| (name, OsStr::from_bytes(value))));
         for name in variables.without_value() {
             command.env_remove(name);
         }
+        self.proxies.iter().for_each(|proxies| proxies.configure_clients(&mut command));
         Ok(command)
     }
 
@@ -166,7 +176,7 @@ pub(super) fn warn_of_full_paths(out: &Output, selected: &SelectedVariables) {
     }
 }
 
-fn overrides_inherited(name: &str, value: &[u8]) -> bool {
+pub(super) fn overrides_inherited(name: &str, value: &[u8]) -> bool {
     std::env::var_os(name).is_some_and(|set| set.as_bytes() != value)
 }
 

@@ -37,7 +37,7 @@ impl SecretFiles {
             let hint = "name a variable that the program gets; `holdfast ls` shows the secrets that they come from";
             return Err(Failure::new(Exit::NotFound, format!("cannot use --file {name}"), "there is no such variable").hint(hint));
         }
-        let folder = if names.is_empty() { None } else { Some(create_folder()?) };
+        let folder = if names.is_empty() { None } else { Some(create_folder("--file")?) };
         Ok(SecretFiles { names: names.to_vec(), folder })
     }
 
@@ -82,14 +82,14 @@ pub(super) fn check_names(names: &[String]) -> Result<(), Failure> {
     Err(Failure::usage("cannot use --file", "it takes a variable's name, not a path", "write it as in --file TLS_KEY"))
 }
 
-/// Prefers a location in memory, so that no value reaches a disk.
-fn create_folder() -> Result<TempDir, Failure> {
+/// Prefers a location in memory, so that no value reaches a disk. `purpose` is for the error.
+pub(super) fn create_folder(purpose: &str) -> Result<TempDir, Failure> {
     let create = |parent: &Path| {
         tempfile::Builder::new().prefix("holdfast-run-").permissions(Permissions::from_mode(0o700)).tempdir_in(parent)
     };
     let runtime = std::env::var_os("XDG_RUNTIME_DIR").map(PathBuf::from).filter(|path| path.is_absolute());
     let in_memory = runtime.into_iter().chain([PathBuf::from(SHARED_MEMORY)]).find_map(|parent| create(&parent).ok());
     let temporary = std::env::temp_dir();
-    let failed = |error| Failure::io(format!("cannot create a folder for --file in {}", temporary.display()), &error);
+    let failed = |error| Failure::io(format!("cannot create a folder for {purpose} in {}", temporary.display()), &error);
     in_memory.map_or_else(|| create(&temporary).map_err(failed), Ok)
 }

@@ -1,4 +1,4 @@
-//! `run --mask`, `run --file` and `run --watch`, where this process supervises the program as its child.
+//! `run --mask`, `run --file`, `run --proxy` and `run --watch`, where this process supervises the program as its child.
 //!
 //! The program is running, waiting for its restart, or stopping: see [`State`]. Changes in the cluster are watched in every
 //! state, so a restart uses the newest variables, however long the old program took to exit.
@@ -15,6 +15,7 @@ use zeroize::Zeroizing;
 
 use super::{
     launch::Launch,
+    proxies::ServedProxies,
     secret_files::SecretFiles,
     updates::{Update, UpdatePublisher},
 };
@@ -24,6 +25,7 @@ use crate::{
     exit::Failure,
     masking::{Mask, Scope},
     process::{Child, Intent, Signals, exit_like},
+    proxy::ProxySet,
 };
 
 /// The minimum time for which restarts are postponed after a signal that may or may not mean "exit". A program that is still
@@ -46,6 +48,7 @@ pub(super) struct Supervisor<'a> {
     pub(super) selection: &'a Selection,
     pub(super) launch: Launch<'a>,
     pub(super) files: &'a SecretFiles,
+    pub(super) proxies: &'a ProxySet,
     pub(super) masking: Option<Scope>,
     /// None without `--watch`.
     pub(super) on_change: Option<OnChange>,
@@ -74,8 +77,8 @@ type UpdateReceiver = watch::Receiver<Arc<Update>>;
 impl Supervisor<'_> {
     /// Starts and supervises the program, and exits with its status. Returns only on failure. `reader` is the reader that
     /// produced `selected`.
-    pub(super) async fn run(self, selected: SelectedVariables, reader: Reader) -> Result<(), Failure> {
-        let Supervisor { access, selection, files, .. } = self;
+    pub(super) async fn run(mut self, selected: SelectedVariables, reader: Reader) -> Result<(), Failure> {
+        let Supervisor { access, selection, files, proxies, .. } = self;
         let mut watcher = Watcher::default();
         let has_failed = reader.is_offline();
         if self.on_change.is_some() && !has_failed {
@@ -86,18 +89,25 @@ impl Supervisor<'_> {
             access,
             selection,
             files,
+            proxy_names: proxies.names(),
             tokens: access.token_source(),
             watcher,
             read_set: reader.read_set,
             has_failed,
         };
         let mut signals = Signals::listen()?;
+        // One of the files may have CAs that must stay trusted.
+        files.write(&first.selected.variables)?;
+        let variables = files.with_paths(&first.selected.variables);
+        let served = ServedProxies::start(proxies, &mut self.launch, &access.client, &variables, &access.settings.out).await?;
         let mut program = self.start(&first, &first)?;
         let (sender, newest) = watch::channel(first);
         let mut status = tokio::select! {
             status = self.supervise(&mut program, &mut signals, newest) => status?,
             never = updates.publish(&sender), if self.on_change.is_some() => match never {},
+            never = served.keep_token_valid(access.token_source(), &access.settings) => match never {},
         };
+        drop(served);
         files.remove().unwrap_or_else(|failure| access.settings.out.warn(&format!("{failure:#}")));
         tokio::select! {
             drained = program.child.drain(status) => status = drained,

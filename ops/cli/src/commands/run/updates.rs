@@ -15,6 +15,7 @@ use crate::{
     dev_session::SecretAccess,
     exit::{Exit, Failure},
     output::Output,
+    proxy::ProxySet,
 };
 
 /// Variables that a program can start with.
@@ -54,6 +55,7 @@ pub(super) struct UpdatePublisher<'a> {
     pub(super) access: &'a SecretAccess,
     pub(super) selection: &'a Selection,
     pub(super) files: &'a SecretFiles,
+    pub(super) proxy_names: Vec<String>,
     pub(super) tokens: TokenSource,
     pub(super) watcher: Watcher,
     /// What the last read requested, and so what to watch.
@@ -109,7 +111,11 @@ impl UpdatePublisher<'_> {
     async fn read(&mut self, previous: &Update) -> Result<Update, Failure> {
         let settings = &self.access.settings;
         let mut reader = Reader::online(settings, &self.tokens.client(settings).await?);
-        let read = self.selection.read(&mut reader).await;
+        // A proxy's secret may have been moved or replaced since the last read.
+        let read = match ProxySet::load(&mut reader, &self.proxy_names).await {
+            Ok(_) => self.selection.read(&mut reader).await,
+            Err(failure) => Err(failure),
+        };
         let read = self.access.update_session(&reader, read).await;
         self.read_set = reader.read_set;
         let selected = read?;

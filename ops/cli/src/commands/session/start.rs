@@ -9,6 +9,7 @@ use crate::{
     dev_session::{self, DevSession, Project, SecretAccess},
     exit::{Exit, Failure},
     git::could_be_committed,
+    proxy::ProxySet,
     settings::Session,
     templates::{Rendered, Template},
 };
@@ -107,6 +108,8 @@ async fn provision(user: &Session, project: &Project, mut session: DevSession) -
     let mut access = SecretAccess::from_session(user, session).await?;
     let mut leases = Leases::default();
     let read = async |reader: &mut Reader| {
+        // The keys of proxies must reach neither the cache nor a file.
+        ProxySet::load(reader, &project.proxies).await?;
         let files = Template::render_all(&Vec::from_iter(&project.templates), reader, &mut leases).await?;
         Ok((files, project.selection.read(reader).await?))
     };

@@ -7,13 +7,15 @@ use crate::{
     documents::node::{Kind, Member, Node},
     exit::Failure,
     expression::{Expression, NAME_BYTES_MAX, is_valid_name},
-    secret_path::project_folder,
+    secret_path::{is_path_character, project_folder},
 };
 
 /// Each shared folder costs every command two calls.
 const SHARED_MAX: usize = 32;
 /// The entries of `required`, and those of `[variables]`.
 const NAMES_MAX: usize = 1_000;
+/// The proxies of one program. Each costs a call and a certificate at its start.
+pub(crate) const PROXIES_MAX: usize = 32;
 
 /// Refuses settings that do not fit the file's version or are misplaced, with more help than a type error would give.
 pub(super) fn check_settings(root: &Path, document: &Node, version: u32) -> Result<(), Failure> {
@@ -27,7 +29,7 @@ pub(super) fn check_settings(root: &Path, document: &Node, version: u32) -> Resu
     }
     for member in members(document) {
         match member.name.as_str() {
-            "shared" | "required" | "variables" if version < VARIABLES_VERSION => {
+            "shared" | "required" | "proxies" | "variables" if version < VARIABLES_VERSION => {
                 return refuse(member, "needs version = 3", "run `holdfast init --upgrade`, or write version = 3 and a folder");
             }
             "prefixes" if version >= VARIABLES_VERSION => {
@@ -54,6 +56,13 @@ pub(super) fn has_unknown_setting(document: &Node) -> bool {
     members(document).iter().any(|member| !SETTINGS.contains(&member.name.as_str()))
 }
 
+/// Whether `name` can be one segment of a base URL. The cluster has the exact rules.
+pub(crate) fn is_proxy_name(name: &str) -> bool {
+    name.len() <= NAME_BYTES_MAX
+        && name.starts_with(|first: char| first.is_ascii_alphanumeric())
+        && name.chars().all(|character| is_path_character(character) && character != '/')
+}
+
 impl ProjectFile {
     /// Normalizes `shared` and `required`, and parses `[variables]`.
     pub(super) fn validate_variables(&mut self) -> Result<(), String> {
@@ -61,6 +70,10 @@ impl ProjectFile {
         check_count("shared", self.shared.len(), SHARED_MAX)?;
         check_count("required", self.required.len(), NAMES_MAX)?;
         check_count("[variables]", self.variables.len(), NAMES_MAX)?;
+        check_count("proxies", self.proxies.len(), PROXIES_MAX)?;
+        if !self.proxies.iter().all(|name| is_proxy_name(name)) {
+            return Err("each entry of proxies must be the name of a proxy, as in proxies = [\"openai\"]".to_owned());
+        }
         let mut folders = BTreeSet::from([own.clone()]);
         for text in &mut self.shared {
             *text = project_folder(text).ok_or("each entry of shared must be a path such as common/, without an environment")?;

@@ -1,0 +1,207 @@
+//! The proxies of one program as the cluster defines them, and what keeps them from being served.
+
+use futures::future::try_join_all;
+use proto_client::{Client, v1};
+use zeroize::Zeroizing;
+
+use super::{environment::is_reserved, origin::Origin};
+use crate::{
+    delivery::{ProxiedSecrets, Reader, is_client_setting, is_protected},
+    exit::{ErrorContext, Exit, Failure},
+    expression::is_valid_name,
+    output::Output,
+    resolver::permissions::has_permission,
+    settings::{PROXIES_MAX, is_proxy_name},
+    variables::{Variables, variable_name},
+};
+
+/// The start of the variable that has a proxy's base URL.
+const URL_VARIABLE: &str = "HOLDFAST_PROXY_URL_";
+
+/// The proxies of one program. It is empty if the program has none.
+#[derive(Default)]
+pub(crate) struct ProxySet(pub(super) Vec<Definition>);
+
+#[derive(Clone)]
+pub(super) struct Definition {
+    pub(super) proxy: v1::Proxy,
+    pub(super) origin: Origin,
+}
+
+impl ProxySet {
+    /// Gets these proxies of the reader's environment, and keeps the reader from reading their secrets.
+    pub(crate) async fn load(reader: &mut Reader, names: &[String]) -> Result<ProxySet, Failure> {
+        if names.is_empty() {
+            return Ok(ProxySet::default());
+        }
+        let mut names: Vec<_> = names.iter().collect();
+        names.sort_unstable();
+        names.dedup();
+        if names.len() > PROXIES_MAX {
+            let why = format!("one program can have {PROXIES_MAX}");
+            return Err(Failure::usage(format!("cannot use {} proxies", names.len()), why, "name fewer"));
+        }
+        let client = reader.client("proxies").map_err(|_| {
+            Failure::new(Exit::Unavailable, "cannot use proxies offline", "a node makes each of their calls")
+                .hint("try again when the cluster is reachable")
+        })?;
+        let environment = reader.settings().environment()?;
+        let set = ProxySet::new(try_join_all(names.into_iter().map(|name| fetch(client, &environment, name))).await?)?;
+        reader.proxied = set.proxied_secrets();
+        Ok(set)
+    }
+
+    pub(crate) fn new(proxies: Vec<v1::Proxy>) -> Result<ProxySet, Failure> {
+        let parse = |proxy: v1::Proxy| match Origin::split_url(&proxy.url) {
+            Some((origin, "" | "/")) => Ok(Definition { proxy, origin }),
+            _ => Err(cannot_use(&proxy, Exit::Unexpected, "its URL is not an HTTPS origin")),
+        };
+        proxies.into_iter().map(parse).collect::<Result<_, _>>().map(ProxySet)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(crate) fn names(&self) -> Vec<String> {
+        self.0.iter().map(|definition| definition.proxy.name.clone()).collect()
+    }
+
+    pub(crate) fn proxied_secrets(&self) -> ProxiedSecrets {
+        let mut proxied = ProxiedSecrets::default();
+        for definition in &self.0 {
+            let v1::Proxy { environment, name, secret, .. } = &definition.proxy;
+            proxied.add_secret(environment, secret, name);
+            definition.variables("").into_iter().for_each(|(variable, _)| proxied.add_variable(variable, name));
+        }
+        proxied
+    }
+
+    /// Fails if the cluster would refuse every call of one of them.
+    pub(crate) fn check_usable(&self) -> Result<(), Failure> {
+        for Definition { proxy, .. } in &self.0 {
+            let v1::Proxy { environment, name, .. } = proxy;
+            if !proxy.caller_can_use {
+                let hint = format!("ask an administrator for a policy with the rule '{environment}:proxy/{name}:use'");
+                return Err(cannot_use(proxy, Exit::Denied, "no policy of this token allows its use").hint(hint));
+            }
+            if proxy.paused {
+                let hint = format!("an administrator resumes it by writing it again with `holdfast proxy put {name}`");
+                return Err(cannot_use(proxy, Exit::Conflict, "it is paused").hint(hint));
+            }
+            if !proxy.blocked.is_empty() {
+                return Err(cannot_use(proxy, Exit::Conflict, &proxy.blocked));
+            }
+        }
+        Ok(())
+    }
+
+    /// Fails if one program cannot have all of them. `allow` names the protected variables that they may set.
+    pub(crate) fn check_settings(&self, allow: &[String]) -> Result<(), Failure> {
+        for (position, Definition { proxy, origin }) in self.0.iter().enumerate() {
+            if let Some(other) = self.0[..position].iter().find(|other| other.origin == *origin) {
+                let why = format!("proxy {} is also for {origin}, so a request could mean either", other.proxy.name);
+                return Err(cannot_use(proxy, Exit::Usage, why).hint("give the program only one of them"));
+            }
+            let url_names = proxy.url_variables.iter().map(|entry| split_url_variable(entry).0);
+            for name in proxy.variables.iter().map(String::as_str).chain(url_names) {
+                if !is_valid_name(name) || is_reserved(name) {
+                    let hint = format!("remove that variable with `holdfast proxy put {}`", proxy.name);
+                    return Err(cannot_use(proxy, Exit::Usage, format!("a proxy cannot set the variable {name}")).hint(hint));
+                }
+                if (is_protected(name) || is_client_setting(name)) && !allow.iter().any(|allowed| allowed == name) {
+                    let why = format!("it sets {name}, which controls how programs run or connect");
+                    return Err(cannot_use(proxy, Exit::Usage, why).hint(format!("if that is intended, give --allow {name}")));
+                }
+            }
+        }
+        self.variables("").map(drop)
+    }
+
+    /// Warns that exported variables lack those of the proxies, which only `command` serves.
+    pub(crate) fn warn_of_export(&self, out: &Output, command: &str) {
+        if !self.is_empty() {
+            let names = self.names().join(", ");
+            out.warn(&format!("the keys and variables of proxies are not exported ({names}); `{command}` serves proxies"));
+        }
+    }
+
+    /// Warns of each key that the token in use could read.
+    pub(crate) fn warn_of_token(&self, out: &Output) {
+        for Definition { proxy, .. } in self.0.iter().filter(|definition| definition.proxy.caller_can_read) {
+            warn_of_reader(out, "the token in use", proxy);
+        }
+    }
+
+    /// Warns of each other key that `login`, a client with the user's saved login, could read. An expired login can read nothing.
+    pub(crate) async fn warn_of_login(&self, login: &Client, out: &Output) {
+        for Definition { proxy, .. } in self.0.iter().filter(|definition| !definition.proxy.caller_can_read) {
+            match has_permission(login, &proxy.environment, &proxy.secret, "read").await {
+                Ok(true) => warn_of_reader(out, "your saved login", proxy),
+                Ok(false) => {}
+                Err(_) => return,
+            }
+        }
+    }
+
+    /// The placeholders and base URLs. Each base URL is `root`, a slash, and the proxy's name.
+    pub(super) fn variables(&self, root: &str) -> Result<Variables, Failure> {
+        let mut variables = Variables::default();
+        for definition in &self.0 {
+            for (name, value) in definition.variables(root) {
+                let source = format!("proxy {}", definition.proxy.name);
+                let inserted = variables.insert(name, source, Some(Zeroizing::new(value.into_bytes())));
+                inserted.map_err(|failure| failure.hint("give the program only one of them, or change a proxy's variables"))?;
+            }
+        }
+        Ok(variables)
+    }
+}
+
+impl Definition {
+    pub(super) fn base_url(&self, root: &str) -> String {
+        format!("{root}/{}", self.proxy.name)
+    }
+
+    pub(super) fn url_variable(&self) -> String {
+        variable_name(&format!("{URL_VARIABLE}{}", self.proxy.name))
+    }
+
+    fn variables(&self, root: &str) -> Vec<(String, String)> {
+        let base_url = self.base_url(root);
+        let placeholders = self.proxy.variables.iter().map(|name| (name.clone(), format!("holdfast-proxy-{}", self.proxy.name)));
+        let urls = self.proxy.url_variables.iter().map(|entry| split_url_variable(entry));
+        let urls = urls.map(|(name, path)| (name.to_owned(), format!("{base_url}{path}")));
+        placeholders.chain(urls).chain([(self.url_variable(), base_url.clone())]).collect()
+    }
+}
+
+async fn fetch(client: &Client, environment: &str, name: &str) -> Result<v1::Proxy, Failure> {
+    let list = format!("`holdfast proxy list -e {environment}` shows the names");
+    if !is_proxy_name(name) {
+        return Err(Failure::usage(format!("cannot use proxy {name:?}"), "that is not the name of a proxy", list));
+    }
+    let request = v1::ProxyNameRequest { environment: environment.to_owned(), name: name.to_owned() };
+    client.proxies().get(request).await.context(|| format!("use proxy {name}")).map_err(|failure| match failure.exit {
+        Exit::Denied => failure.hint(format!("ask an administrator for a policy with the rule '{environment}:proxy/{name}:use'")),
+        Exit::NotFound => failure.or_hint(Some(list)),
+        _ => failure,
+    })
+}
+
+/// Splits `NAME` or `NAME=/PATH`.
+fn split_url_variable(entry: &str) -> (&str, &str) {
+    entry.split_once('=').unwrap_or((entry, ""))
+}
+
+fn cannot_use(proxy: &v1::Proxy, exit: Exit, why: impl Into<String>) -> Failure {
+    Failure::new(exit, format!("cannot use proxy {}", proxy.name), why)
+}
+
+fn warn_of_reader(out: &Output, reader: &str, proxy: &v1::Proxy) {
+    let v1::Proxy { environment, name, secret, .. } = proxy;
+    out.warn(&format!(
+        "{reader} can read {secret}, the key of proxy {name}, and the program runs as you, so it could find that token. To keep the key \
+         from it, have only a token with '{environment}:proxy/{name}:use' on this machine"
+    ));
+}
