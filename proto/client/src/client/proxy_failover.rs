@@ -43,6 +43,7 @@ impl Proxies<'_> {
     /// Makes one HTTPS request with a proxy's key, and returns when the response begins. An error in `body` aborts the request.
     ///
     /// The client's timeout limits only the search for a node. The node limits the wait for the upstream server.
+    /// The attempts of one call have consecutive request ids, from the one given to [`Client::with_request_id`], if any.
     ///
     /// # Errors
     /// If the cluster refuses, no node responds, or the upstream server fails. [`ClientError::outcome_unknown`] says whether that server
@@ -59,6 +60,7 @@ impl Proxies<'_> {
 impl Client {
     async fn call_proxy(&self, upload: Upload) -> Result<(v1::ProxyResponseHead, ProxyBody), ClientError> {
         let deadline = Instant::now() + self.timeout;
+        let first_id = self.request_id.unwrap_or_else(Uuid::now_v7);
         let mut last_failure: Option<Failure> = None;
         let choice = self.choice.begin();
         for attempt in 1_u32.. {
@@ -66,7 +68,7 @@ impl Client {
             let node = &self.nodes[index];
             let has_others = (attempt as usize) < self.nodes.len();
             // Each attempt is a use of its own, so it must not be taken for a repetition of an earlier one.
-            let request_id = Uuid::now_v7();
+            let request_id = Uuid::from_u128(first_id.as_u128().wrapping_add((attempt - 1).into()));
             let mut link = node.proxy_links.lease(|| Link::new(&node.endpoint, node.dialer.as_ref(), PING_TIMEOUT_MAX));
             let probe_deadline = if has_others { deadline.min(Instant::now() + FAILOVER_DELAY) } else { deadline };
             let status = match self.open_proxy_call(&link, probe_deadline, request_id, &upload).await {
