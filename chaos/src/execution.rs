@@ -18,6 +18,7 @@ use crate::{
     plan::{FaultPlan, PlanDuration},
     probes::Probes,
     progress,
+    proxy::ProxyWorkload,
     statistics::Statistics,
     supervisor::Supervisor,
     workload::Workload,
@@ -50,11 +51,13 @@ pub(crate) async fn execute(
     let FaultContext { cluster, client, recorder, secrets, results, stop, .. } = &**context;
     let began = jiff::Timestamp::now();
     let fault_log = FaultLog::default();
-    let checker = Checker::new(options, context, &fault_log).await?;
+    let mut checker = Checker::new(options, context, &fault_log).await?;
     if cluster.is_none() {
         final_checks::require_write_access(context).await?;
     }
     let areas = start_areas(options, context).await?;
+    let proxy = start_proxy(options, context).await?;
+    checker.proxy_log = proxy.as_ref().map(|proxy| proxy.log.clone());
     let probes = Probes::start(context, &checker.changes);
     let workload_stopped = watch::Sender::new(false);
     // A `JoinSet` cancels the task if the run is interrupted.
@@ -73,6 +76,9 @@ pub(crate) async fn execute(
         tokio::time::sleep(COOL_DOWN).await;
     }
     workload.stop().await;
+    if let Some(proxy) = proxy {
+        results.add(proxy.stop().await);
+    }
     workload_stopped.send_replace(true);
     let stopped_at_ms = recorder.now_ms();
     let cpu_usage = cpu_window.zip(cpu_time(context).await).map(|(window, cpu_time)| window.close(cpu_time));
@@ -104,6 +110,17 @@ async fn start_areas(options: &RunOptions, context: &FaultContext) -> Result<Opt
         Some(cluster) => Areas::start(cluster, context).await.map(Some),
         None => {
             progress("skipping the workloads of `areas`: they would leave users, a pipeline and a store in a running cluster");
+            Ok(None)
+        }
+    }
+}
+
+async fn start_proxy(options: &RunOptions, context: &FaultContext) -> Result<Option<ProxyWorkload>, RunError> {
+    match &context.cluster {
+        _ if options.plan.workload.proxy_callers == 0 => Ok(None),
+        Some(cluster) => ProxyWorkload::start(&cluster.host(), &options.plan.workload, context).await.map(Some),
+        None => {
+            progress("skipping `proxy_callers`: the nodes of a running cluster may not reach this machine");
             Ok(None)
         }
     }

@@ -45,6 +45,7 @@ mod options;
 mod plan;
 mod probes;
 mod profile;
+mod proxy;
 mod recorder;
 mod report;
 mod results;

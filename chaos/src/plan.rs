@@ -18,6 +18,9 @@ pub(crate) const BUILT_IN: &[(&str, &str)] = &[
     ("staging", include_str!("../plans/staging.toml")),
 ];
 
+/// With more, `ProxyCalls` would remember less than ten minutes.
+const PROXY_CALLERS_MAX: u32 = 16;
+
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Plan {
@@ -66,6 +69,9 @@ pub(crate) struct WorkloadPlan {
     /// Also use break-glass, pipelines, a sync to a store and checkpoints.
     #[serde(default)]
     pub(crate) areas: bool,
+    /// The number of callers of a credential proxy. Each makes up to ten calls per second.
+    #[serde(default)]
+    pub(crate) proxy_callers: u32,
 }
 
 /// One kind of fault of a plan.
@@ -119,6 +125,9 @@ impl Plan {
         if workload.clients == 0 || workload.keys == 0 || workload.rate == 0 || workload.clients > 256 {
             return Err(invalid("use 1 to 256 clients, at least one key, and a rate of at least 1".into()));
         }
+        if workload.proxy_callers > PROXY_CALLERS_MAX {
+            return Err(invalid(format!("use at most {PROXY_CALLERS_MAX} `proxy_callers`")));
+        }
         if plan.fault.is_empty() {
             return Err(invalid("name at least one fault".into()));
         }
@@ -126,11 +135,11 @@ impl Plan {
         if plan.standbys > 9 || (has(FaultKind::needs_standbys) && (plan.standbys == 0 || plan.concurrency > 1)) {
             return Err(invalid("use at most 9 standbys; region faults need at least one standby, and `hands = 1`".into()));
         }
-        // The checks of `areas` allow no lost change, and promotions are not tested on the virtual network.
+        // The checks of `areas` and of the proxy allow no lost record, and promotions are not tested on the virtual network.
         if has(|kind| kind == FaultKind::RegionLoss)
-            && (workload.areas || has(|kind| kind.requirements().contains(&Requirement::Network)))
+            && (workload.areas || workload.proxy_callers > 0 || has(|kind| kind.requirements().contains(&Requirement::Network)))
         {
-            return Err(invalid("region-loss cannot be combined with `areas` or with network faults".into()));
+            return Err(invalid("region-loss cannot be combined with `areas`, `proxy_callers` or network faults".into()));
         }
         Ok(plan)
     }
@@ -211,6 +220,7 @@ mod tests {
         assert!(error(&smoke.replace("about", "abuot")).contains("abuot"));
         assert!(error(&smoke.replace("kind = \"kill\"", "kind = \"tickle\"")).contains("tickle"));
         assert!(error(&smoke.replace("clients = ", "clients = 99")).contains("256 clients"));
+        assert!(error(&smoke.replace("proxy_callers = 4", "proxy_callers = 17")).contains("at most 16"));
         assert!(Plan::find("no-such-plan").unwrap_err().to_string().contains("everything"));
     }
 

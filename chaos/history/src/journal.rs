@@ -19,6 +19,7 @@ const SECRET_PUT: u16 = 10;
 const SECRET_READ: u16 = 12;
 const SECRET_LIST: u16 = 14;
 const SECRET_DELETE: u16 = 18;
+const SECRET_USE: u16 = 1078;
 
 /// The fields of a journal record that the checkers use.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,6 +54,8 @@ pub enum RecordedOperation {
     List,
     /// A delete.
     Delete,
+    /// A call through a credential proxy.
+    Use,
     /// An operation that does not occur in histories.
     Other,
 }
@@ -76,6 +79,7 @@ impl Record {
             SECRET_READ => RecordedOperation::Read,
             SECRET_LIST => RecordedOperation::List,
             SECRET_DELETE => RecordedOperation::Delete,
+            SECRET_USE => RecordedOperation::Use,
             _ => RecordedOperation::Other,
         };
         Record {

@@ -16,6 +16,7 @@
 //! | the journal matches the history | [`journal_matches_history`] |
 //! | replicas at the same record have the same chain hash and state digest | [`replicas_agree`] |
 //! | a watch delivers exactly the changes in the journal | [`WatchLog::check`] |
+//! | every proxy call that reaches the upstream server has its own audit record, and none arrives twice | [`ProxyCalls::check`] |
 //!
 //! [`IncrementalChecker`] applies these checkers to a history while it grows, in bounded memory.
 //!
@@ -29,6 +30,7 @@ mod journal;
 mod json_lines;
 mod linearizable;
 mod operation;
+mod proxy_calls;
 mod refusal;
 mod register;
 mod replicas;
@@ -45,6 +47,7 @@ pub use crate::{
     json_lines::{InvalidLine, parse_history, to_json_line},
     linearizable::{BUDGET_DEFAULT, linearizable},
     operation::{Call, Expect, Operation, Outcome},
+    proxy_calls::ProxyCalls,
     refusal::version_named,
     replicas::{ReplicaState, replicas_agree},
     result::{CheckResult, Finding, Status},

@@ -13,7 +13,7 @@
 //! | a checkpoint | It covers all earlier records and has a majority of signers. `holdfast audit verify` confirms that the final log extends it |
 
 mod break_glass;
-mod calls;
+pub(crate) mod calls;
 mod checkpoints;
 mod pipelines;
 mod sync;

@@ -36,6 +36,7 @@ use crate::{
     nemesis::{FaultContext, FaultEvent},
     options::RunOptions,
     progress,
+    proxy::ProxyLog,
     statistics::Statistics,
 };
 
@@ -67,6 +68,8 @@ pub(crate) struct Checker {
     loss_period: Duration,
     /// The journal's changes to the workload's secrets, which the watchers compare their events with.
     pub(crate) changes: Arc<Mutex<ChangeLog>>,
+    /// The calls of the proxy workload, if the run has one.
+    pub(crate) proxy_log: Option<ProxyLog>,
     pub(crate) statistics: Statistics,
     pub(crate) work: CompletedWork,
 }
@@ -98,6 +101,7 @@ impl Checker {
             forks_applied: 0,
             loss_period: if loses_regions { loss_period } else { Duration::ZERO },
             changes: Arc::default(),
+            proxy_log: None,
             statistics: Statistics::default(),
             work: CompletedWork::default(),
         })
@@ -143,11 +147,13 @@ impl Checker {
     async fn check_windows(&mut self, before: u64, retry: Retry) -> Result<(), RunError> {
         let folders: Vec<String> = (self.checked_before..before).map(|window| self.context.secrets.folder(window)).collect();
         let secrets = read_back::secrets(&self.context, &self.client, &folders, retry).await?;
+        let proxy_observations = self.proxy_log.as_ref().map_or(0, |log| log.lock().unchecked());
         let head = retry.run(&self.context.recorder, || self.durable_head(retry)).await?;
         let forks_before = self.forks_applied;
         self.collect_operations().await;
         self.read_journal(head, retry).await?;
         self.scan_logs()?;
+        self.context.results.add_all(self.proxy_log.as_ref().map(|log| log.lock().check(proxy_observations)));
 
         let checked = block_in_place(|| self.incremental.check(before, &secrets));
         self.checked_before = before;
@@ -194,6 +200,9 @@ impl Checker {
             let prefix = &self.context.secrets.prefix;
             let changes = journal.records.iter().filter(|record| record.is_change() && record.subject.starts_with(prefix));
             self.changes.lock().unwrap_or_else(PoisonError::into_inner).extend(changes.map(|record| record.seq), end.seq);
+            if let Some(log) = &self.proxy_log {
+                log.lock().add_records(&journal.records);
+            }
             self.context.results.add_all(self.incremental.add_records(journal.records));
         }
         Ok(())

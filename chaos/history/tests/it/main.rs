@@ -10,5 +10,6 @@ mod journal;
 mod large_histories;
 mod notation;
 mod oracle;
+mod proxy_calls;
 mod refusal;
 mod watch;
