@@ -5,9 +5,11 @@ use super::encodings::{self, VALUE_BYTES_MIN};
 /// Longer strings are searched for in pieces of this size. That bounds both the work at one position and what a stream holds back.
 const PIECE_BYTES_MAX: usize = 64;
 
-/// A filter has 2^20 bits (128 KiB). With a thousand different beginnings, one position in a thousand passes it by chance.
-const FILTER_BITS: u32 = 20;
-const FILTER_WORDS: usize = 1 << (FILTER_BITS - 6);
+/// With this many bits for each pattern, one position in a thousand passes a filter by chance.
+const FILTER_BITS_PER_PATTERN: usize = 1024;
+/// A filter has 2^16 to 2^20 bits (8 to 128 KiB). A node builds the patterns of one key for every call, so those must be small.
+const FILTER_BITS_MIN: usize = 1 << 16;
+const FILTER_BITS_MAX: usize = 1 << 20;
 
 /// Bytes that the second filter looks at.
 const LONG_BYTES: usize = 8;
@@ -21,8 +23,8 @@ pub struct Patterns {
     long_prefixes: Filter,
 }
 
-/// A Bloom filter with one hash function.
-struct Filter(Box<[u64; FILTER_WORDS]>);
+/// A Bloom filter with one hash function. Its length is a power of two.
+struct Filter(Box<[u64]>);
 
 impl Patterns {
     /// Values of fewer than [`VALUE_BYTES_MIN`] bytes are left out.
@@ -83,17 +85,23 @@ impl Patterns {
 }
 
 impl Filter {
-    fn new(keys: impl Iterator<Item = u64>) -> Filter {
-        let mut words: Box<[u64; FILTER_WORDS]> = vec![0; FILTER_WORDS].try_into().expect("the lengths are equal");
+    fn new(keys: impl ExactSizeIterator<Item = u64>) -> Filter {
+        let bits = keys.len().saturating_mul(FILTER_BITS_PER_PATTERN).clamp(FILTER_BITS_MIN, FILTER_BITS_MAX).next_power_of_two();
+        let mut filter = Filter(vec![0; bits / 64].into());
         for bit in keys.map(hash) {
-            words[bit / 64] |= 1 << (bit % 64);
+            let word = filter.word_of(bit);
+            filter.0[word] |= 1 << (bit % 64);
         }
-        Filter(words)
+        filter
     }
 
     fn has(&self, key: u64) -> bool {
         let bit = hash(key);
-        self.0[bit / 64] & (1 << (bit % 64)) != 0
+        self.0[self.word_of(bit)] & (1 << (bit % 64)) != 0
+    }
+
+    fn word_of(&self, bit: usize) -> usize {
+        (bit / 64) & (self.0.len() - 1)
     }
 }
 
@@ -107,5 +115,5 @@ fn long_key(text: &[u8]) -> Option<u64> {
 
 /// Fibonacci hashing.
 fn hash(key: u64) -> usize {
-    (key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - FILTER_BITS)) as usize
+    (key.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - FILTER_BITS_MAX.ilog2())) as usize
 }
