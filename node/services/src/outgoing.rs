@@ -1,5 +1,9 @@
 //! Outgoing connections to servers outside the cluster: proxy settings and trusted CAs.
 
+mod pools;
+
+pub use pools::{ClientPools, PooledClient};
+
 use node_adapters::{Endpoint, HttpContext, Login, RotationTarget, http_client};
 use node_core::config::OutgoingConfig;
 use node_core::engine::PublishedView;
