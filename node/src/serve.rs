@@ -47,7 +47,10 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 /// The services reported as serving only while the node is ready. The empty name means the whole node.
 const PROBED_SERVICES: [&str; 5] =
     ["", "holdfast.v1.Secrets", "holdfast.v1.Login", "holdfast.v1.Audit", "holdfast.v1.Environments"];
-const WINDOW_BYTES: u32 = 4 << 20;
+const CONNECTION_WINDOW_BYTES: u32 = 4 << 20;
+/// What a node buffers of a request stream that it does not read, such as an upload to a slow upstream server. It is a fraction of the
+/// connection's window, so that the other calls on that connection continue.
+const STREAM_WINDOW_BYTES: u32 = 1 << 20;
 
 /// The services and settings of the client listener.
 pub(crate) struct ClientApi {
@@ -173,8 +176,8 @@ fn server() -> Server {
         .accept_http1(true)
         .http2_keepalive_interval(Some(KEEP_ALIVE))
         .http2_keepalive_timeout(Some(KEEP_ALIVE))
-        .initial_stream_window_size(WINDOW_BYTES)
-        .initial_connection_window_size(WINDOW_BYTES)
+        .initial_stream_window_size(STREAM_WINDOW_BYTES)
+        .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
         .max_concurrent_streams(Some(STREAMS_PER_CONNECTION_MAX))
         .concurrency_limit_per_connection(CALLS_PER_CONNECTION_MAX)
 }
