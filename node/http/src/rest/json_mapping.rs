@@ -92,6 +92,7 @@ mod tests {
             &["stale_max_ms", "lag_ms"],
             &["crl_ttl_ms", "backdated_ms"],
             &["review_within_ms", "hold_ms", "heartbeat_ms"],
+            &["rate_window_ms"],
         ]
         .concat();
         for message in descriptors::messages() {
