@@ -45,6 +45,11 @@ impl From<Refused> for Status {
         let reason = refused.reason();
         let mut hint = reason.as_ref().and_then(hint::of);
         match &refused {
+            Refused::NotSent(refused) => {
+                let mut status = Status::from(Refused::clone(refused));
+                insert_static(status.metadata_mut(), proto::NOT_SENT_METADATA, "true");
+                return status;
+            }
             Refused::Final { request, is_replay, .. } => {
                 insert(&mut metadata, proto::FINAL_METADATA, Some(request.to_string()));
                 if *is_replay {
@@ -158,6 +163,8 @@ mod tests {
         assert_eq!(to_status(Refused::RetryLater("no store".into())), unavailable("no store", "holdfast-retry: later"));
         assert_eq!(to_status(Refused::unavailable("starting")), unavailable("starting", ""));
         assert_eq!(to_status(SubmitError::Unknown("cut off".into()).into()).2, "holdfast-outcome: unknown");
+        let not_sent = Status::from(Refused::NotSent(Box::new(Refused::TryOtherNode("drained".into()))));
+        assert_eq!([proto::NOT_SENT_METADATA, TRY_OTHER_NODE].map(|key| metadata_str(&not_sent, key)), [Some("true"); 2]);
         assert_eq!(to_status(SubmitError::Unavailable("no leader".into()).into()).2, "");
         let (code, message, headers) = to_status(Rejection::not_found("secret", "db/a").into());
         assert_eq!((code, message.as_str()), (tonic::Code::NotFound, "secret db/a does not exist"));

@@ -10,6 +10,7 @@ mod chunks;
 pub(crate) mod evictable_stream;
 pub mod file_limit;
 pub mod forwarding;
+mod not_sent;
 mod plaintext;
 pub mod proxy_protocol;
 mod request_body;

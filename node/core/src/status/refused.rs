@@ -29,6 +29,9 @@ pub enum Refused {
     /// Any other error, as a code and a message.
     #[error("{1}")]
     Plain(Code, String),
+    /// A proxy call failed after its response stream had begun, but certainly did not reach the upstream server.
+    #[error("{0}")]
+    NotSent(Box<Refused>),
 }
 
 /// Defines `Code` with its gRPC numbers, and a constructor of `Refused::Plain` for each code.
@@ -82,6 +85,7 @@ impl Refused {
             Refused::Rejected(rejection) | Refused::Final { rejection, .. } => status_code(rejection.kind()),
             Refused::Submit(_) | Refused::TryOtherNode(_) | Refused::RetryLater(_) => Code::Unavailable,
             Refused::Typed(code, _) | Refused::Plain(code, _) => *code,
+            Refused::NotSent(refused) => refused.code(),
         }
     }
 

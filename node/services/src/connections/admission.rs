@@ -1,9 +1,11 @@
 //! Middleware that looks up a request's token before its body is read, and limits unauthenticated requests.
 
 use super::chunks::split_response;
+use super::not_sent::mark_refusal;
 use super::request_body::{BodyKind, BodyReader, ReadOutcome, error_body};
 use super::response_body::{GuardedBody, evicted_error};
 use super::{ClientState, ConnectionInfo};
+use crate::request::grpc::PROXY_CALL_PATH;
 use crate::request::{ServiceContext, TokenStatus};
 use futures::FutureExt;
 use futures::future::{BoxFuture, Either, Map};
@@ -40,11 +42,11 @@ const VAULT_TOKEN: &str = "x-vault-token";
 /// The server acts on this header before any service sees the request.
 const GRPC_TIMEOUT: &str = "grpc-timeout";
 
-/// Streaming gRPC calls, in which each message gets its own response.
-const STREAMS: [&str; 2] = ["/grpc.reflection.", "/holdfast.v1.Secrets/GetStream"];
+/// gRPC calls that are answered before their stream of requests ends.
+const STREAMS: [&str; 3] = ["/grpc.reflection.", "/holdfast.v1.Secrets/GetStream", PROXY_CALL_PATH];
 
 /// Calls that use more memory than others: streams and API descriptions.
-const EXPENSIVE_PATHS: [&str; 3] = [STREAMS[0], STREAMS[1], "/api/openapi.json"];
+const EXPENSIVE_PATHS: [&str; 4] = [STREAMS[0], STREAMS[1], STREAMS[2], "/api/openapi.json"];
 
 /// The protocol of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -121,6 +123,7 @@ impl<S> Admission<S> {
 }
 
 type ServiceResult = Result<Response<Body>, Infallible>;
+type AdmissionFuture<F> = Either<Map<F, fn(ServiceResult) -> ServiceResult>, BoxFuture<'static, ServiceResult>>;
 
 impl<S> Service<Request<Body>> for Admission<S>
 where
@@ -129,13 +132,26 @@ where
 {
     type Response = Response<Body>;
     type Error = Infallible;
-    type Future = Either<Map<S::Future, fn(ServiceResult) -> ServiceResult>, BoxFuture<'static, ServiceResult>>;
+    type Future = AdmissionFuture<S::Future>;
 
     fn poll_ready(&mut self, context: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
         self.inner.poll_ready(context)
     }
 
-    fn call(&mut self, mut request: Request<Body>) -> Self::Future {
+    fn call(&mut self, request: Request<Body>) -> Self::Future {
+        if request.uri().path() == PROXY_CALL_PATH {
+            return Either::Right(Box::pin(self.admit(request).map(|result| result.map(mark_refusal))));
+        }
+        self.admit(request)
+    }
+}
+
+impl<S> Admission<S>
+where
+    S: Service<Request<Body>, Response = Response<Body>, Error = Infallible> + Clone + Send + 'static,
+    S::Future: Send + 'static,
+{
+    fn admit(&mut self, mut request: Request<Body>) -> AdmissionFuture<S::Future> {
         let protocol = Protocol::detect(&request);
         let finish: fn(ServiceResult) -> ServiceResult = match protocol {
             Protocol::Grpc => |result| result.map(split_response),

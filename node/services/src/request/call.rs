@@ -70,6 +70,26 @@ impl<T> Call<T> {
         }
     }
 
+    /// Returns the same call with another message, and the message that it had.
+    pub fn replace_message<U>(self, new: U) -> (Call<U>, T) {
+        let Call { message, headers, address, certificates, has_one_address, auth, oversized, vault, edit, attempt, warnings } =
+            self;
+        let call = Call {
+            message: new,
+            headers,
+            address,
+            certificates,
+            has_one_address,
+            auth,
+            oversized,
+            vault,
+            edit,
+            attempt,
+            warnings,
+        };
+        (call, message)
+    }
+
     /// The same call as a part of this request to the Vault API.
     #[must_use]
     pub fn with_vault_request(self, vault: Option<Arc<AclRequest>>) -> Call<T> {

@@ -123,21 +123,7 @@ impl ServiceContext {
     }
 
     fn split_call<T>(&self, call: Call<T>, operation: Operation) -> (Caller, T) {
-        let Call { message, headers, address, certificates, has_one_address, auth, oversized, vault, edit, attempt, warnings } =
-            call;
-        let rest = Call {
-            message: (),
-            headers,
-            address,
-            certificates,
-            has_one_address,
-            auth,
-            oversized,
-            vault,
-            edit,
-            attempt,
-            warnings,
-        };
+        let (rest, message) = call.replace_message(());
         (self.caller_from_call(rest, operation), message)
     }
 

@@ -4,8 +4,8 @@
 //! compiler proves again for each service that the whole node is `Send`, which doubles their build time. Unary calls share one
 //! copy of tonic's framing (`proto/src/unary.rs`).
 //!
-//! **Streams** are listed in `served!`, under `streams`. All but one are plain response streams. `Secrets.GetStream`
-//! also reads a stream, as `Messages`. That is an alias of tonic's type, because no other protocol has request streams.
+//! **Streams** are listed in `served!`, under `streams`. `Secrets.GetStream` and `Proxies.Call`
+//! also read a stream, as `Messages`. That is an alias of tonic's type, because no other protocol has request streams.
 
 use crate::request::call::Call;
 use crate::request::caller::OneAddress;
@@ -29,6 +29,21 @@ const _: () = assert!(node_domain::limits::TRANSACTION_BYTES_MAX < RECEIVE_BYTES
 
 /// A stream of client messages.
 pub type Messages<T> = tonic::Streaming<T>;
+
+/// The path of `Proxies.Call`.
+pub const PROXY_CALL_PATH: &str = "/holdfast.v1.Proxies/Call";
+
+/// Reads the next message of a client. `None` means that the client has ended or cancelled the stream.
+///
+/// # Errors
+/// If the message is malformed or too large, or the connection has failed.
+pub async fn next_message<T>(messages: &mut Messages<T>) -> Result<Option<T>, Refused> {
+    messages.message().await.map_err(|status| match status.code() {
+        tonic::Code::Unauthenticated => Refused::unauthenticated(status.message()),
+        tonic::Code::Unavailable => Refused::unavailable(status.message()),
+        _ => Refused::invalid_argument(format!("cannot read the request: {}", status.message())),
+    })
+}
 
 /// The future that a tonic service method returns.
 pub type ResponseFuture<'a, T> = BoxFuture<'a, Result<tonic::Response<T>, Status>>;
