@@ -26,6 +26,8 @@ CONSTANTS = {
     "limits.burst": 6000,
     "limits.connections_max": 500,
     "limits.environment_requests_per_second": 9000,
+    "limits.proxy_calls_max": 100,
+    "limits.proxy_idle_ms": 600_000,
     "limits.requests_per_second": 3000,
     "limits.streams_per_principal": 32,
     "login.password_lanes": 1,

@@ -5,7 +5,7 @@ use axum::http::HeaderMap;
 use futures::future::BoxFuture;
 use node_core::backups::BackupManager;
 use node_core::clock::Clock;
-use node_core::config::{BackupConfig, CheckpointsConfig, UiConfig};
+use node_core::config::{BackupConfig, CheckpointsConfig, LimitsConfig, UiConfig};
 use node_core::seal::SealManager;
 use node_domain::State;
 use node_domain::ids::Stamp;
@@ -38,6 +38,8 @@ pub struct FeatureContext {
     pub witnesses: Arc<[proto_proof::Witness]>,
     /// The settings of the web UI.
     pub ui: UiConfig,
+    /// The node's limits.
+    pub limits: LimitsConfig,
 }
 
 /// The node components that are created after the features. References are weak to avoid cycles: `Health` itself refers to the

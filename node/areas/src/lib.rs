@@ -44,6 +44,7 @@ mod pipelines;
 mod posture;
 mod proofs;
 mod protection;
+mod proxies;
 mod reviews;
 mod scan;
 mod scim;
@@ -88,6 +89,7 @@ const FEATURES: &[Registration] = &[
     register::<branches::Branches>(),
     register::<reviews::Reviews>(),
     register::<scim::Scim>(),
+    register::<proxies::Proxies>(),
 ];
 
 /// The metrics of all features.

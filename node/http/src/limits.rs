@@ -96,7 +96,9 @@ fn bytes_max_by_name(message: &str, field: &str) -> usize {
         ("ApplyEditRequest", "payload") => RECEIVE_BYTES_MAX,
         ("FieldUpdate", "values") => 256 << 10,
         (_, "bundle") => SETTINGS.bytes,
-        (_, "ca_pem" | "contents" | "jwks" | "jwt" | "private_key" | "report" | "request" | "seal_file") => 256 << 10,
+        (_, "ca_pem" | "contents" | "jwks" | "jwt" | "private_key" | "report" | "request" | "seal_file" | "upstream_ca") => {
+            256 << 10
+        }
         _ => SSH_TEXT_BYTES_MAX,
     }
 }

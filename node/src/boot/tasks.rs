@@ -200,6 +200,7 @@ pub(super) fn start_features(
         checkpoint_signer: Arc::new(local.checkpoint_signer()),
         witnesses: node_areas::load_witnesses(&config.checkpoints)?,
         ui: config.ui,
+        limits: config.limits.clone(),
     };
     let features = Features::new(&context);
     for task in features.tasks() {

@@ -200,6 +200,12 @@ impl Config {
         if self.limits.streams_per_principal == Some(0) {
             return invalid("limits.streams_per_principal", "use at least 1");
         }
+        if self.limits.proxy_calls_max == Some(0) {
+            return invalid("limits.proxy_calls_max", "use at least 1");
+        }
+        if self.limits.proxy_idle_ms.is_some_and(|ms| !(100..=86_400_000).contains(&ms)) {
+            return invalid("limits.proxy_idle_ms", "use 100 to 86400000 (one day)");
+        }
         self.storage.check()?;
         if self.tls.client_crl.is_some() && self.tls.client_ca.is_none() {
             return invalid("tls.client_crl", "a revocation list needs tls.client_ca: set that too");

@@ -299,11 +299,22 @@ pub struct LimitsConfig {
     /// paths counts as another.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub streams_per_principal: Option<u32>,
+    /// Maximum number of calls through credential proxies that run at once. One caller can have a quarter of them. A large transfer
+    /// buffers up to 2 MiB. If unset: 512.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy_calls_max: Option<u32>,
+    /// How long a call through a credential proxy may pass no data in either direction, in milliseconds. If unset: 15 minutes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub proxy_idle_ms: Option<u64>,
 }
 
 impl LimitsConfig {
     /// The limit of streams other than watches, unless `streams_per_principal` is set.
     pub const STREAMS_DEFAULT: u32 = 64;
+    /// The default of `proxy_calls_max`.
+    pub const PROXY_CALLS_DEFAULT: u32 = 512;
+    /// The default of `proxy_idle_ms`. A language model may take ten minutes for the first byte of its response.
+    pub const PROXY_IDLE_MS_DEFAULT: u64 = 900_000;
 }
 
 impl Default for LimitsConfig {
@@ -314,6 +325,8 @@ impl Default for LimitsConfig {
             environment_requests_per_second: 0,
             connections_max: 10_000,
             streams_per_principal: None,
+            proxy_calls_max: None,
+            proxy_idle_ms: None,
         }
     }
 }

@@ -130,7 +130,12 @@ fn settings_schema() -> Table {
         scaling: ScalingConfig { join: Some(text()), token_file: Some(text().into()), ..ScalingConfig::default() },
         storage: StorageConfig { cache_bytes: Some(0), value_cache_bytes: Some(0), ..StorageConfig::default() },
         keys: KeysConfig::default(),
-        limits: LimitsConfig { streams_per_principal: Some(LimitsConfig::STREAMS_DEFAULT), ..LimitsConfig::default() },
+        limits: LimitsConfig {
+            streams_per_principal: Some(LimitsConfig::STREAMS_DEFAULT),
+            proxy_calls_max: Some(LimitsConfig::PROXY_CALLS_DEFAULT),
+            proxy_idle_ms: Some(LimitsConfig::PROXY_IDLE_MS_DEFAULT),
+            ..LimitsConfig::default()
+        },
         login: LoginConfig::default(),
         outgoing: OutgoingConfig { ca: Some(text().into()), proxy: Some(text()), no_proxy: Some(text()) },
         backup: BackupConfig { to: Some(text()), continuous_every_ms: Some(0), ..BackupConfig::default() },

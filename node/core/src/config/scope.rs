@@ -28,7 +28,7 @@ const SCOPES: &[(Scope, &str, &[&str])] = &[
     (Scope::Common, "scaling", &["remove_after_ms"]),
     (Scope::Common, "keys", &["rewrap_per_second", "retire_after_ms"]),
     (Scope::Common, "limits", &["requests_per_second", "burst", "environment_requests_per_second"]),
-    (Scope::Common, "limits", &["connections_max", "streams_per_principal"]),
+    (Scope::Common, "limits", &["connections_max", "streams_per_principal", "proxy_calls_max", "proxy_idle_ms"]),
     (Scope::Common, "login", &["password_memory_kib", "password_passes", "password_lanes"]),
     (Scope::Common, "login", &["passwords_at_once", "weak_passwords"]),
     (Scope::Common, "backup", &["full_every_ms", "incremental_every_ms", "continuous_every_ms"]),

@@ -194,7 +194,7 @@ pub(crate) fn plaintext(value: Option<&v1::Value>) -> Result<Plaintext, Rejectio
 }
 
 /// Converts a plaintext to its protobuf value.
-pub(crate) fn value_to_proto(plaintext: &SecretBytes, structured: bool) -> Result<v1::Value, prost::DecodeError> {
+pub fn value_to_proto(plaintext: &SecretBytes, structured: bool) -> Result<v1::Value, prost::DecodeError> {
     let kind = if structured {
         v1::value::Kind::Fields(v1::Fields::decode(plaintext.expose())?)
     } else {

@@ -11,6 +11,7 @@ use node_domain::areas::lockout;
 use node_domain::areas::pipelines::{pipeline_path, run_path};
 use node_domain::areas::posture::{self, cycle_path, maintenance_path};
 use node_domain::areas::protection::{measure_path, rule_path};
+use node_domain::areas::proxies;
 use node_domain::areas::reviews;
 use node_domain::areas::scim::{self, scim_path};
 use node_domain::areas::ssh::PathKind;
@@ -33,6 +34,17 @@ convert::audited_in_env! {
     v1::PutRouteRequest: name in ROUTES_FOLDER, v1::RouteRequest: name in ROUTES_FOLDER, v1::DeleteRouteRequest: name in ROUTES_FOLDER,
     v1::RouteStatusRequest: name in ROUTES_FOLDER, v1::ListStoreCopiesRequest: prefix, v1::ResolveDriftRequest: path,
     v1::RotateByStoreRequest: path,
+}
+
+convert::audited_in_env! {
+    v1::PutProxyRequest: name in proxies::FOLDER, v1::ProxyNameRequest: name in proxies::FOLDER,
+    v1::ProxyRequestHead: name in proxies::FOLDER,
+}
+
+impl RequestScope for v1::ListProxiesRequest {
+    fn environment(&self) -> &str {
+        &self.environment
+    }
 }
 
 impl RequestScope for v1::ListStoresRequest {

@@ -127,7 +127,7 @@ impl ServiceContext {
     }
 
     /// Decrypts a version whose read has been recorded. If the local copy is damaged, fetches it from another member.
-    pub(crate) async fn read_version(
+    pub async fn read_version(
         &self,
         view: &Arc<View>,
         environment: &EnvironmentName,

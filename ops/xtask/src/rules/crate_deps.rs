@@ -67,6 +67,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
         "node-areas",
         Some(&[
             "proto",
+            "proto-mask",
             "proto-proof",
             "proto-record",
             "proto-text",

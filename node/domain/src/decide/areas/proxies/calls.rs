@@ -9,6 +9,7 @@ use crate::policy::{AccessContext, Capability};
 use crate::rejection::{Access, Reason, Rejection};
 use crate::secret::Version;
 use crate::state::State;
+use crate::token::Token;
 use proto_time::duration::exact;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -35,6 +36,24 @@ impl State {
     pub fn may_use_proxy(&self, access: &AccessContext<'_>, proxy: &Proxy) -> bool {
         let is_held = self.areas.pipelines.run_of_token(&access.token.accessor).is_some_and(|run| run.end.is_some());
         !is_held && self.authorize(access, Capability::Use, Some(&proxy.environment), proxy_path(proxy.name.as_str())).is_ok()
+    }
+
+    /// Whose limits a call with this token counts against. Child tokens share their parent's allowance, and a person's logins share
+    /// one, or callers could multiply theirs. The exception is a token that an administrator of the proxy has issued in another name:
+    /// they could lift the limit anyway.
+    #[must_use]
+    pub fn proxy_allowance(&self, token: &Token, proxy: &Proxy) -> PrincipalName {
+        let path = proxy_path(proxy.name.as_str());
+        let mut holder = &token.principal;
+        for ancestor in self.lineage(token) {
+            if ancestor.principal != *holder
+                && self.token_could(ancestor, Capability::Governance, Some(&proxy.environment), &path)
+            {
+                break;
+            }
+            holder = &ancestor.principal;
+        }
+        self.areas.entities.all_logins_of(holder).pop_first().unwrap_or_else(|| holder.clone())
     }
 
     /// The secret and the version that a call would send.
@@ -112,7 +131,7 @@ fn check_rules<'a>(ctx: &RequestContext<'_>, proxy: &'a Proxy, request: &ProxyRe
 /// Returns whose allowance the call counts against, if the proxy has a rate limit.
 fn check_rate(ctx: &RequestContext<'_>, proxy: &Proxy) -> Result<Option<PrincipalName>, Rejection> {
     let Some(limit) = proxy.settings.rate_limit else { return Ok(None) };
-    let allowance = allowance_of(ctx, proxy);
+    let allowance = ctx.state.proxy_allowance(ctx.token, proxy);
     let usage = ctx.state.areas.proxies.usage(proxy);
     let Some(retry_ms) = usage.and_then(|usage| usage.wait_ms(&allowance, limit, ctx.context.stamp)) else {
         return Ok(Some(allowance));
@@ -120,19 +139,4 @@ fn check_rate(ctx: &RequestContext<'_>, proxy: &Proxy) -> Result<Option<Principa
     let detail =
         format!("{allowance} has reached the rate limit of proxy {}, {}/{}", proxy.name, limit.calls, exact(limit.window_ms));
     Err(Reason::ProxyRateLimit { detail, retry_ms }.into())
-}
-
-/// Child tokens share their parent's allowance, and a person's logins share one, or callers could multiply theirs. The exception is a
-/// token that an administrator of the proxy has issued in another name: they could lift the limit anyway.
-fn allowance_of(ctx: &RequestContext<'_>, proxy: &Proxy) -> PrincipalName {
-    let state = ctx.state;
-    let path = proxy_path(proxy.name.as_str());
-    let mut holder = &ctx.token.principal;
-    for ancestor in state.lineage(ctx.token) {
-        if ancestor.principal != *holder && state.token_could(ancestor, Capability::Governance, Some(&proxy.environment), &path) {
-            break;
-        }
-        holder = &ancestor.principal;
-    }
-    state.areas.entities.all_logins_of(holder).pop_first().unwrap_or_else(|| holder.clone())
 }
