@@ -60,6 +60,7 @@ kinds! {
     Lockout "lockout" Some(("Lockout.Get", "Lockout.Set")), [];
     Expiry "expiry" Some(("Expiry.Status", "Expiry.Set")), [];
     Pdca "pdca" Some(("Pdca.GetSettings", "Pdca.SetSettings")), [];
+    Proxy "proxy" Some(("Proxies.Get", "Proxies.Put")), ["Proxies.Delete"];
 }
 
 impl ObjectMethods {

@@ -1,6 +1,6 @@
 //! Finds every kind of configuration object for edits. Fields that only report a status are left empty.
 
-use crate::{access, audit_streams, break_glass, entities, pipelines, posture, protection, ssh, stores};
+use crate::{access, audit_streams, break_glass, entities, pipelines, posture, protection, proxies, ssh, stores};
 use node_domain::State;
 use node_domain::areas::protection::RuleKind;
 use node_domain::areas::stores::Direction;
@@ -42,6 +42,9 @@ fn find(services: &ServiceContext, state: &State, kind: ObjectKind, key: &Object
         K::AuditRetention => StoredObject::encode(&audit_retention(state, key)?),
         K::Store => StoredObject::encode(&store(state, key)?),
         K::Route => StoredObject::encode(&route(state, key)?),
+        K::Proxy => {
+            StoredObject::encode(&proxies::views::settings(state, areas.proxies.get(&key.environment()?, &key.identity()?)?))
+        }
         K::SshRole => StoredObject::encode(&ssh_role(state, key)?),
         K::DetectionRule => StoredObject::encode(&detection_rule(state, key)?),
         K::Lockout => StoredObject::encode(&v1::SetLockoutRequest { period_ms: areas.lockout.period_ms() }),

@@ -110,6 +110,10 @@ SAMPLES = [
            {"backup": "second", "type": "password", "tags": ["a"], "field": "f", "every_ms": 7 * MINUTE, "on_drift": "overwrite",
             "on_delete": "remove"},
            "update x --every 8m", "every_ms", "type tags field", "from stale_max_ms"),
+    Sample("proxy", f"{STAGING}/proxies/x", f"{STAGING}/proxies/x",
+           {"secret": "key", "url": f"https://{NOWHERE}", "allow": ["GET /*"], "header": "X-Api-Key"},
+           {"upstream_ca": "@ca.pem", "variables": ["A"], "url_variables": ["B=/v1"], "rate_limit": 5, "rate_window_ms": MINUTE},
+           "update x --add-allow 'POST /v1/*'", "allow", "upstream_ca rate_limit", "field basic_user"),
     Sample("ssh role", f"{STAGING}/ssh-roles/x", f"{STAGING}/ssh-roles/x", {"users": ["a"], "certificates": {"for_users": True}},
            {"default_user": "a", "certificates": {
                "for_users": True, "for_hosts": True, "domains": ["a.example"], "bare_domains": True, "subdomains": True,
@@ -164,6 +168,7 @@ holdfast issuer put provider --url https://{NOWHERE}/p --audience a --jwks-url h
     --groups-claim groups --policy two
 echo '{{"username": "a", "password": "b"}}' | holdfast put admin - --json
 echo '{{"token": "a"}}' | holdfast put vault - --json
+echo dummy-key | holdfast put key -
 holdfast connection put db --kind postgres --address {NOWHERE} --admin admin --unchecked
 for name in first second; do
     holdfast store put $name --kind vault --endpoint https://{NOWHERE} --credential vault --mount $name

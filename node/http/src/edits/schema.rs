@@ -80,7 +80,7 @@ impl Schema {
                 ..NAMED
             },
             K::AuditRetention => Schema { key: &["environment"], ..NAMED },
-            K::Connection | K::CredentialRole | K::Store | K::Route | K::SshRole => IN_ENVIRONMENT,
+            K::Connection | K::CredentialRole | K::Store | K::Route | K::Proxy | K::SshRole => IN_ENVIRONMENT,
             K::Schedule => Schema { key: &["environment", "path", "folder", "type"], ..NAMED },
             K::PkiRole => Schema { key: &["environment", "authority", "name"], ..NAMED },
             K::PkiAuthority => Schema { key: &["environment", "authority"], is_partial: true, ..NAMED },
@@ -173,6 +173,7 @@ pub(super) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
             (Set, &["options.allow-http"]),
         ],
         K::Route => &[(Cleared, &["prefix", "type", "field"]), (Shrunk, &["tags"]), (Raised, &["stale_max_ms"])],
+        K::Proxy => &[(Cleared, &["upstream_ca"]), (Raised, &["rate_limit"]), (Lowered, &["rate_window_ms"])],
         K::SshRole => &[
             (Cleared, &["certificates.critical_options", "certificates.key_sizes"]),
             (Set, &["certificates.no_principals", "passwords.any_address"]),

@@ -19,7 +19,7 @@ const EDITS = [
   "POST /users/[^/]+/(disable|enable)",
   "(POST|DELETE) /(entity-aliases|entity-merges|offboarding)/[^/]+",
   "DELETE /tokens/(?!self$)[^/]+",
-  "(PUT|DELETE) /environments/[^/]+/(connections|creds-roles|stores|routes|ssh-roles|pki/[^/]+/roles)/[^/]+",
+  "(PUT|DELETE) /environments/[^/]+/(connections|creds-roles|stores|routes|proxies|ssh-roles|pki/[^/]+/roles)/[^/]+",
   "(PUT|DELETE) /environments/[^/]+/(schedules|audit-retention)",
   "(PATCH|DELETE) /environments/[^/]+/transit-keys/[^/]+",
   "(PUT|PATCH) /(lockout|expiry|pdca/settings|detection/rules/[^/]+|environments/[^/]+(/pki/[^/]+)?)",
