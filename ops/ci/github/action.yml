@@ -1,6 +1,7 @@
 name: Holdfast
 description: >-
   Opens a run of a Holdfast pipeline with the job's identity token, exports its secrets masked, and ends the run after the job.
+  A step that needs the pipeline's proxies must be started with `holdfast pipeline run`.
   The job needs `permissions: id-token: write`, and the runner needs the holdfast program.
 
 inputs:

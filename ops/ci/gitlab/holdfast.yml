@@ -16,7 +16,7 @@
 # HOLDFAST_CA_FILE   A file with the CA certificates of the nodes. A CI/CD variable of the type File works.
 #
 # GitLab cannot mask a value that a job fetches. So nothing is exported: `holdfast pipeline run` gives the secrets to one command, and
-# masks its output. Never write them to a dotenv artifact, which other users can download.
+# masks its output. Never write them to a dotenv artifact, which other users can download. Only that command gets the pipeline's proxies.
 #
 # A job's own before_script or after_script replaces the one below. Keep it with `- !reference [.holdfast, before_script]` or
 # `- !reference [.holdfast, after_script]`. For another audience, repeat id_tokens in the job.

@@ -114,6 +114,6 @@ fn response(state: &State, token: &str, hash: &TokenHash) -> Reply<v1::BeginPipe
         run: Some(to_proto(run)),
         read_folders: pipeline.read_folders.clone(),
         write_folders: pipeline.write_folders.clone(),
-        proxies: Vec::new(),
+        proxies: state.pipeline_proxies(pipeline).iter().map(ToString::to_string).collect(),
     })
 }

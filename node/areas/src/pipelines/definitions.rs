@@ -6,26 +6,29 @@ use node_domain::areas::pipelines::{Pipeline, PipelinesCommand, Provider};
 use node_domain::folder::Folder;
 use node_domain::identity::IssuerKeys;
 use node_domain::ids::{IdentityName, Stamp};
-use node_domain::operation::Operation;
+use node_domain::operation::{Operation, PROXIES_LEVEL};
 use node_domain::{ObjectKind, Rejection, State, limits};
 use node_services::api::convert;
 use node_services::authn::claims::{alternatives, any_of};
 use node_services::authn::jwks;
 use node_services::request::{Call, Reply};
 use proto::v1;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 const AUDIENCE_DEFAULT: &str = "holdfast";
 
 impl PipelinesService {
     pub(super) async fn put(&self, call: Call<v1::PutPipelineRequest>) -> Reply<v1::Pipeline> {
         let (caller, message) = self.0.receive_change(call, Operation::PipelinePut);
-        let command = parse(&message).map(|pipeline| pipelines(PipelinesCommand::Put { pipeline: Box::new(pipeline) }));
+        let command = put_command(&self.0.view().state, &message).map(pipelines);
         let committed = self.0.submit(&caller, &message, command).await?;
         let name = parse_name(&message.name)?;
         let state = &committed.view.state;
-        let put =
-            to_proto(state, state.areas().pipelines.get(&name).ok_or_else(|| Rejection::missing(ObjectKind::Pipeline, &name))?);
+        let pipeline = state.areas().pipelines.get(&name).ok_or_else(|| Rejection::missing(ObjectKind::Pipeline, &name))?;
+        let put = to_proto(state, pipeline);
+        for proxy in readable_keys(state, pipeline) {
+            caller.warn(format!("a run can also read the key of proxy {proxy}: move that secret out of the pipeline's folders"));
+        }
         if put.issuer == "circleci" && !put.allow_pull_requests && !put.bound_claims.contains_key("oidc.circleci.com/vcs-origin")
         {
             caller.warn("CircleCI can issue tokens to forks: bind the claim oidc.circleci.com/vcs-origin=HOST/OWNER/REPOSITORY");
@@ -50,6 +53,28 @@ impl PipelinesService {
 
 pub(super) fn parse_name(name: &str) -> Result<IdentityName, Rejection> {
     Ok(IdentityName::parse(name)?)
+}
+
+fn put_command(state: &State, message: &v1::PutPipelineRequest) -> Result<PipelinesCommand, Rejection> {
+    let pipeline = Box::new(parse(message)?);
+    if message.proxies.is_empty() {
+        return Ok(PipelinesCommand::Put { pipeline });
+    }
+    // An older leader could not decode the command.
+    state.check_feature(PROXIES_LEVEL, "a pipeline with proxies")?;
+    let proxies = message.proxies.iter().map(|name| parse_name(name)).collect::<Result<BTreeSet<_>, _>>()?;
+    Ok(PipelinesCommand::PutWithProxies { pipeline, proxies: proxies.into_iter().collect() })
+}
+
+/// The pipeline's proxies whose secret is in one of its folders.
+fn readable_keys(state: &State, pipeline: &Pipeline) -> Vec<IdentityName> {
+    let mut names = state.pipeline_proxies(pipeline);
+    names.retain(|name| {
+        let path = state.areas().proxies.get(&pipeline.environment, name).map(|proxy| state.proxy_secret_path(proxy));
+        let mut folders = pipeline.read_folders.iter().chain(&pipeline.write_folders);
+        path.is_some_and(|path| folders.any(|folder| path.as_str().starts_with(folder.as_str())))
+    });
+    names
 }
 
 fn parse(message: &v1::PutPipelineRequest) -> Result<Pipeline, Rejection> {
@@ -141,6 +166,6 @@ pub(crate) fn to_proto(state: &State, pipeline: &Pipeline) -> v1::Pipeline {
         owner,
         owner_state: owner_state.word().to_owned(),
         paused: state.areas().offboarding.is_pipeline_paused(pipeline.name.as_str()),
-        proxies: Vec::new(),
+        proxies: state.pipeline_proxies(pipeline).iter().map(ToString::to_string).collect(),
     }
 }

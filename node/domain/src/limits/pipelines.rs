@@ -4,6 +4,8 @@
 pub const PIPELINES_MAX: usize = 1_000;
 /// Folders that one pipeline reads, and that it writes.
 pub const PIPELINE_FOLDERS_MAX: usize = 64;
+/// Proxies that the runs of one pipeline may use.
+pub const PIPELINE_PROXIES_MAX: usize = 32;
 /// Audiences of one pipeline, and patterns of one bound claim.
 pub const PIPELINE_ALTERNATIVES_MAX: usize = 16;
 /// The lifetime of a run, unless its pipeline sets one.

@@ -34,6 +34,11 @@ pub enum PipelinesCommand {
     ReadRun {
         id: u64,
     },
+    /// Like `Put`, for a pipeline whose runs may use these proxies. It needs `PROXIES_LEVEL`.
+    PutWithProxies {
+        pipeline: Box<Pipeline>,
+        proxies: Vec<IdentityName>,
+    },
 }
 
 /// Commands that the leader issues.
@@ -46,7 +51,9 @@ pub enum PipelinesSystemCommand {
 impl Described for PipelinesCommand {
     fn describe(&self) -> (Operation, String, String) {
         let (operation, subject) = match self {
-            PipelinesCommand::Put { pipeline } => (Operation::PipelinePut, pipeline_path(pipeline.name.as_str())),
+            PipelinesCommand::Put { pipeline } | PipelinesCommand::PutWithProxies { pipeline, .. } => {
+                (Operation::PipelinePut, pipeline_path(pipeline.name.as_str()))
+            }
             PipelinesCommand::List => (Operation::PipelineList, PIPELINES_FOLDER.to_owned()),
             PipelinesCommand::Delete { name } => (Operation::PipelineDelete, pipeline_path(name.as_str())),
             PipelinesCommand::End { id, .. } => (Operation::PipelineEnd, run_path(*id)),

@@ -62,7 +62,7 @@ impl Pipeline {
         PrincipalName::parse(&format!("{PRINCIPAL_PREFIX}{}", self.name)).expect("an identity's name leaves room for a prefix")
     }
 
-    /// The policy that is generated from its folders.
+    /// The policy that is generated from its folders and proxies.
     #[must_use]
     pub fn policy_name(&self) -> PolicyName {
         PolicyName::parse(&format!("{POLICY_PREFIX}{}", self.name)).expect("an identity's name leaves room for a prefix")
@@ -73,7 +73,7 @@ impl Pipeline {
         IdentityName::parse(policy.as_str().strip_prefix(POLICY_PREFIX)?).ok()
     }
 
-    /// The rules of its policy, each with its folder.
+    /// The rules of its policy for secrets, each with its folder.
     pub(crate) fn rules(&self) -> Result<Vec<(&str, Rule)>, Rejection> {
         let read = Capabilities::parse(READ)?;
         let write = Capabilities::parse(WRITE)?;
@@ -117,7 +117,7 @@ impl Pipeline {
     }
 
     /// Refuses what exceeds a limit, and a binding that would accept anyone's repository.
-    pub(crate) fn check(&self) -> Result<(), Rejection> {
+    pub(crate) fn check(&self, proxies: &[IdentityName]) -> Result<(), Rejection> {
         let refuse = |why: String| Err(Rejection::invalid(why));
         let bytes = limits::TEXT_BYTES_MAX;
         let max = limits::PIPELINE_ALTERNATIVES_MAX;
@@ -135,8 +135,11 @@ impl Pipeline {
         if self.read_folders.len().max(self.write_folders.len()) > limits::PIPELINE_FOLDERS_MAX {
             return refuse(format!("a pipeline reads at most {0} folders and writes at most {0}", limits::PIPELINE_FOLDERS_MAX));
         }
-        if self.read_folders.is_empty() && self.write_folders.is_empty() && self.policies.is_empty() {
-            return refuse("the pipeline grants nothing: give a folder to read or write, or a policy".to_owned());
+        if proxies.len() > limits::PIPELINE_PROXIES_MAX {
+            return refuse(format!("a pipeline has at most {} proxies", limits::PIPELINE_PROXIES_MAX));
+        }
+        if self.read_folders.is_empty() && self.write_folders.is_empty() && self.policies.is_empty() && proxies.is_empty() {
+            return refuse("the pipeline grants nothing: give a folder to read or write, a proxy, or a policy".to_owned());
         }
         if !(limits::PIPELINE_TTL_MS_MIN..=limits::PIPELINE_TTL_MS_MAX).contains(&self.ttl_ms)
             || self.hold_ms > limits::PIPELINE_TTL_MS_MAX

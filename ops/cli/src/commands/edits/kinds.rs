@@ -110,7 +110,7 @@ pub(super) const KINDS: &[Kind] = &[
     kind("pipeline", "pipeline", "deploy --ttl 30m", &[JWT, &[
         ("audience", "audiences", List), ("allow_pull_requests", "allow_pull_requests", Switch), ("prefix", "read_folders", List),
         ("may_write", "write_folders", List), ("policy", "policies", List), ("bind_cidr", "bound_cidrs", List),
-        ("ttl", "ttl_ms", Duration), ("hold", "hold_ms", Duration),
+        ("ttl", "ttl_ms", Duration), ("hold", "hold_ms", Duration), ("proxies", "proxies", List),
     ]]).with_more_fields(),
     kind("break-glass profile", "break-glass-profile", "database --add-approver dan", &[&[
         DESCRIPTION, ("requesters", "requesters", List), POLICIES, ("approvers", "approvers", Names),

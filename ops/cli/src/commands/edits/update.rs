@@ -96,7 +96,7 @@ fn arguments(id: &'static str, flag_type: FlagType, base: &Arg) -> impl Iterator
                     alias.unwrap_or(long),
                     if flag_type == FlagType::Rules { " rule" } else { "" }
                 ))
-                .hide(flag_type == FlagType::List && long != "policy"),
+                .hide(flag_type == FlagType::List && !["policy", "proxy", "allow"].contains(&long)),
         };
         if matches!(flag_type, FlagType::Switch | FlagType::Credential) {
             return argument.action(ArgAction::SetTrue);

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     commands::{issuer::parse_claim, offboard, resolve_in},
-    exit::{ErrorContext, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input,
     output::{table, time},
     resolver::Purpose,
@@ -18,6 +18,7 @@ Examples:
   holdfast pipeline put shop -e production --issuer github --repository-id 4711 --bound-claim environment=production --prefix app/
   holdfast pipeline put shop -e production --issuer gitlab --repository-id 815 --bound-claim 'ref=v*' --bound-claim ref_protected=true --prefix app/ --may-write app/ --hold 30m
   holdfast pipeline put shop -e staging --issuer other --url https://ci.example.org/oidc --jwks-url https://ci.example.org/oidc/jwks --bound-claim sub=https://ci.example.org/job/shop/ --prefix app/
+  holdfast pipeline put review -e staging --issuer github --repository-id 4711 --proxy openai
 
 The id of the repository, or of its owner, must be bound. On GitHub, `gh api repos/OWNER/NAME --jq .id` prints it.";
 
@@ -57,6 +58,9 @@ pub(crate) struct Put {
     /// A folder to which a run may deploy. It may also read it.
     #[arg(long, value_name = "FOLDER", value_parser = parse_folder)]
     may_write: Vec<String>,
+    /// A proxy that a run may use. `holdfast pipeline run` passes the program's calls to it.
+    #[arg(long = "proxy", value_name = "NAME", value_delimiter = ',')]
+    proxies: Vec<String>,
     /// A further policy of a run, such as one for dynamic credentials.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     policy: Vec<String>,
@@ -103,9 +107,15 @@ impl Put {
             bound_cidrs: self.bind_cidr,
             ttl_ms: self.ttl.unwrap_or(0),
             hold_ms: self.hold.unwrap_or(0),
-            proxies: Vec::new(),
+            proxies: self.proxies,
         };
+        let has_proxies = !request.proxies.is_empty();
         let put = client.pipelines().put(request).await.context(|| format!("write pipeline {name}"))?;
+        // An older server ignores the field.
+        if has_proxies && put.proxies.is_empty() {
+            let failure = Failure::new(Exit::Partial, format!("pipeline {name} has no proxies"), "the server's release has none");
+            return Err(failure.hint("upgrade the cluster, and write the pipeline again"));
+        }
         session
             .out
             .done(&to_json(&put), &format!("wrote pipeline {name}; a job uses it with `holdfast pipeline run {name} -- COMMAND`"))
@@ -116,6 +126,7 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
     let listed = session.client().await?.pipelines().list(v1::ListPipelinesRequest {}).await;
     let pipelines = listed.context(|| "list the pipelines".to_owned())?.pipelines;
     let folders = |folders: &[String]| folders.iter().map(|folder| format!("{folder}*")).collect::<Vec<_>>().join(" ");
+    let has_proxies = pipelines.iter().any(|pipeline| !pipeline.proxies.is_empty());
     let row = |pipeline: &v1::Pipeline| {
         let claims: Vec<_> = pipeline.bound_claims.iter().map(|(name, wanted)| format!("{name}={wanted}")).collect();
         let hold = if pipeline.hold_ms == 0 { "-".to_owned() } else { time::span(pipeline.hold_ms) };
@@ -137,8 +148,11 @@ pub(super) async fn list(session: &Session) -> Result<(), Failure> {
             offboard::format_owner(&pipeline.owner, &pipeline.owner_state),
             if pipeline.paused { "paused" } else { "active" }.to_owned(),
         ]
+        .into_iter()
+        .chain(has_proxies.then(|| pipeline.proxies.join(" ")))
     };
     let titles = ["PIPELINE", "ISSUER", "CLAIMS", "ENVIRONMENT", "READS", "WRITES", "POLICIES", "TTL", "HOLD", "OWNER", "STATE"];
+    let titles: Vec<&str> = titles.into_iter().chain(has_proxies.then_some("PROXIES")).collect();
     let documents: Vec<_> = pipelines.iter().map(to_json).collect();
     session.out.show(&json!({ "pipelines": documents }), |out| table::rows(out, &titles, pipelines.iter().map(row)))
 }
@@ -160,7 +174,7 @@ fn parse_folder(text: &str) -> Result<String, String> {
 }
 
 fn to_json(pipeline: &v1::Pipeline) -> Value {
-    json!({
+    let mut document = json!({
         "name": pipeline.name,
         "environment": pipeline.environment,
         "issuer": pipeline.issuer,
@@ -179,5 +193,9 @@ fn to_json(pipeline: &v1::Pipeline) -> Value {
         "owner": pipeline.owner,
         "owner_state": pipeline.owner_state,
         "paused": pipeline.paused,
-    })
+    });
+    if !pipeline.proxies.is_empty() {
+        document["proxies"] = json!(pipeline.proxies);
+    }
+    document
 }

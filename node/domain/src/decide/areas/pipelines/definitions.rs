@@ -1,6 +1,6 @@
 //! Writing and deleting pipelines. The author of a pipeline chooses who gets its access, so they must have all of that access.
 
-use super::{runs, to_event};
+use super::{proxies, runs, to_event};
 use crate::areas::pipelines::{Outcome, Pipeline, PipelinesEvent, RunStep, pipeline_path};
 use crate::decide::RequestContext;
 use crate::decide::disclosure::Scope;
@@ -13,12 +13,14 @@ use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use std::sync::Arc;
 
-pub(super) fn put(ctx: &RequestContext<'_>, pipeline: &Pipeline) -> Result<Vec<Event>, Rejection> {
+pub(super) fn put(ctx: &RequestContext<'_>, pipeline: &Pipeline, proxy_names: &[IdentityName]) -> Result<Vec<Event>, Rejection> {
     let state = ctx.state;
     let policy = pipeline.policy_name();
-    pipeline.check()?;
+    pipeline.check(proxy_names)?;
     let rules = pipeline.rules()?;
-    let (policy_events, _) = ctx.put_policy(policy.clone(), rules.iter().map(|(_, rule)| rule.clone()).collect())?;
+    let folder_rules = rules.iter().map(|(_, rule)| Ok(rule.clone()));
+    let all_rules = folder_rules.chain(proxy_names.iter().map(|name| proxies::rule(ctx, pipeline, name)));
+    let (policy_events, _) = ctx.put_policy(policy.clone(), all_rules.collect::<Result<_, _>>()?)?;
     rules.iter().try_for_each(|(folder, rule)| check_author_access(ctx, pipeline, folder, rule))?;
     if !pipeline.policies.is_empty() {
         ctx.check_grants(&pipeline.policies, &[])?;

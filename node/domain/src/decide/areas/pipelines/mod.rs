@@ -3,12 +3,14 @@
 //! | file | decides |
 //! |---|---|
 //! | `definitions` | who may write a pipeline, and its generated policy |
+//! | `proxies` | which proxies a pipeline may give its runs |
 //! | `begin` | which job gets a run |
 //! | `runs` | deployments, the end of a run, and its hold |
 //! | `restrictions` | what a run may not do, whatever its policies allow |
 
 mod begin;
 mod definitions;
+mod proxies;
 mod restrictions;
 mod runs;
 
@@ -31,7 +33,8 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &PipelinesCommand) -> De
     permit(ctx, command)?;
     let run = |id: &u64| ctx.state.areas.pipelines.run(*id).ok_or_else(|| Rejection::missing(ObjectKind::PipelineRun, id));
     let mut events = match command {
-        C::Put { pipeline } => definitions::put(ctx, pipeline)?,
+        C::Put { pipeline } => definitions::put(ctx, pipeline, &[])?,
+        C::PutWithProxies { pipeline, proxies } => definitions::put(ctx, pipeline, proxies)?,
         C::Delete { name } => definitions::delete(ctx, name)?,
         C::End { id, outcome, may_hold } => runs::end(ctx, run(id)?, *outcome, *may_hold)?,
         C::Release { id } => runs::release(ctx, run(id)?)?,
@@ -56,7 +59,9 @@ pub(super) fn permit(ctx: &RequestContext<'_>, command: &PipelinesCommand) -> Re
         C::RecordDeployment { .. } => {
             return Err(denied(ctx, "record a deployment of", &subject, "only the run's own token can"));
         }
-        C::Put { .. } | C::List | C::Delete { .. } | C::End { .. } | C::Release { .. } => Capability::Identities,
+        C::Put { .. } | C::PutWithProxies { .. } | C::List | C::Delete { .. } | C::End { .. } | C::Release { .. } => {
+            Capability::Identities
+        }
         C::ListRuns | C::ReadRun { .. } => Capability::Audit,
     };
     ctx.permit_system(capability, &subject).map(drop)
