@@ -34,6 +34,7 @@ mod explain;
 mod grants;
 mod overlap;
 mod pattern;
+pub(crate) mod proxy_paths;
 mod role;
 mod rule;
 mod token_scope;

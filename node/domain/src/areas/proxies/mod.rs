@@ -13,12 +13,13 @@ mod state;
 mod usage;
 mod variables;
 
+pub use crate::policy::proxy_paths::{FOLDER, proxy_path};
 pub use command::{ProxiesCommand, ProxiesSystemCommand};
 pub use event::{ProxiesEvent, SecretUse};
 pub use header::KeyHeader;
 pub use origin::Origin;
 pub(crate) use proxy::SHOWING;
-pub use proxy::{FOLDER, Proxy, ProxySettings, RateLimit, SettingsText, proxy_path};
+pub use proxy::{Proxy, ProxySettings, RateLimit, SettingsText};
 pub use request::ProxyRequest;
 pub use rule::AllowRule;
 pub use state::{Proxies, ProxiesRow};

@@ -8,16 +8,8 @@ use crate::rejection::Rejection;
 use proto_time::duration::exact;
 use serde::{Deserialize, Serialize};
 
-/// What the policy paths of proxies begin with.
-pub const FOLDER: &str = "proxy/";
 /// Each of these on a proxy shows its settings.
 pub(crate) const SHOWING: [Capability; 3] = [Capability::Use, Capability::Metadata, Capability::Governance];
-
-/// The path by which policies and records refer to a proxy.
-#[must_use]
-pub fn proxy_path(name: &str) -> String {
-    format!("{FOLDER}{name}")
-}
 
 /// A credential proxy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
