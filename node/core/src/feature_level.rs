@@ -28,7 +28,7 @@ use storage::{injected_bugs, snapshot};
 /// - 16: fingerprints of credentials, and revocations.
 /// - 17: more kinds of change requests.
 /// - 18: operations on folders.
-/// - 19: refusals have typed reasons, and their records a code; tokens can be read-only or names-only.
+/// - 19: refusals have typed reasons, and their records a code; tokens can be read-only, names-only or use-only.
 const LEVEL: u32 = 19;
 
 // Operations with new numbers need this build.

@@ -271,9 +271,9 @@ pub const SECRET_ID_METADATA_MAX: usize = 16;
 pub const TOKEN_METADATA_MAX: usize = 16;
 /// Most bytes of one token's metadata. It is small because a caller can create very many tokens.
 pub const TOKEN_METADATA_BYTES_MAX: usize = 1 << 10;
-/// Most folders that a scoped token is limited to.
+/// Most folders or proxies that a scoped token is limited to.
 pub const TOKEN_FOLDERS_MAX: usize = 16;
-/// Most bytes of those folders together. They are stored in the token's metadata.
+/// Most bytes of their names together. They are stored in the token's metadata.
 pub const TOKEN_FOLDERS_BYTES_MAX: usize = 768;
 /// Most creators recorded for an orphan token.
 pub const TOKEN_CREATORS_MAX: usize = 64;

@@ -50,7 +50,7 @@ pub enum Login {
     Certificate,
     /// A JWT from an external issuer, or an LDAP login.
     Jwt,
-    /// Like `Token`, for a read-only or names-only token. No release before feature level 19 can store it.
+    /// Like `Token`, for a read-only, names-only or use-only token. No release before feature level 19 can store it.
     Scoped,
 }
 
@@ -120,7 +120,7 @@ impl Login {
 }
 
 impl Token {
-    /// Whether it is a read-only or names-only token.
+    /// Whether it is a read-only, names-only or use-only token.
     #[must_use]
     pub fn is_scoped(&self) -> bool {
         self.login == Login::Scoped

@@ -205,7 +205,7 @@ class ScopedTokens(Team):
         bound = {"HOLDFAST_TOKEN": self.sh("holdfast login $APP-bound --password-file password -o raw").strip()}
         for words, parent in [
             ("your token is bound to development", bound),
-            ("names-only token cannot create tokens", self.create("--names-only")),
+            ("use-only token cannot create tokens", self.create("--names-only")),
             ("vault:token/create:tokens", {"HOLDFAST_TOKEN": self.token("development:$APP/*:read")}),
         ]:
             self.fails(4, words, "holdfast token create --read-only", **parent)

@@ -146,6 +146,7 @@ const DEPENDENCIES: &[Dependency] = &[
     needs("scan", &["prefix"], &["own"], "without --own"),
     needs("template", &["mode", "owner", "group", "exec", "watch"], &["out"], "without --out"),
     needs("template", &["exec-timeout"], &["exec"], "without --exec"),
+    needs("token create", &["proxy"], &["use-only"], "without --use-only"),
     needs("token create", &["max-ttl"], &["renewable", "!ttl"], "on a token with --ttl that cannot be renewed. Add --renewable"),
 ];
 

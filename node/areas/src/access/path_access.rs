@@ -9,7 +9,7 @@ use super::{proxies, rules, scoped_rules, strings};
 use node_domain::areas::proxies::proxy_path;
 use node_domain::ids::{EnvironmentName, IdentityName};
 use node_domain::policy::acl::{AclCapability, AclRequest, Scope};
-use node_domain::policy::{AccessContext, Capability, Conditions, Verdict};
+use node_domain::policy::{AccessContext, Capability, Conditions, TokenScope, Verdict};
 use proto::v1;
 use std::collections::BTreeSet;
 
@@ -68,7 +68,9 @@ pub(super) fn entry(holder: &Holder<'_>, target: &Target) -> Option<v1::AccessEn
         return None;
     }
     if let Some(mut scope) = holder.state.token_scope(&holder.token) {
-        scope.folders.retain(|folder| folder.contains(target.path.as_str()));
+        if let TokenScope::Secrets { folders, .. } = &mut scope {
+            folders.retain(|folder| folder.contains(target.path.as_str()));
+        }
         all_rules = scoped_rules::narrow(&scope, all_rules);
     }
     let mut entry =

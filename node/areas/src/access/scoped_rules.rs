@@ -1,9 +1,10 @@
-//! Reduces a parent token's rules to what the scope of a read-only or names-only token leaves of them.
+//! Reduces a parent token's rules to what the scope of a read-only, names-only or use-only token leaves of them.
 
 use super::rules::with_text;
 use super::strings;
+use node_domain::areas::proxies::{FOLDER, proxy_path};
 use node_domain::policy::acl::AclCapability;
-use node_domain::policy::{Capability, TokenScope};
+use node_domain::policy::{Capabilities, Capability, PathPattern, TokenScope};
 use proto::v1;
 
 /// The rules as they apply within `scope`. Deny rules stay as they are.
@@ -22,14 +23,22 @@ pub(super) fn narrow(scope: &TokenScope, rules: Vec<v1::AccessRule>) -> Vec<v1::
 }
 
 fn narrow_native(scope: &TokenScope, rule: &v1::AccessRule) -> Vec<v1::AccessRule> {
-    let included = [Capability::Read, Capability::List].into_iter().filter(|capability| scope.has(*capability));
-    let mut capabilities = strings(included.map(Capability::word));
-    capabilities.retain(|word| rule.capabilities.contains(word));
+    let granted = Capabilities::parse(rule.capabilities.iter().map(String::as_str)).unwrap_or_default().effective();
+    let all = [Capability::Read, Capability::List, Capability::Use];
+    let included = all.into_iter().filter(|capability| scope.has(*capability) && granted.has(*capability));
+    let capabilities = strings(included.map(Capability::word));
     if capabilities.is_empty() {
         return Vec::new();
     }
-    let mut paths: Vec<_> = scope.folders.iter().filter_map(|folder| within(&rule.path, folder.as_str())).collect();
-    paths.extend(scope.folders.is_empty().then(|| rule.path.clone()));
+    let mut paths: Vec<String> = match scope {
+        TokenScope::Secrets { folders, .. } if folders.is_empty() => vec![rule.path.clone()],
+        TokenScope::Secrets { folders, .. } => folders.iter().filter_map(|folder| within(&rule.path, folder.as_str())).collect(),
+        TokenScope::Proxies(names) if names.is_empty() => within(&rule.path, FOLDER).into_iter().collect(),
+        TokenScope::Proxies(names) => {
+            let is_matched = |path: &String| PathPattern::parse(&rule.path).is_ok_and(|pattern| pattern.matches(path));
+            names.iter().map(|name| proxy_path(name.as_str())).filter(is_matched).collect()
+        }
+    };
     paths.sort();
     paths.dedup();
     paths.into_iter().map(|path| with_text(v1::AccessRule { path, capabilities: capabilities.clone(), ..rule.clone() })).collect()
@@ -38,7 +47,7 @@ fn narrow_native(scope: &TokenScope, rule: &v1::AccessRule) -> Vec<v1::AccessRul
 /// A Vault path does not show which secrets it leads to, so the rest of the scope becomes a condition.
 fn narrow_vault(scope: &TokenScope, mut rule: v1::AccessRule) -> Option<v1::AccessRule> {
     let included = [AclCapability::Read, AclCapability::List, AclCapability::Scan].map(AclCapability::word);
-    rule.capabilities.retain(|word| included.contains(&word.as_str()));
+    rule.capabilities.retain(|word| scope.has(Capability::List) && included.contains(&word.as_str()));
     let and = if rule.condition.is_empty() { "" } else { " and " };
     let condition = format!("{}{and}the token's scope includes the request ({scope})", rule.condition);
     (!rule.capabilities.is_empty()).then(|| with_text(v1::AccessRule { condition, ..rule }))

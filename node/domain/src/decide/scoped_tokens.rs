@@ -1,18 +1,19 @@
-//! Scoped tokens: read-only or names-only children of the caller's token.
+//! Scoped tokens: read-only, names-only or use-only children of the caller's token.
 //!
 //! Such a token has no policies and no entity of its own. It is evaluated with its parent's current rules, and then limited to its
-//! [`TokenScope`](crate::policy::TokenScope). Some operations need only the caller's name, such as changing one's password or withdrawing one's request, so the
+//! [`TokenScope`]. Some operations need only the caller's name, such as changing one's password or withdrawing one's request, so the
 //! operations that it may request are listed here too.
 
 use super::{RequestContext, areas, describe_briefly};
 use crate::command::{Command, TokenSpec};
 use crate::operation::{Effect, Operation, SCOPED_TOKENS_LEVEL};
+use crate::policy::TokenScope;
 use crate::rejection::{Access, Rejection, SYSTEM};
 
 impl RequestContext<'_> {
     /// Checks a request for a scoped token.
     pub(super) fn check_scoped_token(&self, spec: &TokenSpec) -> Result<(), Rejection> {
-        self.state.check_feature(SCOPED_TOKENS_LEVEL, "a read-only or names-only token")?;
+        self.state.check_feature(SCOPED_TOKENS_LEVEL, "a read-only, names-only or use-only token")?;
         let own = &self.token.principal;
         let why = if spec.principal != *own {
             format!("has your own name, {own}")
@@ -23,10 +24,10 @@ impl RequestContext<'_> {
         } else {
             return Ok(());
         };
-        Err(Rejection::invalid(format!("a read-only or names-only token {why}")))
+        Err(Rejection::invalid(format!("a read-only, names-only or use-only token {why}")))
     }
 
-    /// Denies a scoped token every command but those that read or list secrets, or concern the token itself.
+    /// Denies a scoped token every command but those of its scope, and those that concern the token itself.
     pub(super) fn check_within_scope(&self, command: &Command) -> Result<(), Rejection> {
         let Some(scope) = self.state.token_scope(self.token) else { return Ok(()) };
         // The first is refused anyway. The second precedes a command that is checked here.
@@ -34,7 +35,7 @@ impl RequestContext<'_> {
             return Ok(());
         }
         let (operation, environment, subject) = describe_briefly(command);
-        if is_allowed(operation) {
+        if is_allowed(&scope, operation) {
             return Ok(());
         }
         let principal = self.token.principal.to_string();
@@ -53,21 +54,21 @@ impl RequestContext<'_> {
 
 /// Whether a scoped token may request the operation. Its permissions are checked afterwards: it lacks those for other tokens, and for
 /// testing the policies of others.
-fn is_allowed(operation: Operation) -> bool {
-    matches!(
-        operation,
-        Operation::SecretRead
-            | Operation::SecretList
-            | Operation::SecretSearch
-            | Operation::SecretHistory
-            | Operation::SecretWatch
-            | Operation::CatchUp
-            | Operation::EnvironmentList
-            | Operation::MaintenanceList
-            | Operation::PolicyTest
-            | Operation::TokenLookupSelf
-            | Operation::TokenLookup
-            | Operation::TokenRenew
-            | Operation::TokenRevoke
-    )
+fn is_allowed(scope: &TokenScope, operation: Operation) -> bool {
+    use Operation as O;
+    match operation {
+        O::SecretRead | O::SecretList | O::SecretSearch | O::SecretHistory | O::SecretWatch => {
+            matches!(scope, TokenScope::Secrets { .. })
+        }
+        O::SecretUse | O::ProxyRead | O::ProxyList => matches!(scope, TokenScope::Proxies(_)),
+        O::CatchUp
+        | O::EnvironmentList
+        | O::MaintenanceList
+        | O::PolicyTest
+        | O::TokenLookupSelf
+        | O::TokenLookup
+        | O::TokenRenew
+        | O::TokenRevoke => true,
+        _ => false,
+    }
 }

@@ -136,7 +136,7 @@ pub enum IdentityCommand {
         name: IdentityName,
         required: bool,
     },
-    /// Creates a read-only or names-only token. It needs `SCOPED_TOKENS_LEVEL`.
+    /// Creates a read-only, names-only or use-only token. It needs `SCOPED_TOKENS_LEVEL`.
     CreateScopedToken {
         spec: Box<TokenSpec>,
         /// An encoded [`TokenScope`](crate::policy::TokenScope).

@@ -67,7 +67,7 @@ pub const FOLDERS_LEVEL: u32 = 18;
 pub const COMPARISONS_LEVEL: u32 = 19;
 /// From this feature level on, the state tracks the last activity of people, and their access can end without an administrator.
 pub const DEPARTURES_LEVEL: u32 = 19;
-/// From this feature level on, a child token can be read-only or names-only.
+/// From this feature level on, a child token can be read-only, names-only or use-only.
 pub const SCOPED_TOKENS_LEVEL: u32 = 19;
 /// From this feature level on, there are credential proxies.
 pub const PROXIES_LEVEL: u32 = 19;

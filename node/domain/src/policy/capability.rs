@@ -123,7 +123,8 @@ impl Capabilities {
     }
 
     /// What a rule with this set covers: see [`Capabilities::EVERY`].
-    pub(crate) fn effective(self) -> Capabilities {
+    #[must_use]
+    pub fn effective(self) -> Capabilities {
         if self.covers(Capabilities::EVERY) {
             Capabilities(self.0 | Capability::Scan as u32 | Capability::Use as u32)
         } else {

@@ -76,7 +76,7 @@ impl State {
         (!names.is_empty()).then(|| names.join(SEPARATOR))
     }
 
-    /// The scope of a read-only or names-only token.
+    /// The scope of a read-only, names-only or use-only token.
     #[must_use]
     pub fn token_scope(&self, token: &Token) -> Option<TokenScope> {
         // Any other token's metadata is what its creator wrote.

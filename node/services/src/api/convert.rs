@@ -8,6 +8,7 @@ use node_domain::areas::posture::{ExpirySettings, MaintenanceWindow};
 use node_domain::command::{Expectation, Selection};
 use node_domain::ids::{Accessor, EnvironmentName, PolicyName, RoleName, SecretPath, Stamp};
 use node_domain::limits;
+use node_domain::policy::TokenScope;
 use node_domain::secret::{MetadataPatch, Secret, SecretType, Version, VersionState};
 use node_domain::token::Token;
 use node_domain::{Rejection, State};
@@ -333,10 +334,29 @@ pub fn token_to_proto(state: &State, token: &Token) -> v1::Token {
         parent: token.terms.parent.map_or_else(String::new, |parent| parent.to_string()),
         last_used_at_ms: 0,
         identity_policies: Vec::new(),
-        scope: state.token_scope(token).map(|scope| v1::TokenScope {
-            names_only: scope.is_names_only,
-            folders: scope.folders.into_iter().map(String::from).collect(),
-        }),
+        scope: state.token_scope(token).map(token_scope_to_proto),
+    }
+}
+
+pub(crate) fn token_scope(scope: &v1::TokenScope) -> Result<TokenScope, Rejection> {
+    if scope.use_only && !scope.names_only && scope.folders.is_empty() {
+        TokenScope::use_only(&scope.proxies)
+    } else if !scope.use_only && scope.proxies.is_empty() {
+        TokenScope::new(scope.names_only, &scope.folders)
+    } else {
+        Err(Rejection::invalid("a token's scope has either use_only and proxies, or names_only and folders"))
+    }
+}
+
+fn token_scope_to_proto(scope: TokenScope) -> v1::TokenScope {
+    match scope {
+        TokenScope::Secrets { is_names_only, folders } => {
+            let folders = folders.into_iter().map(String::from).collect();
+            v1::TokenScope { names_only: is_names_only, folders, ..Default::default() }
+        }
+        TokenScope::Proxies(names) => {
+            v1::TokenScope { use_only: true, proxies: names.iter().map(ToString::to_string).collect(), ..Default::default() }
+        }
     }
 }
 

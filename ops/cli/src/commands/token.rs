@@ -27,6 +27,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:
   holdfast token create --read-only --prefix shop/ --out app.token   your own access, for reading only
   holdfast token create --names-only --ttl 2h -o raw                 for a tool that must see no value
+  holdfast token create --use-only --proxy openai --out agent.token  for a coding agent
   holdfast token create ana --policy developer --ttl 8h
   holdfast token create ci/deploy --policy deploy,read-staging --ttl 1h --out ci.token
   holdfast token create ana --role on-call --ttl 8h
@@ -34,8 +35,8 @@ pub(crate) enum Command {
   holdfast policy put ci --allow 'production:app/*:read,list'
   holdfast token create ci --policy ci --orphan --ttl 30d --out ci.token   for CI: it outlasts your own login")]
     Create {
-        /// The principal that the audit log records for this token's requests. Omit it with --read-only or --names-only.
-        #[arg(required_unless_present_any = ["read_only", "names_only", "folders"])]
+        /// The principal that the audit log records for this token's requests. Omit it with --read-only, --names-only or --use-only.
+        #[arg(required_unless_present_any = ["read_only", "names_only", "folders", "use_only", "proxies"])]
         principal: Option<String>,
         #[command(flatten)]
         scope: Box<scope::ScopeArgs>,

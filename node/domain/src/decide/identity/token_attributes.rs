@@ -46,7 +46,7 @@ impl RequestContext<'_> {
 
     pub(super) fn create_scoped_token(&self, spec: TokenSpec, scope: String) -> DecideResult {
         if TokenScope::decode(&scope).is_none() {
-            return Err(Rejection::invalid("a read-only or names-only token needs a valid scope"));
+            return Err(Rejection::invalid("a read-only, names-only or use-only token needs a valid scope"));
         }
         let metadata = [(TokenAttributes::SCOPE.to_owned(), scope)].into();
         let attributes = TokenAttributes { metadata, ..TokenAttributes::new(Accessor::from_hash(&spec.hash)) };
@@ -148,7 +148,8 @@ impl RequestContext<'_> {
             return Err(Rejection::invalid(why));
         }
         if self.state.children(&accessor).any(Token::is_scoped) {
-            let why = "one of its child tokens is read-only or names-only, and cannot outlive it: revoke that token first";
+            let why =
+                "one of its child tokens is read-only, names-only or use-only, and cannot outlive it: revoke that token first";
             return Err(Rejection::invalid(why));
         }
         // The children would have expired with it. As orphans they must not outlive a new login.

@@ -1,4 +1,4 @@
-//! A read-only or names-only token has a part of its parent's current access, and nothing else.
+//! A read-only, names-only or use-only token has a part of its parent's current access, and nothing else.
 
 use super::*;
 use node_domain::Command;
@@ -6,7 +6,7 @@ use node_domain::command::TokenSpec;
 use node_domain::identity::{IdentityCommand, TokenAttributes, VaultTokenSpec};
 use node_domain::ids::Accessor;
 use node_domain::operation::SCOPED_TOKENS_LEVEL;
-use node_domain::policy::TokenScope;
+use node_domain::policy::{Capability, TokenScope};
 use proptest::collection::vec;
 use proptest::proptest;
 
@@ -58,6 +58,20 @@ fn a_read_only_token_reads_in_its_folders_in_its_parents_name_and_changes_nothin
 }
 
 #[test]
+fn a_use_only_token_has_use_on_its_proxies_and_nothing_else() {
+    let world =
+        given([members::at_feature_level(SCOPED_TOKENS_LEVEL), granted("ana", "read list use tokens", "*"), added("a", 1)])
+            .when("ana", create_scoped("use-only vendor", |_| {}))
+            .when("tool", read("a"))
+            .then_denies("ana may not perform secret.read in production: the token is use-only and limited to vendor");
+    let token = world.state.token_by_accessor(&world.accessor("tool")).unwrap();
+    let could = |capability, path| world.state.token_could(token, capability, Some(&environment("production")), path);
+    assert!(could(Capability::Use, "proxy/vendor"));
+    assert!(!could(Capability::Use, "proxy/vendor-2") && !could(Capability::Use, "vendor"));
+    assert!(!could(Capability::Read, "proxy/vendor") && !could(Capability::List, "a"));
+}
+
+#[test]
 fn a_scoped_token_loses_what_its_parent_loses() {
     team(SCOPED_TOKENS_LEVEL)
         .when("ana", create_scoped("read-only", |_| {}))
@@ -70,13 +84,15 @@ fn a_scoped_token_loses_what_its_parent_loses() {
 fn a_scoped_token_is_a_child_in_the_callers_name_without_policies() {
     team(SCOPED_TOKENS_LEVEL)
         .when("ana", create_scoped("names-only", |spec| spec.principal = principal("ben")))
-        .then_refuses("a read-only or names-only token has your own name, ana")
+        .then_refuses("a read-only, names-only or use-only token has your own name, ana")
         .when("ana", create_scoped("names-only", |spec| spec.policies = vec![policy("root")]))
-        .then_refuses("a read-only or names-only token follows the policies of your own token, so it takes no policy or role")
+        .then_refuses(
+            "a read-only, names-only or use-only token follows the policies of your own token, so it takes no policy or role",
+        )
         .when("ana", create_scoped("names-only", |spec| spec.orphan = true))
-        .then_refuses("a read-only or names-only token is revoked with your own token, so it cannot be an orphan")
+        .then_refuses("a read-only, names-only or use-only token is revoked with your own token, so it cannot be an orphan")
         .when("ana", create_scoped("everything", |_| {}))
-        .then_refuses("a read-only or names-only token needs a valid scope");
+        .then_refuses("a read-only, names-only or use-only token needs a valid scope");
 }
 
 #[test]
@@ -123,7 +139,15 @@ proptest! {
     #[test]
     fn a_valid_scope_is_stored_without_a_change_of_meaning(is_names_only: bool, folders in vec("[a-c/ .*]{0,5}", 0..3)) {
         if let Ok(scope) = TokenScope::new(is_names_only, &folders) {
-            assert_eq!(scope.folders.len(), folders.len());
+            assert_eq!(scope.encode().split(' ').count(), 1 + folders.len());
+            assert_eq!(TokenScope::decode(&scope.encode()), Some(scope));
+        }
+    }
+
+    #[test]
+    fn a_valid_use_only_scope_is_stored_without_a_change_of_meaning(proxies in vec("[a-c/ .*]{0,3}", 0..3)) {
+        if let Ok(scope) = TokenScope::use_only(&proxies) {
+            assert_eq!(scope.encode().split(' ').count(), 1 + proxies.len());
             assert_eq!(TokenScope::decode(&scope.encode()), Some(scope));
         }
     }

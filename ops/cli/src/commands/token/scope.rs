@@ -1,4 +1,4 @@
-//! `token create --read-only` and `--names-only`: a narrower child of the user's own token.
+//! `token create --read-only`, `--names-only` and `--use-only`: a narrower child of the user's own token.
 
 use clap::Args;
 use proto_client::{Client, v1};
@@ -25,13 +25,19 @@ pub(crate) struct ScopeArgs {
     /// Limit a read-only or names-only token to this folder; repeatable.
     #[arg(long = "prefix", value_name = "FOLDER")]
     folders: Vec<String>,
+    /// Create a token in your own name that can only use the proxies that you can, and read or list no secret.
+    #[arg(long, conflicts_with_all = ["read_only", "names_only", "folders", "policies", "roles", "orphan"])]
+    use_only: bool,
+    /// Limit a use-only token to this proxy; repeatable.
+    #[arg(long = "proxy", value_name = "NAME")]
+    proxies: Vec<String>,
 }
 
 impl ScopeArgs {
     /// Adds the scope to a request, if one is wanted, and the caller's name if it has none. Returns the caller's token in that case.
     pub(super) async fn apply(self, client: &Client, request: &mut v1::CreateTokenRequest) -> Result<Option<v1::Token>, Failure> {
         self.folders.iter().try_for_each(|text| check_text(text))?;
-        if !self.read_only && !self.names_only {
+        if !self.read_only && !self.names_only && !self.use_only {
             let why = "--prefix has no effect without --read-only or --names-only";
             let unused = || Failure::usage("cannot create the token", why, "add one of them, or limit the token with --policy");
             return if self.folders.is_empty() { Ok(None) } else { Err(unused()) };
@@ -45,13 +51,14 @@ impl ScopeArgs {
         }
         let own = client.tokens().lookup_self(v1::LookupSelfRequest {}).await.context(|| "look up your token".to_owned())?;
         if !request.principal.is_empty() && request.principal != own.principal {
-            let what = format!("cannot create a read-only or names-only token for {}", request.principal);
+            let what = format!("cannot create a read-only, names-only or use-only token for {}", request.principal);
             let why = format!("such a token has your own name, {}, so that its reads are recorded as yours", own.principal);
             return Err(Failure::usage(what, why, "leave out the name. A token with another name needs --policy instead"));
         }
         request.principal.clone_from(&own.principal);
         let folders = self.folders.iter().map(|text| relative(text).to_owned()).collect();
-        request.scope = Some(v1::TokenScope { names_only: self.names_only, folders });
+        request.scope =
+            Some(v1::TokenScope { names_only: self.names_only, folders, use_only: self.use_only, proxies: self.proxies });
         Ok(Some(own))
     }
 }
@@ -68,7 +75,7 @@ pub(super) fn check(
         Err(failure) if *failure.cause() != Cause::NoPolicy => Err(failure),
         _ => {
             let why = "the server's release does not support it";
-            Err(Failure::new(Exit::Unexpected, "cannot create a read-only or names-only token", why).hint(UPGRADE))
+            Err(Failure::new(Exit::Unexpected, "cannot create a read-only, names-only or use-only token", why).hint(UPGRADE))
         }
     }
 }
@@ -76,7 +83,7 @@ pub(super) fn check(
 /// What to do when `parent` may not create the token.
 fn denial_hint(parent: &v1::Token) -> String {
     if parent.scope.is_some() {
-        "a read-only or names-only token cannot create tokens. Use the token of your login".to_owned()
+        "a read-only, names-only or use-only token cannot create tokens. Use the token of your login".to_owned()
     } else if parent.environments.is_empty() {
         "use the token of your login. It needs the rule 'vault:token/create:tokens', which the starter policy developer has"
             .to_owned()
@@ -103,6 +110,13 @@ pub(super) fn summary(token: &v1::Token) -> String {
 /// Such as `read-only in shop/api/`; empty for a token without a scope.
 pub(super) fn describe(token: &v1::Token) -> String {
     let Some(scope) = &token.scope else { return String::new() };
+    if scope.use_only {
+        return if scope.proxies.is_empty() {
+            "use-only".to_owned()
+        } else {
+            format!("use-only for {}", scope.proxies.join(", "))
+        };
+    }
     let access = if scope.names_only { "names-only" } else { "read-only" };
     if scope.folders.is_empty() { access.to_owned() } else { format!("{access} in {}", scope.folders.join(", ")) }
 }
@@ -110,7 +124,11 @@ pub(super) fn describe(token: &v1::Token) -> String {
 /// Adds `scope` to the JSON of a token that has one.
 pub(super) fn with_scope(mut document: Value, token: &v1::Token) -> Value {
     if let Some(scope) = &token.scope {
-        document["scope"] = json!({ "names_only": scope.names_only, "folders": scope.folders });
+        document["scope"] = if scope.use_only {
+            json!({ "use_only": true, "proxies": scope.proxies })
+        } else {
+            json!({ "names_only": scope.names_only, "folders": scope.folders })
+        };
     }
     document
 }
