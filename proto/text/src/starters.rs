@@ -9,6 +9,8 @@ pub const DEVELOPER: &str = "developer";
 pub const APPLICATION: &str = "application";
 /// Allows tokens in one's own name, which sessions need. Release 0.4.0 created [`DEVELOPER`] without it.
 pub const SESSIONS: Rule = ("vault", "token/create", "tokens");
+/// Allow using the proxies outside production. Releases up to 0.5.0 created [`DEVELOPER`] without them, and refuse them.
+pub const PROXIES: [Rule; 2] = [("development", "proxy/*", "use"), ("staging", "proxy/*", "use")];
 
 /// An allow rule: the environment, the path, and the capabilities with spaces between them.
 pub type Rule = (&'static str, &'static str, &'static str);
@@ -18,7 +20,7 @@ const fn application(environment: &'static str) -> Rule {
 }
 
 /// Each policy's name and rules.
-pub const POLICIES: [(&str, &[Rule]); 7] = [
+pub const POLICIES: [(&str, &[Rule]); 8] = [
     (
         ADMINISTRATOR,
         &[(
@@ -35,6 +37,8 @@ pub const POLICIES: [(&str, &[Rule]); 7] = [
             ("staging", "*", "read create update list metadata delete promote approve scan"),
             ("production", "*", "list promote approve"),
             SESSIONS,
+            PROXIES[0],
+            PROXIES[1],
         ],
     ),
     ("auditor", &[("*", "*", "audit list")]),
@@ -42,4 +46,5 @@ pub const POLICIES: [(&str, &[Rule]); 7] = [
     ("application-development", &[application("development")]),
     ("application-staging", &[application("staging")]),
     ("application-production", &[application("production")]),
+    ("agent", &PROXIES),
 ];

@@ -9,7 +9,7 @@ use node_domain::guard::Severity;
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::{Capability, PathPattern, Policy, Rule};
 use node_domain::token::Login;
-use proto_text::starters::{self, APPLICATION, DEVELOPER, POLICIES, SESSIONS};
+use proto_text::starters::{self, APPLICATION, DEVELOPER, POLICIES, PROXIES, SESSIONS};
 use std::collections::BTreeSet;
 
 /// Minimum age of a policy before the fix suggests removing unused permissions. In a newer policy, they may just not have been
@@ -82,7 +82,7 @@ fn is_same(rule: &Rule, environment: &str, path: &str, capabilities: &str) -> bo
 
 /// Whether it has exactly the rules that release 0.4.0 gave it.
 fn is_first_edition(policy: &Policy) -> bool {
-    let first = || starter_rules(policy).iter().filter(|starter| **starter != SESSIONS);
+    let first = || starter_rules(policy).iter().filter(|starter| **starter != SESSIONS && !PROXIES.contains(starter));
     policy.rules.len() == first().count()
         && first().all(|(environment, path, capabilities)| {
             policy.rules.iter().any(|rule| is_same(rule, environment, path, capabilities))

@@ -1,8 +1,9 @@
 //! `holdfast policy init`: ready-made policies for the usual roles of a team.
 
-use proto_client::{Client, v1};
-use proto_text::starters::POLICIES;
+use proto_client::{Client, ClientError, v1};
+use proto_text::starters::{POLICIES, PROXIES, Rule};
 use serde_json::json;
+use tonic::Code;
 
 use crate::{
     exit::{ErrorContext, Failure},
@@ -10,33 +11,63 @@ use crate::{
     settings::Session,
 };
 
-/// Creates the starter policies that do not exist yet, and returns their names.
-pub(crate) async fn create_missing(client: &Client) -> Result<Vec<&'static str>, Failure> {
+/// The names of the starter policies, by what happened to each.
+#[derive(Default)]
+pub(crate) struct Starters {
+    created: Vec<&'static str>,
+    kept: Vec<&'static str>,
+    /// Those that lack their rules for proxies, or were not created because they have no others.
+    incomplete: Vec<&'static str>,
+}
+
+/// Creates the starter policies that do not exist yet.
+pub(crate) async fn create_missing(client: &Client) -> Result<Starters, Failure> {
     let existing = client.policies().list(v1::ListPoliciesRequest {}).await.context(|| "list the policies".to_owned())?.policies;
-    let mut created = Vec::new();
+    let mut starters = Starters::default();
     for (name, allow) in POLICIES {
         if existing.iter().any(|policy| policy.name == name) {
+            starters.kept.push(name);
             continue;
         }
-        let rules = allow.iter().map(|(environment, path, capabilities)| v1::Rule {
-            environment: (*environment).to_owned(),
-            path: (*path).to_owned(),
-            capabilities: capabilities.split(' ').map(str::to_owned).collect(),
-            ..Default::default()
-        });
-        let policy = v1::Policy { name: name.to_owned(), rules: rules.collect(), ..Default::default() };
-        let request = v1::PutPolicyRequest { policy: Some(policy), expect: crate::commands::expectation(Some(0)) };
-        client.policies().put(request).await.context(|| format!("create the policy {name}"))?;
-        created.push(name);
+        let mut rules = allow.to_vec();
+        let mut result = create(client, name, &rules).await;
+        // A server of 0.5.0 or earlier does not know the capability `use`, but the other rules are still useful there.
+        if result.as_ref().is_err_and(|error| error.code == Code::InvalidArgument) && rules.contains(&PROXIES[0]) {
+            starters.incomplete.push(name);
+            rules.retain(|rule| !PROXIES.contains(rule));
+            if rules.is_empty() {
+                continue;
+            }
+            result = create(client, name, &rules).await;
+        }
+        result.context(|| format!("create the policy {name}"))?;
+        starters.created.push(name);
     }
-    Ok(created)
+    Ok(starters)
+}
+
+async fn create(client: &Client, name: &str, allow: &[Rule]) -> Result<(), ClientError> {
+    let rules = allow.iter().map(|(environment, path, capabilities)| v1::Rule {
+        environment: (*environment).to_owned(),
+        path: (*path).to_owned(),
+        capabilities: capabilities.split(' ').map(str::to_owned).collect(),
+        ..Default::default()
+    });
+    let policy = v1::Policy { name: name.to_owned(), rules: rules.collect(), ..Default::default() };
+    let request = v1::PutPolicyRequest { policy: Some(policy), expect: crate::commands::expectation(Some(0)) };
+    client.policies().put(request).await.map(drop)
 }
 
 pub(super) async fn run(session: &Session) -> Result<(), Failure> {
     let client = session.client().await?;
-    let created = create_missing(&client).await?;
-    let names = POLICIES.map(|(name, _)| name);
-    let kept: Vec<&str> = names.into_iter().filter(|name| !created.contains(name)).collect();
+    let Starters { created, kept, incomplete } = create_missing(&client).await?;
+    if !incomplete.is_empty() {
+        session
+            .out
+            .warn(&format!("the server refused the capability use, so {} got no rules for proxies", incomplete.join(" and ")));
+    }
+    let names: Vec<&str> =
+        POLICIES.iter().map(|(name, _)| *name).filter(|name| created.contains(name) || kept.contains(name)).collect();
     session.out.show(&json!({ "created": created, "kept": kept }), |out| {
         let row =
             |name: &&str| [*name, if kept.contains(name) { "already exists; not changed" } else { "created" }].map(str::to_owned);
