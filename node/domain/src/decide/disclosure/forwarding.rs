@@ -6,6 +6,7 @@
 use super::ReadBudget;
 use crate::areas::AreaEvent;
 use crate::areas::break_glass::{Action, Effect, ExposureKey, Incident};
+use crate::areas::offboarding::{ItemId, ItemKind};
 use crate::areas::proxies::{ProxiesEvent, proxy_path};
 use crate::areas::stores::{RouteStep, StoresEvent, store_principal};
 use crate::decide::RequestContext;
@@ -196,14 +197,30 @@ fn check_webhook_schedule(ctx: &RequestContext<'_>, event: &Event) -> Result<(),
     }
 }
 
-/// A proxy follows its secret, and sends what is later written at the new path. So a move needs `read` there, as writing the proxy would.
+/// A proxy follows its secret, and sends what is later written at the new path. So the caller needs `read` there, as for writing the
+/// proxy, and the move must not take the secret out of the reach of the person who chose the proxy's server.
 fn check_proxied_move(ctx: &RequestContext<'_>, event: &Event) -> Result<(), Rejection> {
-    let Event::SecretRenamed { environment, to, secret, .. } = event else { return Ok(()) };
-    let Some(proxy) = ctx.state.areas.proxies.of_secret(*secret).next() else { return Ok(()) };
-    let destination = Destination::Proxy { name: &proxy.name, version: proxy.version };
-    ctx.permit(Capability::Read, environment, to.clone())
-        .and_then(|_| ctx.check_unconditional(Capability::Read, environment, Scope::Path(to.as_str())))
-        .map_err(|rejection| rejection.with_detail(&destination.explanation()))
+    let Event::SecretRenamed { environment, from, to, secret } = event else { return Ok(()) };
+    let state = ctx.state;
+    for proxy in state.areas.proxies.of_secret(*secret) {
+        let name = &proxy.name;
+        ctx.permit(Capability::Read, environment, to.clone())
+            .and_then(|_| ctx.check_unconditional(Capability::Read, environment, Scope::Path(to.as_str())))
+            .map_err(|rejection| rejection.with_detail(&Destination::Proxy { name, version: proxy.version }.explanation()))?;
+        let Some(ownership) = state.areas.offboarding.ownership(&ItemId::within(ItemKind::Proxy, environment, name)) else {
+            continue;
+        };
+        let editor = &ownership.editor;
+        let reads =
+            |path: &SecretPath| state.could_access(editor, Capability::Read, environment, &[path.as_str()], ctx.context.stamp);
+        if !reads(to) && reads(from) {
+            return Err(Rejection::invalid(format!(
+                "proxy {name} would send the values of {to}, which {editor}, who last changed that proxy, may not read: review the \
+                 proxy, and first write it yourself or delete it"
+            )));
+        }
+    }
+    Ok(())
 }
 
 impl State {
@@ -229,8 +246,8 @@ impl State {
 }
 
 impl RequestContext<'_> {
-    /// Refuses to pass on a permission that the caller has only under conditions. A route, webhook or pipeline has no second factor, and
-    /// works at any hour.
+    /// Refuses to pass on a permission that the caller has only under conditions. A route, webhook, pipeline or proxy has no second
+    /// factor, and works at any hour.
     pub(in crate::decide) fn check_unconditional(
         &self,
         capability: Capability,
@@ -246,7 +263,7 @@ impl RequestContext<'_> {
             capability: format!("grant {} on", capability.word()),
             subject: format!("{}{}", scope.start(), if is_prefix { "*" } else { "" }),
             environment: environment.to_string(),
-            why: "you have it only under conditions, which a route, webhook or pipeline would not have to meet".to_owned(),
+            why: "you have it only under conditions, which a route, webhook, pipeline or proxy would not have to meet".to_owned(),
         })
     }
 }
