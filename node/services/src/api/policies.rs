@@ -138,9 +138,11 @@ impl PoliciesService {
 
     fn build_query(&self, message: &v1::TestPolicyRequest) -> Result<AccessRequest, Rejection> {
         let query = parse_query(message)?;
-        if query.capability == Capability::Scan {
-            // An older leader could not decode the command.
-            self.0.view().state.check_level(Operation::ScanExport)?;
+        // An older leader could not decode the command.
+        match query.capability {
+            Capability::Scan => self.0.view().state.check_level(Operation::ScanExport)?,
+            Capability::Use => self.0.view().state.check_level(Operation::SecretUse)?,
+            _ => {}
         }
         Ok(query)
     }
