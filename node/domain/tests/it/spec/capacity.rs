@@ -93,6 +93,7 @@ fn capacity_fixtures() -> impl Iterator<Item = &'static CapacityFixture> {
         pki::CAPACITY_FIXTURES,
         posture::CAPACITY_FIXTURES,
         protection::CAPACITY_FIXTURES,
+        proxies::CAPACITY_FIXTURES,
         rotation::CAPACITY_FIXTURES,
         rotation::emergency::CAPACITY_FIXTURES,
         scan::CAPACITY_FIXTURES,

@@ -35,7 +35,7 @@ static HOLDERS: [(&str, &[Allowed]); 13] = [
     ("no-policy", &[]),
     ("reader", &[(Some("production"), "read list scan")]),
     ("writer", &[(Some("production"), "read create update list metadata")]),
-    ("owner", &[(Some("production"), "read create update list metadata delete destroy")]),
+    ("owner", &[(Some("production"), "read create update list metadata delete destroy use")]),
     ("developer", &[(Some("staging"), "read create update list metadata delete destroy")]),
     ("operator", &[(None, "cluster environments alerts governance")]),
     ("auditor", &[(None, "audit")]),
@@ -204,7 +204,8 @@ fn every_allowed_caller_holds_the_capability_that_the_operation_maps_to() {
         for (who, rules) in allowed {
             let holds = |word: &str| rules.iter().any(|(_, words)| words.split(' ').any(|held| held == word));
             let fresh = *operation == Operation::SecretPut && holds("create");
-            assert!(fresh || holds(capability.word()), "{who} {}", operation.word());
+            let shows_proxy = matches!(operation, Operation::ProxyRead | Operation::ProxyList) && holds("governance");
+            assert!(fresh || shows_proxy || holds(capability.word()), "{who} {}", operation.word());
         }
     }
 }
@@ -243,6 +244,7 @@ const ROOT_ONLY: &[Operation] = &[
     Operation::RouteResolve,
     Operation::RouteRotate,
     Operation::AuditStreamPut,
+    Operation::ProxyPut,
 ];
 
 /// `policy simulate` must reach the original decision from the record alone.

@@ -41,6 +41,7 @@ mod policies;
 mod posture;
 mod proofs;
 mod protection;
+mod proxies;
 mod reading;
 mod reasons;
 mod receipts;
@@ -96,4 +97,5 @@ const AREAS: &[matrix::AreaSampler] = &[
     exposures::matrix_sample,
     changes::matrix_sample,
     people::reviews::matrix_sample,
+    proxies::matrix_sample,
 ];

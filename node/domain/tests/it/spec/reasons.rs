@@ -81,6 +81,12 @@ fn a_reason_survives_the_form_that_older_members_understand() {
         "external-system",
         "no-backup-location",
         "root-key-pending",
+        "proxy-busy",
+        "upstream-failed",
+        // Only a cluster with reasons has proxies.
+        "proxy-rule",
+        "proxy-rate-limit",
+        "proxy-paused",
     ];
     let at_version_zero = [(0, 2), (3, 0)].map(|(found, expected)| Reason::SecretVersion { path: "a".into(), found, expected });
     for reason in examples().into_iter().chain(at_version_zero) {

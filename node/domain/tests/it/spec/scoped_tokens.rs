@@ -11,7 +11,7 @@ use proptest::collection::vec;
 use proptest::proptest;
 
 /// Creates the token of `tool`, after `change` has edited the request.
-fn create_scoped(scope: &'static str, change: fn(&mut TokenSpec)) -> Request {
+pub(super) fn create_scoped(scope: &'static str, change: fn(&mut TokenSpec)) -> Request {
     Box::new(move |world| {
         let hash = world.next_token_hash();
         world.use_token("tool", hash);

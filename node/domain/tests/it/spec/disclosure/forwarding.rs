@@ -95,6 +95,17 @@ fn the_clean_up_after_a_grant_sends_no_replacement_to_the_grants_own_webhook() {
 }
 
 #[test]
+fn a_grant_writes_a_proxy_only_with_lasting_credentials_and_no_replacement_is_sent_to_it() {
+    let put_proxy = || proxies::put_proxy(SECRET, proxies::settings());
+    under_grant(world_with_destinations(), false).when("ana", put_proxy()).then_fails_with("credentials that outlive the grant");
+    let world =
+        under_grant(world_with_destinations(), true).when("ana", put_proxy()).when("ana", break_glass::end()).then_is_done();
+    let world = world.and(break_glass::due_steps_done());
+    let states: Vec<_> = break_glass::activity(&world).exposures.values().map(|exposure| exposure.state).collect();
+    assert_eq!(states, [ExposureState::NeedsReplacement]);
+}
+
+#[test]
 fn a_canary_with_a_protective_action_blocks_the_route_and_suspends_its_author() {
     let world = world_with_destinations().and(added("app/bait", 1)).and(protection::canary_with_actions(&[Action::Suspend]));
     let world = world.when("ana", stores::put_route(apps_route())).then_fails_with("the detection rule canary");

@@ -20,22 +20,22 @@ fn exception(channel: Channel, control: Control) -> Option<&'static str> {
     Some(match (channel, control) {
         (
             Get | GetMany | CopySecret | Promote | StoreCredential | ConnectionAdmin | PutRoute | Tag | MoveUnderRoute | RedirectStore
-            | PutSchedule | RedirectWebhook,
+            | PutSchedule | RedirectWebhook | PutProxy,
             Deny | Condition | Revocation | Suspension | Disabling | Seal | ProtectiveSeal | DistinctLimit | RateLimit | Destruction
             | Canary | AuditLog | GrantReport,
         )
         | (Unwrap, Deny | Revocation | Suspension | Disabling | Seal | ProtectiveSeal | Destruction | Canary | AuditLog | GrantReport)
         | (Scan, Deny | Condition | Revocation | Suspension | Disabling | Seal | ProtectiveSeal | Destruction)
-        | (FirstPush | LaterPush | WebhookCall, Seal | Destruction | Canary | AuditLog | GrantReport)
-        | (FirstPush, ProtectiveSeal)
+        | (FirstPush | LaterPush | WebhookCall | ProxyCall, Seal | Destruction | Canary | AuditLog | GrantReport)
+        | (FirstPush | ProxyCall, ProtectiveSeal)
         | (PipelineRun, Seal | ProtectiveSeal | Destruction) => return None,
 
         (Unwrap, Condition | DistinctLimit | RateLimit) => "Conditions and read limits apply when a value is wrapped",
         (Scan, DistinctLimit | RateLimit | Canary | AuditLog | GrantReport) => "A scan is not a read of each secret",
         (
-            FirstPush | LaterPush | WebhookCall | PipelineRun,
+            FirstPush | LaterPush | WebhookCall | PipelineRun | ProxyCall,
             Deny | Condition | Revocation | Suspension | Disabling | DistinctLimit | RateLimit,
-        ) => "Routes, schedules and pipelines outlive their author's access",
+        ) => "Routes, schedules, pipelines and proxies outlive their author's access",
         (LaterPush | WebhookCall, ProtectiveSeal) => "A protective seal lets rotations and updates of existing copies through",
         (PipelineRun, Canary | AuditLog | GrantReport) => "A pipeline run reads under its own name",
     })
@@ -121,7 +121,7 @@ fn was_disclosed(channel: Channel, outcome: &Asked) -> bool {
     let World { state, now, .. } = &outcome.world;
     match channel {
         _ if outcome.answer.is_err() => false,
-        Channel::Unwrap => true,
+        Channel::Unwrap | Channel::ProxyCall => true,
         Channel::Scan => {
             let token = state.token(&outcome.world.credential("ana")).unwrap();
             let secret = outcome.world.secret(SECRET);

@@ -23,7 +23,7 @@ macro_rules! listed {
 pub(super) use listed;
 
 listed!(Channel: Get GetMany CopySecret Promote StoreCredential ConnectionAdmin PutRoute Tag MoveUnderRoute RedirectStore
-    PutSchedule RedirectWebhook Unwrap Scan FirstPush LaterPush WebhookCall PipelineRun);
+    PutSchedule RedirectWebhook Unwrap Scan FirstPush LaterPush WebhookCall PipelineRun PutProxy ProxyCall);
 
 impl Channel {
     /// The callers and their requests, in order. The last step discloses the value.
@@ -63,6 +63,8 @@ impl Channel {
                 vec![route("ana", apps_route()), ("nobody", confirm), send()]
             }
             Channel::WebhookCall => vec![("ana", schedule()), ("nobody", call_webhook())],
+            Channel::PutProxy => vec![("ana", proxies::put_proxy(SECRET, proxies::settings()))],
+            Channel::ProxyCall => vec![("ana", proxies::put_proxy(SECRET, proxies::settings())), ("root", proxies::call())],
             Channel::PipelineRun => {
                 vec![
                     ("ana", pipelines::put_pipeline(pipelines::shop_pipeline())),

@@ -43,6 +43,7 @@ const NAMING: &[Operation] = &[
     Operation::RoutePut,
     Operation::AuditStreamPut,
     Operation::SnapshotName,
+    Operation::ProxyPut,
 ];
 
 #[test]

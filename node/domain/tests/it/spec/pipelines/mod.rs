@@ -138,7 +138,7 @@ fn on_newest(step: impl FnOnce(u64) -> PipelinesCommand + 'static) -> Request {
     Box::new(|world| ask(step(newest_run(world).id))(world))
 }
 
-fn end(outcome: Outcome) -> Request {
+pub(super) fn end(outcome: Outcome) -> Request {
     on_newest(move |id| PipelinesCommand::End { id, outcome, may_hold: true })
 }
 

@@ -6,7 +6,7 @@ mod definitions;
 mod golden;
 mod pulling;
 mod pushing;
-mod restore;
+pub(super) mod restore;
 
 use super::world::HOME;
 use super::*;

@@ -6,7 +6,7 @@ use super::*;
 use node_domain::decide::after_restore::{AfterRestore, Restore};
 
 /// Makes the requests, and restores to before them. Also returns the operations to review.
-fn restored<const N: usize>(point: &World, requests: [Request; N]) -> (World, Vec<&'static str>) {
+pub(in crate::spec) fn restored<const N: usize>(point: &World, requests: [Request; N]) -> (World, Vec<&'static str>) {
     let mut live = point.clone();
     let mut new = point.clone();
     let mut to_review = Vec::new();
