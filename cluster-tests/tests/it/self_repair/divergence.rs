@@ -1,6 +1,7 @@
 //! State divergence: the majority of the voters decides which state is correct, and the diverged node fetches it from them.
 
 use super::*;
+use proto::v1::secrets_client::SecretsClient;
 
 /// Starts three nodes that compare their states every two seconds. One has an injected fault that makes its state diverge
 /// on every write under `apart/`. Also returns the index of that node.
@@ -44,17 +45,21 @@ fn divergence_marker(cluster: &ProcessCluster, node: usize) -> PathBuf {
     cluster.home(node).join("data/came-apart.json")
 }
 
-/// Reads from `node` until its state is repaired, and returns how many reads failed. No read may return a wrong value.
+/// Reads from `node` until its state is repaired, and returns how many reads found it unavailable. No read may return a wrong value.
 async fn refusals_until_repaired(cluster: &ProcessCluster, client: &Client, node: usize) -> usize {
-    // The client retries until its timeout, which must therefore be shorter than the fastest repair.
-    let node_client = cluster.client(Some(node)).await.with_timeout(Duration::from_millis(50));
+    let node_client = cluster.client(Some(node)).await;
     let mut refused = 0;
     let read_continuously = async {
         for number in (0..30).cycle() {
             let get = v1::GetRequest { environment: ENVIRONMENT.into(), path: format!("app/{number}"), version: 0 };
-            let Ok(response) = node_client.secrets().get(get).await else {
-                refused += 1;
-                continue;
+            // The generated client has no retries, which could hide a refusal, and no timeout, which could pass for one.
+            let response = match SecretsClient::new(node_client.service()).get(get).await {
+                Ok(response) => response.into_inner(),
+                Err(status) => {
+                    refused += usize::from(status.code() == tonic::Code::Unavailable);
+                    tokio::time::sleep(Duration::from_millis(5)).await;
+                    continue;
+                }
             };
             let Some(v1::value::Kind::Bytes(bytes)) = response.value.and_then(|value| value.kind) else { panic!("app/{number}") };
             assert_eq!(String::from_utf8_lossy(&bytes), value(number), "app/{number}");

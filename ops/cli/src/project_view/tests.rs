@@ -60,7 +60,7 @@ impl Project {
         Ok(ProjectView { file, environment: self.environment().to_owned(), root: folder.path().to_owned(), selection })
     }
 
-    /// A reader whose cache stands in for the cluster.
+    /// A reader that has a cache instead of a cluster.
     fn reader(&self, view: &ProjectView) -> Reader {
         let environment = self.environment().to_owned();
         let mut cache = Snapshot::default();
