@@ -63,7 +63,8 @@ fn a_use_only_token_has_use_on_its_proxies_and_nothing_else() {
         given([members::at_feature_level(SCOPED_TOKENS_LEVEL), granted("ana", "read list use tokens", "*"), added("a", 1)])
             .when("ana", create_scoped("use-only vendor", |_| {}))
             .when("tool", read("a"))
-            .then_denies("ana may not perform secret.read in production: the token is use-only and limited to vendor");
+            .then_denies("ana may not perform secret.read in production: the token is use-only and limited to vendor")
+            .world;
     let token = world.state.token_by_accessor(&world.accessor("tool")).unwrap();
     let could = |capability, path| world.state.token_could(token, capability, Some(&environment("production")), path);
     assert!(could(Capability::Use, "proxy/vendor"));
