@@ -5,9 +5,9 @@ macro_rules! proxies {
         table! { $($before)*
             /// Write a proxy. Also requires `read` on its secret, without conditions.
             ProxyPut = 1074 "proxy.put" Governance Destination AdminLasting,
-            /// Show a proxy. `use` or `governance` is enough too.
+            /// Show a proxy. `use`, `governance` or `audit` is enough too.
             ProxyRead = 1075 "proxy.read" Metadata Query Allowed,
-            /// List the proxies that the caller may see. `use` or `governance` is enough too.
+            /// List the proxies that the caller may see. `use`, `governance` or `audit` is enough too.
             ProxyList = 1076 "proxy.list" Metadata Query Allowed Below,
             /// Delete a proxy.
             ProxyDelete = 1077 "proxy.delete" Governance Destination Admin,

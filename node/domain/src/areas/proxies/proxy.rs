@@ -9,7 +9,7 @@ use proto_time::duration::exact;
 use serde::{Deserialize, Serialize};
 
 /// Each of these on a proxy shows its settings.
-pub(crate) const SHOWING: [Capability; 3] = [Capability::Use, Capability::Metadata, Capability::Governance];
+pub(crate) const SHOWING: [Capability; 4] = [Capability::Use, Capability::Metadata, Capability::Governance, Capability::Audit];
 
 /// A credential proxy.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -34,7 +34,7 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
     let way = |discloses, capabilities| {
         vec![DisclosurePath { discloses, requires: RequiredAccess::Permission(Some(HOME), capabilities) }]
     };
-    let showing = || way("the origin, rules and secret path of a proxy", "use metadata governance");
+    let showing = || way("the origin, rules and secret path of a proxy", "use metadata governance audit");
     Some(match operation {
         Operation::ProxyPut => {
             (Sample::Asked(put_proxy("live", settings())), way("the value, to the server that it names", "read"))
