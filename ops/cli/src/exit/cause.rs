@@ -31,6 +31,16 @@ pub(crate) enum Cause {
     PulledSecret,
     PulledFolder,
     StalePulledValue,
+    /// No rule of a proxy allows the request.
+    ProxyRule,
+    ProxyRateLimit,
+    /// An offboarding or a restore has paused the proxy `name`.
+    PausedProxy {
+        environment: String,
+        name: String,
+    },
+    /// The node has as many proxy calls as it accepts.
+    ProxyBusy,
     /// A token or login would have neither a policy nor a role.
     NoPolicy,
     InvalidToken,
@@ -49,7 +59,7 @@ pub(crate) enum Cause {
 pub(crate) const LIST_ENVIRONMENTS: &str = "run `holdfast env list` to see what exists";
 
 /// Kinds of objects, each with the command that lists them. For others, the server's hint applies.
-pub(crate) const LIST_COMMANDS: [(ObjectKind, &str); 28] = [
+pub(crate) const LIST_COMMANDS: [(ObjectKind, &str); 29] = [
     (ObjectKind::Secret, "ls"),
     (ObjectKind::Environment, "env list"),
     (ObjectKind::Token, "token list"),
@@ -62,6 +72,7 @@ pub(crate) const LIST_COMMANDS: [(ObjectKind, &str); 28] = [
     (ObjectKind::BreakGlassProfile, "break-glass profile list"),
     (ObjectKind::Pipeline, "pipeline list"),
     (ObjectKind::PipelineRun, "pipeline history list"),
+    (ObjectKind::Proxy, "proxy list"),
     (ObjectKind::Store, "store list"),
     (ObjectKind::Route, "route list"),
     (ObjectKind::Lease, "lease list"),
@@ -120,8 +131,12 @@ impl Cause {
             Reason::PulledFolder { .. } => Cause::PulledFolder,
             Reason::StaleValue { .. } => Cause::StalePulledValue,
             Reason::NoPolicy { .. } => Cause::NoPolicy,
-            // Its status code is `Unavailable`, but the cluster is healthy.
-            Reason::ExternalSystem { .. } => Cause::Other,
+            Reason::ProxyRule { .. } => Cause::ProxyRule,
+            Reason::ProxyRateLimit { .. } => Cause::ProxyRateLimit,
+            Reason::ProxyPaused { name, environment } => Cause::PausedProxy { environment, name },
+            Reason::ProxyBusy { .. } => Cause::ProxyBusy,
+            // Their status code is `Unavailable`, but the cluster is healthy.
+            Reason::ExternalSystem { .. } | Reason::UpstreamFailed { .. } => Cause::Other,
             _ => return None,
         })
     }
@@ -168,6 +183,18 @@ impl Cause {
             Cause::StalePulledValue => {
                 "`holdfast route status` shows the store's error; reads work again once the store confirms the value".into()
             }
+            Cause::ProxyRule => {
+                "another policy does not help: ask an administrator to run `holdfast proxy update NAME --add-allow RULE`".into()
+            }
+            Cause::ProxyRateLimit => {
+                "wait, or ask an administrator to raise the limit that `holdfast proxy get NAME` shows".into()
+            }
+            Cause::PausedProxy { environment, name } => {
+                format!(
+                    "ask an administrator to review it with `holdfast proxy get {name} -e {environment}`, and to write it again"
+                )
+            }
+            Cause::ProxyBusy => "try again shortly, or make fewer calls at a time".into(),
             Cause::NoPolicy => "give --policy NAME. `holdfast policy list` shows the policies, and \
                                 `holdfast policy put NAME --allow 'development:*:read,list'` creates one"
                 .into(),
