@@ -30,6 +30,7 @@ enum ControlKind {
     ConditionalAllow,
     Allow,
     Versions,
+    Proxy,
 }
 
 impl ControlKind {
@@ -45,6 +46,7 @@ impl ControlKind {
             ControlKind::Protection(_) => ("protection", "the protection of a folder"),
             ControlKind::ValueRule => ("value_rules", "a value rule"),
             ControlKind::Versions => ("versions", "a reference that pins a version"),
+            ControlKind::Proxy => ("proxies", "a proxy"),
         }
     }
 
@@ -69,7 +71,7 @@ struct Control {
 enum Change {
     Stops,
     Starts,
-    /// Any other risk. The text is the verb phrase of the report line, between the control's label and the secret's path.
+    /// Any other effect. The text is the verb phrase of the report line, between the control's label and the secret's path.
     Other(&'static str),
 }
 
@@ -102,6 +104,7 @@ pub(super) fn report(
             comparison.compare_controls(index, old, new, after);
             if message.is_move {
                 comparison.add_move_risks(index, old, new)?;
+                comparison.add_proxies(index, old);
             }
         }
     }
@@ -181,6 +184,17 @@ impl Comparison<'_> {
             self.add(&control, Change::Other("of an earlier secret at the new path gets another value from"), true, &[index]);
         }
         Ok(())
+    }
+
+    /// A proxy is bound to the secret's id, so it keeps sending the key.
+    fn add_proxies(&mut self, index: usize, secret: &Secret) {
+        let plan = self.plan;
+        let state = &plan.view.state;
+        for proxy in state.areas().proxies.of_secret(secret.id) {
+            let is_visible = state.may_see_proxy(&self.access, &proxy.environment, &proxy.name);
+            let control = Control { kind: ControlKind::Proxy, name: format!("the proxy {}", proxy.name), is_visible };
+            self.add(&control, Change::Other("follows its secret to"), false, &[index]);
+        }
     }
 
     fn controls(&self, state: &State, environment: &EnvironmentName, secret: &Secret) -> Vec<Control> {
