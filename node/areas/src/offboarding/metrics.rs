@@ -11,7 +11,7 @@ const UPDATE_PERIOD: Duration = Duration::from_secs(10);
 pub(super) const METRICS: &[Metric] = &[gauge(
     "holdfast_owned_objects",
     "owner",
-    "Routes, stores, connections, schedules and pipelines that are not paused, by the state of their owner: active, disabled, deleted or unknown",
+    "Routes, stores, connections, schedules, pipelines and proxies that are not paused, by the state of their owner: active, disabled, deleted or unknown",
 )];
 
 /// Updates the gauges on every node, so that alert rules do not depend on which node is the leader.

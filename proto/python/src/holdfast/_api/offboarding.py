@@ -28,11 +28,11 @@ class AsyncOffboarding:
         await self._apply(name, item=item, action="revoke")
 
     async def pause(self, name: str, item: str) -> None:
-        """Pauses a route, store, connection or pipeline."""
+        """Pauses a route, store, connection, pipeline or proxy."""
         await self._apply(name, item=item, action="pause")
 
     async def transfer(self, name: str, item: str, *, to: str) -> None:
-        """Gives a route, store, connection, schedule or pipeline a new owner."""
+        """Gives a route, store, connection, schedule, pipeline or proxy a new owner."""
         await self._apply(name, item=item, action="transfer", new_owner=to)
 
     async def exposures(self, name: str | None = None) -> AuditList[ExposedValue]:
