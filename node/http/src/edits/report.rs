@@ -4,6 +4,7 @@ use super::fields::{self, Field};
 use super::leases;
 use super::schema::{self, Schema, Weakened};
 use ipnet::IpNet;
+use node_domain::areas::proxies::AllowRule;
 use node_domain::glob;
 use node_services::api::objects::{ObjectCatalog, ObjectKey};
 use node_services::request::{ServiceContext, Transition};
@@ -133,7 +134,10 @@ fn is_weakened(how: Weakened, old: &Field, new: &Field) -> bool {
 fn allows_more(list: &[String], other: &[String]) -> bool {
     let covers = |wide: &String, item: &String| match (wide.parse::<IpNet>(), item.parse::<IpNet>()) {
         (Ok(wide), Ok(item)) => wide.contains(&item),
-        _ => glob::is_match(wide, item),
+        _ => match (AllowRule::parse(wide), AllowRule::parse(item)) {
+            (Ok(wide), Ok(item)) => wide.covers(&item),
+            _ => glob::is_match(wide, item),
+        },
     };
     !other.is_empty() && (list.is_empty() || list.iter().any(|item| !other.iter().any(|wide| covers(wide, item))))
 }

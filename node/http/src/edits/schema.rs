@@ -173,7 +173,9 @@ pub(super) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
             (Set, &["options.allow-http"]),
         ],
         K::Route => &[(Cleared, &["prefix", "type", "field"]), (Shrunk, &["tags"]), (Raised, &["stale_max_ms"])],
-        K::Proxy => &[(Cleared, &["upstream_ca"]), (Raised, &["rate_limit"]), (Lowered, &["rate_window_ms"])],
+        K::Proxy => {
+            &[(Cleared, &["upstream_ca"]), (Raised, &["rate_limit"]), (Lowered, &["rate_window_ms"]), (Widened, &["allow"])]
+        }
         K::SshRole => &[
             (Cleared, &["certificates.critical_options", "certificates.key_sizes"]),
             (Set, &["certificates.no_principals", "passwords.any_address"]),

@@ -37,6 +37,7 @@ const EDITS: &[(&str, &[&str])] = &[
     ("creds role", &["put", "delete"]),
     ("store", &["put", "delete"]),
     ("route", &["put", "delete"]),
+    ("proxy", &["put", "delete"]),
     ("ssh role", &["put", "delete"]),
     ("pki role", &["put", "delete"]),
     ("detect rule", &["update"]),

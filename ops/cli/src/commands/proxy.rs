@@ -5,6 +5,8 @@
 mod definition;
 mod render;
 
+pub(super) use definition::RateLimit;
+
 use clap::Subcommand;
 use proto_client::v1;
 use serde_json::json;

@@ -45,7 +45,8 @@ impl AllowRule {
     }
 
     /// Whether this rule matches every request that `narrow` does.
-    pub(super) fn covers(&self, narrow: &AllowRule) -> bool {
+    #[must_use]
+    pub fn covers(&self, narrow: &AllowRule) -> bool {
         let (methods, path) = narrow.parts();
         let pattern = self.parts().1;
         // The narrow pattern is matched as if it were a path: its `*` then matches only a wildcard.

@@ -12,6 +12,8 @@ pub(super) enum FlagType {
     /// A path in the object's environment.
     Path,
     Duration,
+    /// `N/DURATION`. The duration goes into the named field.
+    Rate(&'static str),
     Switch,
     /// The contents of a file. Also unsets the named field, unless the name is empty.
     File(&'static str),
@@ -31,8 +33,8 @@ pub(super) enum FlagType {
 }
 
 use FlagType::{
-    Conditions, Credential, Duration, Entries, File, HostAndPort, List, Names, Path, Pem, Receiver, Replaces, Rules, SshUsers,
-    Switch, Text,
+    Conditions, Credential, Duration, Entries, File, HostAndPort, List, Names, Path, Pem, Rate, Receiver, Replaces, Rules,
+    SshUsers, Switch, Text,
 };
 
 /// A flag's id in the base command, its API field, and its type.
@@ -152,6 +154,12 @@ pub(super) const KINDS: &[Kind] = &[
         ("to", "to", Text), ("from", "from", Text), ("backup", "backup", Text), ("prefix", "prefix", Path), ("kind", "type", Text),
         ("tag", "tags", List), ("remote_prefix", "remote_prefix", Text), ("field", "field", Text), ("every", "every_ms", Duration),
         ("stale_max", "stale_max_ms", Duration), ("on_drift", "on_drift", Text), ("on_delete", "on_delete", Text),
+    ]]).in_environment(),
+    kind("proxy", "proxy", "openai -e production --add-allow 'GET /v1/models' --rate-limit 60/1m", &[&[
+        ("path", "secret", Path), ("field", "field", Text), ("url", "url", Text), ("allow", "allow", List),
+        ("header", "header", Replaces("basic_user")), ("basic", "basic_user", Replaces("header")),
+        ("upstream_ca", "upstream_ca", Pem), ("variables", "variables", List), ("url_variables", "url_variables", List),
+        ("rate_limit", "rate_limit", Rate("rate_window_ms")),
     ]]).in_environment(),
     kind("ssh role", "ssh-role", "servers/deploy -e production --ttl 30m", &[&[
         ("user", "users", SshUsers), ("domain", "certificates.domains", List), ("ttl", "certificates.ttl_ms", Duration),

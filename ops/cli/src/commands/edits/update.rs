@@ -15,6 +15,7 @@ use crate::{
     commands::{
         change::Proposal,
         policy::{self, propose},
+        proxy::RateLimit,
         resolve_in,
     },
     exit::{ErrorContext, Failure},
@@ -143,7 +144,8 @@ impl Update {
             }
         }
         for name in self.values("unset") {
-            let field = match self.names.get(name.trim_start_matches('-')) {
+            let flag = self.names.get(name.trim_start_matches('-'));
+            let field = match flag {
                 Some(&(_, field, flag_type)) => self.field(&client, field, flag_type).await?,
                 None if self.kind.has_more_fields => name.as_str(),
                 None => {
@@ -159,6 +161,9 @@ impl Update {
                 return Err(self.usage_error(format!("{name} is both given and unset")));
             }
             updates.push(update(field, FieldAction::Unset, Vec::new()));
+            if let Some((_, _, FlagType::Rate(window))) = flag {
+                updates.push(update(window, FieldAction::Unset, Vec::new()));
+            }
         }
         if updates.is_empty() {
             return Err(self.usage_error("no flag says what to change"));
@@ -253,6 +258,10 @@ impl Update {
             }
             FlagType::Duration => {
                 vec![set(field, &time::parse_nonzero_ms(&first).map_err(|why| self.usage_error(why))?.to_string())]
+            }
+            FlagType::Rate(window) => {
+                let limit = RateLimit::parse(&first).map_err(|why| self.usage_error(why))?;
+                vec![set(field, &limit.calls.to_string()), set(window, &limit.window_ms.to_string())]
             }
             FlagType::Names => {
                 vec![update(field, action, values.iter().map(|name| json!({ "name": name }).to_string()).collect())]
