@@ -39,8 +39,8 @@ class Request:
     target: str
     headers: Message
     body: bytes = b""
-    # Whether all of the body has arrived.
-    is_complete: bool = False
+    # Whether all of the body has arrived. It is None until the body has ended or broken.
+    is_complete: bool | None = None
 
     @property
     def path(self) -> str:
@@ -176,7 +176,11 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         # `self.path` has lost repeated slashes at its start.
         request = Request(self.command, self.requestline.split()[1], self.headers)
         self.server.requests.append(request)
-        request.body = b"".join(self._read_body())
+        try:
+            request.body = b"".join(self._read_body())
+        except OSError:
+            request.is_complete = False
+            raise
         request.is_complete = True
         self._send(self.server.answer(request))
 
