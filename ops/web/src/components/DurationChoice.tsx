@@ -12,9 +12,19 @@ const DURATIONS: Record<string, string> = {
 };
 const PERMANENTLY = "Permanently";
 
-/** How long access lasts, as the form's field `ttl`. It starts at the shortest. */
-export function DurationChoice({ offersPermanent, onChange }: { offersPermanent?: boolean; onChange?: (ttl: string) => void }) {
-  const [chosen, setChosen] = useState("1 hour");
+/** The duration if it is one of the choices, and otherwise the shortest. */
+export const offeredDuration = (ttl: string | null): string =>
+  Object.values(DURATIONS).find((offered) => offered === ttl) ?? "1h";
+
+interface Props {
+  initial?: string;
+  offersPermanent?: boolean;
+  onChange?: (ttl: string) => void;
+}
+
+/** How long access lasts, as the form's field `ttl`. By default it starts at the shortest. */
+export function DurationChoice({ initial, offersPermanent, onChange }: Props) {
+  const [chosen, setChosen] = useState(Object.keys(DURATIONS).find((label) => DURATIONS[label] === initial) ?? "1 hour");
   function choose(label: string) {
     setChosen(label);
     onChange?.(DURATIONS[label] ?? "");

@@ -2,6 +2,7 @@
 import { Empty, Page } from "../components/Layout";
 import type { Route } from "../lib/router";
 import { Access } from "./access/Access";
+import { GiveAccess } from "./access/GiveAccess";
 import { PolicyEditor } from "./access/PolicyEditor";
 import { Account } from "./account/Account";
 import { Alerts } from "./Alerts";
@@ -42,6 +43,7 @@ export function AdminPage({ segments: [page, second, ...rest], query }: Route) {
     case "pipelines":
       return second === "runs" && name ? <RunPage id={name} from={query.get("from") ?? ""} /> : <Pipelines filters={query} />;
     case "access":
+      if (second === "give") return <GiveAccess query={query} />;
       if (second === "offboard" && name) return <Offboarding name={name} />;
       if (second === "groups" && name) return <GroupPage name={name} />;
       if (second === "entities" && name) return <EntityPage name={name} />;

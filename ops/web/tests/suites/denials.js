@@ -1,6 +1,6 @@
 // A user who may not read a secret is offered the next step.
 import assert from "node:assert/strict";
-import { putAll } from "../support/grid.js";
+import { clipboardOf, putAll } from "../support/grid.js";
 import { cluster, scenario } from "../support/harness.js";
 import { EMPTY_CLUSTER, setUpTeam } from "../support/starters.js";
 import { inspect, reveal } from "../support/team.js";
@@ -44,6 +44,70 @@ scenario(
     await ana.sees("of billing");
     await ana.page.getByLabel("Request access to billing/other in production").waitFor();
     assert.deepEqual(ana.denied, []);
+  },
+  EMPTY_CLUSTER,
+);
+
+/** Asks for a secret that no known policy reads, and returns the route of the link for an administrator. */
+async function linkFor(tab, path, duration) {
+  await tab.go(`secrets/production/${path}`);
+  await tab.click("Request access");
+  await tab.sees("Send an administrator a link");
+  await tab.click(duration);
+  await tab.click("Copy the link");
+  await tab.sees("Copied");
+  await tab.submit("Close");
+  const [start, route] = (await clipboardOf(tab)).split("#/");
+  assert.equal(start, `${cluster.url()}/ui/`);
+  return route;
+}
+
+scenario(
+  "denials: outside app/, a link lets a starter administrator give access to that one secret",
+  async (open) => {
+    const logIn = await setUpTeam(open);
+    await putAll("", { production: { "billing/key": "of billing", "billing/other": "other", top: "at the top" } });
+    const [ana, aud] = [await logIn("ana", "developer"), await logIn("aud", "auditor")];
+    const ada = await logIn("ada", "administrator");
+    for (const [tab, name, path, value] of [
+      [ana, "ana", "billing/key", "of billing"],
+      [aud, "aud", "billing/key", "of billing"],
+      [ana, "ana", "top", "at the top"],
+    ]) {
+      await ada.go(await linkFor(tab, path, "2 hours"));
+      await ada.sees(`${name}@example.org`);
+      await ada.sees(`production:${path}`);
+      if (path === "top") await inspect(ada, "access-give");
+      await ada.click("Give access");
+      await ada.sees(/has the policy read-.* for 2h/);
+      await tab.page.reload();
+      assert.deepEqual(await reveal(tab), [value]);
+    }
+    const created = (await cluster.api("GET /policies")).policies.filter(({ name }) => name.startsWith("read-"));
+    assert.deepEqual(
+      created.map(({ rules }) => rules.map(({ path, capabilities }) => `${path}:${capabilities}`).join()),
+      ["billing/key:read", "top:read"],
+    );
+
+    // An administrator who may not grant the policy alone requests it.
+    const rules = [{ environment: "*", path: "*", capabilities: ["identities", "policies"] }];
+    await cluster.api("PUT /policies/helpdesk", { rules });
+    await cluster.api("POST /users", {
+      name: "hal",
+      password: cluster.password,
+      grants: { policies: ["helpdesk"], ttl_ms: 600_000 },
+    });
+    const [hal, route] = [await open("hal"), await linkFor(ana, "billing/other", "1 day")];
+    await hal.go(route);
+    await hal.click("Give access");
+    await hal.sees("Waiting for another person's approval");
+    assert.equal((await requestOf(hal)).admin.grant.ttl_ms, 86_400_000);
+
+    await ada.go(route.replace("other", "*"));
+    await ada.sees("This link does not name one secret");
+    await ana.go(route);
+    await ana.sees("You have no access to this");
+    assert.deepEqual([...ana.denied, ...aud.denied, ...ada.denied], []);
   },
   EMPTY_CLUSTER,
 );

@@ -37,6 +37,7 @@ export async function views(cluster) {
     ["users", "access/users"],
     ["users-invite", "access/users", "Invite user"],
     ["offboarding", "access/offboard/developer"],
+    ["access-give", "access/give?environment=production&path=orders/database&to=user/developer&ttl=2h"],
     ["sso", "access/sso"],
     ["inventory", "access/inventory"],
     ["machines", "access/machines"],

@@ -1,5 +1,6 @@
 // The next step for a user who may not read a secret.
 import { useState } from "preact/hooks";
+import { publicLink } from "../../api/address";
 import { propose } from "../../api/change-requests";
 import { ApiError } from "../../api/client";
 import { isPerson } from "../../api/permissions";
@@ -8,11 +9,11 @@ import { ReasonField } from "../../components/ChangeDialog";
 import { CloseButton, Dialog, DialogButton, FormDialog, openDialog } from "../../components/Dialog";
 import { DurationChoice } from "../../components/DurationChoice";
 import { Field, type FormValues } from "../../components/Form";
-import { Command } from "../../components/Text";
-import { shell } from "../../lib/format";
+import { Command, CopyButton } from "../../components/Text";
 import { useQuery } from "../../lib/hooks";
+import { href } from "../../lib/router";
 import { RuleLines } from "../access/RuleLines";
-import { findReadPolicies, listsPolicies, type ReadPolicy } from "./read-policies";
+import { findReadPolicies, grantCommand, listsPolicies, newPolicyName, type ReadPolicy } from "./read-policies";
 import type { Place } from "./SecretDialogs";
 
 const titleOf = ({ environment, path }: Place) => `Request access to ${path} in ${environment}`;
@@ -23,12 +24,6 @@ const Emergency = () => (
   </p>
 );
 
-/** At most 63 characters. The random end keeps the command from replacing a policy that someone else holds. */
-function newPolicyName(path: string): string {
-  const words = path.toLowerCase().replaceAll(/[^a-z\d]+/g, "-");
-  return `read-${words.slice(0, 50)}-${crypto.randomUUID().slice(0, 6)}`;
-}
-
 /** A request must name a policy that exists. Without one, an administrator has to create it. */
 function AskAdministrator({ environment, path }: Place) {
   const { token } = useViewer();
@@ -36,18 +31,29 @@ function AskAdministrator({ environment, path }: Place) {
   const [policy] = useState(() => newPolicyName(path));
   // A name from a provider ends in its mount, as in "ana@example.org (oidc)".
   const person = token.login === "password" ? `user/${token.principal}` : token.display_name.replace(/ \([^()]*\)$/, "");
-  const create = shell`holdfast policy put ${policy} --allow ${`${environment}:${path}:read`}`;
-  const grant = shell`holdfast policy grant ${policy} --to ${person} --duration ${ttl}`;
+  // Two people can have the same display name, and the administrator's page looks it up.
+  const link = publicLink(
+    href("access/give", { environment, path, to: token.login === "password" ? person : token.principal, ttl }),
+  );
   return (
     <Dialog title={titleOf({ environment, path })}>
       {isPerson(token) ? (
         <>
           <p>
-            No policy that you can see allows reading this secret. Send an administrator this command, which gives you only this
-            secret.
+            No policy that you can see allows reading this secret. Send an administrator a link, with which they give you only
+            this secret.
           </p>
           <DurationChoice onChange={setTtl} />
-          <Command>{`${create} && ${grant}`}</Command>
+          <div>
+            <CopyButton text={link} label="Copy the link for an administrator">
+              Copy the link
+            </CopyButton>
+          </div>
+          <p class="muted">Or send an administrator this command, which does the same:</p>
+          <Command>{grantCommand({ environment, path, to: person, ttl }, policy)}</Command>
+          <p class="muted">
+            If you know a policy that allows it, <a href="#/approvals/changes">request that policy</a>.
+          </p>
         </>
       ) : (
         <p>A token cannot get more access. Log in with single sign-on or a password to request it.</p>

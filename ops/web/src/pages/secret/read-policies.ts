@@ -2,6 +2,7 @@
 import { get } from "../../api/client";
 import { matches, type Viewer } from "../../api/permissions";
 import type { Policy, Rule } from "../../api/types";
+import { shell } from "../../lib/format";
 import type { Place } from "./SecretDialogs";
 
 export type ReadPolicy = Pick<Policy, "name" | "rules">;
@@ -36,3 +37,16 @@ export async function findReadPolicies(viewer: Viewer, place: Place): Promise<Re
     .filter((policy) => !unhelpful.includes(policy.name) && allowsReading(policy, place))
     .toSorted((a, b) => breadthOf(a) - breadthOf(b));
 }
+
+/** At most 63 characters. The random end keeps the command from replacing a policy that someone else holds. */
+export function newPolicyName(path: string): string {
+  const words = path.toLowerCase().replaceAll(/[^a-z\d]+/g, "-");
+  return `read-${words.slice(0, 50)}-${crypto.randomUUID().slice(0, 6)}`;
+}
+
+/** Temporary access of one person to one secret. */
+export type ReadGrant = Place & { to: string; ttl: string };
+
+export const grantCommand = ({ environment, path, to, ttl }: ReadGrant, policy: string): string =>
+  shell`holdfast policy put ${policy} --allow ${`${environment}:${path}:read`} && ` +
+  shell`holdfast policy grant ${policy} --to ${to} --duration ${ttl}`;
