@@ -13,6 +13,7 @@ import "./suites/access.js";
 import "./suites/identity.js";
 import "./suites/operations.js";
 import "./suites/pipelines.js";
+import "./suites/proxies.js";
 import "./suites/stores.js";
 import "./suites/audit.js";
 import "./suites/protection.js";

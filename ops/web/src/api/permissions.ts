@@ -15,6 +15,8 @@ export interface Viewer {
   may(capability: string, environment?: string, path?: string): boolean;
   /** Whether some rule allows a capability of the system scope on every name that starts with `prefix`. */
   mayUse(capability: string, prefix: string): boolean;
+  /** Whether native rules can allow the capability on some name directly in a top-level folder, such as `proxy`. */
+  mayInFolder(capability: string, environment: string, folder: string): boolean;
   /** Whether a listing of the environment is sure to be complete. The cluster leaves out the paths that the caller may not list. */
   listsAll(environment: string): boolean;
   /** Whether a listing is sure to contain this path if it exists. */
@@ -76,6 +78,12 @@ export async function loadViewer(token: Token): Promise<Viewer> {
   const mayUse = (capability: string, prefix: string) =>
     rules === "all" ||
     about(capability, "*").some(({ deny, path }) => !deny && path.endsWith("*") && prefix.startsWith(path.slice(0, -1)));
+  function mayInFolder(capability: string, environment: string, folder: string) {
+    const native = about(capability, environment).filter((rule) => !summaries.has(rule));
+    const allows = ({ deny, path }: Rule) => !deny && matches(path, `${folder}/${path.split("/")[1] ?? "any"}`);
+    const deniesAll = (rule: Rule) => rule.deny && isUnconditional(rule) && matches(rule.path, `${folder}/`);
+    return may(capability, environment) && (rules === "all" || (native.some(allows) && !native.some(deniesAll)));
+  }
   function listsAll(environment: string) {
     const listing = about("list", environment);
     return rules === "all" || (listing.some(({ path }) => path === "*") && !listing.some(({ deny }) => deny));
@@ -88,7 +96,16 @@ export async function loadViewer(token: Token): Promise<Viewer> {
     const matching = about("read", environment).filter((rule) => matches(rule.path, path));
     return rules === "all" || (matching.length > 0 && !matching.some(({ deny }) => deny));
   }
-  return { token, environments: list.environments.toSorted((a, b) => stage(a) - stage(b)), may, mayUse, listsAll, lists, reads };
+  return {
+    token,
+    environments: list.environments.toSorted((a, b) => stage(a) - stage(b)),
+    may,
+    mayUse,
+    mayInFolder,
+    listsAll,
+    lists,
+    reads,
+  };
 }
 
 /** Whether the token is a person's login, for which they can request policies. */

@@ -149,6 +149,7 @@ export interface Pipeline {
   allow_pull_requests: boolean;
   read_folders: string[];
   write_folders: string[];
+  proxies: string[];
   policies: string[];
   bound_cidrs: string[];
   ttl_ms: number;

@@ -37,4 +37,6 @@ export async function putIfVersion<T extends { version: number }>(
 export const existsError = (noun: string, name: string) =>
   new Error(`The ${noun} ${name} exists. Edit it, or choose another name.`);
 export const changedError = (noun: string, name: string) =>
-  new Error(`Someone has changed or deleted ${name} since you opened it. Cancel to see the current ${noun}s.`);
+  new Error(
+    `Someone has changed or deleted ${name} since you opened it. Cancel to see the current ${noun.replace(/y$/, "ie")}s.`,
+  );

@@ -63,11 +63,17 @@ export function Loaded<T>({ query, children }: { query: Query<T>; children: (dat
 export function Requires({
   capability,
   environment,
+  path,
+  isAllowed,
   nextStep,
   children,
 }: {
   capability: string;
   environment?: string;
+  /** For the message only. */
+  path?: string;
+  /** Replaces the check of the capability, where the rule is more involved. */
+  isAllowed?: boolean;
   /** A button that asks for the missing access. */
   nextStep?: ComponentChildren;
   children: ComponentChildren;
@@ -75,7 +81,7 @@ export function Requires({
   const viewer = useViewer();
   const scope = `${capability} ${environment}`;
   const [tried, setTried] = useState("");
-  if (viewer.may(capability, environment)) return <>{children}</>;
+  if (isAllowed ?? viewer.may(capability, environment)) return <>{children}</>;
   if (tried === scope) {
     const may: typeof viewer.may = (wanted, ...place) => wanted === capability || viewer.may(wanted, ...place);
     return <ViewerContext.Provider value={{ ...viewer, may }}>{children}</ViewerContext.Provider>;
@@ -83,6 +89,7 @@ export function Requires({
   return (
     <Empty icon="lock" title="You have no access to this">
       None of your policies allows <code>{capability}</code>
+      {path && ` on ${path}`}
       {environment && ` in ${environment}`}. Ask an administrator, or in an incident{" "}
       <a href="#/approvals/break-glass">request break-glass access</a>.{nextStep}
       <button type="button" onClick={() => setTried(scope)}>

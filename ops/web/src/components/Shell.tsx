@@ -4,6 +4,8 @@ import { useEffect, useState } from "preact/hooks";
 import { loadInbox, waitingCount } from "../api/approvals";
 import { list, namesOf } from "../api/identity";
 import { listPeople, mayListPeople, namesOfPeople } from "../api/people";
+import type { Viewer } from "../api/permissions";
+import { maySeeProxies } from "../api/proxies";
 import { logOut, useViewer } from "../api/session";
 import { asError, useQuery } from "../lib/hooks";
 import { isNameMissing, knownNames, learnNames } from "../lib/names";
@@ -24,6 +26,7 @@ const NAVIGATION: [group: string, [label: string, page: string, icon: IconName][
       ["Secrets", "secrets", "key"],
       ["Rotation", "rotation", "rotation"],
       ["Leases", "leases", "clock"],
+      ["Proxies", "proxies", "send"],
       ["Stores", "stores", "cloud"],
       ["Pipelines", "pipelines", "play"],
     ],
@@ -58,6 +61,13 @@ const NEEDS: Record<string, string[]> = {
   protection: ["alerts", "governance"],
   snapshots: ["cluster"],
 };
+
+function isOffered(viewer: Viewer, page: string): boolean {
+  const { may, environments } = viewer;
+  if (page === "stores") return environments.some(({ name }) => may("governance", name));
+  if (page === "proxies") return environments.some(({ name }) => maySeeProxies(viewer, name));
+  return NEEDS[page]?.some((capability) => may(capability)) ?? true;
+}
 
 const THEME = "holdfast.theme";
 
@@ -122,11 +132,8 @@ function useDirectory(): void {
 
 function Sidebar() {
   const { segments } = route.use();
-  const { token, may, environments } = useViewer();
-  const isOffered = (page: string) =>
-    page === "stores"
-      ? environments.some(({ name }) => may("governance", name))
-      : (NEEDS[page]?.some((capability) => may(capability)) ?? true);
+  const viewer = useViewer();
+  const { token } = viewer;
   const section = segments[0] === "compare" ? "secrets" : (segments[0] ?? "");
   const [isOpen, setOpen] = useState(false);
   useEffect(() => setOpen(false), [segments]);
@@ -146,7 +153,7 @@ function Sidebar() {
           <div key={group}>
             {group && <p>{group}</p>}
             {links
-              .filter(([, page]) => isOffered(page))
+              .filter(([, page]) => isOffered(viewer, page))
               .map(([label, page, icon]) => (
                 <a key={page} href={href(page)} aria-current={page === section ? "page" : undefined}>
                   <Icon name={icon} />

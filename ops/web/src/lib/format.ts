@@ -63,6 +63,11 @@ export const sentence = (text: string): string =>
   text.replace(/^(it|this|there|the|a|an|no) /, (word) => word.charAt(0).toUpperCase() + word.slice(1)).replace(/[^.?!]$/, "$&.");
 
 export const splitList = (text: string): string[] => text.split(/[\s,]+/).filter(Boolean);
+export const splitLines = (text: string): string[] =>
+  text
+    .split("\n")
+    .map((line) => line.trim())
+    .filter(Boolean);
 export const isProduction = (environment: string): boolean => /(^|[-_.])prod(uction)?($|[-_.\d])/i.test(environment);
 
 /** What revoking a token means for its leases; empty if it had none. */

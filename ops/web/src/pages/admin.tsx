@@ -24,6 +24,8 @@ import { Expiry } from "./posture/Expiry";
 import { Exposures } from "./posture/Exposures";
 import { Findings } from "./posture/Findings";
 import { Protection } from "./protection/Protection";
+import { Proxies } from "./proxies/Proxies";
+import { ProxyPage } from "./proxies/Proxy";
 import { AccessReview } from "./reviews/AccessReview";
 import { UnusedPermissions } from "./reviews/UnusedPermissions";
 import { RotationPage } from "./rotation/Rotation";
@@ -40,6 +42,8 @@ export function AdminPage({ segments: [page, second, ...rest], query }: Route) {
       return <Leases named={second} />;
     case "stores":
       return second && name ? <RoutePage environment={second} name={name} /> : <Stores named={second} />;
+    case "proxies":
+      return second && name ? <ProxyPage environment={second} name={name} /> : <Proxies named={second} />;
     case "pipelines":
       return second === "runs" && name ? <RunPage id={name} from={query.get("from") ?? ""} /> : <Pipelines filters={query} />;
     case "access":

@@ -23,6 +23,7 @@ scenario(
     const [tab, commands, examples] = [await open(), new Set(), await addExamples(cluster)];
     const empty = [
       ["", "rotation/staging"],
+      ["", "proxies/staging"],
       ["", "stores/staging"],
       ["", "secrets/staging?folder=empty/"],
     ];

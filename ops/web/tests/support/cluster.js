@@ -119,12 +119,14 @@ export class Cluster {
   logIn = async (user) => (await this.api("POST /login/password", { user, password: this.password })).token;
 
   /** Runs the command line as root. */
-  cli(...args) {
+  cli = (...args) => this.cliAs(this.root, ...args);
+
+  cliAs(token, ...args) {
     const env = {
       HOME: this.directory,
       HOLDFAST_ADDR: this.url(),
       HOLDFAST_CA_FILE: this.file("kit/ca.pem"),
-      HOLDFAST_TOKEN: this.root,
+      HOLDFAST_TOKEN: token,
     };
     return execFileSync(join(BIN, "holdfast"), args, { env, stdio: "pipe", encoding: "utf8" });
   }

@@ -1,6 +1,7 @@
 // Data for the screenshots that the sample cluster lacks, because it needs other systems.
 import { beginRun, jwks } from "./ci.js";
 import { eventually, random } from "./cluster.js";
+import { callProxy, startVendor } from "./proxies.js";
 import { startAws } from "./stores.js";
 
 const PRODUCTION = "/environments/production";
@@ -15,6 +16,18 @@ async function pipelines(cluster) {
     await cluster.api(`POST /pipeline-runs/${job.run.id}/end`, { outcome }, { token: job.token });
   }
   return [["pipeline-run", `pipelines/runs/${job.run.id}`]];
+}
+
+async function proxies(cluster) {
+  const proxy = { secret: "payments/api-key", allow: ["GET /v1/*", "POST /v1/charges"], variables: ["PAYMENTS_KEY"] };
+  await cluster.api(`PUT ${PRODUCTION}/proxies/payments`, { ...proxy, ...(await startVendor(cluster)) });
+  callProxy(cluster, cluster.root, "production", "payments", "/v1/charges");
+  return [
+    ["proxies", "proxies/production"],
+    ["proxy", "proxies/production/payments"],
+    ["secret-proxies", "secrets/production/payments/api-key"],
+    ["secret-users", "secrets/production/payments/api-key?tab=readers"],
+  ];
 }
 
 async function stores(cluster) {
@@ -85,6 +98,7 @@ export async function addExamples(cluster) {
   return [
     ...(await identity(cluster)),
     ...(await pipelines(cluster)),
+    ...(await proxies(cluster)),
     ...(await stores(cluster)),
     ...(await audit(cluster)),
     ...(await protection(cluster)),

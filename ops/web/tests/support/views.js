@@ -23,6 +23,7 @@ export async function views(cluster) {
     ["secret-access", `${secret}?tab=access`],
     ["rotation", "rotation/production"],
     ["leases", "leases/development"],
+    ["proxies-new", "proxies/production", "New proxy"],
     ["stores", "stores/production"],
     ["stores-new", "stores/production", "New store"],
     ["pipelines", "pipelines"],

@@ -22,6 +22,7 @@ const KINDS = [
   "pipeline",
   "break-glass",
   "route",
+  "proxy",
 ];
 const NAMES = ["environment", "path", "capabilities", "kinds", "name", "at"] as const;
 type Filters = Record<(typeof NAMES)[number], string>;

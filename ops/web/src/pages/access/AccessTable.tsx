@@ -1,5 +1,6 @@
 // Who can reach what, as the cluster answers it: now, or at a past time.
 import { collect } from "../../api/client";
+import { policyPath } from "../../api/proxies";
 import type { AccessRule } from "../../api/types";
 import { CoverageNotice, type Coverage } from "../../components/Coverage";
 import { Empty } from "../../components/Layout";
@@ -20,6 +21,8 @@ export interface AccessEntry {
   accessor: string;
   rules: AccessRule[];
   conditions: string[];
+  /** For a path: the proxies through which it can use the secret. */
+  proxies: string[];
   blocked: string;
   second_factor: string;
   root: boolean;
@@ -87,7 +90,12 @@ export function AccessTable({ filters }: { filters: Record<string, string> }) {
             empty={<Empty icon="access" title={coverage?.complete ? "Nobody" : "Nobody was found"} />}
             columns={{
               Identity: (entry) => <Identity {...entry} />,
-              Rules: ({ rules }) => <AccessRules rules={rules} />,
+              Rules: ({ rules, proxies }) => (
+                <>
+                  <AccessRules rules={rules} />
+                  {proxies.length > 0 && <small>Can use it through {proxies.map(policyPath).join(", ")}</small>}
+                </>
+              ),
               Conditions: ({ conditions }) => conditions.map((text) => <small key={text}>{text}</small>),
             }}
           />

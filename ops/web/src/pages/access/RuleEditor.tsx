@@ -6,6 +6,7 @@ import { describeConditions } from "./RuleLines";
 
 export const ON_SECRETS = [
   "read",
+  "use",
   "list",
   "create",
   "update",
@@ -132,6 +133,11 @@ export function RuleEditor({
           </button>
         ))}
       </div>
+      {held.includes("use") && (
+        <small class="muted">
+          <code>use</code> applies to proxies, whose path is <code>proxy/NAME</code>. Their callers never see the key.
+        </small>
+      )}
       <ConditionsEditor conditions={rule.conditions ?? {}} onChange={(conditions) => onChange({ ...rule, conditions })} />
     </div>
   );

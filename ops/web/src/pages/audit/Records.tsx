@@ -7,6 +7,13 @@ import { Badge, EnvironmentBadge } from "../../components/Text";
 import { dateTime } from "../../lib/format";
 import { href } from "../../lib/router";
 
+/** What the name of an operation does not tell. */
+const EFFECTS: Record<string, string> = {
+  "secret.use": "The actor used the secret through a proxy, and did not see it.",
+  "secret.forward": "The actor chose where the secret is sent, which counts as seeing it.",
+  "proxy.echo": "The server's response contained the key. It was masked before the caller got it.",
+};
+
 function RecordDialog(record: AuditRecord) {
   return (
     <Dialog title={`Audit record ${record.seq}`}>
@@ -18,6 +25,7 @@ function RecordDialog(record: AuditRecord) {
           Source: record.source,
           Program: record.program,
           Operation: record.operation,
+          Effect: record.outcome === "done" && EFFECTS[record.operation],
           Environment: record.environment,
           Subject: record.subject_name || record.subject,
           "Recorded subject": record.subject_name && record.subject,

@@ -71,6 +71,7 @@ function Values({ inventory, list }: { inventory: Inventory; list: ExposureList 
         </Notice>
       )}
       <ExposureTable {...list} />
+      <p class="muted">A key that they only used through a proxy is not listed: they did not see it, so it needs no rotation.</p>
       {rotatable.length > 0 && (
         <div class="actions">
           <DialogButton label="Rotate these secrets">

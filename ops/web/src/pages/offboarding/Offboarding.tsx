@@ -22,7 +22,7 @@ const ACTIONS = [
   ["sign-off", "Sign off", "Signed off"],
 ] as const;
 
-function ItemActions({ name, item: { id, detail, actions } }: { name: string; item: HeldItem }) {
+function ItemActions({ name, item: { id, kind, detail, actions } }: { name: string; item: HeldItem }) {
   return (
     <>
       {ACTIONS.filter(([action]) => actions.includes(action)).map(([action, label, done]) => (
@@ -44,7 +44,12 @@ function ItemActions({ name, item: { id, detail, actions } }: { name: string; it
               <Message text={detail} />
             </p>
             {action === "pause" && (
-              <p>It stops working for everyone. A paused connection does not even remove expired database users.</p>
+              <p>
+                It stops working for everyone.{" "}
+                {kind === "proxy"
+                  ? "It refuses every call until someone saves it again."
+                  : "A paused connection does not even remove expired database users."}
+              </p>
             )}
             {action === "transfer" && <p>It keeps working as it was set up, so check first where it sends values.</p>}
             {action === "transfer" && <NamePicker label="New owner" name="owner" from="people" isSingle required />}

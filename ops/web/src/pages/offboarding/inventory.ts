@@ -41,6 +41,7 @@ const GIVES_ACCESS = [
   "machine",
   "pipeline",
   "route",
+  "proxy",
   "store",
   "connection",
 ];

@@ -18,6 +18,7 @@ import { CliSetup } from "./CliSetup";
 import { WaitingForYou, YourRequests } from "./Requests";
 import { rolesOf } from "./roles";
 import { YourFolders } from "./YourFolders";
+import { YourProxies } from "./YourProxies";
 
 function EnvironmentTiles() {
   const { environments } = useViewer();
@@ -82,6 +83,7 @@ export function Overview() {
           {inbox && showsOwn && <YourRequests {...inbox} />}
           {isAuditor && <AuditStart />}
           {isDeveloper && <CliSetup />}
+          <YourProxies />
         </div>
       </div>
     </Page>

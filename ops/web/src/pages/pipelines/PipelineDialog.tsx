@@ -1,12 +1,15 @@
 import { useState } from "preact/hooks";
 import { api, change, get } from "../../api/client";
+import { visibleProxies } from "../../api/proxies";
 import { useViewer } from "../../api/session";
 import type { Pipeline } from "../../api/types";
 import { checkUnchanged } from "../../api/unchanged";
 import { FormDialog } from "../../components/Dialog";
 import { Checkbox, Field, type FormValues } from "../../components/Form";
 import { NamePicker } from "../../components/NamePicker";
-import { duration, parseDuration, splitList } from "../../lib/format";
+import { Picker } from "../../components/Picker";
+import { duration, parseDuration, splitLines, splitList } from "../../lib/format";
+import { useQuery } from "../../lib/hooks";
 
 const ISSUERS = ["github", "gitlab", "buildkite", "circleci", "other"];
 
@@ -14,16 +17,11 @@ const ISSUERS = ["github", "gitlab", "buildkite", "circleci", "other"];
 export const folderNames = (folders: string[]): string[] => folders.map((folder) => folder || "/");
 export const claimLines = (claims: Pipeline["bound_claims"]): string[] => Object.entries(claims).map((pair) => pair.join("="));
 
-const lines = (text: string) =>
-  text
-    .split("\n")
-    .map((line) => line.trim())
-    .filter(Boolean);
-const parseFolders = (text: string) => lines(text).map((folder) => folder.replace(/^\//, ""));
+const parseFolders = (text: string) => splitLines(text).map((folder) => folder.replace(/^\//, ""));
 
 function parseClaims(text: string): Pipeline["bound_claims"] {
   const claims = new Map<string, string>();
-  for (const line of lines(text)) {
+  for (const line of splitLines(text)) {
     const [, name, wanted] = /^([^=]+?)\s*=\s*(.+)$/.exec(line) ?? [];
     if (!name || !wanted) throw new Error(`"${line}" is not a bound claim. Write it like ref=refs/heads/main.`);
     if (claims.has(name)) throw new Error(`The claim ${name} is bound twice. To accept either value, write ${name}=["a","b"].`);
@@ -37,7 +35,8 @@ const PARSERS = {
   bound_claims: parseClaims,
   read_folders: parseFolders,
   write_folders: parseFolders,
-  audiences: lines,
+  audiences: splitLines,
+  proxies: splitList,
   policies: splitList,
   bound_cidrs: splitList,
   ttl_ms: parseDuration,
@@ -50,6 +49,7 @@ const textsOf = (saved?: Pipeline): Record<Parsed, string> => ({
   read_folders: folderNames(saved?.read_folders ?? []).join("\n"),
   write_folders: folderNames(saved?.write_folders ?? []).join("\n"),
   audiences: saved?.audiences.join("\n") ?? "",
+  proxies: saved?.proxies.join(", ") ?? "",
   policies: saved?.policies.join(", ") ?? "",
   bound_cidrs: saved?.bound_cidrs.join(", ") ?? "",
   ttl_ms: saved ? duration(saved.ttl_ms) : "1h",
@@ -67,6 +67,20 @@ function bodyOf(form: FormValues, saved?: Pipeline) {
     ...Object.fromEntries((Object.keys(PARSERS) as Parsed[]).map((name) => [name, parse(name)])),
     allow_pull_requests: form.has("allow_pull_requests"),
   };
+}
+
+function ProxyPicker({ environment, initial }: { environment: string; initial?: string[] }) {
+  const viewer = useViewer();
+  const proxies = useQuery(environment, () => visibleProxies(viewer, environment)).data ?? [];
+  return (
+    <Picker
+      label="Proxies"
+      name="proxies"
+      options={proxies.map(({ name }) => ({ value: name }))}
+      initial={initial}
+      hint="A run uses their keys without seeing them."
+    />
+  );
 }
 
 /** Creates a pipeline, or edits `saved`. */
@@ -112,6 +126,7 @@ export function PipelineDialog({ saved }: { saved?: Pipeline }) {
         <Field label="Folders to read" {...field("read_folders")} rows={2} hint="One on each line. / is the whole environment." />
         <Field label="Folders to write" {...field("write_folders")} rows={2} hint="A run may also read and delete there." />
       </div>
+      <ProxyPicker environment={environment ?? ""} initial={saved?.proxies} />
       <div class="fields">
         <Field label="Longest run" {...field("ttl_ms")} required hint="At most 24h." />
         <Field label="Hold after a failure" {...field("hold_ms")} hint="How long a failed run keeps read access." />

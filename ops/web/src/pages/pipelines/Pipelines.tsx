@@ -12,8 +12,8 @@ import { DeleteButton } from "../access/Grants";
 import { claimLines, folderNames, PipelineDialog } from "./PipelineDialog";
 import { RunList } from "./RunList";
 
-function Access({ environment, read_folders, write_folders, policies }: Pipeline) {
-  const lists = { reads: folderNames(read_folders), writes: folderNames(write_folders), policies };
+function Access({ environment, read_folders, write_folders, proxies, policies }: Pipeline) {
+  const lists = { reads: folderNames(read_folders), writes: folderNames(write_folders), proxies, policies };
   return (
     <>
       <EnvironmentBadge name={environment} />

@@ -42,7 +42,7 @@ export function RunRecords({ run: { id, accessor }, from, pollMs }: { run: Pipel
     </>
   );
   return (
-    <Card title="Reads and writes" actions={actions}>
+    <Card title="Reads, writes and uses" actions={actions}>
       <Loaded query={query}>
         {({ records }) => (
           <Table

@@ -10,6 +10,7 @@ import { Tags, Time } from "../../components/Text";
 import { shell } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href } from "../../lib/router";
+import { SecretProxies } from "../proxies/SecretProxies";
 import { SecretRotation } from "../rotation/SecretRotation";
 import { CopyNotices, SecretCopies, useCopies } from "../stores/SecretCopies";
 import { AccessButton } from "./AccessDialog";
@@ -142,6 +143,7 @@ function Unlisted({ tab, ...place }: Place & { tab: string }) {
           <p class="muted">Its details and versions are hidden, because you may not list this path.</p>
         </Requires>
       )}
+      {current === "value" && <SecretProxies {...place} />}
     </>
   );
 }
@@ -170,6 +172,7 @@ function Tab({ environment, path, tab, history }: Place & { tab: string; history
   return (
     <>
       <ValueCard key={newest?.version} environment={environment} path={path} version={newest} />
+      <SecretProxies environment={environment} path={path} />
       <Details environment={environment} secret={history.secret} />
     </>
   );
