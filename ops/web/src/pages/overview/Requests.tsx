@@ -39,9 +39,9 @@ export function WaitingForYou({ items, display_names }: Inbox) {
   );
 }
 
-/** The inbox names the receiver of a grant only by a generated name, which a developer may not look up. The request says who it is. */
+/** The inbox names the receiver of a grant by their entity, which means nothing to a developer. The request says who it is. */
 function OwnSummary({ kind, id, summary }: { kind: string; id: number | string; summary: string }) {
-  const isOpaque = kind === "change" && /\bentity_[0-9a-f]+\b/.test(summary);
+  const isOpaque = kind === "change" && /\bentity(_[0-9a-f]+| of)\b/.test(summary);
   const { data } = useQuery<ChangeRequest>(isOpaque ? api`/changes/${id}` : null, getAsSelf);
   return <WithNames text={data ? summaryOf(data) : summary} />;
 }
