@@ -38,7 +38,7 @@ type Name = Pick<CredentialProxy, "environment" | "name">;
 
 const FOLDER = "proxy";
 /** Each of these lets a user see a proxy. */
-const CAPABILITIES = ["use", "metadata", "governance"];
+const CAPABILITIES = ["use", "metadata", "governance", "audit"];
 
 /** Whether the rules can allow creating some proxy. */
 export const mayCreateProxy = ({ may, mayInFolder }: Viewer, environment: string): boolean =>

@@ -66,6 +66,9 @@ scenario(
     await ada.row(/proxy-echo/);
     await inspect(ada, "proxy-alert");
 
+    await aud.go("proxies/staging/ai");
+    await aud.row(/^bot 2/);
+    await aud.sees("You may not use it");
     await aud.go("secrets/staging/ai/key?tab=readers");
     const listed = (name) => aud.page.getByRole("group", { name }).locator("tbody td:first-child").allInnerTexts();
     await aud.sees("Who has used it");

@@ -71,7 +71,7 @@ export function AccessInventory({ query }: { query: URLSearchParams }) {
       </form>
       <Problem error={action.error} />
       <Card title={Date.parse(at) ? `Who had ${what} on ${dateTime(at)}` : `Who has ${what} now`}>
-        <AccessTable filters={filters} />
+        <AccessTable filters={{ ...filters, capabilities: path ? capability : filters.capabilities }} />
       </Card>
     </>
   );

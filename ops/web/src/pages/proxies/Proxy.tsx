@@ -73,10 +73,13 @@ function HowToUse(proxy: CredentialProxy) {
           </p>
         )}
         {caller_can_use && caller_can_read && (
-          <p class="muted">
-            Your login can also read the secret, and so can a program that finds your saved login. Give a coding agent a login of
-            its own that can only use proxies.
-          </p>
+          <>
+            <p class="muted">
+              Your login can also read the secret, and so can a program that finds your saved login. Where a coding agent runs,
+              use a token that can only call this proxy instead:
+            </p>
+            <Command>{shell`holdfast token create --use-only --proxy ${name} --bind-env ${environment}`}</Command>
+          </>
         )}
       </div>
     </Card>

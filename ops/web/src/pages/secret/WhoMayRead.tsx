@@ -33,7 +33,7 @@ export function WhoMayRead({ environment, path }: Place) {
   const mayAudit = useViewer().may("audit");
   return (
     <Card
-      title="Who may read it, and why"
+      title={mayAudit ? "Who may read or use it, and why" : "Who may read it, and why"}
       actions={mayAudit && <a href={href("access/inventory", { environment, path })}>At a past date</a>}
     >
       {mayAudit ? <AccessTable filters={{ environment, path }} /> : <OwnAccess environment={environment} path={path} />}
