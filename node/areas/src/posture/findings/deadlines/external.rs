@@ -93,18 +93,10 @@ pub(super) fn trusted_authorities(viewer: &Viewer, environment: &EnvironmentName
     let findings = connections.chain(stores).chain(proxies).filter(|_| is_visible).filter_map(|(noun, name, pem)| {
         let deadline = Some(viewer.dates.deadline(validity_ms(pem)?)).filter(|deadline| deadline.is_near())?;
         let detail = format!("the CA certificate that it trusts {}", deadline.describe());
-        let (fix, needs) = match noun {
-            PROXY => (
-                format!("holdfast proxy get {name} -e {environment}"),
-                "`holdfast proxy put` with those settings, and the server's new CA certificate in --upstream-ca",
-            ),
-            _ => (
-                format!("holdfast {noun} update {name} -e {environment} --remote-ca {name}-ca.pem"),
-                "the server's new CA certificate in that file",
-            ),
-        };
+        let flag = if noun == PROXY { "--upstream-ca" } else { "--remote-ca" };
+        let fix = format!("holdfast {noun} update {name} -e {environment} {flag} {name}-ca.pem");
         let found = Finding::new(Kind::CaExpiring, deadline.severity(), &format!("{noun} {name}"), detail, fix);
-        Some(found.in_environment(environment).due(deadline.date()).needs(needs))
+        Some(found.in_environment(environment).due(deadline.date()).needs("the server's new CA certificate in that file"))
     });
     findings.collect()
 }
