@@ -50,7 +50,7 @@ pub(crate) enum Command {
     Search(search::Search),
     /// Show the versions of a secret, or who changed what in a folder; never values.
     History(history::History),
-    /// Show who has read a secret, and who was refused.
+    /// Show who has read a secret, who used it through a proxy, and who was refused.
     Readers(Readers),
     /// Compare two versions; values stay masked.
     Diff(diff::Diff),
