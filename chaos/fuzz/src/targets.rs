@@ -23,6 +23,7 @@
 //! | `ping-frames` | HTTP/2 frame headers, as the client follows them |
 //! | `rest` | bodies, query parameters and `If-Match` headers of the REST API |
 //! | `scim` | users, patches, searches and filters of SCIM |
+//! | `proxy` | rules, paths, origins and headers of credential proxies; the masking of responses |
 //! | `vault-patterns`, `vault-settings` | patterns and templates of ACL policies; database URLs, durations and templates of identity tokens |
 //! | `issued-keys` | the replies of a key webhook and of AWS IAM; values that contain an AWS access key |
 //! | `connection-strings` | URLs and `key=value` strings in which a rotation replaces the password |
@@ -50,6 +51,7 @@ mod names;
 mod peers;
 mod ping_frames;
 mod proofs;
+mod proxy;
 mod proxy_protocol;
 mod proxy_rules;
 mod records;
@@ -127,6 +129,7 @@ pub(crate) const ALL: &[Target] = &[
     target("aws-login", aws_login::run, aws_login::seeds, SMALL),
     target("cloud-credentials", cloud_credentials::run, cloud_credentials::seeds, SMALL),
     target("scim", scim::run, scim::seeds, SMALL),
+    target("proxy", proxy::run, proxy::seeds, SMALL),
     target("forwarded-for", forwarded_for::run, forwarded_for::seeds, SMALL),
     target("proxy-protocol", proxy_protocol::run, proxy_protocol::seeds, SMALL),
     target("proxy-rules", proxy_rules::run, proxy_rules::seeds, SMALL),
