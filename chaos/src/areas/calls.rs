@@ -22,9 +22,9 @@ macro_rules! call {
         .await
     };
 }
-pub(super) use call;
+pub(crate) use call;
 
-pub(super) async fn until_known<R: Clone, T, F: Future<Output = Result<T, ClientError>>>(
+pub(crate) async fn until_known<R: Clone, T, F: Future<Output = Result<T, ClientError>>>(
     client: &Client,
     request: R,
     send: impl Fn(Client, R) -> F,
@@ -64,9 +64,9 @@ pub(super) fn require_not_lost<T>(outcome: Result<T, ClientError>, lost: Code, a
 
 /// The cluster under test, as root.
 #[derive(Clone)]
-pub(super) struct Cluster {
-    pub(super) root: Client,
-    pub(super) environment: String,
+pub(crate) struct Cluster {
+    pub(crate) root: Client,
+    pub(crate) environment: String,
 }
 
 impl Cluster {
@@ -76,7 +76,7 @@ impl Cluster {
     }
 
     /// Writes a secret with one field, and returns its version.
-    pub(super) async fn put(&self, path: &str, field: (&str, String), expect: Option<v1::Expectation>) -> Result<u64, RunError> {
+    pub(crate) async fn put(&self, path: &str, field: (&str, String), expect: Option<v1::Expectation>) -> Result<u64, RunError> {
         let fields = v1::Fields { json: [(field.0.to_owned(), serde_json::Value::from(field.1).to_string())].into() };
         let request = v1::PutRequest {
             environment: self.environment.clone(),
