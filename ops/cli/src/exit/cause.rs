@@ -34,11 +34,8 @@ pub(crate) enum Cause {
     /// No rule of a proxy allows the request.
     ProxyRule,
     ProxyRateLimit,
-    /// An offboarding or a restore has paused the proxy `name`.
-    PausedProxy {
-        environment: String,
-        name: String,
-    },
+    /// An offboarding or a restore has paused a proxy. It has the arguments that name it: `NAME -e ENVIRONMENT`.
+    PausedProxy(String),
     /// The node has as many proxy calls as it accepts.
     ProxyBusy,
     /// A token or login would have neither a policy nor a role.
@@ -133,7 +130,7 @@ impl Cause {
             Reason::NoPolicy { .. } => Cause::NoPolicy,
             Reason::ProxyRule { .. } => Cause::ProxyRule,
             Reason::ProxyRateLimit { .. } => Cause::ProxyRateLimit,
-            Reason::ProxyPaused { name, environment } => Cause::PausedProxy { environment, name },
+            Reason::ProxyPaused { name, environment } => Cause::PausedProxy(format!("{name} -e {environment}")),
             Reason::ProxyBusy { .. } => Cause::ProxyBusy,
             // Their status code is `Unavailable`, but the cluster is healthy.
             Reason::ExternalSystem { .. } | Reason::UpstreamFailed { .. } => Cause::Other,
@@ -189,10 +186,8 @@ impl Cause {
             Cause::ProxyRateLimit => {
                 "wait, or ask an administrator to raise the limit that `holdfast proxy get NAME` shows".into()
             }
-            Cause::PausedProxy { environment, name } => {
-                format!(
-                    "ask an administrator to review it with `holdfast proxy get {name} -e {environment}`, and to write it again"
-                )
+            Cause::PausedProxy(arguments) => {
+                format!("ask an administrator to review it with `holdfast proxy get {arguments}`, and to write it again")
             }
             Cause::ProxyBusy => "try again shortly, or make fewer calls at a time".into(),
             Cause::NoPolicy => "give --policy NAME. `holdfast policy list` shows the policies, and \
