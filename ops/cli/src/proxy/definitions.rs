@@ -199,9 +199,9 @@ fn cannot_use(proxy: &v1::Proxy, exit: Exit, why: impl Into<String>) -> Failure 
 }
 
 fn warn_of_reader(out: &Output, reader: &str, proxy: &v1::Proxy) {
-    let v1::Proxy { environment, name, secret, .. } = proxy;
+    let v1::Proxy { name, secret, .. } = proxy;
     out.warn(&format!(
-        "{reader} can read {secret}, the key of proxy {name}, and the program runs as you, so it could find that token. To keep the key \
-         from it, have only a token with '{environment}:proxy/{name}:use' on this machine"
+        "{reader} can read {secret}, the key of proxy {name}, and the program runs as you, so it could find that token. To prevent \
+         that, run it as a user who has only a token from `holdfast token create --use-only --proxy {name}`"
     ));
 }
