@@ -19,11 +19,10 @@
 //! | `redis-replies`, `ldap-names` | the Redis protocol; distinguished names, security ids and LDAP filters |
 //! | `aws-files`, `forwarded-for`, `proxy-protocol` | the shared AWS configuration and credentials files; `X-Forwarded-For` and PROXY protocol headers |
 //! | `aws-login`, `cloud-credentials` | signed STS requests, their replies, and ARNs; stored credentials of cloud accounts |
-//! | `proxy-rules` | the origin, header, variables and rules of a credential proxy, and the request lines that it checks |
 //! | `ping-frames` | HTTP/2 frame headers, as the client follows them |
 //! | `rest` | bodies, query parameters and `If-Match` headers of the REST API |
 //! | `scim` | users, patches, searches and filters of SCIM |
-//! | `proxy` | rules, paths, origins and headers of credential proxies; the masking of responses |
+//! | `proxy` | rules, paths, origins, headers and variables of credential proxies; the masking of responses |
 //! | `vault-patterns`, `vault-settings` | patterns and templates of ACL policies; database URLs, durations and templates of identity tokens |
 //! | `issued-keys` | the replies of a key webhook and of AWS IAM; values that contain an AWS access key |
 //! | `connection-strings` | URLs and `key=value` strings in which a rotation replaces the password |
@@ -53,7 +52,6 @@ mod ping_frames;
 mod proofs;
 mod proxy;
 mod proxy_protocol;
-mod proxy_rules;
 mod records;
 mod references;
 mod requests;
@@ -132,7 +130,6 @@ pub(crate) const ALL: &[Target] = &[
     target("proxy", proxy::run, proxy::seeds, SMALL),
     target("forwarded-for", forwarded_for::run, forwarded_for::seeds, SMALL),
     target("proxy-protocol", proxy_protocol::run, proxy_protocol::seeds, SMALL),
-    target("proxy-rules", proxy_rules::run, proxy_rules::seeds, SMALL),
     target("ping-frames", ping_frames::run, ping_frames::seeds, SMALL),
     target("rest", rest::run, rest::seeds, LARGE),
     target("vault-patterns", vault_texts::patterns, vault_texts::pattern_seeds, SMALL),

@@ -27,6 +27,14 @@ fn settings(setting: &str, user: &str) {
     if let Ok(origin) = Origin::parse(setting) {
         assert_eq!(Origin::parse(origin.as_str()).ok(), Some(origin));
     }
+    let allow = ["GET /*".to_owned()];
+    let url_variables = [setting.to_owned()];
+    drop(ProxySettings::parse(&SettingsText {
+        url: URL,
+        allow: &allow,
+        url_variables: &url_variables,
+        ..SettingsText::default()
+    }));
     for header in [KeyHeader::parse(setting, ""), KeyHeader::parse("", user)].into_iter().flatten() {
         assert_eq!(KeyHeader::parse(&header.header_text(), header.basic_user()).ok(), Some(header));
     }
@@ -45,7 +53,7 @@ fn request(rule: &str, method: &str, target: &str) {
         assert!(!decoded.split(['/', '\\']).any(|segment| segment == "." || segment == ".."), "a dot segment is allowed");
     }
     if let Some(suggested) = request.allowing_rule() {
-        assert_ne!(allows(&suggested), Some(false), "the suggested rule does not allow the request");
+        assert_eq!(allows(&suggested), Some(true), "the suggested rule does not allow the request");
     }
 }
 
@@ -66,6 +74,7 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
     let seeds = [
         ["GET,HEAD /repos/*/issues", "GET", "/repos/a/issues?page=2"],
         ["POST /v1/*", "POST", "/v1/%252e%252e;/@scope%2fname"],
+        ["URL=/v1", "", ""],
         ["https://[::1]:8443/", "", ""],
         ["Authorization: Token token=", "bot", ""],
         ["sk-dummy-0123456789", "{\"error\":\"invalid key ", "\"} c2stZHVtbXktMDEyMzQ1Njc4OQ=="],
