@@ -163,7 +163,7 @@ fn a_call_is_no_read() {
     let outcome = world.and(protection::distinct_secrets_limit(1)).when("agent", call());
     assert!(outcome.decision.events.iter().all(|event| event.released().is_none()));
     outcome.when("agent", read("other")).then_is_done().when("agent", call()).then_is_done();
-    assert_eq!(Access::from_operation(Operation::SecretUse), None);
+    assert_eq!(Access::from_operation(Operation::SecretUse as u16), None);
 }
 
 #[test]
