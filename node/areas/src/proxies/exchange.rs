@@ -209,3 +209,27 @@ impl Stream for Responses {
         })
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::proxies::progress::Turns;
+    use std::future;
+
+    #[tokio::test(start_paused = true)]
+    async fn an_early_refusal_ends_the_call_and_an_early_success_waits_while_the_upload_moves() {
+        for (status, seconds) in [(StatusCode::PAYLOAD_TOO_LARGE, 0), (StatusCode::OK, 5 + LATE_UPLOAD_TIMEOUT.as_secs())] {
+            let progress = Progress::new(Turns::new());
+            let upload = async {
+                for _ in 0..5 {
+                    tokio::time::sleep(Duration::from_secs(1)).await;
+                    progress.advance(1).await;
+                }
+                future::pending().await
+            };
+            let began = Instant::now();
+            both_directions(upload, future::ready(Ok(status)), &progress).await.unwrap();
+            assert_eq!(began.elapsed().as_secs(), seconds);
+        }
+    }
+}
