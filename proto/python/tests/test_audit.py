@@ -51,6 +51,7 @@ def test_answers_state_their_coverage(connect):
     assert [(read.version, read.count) for read in readers] == [(2, 1)]
     seen = client.audit.seen(readers[0].principal)
     assert readers[0] in seen
+    assert client.audit.users("key") == client.audit.used(readers[0].principal) == []
     assert all(answer.coverage.complete for answer in (readers, seen, client.audit.totals(), client.audit.summary()))
 
 
