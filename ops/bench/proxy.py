@@ -19,7 +19,7 @@ CALLERS = 64
 EXTRA_MS_MAX = 2.0
 GROWTH_MIB_MAX = 32
 ROUNDS = 3
-WARM_UP_CALLS = 200
+WARM_UP_CALLS = 100
 # Unless direct calls are this much faster than varlock, the client or nginx may have limited its rate.
 HEADROOM_MIN = 2.0
 CALL = "/v1/models"
@@ -41,6 +41,10 @@ def median_ms(route: Route, path: str, seconds: float) -> float:
     return statistics.median(times) * 1000
 
 
+def leader_route(cluster: Cluster) -> Route:
+    return Route("the leader", cluster.address(cluster.leader()), str(cluster.ca_file), cluster.root_token)
+
+
 def is_quick(routes: dict[str, Route], leader: Route, seconds: float) -> bool:
     """The rounds alternate, so that a disturbance of the machine affects all alike."""
     cases = {name: (route, CALL) for name, route in routes.items()} | {"audited read": (leader, READ)}
@@ -58,8 +62,11 @@ def calls_per_second(route: Route, seconds: float) -> float:
     """One thread serves all connections, because 64 threads would spend their time on the interpreter's lock."""
     with ExitStack() as stack, selectors.DefaultSelector() as selector:
         callers = [stack.enter_context(closing(Caller(route))) for _ in range(CALLERS)]
+        # All warm up at once, because varlock closes a connection that is idle for five seconds after a response.
         for caller in callers:
-            caller.get(CALL)
+            caller.send_get(CALL)
+        for caller in callers:
+            caller.read_response()
             selector.register(caller, selectors.EVENT_READ, caller)
         began = time.monotonic()
         for caller in callers:
@@ -157,7 +164,7 @@ def main() -> int:
         proxy_servers.holdfast(options.home / "holdfast", direct, cluster) as (holdfast, run),
         proxy_servers.varlock(options.home / "varlock", direct, options.varlock) as varlock,
     ):
-        routes = {"direct": direct, "Holdfast": holdfast, "varlock": varlock}
+        routes = {route.name: route for route in [direct, holdfast, varlock]}
         for route in routes.values():
             with closing(Caller(route)) as caller:
                 for _ in range(WARM_UP_CALLS):
@@ -167,7 +174,7 @@ def main() -> int:
             # First, because other load leaves free memory behind, which would hide growth.
             streams(holdfast, processes, options.mib),
             keeps_up(routes, options.seconds),
-            is_quick(routes, Route(cluster.address(cluster.leader()), str(cluster.ca_file), cluster.root_token), options.seconds),
+            is_quick(routes, leader_route(cluster), options.seconds),
             keeps_leader(holdfast, processes, options.mib, cluster),
         ]
     return int(not all(claims))

@@ -21,6 +21,7 @@ TIMEOUT_SECONDS = 300
 class Route:
     """How to reach a server: its `HOST:PORT`, and the URL of a forward proxy unless the route is direct."""
 
+    name: str
     address: str
     ca_file: str
     key: str
@@ -31,6 +32,7 @@ class Caller:
     """One persistent connection. A failed request raises an error, and is never repeated."""
 
     def __init__(self, route: Route) -> None:
+        self._name = route.name
         self._headers = f"host: {route.address}\r\nauthorization: Bearer {route.key}\r\n"
         tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         tls.load_verify_locations(route.ca_file)
@@ -55,7 +57,7 @@ class Caller:
         self.send_get(f"/bulk/{mib}")
         time.sleep(STALL_SECONDS)
         if (size := self.read_response()) != mib * MIB:
-            raise RuntimeError(f"a download of {mib} MiB ended after {size} bytes")
+            raise RuntimeError(f"{self._name}: a download of {mib} MiB ended after {size} bytes")
 
     def upload(self, mib: int) -> None:
         self._socket.sendall(f"PUT /bulk/{mib} HTTP/1.1\r\n{self._headers}content-length: {mib * MIB}\r\n\r\n".encode())
@@ -65,9 +67,9 @@ class Caller:
 
     def read_response(self) -> int:
         """Returns the size of the body."""
-        status = self._reader.readline()
+        status = self._reader.readline() or self._fail()
         if not status.startswith(b"HTTP/1.1 200"):
-            raise RuntimeError(f"a request failed: {status + self._reader.read1(1000)!r}")
+            raise RuntimeError(f"{self._name}: a request failed: {status + self._reader.read1(1000)!r}")
         length = None
         while line := self._reader.readline().strip():
             if line[:15].lower() == b"content-length:":
@@ -86,7 +88,7 @@ class Caller:
         return size
 
     def _fail(self) -> bytes:
-        raise ConnectionAbortedError("a response was cut short")
+        raise ConnectionAbortedError(f"{self._name}: the connection was closed before the end of the response")
 
 
 def _connect(route: Route) -> socket.socket:
@@ -99,7 +101,7 @@ def _connect(route: Route) -> socket.socket:
         connection.sendall(f"CONNECT {route.address} HTTP/1.1\r\nhost: {route.address}\r\n{login}\r\n".encode())
         with connection.makefile("rb") as response:
             if not (status := response.readline()).startswith(b"HTTP/1.1 200"):
-                raise RuntimeError(f"the proxy refused CONNECT: {status!r}")
+                raise RuntimeError(f"{route.name} refused CONNECT: {status!r}")
             while response.readline().strip():
                 pass
     return connection

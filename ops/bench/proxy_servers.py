@@ -87,7 +87,7 @@ def upstream(folder: Path) -> Generator[Route]:
         with subprocess.Popen([*TIED, nginx, "-e", "stderr", "-p", folder, "-c", "nginx.conf"]) as process:
             try:
                 until("nginx listens", lambda: _is_running(process) and _listens(port))
-                yield Route(address, str(certificates.ca_file), KEY)
+                yield Route("direct", address, str(certificates.ca_file), KEY)
             finally:
                 process.kill()
                 bulk.shutdown()
@@ -104,7 +104,7 @@ def holdfast(folder: Path, direct: Route, cluster: Cluster) -> Generator[tuple[R
     cluster.run("policy", "put", "bench", "--allow", "development:proxy/bench:use")
     cluster.run("token", "create", "bench", "--policy", "bench", "--ttl", "12h", "--out", folder / "token")
     variables = cluster.variables | {"HOLDFAST_TOKEN_FILE": str(folder / "token")}
-    with _proxy(folder, direct, ["holdfast", "run", "--proxy", "bench"], variables) as started:
+    with _proxy("Holdfast", folder, direct, ["holdfast", "run", "--proxy", "bench"], variables) as started:
         yield started
 
 
@@ -122,18 +122,20 @@ def varlock(folder: Path, direct: Route, tool: Path) -> Generator[Route]:
         "NODE_ENV": "production",
         "NODE_EXTRA_CA_CERTS": direct.ca_file,
     }
-    with _proxy(folder, direct, [str(tool / "node_modules/.bin/varlock"), "proxy", "run"], variables) as (route, _):
+    with _proxy("varlock", folder, direct, [str(tool / "node_modules/.bin/varlock"), "proxy", "run"], variables) as (route, _):
         yield route
 
 
 @contextmanager
-def _proxy(folder: Path, direct: Route, command: Sequence[str], variables: dict[str, str]) -> Generator[tuple[Route, int]]:
+def _proxy(
+    name: str, folder: Path, direct: Route, command: Sequence[str], variables: dict[str, str]
+) -> Generator[tuple[Route, int]]:
     arguments = [*TIED, *command, "--", sys.executable, "-c", SAVE_VARIABLES]
     with subprocess.Popen(arguments, cwd=folder, env=variables | {"HOME": str(folder)}, stdin=subprocess.PIPE) as process:
-        until(f"{command[0]} starts its program", lambda: _is_running(process) and (folder / "variables").exists())
+        until(f"{name} starts its program", lambda: _is_running(process) and (folder / "variables").exists())
         saved = json.loads((folder / "variables").read_text())
-        assert saved["API_KEY"] != KEY, f"{command[0]} passed on the key instead of a placeholder"
-        yield Route(direct.address, saved["NODE_EXTRA_CA_CERTS"], saved["API_KEY"], saved["HTTPS_PROXY"]), process.pid
+        assert saved["API_KEY"] != KEY, f"{name} passed on the key instead of a placeholder"
+        yield Route(name, direct.address, saved["NODE_EXTRA_CA_CERTS"], saved["API_KEY"], saved["HTTPS_PROXY"]), process.pid
 
 
 def _is_running(process: subprocess.Popen[bytes]) -> bool:
