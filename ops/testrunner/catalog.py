@@ -111,6 +111,7 @@ OPTIONAL: list[Suite] = [
     Pytest("chart", "cluster-tests/kubernetes", needs=["helm"]),
     Pytest("witness", E2E, ["test_witnesses.py"], needs=["litewitness"]),
     Pytest("consumers", CONSUMERS, ["test_consumers.py::Tools::*"], [E2E], needs=["compose", "direnv"]),
+    Pytest("clients", "cluster-tests/clients", imports=[E2E], tools="client-sdks", needs=["clients"]),
     Script("terraform", f"{DRILLS}/terraform.sh"),
     Pytest("scim", "cluster-tests/scim", tools="scim-testers"),
     Pytest("grpc", "cluster-tests/grpc", needs=["grpc"]),

@@ -51,6 +51,11 @@ while [ "$1" != -- ]; do
                 PATH=$folder/bin:$PATH
             done
             ;;
+        clients)
+            for tool in client-sdks gh; do install "$tool" "real clients of the credential proxy; they need npm and Debian"; done
+            # Without micromamba, only the tests that need these say NOT CHECKED.
+            cluster-tests/testkit/install.sh client-runtimes > /dev/null || [ $? = 3 ]
+            ;;
         grpc)
             install grpc "the gRPC examples; they need micromamba, npm and Debian"
             export GRPC_TOOLS=$folder
