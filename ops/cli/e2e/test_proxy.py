@@ -209,11 +209,13 @@ class PeersMistakes(UpstreamCase):
 
 
 def encodings(text):
-    """The forms that ops/docs/reference/run.md promises to mask."""
+    """The forms that ops/docs/reference/run.md promises to mask, and JSON as Gson and .NET write it."""
     data = text.encode()
     quoted = json.dumps(text)[1:-1]
     forms = [text, text.replace("'", "'\\''"), quote(text, safe=""), data.hex(), data.hex().upper()]
     forms += [quoted, quoted.replace("/", "\\/"), quoted.translate({ord(c): f"\\u{ord(c):04x}" for c in "&<>"})]
+    forms += [quoted.translate({ord(c): f"\\u{ord(c):04x}" for c in "&<>'="})]
+    forms += [text.translate({ord(c): f"\\u{ord(c):04X}" for c in "&<>'+\""})]
     for encode in (base64.b64encode, base64.urlsafe_b64encode, base64.encodebytes):
         forms += [encode(b"." * before + data + b"." * after).decode() for before, after in ((0, 0), (40, 5), (41, 1))]
     return forms
@@ -238,7 +240,7 @@ class Echoes(UpstreamCase):
         self.assertEqual(self.echo_alerts(), [])
 
     def check_echoes(self, choices, flags):
-        self.key = f"""{choices.randbytes(9).hex()}/+&<"'?>~{choices.randbytes(9).hex()}"""
+        self.key = f"""{choices.randbytes(9).hex()}/+&<"'?>~={choices.randbytes(9).hex()}"""
         self.put("vendor/key", self.key)
         self.put_proxy(f"--allow '* /*' {flags}")
         clients = self.both_clients()

@@ -17,7 +17,12 @@ pub(super) struct ResponseMask {
 impl ResponseMask {
     /// `encoded` is the form in which the key is sent, if that is another.
     pub(super) fn new(key: &[u8], encoded: Option<&[u8]>) -> ResponseMask {
-        let patterns = Patterns::new([key].into_iter().chain(encoded));
+        let mut values = Vec::new();
+        for value in [key].into_iter().chain(encoded) {
+            values.push(value.to_vec());
+            values.extend(server_json_forms(value));
+        }
+        let patterns = Patterns::new(values);
         ResponseMask { patterns, lower_case: key.to_ascii_lowercase(), body: Masker::default(), has_masked_header: false }
     }
 
@@ -62,6 +67,26 @@ impl ResponseMask {
         self.has_masked_header |= masker.has_replaced();
         masked
     }
+}
+
+/// The inside of a JSON string as Java's Gson and .NET write it, if that differs from `value`. They escape `=` and `+`, which many
+/// keys contain.
+fn server_json_forms(value: &[u8]) -> Vec<Vec<u8>> {
+    let gson = json_string(value, b"<>&'=", |byte| format!("\\u{byte:04x}"));
+    let dotnet = json_string(value, b"<>&'+`\"", |byte| format!("\\u{byte:04X}"));
+    [gson, dotnet].into_iter().filter(|form| form.as_slice() != value).collect()
+}
+
+fn json_string(value: &[u8], special: &[u8], escape: impl Fn(u8) -> String) -> Vec<u8> {
+    let mut text = Vec::with_capacity(value.len());
+    for &byte in value {
+        match byte {
+            _ if special.contains(&byte) => text.extend(escape(byte).into_bytes()),
+            b'"' | b'\\' => text.extend([b'\\', byte]),
+            _ => text.push(byte),
+        }
+    }
+    text
 }
 
 #[cfg(test)]
