@@ -80,10 +80,11 @@ fn is_same(rule: &Rule, environment: &str, path: &str, capabilities: &str) -> bo
         && rule.capabilities.words().collect::<BTreeSet<_>>() == capabilities.split(' ').collect::<BTreeSet<_>>()
 }
 
-/// Whether it has exactly the rules that release 0.4.0 gave it.
+/// Whether it has exactly the rules that release 0.4.0 gave it, with or without the starter rules for proxies.
 fn is_first_edition(policy: &Policy) -> bool {
     let first = || starter_rules(policy).iter().filter(|starter| **starter != SESSIONS && !PROXIES.contains(starter));
-    policy.rules.len() == first().count()
+    let is_for_proxies = |rule: &Rule| PROXIES.iter().any(|(environment, path, words)| is_same(rule, environment, path, words));
+    policy.rules.iter().filter(|rule| !is_for_proxies(rule)).count() == first().count()
         && first().all(|(environment, path, capabilities)| {
             policy.rules.iter().any(|rule| is_same(rule, environment, path, capabilities))
         })
