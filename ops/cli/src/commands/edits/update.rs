@@ -95,7 +95,7 @@ fn arguments(id: &'static str, flag_type: FlagType, base: &Arg) -> impl Iterator
                     "{} this {}{}",
                     if *action == FieldAction::Add { "Add" } else { "Remove" },
                     alias.unwrap_or(long),
-                    if flag_type == FlagType::Rules { " rule" } else { "" }
+                    if flag_type == FlagType::Rules || long == "allow" { " rule" } else { "" }
                 ))
                 .hide(flag_type == FlagType::List && !["policy", "proxy", "allow"].contains(&long)),
         };
