@@ -73,7 +73,7 @@ SAMPLES = [
             "read_folders": ["a/"]},
            {"jwks_url": f"https://{NOWHERE}/keys", "audiences": ["a"], "allow_pull_requests": True, "write_folders": ["b/"],
             "bound_claims": {"repository_id": "1", "ref": '["a","b"]'}, "policies": ["one"], "bound_cidrs": ["10.0.0.0/8"],
-            "ttl_ms": 5 * MINUTE, "hold_ms": MINUTE},
+            "ttl_ms": 5 * MINUTE, "hold_ms": MINUTE, "proxies": ["vendor"]},
            "update x --hold 2m", "hold_ms", "bound_claims.ref bound_cidrs ttl_ms", "jwks repository_id"),
     Sample("break-glass profile", "/break-glass/profiles/x", "/break-glass/profiles/x",
            {"requesters": ["ana"], "policies": ["one"], "approvers": [{"name": name} for name in ("ben", "cat", "dan")]},
@@ -169,6 +169,7 @@ holdfast issuer put provider --url https://{NOWHERE}/p --audience a --jwks-url h
 echo '{{"username": "a", "password": "b"}}' | holdfast put admin - --json
 echo '{{"token": "a"}}' | holdfast put vault - --json
 echo dummy-key | holdfast put key -
+holdfast proxy put vendor --secret key --url https://{NOWHERE} --allow 'GET /*'
 holdfast connection put db --kind postgres --address {NOWHERE} --admin admin --unchecked
 for name in first second; do
     holdfast store put $name --kind vault --endpoint https://{NOWHERE} --credential vault --mount $name

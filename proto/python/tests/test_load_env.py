@@ -277,6 +277,28 @@ def test_under_run_a_client_never_falls_back_to_a_stronger_token(project, root, 
     assert cli("run", "--pass-token", "--no-mask", "--", sys.executable, "-c", program).stdout == "stored\n"
 
 
+def test_a_project_with_proxies_works_only_under_run(project, root, cli, connect):
+    root.put("api/host", "stored")
+    root.put("api/vendor-key", "dummy-key-0123456789")
+    project("proxies = []")
+    assert holdfast.variable("HOST").reveal() == "stored"
+    options = ("--secret", "/api/vendor-key", "--url", "https://127.0.0.1:1", "--allow", "GET /*", "--variable", "VENDOR_KEY")
+    cli("proxy", "put", "vendor", *options)
+    project('proxies = ["vendor"]')
+    client = connect(environment=root.environment)
+    for load in holdfast.load_env, client.load_env, lambda: holdfast.variable("VENDOR_KEY"), lambda: client.variable("HOST"):
+        with pytest.raises(holdfast.SecretsManagementError, match="start the program with `holdfast run"):
+            load()
+    program = (
+        f"import sys; sys.path.insert(0, {SOURCES!r}); import holdfast; loaded = holdfast.load_env();"
+        "print(loaded['HOST'], holdfast.variable('VENDOR_KEY').reveal()); holdfast.variable('OTHER')"
+    )
+    done = cli("run", "--no-mask", "--", sys.executable, "-c", program, check=False)
+    assert done.stdout.startswith("stored ") and "dummy-key" not in done.stdout, done.stderr
+    assert "gave this program no variable OTHER" in done.stderr
+    assert "api/vendor-key" not in paths_read(root)
+
+
 def test_the_variables_of_another_run_are_not_taken(project, root):
     project()
     root.put("api/key", "stored")

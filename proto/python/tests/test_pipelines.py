@@ -43,6 +43,15 @@ def ci(connect, cluster):
     return connect(cluster.addresses, profile=None, environment=None, ca_file=cluster.ca_file)
 
 
+def test_a_pipeline_keeps_its_proxies_and_a_run_says_how_to_use_them(configured, root, cli, ci, shop, caplog):
+    assert root.pipelines.put(shop.name, **shop.options).proxies == []
+    root.put("vendor/key", "dummy-key-0123456789")
+    cli("proxy", "put", "vendor", "-e", shop.name, "--secret", "vendor/key", "--url", "https://127.0.0.1:1", "--allow", "GET /*")
+    assert root.pipelines.put(shop.name, **shop.options, proxies=["vendor"]).proxies == ["vendor"]
+    ci.pipelines.begin(shop.name, shop.jwt())
+    assert "holdfast pipeline run" in caplog.text
+
+
 def test_a_run_from_its_pipeline_to_the_end_of_its_hold(connect, ci, shop):
     admin = connect()
     pipeline = admin.pipelines.put(shop.name, **shop.options | {"read_folders": ["/", "app"], "ttl": 300})
