@@ -3,7 +3,7 @@
 
 # Each area has a file in areas/, with store_AREA and ask_AREA. The first is there in every release.
 areas=(basics standby logins vault keys certificates rotation approvals audit_streams posture protection proofs stores break_glass pipelines groups scan offboarding invitations
-    witness integrations exposures changes grants final_answers credentials admin_requests folders)
+    witness integrations exposures changes grants final_answers credentials admin_requests folders proxies)
 for area in "${areas[@]}"; do . "$here/areas/$area.sh"; done
 
 unset HOLDFAST_TOKEN HOLDFAST_TOKEN_FILE HOLDFAST_ADDR HOLDFAST_ENV
