@@ -85,7 +85,9 @@ developer() {
     printed "the secret in the program" '^postgres://localhost/shop$'
     printed "the new secret" '^SESSION_KEY +shop/SESSION_KEY'
     printed "the personal override" '^postgres://localhost/mine$'
-    has_no_warnings
+    printed "the placeholder" '^holdfast-proxy-vendor$'
+    printed "that the API accepted the proxy's key" '^200$'
+    has_no_warnings 'can read vendor/key'
 }
 
 operator() {

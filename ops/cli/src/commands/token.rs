@@ -27,7 +27,7 @@ pub(crate) enum Command {
     #[command(after_help = "Examples:
   holdfast token create --read-only --prefix shop/ --out app.token   your own access, for reading only
   holdfast token create --names-only --ttl 2h -o raw                 for a tool that must see no value
-  holdfast token create --use-only --proxy openai --out agent.token  for a coding agent
+  holdfast token create --use-only --proxy openai --out agent.token   for a coding agent
   holdfast token create ana --policy developer --ttl 8h
   holdfast token create ci/deploy --policy deploy,read-staging --ttl 1h --out ci.token
   holdfast token create ana --role on-call --ttl 8h
