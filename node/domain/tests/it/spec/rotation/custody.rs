@@ -16,7 +16,7 @@ const DAILY: When = When::Every(DAY_MS);
 macro_rules! kinds {
     ($($kind:ident $(($detail:path))? => [$($outcome:ident: [$($fact:expr),*],)+],)+) => {{
         let _is_exhaustive = |custody: Custody| match custody { $(Custody::$kind $(($detail))?)|+ => () };
-        vec![$((Custody::$kind $(($detail))?, vec![$((stringify!($($fact),*), Replaced::$outcome, with([$($fact),*]))),+])),+]
+        vec![$((Custody::$kind $(($detail))?, vec![$((stringify!($($fact),*), Replaced::$outcome, boxed([$($fact),*]))),+])),+]
     }};
 }
 
@@ -92,7 +92,7 @@ fn every_trigger_replaces_connected_and_generated_values_and_leaves_the_others()
         for (facts, outcome, world) in examples {
             assert_eq!(world.state.custody(&environment(HOME), &world.secret(KEY)), kind, "[{facts}]");
             for &trigger in Trigger::ALL {
-                assert_eq!(fires(trigger, world.clone()), expected(trigger, outcome), "{trigger:?} on [{facts}]");
+                assert_eq!(fires(trigger, World::clone(&world)), expected(trigger, outcome), "{trigger:?} on [{facts}]");
             }
         }
     }
@@ -167,6 +167,11 @@ fn a_target_confirms_only_the_versions_that_were_replaced_there() {
     assert_eq!(confirmed(&world.and(done(put(KEY))).and(rotated_in_target())), Some(5..6));
     let older_cluster = given([added(KEY, 1), connected(of(KEY), DAILY), rotated_in_target()]);
     assert_eq!(confirmed(&older_cluster), None);
+}
+
+/// In a debug build, the table's worlds would not fit on a test's stack.
+fn boxed<const N: usize>(facts: [Fact; N]) -> Box<World> {
+    Box::new(with(facts))
 }
 
 fn expected(trigger: Trigger, outcome: Replaced) -> bool {
