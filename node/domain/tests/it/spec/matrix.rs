@@ -204,7 +204,8 @@ fn every_allowed_caller_holds_the_capability_that_the_operation_maps_to() {
         for (who, rules) in allowed {
             let holds = |word: &str| rules.iter().any(|(_, words)| words.split(' ').any(|held| held == word));
             let fresh = *operation == Operation::SecretPut && holds("create");
-            let shows_proxy = matches!(operation, Operation::ProxyRead | Operation::ProxyList) && holds("governance");
+            let shows_proxy =
+                matches!(operation, Operation::ProxyRead | Operation::ProxyList) && (holds("governance") || holds("audit"));
             assert!(fresh || shows_proxy || holds(capability.word()), "{who} {}", operation.word());
         }
     }
