@@ -220,7 +220,7 @@ mod tests {
         assert!(error(&smoke.replace("about", "abuot")).contains("abuot"));
         assert!(error(&smoke.replace("kind = \"kill\"", "kind = \"tickle\"")).contains("tickle"));
         assert!(error(&smoke.replace("clients = ", "clients = 99")).contains("256 clients"));
-        assert!(error(&smoke.replace("proxy_callers = 4", "proxy_callers = 17")).contains("at most 16"));
+        assert!(error(&smoke.replace("proxy_callers = 2", "proxy_callers = 17")).contains("at most 16"));
         assert!(Plan::find("no-such-plan").unwrap_err().to_string().contains("everything"));
     }
 
