@@ -46,7 +46,7 @@ scenario(
     await ada.submit("Create", { "Calls per caller": "100", "CA certificates of the server": vendor.upstream_ca });
     await ada.sees("Nobody has used this proxy");
     await ada.sees("100 calls in 1m per caller");
-    await ada.page.getByRole("region", { name: "Use it" }).getByRole("button", { name: "Copy the command" }).click();
+    await ada.click("Copy the command");
     await ada.sees("Copied");
     assert.equal(await clipboardOf(ada), "holdfast run -e staging --proxy ai -- COMMAND");
 
@@ -85,11 +85,13 @@ scenario(
     await ada.go("secrets/staging/ai/key");
     await ada.page.getByRole("region", { name: "Proxies" }).getByRole("link", { name: "ai" }).click();
     await ada.click("Edit");
+    await cluster.put("staging", "ai/key", { [MARKUP]: key });
     const other = {
       ...vendor,
       secret: "ai/key",
       allow: ["GET,POST /v1/*"],
-      header: `x-key: ${MARKUP}`,
+      field: MARKUP,
+      header: "Authorization: Token token=",
       variables: ["A", "B"],
       url_variables: ["AI_URL=/v1"],
       rate_limit: 5,
@@ -100,11 +102,12 @@ scenario(
     await ada.sees("Cancel to see the current proxies");
     await ada.click("Cancel");
     await ada.sees(MARKUP);
+    await ada.sees("Authorization: Token token=KEY");
     await ada.isAccessibleText();
     await ada.click("Edit");
-    await ada.submit("Save", { "Allowed requests": "GET /v2/*" });
+    await ada.submit("Save", { "Allowed requests": "GET /v1/*" });
     const edited = await cluster.api(`GET ${PROXIES}/ai`);
-    assert.deepEqual(edited, { ...edited, ...other, allow: ["GET /v2/*"] });
+    assert.deepEqual(edited, { ...edited, ...other, allow: ["GET /v1/*"] });
     await ada.click("Edit");
     await ada.click("Basic authentication");
     await ada.submit("Save", { "User name": MARKUP });

@@ -74,8 +74,10 @@ export function Overview() {
           <Problem error={error} />
           {inbox && showsWaiting && <WaitingForYou {...inbox} />}
           {isDeveloper && !isOperator && <YourFolders />}
+          {!isOperator && <YourProxies />}
           <Attention hidesIfEmpty={!isOperator && !isAuditor && (isDeveloper || isApprover)} />
           {isDeveloper && isOperator && <YourFolders />}
+          {isOperator && <YourProxies />}
           {isAuditor && <Activity />}
         </div>
         <div class="stack">
@@ -83,7 +85,6 @@ export function Overview() {
           {inbox && showsOwn && <YourRequests {...inbox} />}
           {isAuditor && <AuditStart />}
           {isDeveloper && <CliSetup />}
-          <YourProxies />
         </div>
       </div>
     </Page>

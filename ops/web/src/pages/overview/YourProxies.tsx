@@ -22,7 +22,6 @@ export function YourProxies() {
   const more = proxies.length - PROXIES_SHOWN;
   return (
     <Card title="Your proxies" actions={<a href="#/proxies">{more > 0 ? `${more} more` : "Open all proxies"}</a>}>
-      <p class="muted">A program that you start this way uses the key without seeing it.</p>
       <ul class="rows setup">
         {proxies.slice(0, PROXIES_SHOWN).map((proxy) => (
           <li key={proxyHref(proxy)}>
@@ -36,6 +35,7 @@ export function YourProxies() {
           </li>
         ))}
       </ul>
+      <p class="muted">A program that you start this way uses the key without seeing it.</p>
     </Card>
   );
 }

@@ -17,6 +17,9 @@ import { ProxyState } from "./ProxyTable";
 
 const secretHref = ({ environment, secret }: CredentialProxy) => href(`secrets/${environment}/${secret}`);
 
+/** A space follows the prefix, unless that ends with `=`. */
+const headerLine = (header: string) => header + (header.includes(":") ? "" : ":") + (header.endsWith("=") ? "KEY" : " KEY");
+
 function DeleteDialog({ environment, name, secret }: CredentialProxy) {
   async function submit() {
     await change("DELETE", api`/environments/${environment}/proxies/${name}`);
@@ -95,17 +98,9 @@ function Settings({ children, ...proxy }: CredentialProxy & { children: Componen
           State: <ProxyState {...proxy} />,
           Server: <code>{proxy.url}</code>,
           "Allowed requests": <Tags items={proxy.allow} />,
-          Secret: (
-            <>
-              <a href={secretHref(proxy)}>{proxy.secret}</a>
-              {proxy.field && `, field ${proxy.field}`}
-            </>
-          ),
-          "Sent as": basic_user ? (
-            `the password of ${basic_user}, by basic authentication`
-          ) : (
-            <code>{header.includes(":") ? `${header} KEY` : `${header}: KEY`}</code>
-          ),
+          Secret: <a href={secretHref(proxy)}>{proxy.secret}</a>,
+          Field: proxy.field,
+          "Sent as": basic_user ? `the password of ${basic_user}, by basic authentication` : <code>{headerLine(header)}</code>,
           "Placeholder variables": variables.length > 0 && <Tags items={variables} />,
           "Base URL variables": url_variables.length > 0 && <Tags items={url_variables} />,
           "Rate limit": rate_limit > 0 ? `${count(rate_limit, "call")} in ${duration(proxy.rate_window_ms)} per caller` : "none",
