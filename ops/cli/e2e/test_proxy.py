@@ -255,10 +255,10 @@ class Echoes(UpstreamCase):
             response = choices.choice(clients).call("GET /reflect")
             self.assertEqual(response.outcome, (reply.status, None))
             self.assertRegex(response.body, rb"(?s)^before .*\*\*\*.* after$")
-            # In base64, the dots around the key are "Li4u" and the like, and need no masking.
+            # In base64, every 8 characters of the dots around the key contain "4uL". They need no masking.
             pieces = {form[start : start + 8] for start in range(len(form) - 7)}
             received = response.received.decode("latin-1")
-            self.assertEqual([piece for piece in pieces if piece in received and "Li4u" not in piece], [], received)
+            self.assertEqual([piece for piece in pieces if piece in received and "4uL" not in piece], [], received)
 
     def echo_alerts(self):
         alerts = self.json("holdfast alert list --limit 1000")["alerts"]
