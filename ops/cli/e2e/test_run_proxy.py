@@ -1,10 +1,11 @@
 """What a program gets under `holdfast run --proxy`: variables, tokens, a project's proxies and a pipeline's."""
 
 import signal
+import sys
 import time
 from pathlib import Path
 
-from harness import until
+from harness import REPOSITORY, until
 from pipeline_support import PipelineCase
 from upstream_support import OTHER_HOST, UpstreamCase
 
@@ -124,6 +125,14 @@ class Projects(ProxyCase):
         self.sh("holdfast session start; holdfast run -- curl -sSf $URL/a")
         self.fails(7, "offline", "holdfast run --offline -- true")
         self.assertEqual(self.paths_read(), {"vendor/region"})
+
+    def test_the_python_sdk_in_the_program_does_not_fall_back_to_a_session(self):
+        self.write(".holdfast.toml", 'version = 2\nenvironment = "$APP"\nprefixes = ["vendor/"]\n')
+        self.variables["PYTHONPATH"] = str(REPOSITORY / "proto/python/src")
+        self.addCleanup(self.attempt, "holdfast session end")
+        self.sh("holdfast session start")
+        self.write("app.py", 'import holdfast\nprint(holdfast.variable("KEY").reveal())')
+        self.fails(1, "did not pass its token", f"{RUN} -- env -u HOLDFAST_PROJECT {sys.executable} app.py")
 
     def test_check_finds_what_keeps_run_from_starting(self):
         for text, code, words in [

@@ -31,6 +31,9 @@ from ._session import (
 
 File: TypeAlias = str | os.PathLike[str]
 
+# What `holdfast run` sets HOLDFAST_TOKEN_FILE to, so that its program does not fall back to a stored, stronger token.
+WITHHELD_TOKEN_FILE = "/dev/null/holdfast-run-needs--pass-token"
+
 _log = logging.getLogger("holdfast")
 _DEFAULT_ADDRESS = "https://127.0.0.1:7100"
 _UPGRADE_ADVICE = "to use that one, run `holdfast init --upgrade`"
@@ -123,7 +126,8 @@ def _with_choices_of_run(project: Project, given: Settings, variables: Settings,
     if session and (is_same_cluster or not (given.addresses or variables.addresses or has_named_profile)):
         wanted = chosen or project_environment(root)
         has_own_token = variables.has_credentials and not _has_same_token(variables, session)
-        if wanted == session.environment and not (has_own_token and project_version(root) == VARIABLES_VERSION):
+        prefers_own_token = variables.token_file == WITHHELD_TOKEN_FILE or project_version(root) == VARIABLES_VERSION
+        if wanted == session.environment and not (has_own_token and prefers_own_token):
             if has_own_token:
                 _log.warning("using the session's token instead of HOLDFAST_TOKEN or HOLDFAST_TOKEN_FILE; %s", _UPGRADE_ADVICE)
             # A session's token is sent only to the session's own nodes.

@@ -15,14 +15,12 @@ from ._backoff import Backoff
 from ._errors import AccessDeniedError, SecretsManagementError, is_refusal, misconfigured
 from ._files import read_text
 from ._runtime import Runtime
-from ._settings import Settings
+from ._settings import WITHHELD_TOKEN_FILE, Settings
 from ._single_flight import SingleFlight
 from ._wire import Json, parse_time
 
 _log = logging.getLogger("holdfast")
 _FILE_CHECK_SECONDS = 1.0
-# What `holdfast run` sets HOLDFAST_TOKEN_FILE to, so that its program does not fall back to a stored, stronger token.
-_WITHHELD_TOKEN_FILE = "/dev/null/holdfast-run-needs--pass-token"
 _EXPIRY_MARGIN_SECONDS = 5.0
 _RETRY_SECONDS = (0.5, 30.0)
 _CREDENTIAL_RETRY_SECONDS = (0.2, 2.0)
@@ -118,7 +116,7 @@ class Tokens:
         return token
 
     def _read_file(self, file: str) -> _Token:
-        if file == _WITHHELD_TOKEN_FILE:
+        if file == WITHHELD_TOKEN_FILE:
             message = "`holdfast run` did not pass its token on to this program; give it --pass-token"
             raise AccessDeniedError(message, reason="unauthenticated")
         token, self._read_file_at = self._token, time.monotonic() + _FILE_CHECK_SECONDS
