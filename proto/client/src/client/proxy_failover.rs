@@ -77,6 +77,7 @@ impl Client {
                     choice.record_success(index, Hint::parse(&metadata, index, addresses));
                     self.credentials.timelines.observe(&metadata);
                     link.record_answer();
+                    upload.forbid_replay();
                     let address = node.address.clone();
                     return Ok((head, ProxyBody { first, messages, upload, link: Some(link), request_id, address }));
                 }

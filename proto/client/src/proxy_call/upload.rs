@@ -11,6 +11,7 @@ use futures::{
     stream::{self, BoxStream},
 };
 use proto::v1;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tonic::codegen::Bytes;
 
 /// The contract's limit for the body in one message.
@@ -19,6 +20,13 @@ const CHUNK_BYTES_MAX: usize = 64 << 10;
 const REPLAY_BYTES_MAX: usize = 6 << 20;
 /// What a kept message counts besides its body, so that tiny chunks are bounded too.
 const MESSAGE_OVERHEAD_BYTES: usize = 256;
+
+/// Each call may keep this much, whatever the others keep.
+const OWN_BYTES_MAX: usize = 256 << 10;
+const SHARED_BYTES_MAX: usize = 24 << 20;
+
+/// What all calls of this process may keep beyond their own bytes. A call that gets nothing of it goes on, but cannot be repeated.
+static SHARED_BYTES: Semaphore = Semaphore::const_new(SHARED_BYTES_MAX);
 
 /// Dropping it ends the stream of the current attempt, and drops the body.
 pub(crate) struct Upload(Arc<Mutex<State>>);
@@ -31,6 +39,8 @@ struct State {
     /// Every message so far, unless some were discarded.
     kept: Vec<v1::ProxyCallRequest>,
     kept_bytes: usize,
+    /// Its part of [`SHARED_BYTES`].
+    permits: Vec<SemaphorePermit<'static>>,
     can_replay: bool,
     /// The stream of any other attempt has ended.
     attempt: u32,
@@ -48,6 +58,7 @@ impl Upload {
             rest: Bytes::new(),
             kept: vec![first],
             kept_bytes: 0,
+            permits: Vec::new(),
             can_replay: true,
             attempt: 0,
             position: 0,
@@ -82,6 +93,15 @@ impl Upload {
         std::mem::take(&mut state.position) > 0
     }
 
+    /// Frees the kept messages, once the current attempt has taken them.
+    pub(crate) fn forbid_replay(&self) {
+        let mut state = lock(&self.0);
+        state.can_replay = false;
+        if state.position >= state.kept.len() {
+            state.discard();
+        }
+    }
+
     /// Whether another attempt could get the whole request.
     pub(crate) fn can_replay(&self) -> bool {
         lock(&self.0).can_replay
@@ -97,6 +117,7 @@ impl Drop for Upload {
     fn drop(&mut self) {
         self.end_attempt();
         // The connection may keep the stream, and with it the state, for much longer.
+        lock(&self.0).discard();
         let body = lock(&self.0).body.take();
         drop(body);
     }
@@ -127,14 +148,25 @@ impl State {
     }
 
     fn keep(&mut self, message: v1::ProxyCallRequest) -> v1::ProxyCallRequest {
-        self.kept_bytes = self.kept_bytes.saturating_add(message.body.len() + MESSAGE_OVERHEAD_BYTES);
+        let bytes = message.body.len() + MESSAGE_OVERHEAD_BYTES;
+        self.kept_bytes = self.kept_bytes.saturating_add(bytes);
         self.can_replay &= self.kept_bytes <= REPLAY_BYTES_MAX;
+        if self.can_replay && self.kept_bytes > OWN_BYTES_MAX {
+            let permit = u32::try_from(bytes).ok().and_then(|bytes| SHARED_BYTES.try_acquire_many(bytes).ok());
+            self.can_replay = permit.is_some();
+            self.permits.extend(permit);
+        }
         if self.can_replay {
             self.kept.push(message.clone());
         } else {
-            self.kept = Vec::new();
+            self.discard();
         }
         message
+    }
+
+    fn discard(&mut self) {
+        self.kept = Vec::new();
+        self.permits = Vec::new();
     }
 }
 

@@ -14,9 +14,12 @@ use proto::v1::{
     proxies_server::{Proxies, ProxiesServer},
 };
 use proto_client::{CODE_METADATA, Client, ClientConfig, ClientError};
-use tokio::net::TcpListener;
+use tokio::{net::TcpListener, sync::mpsc};
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Request, Response, Status, Streaming, codegen::Bytes, transport::Server};
+
+/// Large uploads share one budget in a process, so their tests take turns.
+static LARGE_UPLOADS: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
 
 /// It receives the whole request, and then fails with its status or echoes the body.
 #[derive(Clone, Default)]
@@ -114,6 +117,7 @@ async fn a_call_that_was_not_sent_reaches_the_next_node_whole_and_with_a_new_req
 
 #[tokio::test]
 async fn a_call_is_not_repeated_if_it_may_have_been_sent_or_cannot_be_sent_whole() {
+    let _turn = LARGE_UPLOADS.lock().await;
     let small = || Ok(Bytes::from_static(b"once"));
     for (failure, chunks, may_be_sent) in [
         (Status::unavailable("the leader changed"), vec![small()], true),
@@ -137,4 +141,31 @@ async fn each_busy_node_is_asked_only_once() {
     let busy = Node::failing(not_sent("proxy-busy"));
     let error = call(&[busy.start().await, busy.start().await], Vec::new()).await.unwrap_err();
     assert_eq!((error.reason_code(), error.outcome_unknown, busy.request_ids().len()), (Some("proxy-busy"), false, 2));
+}
+
+#[tokio::test]
+async fn large_uploads_share_a_budget_until_their_responses_begin_and_a_small_one_is_always_repeated() {
+    let _turn = LARGE_UPLOADS.lock().await;
+    let addresses = [Node::failing(not_sent("unavailable")).start().await, Node::default().start().await];
+    let is_repeated = async |bytes: usize| call(&addresses, vec![Ok(vec![0; bytes].into())]).await.is_ok();
+    let client = Client::connect(ClientConfig::new(addresses[1..].to_vec())).await.unwrap();
+    let (sent, mut all_sent) = mpsc::unbounded_channel();
+    let mut calls = Vec::new();
+    for _ in 0..5 {
+        let (end, ended) = tokio::sync::oneshot::channel::<()>();
+        let (client, sent) = (client.clone(), sent.clone());
+        let rest = stream::once(async move {
+            sent.send(()).unwrap();
+            ended.await.unwrap();
+            Ok(Bytes::new())
+        });
+        let body = stream::iter([Ok(vec![0; 5 << 20].into())]).chain(rest).boxed();
+        calls.push((end, tokio::spawn(async move { client.proxies().call(Default::default(), Some(body)).await.unwrap() })));
+        all_sent.recv().await;
+    }
+    assert_eq!([is_repeated(200_000).await, is_repeated(1 << 20).await], [true, false]);
+    let (end, first) = calls.remove(0);
+    end.send(()).unwrap();
+    let _unread_response = first.await.unwrap();
+    assert!(is_repeated(1 << 20).await);
 }
