@@ -11,6 +11,7 @@ mod globals;
 mod login;
 mod profile;
 mod project_file;
+mod proxy_name;
 mod resolve;
 pub(crate) mod session_paths;
 #[cfg(test)]
@@ -34,9 +35,9 @@ pub(crate) use self::{
     credentials::{GRANTS_FOLDER, WITHHELD_TOKEN_FILE},
     globals::Globals,
     project_file::{
-        OVERRIDE_FILE, PROJECT_FILE, PROJECT_HEADER, PROXIES_MAX, ProjectFile, TemplateConfig, has_trusted_owner, is_proxy_name,
-        resolve_path,
+        OVERRIDE_FILE, PROJECT_FILE, PROJECT_HEADER, PROXIES_MAX, ProjectFile, TemplateConfig, has_trusted_owner, resolve_path,
     },
+    proxy_name::ProxyName,
     unquoted::Unquoted,
 };
 use crate::{exit::Failure, output::Output, secret_file};

@@ -119,7 +119,7 @@ fn result(environment: &str, problems: &[&Finding]) -> Result<(), Failure> {
     let hint = if !protected.is_empty() {
         format!("if you trust this repository, give --allow {protected} to `check` and to `run`")
     } else if has(&[Kind::Proxy]) {
-        format!("correct {PROJECT_FILE} or the proxy; `holdfast proxy list -e {environment}` shows the proxies")
+        format!("correct {PROJECT_FILE} or the proxy; `holdfast proxy list -e ENVIRONMENT` shows the proxies")
     } else if has(&[Kind::Missing, Kind::Expired]) {
         format!("`holdfast put NAME -e {environment}` writes a value")
     } else {

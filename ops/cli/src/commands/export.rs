@@ -92,6 +92,7 @@ impl Export {
         }
         let client = session.client().await?;
         if self.all {
+            project::warn_of_proxies(session, "--all");
             return self.export_all(session, &client).await;
         }
         if self.prefix.is_empty() {
@@ -99,6 +100,8 @@ impl Export {
                 return self.export_project(session, &client, view).await;
             }
             project::warn_of_omissions(session);
+        } else {
+            project::warn_of_proxies(session, "--prefix");
         }
         self.export_folders(session, &client).await
     }

@@ -13,7 +13,7 @@ use serde_json::json;
 
 use crate::{
     exit::{ErrorContext, Failure},
-    settings::Session,
+    settings::{ProxyName, Session},
 };
 
 /// Credential proxies.
@@ -24,7 +24,7 @@ pub(crate) enum Command {
     /// Show a proxy with its recent callers.
     #[command(after_help = "Examples:\n  holdfast proxy get openai -e production")]
     Get {
-        /// The proxy.
+        /// The proxy, as NAME or ENVIRONMENT:NAME.
         name: String,
     },
     /// List the proxies of an environment that you may use or manage.
@@ -33,7 +33,7 @@ pub(crate) enum Command {
     /// Delete a proxy, so that further calls fail. Its secret is kept.
     #[command(after_help = "Examples:\n  holdfast proxy delete openai -e production")]
     Delete {
-        /// The proxy.
+        /// The proxy, as NAME or ENVIRONMENT:NAME.
         name: String,
     },
 }
@@ -50,7 +50,8 @@ impl Command {
 }
 
 async fn get(session: &Session, name: String) -> Result<(), Failure> {
-    let request = v1::ProxyNameRequest { environment: session.environment()?, name: name.clone() };
+    let ProxyName { environment, name } = ProxyName::resolve_subject(&name, session)?;
+    let request = v1::ProxyNameRequest { environment, name: name.clone() };
     let proxy = session.client().await?.proxies().get(request).await.context(|| format!("read proxy {name}"))?;
     session.out.show(&render::to_json_with_callers(&proxy), |out| render::write_details(out, &proxy))
 }
@@ -64,7 +65,8 @@ async fn list(session: &Session) -> Result<(), Failure> {
 }
 
 async fn delete(session: &Session, name: String) -> Result<(), Failure> {
-    let request = v1::ProxyNameRequest { environment: session.environment()?, name: name.clone() };
+    let ProxyName { environment, name } = ProxyName::resolve_subject(&name, session)?;
+    let request = v1::ProxyNameRequest { environment, name: name.clone() };
     let response = session.client().await?.proxies().delete(request).await.context(|| format!("delete proxy {name}"))?;
     session.out.done(&json!({ "name": name, "index": response.index }), &format!("deleted proxy {name}"))
 }

@@ -26,7 +26,7 @@ use crate::{
     process::parse_signal,
     proxy::ProxySet,
     resolver::{self, Purpose},
-    settings::{PROJECT_FILE, ProjectFile, Session, is_ci},
+    settings::{PROJECT_FILE, ProjectFile, ProxyName, Session, is_ci},
 };
 
 const EXAMPLES: &str = "\
@@ -37,7 +37,7 @@ Examples:
   holdfast run --env-file secrets.env --mask -- ./deploy.sh
   holdfast run --file TLS_KEY -- sh -c './server --key \"$TLS_KEY\"'
   holdfast run --prefix app/ --watch --splay 30s -- ./server
-  holdfast run --proxy openai -- my-agent
+  holdfast run --proxy production:openai -- my-agent
 
 A variable is named after the path below the folder, in upper case, with _ for every other character: app/db/api-key is DB_API_KEY.
 A secret with fields is JSON in one variable, and each field is a variable too: app/login is LOGIN, LOGIN_USER and LOGIN_PASSWORD.
@@ -63,7 +63,7 @@ pub(crate) struct Run {
     #[arg(long, value_name = "FILE")]
     env_file: Vec<PathBuf>,
     /// Let the program use this proxy's key without getting it, besides the proxies that .holdfast.toml lists.
-    #[arg(long, value_name = "NAME", value_delimiter = ',')]
+    #[arg(long, value_name = "[ENVIRONMENT:]NAME", value_delimiter = ',')]
     proxy: Vec<String>,
     /// Set only these variables. Nothing else is read.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
@@ -116,19 +116,24 @@ impl Run {
     /// Returns only if the program could not be started.
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         secret_files::check_names(&self.file)?;
-        let access = SecretAccess::open(session, &self.session).await?;
+        let mut access = SecretAccess::open(session, &self.session).await?;
         let proxy_names = proxies::names(&self.proxy, &access.settings)?;
         proxies::check_no_token(&proxy_names, self.pass_token)?;
+        let proxy_names = ProxyName::resolve_all(&proxy_names, &access.settings)?;
+        access.choose_proxy_login(session, &proxy_names)?;
         let mut selection = self.selection(&access)?;
         if !proxy_names.is_empty() && self.only.is_empty() {
             // The whole environment is only a default, and a program with proxies gets only what was named.
             selection.prefixes.retain(Option::is_some);
         }
         let read = async |reader: &mut Reader| {
-            let proxies = ProxySet::load(reader, &proxy_names).await?;
+            let proxies = ProxySet::load(reader, &proxy_names, access.proxy_login()).await?;
             proxies.check_usable()?;
             proxies.check_settings(&self.allow)?;
-            Ok((proxies, selection.read(reader).await?))
+            let selected = selection.read(reader).await.map_err(|failure| {
+                if self.prefix.is_empty() { proxies::with_project_hint(failure, &proxy_names, &access.settings) } else { failure }
+            })?;
+            Ok((proxies, selected))
         };
         let ((proxies, selected), reader) = access.read(read).await?;
         selected.report(&session.out);

@@ -13,7 +13,7 @@ use crate::{
     output::time,
     project_view::{check_consent, unversioned_selection},
     secret_path::may_be_environment,
-    settings::{PROJECT_FILE, ProjectFile, Session, session_paths},
+    settings::{PROJECT_FILE, ProjectFile, ProxyName, Session, session_paths},
 };
 
 /// How long the cluster is waited for while there is a cache to fall back on. An election takes about a second.
@@ -39,6 +39,13 @@ pub(crate) struct SecretAccess {
     /// the policies in the project file.
     requires_session: bool,
     is_offline: bool,
+    /// The user's own token, if the session's is not valid for all proxies.
+    proxy_login: Option<ProxyLogin>,
+}
+
+struct ProxyLogin {
+    settings: Session,
+    client: Client,
 }
 
 impl SecretAccess {
@@ -104,7 +111,14 @@ impl SecretAccess {
         {
             user.out.warn(&format!("using the profile's {used}, instead of {} from {PROJECT_FILE}", file.environment));
         }
-        Ok(SecretAccess { client: user.client().await?, settings: user, session: None, requires_session, is_offline: false })
+        Ok(SecretAccess {
+            client: user.client().await?,
+            settings: user,
+            session: None,
+            requires_session,
+            is_offline: false,
+            proxy_login: None,
+        })
     }
 
     pub(crate) async fn from_session(user: &Session, session: DevSession) -> Result<SecretAccess, Failure> {
@@ -115,7 +129,31 @@ impl SecretAccess {
             session: Some(session),
             requires_session: false,
             is_offline: false,
+            proxy_login: None,
         })
+    }
+
+    /// A session's token is bound to its environment. If a proxy is in another, all proxies are used with the token of `user`.
+    pub(crate) fn choose_proxy_login(&mut self, user: &Session, proxies: &[ProxyName]) -> Result<(), Failure> {
+        let Some(DevSession { record, .. }) = self.session.as_ref().filter(|_| !self.is_offline) else { return Ok(()) };
+        let Some(proxy) = proxies.iter().find(|proxy| proxy.environment != record.environment) else { return Ok(()) };
+        let Some(token) = user.token().filter(|_| user.is_same_cluster(&record.connection)) else {
+            let why =
+                format!("the development session is only for {}, and you are not logged in to its cluster", record.environment);
+            let hint = "name that cluster with --addr or HOLDFAST_CONFIG unless it is your default, and run `holdfast login`";
+            return Err(Failure::new(Exit::NotAuthenticated, format!("cannot use proxy {proxy}"), why).hint(hint));
+        };
+        self.proxy_login = Some(ProxyLogin { settings: user.clone(), client: self.client.with_token(token)? });
+        Ok(())
+    }
+
+    /// The client for proxies, unless it is the one that reads secrets.
+    pub(crate) fn proxy_login(&self) -> Option<&Client> {
+        self.proxy_login.as_ref().map(|login| &login.client)
+    }
+
+    pub(crate) fn proxy_token_source(&self) -> TokenSource {
+        self.proxy_login.as_ref().map_or_else(|| self.token_source(), |login| TokenSource::from_settings(&login.settings))
     }
 
     /// Returns the selection to use if the command line has no folder and no env file. `allowed` lists the protected variables

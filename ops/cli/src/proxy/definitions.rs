@@ -11,7 +11,7 @@ use crate::{
     expression::is_valid_name,
     output::Output,
     resolver::permissions::has_permission,
-    settings::{PROXIES_MAX, is_proxy_name},
+    settings::{PROJECT_FILE, PROXIES_MAX, ProxyName},
     variables::{Variables, variable_name},
 };
 
@@ -20,7 +20,7 @@ const URL_VARIABLE: &str = "HOLDFAST_PROXY_URL_";
 
 /// The proxies of one program. It is empty if the program has none.
 #[derive(Default)]
-pub(crate) struct ProxySet(pub(super) Vec<Definition>);
+pub(crate) struct ProxySet(pub(super) Vec<Definition>, Caller);
 
 #[derive(Clone)]
 pub(super) struct Definition {
@@ -29,14 +29,11 @@ pub(super) struct Definition {
 }
 
 impl ProxySet {
-    /// Gets these proxies of the reader's environment, and keeps the reader from reading their secrets.
-    pub(crate) async fn load(reader: &mut Reader, names: &[String]) -> Result<ProxySet, Failure> {
+    /// Gets these proxies, and keeps the reader from reading their secrets. `login` replaces the reader's token for that.
+    pub(crate) async fn load(reader: &mut Reader, names: &[ProxyName], login: Option<&Client>) -> Result<ProxySet, Failure> {
         if names.is_empty() {
             return Ok(ProxySet::default());
         }
-        let mut names: Vec<_> = names.iter().collect();
-        names.sort_unstable();
-        names.dedup();
         if names.len() > PROXIES_MAX {
             let why = format!("one program can have {PROXIES_MAX}");
             return Err(Failure::usage(format!("cannot use {} proxies", names.len()), why, "name fewer"));
@@ -45,8 +42,17 @@ impl ProxySet {
             Failure::new(Exit::Unavailable, "cannot use proxies offline", "a node makes each of their calls")
                 .hint("try again when the cluster is reachable")
         })?;
-        let environment = reader.settings().environment()?;
-        let set = ProxySet::new(try_join_all(names.into_iter().map(|name| fetch(client, &environment, name))).await?)?;
+        let caller = if login.is_none() && reader.session_environment.is_some() { Caller::DevSession } else { Caller::User };
+        let proxies = match try_join_all(names.iter().map(|name| fetch(login.unwrap_or(client), name, caller))).await {
+            Err(failure) if login.is_some() && failure.exit == Exit::NotAuthenticated => {
+                // That exit code wipes the development session, so it must be about the session's token.
+                client.tokens().lookup_self(v1::LookupSelfRequest {}).await.context(|| "look up the token".to_owned())?;
+                let why = format!("a proxy outside the session's environment needs your own login, and {}", failure.why());
+                return Err(Failure::new(Exit::Denied, "cannot use proxies", why).hint("run `holdfast login`"));
+            }
+            fetched => fetched?,
+        };
+        let set = ProxySet(ProxySet::new(proxies)?.0, caller);
         reader.proxied = set.proxied_secrets();
         Ok(set)
     }
@@ -56,15 +62,16 @@ impl ProxySet {
             Some((origin, "" | "/")) => Ok(Definition { proxy, origin }),
             _ => Err(cannot_use(&proxy, Exit::Unexpected, "its URL is not an HTTPS origin")),
         };
-        proxies.into_iter().map(parse).collect::<Result<_, _>>().map(ProxySet)
+        proxies.into_iter().map(parse).collect::<Result<_, _>>().map(|definitions| ProxySet(definitions, Caller::User))
     }
 
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub(crate) fn names(&self) -> Vec<String> {
-        self.0.iter().map(|definition| definition.proxy.name.clone()).collect()
+    pub(crate) fn names(&self) -> Vec<ProxyName> {
+        let name = |proxy: &v1::Proxy| ProxyName { environment: proxy.environment.clone(), name: proxy.name.clone() };
+        self.0.iter().map(|definition| name(&definition.proxy)).collect()
     }
 
     pub(crate) fn proxied_secrets(&self) -> ProxiedSecrets {
@@ -82,11 +89,12 @@ impl ProxySet {
         for Definition { proxy, .. } in &self.0 {
             let v1::Proxy { environment, name, .. } = proxy;
             if !proxy.caller_can_use {
-                let hint = format!("ask an administrator for a policy with the rule '{environment}:proxy/{name}:use'");
+                let hint = self.1.denial_hint(environment, name);
                 return Err(cannot_use(proxy, Exit::Denied, "no policy of this token allows its use").hint(hint));
             }
             if proxy.paused {
-                let hint = format!("an administrator resumes it by writing it again with `holdfast proxy put {name}`");
+                let hint =
+                    format!("an administrator resumes it by writing it again with `holdfast proxy put {environment}:{name}`");
                 return Err(cannot_use(proxy, Exit::Conflict, "it is paused").hint(hint));
             }
             if !proxy.blocked.is_empty() {
@@ -99,6 +107,10 @@ impl ProxySet {
     /// Fails if one program cannot have all of them. `allow` names the protected variables that they may set.
     pub(crate) fn check_settings(&self, allow: &[String]) -> Result<(), Failure> {
         for (position, Definition { proxy, origin }) in self.0.iter().enumerate() {
+            if let Some(other) = self.0[..position].iter().find(|other| other.proxy.name == proxy.name) {
+                let why = format!("both {} and {} have one of that name", other.proxy.environment, proxy.environment);
+                return Err(cannot_use(proxy, Exit::Usage, why).hint("give the program only one of them"));
+            }
             if let Some(other) = self.0[..position].iter().find(|other| other.origin == *origin) {
                 let why = format!("proxy {} is also for {origin}, so a request could mean either", other.proxy.name);
                 return Err(cannot_use(proxy, Exit::Usage, why).hint("give the program only one of them"));
@@ -106,7 +118,7 @@ impl ProxySet {
             let url_names = proxy.url_variables.iter().map(|entry| split_url_variable(entry).0);
             for name in proxy.variables.iter().map(String::as_str).chain(url_names) {
                 if !is_valid_name(name) || is_reserved(name) {
-                    let hint = format!("remove that variable with `holdfast proxy put {}`", proxy.name);
+                    let hint = format!("remove that variable with `holdfast proxy put {}:{}`", proxy.environment, proxy.name);
                     return Err(cannot_use(proxy, Exit::Usage, format!("a proxy cannot set the variable {name}")).hint(hint));
                 }
                 if (is_protected(name) || is_client_setting(name)) && !allow.iter().any(|allowed| allowed == name) {
@@ -121,7 +133,7 @@ impl ProxySet {
     /// Warns that exported variables lack those of the proxies, which only `command` serves.
     pub(crate) fn warn_of_export(&self, out: &Output, command: &str) {
         if !self.is_empty() {
-            let names = self.names().join(", ");
+            let names = Vec::from_iter(self.0.iter().map(|definition| definition.proxy.name.as_str())).join(", ");
             out.warn(&format!("the keys and variables of proxies are not exported ({names}); `{command}` serves proxies"));
         }
     }
@@ -176,17 +188,37 @@ impl Definition {
     }
 }
 
-async fn fetch(client: &Client, environment: &str, name: &str) -> Result<v1::Proxy, Failure> {
-    let list = format!("`holdfast proxy list -e {environment}` shows the names");
-    if !is_proxy_name(name) {
-        return Err(Failure::usage(format!("cannot use proxy {name:?}"), "that is not the name of a proxy", list));
-    }
-    let request = v1::ProxyNameRequest { environment: environment.to_owned(), name: name.to_owned() };
+async fn fetch(client: &Client, proxy: &ProxyName, caller: Caller) -> Result<v1::Proxy, Failure> {
+    let ProxyName { environment, name } = proxy;
+    let request = v1::ProxyNameRequest { environment: environment.clone(), name: name.clone() };
     client.proxies().get(request).await.context(|| format!("use proxy {name}")).map_err(|failure| match failure.exit {
-        Exit::Denied => failure.hint(format!("ask an administrator for a policy with the rule '{environment}:proxy/{name}:use'")),
-        Exit::NotFound => failure.or_hint(Some(list)),
+        Exit::Denied => failure.hint(caller.denial_hint(environment, name)),
+        Exit::NotFound => failure.or_hint(Some(format!(
+            "`holdfast proxy list -e {environment}` shows the names. For a proxy of another environment, write ENVIRONMENT:{name}"
+        ))),
         _ => failure,
     })
+}
+
+/// Whose token asks for a proxy.
+#[derive(Clone, Copy, Default)]
+enum Caller {
+    #[default]
+    User,
+    DevSession,
+}
+
+impl Caller {
+    fn denial_hint(self, environment: &str, name: &str) -> String {
+        let policy = format!("a policy with the rule '{environment}:proxy/{name}:use'");
+        match self {
+            Caller::User => format!("use a token that is valid in {environment}, and ask an administrator for {policy}"),
+            Caller::DevSession => format!(
+                "the development session needs {policy}. Get one, add it to `policies` if {PROJECT_FILE} has that setting, and run \
+                 `holdfast session end` and `holdfast session start`"
+            ),
+        }
+    }
 }
 
 /// Splits `NAME` or `NAME=/PATH`.
@@ -199,9 +231,9 @@ fn cannot_use(proxy: &v1::Proxy, exit: Exit, why: impl Into<String>) -> Failure 
 }
 
 fn warn_of_reader(out: &Output, reader: &str, proxy: &v1::Proxy) {
-    let v1::Proxy { name, secret, .. } = proxy;
+    let v1::Proxy { environment, name, secret, .. } = proxy;
     out.warn(&format!(
         "{reader} can read {secret}, the key of proxy {name}, and the program runs as you, so it could find that token. To prevent \
-         that, run it as a user who has only a token from `holdfast token create --use-only --proxy {name}`"
+         that, run it as a user who has only a token from `holdfast token create --use-only --proxy {environment}:{name}`"
     ));
 }

@@ -13,7 +13,7 @@ use std::{
 use proto_text::expand_home;
 use serde::Deserialize;
 
-pub(crate) use self::version3::{PROXIES_MAX, is_proxy_name};
+pub(crate) use self::version3::PROXIES_MAX;
 use crate::{
     documents::{deserialize, toml},
     exit::Failure,

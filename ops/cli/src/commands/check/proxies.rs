@@ -1,14 +1,17 @@
 //! The problems of a project's proxies, and of the variables that need their keys.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use proto_client::{Client, v1};
 
 use super::findings::{Finding, Kind};
 use crate::{
     commands::permissions::has_permission,
     delivery::{ProxiedSecrets, Reader},
-    exit::{ErrorContext, Failure},
+    exit::{ErrorContext, Exit, Failure},
     project_view::{Problem, ProjectView, Source, VariableList},
     proxy::ProxySet,
+    settings::ProxyName,
 };
 
 /// Checks the proxies themselves, and makes `reader` leave out their secrets as it does for `run`.
@@ -18,26 +21,36 @@ pub(super) async fn find(
     allow: &[String],
     reader: &mut Reader,
 ) -> Result<Vec<Finding>, Failure> {
-    let environment = &view.environment;
     let mut findings = Vec::new();
-    if view.file.proxies.is_empty() {
-        return Ok(findings);
+    let named = BTreeSet::from_iter(view.file.proxies.iter().map(|text| ProxyName::with_default(text, &view.environment)));
+    let mut proxies = Vec::new();
+    let mut unlisted = BTreeMap::new();
+    for environment in BTreeSet::from_iter(named.iter().map(|proxy| &proxy.environment)) {
+        // Unlike a request for one proxy, a listing is not denied to a caller who may only list secrets.
+        let listed = client.proxies().list(v1::ListProxiesRequest { environment: environment.clone() }).await;
+        match listed.context(|| format!("list the proxies of {environment}")) {
+            Err(failure) if *environment != view.environment && matches!(failure.exit, Exit::Denied | Exit::NotFound) => {
+                unlisted.insert(environment, failure.exit);
+            }
+            listed => proxies.extend(listed?.proxies),
+        }
     }
-    // Unlike a request for one proxy, a listing is not denied to a caller who may only list secrets.
-    let listed = client.proxies().list(v1::ListProxiesRequest { environment: environment.clone() }).await;
-    let mut proxies = listed.context(|| format!("list the proxies of {environment}"))?.proxies;
-    proxies.retain(|proxy| view.file.proxies.contains(&proxy.name));
-    for name in &view.file.proxies {
+    proxies.retain(|proxy| named.contains(&ProxyName { environment: proxy.environment.clone(), name: proxy.name.clone() }));
+    for ProxyName { environment, name } in &named {
         let path = format!("proxy/{name}");
         let is_permitted = async |capability| has_permission(client, environment, &path, capability).await;
-        let (kind, state) = match proxies.iter().find(|proxy| proxy.name == *name) {
+        let (kind, state) = match proxies.iter().find(|proxy| proxy.environment == *environment && proxy.name == *name) {
             Some(proxy) if proxy.paused => (Kind::Proxy, "is paused".to_owned()),
             Some(proxy) if !proxy.blocked.is_empty() => (Kind::Proxy, format!("refuses calls: {}", proxy.blocked)),
             Some(_) => continue,
-            None if is_permitted("use").await? || is_permitted("metadata").await? => (Kind::Proxy, "does not exist".to_owned()),
+            None if unlisted.get(environment) == Some(&Exit::NotFound) => (Kind::Proxy, "does not exist".to_owned()),
+            None if !unlisted.contains_key(environment) && (is_permitted("use").await? || is_permitted("metadata").await?) => {
+                (Kind::Proxy, "does not exist".to_owned())
+            }
             None => (Kind::Unverified, "is not one that you may see, so its variables count as missing".to_owned()),
         };
-        findings.push(Finding { kind, name: path, message: format!("proxy {name} {state}") });
+        let prefix = if *environment == view.environment { String::new() } else { format!("{environment}:") };
+        findings.push(Finding { kind, name: format!("{prefix}{path}"), message: format!("proxy {prefix}{name} {state}") });
     }
     let proxies = ProxySet::new(proxies)?;
     if let Err(failure) = proxies.check_settings(allow) {

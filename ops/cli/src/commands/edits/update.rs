@@ -22,7 +22,7 @@ use crate::{
     input,
     output::time,
     resolver::{self, Purpose},
-    settings::Session,
+    settings::{ProxyName, Session},
 };
 
 const KEY_ARGS: [&str; 2] = ["authority", "name"];
@@ -133,6 +133,13 @@ impl Update {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         let mut key: BTreeMap<_, _> =
             KEY_ARGS.into_iter().filter_map(|id| Some((id.to_owned(), self.values(id).pop()?))).collect();
+        let mut session = session.clone();
+        if self.kind.api_name == "proxy" {
+            let proxy = ProxyName::resolve_subject(&self.values("name").concat(), &session)?;
+            session = session.with_environment(&proxy.environment);
+            key.insert("name".to_owned(), proxy.name);
+        }
+        let session = &session;
         if self.kind.is_in_environment {
             key.insert("environment".to_owned(), session.environment()?);
         }
@@ -173,11 +180,10 @@ impl Update {
             let kind = self.build_proposal(&client, &updates).await?;
             return propose::submit(session, &proposal, kind).await;
         }
+        let name = key.get("name").cloned().unwrap_or_default();
         let request = v1::UpdateObjectRequest { kind: self.kind.api_name.to_owned(), key, updates, options: None };
         let report = client.update_object(request).await.context(|| format!("update {}", self.subject()))?;
-        session
-            .out
-            .done(&json!({ "kind": report.kind, "name": self.values("name").concat() }), &format!("updated {}", self.subject()))
+        session.out.done(&json!({ "kind": report.kind, "name": name }), &format!("updated {}", self.subject()))
     }
 
     /// Builds the change request for these updates.
@@ -245,6 +251,10 @@ impl Update {
                 let full =
                     |text: &String| resolver::check_text(text).and_then(|()| resolver::full_path(session, text, Purpose::Folder));
                 vec![update(field, action, values.iter().map(full).collect::<Result<_, _>>()?)]
+            }
+            FlagType::List if field == "proxies" && values.iter().any(|text| ProxyName::split(text).0.is_some()) => {
+                let why = "a pipeline can have only the proxies of its own environment";
+                return Err(self.usage_error(why).hint("name the proxy without an environment"));
             }
             FlagType::Text | FlagType::Switch | FlagType::List => vec![update(field, action, values)],
             FlagType::Replaces(other) => replace(other, &first),

@@ -10,7 +10,7 @@ use crate::{
     input,
     output::{table, time},
     resolver::Purpose,
-    settings::Session,
+    settings::{ProxyName, Session},
 };
 
 const EXAMPLES: &str = "\
@@ -85,6 +85,16 @@ impl Put {
         for folder in read_folders.iter_mut().chain(&mut write_folders) {
             *folder = resolve_in(session, &client, &environment, folder, Purpose::Folder).await?;
         }
+        let mut proxies = Vec::new();
+        for text in &self.proxies {
+            let proxy = ProxyName::with_default(text, &environment);
+            if proxy.environment != environment {
+                let why = format!("a pipeline can have only the proxies of its own environment, {environment}");
+                let hint = format!("create that proxy in {environment}, or give -e {}", proxy.environment);
+                return Err(Failure::usage(format!("cannot give proxy {text} to pipeline {name}"), why, hint));
+            }
+            proxies.push(proxy.name);
+        }
         let request = v1::PutPipelineRequest {
             name: name.clone(),
             environment,
@@ -107,7 +117,7 @@ impl Put {
             bound_cidrs: self.bind_cidr,
             ttl_ms: self.ttl.unwrap_or(0),
             hold_ms: self.hold.unwrap_or(0),
-            proxies: self.proxies,
+            proxies,
         };
         let has_proxies = !request.proxies.is_empty();
         let put = client.pipelines().put(request).await.context(|| format!("write pipeline {name}"))?;

@@ -8,7 +8,7 @@ use crate::{
     exit::Failure,
     project_view::{check_consent, team_selection},
     secret_path::folder,
-    settings::{PROJECT_FILE, ProjectFile, Session},
+    settings::{PROJECT_FILE, ProjectFile, ProxyName, Session},
     transfer::join_truncated,
 };
 
@@ -35,10 +35,13 @@ pub(super) fn apply(step: Selection, run: &OpenRun) -> Result<Selection, Failure
         ));
         return Ok(step);
     }
-    let lacking: Vec<_> = file.proxies.iter().filter(|name| !run.record.proxies.contains(name)).collect();
+    let environment = &run.record.environment;
+    let is_served = |proxy: ProxyName| proxy.environment == *environment && run.record.proxies.contains(&proxy.name);
+    let lacking: Vec<_> = file.proxies.iter().filter(|text| !is_served(ProxyName::with_default(text, environment))).collect();
     if !lacking.is_empty() {
         run.session.out.warn(&format!(
-            "{PROJECT_FILE} lists proxies that pipeline {} does not have, so they are not served: {}. Add each as a --proxy of the pipeline",
+            "{PROJECT_FILE} lists proxies that pipeline {} does not have, so they are not served: {}. Add each as a --proxy of the \
+             pipeline, which can have only those of {environment}",
             run.record.pipeline,
             join_truncated(&lacking)
         ));

@@ -17,7 +17,7 @@ use crate::{
     masking::{Mask, Scope},
     process::{Child, Signals, is_stop},
     proxy::ProxySet,
-    settings::Session,
+    settings::{ProxyName, Session},
     variables::Variables,
 };
 
@@ -88,7 +88,9 @@ impl VariableFlags {
         selection.prefixes =
             run.record.read_folders.iter().map(|folder| Some(folder.clone()).filter(|folder| !folder.is_empty())).collect();
         let selection = project::apply(selection, run)?;
-        let proxies = ProxySet::load(&mut reader, &run.record.proxies).await.map_err(|failure| run.with_hint(failure))?;
+        let name = |name: &String| ProxyName { environment: run.record.environment.clone(), name: name.clone() };
+        let names = Vec::from_iter(run.record.proxies.iter().map(name));
+        let proxies = ProxySet::load(&mut reader, &names, None).await.map_err(|failure| run.with_hint(failure))?;
         let selected = selection.read(&mut reader).await.map_err(|failure| run.with_hint(failure))?;
         selected.report(out);
         let variables = selected.variables;

@@ -11,7 +11,7 @@ use crate::{
     input,
     output::time,
     resolver::{Purpose, resolve_in},
-    settings::Session,
+    settings::{ProxyName, Session},
 };
 
 const EXAMPLES: &str = "\
@@ -28,7 +28,7 @@ This replaces the whole proxy. `holdfast proxy update` changes single settings."
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Put {
-    /// Name of the proxy; policies refer to it as proxy/NAME.
+    /// The proxy, as NAME or ENVIRONMENT:NAME; policies refer to it as proxy/NAME.
     name: String,
     /// The secret that holds the key. You must be able to read it.
     #[arg(long = "secret", value_name = "PATH", value_parser = NonEmptyStringValueParser::new())]
@@ -64,8 +64,7 @@ pub(crate) struct Put {
 
 impl Put {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let name = self.name;
-        let environment = session.environment()?;
+        let ProxyName { environment, name } = ProxyName::resolve_subject(&self.name, session)?;
         let upstream_ca = self.upstream_ca.map(|file| input::read_pem(&file)).transpose()?;
         let client = session.client().await?;
         let request = v1::PutProxyRequest {
@@ -89,7 +88,7 @@ impl Put {
         }
         let message = format!(
             "wrote proxy {name} for {}; a caller with the rule '{environment}:proxy/{name}:use' can run \
-             `holdfast run -e {environment} --proxy {name} -- COMMAND`",
+             `holdfast run --proxy {environment}:{name} -- COMMAND`",
             proxy.url
         );
         session.out.done(&render::to_json(&proxy), &message)

@@ -12,10 +12,10 @@ use super::{
 use crate::{
     delivery::TokenSource,
     dev_session::SecretAccess,
-    exit::Failure,
+    exit::{Exit, Failure},
     output::Output,
     proxy::{Listener, ProxySet},
-    settings::{ProjectFile, Session},
+    settings::{PROJECT_FILE, ProjectFile, ProxyName, Session},
     variables::Variables,
 };
 
@@ -59,6 +59,19 @@ pub(super) fn names(flags: &[String], settings: &Session) -> Result<Vec<String>,
     let root = settings.project_root().filter(|root| ProjectFile::has_variables_in(root));
     let listed = root.map(ProjectFile::read).transpose()?.map(|file| file.proxies).unwrap_or_default();
     Ok(flags.iter().map(|name| name.trim().to_owned()).chain(listed).collect())
+}
+
+/// Says how to get the proxies if the token may not read what the project lists.
+pub(super) fn with_project_hint(failure: Failure, proxies: &[ProxyName], settings: &Session) -> Failure {
+    let file = settings.project_root().and_then(|root| ProjectFile::read(root).ok());
+    let Some(file) = file.filter(|_| failure.exit == Exit::Denied && !proxies.is_empty()) else { return failure };
+    let flag = format!("--proxy {}", Vec::from_iter(proxies.iter().map(ToString::to_string)).join(","));
+    let mut hint =
+        format!("the program also gets the secrets that {PROJECT_FILE} lists. For only the proxies, give --no-project {flag}");
+    if settings.environment().is_ok_and(|used| used != file.environment) {
+        hint += &format!(". For the secrets of {0} too, give -e {0} {flag}", file.environment);
+    }
+    failure.hint(hint)
 }
 
 /// Refuses `--pass-token` for a program with proxies.

@@ -99,13 +99,14 @@ impl Supervisor<'_> {
         // One of the files may have CAs that must stay trusted.
         files.write(&first.selected.variables)?;
         let variables = files.with_paths(&first.selected.variables);
-        let served = ServedProxies::start(proxies, &mut self.launch, &access.client, &variables, &access.settings.out).await?;
+        let client = access.proxy_login().unwrap_or(&access.client);
+        let served = ServedProxies::start(proxies, &mut self.launch, client, &variables, &access.settings.out).await?;
         let mut program = self.start(&first, &first)?;
         let (sender, newest) = watch::channel(first);
         let mut status = tokio::select! {
             status = self.supervise(&mut program, &mut signals, newest) => status?,
             never = updates.publish(&sender), if self.on_change.is_some() => match never {},
-            never = served.keep_token_valid(access.token_source(), &access.settings) => match never {},
+            never = served.keep_token_valid(access.proxy_token_source(), &access.settings) => match never {},
         };
         drop(served);
         files.remove().unwrap_or_else(|failure| access.settings.out.warn(&format!("{failure:#}")));

@@ -16,6 +16,7 @@ use crate::{
     exit::{Exit, Failure},
     output::Output,
     proxy::ProxySet,
+    settings::ProxyName,
 };
 
 /// Variables that a program can start with.
@@ -55,7 +56,7 @@ pub(super) struct UpdatePublisher<'a> {
     pub(super) access: &'a SecretAccess,
     pub(super) selection: &'a Selection,
     pub(super) files: &'a SecretFiles,
-    pub(super) proxy_names: Vec<String>,
+    pub(super) proxy_names: Vec<ProxyName>,
     pub(super) tokens: TokenSource,
     pub(super) watcher: Watcher,
     /// What the last read requested, and so what to watch.
@@ -112,7 +113,7 @@ impl UpdatePublisher<'_> {
         let settings = &self.access.settings;
         let mut reader = Reader::online(settings, &self.tokens.client(settings).await?);
         // A proxy's secret may have been moved or replaced since the last read.
-        let read = match ProxySet::load(&mut reader, &self.proxy_names).await {
+        let read = match ProxySet::load(&mut reader, &self.proxy_names, self.access.proxy_login()).await {
             Ok(_) => self.selection.read(&mut reader).await,
             Err(failure) => Err(failure),
         };

@@ -10,7 +10,7 @@ use crate::{
     exit::{Exit, Failure},
     git::could_be_committed,
     proxy::ProxySet,
-    settings::Session,
+    settings::{ProxyName, Session},
     templates::{Rendered, Template},
 };
 
@@ -106,10 +106,12 @@ async fn provision(user: &Session, project: &Project, mut session: DevSession) -
     session.record.cache_ttl_ms = project.cache_ttl_ms;
     session.save()?;
     let mut access = SecretAccess::from_session(user, session).await?;
+    let proxies = ProxyName::resolve_all(&project.proxies, &access.settings)?;
+    access.choose_proxy_login(user, &proxies)?;
     let mut leases = Leases::default();
     let read = async |reader: &mut Reader| {
         // The keys of proxies must reach neither the cache nor a file.
-        ProxySet::load(reader, &project.proxies).await?;
+        ProxySet::load(reader, &proxies, access.proxy_login()).await?;
         let files = Template::render_all(&Vec::from_iter(&project.templates), reader, &mut leases).await?;
         Ok((files, project.selection.read(reader).await?))
     };

@@ -9,6 +9,7 @@ use crate::{
     output::time,
     resolver::{check_text, split_environment},
     secret_path::relative,
+    settings::ProxyName,
 };
 
 const UPGRADE: &str = "ask an administrator to upgrade the cluster, or to create a token with a policy that allows only this";
@@ -28,7 +29,7 @@ pub(crate) struct ScopeArgs {
     /// Create a token in your own name that can only use the proxies that you can, and read or list no secret.
     #[arg(long, conflicts_with_all = ["read_only", "names_only", "folders", "policies", "roles", "orphan"])]
     use_only: bool,
-    /// Limit a use-only token to this proxy; repeatable.
+    /// Limit a use-only token to this proxy; repeatable. ENVIRONMENT:NAME also binds the token to that environment.
     #[arg(long = "proxy", value_name = "NAME")]
     proxies: Vec<String>,
 }
@@ -49,6 +50,7 @@ impl ScopeArgs {
                 return Err(Failure::usage(format!("cannot limit the token to {text}"), why, hint));
             }
         }
+        let proxies = bind_proxies(&self.proxies, &mut request.environments)?;
         let own = client.tokens().lookup_self(v1::LookupSelfRequest {}).await.context(|| "look up your token".to_owned())?;
         if !request.principal.is_empty() && request.principal != own.principal {
             let what = format!("cannot create a read-only, names-only or use-only token for {}", request.principal);
@@ -57,10 +59,22 @@ impl ScopeArgs {
         }
         request.principal.clone_from(&own.principal);
         let folders = self.folders.iter().map(|text| relative(text).to_owned()).collect();
-        request.scope =
-            Some(v1::TokenScope { names_only: self.names_only, folders, use_only: self.use_only, proxies: self.proxies });
+        request.scope = Some(v1::TokenScope { names_only: self.names_only, folders, use_only: self.use_only, proxies });
         Ok(Some(own))
     }
+}
+
+/// Returns the names without their environment. A scope applies in each of the token's `environments`, so they become that one.
+fn bind_proxies(texts: &[String], environments: &mut Vec<String>) -> Result<Vec<String>, Failure> {
+    let names = Vec::from_iter(texts.iter().map(|text| ProxyName::split(text).1.to_owned()));
+    let Some(first) = texts.iter().find_map(|text| ProxyName::split(text).0) else { return Ok(names) };
+    if texts.iter().any(|text| ProxyName::split(text).0 != Some(first)) || environments.iter().any(|bound| bound != first) {
+        let why = "a token's proxies apply in each of its environments";
+        let hint = format!("write `--proxy {}`, and name the environments with --bind-env", names.join(" --proxy "));
+        return Err(Failure::usage(format!("cannot limit the token to {}", texts.join(", ")), why, hint));
+    }
+    *environments = vec![first.to_owned()];
+    Ok(names)
 }
 
 /// Checks the answer to a request with a scope. A token without one is never passed on.

@@ -7,7 +7,8 @@ use crate::{
     documents::node::{Kind, Member, Node},
     exit::Failure,
     expression::{Expression, NAME_BYTES_MAX, is_valid_name},
-    secret_path::{is_path_character, project_folder},
+    secret_path::project_folder,
+    settings::ProxyName,
 };
 
 /// Each shared folder costs every command two calls.
@@ -56,13 +57,6 @@ pub(super) fn has_unknown_setting(document: &Node) -> bool {
     members(document).iter().any(|member| !SETTINGS.contains(&member.name.as_str()))
 }
 
-/// Whether `name` can be one segment of a base URL. The cluster has the exact rules.
-pub(crate) fn is_proxy_name(name: &str) -> bool {
-    name.len() <= NAME_BYTES_MAX
-        && name.starts_with(|first: char| first.is_ascii_alphanumeric())
-        && name.chars().all(|character| is_path_character(character) && character != '/')
-}
-
 impl ProjectFile {
     /// Normalizes `shared` and `required`, and parses `[variables]`.
     pub(super) fn validate_variables(&mut self) -> Result<(), String> {
@@ -71,8 +65,8 @@ impl ProjectFile {
         check_count("required", self.required.len(), NAMES_MAX)?;
         check_count("[variables]", self.variables.len(), NAMES_MAX)?;
         check_count("proxies", self.proxies.len(), PROXIES_MAX)?;
-        if !self.proxies.iter().all(|name| is_proxy_name(name)) {
-            return Err("each entry of proxies must be the name of a proxy, as in proxies = [\"openai\"]".to_owned());
+        if !self.proxies.iter().all(|name| ProxyName::is_valid(name)) {
+            return Err("each entry of proxies must be the name of a proxy, as in proxies = [\"production:openai\"]".to_owned());
         }
         let mut folders = BTreeSet::from([own.clone()]);
         for text in &mut self.shared {
