@@ -239,6 +239,16 @@ class Echoes(UpstreamCase):
         self.assertTrue(response.body == body)
         self.assertEqual(self.echo_alerts(), [])
 
+    def test_no_range_splits_the_key_and_an_upload_keeps_its_range(self):
+        self.put_proxy()
+        self.vendor.routes["/file"] = lambda _: Reply(self.key.encode(), headers=[("accept-ranges", "bytes")])
+        names = ("Range", "If-Range", "Request-Range", "Request_Range", "X-Range", "x-ms-range", "x-goog-range", "x-amz-range")
+        ordinary = {"content-range": "bytes 0-3/8", "x-date-range": "today"}
+        response = self.client().call("PUT /file", "part", dict.fromkeys(names, "bytes=0-9") | ordinary)
+        self.assertEqual([response.body, response.headers["accept-ranges"]], [b"***", None])
+        (request,) = self.vendor.requests
+        self.assertEqual({name.lower(): value for name, value in request.headers.items() if "range" in name.lower()}, ordinary)
+
     def check_echoes(self, choices, flags):
         self.key = f"""{choices.randbytes(9).hex()}/+&<"'?>~={choices.randbytes(9).hex()}"""
         self.put("vendor/key", self.key)

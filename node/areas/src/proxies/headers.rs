@@ -29,8 +29,11 @@ const OVERRIDES: &[&str] = &[
     "x-override-url",
     "x-rewrite-url",
 ];
-/// An upstream server must not send a client to another address, or speak for Holdfast.
-const NOT_FROM_UPSTREAM: &[&str] = &["alt-svc", "holdfast-*"];
+/// They ask for a part of a resource, and a part of the key is not masked. `Content-Range` describes an upload, and passes.
+const RANGES: &[&str] =
+    &["if-range", "range", "range-unit", "request-range", "x-amz-range", "x-goog-range", "x-ms-range*", "x-range"];
+/// An upstream server must not offer ranges, send a client to another address, or speak for Holdfast.
+const NOT_FROM_UPSTREAM: &[&str] = &["accept-ranges", "alt-svc", "holdfast-*"];
 
 /// The headers of a caller that go to the upstream server.
 pub(super) struct RequestHeaders {
@@ -62,7 +65,7 @@ impl RequestHeaders {
         }
         let content_length = content_length(&headers)?;
         remove_hop_by_hop(&mut headers);
-        remove_where(&mut headers, |name| is_listed(name, REPLACED) || is_listed(name, OVERRIDES));
+        remove_where(&mut headers, |name| [REPLACED, OVERRIDES, RANGES].iter().any(|names| is_listed(name, names)));
         if let Some(length) = content_length {
             headers.insert(CONTENT_LENGTH, length.into());
         }
