@@ -2,8 +2,10 @@
 
 import functools
 import json
+import os
+from unittest import mock
 
-from harness import Case, Cluster
+from harness import Case, Cluster, until
 from pipeline_support import PipelineCase
 from testkit.upstream import Upstream
 
@@ -164,6 +166,32 @@ class Team(ProxyCase):
         self.assertEqual((proxy["owner"], proxy["paused"]), (f"{self.app}-ben", True))
         self.sh("holdfast proxy update $APP-own --secret keys/$APP")
         self.assert_called(self.sh(f"holdfast run --proxy $APP-own -- {CALL}"))
+
+
+class OlderMembers(Case):
+    def start_cluster(self):
+        with mock.patch.dict(os.environ, HOLDFAST_FEATURE_LEVEL="18"):
+            cluster = Cluster(1)
+        self.addCleanup(cluster.stop)
+        return cluster
+
+    def test_no_rule_names_use_until_every_member_knows_it(self):
+        self.assertIn("developer and agent got no rules for proxies", self.sh("holdfast policy init 2>&1"))
+        rule = "'development:proxy/*:use'"
+        for line in (
+            f"put new --allow {rule}",
+            f"put new --allow 'development:*:read' --deny {rule}",
+            f"put new --allow {rule} --propose --reason test",
+            f"update developer --add-allow {rule}",
+            f"update developer --add-allow {rule} --dry-run",
+            f"update developer --add-allow {rule} --propose --reason test",
+        ):
+            self.assertIn("which the capability use needs", self.attempt(f"holdfast policy {line}").stderr, line)
+        self.assertNotIn("proxy/", self.sh("holdfast policy get developer"))
+        self.cluster.kill(1)
+        self.cluster.start()
+        until("the level is raised", lambda: self.attempt(f"holdfast policy update developer --add-allow {rule}").returncode == 0)
+        self.assertEqual(self.json("holdfast policy init")["created"], ["agent"])
 
 
 class Pipelines(ProxyCase, PipelineCase):

@@ -65,6 +65,10 @@ pub(super) async fn prepare(
     if matches!(&message.kind, Some(Kind::Confirm(subject)) if subject.name.contains('/')) {
         services.check_feature(ADMISSIONS_LEVEL, "admission of workloads")?;
     }
+    if let Some(Kind::PutPolicy(policy)) = &message.kind {
+        let rules = policy_rules::parse(&policy.rules)?;
+        policy_rules::check_level(services, caller, &rules).await?;
+    }
     let mut message = message.clone();
     // A delegation may name an entity that is yet to be created.
     if let Some(

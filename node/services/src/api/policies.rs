@@ -38,6 +38,7 @@ impl PoliciesService {
     async fn put_command(&self, caller: &Caller, policy: &v1::Policy) -> Result<Command, Rejection> {
         let rules = policy_rules::parse(&policy.rules)?;
         let name = PolicyName::parse(&policy.name)?;
+        policy_rules::check_level(&self.0, caller, &rules).await?;
         if policy.vault_text.is_empty() {
             return Ok(Command::PutPolicy { name, rules });
         }

@@ -1,6 +1,6 @@
 //! `holdfast policy init`: ready-made policies for the usual roles of a team.
 
-use proto_client::{Client, ClientError, v1};
+use proto_client::{Client, ClientError, Reason, v1};
 use proto_text::starters::{POLICIES, PROXIES, Rule};
 use serde_json::json;
 use tonic::Code;
@@ -31,8 +31,8 @@ pub(crate) async fn create_missing(client: &Client) -> Result<Starters, Failure>
         }
         let mut rules = allow.to_vec();
         let mut result = create(client, name, &rules).await;
-        // A server of 0.5.0 or earlier does not know the capability `use`, but the other rules are still useful there.
-        if result.as_ref().is_err_and(|error| error.code == Code::InvalidArgument) && rules.contains(&PROXIES[0]) {
+        // The other rules are still useful without the capability `use`.
+        if result.as_ref().is_err_and(refuses_use) && rules.contains(&PROXIES[0]) {
             starters.incomplete.push(name);
             rules.retain(|rule| !PROXIES.contains(rule));
             if rules.is_empty() {
@@ -44,6 +44,12 @@ pub(crate) async fn create_missing(client: &Client) -> Result<Starters, Failure>
         starters.created.push(name);
     }
     Ok(starters)
+}
+
+/// A server of 0.5.0 or earlier does not know the capability, and a newer one refuses it while such a server is a member.
+fn refuses_use(error: &ClientError) -> bool {
+    matches!(error.code, Code::InvalidArgument | Code::FailedPrecondition)
+        && !matches!(error.reason(), Some(Reason::ObjectVersion { .. }))
 }
 
 async fn create(client: &Client, name: &str, allow: &[Rule]) -> Result<(), ClientError> {
