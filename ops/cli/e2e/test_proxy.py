@@ -299,6 +299,25 @@ class NextCall(UpstreamCase):
         self.put("vendor/key", "dummy-second-version")
         self.assert_sends("dummy-second-version")
 
+    def test_a_key_that_was_pasted_with_whitespace(self):
+        for stored in ("dummy-pasted ", "\ufeffdummy-pasted\r\n", "\n\tdummy-pasted\n\n"):
+            self.sh("holdfast put vendor/key -", stored)
+            self.assert_sends("dummy-pasted")
+        self.assertEqual(self.json("holdfast proxy get api")["blocked"], "")
+
+    def test_a_value_that_cannot_be_sent_shows_the_proxy_as_blocked(self):
+        for write, why in (
+            ("printf 'dummy\\nlines' | holdfast put vendor/key -", "several lines"),
+            ("holdfast put vendor/key a=b", "has fields"),
+        ):
+            self.sh(write)
+            self.assert_refused(why)
+            (listed,) = json.loads(self.sh("holdfast proxy list -o json", HOLDFAST_TOKEN=self.user))["proxies"]
+            self.assertIn("cannot be sent", listed["blocked"])
+            self.assertNotIn(why, listed["blocked"])
+            self.assertEqual(self.json("holdfast proxy get api")["blocked"], listed["blocked"])
+            self.assertIn(why, self.attempt(listed["blocked"].split("`")[1]).stderr)
+
     def test_a_move_of_the_secret(self):
         self.sh("holdfast mv vendor/key moved/key --yes")
         self.put("vendor/key", "dummy-another-secret")

@@ -10,6 +10,8 @@ use proto_mask::VALUE_BYTES_MIN;
 use reqwest::header::{HeaderName, HeaderValue};
 use zeroize::Zeroizing;
 
+const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
+
 /// The header with the key, and the mask that hides the key in the response.
 pub(super) struct Credential {
     pub(super) name: HeaderName,
@@ -18,23 +20,11 @@ pub(super) struct Credential {
 }
 
 impl Credential {
-    /// The error continues "the secret cannot be sent: ". It quotes nothing of the value, not even the names of its fields.
+    /// The error is that of [`sendable_key`].
     pub(super) fn new(value: Option<&v1::Value>, field: &str, header: &KeyHeader) -> Result<Credential, String> {
-        let stored = select(value, field)?;
-        // `echo` and most editors end a file with a line break.
-        let key = stored.strip_suffix(b"\n").map_or(stored.as_slice(), |line| line.strip_suffix(b"\r").unwrap_or(line));
-        // A shorter key could not be masked.
-        if !(VALUE_BYTES_MIN..=KEY_BYTES_MAX).contains(&key.len()) {
-            return Err(format!("a key must have {VALUE_BYTES_MIN} to {KEY_BYTES_MAX} bytes"));
-        }
-        if key.iter().any(u8::is_ascii_control) {
-            return Err("it has several lines or a control character, which a header cannot carry".to_owned());
-        }
+        let key = sendable_key(value, field, header)?;
+        let key = key.as_slice();
         let (text, mask) = match header {
-            // Servers trim spaces and recode other characters, so they would not get this key, and its echo would not be masked.
-            KeyHeader::Named { .. } if !key.is_ascii() || key.trim_ascii() != key => {
-                return Err("it begins or ends with a space, or has a character outside ASCII".to_owned());
-            }
             KeyHeader::Named { prefix, .. } => ([prefix.as_bytes(), key].concat(), ResponseMask::new(key, None)),
             KeyHeader::Basic { user } => {
                 let encoded = Zeroizing::new(STANDARD.encode(Zeroizing::new([user.as_bytes(), b":", key].concat())));
@@ -46,6 +36,27 @@ impl Credential {
         value.set_sensitive(true);
         Ok(Credential { name, value, mask })
     }
+}
+
+/// The key in a stored value. The error continues "the secret cannot be sent: ". It quotes nothing of the value, not even the names
+/// of its fields.
+pub(super) fn sendable_key(value: Option<&v1::Value>, field: &str, header: &KeyHeader) -> Result<Zeroizing<Vec<u8>>, String> {
+    let stored = select(value, field)?;
+    // `echo`, editors and pasting add these.
+    let trimmed = stored.trim_ascii();
+    let key = trimmed.strip_prefix(BYTE_ORDER_MARK).unwrap_or(trimmed).trim_ascii();
+    // A shorter key could not be masked.
+    if !(VALUE_BYTES_MIN..=KEY_BYTES_MAX).contains(&key.len()) {
+        return Err(format!("a key must have {VALUE_BYTES_MIN} to {KEY_BYTES_MAX} bytes"));
+    }
+    if key.iter().any(u8::is_ascii_control) {
+        return Err("it has several lines or a control character, which a header cannot carry".to_owned());
+    }
+    // Servers recode such characters, so they would not get this key, and its echo would not be masked.
+    if matches!(header, KeyHeader::Named { .. }) && !key.is_ascii() {
+        return Err("it has a character outside ASCII".to_owned());
+    }
+    Ok(Zeroizing::new(key.to_vec()))
 }
 
 fn select(value: Option<&v1::Value>, field: &str) -> Result<Zeroizing<Vec<u8>>, String> {
@@ -78,18 +89,19 @@ mod tests {
     }
 
     #[test]
-    fn a_key_is_sent_without_its_final_line_break() {
+    fn a_key_is_sent_without_surrounding_whitespace() {
+        assert_eq!(sent("\u{feff} dum my\t\n\n", "", "", "").unwrap(), "authorization: Bearer dum my");
         assert_eq!(sent("dummy\n", "", "", "").unwrap(), "authorization: Bearer dummy");
         assert_eq!(sent("dummy\r\n", "", "X-Api-Key", "").unwrap(), "x-api-key: dummy");
         assert_eq!(sent("\"dummy\\n\"", "key", "X-Api-Key", "").unwrap(), "x-api-key: dummy");
         assert_eq!(sent("12345", "key", "X-Api-Key", "").unwrap(), "x-api-key: 12345");
-        assert_eq!(sent("dümmy ", "", "", "bot").unwrap(), format!("authorization: Basic {}", STANDARD.encode("bot:dümmy ")));
+        assert_eq!(sent("dümmy ", "", "", "bot").unwrap(), format!("authorization: Basic {}", STANDARD.encode("bot:dümmy")));
     }
 
     #[test]
     fn a_value_that_is_no_key_is_refused_without_quoting_it() {
         let long = "dummy".repeat(KEY_BYTES_MAX);
-        for stored in ["", "abc", "dummy\r\nHost: other", " dummy", "dummyü", &long] {
+        for stored in ["", "abc", "dummy\r\nHost: other", "  a      ", "dummyü", &long] {
             assert!(!sent(stored, "", "", "").unwrap_err().contains("dummy"));
         }
         assert!(sent("[\"dummy\"]", "key", "", "").is_err() && sent("\"dummy\"", "other", "", "").is_err());

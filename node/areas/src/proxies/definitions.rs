@@ -1,13 +1,14 @@
 //! Writing, showing and deleting proxies.
 
-use super::credential::Credential;
+use super::credential::sendable_key;
 use super::{Proxies, to_command, views};
 use node_adapters::http_client;
 use node_core::engine::View;
-use node_domain::areas::proxies::{ProxiesCommand, ProxySettings, SettingsText};
+use node_domain::areas::proxies::{ProxiesCommand, Proxy, ProxySettings, SettingsText};
 use node_domain::decide::Purpose;
 use node_domain::ids::{EnvironmentName, IdentityName, SecretPath};
 use node_domain::operation::Operation;
+use node_domain::secret::Secret;
 use node_domain::{Command, Rejection};
 use node_services::api::convert;
 use node_services::request::{Call, Caller, Reply};
@@ -40,7 +41,8 @@ impl Proxies {
         let (environment, name) = names?;
         let proxy = committed.view.state.areas().proxies.named(&environment, &name)?;
         let viewer = views::Viewer::new(&caller, &committed);
-        Ok(v1::Proxy { callers: viewer.callers(proxy), ..viewer.proxy(proxy) })
+        let shown = v1::Proxy { callers: viewer.callers(proxy), ..viewer.proxy(proxy) };
+        Ok(self.with_key_checked(&committed.view, proxy, shown).await)
     }
 
     pub(super) async fn list(&self, call: Call<v1::ListProxiesRequest>) -> Reply<v1::ListProxiesResponse> {
@@ -50,8 +52,13 @@ impl Proxies {
         let committed = self.services.submit(&caller, &message, command).await?;
         let environment = environment?;
         let viewer = views::Viewer::new(&caller, &committed);
-        let visible = committed.view.state.areas().proxies.of(&environment).filter(|proxy| viewer.may_see(proxy));
-        Ok(v1::ListProxiesResponse { proxies: visible.map(|proxy| viewer.proxy(proxy)).collect(), index: committed.index })
+        let visible: Vec<_> =
+            committed.view.state.areas().proxies.of(&environment).filter(|proxy| viewer.may_see(proxy)).collect();
+        let mut proxies = Vec::with_capacity(visible.len());
+        for proxy in visible {
+            proxies.push(self.with_key_checked(&committed.view, proxy, viewer.proxy(proxy)).await);
+        }
+        Ok(v1::ListProxiesResponse { proxies, index: committed.index })
     }
 
     pub(super) async fn delete(&self, call: Call<v1::ProxyNameRequest>) -> Reply<v1::DeleteProxyResponse> {
@@ -81,12 +88,39 @@ impl Proxies {
     async fn check_key(&self, view: &View, definition: &Definition) -> Result<(), Rejection> {
         let Definition { environment, secret: path, settings, .. } = definition;
         let secret = view.state.environment(environment)?.secret(path)?;
+        let fault = self.find_key_fault(view, environment, secret, settings).await?;
+        fault.map_or(Ok(()), |why| Err(Rejection::invalid(format!("{path} cannot be sent as a key: {why}"))))
+    }
+
+    /// Shows the proxy as blocked if its secret's value cannot be sent. The caller may be unable to read that, so they do not learn
+    /// why. A value that only this node cannot decrypt blocks nothing.
+    async fn with_key_checked(&self, view: &View, proxy: &Proxy, mut shown: v1::Proxy) -> v1::Proxy {
+        let secret = view.state.environment(&proxy.environment).ok().and_then(|found| found.secret_by_id(proxy.secret));
+        let Some(secret) = secret.filter(|_| shown.blocked.is_empty()) else { return shown };
+        if let Ok(Some(_)) = self.find_key_fault(view, &proxy.environment, secret, &proxy.settings).await {
+            let Proxy { name, environment, .. } = proxy;
+            let path = &secret.path;
+            shown.blocked = format!(
+                "the current value of {path} cannot be sent as a key: \
+                 `holdfast proxy update {name} -e {environment} --secret {path} --dry-run` says why"
+            );
+        }
+        shown
+    }
+
+    /// Why the newest version cannot be sent with these settings, if that is so.
+    async fn find_key_fault(
+        &self,
+        view: &View,
+        environment: &EnvironmentName,
+        secret: &Secret,
+        settings: &ProxySettings,
+    ) -> Result<Option<String>, Rejection> {
         let version = secret.readable(None)?;
         let clearance = Purpose::Comparison.clearance(&version.seal);
         let (_, plaintext) = self.services.decrypt_version(view, environment, secret.id, version, clearance).await?;
         let value = convert::value_to_proto(&plaintext, version.seal.structured).ok();
-        let credential = Credential::new(value.as_ref(), &settings.field, &settings.header);
-        credential.map(drop).map_err(|why| Rejection::invalid(format!("{path} cannot be sent as a key: {why}")))
+        Ok(sendable_key(value.as_ref(), &settings.field, &settings.header).err())
     }
 }
 
