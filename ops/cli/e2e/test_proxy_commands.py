@@ -87,6 +87,7 @@ class Definitions(ProxyCase):
         self.fails(2, "--allow", put)
         self.fails(2, "such as 60/1m", f"{put} --allow 'GET /*' --rate-limit 0/1m")
         self.fails(2, "cannot be used with", f"{put} --allow 'GET /*' --basic bot --header x-api-key")
+        self.fails(2, "not placeholders", f"{put} --allow 'GET /repos/{{owner}}/x'")
         self.fails(3, "does not exist", f"{put}-typo --allow 'GET /*'")
         self.assertEqual(self.json("holdfast proxy get $APP")["allow"], ["GET /v1/*"])
 

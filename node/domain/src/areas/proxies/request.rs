@@ -71,8 +71,9 @@ impl ProxyRequest {
             return None;
         }
         let rule = format!("{} {}", self.method, self.path);
-        // A rule cannot contain a literal `*`, and its length is limited.
-        let end = rule.find('*').unwrap_or(rule.len());
+        // A rule cannot contain a literal `*` or a placeholder, and its length is limited.
+        let ends = [rule.find('*'), find_placeholder(&rule).map(|at| at + 1)];
+        let end = ends.into_iter().flatten().min().unwrap_or(rule.len());
         if end == rule.len() && end <= limits::PROXY_RULE_BYTES_MAX {
             return Some(rule);
         }
@@ -116,6 +117,22 @@ pub(super) fn check_path(path: &str) -> Result<(), &'static str> {
         return Err("a path with a dot segment (. or ..) is always refused, however it is encoded");
     }
     Ok(())
+}
+
+/// Where the first `{name}`, `<name>` or `/:name` opens, as API manuals write variables. A colon inside a segment is ordinary text.
+pub(super) fn find_placeholder(path: &str) -> Option<usize> {
+    let mut start = 0;
+    for segment in path.split('/') {
+        let is_named = segment
+            .strip_prefix(':')
+            .is_some_and(|name| name.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_'));
+        let enclosed = |open: char, close: char| segment.find(open).filter(|at| segment[*at..].contains(close));
+        if let Some(at) = [is_named.then_some(0), enclosed('{', '}'), enclosed('<', '>')].into_iter().flatten().min() {
+            return Some(start + at);
+        }
+        start += segment.len() + 1;
+    }
+    None
 }
 
 /// Percent-decodes until nothing changes.

@@ -1,7 +1,7 @@
 //! The rules that say which requests a proxy allows.
 
 use super::ProxyRequest;
-use super::request::{SEPARATORS, check_method, check_path, decode, is_method};
+use super::request::{SEPARATORS, check_method, check_path, decode, find_placeholder, is_method};
 use crate::limits;
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -77,6 +77,9 @@ fn check_pattern(path: &str) -> Result<(), &'static str> {
     }
     if !path.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err("percent-encode the characters of its path that are not printable ASCII");
+    }
+    if find_placeholder(path).is_some() {
+        return Err("{name}, <name> and :name are not placeholders here: write * for the whole segment, as in /repos/*/issues");
     }
     let (folders, last) = path.rsplit_once('/').unwrap_or_default();
     let has_stray = folders.split('/').any(|segment| segment != ANY && segment.contains('*'));

@@ -59,6 +59,19 @@ fn malformed_rules_and_requests_are_refused() {
 }
 
 #[test]
+fn a_placeholder_from_an_api_manual_is_refused_and_a_colon_in_a_segment_is_not() {
+    for path in ["/repos/{owner}/x", "/v1/{model}:generate", "/a/v{n}.json", "/a/<id>", "/a/<int:id>/b", "/users/:id", "/:a/{b}"]
+    {
+        assert!(AllowRule::parse(&format!("GET {path}")).unwrap_err().contains("write *"), "{path}");
+        let suggested = ProxyRequest::parse("GET", path).unwrap().allowing_rule().unwrap();
+        assert!(allows(&suggested, "GET", path), "{suggested}");
+    }
+    for path in ["/v1/models/x:generate", "/v1/things:batch", "/v2/a/blobs/sha256:ab", "/ip/::1", "/a/%7Bb%7D"] {
+        assert!(allows(&format!("GET {path}"), "GET", path), "{path}");
+    }
+}
+
+#[test]
 fn the_suggested_rule_is_valid_even_for_a_long_path() {
     let suggested = |target: &str| ProxyRequest::parse("GET", target).unwrap().allowing_rule().unwrap();
     assert_eq!(suggested("/v1/models?after=2"), "GET /v1/models");
