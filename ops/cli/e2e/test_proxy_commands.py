@@ -165,7 +165,11 @@ class Team(ProxyCase):
         self.sh("holdfast offboard $APP-ada --transfer-to $APP-ben --yes")
         proxy = self.json("holdfast proxy get $APP-own")
         self.assertEqual((proxy["owner"], proxy["paused"]), (f"{self.app}-ben", True))
-        self.sh("holdfast proxy update $APP-own --secret keys/$APP")
+        update = "holdfast proxy update $APP-own --secret keys/$APP"
+        put = f"holdfast proxy put $APP-own --secret keys/$APP {self.target} --allow 'GET /*'"
+        for line in f"{update} --dry-run", f"{put} --dry-run", put:
+            self.assertIn(f"resumes the paused proxy, so that calls send the key to {self.vendor.url}", self.sh(f"{line} 2>&1"))
+        self.assertNotIn("resumes", self.sh(f"{update} 2>&1"))
         self.assert_called(self.sh(f"holdfast run --proxy $APP-own -- {CALL}"))
 
 

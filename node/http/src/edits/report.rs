@@ -4,6 +4,7 @@ use super::fields::{self, Field};
 use super::leases;
 use super::schema::{self, Schema, Weakened};
 use ipnet::IpNet;
+use node_domain::State;
 use node_domain::areas::proxies::AllowRule;
 use node_domain::glob;
 use node_services::api::objects::{ObjectCatalog, ObjectKey};
@@ -40,6 +41,9 @@ pub(super) fn describe(
         compare(object.kind, &DynamicMessage::new(new.descriptor()), Some(new), &mut report);
         // A new object had no restrictions to lose.
         report.risks.clear();
+    }
+    if object.kind == ObjectKind::Proxy {
+        report.changes.extend(proxy_resumption(states, key));
     }
     if schema.changes_access {
         (catalog.report_access)(transition, &mut report);
@@ -80,6 +84,20 @@ fn compare(kind: ObjectKind, old: &DynamicMessage, new: Option<&DynamicMessage>,
         None if schema.is_safeguard => report.risks.push(format!("a safeguard is removed: {} {}", report.kind, report.name)),
         _ => {}
     }
+}
+
+/// Every write resumes a paused proxy, although no field of the request says so.
+fn proxy_resumption(states: [&State; 2], key: &ObjectKey) -> Option<v1::FieldChange> {
+    let environment = key.environment()?;
+    let name = key.identity()?;
+    let [old, new] = states.map(|state| state.areas().proxies.get(&environment, &name));
+    let origin = &new?.settings.origin;
+    (old?.is_paused && !new?.is_paused).then(|| v1::FieldChange {
+        field: "state".to_owned(),
+        removed: vec!["paused".to_owned()],
+        added: vec![format!("active for {origin}")],
+        text: format!("state: resumes the paused proxy, so that calls send the key to {origin}"),
+    })
 }
 
 fn field_change(schema: &Schema, path: &str, old: &Field, new: &Field) -> Option<v1::FieldChange> {
