@@ -378,6 +378,7 @@ class Failures(UpstreamCase):
         for response in (client.call("GET /notes"), self.client(self.start_program(again)).call("GET /notes")):
             self.assertEqual(response.outcome, (429, "proxy-rate-limit"))
             self.assertIn(int(response.headers["retry-after"]), range(1, 3601))
+            self.assertRegex(response.message, r"the caller has reached .* 3/1h: try again in (1h|\d+m( \d+s)?)\b")
         self.assertEqual(self.client(self.start_program(other)).call("GET /notes").outcome, OK)
         self.assertEqual(len(self.arrived()), 4)
 

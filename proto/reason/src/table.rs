@@ -314,7 +314,7 @@ reasons! {
         detail: String,
         /// How long to wait, in milliseconds.
         retry_ms: u64,
-    } => ("{detail}: try again in {retry_ms} ms");
+    } => ("{detail}: try again in {}", format_wait(*retry_ms));
 
     /// An offboarding or a restore has paused the proxy.
     ProxyPaused "proxy-paused" Conflict {
@@ -376,6 +376,11 @@ impl Reason {
 pub fn format_time(ms: u64) -> String {
     let time = i64::try_from(ms).ok().and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
     time.map_or_else(|| format!("{ms} ms"), |time| format!("{time:.0}"))
+}
+
+/// Rounded up to seconds, so that a caller who waits this long is not refused again.
+fn format_wait(ms: u64) -> String {
+    proto_time::duration::exact(ms.div_ceil(1000).max(1).saturating_mul(1000))
 }
 
 fn version_mismatch(found: u64, expected: u64) -> String {

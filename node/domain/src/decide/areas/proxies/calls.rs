@@ -137,6 +137,6 @@ fn check_rate(ctx: &RequestContext<'_>, proxy: &Proxy) -> Result<Option<Principa
         return Ok(Some(allowance));
     };
     let detail =
-        format!("{allowance} has reached the rate limit of proxy {}, {}/{}", proxy.name, limit.calls, exact(limit.window_ms));
+        format!("the caller has reached the rate limit of proxy {}, {}/{}", proxy.name, limit.calls, exact(limit.window_ms));
     Err(Reason::ProxyRateLimit { detail, retry_ms }.into())
 }

@@ -21,7 +21,9 @@ fn a_caller_over_the_limit_waits_until_their_window_ends() {
     assert_eq!(outcome.rejection().code(), "proxy-rate-limit");
     let wait_ms = outcome.rejection().retry_ms().unwrap();
     assert!((WINDOW_MS - 10..WINDOW_MS).contains(&wait_ms), "{wait_ms}");
-    let world = outcome.then_fails_with("agent has reached the rate limit of proxy openai, 2/1m").and(later_ms(wait_ms));
+    let world = outcome
+        .then_fails_with("the caller has reached the rate limit of proxy openai, 2/1m: try again in 1m")
+        .and(later_ms(wait_ms));
     let world = world.when("agent", call()).then_is_done().when("agent", call()).then_is_done();
     assert_eq!(counts(&world), ["agent 4"]);
     assert!(world.when("agent", call()).answer.is_err());
@@ -38,7 +40,7 @@ fn refused_calls_and_other_callers_use_none_of_the_allowance() {
 fn child_tokens_share_the_allowance_of_their_parent() {
     let mut world = limited(1).and(granted("agent", "tokens", "*"));
     world.token_for("agent", "helper", vec![policy("of-agent")], 0);
-    let world = world.when("helper", call()).then_is_done().when("agent", call()).then_fails_with("agent has reached");
+    let world = world.when("helper", call()).then_is_done().when("agent", call()).then_fails_with("has reached");
     assert_eq!(counts(&world), ["helper 1"]);
 }
 
