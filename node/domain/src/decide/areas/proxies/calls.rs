@@ -1,6 +1,6 @@
 //! Decides one call through a proxy. A call is no read: it counts against no read limit, and opens no exposure.
 
-use super::{permit, to_event};
+use super::{permit, to_event, without_version_advice};
 use crate::areas::proxies::{AllowRule, Origin, ProxiesEvent, Proxy, ProxyRequest, SecretUse, proxy_path};
 use crate::decide::disclosure::{Admitted, Gate, Recipient};
 use crate::decide::{CommandReply, DecideResult, Readable, RequestContext};
@@ -70,7 +70,7 @@ impl State {
         let secret = self.environment(environment)?.secret_by_id(proxy.secret);
         let secret = secret.ok_or_else(|| Rejection::not_found("the secret of proxy", &proxy.name))?;
         let admitted = Gate::new(self, now, Recipient::Proxy(caller)).admit(environment, &secret.path)?;
-        Ok((admitted, self.served_version(environment, secret, None, now)?))
+        Ok((admitted, self.served_version(environment, secret, None, now).map_err(without_version_advice)?))
     }
 }
 

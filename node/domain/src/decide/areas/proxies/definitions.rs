@@ -1,7 +1,7 @@
 //! Writing, showing and deleting proxies. A proxy's author chooses the server that gets the key, so they must be allowed to read it.
 
 use super::calls::permit_use;
-use super::{permit, to_event};
+use super::{permit, to_event, without_version_advice};
 use crate::areas::proxies::{FOLDER, ProxiesEvent, Proxy, ProxySettings, SHOWING, proxy_path};
 use crate::decide::{RequestContext, quota};
 use crate::event::Event;
@@ -38,7 +38,7 @@ pub(super) fn put(
         return Err(Rejection::invalid("a proxy cannot send a setting of the Vault API: name an ordinary secret"));
     }
     // Without a value there would be no record of the disclosure.
-    secret.readable(None)?;
+    secret.readable(None).map_err(without_version_advice)?;
     let proxies = &ctx.state.areas.proxies;
     if proxies.get(environment, name).is_none() {
         quota::PROXIES.check(proxies.all().len(), environment, || proxies.of(environment).count())?;

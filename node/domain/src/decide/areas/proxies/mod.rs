@@ -21,7 +21,7 @@ use crate::decide::{CommandReply, DecideResult, RequestContext};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, IdentityName};
 use crate::policy::Capability;
-use crate::rejection::Rejection;
+use crate::rejection::{Reason, Rejection};
 
 pub(super) fn decide(ctx: &RequestContext<'_>, command: &ProxiesCommand) -> DecideResult {
     use ProxiesCommand as C;
@@ -66,6 +66,12 @@ fn permit(
     let permit = ctx.state.authorize(&ctx.access(), capability, Some(environment), path.as_str());
     permit.map_err(|rejection| ctx.classify_denial(environment, &path, rejection))?;
     ctx.state.environment(environment).map(drop)
+}
+
+/// A proxy cannot name a version, as the usual message for a deleted one advises. The reason stays the same.
+fn without_version_advice(rejection: Rejection) -> Rejection {
+    let Some(Reason::VersionDeleted { path, version }) = rejection.reason() else { return rejection };
+    Rejection::NotReadable { path, version, state: "deleted".to_owned(), hint: ": undelete it, or put a new version".to_owned() }
 }
 
 fn to_event(event: ProxiesEvent) -> Event {

@@ -151,6 +151,14 @@ fn a_blocked_proxy_shows_the_reason_that_its_calls_get() {
 }
 
 #[test]
+fn the_advice_for_a_deleted_secret_works_for_a_proxy() {
+    let advice = "ai/key v1 is deleted: undelete it, or put a new version";
+    let world = with_proxy().and(done(delete(KEY))).when("agent", call()).then_fails_with(advice);
+    let world = world.when("root", put_proxy(KEY, settings())).then_fails_with(advice);
+    world.and(done(put(KEY))).when("agent", call()).then_is_done();
+}
+
+#[test]
 fn revocation_and_suspension_apply_to_the_next_call() {
     let world = with_proxy().when("agent", call()).then_is_done();
     world.clone().and(done(revoke("agent"))).when("agent", call()).then_is_not_authenticated();
