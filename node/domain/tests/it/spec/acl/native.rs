@@ -42,6 +42,17 @@ fn a_vault_policy_gives_no_system_capability_outside_the_vault_api() {
 }
 
 #[test]
+fn a_vault_policy_cannot_grant_the_use_of_a_proxy() {
+    assert!(AclCapability::ALL.iter().all(|(_, word)| *word != "use"));
+    let all = "create read update patch delete list sudo";
+    let written = Arc::new(acl_policy("all", &[("*", all), ("proxy/*", all), ("secret/data/proxy/*", all)]));
+    let put_with_summary = acl_request(AclCommand::Put { policy: written, summary: vec![rule("use", "*")] });
+    let world = given([added("key", 1), done(put_with_summary), holds_token("ana", &["all"], 0)]);
+    let world = world.and(done(proxies::put_proxy("key", proxies::settings())));
+    assert!(is_permitted(&world, "ana", read("key")) && !is_permitted(&world, "ana", proxies::call()));
+}
+
+#[test]
 fn a_rule_with_constraints_allows_nothing_outside_the_vault_api() {
     let constraints = Constraints { wrapping_max_ms: 1000, ..Constraints::default() };
     let rules = vec![AclRule { constraints, ..acl_rule("secret/data/*", "read") }];

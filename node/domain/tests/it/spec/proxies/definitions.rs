@@ -75,6 +75,25 @@ fn a_copy_of_a_secret_has_no_proxy() {
 }
 
 #[test]
+fn a_branch_with_the_same_secret_gets_no_copy_of_a_proxy() {
+    let world = with_proxy().and(done(copy(KEY, "branch/ai/key"))).and(done(create_environment("branch")));
+    let world = world.and(added_in("branch", KEY, 1));
+    assert_eq!(world.state.areas().proxies.all().len(), 1);
+    let request = ProxyRequest::parse("POST", "/v1/chat").unwrap();
+    let in_branch = ask(ProxiesCommand::Use { environment: environment("branch"), name: name(NAME), request, origin: None });
+    world.when("root", in_branch).then_fails_with("proxy openai does not exist");
+}
+
+#[test]
+fn a_session_gets_no_copy_of_a_proxy_or_its_key() {
+    let mut world = with_proxy().and(granted("agent", "tokens", "*"));
+    world.token_for("agent", "session", vec![policy("of-agent")], 0);
+    let world = world.when("session", call()).then_is_done();
+    assert!(world.clone().when("session", read(KEY)).rejection().is_denial());
+    world.and(done(delete_proxy(NAME))).when("session", call()).then_fails_with("proxy openai does not exist");
+}
+
+#[test]
 fn a_canary_with_a_protective_action_cannot_be_proxied() {
     let world = given([added("app/bait", 1), granted("ana", "read governance", "*")]);
     let world = world.and(protection::canary_with_actions(&[Action::Suspend]));
