@@ -81,8 +81,8 @@ fn a_restore_reapplies_narrower_rules_and_never_wider_ones() {
 #[test]
 fn a_restore_pauses_a_proxy_that_was_changed_in_another_way() {
     let point = with_proxy().and(added("ai/other", 1));
-    let elsewhere = ProxySettings { origin: Origin::parse("https://other.example.test").unwrap(), ..settings() };
-    for change in [put_proxy(KEY, elsewhere), put_proxy("ai/other", settings()), put_proxy(KEY, allowing(&["GET /v1/*"]))] {
+    let redirected = ProxySettings { origin: Origin::parse("https://other.example.test").unwrap(), ..settings() };
+    for change in [put_proxy(KEY, redirected), put_proxy("ai/other", settings()), put_proxy(KEY, allowing(&["GET /v1/*"]))] {
         let (new, to_review) = restored(&point, [change]);
         assert_eq!((proxy(&new), to_review), (&Proxy { is_paused: true, ..proxy(&point).clone() }, vec!["proxy.put"]));
     }

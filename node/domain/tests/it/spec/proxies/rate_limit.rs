@@ -65,7 +65,7 @@ fn counts_survive_a_write_and_a_snapshot_but_not_a_deletion() {
 }
 
 #[test]
-fn the_caller_with_the_oldest_call_makes_room() {
+fn the_caller_with_the_oldest_call_is_evicted() {
     let mut world = limited(1).without_invariant_checks().when_unchecked("agent", call());
     for number in 0..limits::PROXY_CALLERS_MAX {
         let who = format!("job-{number}");
