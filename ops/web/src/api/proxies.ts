@@ -47,8 +47,7 @@ export const mayCreateProxy = ({ may, mayInFolder }: Viewer, environment: string
 /** How policies and the audit log name a proxy. */
 export const policyPath = (name: string): string => `${FOLDER}/${name}`;
 export const proxyHref = ({ environment, name }: Name): string => href(`proxies/${environment}/${name}`);
-export const runCommand = ({ environment, name }: Name): string =>
-  shell`holdfast run -e ${environment} --proxy ${name} -- COMMAND`;
+export const runCommand = ({ environment, name }: Name): string => shell`holdfast run --proxy ${environment}:${name} -- COMMAND`;
 
 /** Whether the rules can allow seeing the named proxy, or else any. */
 export function maySeeProxies({ may, mayInFolder }: Viewer, environment: string, name?: string): boolean {

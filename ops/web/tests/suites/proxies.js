@@ -48,7 +48,7 @@ scenario(
     await ada.sees("100 calls in 1m per caller");
     await ada.click("Copy the command");
     await ada.sees("Copied");
-    assert.equal(await clipboardOf(ada), "holdfast run -e staging --proxy ai -- COMMAND");
+    assert.equal(await clipboardOf(ada), "holdfast run --proxy staging:ai -- COMMAND");
 
     const bot = await addUser("bot", "agent");
     assert.match(callProxy(cluster, bot, "staging", "ai", "/v1/models"), /"ok": true/);
@@ -142,12 +142,12 @@ scenario(
     await cluster.api("POST /policy-grants", { grantee: "ana@example.org", policies: ["mailer"] });
 
     await ana.page.reload();
-    await ana.sees("holdfast run -e production --proxy mail -- COMMAND");
-    await ana.gone("--proxy search");
+    await ana.sees("holdfast run --proxy production:mail -- COMMAND");
+    await ana.gone(/--proxy \w+:search/);
     await inspect(ana, "proxy-start");
     await bot.go("");
-    await bot.sees("holdfast run -e staging --proxy mail -- COMMAND");
-    await bot.gone("-e production --proxy");
+    await bot.sees("holdfast run --proxy staging:mail -- COMMAND");
+    await bot.gone("--proxy production:");
     await inspect(bot, "proxy-start-agent");
     const rules = [{ environment: "production", path: "keys/*", capabilities: ["list", "metadata", "governance"] }];
     await cluster.api("PUT /policies/keeper", { rules });
@@ -177,6 +177,7 @@ scenario(
     await inspect(ana, "proxy-paused");
     await ada.go("proxies/production/mail");
     await ada.click("Edit");
+    await ada.sees("Saving resumes this paused proxy");
     await inspect(ada, "proxy-edit");
     await ada.submit("Save and resume");
     await ada.gone("This proxy is paused");

@@ -121,6 +121,11 @@ export function ProxyDialog({ environment, saved }: { environment: string; saved
       environment={environment}
       onSubmit={submit}
     >
+      {saved?.paused && (
+        <Notice tone="warn" title="Saving resumes this paused proxy">
+          <p>Check that its server is the right one: calls send the key there again.</p>
+        </Notice>
+      )}
       {!saved && <Field label="Name" name="name" required />}
       <Picker label="Secret" name="secret" options={secrets} initial={saved && [saved.secret]} isSingle required />
       <div class="fields">
