@@ -58,7 +58,7 @@ function GrantForm({ newName, ...wanted }: ReadGrant & { newName: string }) {
       <Notice tone="good" title="Access was given">
         <p>
           {person} has the policy <a href={href(`access/policies/${granted}`)}>{granted}</a> for {ttl}. They must reload their
-          page, or with a password log in again.
+          page. If they logged in with a password, they must log in again.
         </p>
       </Notice>
     );

@@ -41,7 +41,7 @@ function AskAdministrator({ environment, path }: Place) {
         <>
           <p>
             No policy that you can see allows reading this secret. Send an administrator a link, with which they give you only
-            this secret.
+            this secret. Once they have, {token.login === "password" ? "log in again" : "reload this page"}.
           </p>
           <DurationChoice onChange={setTtl} />
           <div>
