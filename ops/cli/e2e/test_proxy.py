@@ -308,7 +308,7 @@ class NextCall(UpstreamCase):
     def test_a_value_that_cannot_be_sent_shows_the_proxy_as_blocked(self):
         for write, why in (
             ("printf 'dummy\\nlines' | holdfast put vendor/key -", "several lines"),
-            ("holdfast put vendor/key a=b", "has fields"),
+            ("printf dummy | holdfast put vendor/key a=-", "has fields"),
         ):
             self.sh(write)
             self.assert_refused(why)
