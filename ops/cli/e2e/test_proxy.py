@@ -346,7 +346,7 @@ class NextCall(UpstreamCase):
 
     def test_deletion_of_the_secret_or_the_proxy(self):
         self.sh("holdfast rm vendor/key --yes")
-        self.assert_refused("is deleted: undelete it, or put a new version")
+        self.assert_refused("is deleted: put a new version, or undelete it")
         self.sh("holdfast secret undelete vendor/key")
         self.assert_sends(self.key)
         self.sh("holdfast proxy delete api --yes")

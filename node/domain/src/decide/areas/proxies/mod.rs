@@ -68,10 +68,11 @@ fn permit(
     ctx.state.environment(environment).map(drop)
 }
 
-/// A proxy cannot name a version, as the usual message for a deleted one advises. The reason stays the same.
+/// A proxy cannot name a version, as the message of `VersionDeleted` advises. A hint that begins with "undelete" would be taken for
+/// that reason, and get its message.
 fn without_version_advice(rejection: Rejection) -> Rejection {
     let Some(Reason::VersionDeleted { path, version }) = rejection.reason() else { return rejection };
-    Rejection::NotReadable { path, version, state: "deleted".to_owned(), hint: ": undelete it, or put a new version".to_owned() }
+    Rejection::NotReadable { path, version, state: "deleted".to_owned(), hint: ": put a new version, or undelete it".to_owned() }
 }
 
 fn to_event(event: ProxiesEvent) -> Event {

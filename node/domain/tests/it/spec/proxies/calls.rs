@@ -136,7 +136,7 @@ fn a_blocked_proxy_shows_the_reason_that_its_calls_get() {
     let world = with_proxy();
     assert_eq!(world.state.proxy_blocked(proxy(&world), world.now), None);
     for (cause, code) in [
-        (done(delete(KEY)), "version-deleted"),
+        (done(delete(KEY)), "not-readable"),
         (done(destroy(KEY)), "version-destroyed"),
         (expired, "version-expired"),
         (done(keys::seal(HOME)), "sealed-environment"),
@@ -152,7 +152,7 @@ fn a_blocked_proxy_shows_the_reason_that_its_calls_get() {
 
 #[test]
 fn the_advice_for_a_deleted_secret_works_for_a_proxy() {
-    let advice = "ai/key v1 is deleted: undelete it, or put a new version";
+    let advice = "ai/key v1 is deleted: put a new version, or undelete it";
     let world = with_proxy().and(done(delete(KEY))).when("agent", call()).then_fails_with(advice);
     let world = world.when("root", put_proxy(KEY, settings())).then_fails_with(advice);
     world.and(done(put(KEY))).when("agent", call()).then_is_done();
