@@ -153,19 +153,20 @@ async fn large_uploads_share_a_budget_until_their_responses_begin_and_a_small_on
     let mut calls = Vec::new();
     for _ in 0..5 {
         let (end, ended) = tokio::sync::oneshot::channel::<()>();
-        let (client, sent) = (client.clone(), sent.clone());
+        let client = client.clone();
+        let sent = sent.clone();
         let rest = stream::once(async move {
             sent.send(()).unwrap();
             ended.await.unwrap();
             Ok(Bytes::new())
         });
-        let body = stream::iter([Ok(vec![0; 5 << 20].into())]).chain(rest).boxed();
+        let body = stream::iter([Ok(vec![0; 5_000_000].into())]).chain(rest).boxed();
         calls.push((end, tokio::spawn(async move { client.proxies().call(Default::default(), Some(body)).await.unwrap() })));
         all_sent.recv().await;
     }
-    assert_eq!([is_repeated(200_000).await, is_repeated(1 << 20).await], [true, false]);
+    assert_eq!([is_repeated(200_000).await, is_repeated(2 << 20).await], [true, false]);
     let (end, first) = calls.remove(0);
     end.send(()).unwrap();
     let _unread_response = first.await.unwrap();
-    assert!(is_repeated(1 << 20).await);
+    assert!(is_repeated(2 << 20).await);
 }
