@@ -27,6 +27,15 @@ class SealedCluster(Cluster):
         variables = self.variables | {"SOFTHSM2_CONF": f"{self.home}/node-tokens.conf"}
         return ["env", *(f"{name}={value}" for name, value in variables.items()), *super().command(node)]
 
+    def kill(self, *nodes):
+        """SoftHSM empties a token's file and writes it again at each login, so a kill in between would destroy the token."""
+        files = self.home.glob("node-tokens/*/token.object") if self.nodes else []
+        saved = {file: until("the token is complete", file.read_bytes) for file in files}
+        super().kill(*nodes)
+        for file, contents in saved.items():
+            if not self.nodes and file.stat().st_size == 0:
+                file.write_bytes(contents)
+
 
 class SealCase(Case):
     size, flags = 1, ()
