@@ -23,6 +23,7 @@ REQUIRED = {
     "promote plan": "--from development --to staging",
     "rotate schedule --ca": "a --every 9d --generate tls",
     "rotate schedule": "--every 9d",
+    "proxy put": "p --url https://api.vendor.test --allow 'GET /*'",
     "route put": "r --to s",
     "route resolve": "--keep ours",
     "run": "{} -- true",
