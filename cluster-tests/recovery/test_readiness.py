@@ -154,7 +154,7 @@ def rest_watch(site):
 
 @pytest.fixture(scope="class")
 def outputs(site, rest_watch):
-    """Connects all watchers to node 3, cuts it off, and makes a change. Yields the file with each one's output."""
+    """Connects all watchers to node 3, cuts it off, starts a read there, and makes a change. Yields each one's output file."""
     # The other nodes' addresses refuse connections at first, so the watchers cannot start there.
     addresses = [site.address(3), *(f"127.0.0.2:{site.port(node)}" for node in (1, 2))]
     variables = site.variables | {
@@ -162,24 +162,28 @@ def outputs(site, rest_watch):
         "PYTHONPATH": str(REPOSITORY / "proto/python/src"),
         "PYTHONDONTWRITEBYTECODE": "1",
     }
-    outputs = {name: site.home / f"{name}.out" for name in WATCHERS}
+    outputs = {name: site.home / f"{name}.out" for name in (*WATCHERS, "get")}
 
     def wait_for_all(text):
-        for name, output in outputs.items():
-            until(f"{name} prints {text}", lambda output=output: text in output.read_text())
+        for name in WATCHERS:
+            until(f"{name} prints {text}", lambda name=name: text in outputs[name].read_text())
+
+    def start(name, command):
+        with outputs[name].open("w") as output:
+            process = subprocess.Popen([*TIED, *command], env=variables, stdout=output, stderr=output)
+        stack.enter_context(process)
+        stack.callback(process.terminate)
 
     with ExitStack() as stack:
         relays = stack.enter_context(closing(Link(site.home / "relays", round_trip=0)))
         site.publish("FIRST")
         for name, command in WATCHERS.items():
-            with outputs[name].open("w") as output:
-                process = subprocess.Popen([*TIED, *command], env=variables, stdout=output, stderr=output)
-            stack.enter_context(process)
-            stack.callback(process.terminate)
+            start(name, command)
         wait_for_all("orders/FIRST")
         site.publish("SECOND")
         wait_for_all("orders/SECOND")
         site.link.cut()
+        start("get", ["holdfast", "get", "orders/SECOND"])
         site.publish("THIRD")
         for node in (1, 2):
             relays.place(site.port(node), 0)
@@ -192,6 +196,9 @@ def deadline(outputs):
 
 
 class TestCutOffFollower:
+    def test_a_read_that_the_node_has_forwarded_but_cannot_apply_moves_to_another_node(self, outputs):
+        assert until("the read ends", outputs["get"].read_text).strip() == "SECOND"
+
     @pytest.mark.parametrize("name", WATCHERS)
     def test_a_watcher_gets_the_change_of_the_majority(self, outputs, deadline, name):
         until(name, lambda: "orders/THIRD" in outputs[name].read_text() or time.monotonic() > deadline)

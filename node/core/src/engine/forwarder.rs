@@ -13,6 +13,7 @@ use node_domain::ids::Stamp;
 use node_domain::{Command, Head, RequestMeta};
 use proto_time::Backoff;
 use raft::{Replica, Role};
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::injected_bugs;
@@ -26,7 +27,7 @@ pub const RETRY_TIMEOUT: Duration = Duration::from_secs(1);
 /// The retry timeout for callers with one address and no request id, like most HTTP clients. Only this node can resolve an
 /// unknown outcome for them.
 pub const SINGLE_ADDRESS_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often a slow attempt checks that this node is still in contact with its cluster.
+/// How often a slow request checks that this node is still in contact with its cluster.
 const CONTACT_CHECK_EVERY: Duration = Duration::from_millis(500);
 
 /// Fault point that drops the outcome of each unwrap, as if the leader died before it replied.
@@ -46,6 +47,12 @@ pub enum SubmitError {
     /// The command may have been applied. A retry with the same request id resolves that.
     #[error("the outcome is unknown: {0}; retry with the same request id")]
     Unknown(String),
+}
+
+/// Why a wait has ended without a result.
+enum Interrupted {
+    Deadline,
+    CutOff,
 }
 
 /// Routes commands to the leader, which may be this node.
@@ -85,7 +92,7 @@ impl Forwarder {
     ) -> impl Future<Output = Result<(Decided, Arc<View>), SubmitError>> + Send {
         async move {
             let decided = self.decide(request, command, deadline, RETRY_TIMEOUT, false).await?;
-            self.wait_applied(decided, deadline).await
+            self.wait_applied(decided, deadline, false).await
         }
     }
 
@@ -106,7 +113,7 @@ impl Forwarder {
                 admitted.map_err(|why| SubmitError::Unavailable(why.to_string()))?;
             }
             let decided = self.decide(request, command, deadline, retry_timeout, true).await?;
-            let applied = self.wait_applied(decided, deadline).await?;
+            let applied = self.wait_applied(decided, deadline, true).await?;
             self.serving.confirm(asked);
             Ok(applied)
         }
@@ -157,12 +164,18 @@ impl Forwarder {
         }
     }
 
-    async fn wait_applied(&self, decided: Decided, deadline: Instant) -> Result<(Decided, Arc<View>), SubmitError> {
+    /// A node can still reach the leader when the leader no longer reaches it. Then its commands commit, but it never applies them.
+    async fn wait_applied(
+        &self,
+        decided: Decided,
+        deadline: Instant,
+        is_for_caller: bool,
+    ) -> Result<(Decided, Arc<View>), SubmitError> {
         if injected_bugs::is_active("answer-before-apply") {
             return Ok((decided, self.published.view()));
         }
         let late = || SubmitError::Unknown("the request was committed, but this node has not applied it yet".into());
-        let view = tokio::time::timeout_at(deadline, self.published.wait_for(decided.index)).await.map_err(|_| late())?;
+        let view = self.wait(pin!(self.published.wait_for(decided.index)), deadline, is_for_caller).await.map_err(|_| late())?;
         Ok((decided, view))
     }
 
@@ -175,7 +188,7 @@ impl Forwarder {
     ) -> impl Future<Output = Result<(Decided, Arc<View>), SubmitError>> + Send {
         async move {
             match tokio::time::timeout_at(deadline, self.try_local(request, command)).await {
-                Ok(Ok(decided)) => self.wait_applied(decided, deadline).await,
+                Ok(Ok(decided)) => self.wait_applied(decided, deadline, false).await,
                 Ok(Err(Undecided::NotHappened(why))) => Err(SubmitError::Unavailable(why)),
                 Ok(Err(Undecided::Unknown(why))) => Err(SubmitError::Unknown(why)),
                 Err(_) => Err(SubmitError::Unknown("no answer before the deadline".into())),
@@ -197,7 +210,6 @@ impl Forwarder {
             // The leader may run an older release.
             rejection.adapt_to_level(self.published.view().state.members().level());
         }
-        let is_isolated = || is_for_caller && self.serving.cut_off().is_some();
         let mut backoff = RETRY;
         // Once an attempt may have been applied, the outcome stays unknown however later attempts fail.
         let mut unknown: Option<String> = None;
@@ -206,19 +218,24 @@ impl Forwarder {
         loop {
             // Ignore earlier role changes, or the wait below would return at once.
             role.mark_unchanged();
-            let last_error = match self.try_until(&request, &command, deadline, &is_isolated).await {
-                Some(Ok(decided)) if is_unwrap(&command) && decided.answer.is_ok() && fault::is_set(UNWRAP_OUTCOME_LOST) => {
+            let outcome = match self.wait(pin!(self.try_once(&request, &command)), deadline, is_for_caller).await {
+                Ok(outcome) => outcome,
+                Err(Interrupted::CutOff) => Err(Undecided::Unknown("no other node responds to this node".into())),
+                Err(Interrupted::Deadline) => {
+                    return Err(SubmitError::Unknown(unknown.unwrap_or_else(|| "no answer before the deadline".into())));
+                }
+            };
+            let last_error = match outcome {
+                Ok(decided) if is_unwrap(&command) && decided.answer.is_ok() && fault::is_set(UNWRAP_OUTCOME_LOST) => {
                     return Err(SubmitError::Unknown(UNWRAP_OUTCOME_LOST.into()));
                 }
-                Some(Ok(decided)) => return Ok(Decided { follows_lost_copy: unknown.is_some(), ..decided }),
-                Some(Err(Undecided::Unknown(why))) if is_unwrap(&command) => return Err(SubmitError::Unknown(why)),
-                Some(Err(Undecided::NotHappened(why))) => why,
-                Some(Err(Undecided::Unknown(why))) => {
+                Ok(decided) => return Ok(Decided { follows_lost_copy: unknown.is_some(), ..decided }),
+                Err(Undecided::Unknown(why)) if is_unwrap(&command) => return Err(SubmitError::Unknown(why)),
+                Err(Undecided::NotHappened(why)) => why,
+                Err(Undecided::Unknown(why)) => {
                     unknown = Some(why.clone());
                     why
                 }
-                // The deadline interrupted the attempt.
-                None => return Err(SubmitError::Unknown(unknown.unwrap_or_else(|| "no answer before the deadline".into()))),
             };
             if injected_bugs::is_active("retried-as-new") {
                 request.request = uuid::Uuid::new_v4().into_bytes();
@@ -229,7 +246,8 @@ impl Forwarder {
             let failing_since = *failing_since.get_or_insert_with(Instant::now);
             let wait = backoff.next_delay();
             let has_stopped = matches!(*role.borrow(), Role::Stopped { .. });
-            if is_isolated() || has_stopped || Instant::now() + wait >= deadline.min(failing_since + retry_timeout) {
+            let is_isolated = is_for_caller && self.serving.cut_off().is_some();
+            if is_isolated || has_stopped || Instant::now() + wait >= deadline.min(failing_since + retry_timeout) {
                 let why = self.serving.cut_off().map_or(last_error, |why| why.to_string());
                 return Err(unknown.map_or(SubmitError::Unavailable(why), SubmitError::Unknown));
             }
@@ -243,21 +261,20 @@ impl Forwarder {
         }
     }
 
-    /// Makes one attempt. Returns `None` if the deadline passes first.
-    async fn try_until(
+    /// Waits for a step of a request until the deadline. If `is_for_caller`, also stops once this node is cut off, so that the
+    /// client has time to try another node.
+    async fn wait<F: Future>(
         &self,
-        request: &RequestMeta,
-        command: &Command,
+        mut step: Pin<&mut F>,
         deadline: Instant,
-        is_isolated: &(impl Fn() -> bool + Sync),
-    ) -> Option<Outcome> {
-        let mut attempt = std::pin::pin!(self.try_once(request, command));
+        is_for_caller: bool,
+    ) -> Result<F::Output, Interrupted> {
         loop {
             let check_at = deadline.min(Instant::now() + CONTACT_CHECK_EVERY);
-            match tokio::time::timeout_at(check_at, &mut attempt).await {
-                Ok(outcome) => return Some(outcome),
-                Err(_) if check_at == deadline => return None,
-                Err(_) if is_isolated() => return Some(Err(Undecided::Unknown("no other node responds to this node".into()))),
+            match tokio::time::timeout_at(check_at, &mut step).await {
+                Ok(output) => return Ok(output),
+                Err(_) if check_at == deadline => return Err(Interrupted::Deadline),
+                Err(_) if is_for_caller && self.serving.cut_off().is_some() => return Err(Interrupted::CutOff),
                 Err(_) => {}
             }
         }
