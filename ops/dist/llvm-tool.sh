@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Prints the path of an LLVM tool of the same major version as rustc's LLVM; other versions cannot read its profiles. Exits with 1 if there is none.
-# Usage: ops/coverage/llvm-tool.sh llvm-profdata|llvm-cov
+# Usage: ops/dist/llvm-tool.sh llvm-profdata|llvm-cov
 #
 # It looks in LLVM_BIN alone if that is set. Otherwise it looks in rustup's component llvm-tools and on the PATH, and then installs conda-forge's
 # llvm-tools below target/, if micromamba is there.
