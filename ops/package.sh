@@ -4,7 +4,7 @@
 # Usage: ops/package.sh [--target TARGET] [FOLDER]
 # TARGET: x86_64-unknown-linux-gnu, aarch64-unknown-linux-gnu or aarch64-apple-darwin (default: this machine). macOS gets no Debian package.
 # FOLDER: where the packages go, replacing earlier ones of any target (default: target/package).
-# HOLDFAST_BIN: the directory with the programs (default: ops/dist/build.sh builds them).
+# HOLDFAST_BIN: the directory with the programs (default: `ops/dist/build.sh --pgo` builds them).
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -22,7 +22,14 @@ emulator=qemu-${triple%%-*}-static
 
 out=${1:-target/package}
 bin=${HOLDFAST_BIN:-$dist}
-[ -n "${HOLDFAST_BIN:-}" ] || ops/dist/build.sh ${target:+"$target"}
+if [ -z "${HOLDFAST_BIN:-}" ]; then
+    why=$(pgo_obstacle) pgo=--pgo
+    if [ -n "$why" ]; then
+        echo "warning: the server is built without profile-guided optimization, and will be slower: $why" >&2
+        pgo=
+    fi
+    ops/dist/build.sh ${pgo:+"$pgo"} ${target:+"$target"}
+fi
 if [[ $system = linux && $("${cross}objdump" -p "$bin/holdfast") == *NEEDED* ]]; then
     echo "warning: $bin/holdfast is not linked statically, so it will not run in every container. ops/dist/build.sh builds one that is" >&2
 fi

@@ -29,6 +29,15 @@ select_target() {
     fi
 }
 
+# Prints why the selected target cannot be built with profile-guided optimization here, or nothing if it can.
+pgo_obstacle() {
+    if [[ $system != linux || -n $cross ]]; then
+        echo "the training runs only on Linux, and only for the machine's own architecture"
+    elif ! ops/dist/llvm-tool.sh llvm-profdata > /dev/null; then
+        echo "no llvm-profdata matches this rustc. Run \`rustup component add llvm-tools\`"
+    fi
+}
+
 # require ADVICE PROGRAM...
 require() {
     local program
