@@ -67,7 +67,7 @@ where
 /// The frequent calls whose success proves that the caller is authenticated. Other calls do not reveal the leader's address.
 fn needs_token(method: &Method, path: &str) -> bool {
     match path.strip_prefix("/holdfast.v1.Secrets/") {
-        Some(name) => matches!(name, "Get" | "GetMany" | "Put" | "List"),
+        Some(name) => matches!(name, "Get" | "GetMany" | "ReadFolders" | "Put" | "List"),
         None => {
             let resource = path.strip_prefix("/api/v1/environments/").and_then(|rest| rest.split('/').nth(1));
             resource == Some("secrets") && matches!(*method, Method::GET | Method::PUT)

@@ -156,7 +156,7 @@ fn is_too_large(error: &ClientError, count: usize) -> bool {
     }
 }
 
-fn into_result(result: v1::GetManyResult) -> Result<v1::GetResponse, v1::Refusal> {
+pub(crate) fn into_result(result: v1::GetManyResult) -> Result<v1::GetResponse, v1::Refusal> {
     match result.result {
         Some(get_many_result::Result::Found(found)) => Ok(found),
         Some(get_many_result::Result::Refused(refusal)) => Err(refusal),

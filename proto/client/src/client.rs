@@ -5,7 +5,7 @@ mod proxy_failover;
 
 use std::{
     fmt,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, PoisonError, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -59,6 +59,8 @@ pub struct Client {
     target: Option<u64>,
     on_warning: Option<WarningHandler>,
     edit_observer: Option<Arc<dyn EditObserver>>,
+    /// Whether a node has answered `ReadFolders` with `Unimplemented`.
+    pub(crate) lacks_read_folders: Arc<AtomicBool>,
 }
 
 type WarningHandler = Arc<dyn Fn(&str) + Send + Sync>;
@@ -128,6 +130,7 @@ impl Client {
             target: None,
             on_warning: None,
             edit_observer: None,
+            lacks_read_folders: Arc::default(),
         })
     }
 

@@ -50,7 +50,11 @@ impl Service<Request<Body>> for GatewayFilter {
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let method = request.uri().path().trim_start_matches("/holdfast.v1.");
-        let filter: Filter = if DELIVERY_METHODS.contains(&method) { map_page_or_status } else { map_page };
+        let filter: Filter = match method {
+            "Secrets/ReadFolders" => map_denial_to_unimplemented,
+            _ if DELIVERY_METHODS.contains(&method) => map_page_or_status,
+            _ => map_page,
+        };
         self.0.call(request).map_ok(filter)
     }
 }
@@ -74,18 +78,31 @@ fn map_page(response: Response<Body>) -> Response<Body> {
     status.into_http()
 }
 
-/// Proxies such as Envoy send their 401, 403 and 404 as a gRPC status. Only a response that came through a proxy has a `server` header.
 fn map_page_or_status(response: Response<Body>) -> Response<Body> {
-    let headers = response.headers();
-    if headers.contains_key(header::SERVER)
-        && !headers.keys().any(|name| name.as_str().starts_with("holdfast-"))
-        && let Some(status) = Status::from_header_map(headers)
-        && matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied | Code::Unimplemented)
-        && !legacy_text::is_unauthenticated_too_large(status.message())
-    {
-        return not_from_a_node(&format!("gRPC status {:?}", status.code())).into_http();
+    match proxy_denial(&response) {
+        Some(code) => not_from_a_node(&format!("gRPC status {code:?}")).into_http(),
+        None => map_page(response),
+    }
+}
+
+/// For a method that older servers lack and that a proxy's rules may not list. The client falls back to delivery methods, whose
+/// responses tell an older node from a proxy without a route.
+fn map_denial_to_unimplemented(response: Response<Body>) -> Response<Body> {
+    if proxy_denial(&response).is_some() || matches!(response.status().as_u16(), 401 | 403 | 404) {
+        return Status::unimplemented("a proxy or an older node did not accept the method").into_http();
     }
     map_page(response)
+}
+
+/// Proxies such as Envoy send their 401, 403 and 404 as a gRPC status. Only a response that came through a proxy has a `server` header.
+fn proxy_denial(response: &Response<Body>) -> Option<Code> {
+    let headers = response.headers();
+    if !headers.contains_key(header::SERVER) || headers.keys().any(|name| name.as_str().starts_with("holdfast-")) {
+        return None;
+    }
+    let status = Status::from_header_map(headers)?;
+    let is_denial = matches!(status.code(), Code::Unauthenticated | Code::PermissionDenied | Code::Unimplemented);
+    (is_denial && !legacy_text::is_unauthenticated_too_large(status.message())).then_some(status.code())
 }
 
 fn not_from_a_node(answer: &str) -> Status {

@@ -32,6 +32,7 @@ mod details;
 mod dns;
 mod error;
 mod error_text;
+mod folders;
 mod gateway;
 mod legacy_text;
 mod link_speed;
@@ -61,6 +62,7 @@ pub use crate::{
     details::ErrorDetails,
     error::ClientError,
     error_text::{TransportFailure, of as describe_failure},
+    folders::{FolderListing, ListedSecret},
     legacy_text::{is_unknown_ca, names_overload},
     proxy_call::ProxyBody,
     retry::{Attempt, is_overload_code, with_retries},

@@ -97,6 +97,7 @@ pub(super) static OPERATIONS: &[Operation] = &[
     post("/environments/{environment}/move", "Secrets.Move"),
     post("/environments/{environment}/transfer", "Transfers.Apply"),
     post("/environments/{environment}/read", "Secrets.GetMany"),
+    post("/environments/{environment}/read-folders", "Secrets.ReadFolders"),
     post("/environments/{environment}/transactions", "Secrets.Transact"),
     post("/transactions", "Secrets.TransactMany"),
     post("/environments/{environment}/restore", "Snapshots.Restore"),

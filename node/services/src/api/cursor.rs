@@ -9,6 +9,8 @@ use node_domain::operation::CONTROLS_LEVEL;
 
 /// The prefix of an encoded cursor. No path begins with it.
 const ENCODED_PREFIX: &str = "./";
+/// The encoded empty position: a cursor that continues at the beginning, where an empty one would mean the end.
+pub(crate) const START: &str = ENCODED_PREFIX;
 
 /// The cursor for a position. It is not encoded while a node of release 0.2.0 could receive it.
 #[must_use]

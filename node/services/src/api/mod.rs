@@ -28,6 +28,7 @@ pub(crate) mod policy_simulation;
 mod policy_upgrade;
 pub(crate) mod promotions;
 pub(crate) mod read;
+mod read_folders;
 pub(crate) mod restore;
 pub mod rotation;
 pub mod seal;

@@ -218,6 +218,10 @@ impl SecretsService {
 
     async fn list(&self, call: Call<v1::ListRequest>) -> Reply<v1::ListResponse> {
         let (caller, message) = self.0.receive(call, Operation::SecretList);
+        self.list_for(&caller, &message).await
+    }
+
+    pub(super) async fn list_for(&self, caller: &Caller, message: &v1::ListRequest) -> Reply<v1::ListResponse> {
         let page = |env: &Environment, folder: &Folder, visible: &ListFilter<'_>, expiry: &ExpirySettings| {
             let all = visible.allows_all(folder.as_str());
             let is_visible = |secret: &Secret| all || visible.allows(secret.path.as_str());
@@ -229,7 +233,7 @@ impl SecretsService {
             if message.recursive { query.list_recursive() } else { query.list_children() }
         };
         let target = parse_folder(&message.environment, &message.prefix);
-        self.list_page(&caller, &message, target, page).await
+        self.list_page(caller, message, target, page).await
     }
 
     async fn search(&self, call: Call<v1::SearchRequest>) -> Reply<v1::ListResponse> {

@@ -1,5 +1,6 @@
 //! The client against fake nodes with scripted failures, over real sockets.
 
+mod folders;
 mod leader_hints;
 mod reasons;
 mod slow_links;

@@ -1,6 +1,10 @@
 //! Many reads over one stream, against a node that answers out of order.
 
-use std::{pin::Pin, time::Duration};
+use std::{
+    pin::Pin,
+    sync::{Arc, Mutex},
+    time::Duration,
+};
 
 use futures::{Stream, StreamExt};
 use proto::v1::{
@@ -16,6 +20,9 @@ use tonic::{Code, Request, Response, Status, Streaming, transport::Server};
 pub(crate) struct ReorderingNode {
     /// The error for a `GetMany` of several secrets.
     pub(crate) batch_error: Option<Status>,
+    pub(crate) read_folders_error: Option<Status>,
+    /// The calls of `List`, `GetMany` and `ReadFolders`.
+    pub(crate) calls: Arc<Mutex<Vec<&'static str>>>,
 }
 
 type Outbound<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
@@ -36,10 +43,22 @@ macro_rules! refused {
             }
 
             async fn get_many(&self, request: Request<v1::GetManyRequest>) -> Result<Response<v1::GetManyResponse>, Status> {
+                self.calls.lock().unwrap().push("get_many");
                 match &self.batch_error {
                     Some(status) if request.get_ref().items.len() > 1 => Err(status.clone()),
                     _ => Ok(Response::new(v1::GetManyResponse::default())),
                 }
+            }
+
+            async fn list(&self, _: Request<v1::ListRequest>) -> Result<Response<v1::ListResponse>, Status> {
+                self.calls.lock().unwrap().push("list");
+                let entries = vec![v1::ListEntry { path: "app/key".into(), secret: None }];
+                Ok(Response::new(v1::ListResponse { entries, next_cursor: String::new(), index: 7 }))
+            }
+
+            async fn read_folders(&self, _: Request<v1::ReadFoldersRequest>) -> Result<Response<v1::ReadFoldersResponse>, Status> {
+                self.calls.lock().unwrap().push("read_folders");
+                Err(self.read_folders_error.clone().unwrap_or_else(|| Status::unimplemented("this node only reads")))
             }
 
             async fn watch_paths(&self, _: Request<v1::WatchPathsRequest>) -> Result<Response<Self::WatchPathsStream>, Status> {
@@ -63,7 +82,7 @@ refused! {
     put(PutRequest) -> PutResponse, patch(PatchRequest) -> PutResponse, get(GetRequest) -> GetResponse,
     set_metadata(SetMetadataRequest) -> SetMetadataResponse,
     find_names(FindNamesRequest) -> ListResponse, activity(ActivityRequest) -> ActivityResponse,
-    list(ListRequest) -> ListResponse, search(SearchRequest) -> ListResponse, history(HistoryRequest) -> HistoryResponse,
+    search(SearchRequest) -> ListResponse, history(HistoryRequest) -> HistoryResponse,
     rollback(RollbackRequest) -> PutResponse, delete(VersionsRequest) -> VersionsResponse,
     undelete(VersionsRequest) -> VersionsResponse, destroy(VersionsRequest) -> VersionsResponse,
     copy(CopyRequest) -> PutResponse, r#move(CopyRequest) -> PutResponse, transact(TransactRequest) -> TransactResponse,

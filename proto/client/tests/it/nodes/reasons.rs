@@ -43,7 +43,8 @@ async fn a_batch_that_is_too_large_is_split() {
     for (status, is_expected) in variants(Code::ResourceExhausted, &Reason::ResponseTooLarge { bytes_max: 9 }, old_message) {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
-        let router = Server::builder().add_service(SecretsServer::new(ReorderingNode { batch_error: Some(status.clone()) }));
+        let router = Server::builder()
+            .add_service(SecretsServer::new(ReorderingNode { batch_error: Some(status.clone()), ..Default::default() }));
         tokio::spawn(router.serve_with_incoming(TcpListenerStream::new(listener)));
         let items = vec![v1::GetManyItem::default(); 2];
         let client = client(&[address]).await;
