@@ -58,9 +58,10 @@ pub(super) async fn read(
     let response = client.secrets().read_all(environment, items, |count| bar.inc(count as u64)).await;
     bar.finish_and_clear();
     let results = response.context(|| "read the secrets".to_owned())?.results;
-    let values = items.iter().zip(results).map(|(item, result)| match result {
-        Ok(found) => Ok(Plain::from(found.value)),
-        Err(refusal) => Err(exit::item_failure(&format!("read {}", item.path), &refusal)),
-    });
-    Ok(values.collect())
+    Ok(items.iter().zip(results).map(|(item, result)| to_value(&item.path, result)).collect())
+}
+
+/// Converts the result of reading the secret at `path`.
+pub(super) fn to_value(path: &str, result: Result<v1::GetResponse, v1::Refusal>) -> Result<Plain, Failure> {
+    result.map(|found| Plain::from(found.value)).map_err(|refusal| exit::item_failure(&format!("read {path}"), &refusal))
 }

@@ -9,7 +9,7 @@ use clap::{
     Args, ValueEnum,
     builder::{PossibleValuesParser, TypedValueParser},
 };
-use proto_client::{Client, v1};
+use proto_client::{Client, ListedSecret, v1};
 
 use self::all::FullExport;
 use crate::{
@@ -18,15 +18,15 @@ use crate::{
         location::Location,
         resolve_prefix,
         secret::{batch_result, variable_name},
-        secrets_below,
     },
-    exit::{Exit, Failure},
+    exit::{ErrorContext, Exit, Failure},
     input::DOCUMENT_BYTES_MAX,
     output::Format,
     process::Signals,
     project_view::ProjectView,
     resolver::Purpose,
     secret_file::write_atomically,
+    secret_path::folder,
     settings::Session,
     transfer::{FileFormat, join_truncated},
     value::Plain,
@@ -128,15 +128,14 @@ impl Export {
         let mut taken = HashSet::new();
         for prefix in prefixes.into_iter().rev() {
             let (environment, prefix) = resolve_prefix(session, client, prefix).await?;
-            let listed = secrets_below(client, &environment, &prefix).await?;
-            let mut paths: Vec<_> = listed.into_iter().filter(|secret| !secret.deleted).map(|secret| secret.path).collect();
-            if paths.is_empty() {
+            let mut listed = list(client, &environment, &prefix, &taken).await?;
+            if listed.is_empty() {
                 let scope = if prefix.is_empty() { String::new() } else { format!(" below {prefix}") };
                 self.report_empty(session, &format!("there is no secret{scope} in {environment}"))?;
             }
-            paths.retain(|path| !taken.contains(&self.name(path, &prefix)));
-            taken.extend(paths.iter().map(|path| self.name(path, &prefix)));
-            let (found, failed) = read(session, client, &environment, &paths).await?;
+            listed.retain(|secret| !taken.contains(&self.name(&secret.path, &prefix)));
+            taken.extend(listed.iter().map(|secret| self.name(&secret.path, &prefix)));
+            let (found, failed) = read(session, client, &environment, listed).await?;
             secrets.entries.splice(..0, self.assign_names(found, &prefix)?);
             secrets.failed.extend(failed);
             if !secrets.environments.contains(&environment) {
@@ -275,14 +274,29 @@ struct FolderSecrets {
 
 type ReadResults = (Vec<(String, Plain)>, Vec<Failure>);
 
-/// Reads the latest value at each path. Returns the values and the per-secret errors.
-async fn read(session: &Session, client: &Client, environment: &str, paths: &[String]) -> Result<ReadResults, Failure> {
-    let items: Vec<_> = paths.iter().map(|path| v1::GetManyItem { path: path.clone(), version: 0 }).collect();
+/// Lists a folder, with as many values as one call returns. Secrets whose names are `taken` are not read.
+async fn list(client: &Client, environment: &str, prefix: &str, taken: &HashSet<String>) -> Result<Vec<ListedSecret>, Failure> {
+    let request = v1::ReadFoldersRequest {
+        environment: environment.to_owned(),
+        folders: vec![v1::FolderQuery { prefix: folder(prefix), cursor: String::new() }],
+        skip_names: taken.iter().cloned().collect(),
+        ..Default::default()
+    };
+    let listings = client.secrets().list_with_values(request).await.context(|| format!("list the secrets of {environment}"))?;
+    Ok(listings.into_iter().flat_map(|listing| listing.secrets).collect())
+}
+
+/// Reads the latest value of each secret that has no result yet. Returns all values and the per-secret errors.
+async fn read(session: &Session, client: &Client, environment: &str, listed: Vec<ListedSecret>) -> Result<ReadResults, Failure> {
+    let unread = listed.iter().filter(|secret| secret.result.is_none());
+    let items: Vec<_> = unread.map(|secret| v1::GetManyItem { path: secret.path.clone(), version: 0 }).collect();
+    let mut values = bulk::read(session, client, environment, &items).await?.into_iter();
     let mut found = Vec::new();
     let mut failed = Vec::new();
-    for (path, value) in paths.iter().zip(bulk::read(session, client, environment, &items).await?) {
-        match value {
-            Ok(value) => found.push((path.clone(), value)),
+    for ListedSecret { path, result, .. } in listed {
+        let value = result.map(|result| bulk::to_value(&path, result)).or_else(|| values.next());
+        match value.expect("each requested secret has a result") {
+            Ok(value) => found.push((path, value)),
             Err(failure) => failed.push(failure),
         }
     }

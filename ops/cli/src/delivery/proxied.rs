@@ -24,6 +24,10 @@ impl ProxiedSecrets {
         self.variables.insert(name, proxy.to_owned());
     }
 
+    pub(super) fn is_empty(&self) -> bool {
+        self.secrets.is_empty() && self.variables.is_empty()
+    }
+
     /// The proxy whose key is in this secret.
     pub(crate) fn proxy_of_secret(&self, environment: &str, path: &str) -> Option<&str> {
         let mut secrets = self.secrets.iter();

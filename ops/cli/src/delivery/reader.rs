@@ -16,7 +16,7 @@ use super::{
 use crate::{
     exit::{self, Cause, ErrorContext, Exit, Failure},
     output::time,
-    secret_path::relative,
+    secret_path::{self, relative},
     settings::{OVERRIDE_FILE, ProjectFile, Session},
     value::Plain,
 };
@@ -100,10 +100,8 @@ impl Reader {
 
     /// The folder that `text` names, and the paths of the secrets below it.
     pub(crate) async fn list(&mut self, text: &str) -> Result<(Folder, Vec<String>), Failure> {
-        let (environment, path) = self.locate(text).await?;
-        self.check_session(&environment)?;
-        let prefix = if path.is_empty() || path.ends_with('/') { path } else { path + "/" };
-        let folder = Folder { environment, prefix };
+        let folder = self.locate_folder(text).await?;
+        self.check_session(&folder.environment)?;
         self.read_set.folders.insert(folder.clone());
         let listing = match (self.snapshot.folders.get(&folder), &self.origin) {
             (Some(listing), _) => listing.clone(),
@@ -116,6 +114,61 @@ impl Reader {
         let paths = listing.paths.clone();
         self.snapshot.folders.insert(folder.clone(), listing);
         Ok((folder, paths))
+    }
+
+    async fn locate_folder(&self, text: &str) -> Result<Folder, Failure> {
+        let (environment, path) = self.locate(text).await?;
+        Ok(Folder { environment, prefix: secret_path::folder(&path) })
+    }
+
+    /// Lists folders and reads their secrets in one call, so that [`Reader::list`] and [`Reader::load`] usually need none.
+    ///
+    /// The caller must be about to read all of them, from the last folder to the first, until one fails. With `hidden`, it leaves
+    /// out the secrets that have one of these variable names, or that a later folder overrides.
+    pub(crate) async fn prefetch_folders(&mut self, texts: &[&str], hidden: Option<Vec<String>>) -> Result<(), Failure> {
+        let Origin::Cluster(client) = &self.origin else { return Ok(()) };
+        let mut folders = Vec::new();
+        for text in texts {
+            folders.push(self.locate_folder(text).await?);
+        }
+        let Some(environment) = self.prefetch_environment(&folders) else { return Ok(()) };
+        let query = |folder: &Folder| v1::FolderQuery { prefix: folder.prefix.clone(), cursor: String::new() };
+        let request = v1::ReadFoldersRequest {
+            environment: environment.to_owned(),
+            folders: folders.iter().map(query).collect(),
+            skip_overridden: hidden.is_some(),
+            skip_names: hidden.unwrap_or_default(),
+            stop_early: true,
+            ..Default::default()
+        };
+        self.read_set.folders.extend(folders.iter().cloned());
+        let listings =
+            client.secrets().list_with_values(request).await.context(|| format!("list the secrets of {environment}"))?;
+        for (folder, listing) in folders.into_iter().zip(listings) {
+            self.read_set.first_index.entry(folder.environment.clone()).or_insert(listing.index);
+            let paths = listing.secrets.iter().map(|secret| secret.path.clone()).collect();
+            for secret in listing.secrets {
+                if let Some(result) = secret.result {
+                    self.read_set.secrets.insert(folder.id(&secret.path));
+                    self.store(&folder.id(&secret.path), result);
+                }
+            }
+            self.snapshot.folders.insert(folder, Listing { paths, read_at_ms: time::now_ms() });
+        }
+        Ok(())
+    }
+
+    /// The environment of `folders`, unless one call for them could read a secret twice, or one that a proxy withholds.
+    fn prefetch_environment<'a>(&self, folders: &'a [Folder]) -> Option<&'a str> {
+        let environment = folders.first()?.environment.as_str();
+        let is_separate = |folder: &Folder| {
+            folder.environment == environment
+                && folders.iter().filter(|other| folder.contains(&other.environment, &other.prefix)).count() == 1
+                && !self.read_set.folders.contains(folder)
+                && !self.read_set.secrets.iter().any(|id| folder.contains(&id.environment, &id.path))
+        };
+        (self.proxied.is_empty() && self.check_session(environment).is_ok() && folders.iter().all(is_separate))
+            .then_some(environment)
     }
 
     /// Rejects an environment other than the session's. The cluster would deny it too, and record a violation.
@@ -149,7 +202,9 @@ impl Reader {
         let calls: Vec<_> = groups.iter().map(|ids| fetch_values(client, ids)).collect();
         let responses = join_all(calls).await;
         for (ids, values) in groups.into_iter().zip(responses) {
-            self.store(ids, values?);
+            let values = values?;
+            self.read_set.first_index.entry(ids[0].environment.clone()).or_insert(values.index);
+            ids.iter().zip(values.results).for_each(|(id, result)| self.store(id, result));
         }
         Ok(())
     }
@@ -160,25 +215,21 @@ impl Reader {
         BTreeSet::from_iter(ids).into_iter().try_for_each(|id| self.entry(id).map(|_| ()))
     }
 
-    fn store(&mut self, ids: &[SecretId], values: Values) {
-        self.read_set.first_index.entry(ids[0].environment.clone()).or_insert(values.index);
-        for (id, result) in ids.iter().zip(values.results) {
-            match result {
-                Ok(found) => {
-                    let v1::Version { version, expires_at_ms, .. } = found.version.unwrap_or_default();
-                    if expires_at_ms > 0 {
-                        self.read_set.first_expiry_ms =
-                            Some(expires_at_ms.min(self.read_set.first_expiry_ms.unwrap_or(u64::MAX)));
-                    }
-                    let entry = Entry { plain: Plain::from(found.value), version, read_at_ms: time::now_ms(), expires_at_ms };
-                    self.snapshot.secrets.insert(id.clone(), entry);
+    fn store(&mut self, id: &SecretId, result: Result<v1::GetResponse, v1::Refusal>) {
+        match result {
+            Ok(found) => {
+                let v1::Version { version, expires_at_ms, .. } = found.version.unwrap_or_default();
+                if expires_at_ms > 0 {
+                    self.read_set.first_expiry_ms = Some(expires_at_ms.min(self.read_set.first_expiry_ms.unwrap_or(u64::MAX)));
                 }
-                Err(refusal) => {
-                    if matches!(Code::from(refusal.code), Code::PermissionDenied | Code::InvalidArgument) {
-                        self.read_set.denied.insert(id.clone());
-                    }
-                    self.refusals.insert(id.clone(), refusal);
+                let entry = Entry { plain: Plain::from(found.value), version, read_at_ms: time::now_ms(), expires_at_ms };
+                self.snapshot.secrets.insert(id.clone(), entry);
+            }
+            Err(refusal) => {
+                if matches!(Code::from(refusal.code), Code::PermissionDenied | Code::InvalidArgument) {
+                    self.read_set.denied.insert(id.clone());
                 }
+                self.refusals.insert(id.clone(), refusal);
             }
         }
     }

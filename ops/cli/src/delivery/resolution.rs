@@ -1,6 +1,7 @@
 //! One pass over the sources of a selection. It reads them from the highest down, so that it can skip what is hidden.
 //!
-//! It makes one call to list each folder, at most one batch of reads for each, and one for the references of all assignments.
+//! Usually one call lists and reads all folders. Otherwise it makes one call to list each folder, at most one batch of reads for each,
+//! and one for the references of all assignments.
 
 use std::collections::BTreeSet;
 
@@ -51,6 +52,12 @@ impl Resolution {
         for line in lines.values() {
             let mut placeholders = line.dependencies().iter().filter(|name| reader.proxied.proxy_of_variable(name).is_some());
             placeholders.try_for_each(|name| reader.proxied.check_not_needed(name, &line.name))?;
+        }
+        // References are read between the listings and the folders, and one that fails must leave the folders unread.
+        if wanted.is_none() && lines.values().all(|line| line.reference().is_none()) {
+            let folders: Vec<&str> = selection.prefixes.iter().map(|prefix| prefix.as_deref().unwrap_or_default()).collect();
+            let hidden = selection.skips_hidden.then(|| lines.keys().map(|name| (*name).to_owned()).collect());
+            reader.prefetch_folders(&folders, hidden).await?;
         }
         let mut resolution = Resolution { folders: selection.list_folders(reader).await?, ..Resolution::default() };
         resolution.selected.warnings.clone_from(&selection.warnings);

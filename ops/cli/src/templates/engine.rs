@@ -142,6 +142,7 @@ async fn fetch(
             field => reader.resolve(&field).await?.map_or(Value::from(()), |bytes| bytes_to_value(&bytes)),
         },
         Lookup::Folder { text, is_optional } => {
+            reader.prefetch_folders(&[text.as_str()], None).await?;
             let (folder, paths) = reader.list(text).await?;
             let ids: Vec<_> = paths.iter().map(|path| folder.id(path)).collect();
             if !is_optional {
