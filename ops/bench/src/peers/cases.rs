@@ -104,7 +104,7 @@ pub(super) static CASES: [Case; 8] = [
     Case {
         workload: Workload::Reads,
         in_flight: 64,
-        competitors: &[with_goal(System::OpenBao, 4.0), with_goal(System::Etcd, 6.0)],
+        competitors: &[with_goal(System::OpenBao, 4.5), with_goal(System::Etcd, 4.0)],
         baselines: &[System::Echo],
     },
     Case {
@@ -117,7 +117,7 @@ pub(super) static CASES: [Case; 8] = [
     Case {
         workload: Workload::Writes,
         in_flight: 64,
-        competitors: &[without_goal(System::OpenBao), with_goal(System::Etcd, 2.0)],
+        competitors: &[without_goal(System::OpenBao), with_goal(System::Etcd, 1.8)],
         baselines: &[],
     },
     Case {

@@ -16,6 +16,10 @@ const VERIFY_BATCH_SIZE: usize = 250;
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Task {
     Application,
+    /// An application that does not know its paths.
+    Folder {
+        logs_in: bool,
+    },
     Import,
     Pods,
 }
@@ -24,6 +28,9 @@ pub(super) enum Task {
 pub(super) trait RemoteClient {
     /// Logs in with a pod's token, or else with AppRole credentials (in Holdfast, as a "machine"). Returns the values in order.
     async fn log_in_and_read(&self, node: usize, jwt: Option<&str>, secrets: &[Secret]) -> Result<Vec<Vec<u8>>, String>;
+
+    /// Lists a folder and reads its secrets, with a token or after an AppRole login. Returns the values in the order of their paths.
+    async fn load_folder(&self, node: usize, logs_in: bool, folder: &str) -> Result<Vec<Vec<u8>>, String>;
 
     async fn import(&self, node: usize, secrets: &[Secret]) -> Result<(), String>;
 }
@@ -38,6 +45,8 @@ impl Task {
     pub(super) fn title(self) -> String {
         match self {
             Task::Application => format!("start an application with {APPLICATION_SECRETS} secrets"),
+            Task::Folder { logs_in: false } => format!("load a folder of {APPLICATION_SECRETS} secrets with a token"),
+            Task::Folder { logs_in: true } => format!("log in and load a folder of {APPLICATION_SECRETS} secrets"),
             Task::Import => format!("import {IMPORTED_SECRETS} secrets"),
             Task::Pods => format!("start {PODS} pods"),
         }
@@ -54,6 +63,10 @@ impl Task {
         let started = Instant::now();
         match self {
             Task::Application => verify(client, nodes[0], None, stored).await.map(|()| started.elapsed()),
+            Task::Folder { logs_in } => {
+                let values = client.load_folder(nodes[0], logs_in, &stored[0].folder).await?;
+                check_values(&values, stored).map(|()| started.elapsed())
+            }
             Task::Import => time_import(client, nodes[0]).await,
             Task::Pods => start_pods(client, nodes, &stored[..1], kubernetes).await.map(|()| started.elapsed()),
         }
@@ -105,7 +118,10 @@ async fn start_pods(
 }
 
 async fn verify(client: &impl RemoteClient, node: usize, jwt: Option<&str>, secrets: &[Secret]) -> Result<(), String> {
-    let values = client.log_in_and_read(node, jwt, secrets).await?;
+    check_values(&client.log_in_and_read(node, jwt, secrets).await?, secrets)
+}
+
+fn check_values(values: &[Vec<u8>], secrets: &[Secret]) -> Result<(), String> {
     let are_equal = values.iter().map(Vec::as_slice).eq(secrets.iter().map(|secret| secret.value.as_bytes()));
     if are_equal { Ok(()) } else { Err("the values that were read differ from those that were imported".to_owned()) }
 }

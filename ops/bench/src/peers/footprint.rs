@@ -19,6 +19,9 @@ use crate::{
 /// The goal for an empty node. It excludes the binary's pages, which the kernel can evict.
 const EMPTY_NODE_MIB: f64 = 30.0;
 const MEMORY_RATIO_GOAL: f64 = 0.65;
+/// The goal for a node with this many secrets.
+const FULL_NODE_MIB: f64 = 180.0;
+const FULL_NODE_SECRETS: u64 = 100_000;
 const SYSTEMS: [System; 3] = [System::Holdfast, System::OpenBao, System::Etcd];
 
 /// After their snapshots, the nodes idle for twice `--seconds`, so that freed memory is returned to the system. Then CPU time is
@@ -53,7 +56,14 @@ pub(super) async fn measure(plan: &PeersPlan, processes: &mut Processes) -> Resu
         ("CPU of three idle nodes".to_owned(), cpu, "% of a core", None),
     ] {
         ratios.extend(Ratio::of(format!("{name} ÷ etcd"), goal, &[values[0] / values[2]], &|ratio| Some(*ratio)));
-        let metric = |(system, value)| Metric { name: name.clone(), system, value, unit, goal_max: None };
+        let has_goal = |system: System| goal.is_some() && system == System::Holdfast && plan.secrets == FULL_NODE_SECRETS;
+        let metric = |(system, value)| Metric {
+            name: name.clone(),
+            system,
+            value,
+            unit,
+            goal_max: has_goal(system).then_some(FULL_NODE_MIB),
+        };
         metrics.extend(SYSTEMS.into_iter().zip(values).map(metric));
     }
     Ok(PartResults { testbed: testbed.description(), ratios, metrics })

@@ -16,6 +16,8 @@
 //! | task | Holdfast (gRPC) | OpenBao (HTTP/2) | variants |
 //! |---|---|---|---|
 //! | start an application with 30 secrets | machine login, one `GetMany` | AppRole login, 30 concurrent reads | |
+//! | load a folder of 30 secrets with a token | one `ReadFolders` | one `LIST`, then 30 concurrent reads | |
+//! | log in and load a folder of 30 secrets | machine login, then the same | AppRole login, then the same | |
 //! | import 1,000 secrets | `holdfast import`, as a process | concurrent writes on one connection | OpenBao: 64 or 250 in flight |
 //! | start 500 pods | each logs in and reads one secret | the same | at the leader, or at all nodes |
 //!
@@ -47,6 +49,8 @@ const CLIENT_RTT_MS: u64 = 40;
 const KUBERNETES_RTT_MS: u64 = 70;
 const NODE_RTT_MS: u64 = 1;
 const TIME_RATIO_GOAL: f64 = 0.5;
+/// For the start of one application, where TCP and TLS take two round trips with either system.
+const START_RATIO_GOAL: f64 = 0.65;
 /// The concurrency levels tried for an import into OpenBao. Go's HTTP/2 server allows 250 streams per connection.
 const WRITES_IN_FLIGHT: [usize; 2] = [64, 250];
 
@@ -105,7 +109,8 @@ impl<'a> RemoteTestbed<'a> {
             "Tasks: the client is {CLIENT_RTT_MS} ms away and the Kubernetes API {KUBERNETES_RTT_MS} ms, with {NODE_RTT_MS} ms links and syncs. \
              OpenBao gets concurrent calls over HTTP/2. Each value is its own secret: with all in one document, either system needs one call."
         ));
-        for task in [Task::Application, Task::Import, Task::Pods] {
+        for task in [Task::Application, Task::Folder { logs_in: false }, Task::Folder { logs_in: true }, Task::Import, Task::Pods]
+        {
             log_progress(&format!("measuring the task: {}", task.title()));
             let mut variants = Variant::all(task);
             for round in 1..=plan.rounds {
@@ -179,7 +184,7 @@ impl Variant {
         let spread = |system: System| Variant { route: Route::AllNodes, ..Variant::at_leader(system) };
         let concurrent = |writes: usize| Variant { writes_in_flight: Some(writes), ..Variant::at_leader(System::OpenBao) };
         match task {
-            Task::Application => vec![holdfast, openbao],
+            Task::Application | Task::Folder { .. } => vec![holdfast, openbao],
             Task::Import => std::iter::once(holdfast).chain(WRITES_IN_FLIGHT.map(concurrent)).collect(),
             Task::Pods => vec![holdfast, spread(System::Holdfast), openbao, spread(System::OpenBao)],
         }
@@ -204,7 +209,11 @@ fn ratio(task: Task, variants: &[Variant]) -> Option<Ratio> {
     let pairs = fastest(System::Holdfast)?.times_ms.iter().zip(&fastest(System::OpenBao)?.times_ms);
     let ratios: Vec<f64> = pairs.map(|(holdfast, openbao)| holdfast / openbao).collect();
     let name = format!("{} from {CLIENT_RTT_MS} ms away: time ÷ OpenBao", task.title());
-    Ratio::of(name, Some(Goal::AtMost(TIME_RATIO_GOAL)), &ratios, &|ratio: &f64| Some(*ratio))
+    let goal = match task {
+        Task::Application | Task::Folder { .. } => START_RATIO_GOAL,
+        Task::Import | Task::Pods => TIME_RATIO_GOAL,
+    };
+    Ratio::of(name, Some(Goal::AtMost(goal)), &ratios, &|ratio: &f64| Some(*ratio))
 }
 
 #[cfg(test)]

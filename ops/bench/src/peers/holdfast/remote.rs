@@ -18,20 +18,38 @@ pub(in crate::peers) struct RemoteHoldfast<'a> {
     pub(in crate::peers) urls: &'a [String],
 }
 
-impl RemoteClient for RemoteHoldfast<'_> {
-    async fn log_in_and_read(&self, node: usize, jwt: Option<&str>, secrets: &[Secret]) -> Result<Vec<Vec<u8>>, String> {
+impl RemoteHoldfast<'_> {
+    async fn connect(&self, node: usize, token: Option<Token>) -> Result<Client, String> {
         let endpoints = vec![self.urls[node].clone()];
-        let config = ClientConfig { endpoints, token: None, timeout: REQUEST_TIMEOUT, ..self.cluster.config.clone() };
-        let client = Client::connect(config).await.map_err(|error| error.to_string())?;
+        let config = ClientConfig { endpoints, token, timeout: REQUEST_TIMEOUT, ..self.cluster.config.clone() };
+        Client::connect(config).await.map_err(|error| error.to_string())
+    }
+
+    async fn log_in(&self, node: usize, jwt: Option<&str>) -> Result<Client, String> {
+        let client = self.connect(node, None).await?;
         let login = match jwt {
             Some(jwt) => client.login().jwt(v1::LoginJwtRequest { issuer: ROLE.to_owned(), jwt: jwt.to_owned() }).await,
             None => client.login().machine(self.cluster.machines[0].clone()).await,
         };
         let token = login.map_err(|error| format!("log in: {error}"))?.token;
-        let client = Token::parse(token).and_then(|token| client.with_token(&token)).map_err(|error| error.to_string())?;
+        Token::parse(token).and_then(|token| client.with_token(&token)).map_err(|error| error.to_string())
+    }
+}
+
+impl RemoteClient for RemoteHoldfast<'_> {
+    async fn log_in_and_read(&self, node: usize, jwt: Option<&str>, secrets: &[Secret]) -> Result<Vec<Vec<u8>>, String> {
+        let client = self.log_in(node, jwt).await?;
         let items = secrets.iter().map(|secret| v1::GetManyItem { path: secret.path(), version: 0 }).collect();
         let response = client.secrets().get_many(v1::GetManyRequest { environment: ENVIRONMENT.to_owned(), items }).await;
         response.map_err(|error| format!("read: {error}"))?.results.into_iter().map(value_of).collect()
+    }
+
+    async fn load_folder(&self, node: usize, logs_in: bool, folder: &str) -> Result<Vec<Vec<u8>>, String> {
+        let client =
+            if logs_in { self.log_in(node, None).await? } else { self.connect(node, self.cluster.config.token.clone()).await? };
+        let listing = client.secrets().load_folder(ENVIRONMENT, folder).await.map_err(|error| format!("read: {error}"))?;
+        let results = listing.secrets.into_iter().filter_map(|secret| secret.result);
+        results.map(|result| plain_value(result.map_err(|refusal| refusal.message)?.value)).collect()
     }
 
     async fn import(&self, node: usize, secrets: &[Secret]) -> Result<(), String> {
@@ -50,12 +68,15 @@ impl RemoteClient for RemoteHoldfast<'_> {
 }
 
 fn value_of(result: v1::GetManyResult) -> Result<Vec<u8>, String> {
-    let kind = match result.result {
-        Some(v1::get_many_result::Result::Found(found)) => found.value.and_then(|value| value.kind),
-        Some(v1::get_many_result::Result::Refused(refusal)) => return Err(refusal.message),
-        None => None,
-    };
-    match kind {
+    match result.result {
+        Some(v1::get_many_result::Result::Found(found)) => plain_value(found.value),
+        Some(v1::get_many_result::Result::Refused(refusal)) => Err(refusal.message),
+        None => plain_value(None),
+    }
+}
+
+fn plain_value(value: Option<v1::Value>) -> Result<Vec<u8>, String> {
+    match value.and_then(|value| value.kind) {
         Some(v1::value::Kind::Bytes(bytes)) => Ok(bytes.to_vec()),
         _ => Err("a read returned no plain value".to_owned()),
     }

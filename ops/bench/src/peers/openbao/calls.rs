@@ -114,8 +114,12 @@ impl Caller for Job {
 
 async fn list(api: &Api) -> CallResult {
     let sent_at = Instant::now();
-    let response = api.read::<Envelope<Names>>(&format!("secret/metadata/{READ_FOLDER}?list=true")).await;
-    (sent_at, response.and_then(|response| check_listing(response.data.keys.len())))
+    (sent_at, list_names(api, READ_FOLDER).await.and_then(|names| check_listing(names.len())))
+}
+
+/// The names directly in a folder, in order.
+pub(super) async fn list_names(api: &Api, folder: &str) -> Result<Vec<String>, String> {
+    Ok(api.read::<Envelope<Names>>(&format!("secret/metadata/{folder}?list=true")).await?.data.keys)
 }
 
 /// Reads a secret, and checks the length of its value.
