@@ -29,6 +29,9 @@ class Number(float):
         return float(self)
 
 
+VALUE_DECODER = json.JSONDecoder(parse_float=Number)
+
+
 class Secret:
     """One version of a secret. Printing or logging it shows the path and version; only the `reveal` methods give the value.
 

@@ -24,6 +24,8 @@ _log = logging.getLogger("holdfast")
 _BACKOFF_SECONDS_MIN = 0.02
 _BACKOFF_SECONDS_MAX = 0.5
 _RETRIED_STATUSES = (429, 502, 503, 504)
+# It is a POST, but changes nothing.
+_READ_FOLDERS = re.compile(r"/environments/[^/]+/read-folders")
 # These logins wait in a node's queue for an identity provider or a password check.
 _QUEUED_LOGINS = ("/login/jwt", "/login/password")
 # Under load, a node closes a connection after 16 unauthenticated requests in a row.
@@ -121,7 +123,7 @@ class Transport:
 
     async def pages(self, target: str, parameters: Json, member: str) -> list[Json]:
         items: list[Json] = []
-        cursor = None
+        cursor = parameters.get("cursor")
         while True:
             page = await self.call("GET", target + _wire.query({**parameters, "cursor": cursor}))
             items += page[member]
@@ -225,7 +227,8 @@ class Transport:
     async def _retry(
         self, attempt: Callable[[Request, int], Awaitable[T]], request: Request, timeout: float, token_advice: str
     ) -> T:
-        addresses, headers, is_change = self.settings.addresses, request.headers, request.method != "GET"
+        addresses, headers = self.settings.addresses, request.headers
+        is_change = request.method != "GET" and not _READ_FOLDERS.fullmatch(request.url)
         deadline = time.monotonic() + timeout
         busy_backoff = Backoff(*_BUSY_LOGIN_SECONDS)
         failures: dict[str, NetworkError | _Problem] = {}

@@ -6,9 +6,11 @@ import re
 from collections.abc import Callable
 from contextlib import nullcontext
 
+from ._api.folders import Listing
 from ._client import Client
 from ._errors import SecretNotFoundError, SecretsManagementError, misconfigured
 from ._reference import is_meant_as_reference
+from ._runtime import run_blocking
 from ._secret import Secret
 
 _log = logging.getLogger("holdfast")
@@ -31,8 +33,14 @@ def read_variables(
     }
     variables = {name: text for name, text in variables.items() if text and wanted(name)}
     with nullcontext(client) if client else Client(cache_ttl=0) as client:
-        names = {path: variable_name(path.removeprefix(f"{folder}/")) for path in client.paths(folder)}
-        stored = client.get_many(path for path, name in names.items() if wanted(name) and name not in variables)
+        api = client._api  # pyright: ignore[reportPrivateUsage]
+        # The server cannot evaluate `only`.
+        listings = None if only else run_blocking(api.read_folders([folder], variables))
+        paths, results = listings[0] if listings else Listing(client.paths(folder), {})
+        names = {path: variable_name(path.removeprefix(f"{folder}/")) for path in paths}
+        stored = run_blocking(
+            api.read_listed([path for path, name in names.items() if wanted(name) and name not in variables], results)
+        )
         values: dict[str, Secret | None] = {}
         origins: dict[str, str] = {}
         for path, secret in stored.items():

@@ -1,8 +1,7 @@
 """Reading, writing, listing and watching secrets."""
 
 import builtins
-import json
-from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Collection, Iterable, Mapping, Sequence
 from contextlib import aclosing
 from typing import Any, Literal, TypeAlias
 
@@ -12,15 +11,15 @@ from .._errors import SecretsManagementError
 from .._models import Change, Health, Indicator, SecretInfo, Source, Version, Written, parse
 from .._offline import OfflineCache, SecretId
 from .._reference import parse_reference
-from .._secret import Number, Secret, Value, decode, encode
+from .._secret import VALUE_DECODER, Secret, Value, decode, encode
 from .._transport import Transport
 from .._watch import Watch
 from .._wire import Duration, Json
+from .folders import Folders, Listing
 
 Versions: TypeAlias = Literal["newest", "all"] | Sequence[int]
 
 _BATCH_MAX = 256
-_VALUE_DECODER = json.JSONDecoder(parse_float=Number)
 
 
 class Secrets:
@@ -28,6 +27,7 @@ class Secrets:
         self.transport = transport
         self.cache = Cache(transport, self._read, cache_ttl, max_stale, push)
         self.offline = OfflineCache(transport)
+        self._folders = Folders(transport)
         self._is_cached = cache_ttl > 0
 
     async def get(self, path: str, *, version: int | None = None, cached: bool = True) -> Secret:
@@ -51,9 +51,16 @@ class Secrets:
 
     async def get_many(self, paths: Iterable[str]) -> dict[str, Secret]:
         """Reads secrets from the cluster, 256 in each request. Raises the error of the first one that cannot be read."""
-        wanted = _wire.strings(paths, "paths")
-        ids = [SecretId(self.transport.environment, path) for path in wanted]
-        return dict(zip(wanted, await self.offline.secrets(ids, lambda: self._read_many(wanted)), strict=True))
+        return await self.read_listed(_wire.strings(paths, "paths"), {})
+
+    async def read_folders(self, prefixes: Sequence[str], hidden: Collection[str] | None) -> builtins.list[Listing] | None:
+        """See `Folders.read`. A session's offline cache is updated by separate listings and reads."""
+        return None if self.offline.exists else await self._folders.read(prefixes, hidden)
+
+    async def read_listed(self, paths: Sequence[str], results: Mapping[str, Json]) -> dict[str, Secret]:
+        """Like `get_many`, but does not request the secrets for which `read_folders` gave `results`."""
+        ids = [SecretId(self.transport.environment, path) for path in paths]
+        return dict(zip(paths, await self.offline.secrets(ids, lambda: self._read_many(paths, results)), strict=True))
 
     async def resolve(self, reference: str) -> Secret:
         """Reads `holdfast://ENVIRONMENT/PATH`, optionally with `#FIELD` and `?version=N`, from the cluster.
@@ -213,7 +220,7 @@ class Secrets:
     ) -> tuple[Secret, int]:
         target = self.transport.route("secrets", path, environment)
         target += "" if version is None else f"?version={version:d}"
-        answer = await self.transport.call("GET", target, None, timeout, decoder=_VALUE_DECODER)
+        answer = await self.transport.call("GET", target, None, timeout, decoder=VALUE_DECODER)
         return _secret(path, answer), answer["index"]
 
     async def _fresh(self, path: str, version: int | None) -> Secret:
@@ -227,13 +234,17 @@ class Secrets:
         self.cache.note_read(path, secret, index)
         return secret
 
-    async def _read_many(self, paths: Sequence[str]) -> builtins.list[Secret]:
+    async def _read_many(self, paths: Sequence[str], known: Mapping[str, Json]) -> builtins.list[Secret]:
         secrets: builtins.list[Secret] = []
         for start in range(0, len(paths), _BATCH_MAX):
             batch = paths[start : start + _BATCH_MAX]
-            body = {"items": [{"path": path} for path in batch]}
-            answer = await self.transport.call("POST", self.transport.route("read"), body, decoder=_VALUE_DECODER)
-            for path, result in zip(batch, answer["results"], strict=True):
+            results = dict(known)
+            if unread := [path for path in batch if path not in known]:
+                body = {"items": [{"path": path} for path in unread]}
+                answer = await self.transport.call("POST", self.transport.route("read"), body, decoder=VALUE_DECODER)
+                results.update(zip(unread, answer["results"], strict=True))
+            for path in batch:
+                result = results[path]
                 # A refused item has no reason. Read alone, it raises the exact error with its code and request ID.
                 secrets.append(_secret(path, result["found"]) if "found" in result else await self._fresh(path, None))
         return secrets

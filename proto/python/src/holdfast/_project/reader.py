@@ -1,12 +1,13 @@
 """One round of reads for a project. Each secret is requested at most once, and the in-memory cache is not used."""
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Sequence
 from typing import TYPE_CHECKING
 
 from .._errors import AccessDeniedError
 from .._offline import SecretId
 from .._reference import Reference
 from .._secret import Secret
+from .._wire import Json
 
 if TYPE_CHECKING:
     from .._api.secrets import Secrets
@@ -16,12 +17,28 @@ class Reader:
     def __init__(self, api: "Secrets") -> None:
         self._api = api
         self._secrets: dict[SecretId, Secret] = {}
+        # What `prefetch` received: the paths by folder, and the results by path.
+        self._listed: dict[str, list[str]] = {}
+        self._results: dict[str, Json] = {}
         self.environment = api.transport.environment
+
+    async def prefetch(self, folders: Sequence[str], hidden: Collection[str] | None) -> None:
+        """Lists and reads in one request, as `Folders.read` describes, unless the folders overlap or may be in other environments."""
+        own = f"{self.environment}:"
+        if any(":" in folder and not folder.startswith(own) for folder in folders):
+            return
+        prefixes = [_prefix(folder.removeprefix(own)) for folder in folders]
+        if any(sum(other.startswith(prefix) for other in prefixes) > 1 for prefix in prefixes):
+            return
+        if listings := await self._api.read_folders(prefixes, hidden):
+            for folder, listing in zip(folders, listings, strict=True):
+                self._listed[folder] = listing.paths
+                self._results.update(listing.results)
 
     async def list_folder(self, folder: str) -> dict[str, SecretId]:
         """The secrets of `app/` or `production:app/`, by their path below that folder."""
         environment, prefix = await self._locate(folder)
-        prefix = f"{prefix.removeprefix('/').removesuffix('/')}/".removeprefix("/")
+        prefix = _prefix(prefix)
         self._check_session(environment)
         transport = self._api.transport
 
@@ -31,7 +48,8 @@ class Reader:
                 entry["path"] for entry in await transport.pages(transport.route("secrets", None, environment), query, "entries")
             ]
 
-        return {path.removeprefix(prefix): SecretId(environment, path) for path in await self._api.offline.paths(prefix, online)}
+        paths = self._listed[folder] if folder in self._listed else await self._api.offline.paths(prefix, online)
+        return {path.removeprefix(prefix): SecretId(environment, path) for path in paths}
 
     def secret_id(self, reference: Reference) -> SecretId:
         return SecretId(reference.environment or self.environment, reference.path, reference.version or 0)
@@ -42,7 +60,8 @@ class Reader:
         for one in missing:
             self._check_session(one.environment)
         if batch := [one for one in missing if one.environment == self.environment and not one.version]:
-            self._secrets.update(zip(batch, (await self._api.get_many(one.path for one in batch)).values(), strict=True))
+            secrets = await self._api.read_listed([one.path for one in batch], self._results)
+            self._secrets.update(zip(batch, secrets.values(), strict=True))
         for one in missing:
             if one not in self._secrets:
                 version = f"?version={one.version}" if one.version else ""
@@ -69,3 +88,8 @@ class Reader:
                 "run `holdfast session end` to use your own token"
             )
             raise AccessDeniedError(message, reason="denied")
+
+
+def _prefix(folder: str) -> str:
+    """Empty, or ending in a slash."""
+    return f"{folder.removeprefix('/').removesuffix('/')}/".removeprefix("/")

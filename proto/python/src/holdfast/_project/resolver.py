@@ -98,6 +98,8 @@ class Resolver:
     async def _read_folders(self, wanted: set[str] | None) -> Values:
         """The variables of the folders, with one batch of reads for each. With `wanted`, at least those that it names."""
         file = self._sources.file
+        if wanted is None:
+            await self._reader.prefetch(file.folders, self._sources.lines if file.version >= VARIABLES_VERSION else None)
         folders = await self._list_folders()
         fields = {*file.required, *(name for line in self._composed.values() for name in line.names)}
         fields -= {folder.name(path) for folder in folders for path in folder.secrets}
