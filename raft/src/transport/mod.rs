@@ -119,7 +119,25 @@ impl Inbox {
     }
 
     pub(crate) async fn pre_vote(&self, request: VoteRequest<TypeConfig>) -> io::Result<VoteResponse<TypeConfig>> {
+        self.release_startup_lease(&request.vote).await?;
         self.raft.pre_vote(request).await.map_err(io::Error::other)
+    }
+
+    /// A restarted node assumes that its former leader still holds a lease, and refuses every pre-vote until that expires. If this
+    /// leader itself asks for a pre-vote in a later term, it no longer leads, so the lease protects nothing.
+    ///
+    /// A lease that the leader has renewed since the start is kept, because the request may have been delayed.
+    async fn release_startup_lease(&self, candidate: &Vote) -> io::Result<()> {
+        let sender = candidate.leader_id.node_id;
+        if sender == self.id || self.last_append.elapsed_from(sender).is_some() {
+            return Ok(());
+        }
+        let vote = self.current_vote().await?;
+        if vote.committed && vote.leader_id.node_id == sender && vote.leader_id.term < candidate.leader_id.term {
+            // A transfer to another node only ends the lease, and Raft ignores it if the vote has changed meanwhile.
+            self.transfer_leader(TransferLeaderRequest::new(vote, sender, None)).await?.map_err(io::Error::other)?;
+        }
+        Ok(())
     }
 
     pub(crate) async fn transfer_leader(

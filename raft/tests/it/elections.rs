@@ -101,6 +101,70 @@ async fn only_a_leadership_transfer_gets_a_vote_during_the_lease_of_the_leader()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn only_a_new_campaign_of_the_former_leader_ends_the_lease_that_a_restarted_node_assumes() {
+    let mut cluster = TestCluster::empty(Net::grpc(), config_without_timeouts());
+    cluster.start(1).await;
+    let option = || RPCOption::new(Duration::from_secs(20));
+    let is_granted = async |cluster: &TestCluster, term: u64, candidate: u64| {
+        let mut link = transport_of(candidate, cluster).new_client(1, &cluster.member(1)).await;
+        let request: VoteRequest<TypeConfig> = VoteRequest::new(Vote::new(term, candidate), None);
+        link.pre_vote(request, option()).await.unwrap().vote_granted
+    };
+    let vote = Vote::new_committed(1, 3);
+    let heartbeat = AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
+    let mut leader = transport_of(3, &cluster).new_client(1, &cluster.member(1)).await;
+    assert_eq!(leader.append_entries(heartbeat, option()).await.unwrap(), Ok(None));
+    drop(leader);
+    assert!(!is_granted(&cluster, 2, 3).await, "the leader has renewed this lease");
+
+    cluster.stop(1).await;
+    cluster.start(1).await;
+    assert!(!is_granted(&cluster, 1, 3).await, "this request is older than the leadership");
+    assert!(!is_granted(&cluster, 2, 2).await, "the leader may be alive");
+    assert!(is_granted(&cluster, 2, 3).await);
+    assert!(is_granted(&cluster, 2, 2).await, "another node can win if the former leader's log is behind");
+    cluster.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_restarted_cluster_elects_at_once_but_a_restarted_leader_does_not_depose_its_successor() {
+    let mut cluster = TestCluster::with_nodes(Net::channel(), config_without_timeouts(), 3).await;
+    let last = cluster.write("before").await;
+    cluster.assert_all_applied(last, &["before"]).await;
+    for id in 1..=3 {
+        cluster.stop(id).await;
+    }
+    for id in 1..=3 {
+        cluster.start(id).await;
+    }
+    cluster.replica(1).start_election().await;
+    let last = cluster.write("after").await;
+    cluster.assert_all_applied(last, &["before", "after"]).await;
+
+    // Node 1 does not learn that its transfer succeeded, so it restarts as the former leader.
+    cluster.net.cut_one_way(2, 1);
+    cluster.net.cut_one_way(3, 1);
+    let first = cluster.replica(1).clone();
+    tokio::select! {
+        result = first.transfer_leader(2) => panic!("node 1 heard of its successor: {result:?}"),
+        _ = cluster.leader_among(&[2]) => {}
+    }
+    drop(first);
+    cluster.stop(1).await;
+    cluster.net.heal();
+    cluster.net.cut_one_way(2, 1);
+    cluster.start(1).await;
+    let term = cluster.replica(2).status().term;
+    cluster.replica(1).start_election().await;
+    cluster.wait_status(1, "the refusal of its pre-vote", |status| status.term >= term).await;
+    cluster.net.heal();
+    let last = cluster.write_at(2, "last").await;
+    cluster.assert_all_applied(last, &["before", "after", "last"]).await;
+    assert_eq!(cluster.replica(2).status().term, term);
+    cluster.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_leader_can_change_the_membership_as_soon_as_it_is_elected() {
     // The delay keeps the new leader's first entry uncommitted for a moment.
     let config = ReplicaConfig { heartbeat: Duration::from_millis(250), ..relaxed_config() };
@@ -115,6 +179,11 @@ async fn a_leader_can_change_the_membership_as_soon_as_it_is_elected() {
     };
     assert_eq!(tokio::join!(cluster.replica(old).transfer_leader(new.id()), demote), (Ok(()), Ok(())));
     cluster.finish().await;
+}
+
+/// No lease expires and no election starts by itself while a test runs.
+fn config_without_timeouts() -> ReplicaConfig {
+    ReplicaConfig { election_min: Duration::from_secs(600), election_max: Duration::from_secs(1_200), ..relaxed_config() }
 }
 
 fn transport_of(id: u64, cluster: &TestCluster) -> GrpcTransport {
