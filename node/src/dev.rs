@@ -10,6 +10,7 @@ use node_core::config::{Config, ReplicationConfig};
 use node_core::kit::{self, KitError, NodePlan};
 use node_core::platform::{BootError, Platform};
 use proto_time::Backoff;
+use raft::Replica;
 use rest::RestClient;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -18,7 +19,7 @@ use std::time::Duration;
 pub const NODES: u64 = 3;
 /// How long to wait until every node is initialized and knows a leader.
 const READY_TIMEOUT: Duration = Duration::from_secs(120);
-/// Delay before the first node starts an election again while there is no leader.
+/// Delay before the next node starts an election while there is no leader.
 const ELECTION_RETRY: Backoff = Backoff::from_millis(250, 64_000);
 /// How long the login link for the web UI is valid.
 const LINK_TTL_MS: u64 = 60 * 60 * 1000;
@@ -110,13 +111,19 @@ impl DevCluster {
         let deadline = tokio::time::Instant::now() + READY_TIMEOUT;
         let mut next_election = tokio::time::Instant::now();
         let mut backoff = ELECTION_RETRY;
+        let mut candidates = Vec::new();
         for node in &self.nodes {
             while !node.is_ready() {
                 // The start does not wait for the long election timeout.
-                let first = self.nodes[0].replica();
-                if first.leader().is_none() && tokio::time::Instant::now() >= next_election {
-                    first.start_election().await;
-                    next_election = tokio::time::Instant::now() + backoff.next_delay();
+                let has_leader = self.nodes.iter().any(|node| node.replica().is_leader());
+                if !has_leader && tokio::time::Instant::now() >= next_election {
+                    if candidates.is_empty() {
+                        candidates = self.election_candidates();
+                    }
+                    if let Some(candidate) = candidates.pop() {
+                        candidate.start_election().await;
+                        next_election = tokio::time::Instant::now() + backoff.next_delay();
+                    }
                 }
                 if tokio::time::Instant::now() > deadline {
                     return Err(DevError::NoLeader);
@@ -125,6 +132,15 @@ impl DevCluster {
             }
         }
         Ok(())
+    }
+
+    /// The voters, with the most promising candidate last. The former leader follows no other node, and its request ends the leases
+    /// that keep the others from voting. It can still lose, if it was killed before it had stored its newest entries.
+    fn election_candidates(&self) -> Vec<&Replica> {
+        let replicas = self.nodes.iter().map(Node::replica);
+        let mut voters: Vec<&Replica> = replicas.filter(|replica| replica.voters().contains(&replica.id())).collect();
+        voters.sort_by_cached_key(|replica| (replica.leader().is_none(), replica.status().last_log));
+        voters
     }
 
     /// Its nodes, in the order of their ids.

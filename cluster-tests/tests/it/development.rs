@@ -48,6 +48,25 @@ async fn a_development_cluster_has_raised_its_feature_level_when_it_is_ready() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_development_cluster_restarts_without_waiting_for_an_election_timeout() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path().join("dev");
+    let mut server = start(&data, &directory.path().join("log")).await;
+    for id in 1..=3 {
+        let path = data.join(format!("node{id}/holdfast.toml"));
+        let settings = std::fs::read_to_string(&path).unwrap();
+        let defaults = "election_min_ms = 200\nelection_max_ms = 350\n";
+        assert!(settings.contains(defaults), "{settings}");
+        std::fs::write(&path, settings.replace(defaults, "election_min_ms = 600000\nelection_max_ms = 1200000\n")).unwrap();
+    }
+    for (name, signal) in [("stopped", Signal::TERM), ("killed", Signal::KILL)] {
+        assert!(server.signal(signal));
+        server.blocking_wait_for_exit(READY_TIMEOUT).unwrap();
+        server = start(&data, &directory.path().join(name)).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_development_cluster_keeps_its_leader_while_it_is_suspended() {
     let directory = tempfile::tempdir().unwrap();
     let data = directory.path().join("dev");
