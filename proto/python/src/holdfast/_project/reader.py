@@ -23,7 +23,7 @@ class Reader:
         self.environment = api.transport.environment
 
     async def prefetch(self, folders: Sequence[str], hidden: Collection[str] | None) -> None:
-        """Lists and reads in one request, as `Folders.read` describes, unless the folders overlap or may be in other environments."""
+        """Calls `Folders.read`, unless the folders overlap or may be in other environments."""
         own = f"{self.environment}:"
         if any(":" in folder and not folder.startswith(own) for folder in folders):
             return
