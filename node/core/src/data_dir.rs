@@ -248,6 +248,10 @@ pub fn open_stores(
     let purged = recovered.purged.as_ref().map(|(index, _)| *index);
     let applied = load_state(startup, &snapshots, &wal, purged, &materializer, &values)?;
     let AppliedState { state, chain } = applied.unwrap_or_else(|| AppliedState::genesis(State::empty(local.owner.cluster)));
+    // A corrupt state may have removed values, which the replay then has to write again.
+    if state.revision().0 > 0 && !crate::repair::state::is_rebuilding(&*platform.disk, data) {
+        stores.load_checkpoint();
+    }
     let head = journal.head();
     if head.next_seq == 0 || head.next_seq <= state.revision().0 {
         if state.revision().0 > 0 && !crate::repair::records::awaits_timeline(&state) {

@@ -94,7 +94,7 @@ impl Fold {
         }
         self.values.replace(key, payload.clone());
         let added = vec![(environment.clone(), key, payload)];
-        self.materializer.enqueue(ValueChanges { revision: state.revision().0, added, removed: Vec::new() });
+        self.materializer.enqueue(ValueChanges { revision: state.revision().0, added, removed: Vec::new(), is_repair: true });
     }
 
     fn apply_batch(&self, index: u64, payload: &Bytes) -> Result<Reply, ApplyError> {
@@ -137,7 +137,7 @@ impl Fold {
             let Effects { mut added, rewrapped, removed, .. } = effects;
             added.extend(rewrapped);
             let removed_keys: Vec<ValueKey> = removed.iter().map(|(_, key)| *key).collect();
-            self.materializer.enqueue(ValueChanges { revision, added, removed });
+            self.materializer.enqueue(ValueChanges { revision, added, removed, is_repair: false });
             // In this order, a snapshot that begins now either flushes the removals or records them.
             self.snapshots.removals.add(removed_keys);
         }

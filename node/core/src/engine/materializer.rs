@@ -4,7 +4,7 @@
 //! then and are never written; the others are written in storage order, and their memory is freed. The rest of the state is in
 //! memory and in snapshots, not in sled. No reply waits for these writes, and log replay restores what a crash loses.
 //!
-//! The limits are 5 s and 16 MiB.
+//! The limits are 5 s and 16 MiB. After every 16 MiB written, a checkpoint saves the next start from writing those values again.
 
 use crate::engine::stores::{DatabaseId, Stores, row};
 use crate::engine::values::{ValueKey, Values};
@@ -26,6 +26,8 @@ use tokio::sync::watch;
 const QUEUE_MAX: usize = 8192;
 /// Maximum bytes of values that wait in memory.
 const BUFFER_BYTES_MAX: usize = 16 << 20;
+/// A checkpoint follows once this many buffered bytes were written. It syncs the databases, which competes with the Raft log.
+const CHECKPOINT_BYTES: usize = BUFFER_BYTES_MAX;
 /// Estimated memory of a waiting value besides its bytes. A value that was removed takes only this.
 const ENTRY_BYTES: usize = 64;
 /// How often the queue is polled for more values or a flush.
@@ -44,6 +46,8 @@ pub struct ValueChanges {
     pub revision: u64,
     pub added: Vec<(EnvironmentName, ValueKey, Arc<Payload>)>,
     pub removed: Vec<(EnvironmentName, ValueKey)>,
+    /// Whether they replace damaged rows. They are then written even if a checkpoint covers `revision`.
+    pub is_repair: bool,
 }
 
 enum Work {
@@ -93,7 +97,7 @@ impl Materializer {
     pub fn start(stores: Arc<Stores>, values: Arc<Values>) -> std::io::Result<Materializer> {
         let (queue, work) = sync_channel(QUEUE_MAX);
         let (failed, failure) = watch::channel(None);
-        let writer = Writer { stores, values, target: FlushTarget::default(), failure: failed };
+        let writer = Writer { stores, values, target: FlushTarget::default(), bytes_since_checkpoint: 0, failure: failed };
         if workers::are_simulated() {
             return Ok(Materializer { queue: None, thread: None, inline: Some(Mutex::new(writer)), failure });
         }
@@ -178,6 +182,7 @@ struct Writer {
     values: Arc<Values>,
     /// Where the markers are after a flush for a snapshot.
     target: FlushTarget,
+    bytes_since_checkpoint: usize,
     failure: watch::Sender<Option<String>>,
 }
 
@@ -190,11 +195,13 @@ struct WriteBuffer {
     payloads: BTreeMap<EnvironmentName, BTreeMap<ValueKey, Option<Arc<Payload>>>>,
     /// Estimated memory use.
     bytes: usize,
+    has_repair: bool,
 }
 
 impl WriteBuffer {
     fn push(&mut self, changes: ValueChanges) {
         self.revision = changes.revision;
+        self.has_repair |= changes.is_repair;
         for (environment, key, payload) in changes.added {
             self.put(environment, key, Some(payload));
         }
@@ -256,31 +263,49 @@ impl Writer {
     }
 
     fn write(&mut self, buffer: &WriteBuffer) -> Result<(), MaterializedError> {
-        self.write_with_retries(buffer)?;
+        let has_written = self.write_with_retries(buffer)?;
         self.target.revision = self.target.revision.max(buffer.revision);
         let written = buffer.payloads.values().flatten();
         self.values.mark_stored(written.filter_map(|(key, payload)| payload.as_ref().map(|payload| (*key, payload))));
+        if has_written {
+            self.bytes_since_checkpoint += buffer.bytes;
+        }
+        if self.bytes_since_checkpoint >= CHECKPOINT_BYTES
+            && let Err(error) = self.checkpoint()
+        {
+            tracing::warn!(%error, "the state database could not be synced; the next start may take longer");
+        }
         Ok(())
+    }
+
+    fn checkpoint(&mut self) -> Result<(), MaterializedError> {
+        self.bytes_since_checkpoint = 0;
+        self.stores.checkpoint(self.target.revision)
     }
 
     /// Makes everything durable. With a `target`, it first moves every revision marker to the newest state. Only a snapshot needs
     /// that, and it reopens all closed databases.
     fn flush(&mut self, target: Option<FlushTarget>) -> Result<(), MaterializedError> {
-        if let Some(target) = target {
-            if let Err(error) = self.stores.remove_others(&target.databases, target.revision) {
-                tracing::warn!(%error, "the database of a deleted environment could not be removed");
-            }
-            self.target.move_to(target);
-            for database in &self.target.databases {
-                self.stores.write(database, Vec::new(), self.target.revision)?;
-            }
+        let Some(target) = target else { return self.stores.make_durable() };
+        if let Err(error) = self.stores.remove_others(&target.databases, target.revision) {
+            tracing::warn!(%error, "the database of a deleted environment could not be removed");
         }
-        self.stores.make_durable()
+        self.target.move_to(target);
+        for database in self.target.databases.iter().filter(|database| **database != DatabaseId::System) {
+            self.stores.write(database, Vec::new(), self.target.revision)?;
+        }
+        self.checkpoint()
     }
 
-    fn write_with_retries(&self, buffer: &WriteBuffer) -> Result<(), MaterializedError> {
+    /// Returns whether any database lacked the changes.
+    fn write_with_retries(&self, buffer: &WriteBuffer) -> Result<bool, MaterializedError> {
+        let mut has_written = false;
         for (environment, payloads) in &buffer.payloads {
             let home = DatabaseId::Environment(environment.clone());
+            if !buffer.has_repair && self.stores.has_stored(&home, buffer.revision) {
+                continue;
+            }
+            has_written = true;
             let rows = || payloads.iter().map(|(key, payload)| row_of_value(*key, payload.as_deref())).collect();
             let mut tries = 1;
             while let Err(error) = self.stores.write(&home, rows(), buffer.revision) {
@@ -293,7 +318,7 @@ impl Writer {
                 std::thread::sleep(RETRY);
             }
         }
-        Ok(())
+        Ok(has_written)
     }
 
     /// Reports a permanent failure: sled does not recover from an error while it is open. The node stops, and replays the log at
@@ -367,7 +392,7 @@ mod tests {
         let payload = Payload { wrapped_key: vec![1; 100].into(), ciphertext: vec![2; 1000].into() };
         let added = added.iter().map(|version| (home.clone(), (SecretId(7), *version), Arc::new(payload.clone())));
         let removed = removed.iter().map(|version| (home.clone(), (SecretId(7), *version)));
-        Work::Applied(Box::new(ValueChanges { revision, added: added.collect(), removed: removed.collect() }))
+        Work::Applied(Box::new(ValueChanges { revision, added: added.collect(), removed: removed.collect(), is_repair: false }))
     }
 
     #[test]
@@ -392,7 +417,7 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
         runtime.spawn(async move {
             tokio::spawn(async move { done.send(work.recv().is_ok()) });
-            materializer.enqueue(ValueChanges { revision: 1, added: Vec::new(), removed: Vec::new() });
+            materializer.enqueue(ValueChanges { revision: 1, added: Vec::new(), removed: Vec::new(), is_repair: false });
         });
         let received = finished.recv_timeout(Duration::from_secs(60));
         runtime.shutdown_background();

@@ -1,5 +1,6 @@
 //! The sled databases: one for the system, one for each environment in its own directory (R1.5).
 
+mod checkpoint;
 mod staged;
 
 pub(crate) use staged::StagedValues;
@@ -13,6 +14,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use storage::Owner;
 use storage::materialized::{BulkLoader, Database, DatabaseOptions, MaterializedError, PageCache, RowOp};
 use storage::workers;
@@ -39,6 +41,8 @@ pub struct Stores {
     /// Answers lookups in place of the databases until they are filled.
     staged: RwLock<Option<Arc<StagedValues>>>,
     unusable: watch::Sender<Option<String>>,
+    /// The checkpoint that the previous run left, or 0.
+    loaded_checkpoint: AtomicU64,
 }
 
 /// Which database a row belongs to.
@@ -86,6 +90,7 @@ impl Stores {
             open: RwLock::default(),
             staged: RwLock::default(),
             unusable: watch::Sender::new(None),
+            loaded_checkpoint: AtomicU64::new(0),
         }
     }
 
@@ -275,6 +280,7 @@ impl Stores {
     /// Closes and deletes all databases, before a rebuild.
     pub(crate) fn reset(&self) -> io::Result<()> {
         *self.staged.write() = None;
+        self.loaded_checkpoint.store(0, Ordering::Relaxed);
         // Hold the lock throughout, so that no database is opened in a directory that is being removed.
         let mut open = self.open.write();
         open.clear();

@@ -14,7 +14,7 @@ use crate::engine::state_check::StateMismatch;
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::repair::RepairPart;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 use storage::disk::{read_all, replace};
@@ -23,6 +23,11 @@ use storage::disk::{read_all, replace};
 const MARKER: &str = "rebuilding-state";
 const MARKER_BYTES_MAX: u64 = 64;
 const ALERT_RETRY: Duration = Duration::from_millis(500);
+
+/// Whether this start may be rebuilding the state.
+pub(crate) fn is_rebuilding(disk: &dyn storage::Disk, data: &Path) -> bool {
+    disk.exists(&data.join(MARKER)).unwrap_or(true)
+}
 
 /// Checks and rebuilds the state of one node.
 pub struct StateRepair {
