@@ -5,7 +5,7 @@ use crate::engine::applied_state::AppliedState;
 use crate::engine::digests::Digests;
 use crate::engine::materializer::{Materializer, ValueChanges};
 use crate::engine::payload_buffer::share_one_buffer;
-use crate::engine::snapshots::{IdleTrigger, Snapshots};
+use crate::engine::snapshots::{GrowthTrigger, IdleTrigger, Snapshots};
 use crate::engine::subscription::Activity;
 use crate::engine::values::{ValueKey, Values};
 use crate::engine::{Barrier, PublishedView, View};
@@ -45,6 +45,7 @@ pub struct Fold {
     epoch: Epoch,
     build: Build,
     idle: Mutex<IdleTrigger>,
+    growth: Mutex<GrowthTrigger>,
 }
 
 /// The stores to which a [`Fold`] writes what it applies.
@@ -66,6 +67,7 @@ impl Fold {
         build: Build,
     ) -> Fold {
         let FoldStores { journal, values, materializer, snapshots } = stores;
+        let growth = Mutex::new(GrowthTrigger::new(view.state.secret_count()));
         let current = Mutex::new(view);
         Fold {
             current,
@@ -80,6 +82,7 @@ impl Fold {
             epoch,
             build,
             idle: Mutex::default(),
+            growth,
         }
     }
 
@@ -142,6 +145,12 @@ impl Fold {
             self.snapshots.removals.add(removed_keys);
         }
         Ok(Reply::Accepted { revision })
+    }
+
+    /// Makes the triggers count from a snapshot of `state`.
+    fn reset_snapshot_triggers(&self, state: &State) {
+        *self.idle.lock() = IdleTrigger::default();
+        *self.growth.lock() = GrowthTrigger::new(state.secret_count());
     }
 
     fn note_activity(&self, batch: &Batch) {
@@ -295,16 +304,17 @@ impl Machine for Fold {
 
     fn wants_snapshot(&self, turn: u64) -> bool {
         let secrets = self.published.view().state.secret_count();
-        self.idle.lock().check(secrets, turn)
+        let is_idle = self.idle.lock().check(secrets, turn);
+        is_idle || self.growth.lock().is_due(secrets)
     }
 
     fn capture(&self, _index: u64, position: Vec<u8>) -> SnapshotWrite {
-        *self.idle.lock() = IdleTrigger::default();
         if fault::take_trigger("HOLDFAST_TEST_CORRUPT_STATE") || fault::is_set("snapshot: the state is always corrupt") {
             let mut current = self.current.lock();
             current.state = fault::corrupt_one_row(&current.state);
         }
         let View { state, chain } = self.current.lock().clone();
+        self.reset_snapshot_triggers(&state);
         let journal = self.journal.clone();
         let materializer = self.materializer.clone();
         let snapshots = self.snapshots.clone();
@@ -343,7 +353,7 @@ impl Machine for Fold {
         }
         self.epoch.set(applied.state.epoch());
         self.digests.clear();
-        *self.idle.lock() = IdleTrigger::default();
+        self.reset_snapshot_triggers(&applied.state);
         *current = View { state: applied.state, chain: applied.chain };
         self.published.publish(current.clone());
         Ok(())

@@ -13,10 +13,12 @@
 //! a file, checks that the state would load, syncs the file, renames it, and syncs the directory. Only then may older snapshots be
 //! deleted, and the log be purged.
 
+mod growth;
 mod idle;
 mod removals;
 mod restore;
 
+pub(crate) use growth::GrowthTrigger;
 pub(crate) use idle::IdleTrigger;
 pub(crate) use restore::RestoreOutcome;
 
