@@ -23,23 +23,36 @@ const LARGE_VALUE_BYTES: usize = 64 << 10;
 const REWRITES: u64 = 1000;
 const LOG_BYTES_MAX: u64 = 256 << 20;
 
-/// Kills a node right after loading it, and again once it has settled. The baseline is killed only once it has settled.
+/// What the two restarts of one server cost.
+struct Restarts {
+    /// CPU time after a kill right after loading.
+    busy_seconds: f64,
+    /// The newest complete snapshot at that kill. It decides how much is replayed, and depends on timing.
+    busy_snapshot_bytes: u64,
+    /// CPU time after a kill once the node has settled.
+    settled_seconds: f64,
+}
+
+/// Kills a node right after loading it, and again once it has settled. Does the same with the baseline.
 pub(super) async fn start(plan: &CostsPlan, processes: &mut Processes) -> Result<Vec<Metric>, BenchError> {
     let secrets = plan.scaled(SECRETS);
-    let mut node = start_loaded_node(plan, &plan.server().await?, processes).await?;
-    let busy = restart_seconds(&mut node, secrets, processes).await?;
-    wait_until_settled(&node).await?;
-    let settled = restart_seconds(&mut node, secrets, processes).await?;
+    let own = measure_restarts(plan, &plan.server().await?, processes).await?;
     let mut metrics = vec![
-        Metric::new(format!("CPU until the first answer, {secrets} secrets"), settled, "s"),
-        Metric::new("the same, killed right after loading", busy, "s"),
+        Metric::new(format!("CPU until the first answer, {secrets} secrets"), own.settled_seconds, "s"),
+        Metric::new("the same, killed right after loading", own.busy_seconds, "s"),
+        Metric::new("its newest snapshot at that kill", mib(own.busy_snapshot_bytes), "MiB"),
     ];
     if let Some(server) = &plan.baseline {
-        let mut node = start_loaded_node(plan, server, processes).await?;
-        wait_until_settled(&node).await?;
-        let baseline = restart_seconds(&mut node, secrets, processes).await?;
-        metrics.push(Metric::new("CPU until the baseline's first answer", baseline, "s"));
-        metrics.push(Metric::new("CPU until the first answer ÷ the baseline's", settled / baseline, "").at_most(0.4));
+        let baseline = measure_restarts(plan, server, processes).await?;
+        let settled = own.settled_seconds / baseline.settled_seconds;
+        let busy = own.busy_seconds / baseline.busy_seconds;
+        metrics.extend([
+            Metric::new("CPU until the baseline's first answer", baseline.settled_seconds, "s"),
+            Metric::new("the baseline, killed right after loading", baseline.busy_seconds, "s"),
+            Metric::new("the baseline's newest snapshot at that kill", mib(baseline.busy_snapshot_bytes), "MiB"),
+            Metric::new("CPU until the first answer ÷ the baseline's", settled, "").at_most(0.4),
+            Metric::new("killed right after loading ÷ the baseline's", busy, "").at_most(0.5),
+        ]);
     }
     Ok(metrics)
 }
@@ -55,7 +68,6 @@ pub(super) async fn log(plan: &CostsPlan, processes: &mut Processes) -> Result<V
         put_many(&node.client, ENVIRONMENT, LARGE_SECRETS, LARGE_VALUE_BYTES, path).await?;
         peak = directory_bytes(&directory)?.max(peak);
     }
-    let mib = |bytes: u64| bytes as f64 / f64::from(1 << 20);
     let name = format!("Raft log after rewriting ten 64 KiB secrets {rewrites} times");
     Ok(vec![
         Metric::new(name, mib(directory_bytes(&directory)?), "MiB"),
@@ -67,10 +79,31 @@ fn path(number: u64) -> String {
     format!("start/{:03}/{number:07}", number % 1000)
 }
 
-async fn start_loaded_node(plan: &CostsPlan, server: &Path, processes: &mut Processes) -> Result<Node, BenchError> {
-    let node = Node::start(plan, server, &[], processes).await?;
-    put_many(&node.client, ENVIRONMENT, plan.scaled(SECRETS), VALUE_BYTES, path).await?;
-    Ok(node)
+fn mib(bytes: u64) -> f64 {
+    bytes as f64 / f64::from(1 << 20)
+}
+
+async fn measure_restarts(plan: &CostsPlan, server: &Path, processes: &mut Processes) -> Result<Restarts, BenchError> {
+    let secrets = plan.scaled(SECRETS);
+    let mut node = Node::start(plan, server, &[], processes).await?;
+    put_many(&node.client, ENVIRONMENT, secrets, VALUE_BYTES, path).await?;
+    processes.kill_servers().await;
+    let busy_snapshot_bytes = newest_snapshot_bytes(&node)?;
+    let busy_seconds = restart_seconds(&mut node, secrets, processes).await?;
+    wait_until_settled(&node).await?;
+    let settled_seconds = restart_seconds(&mut node, secrets, processes).await?;
+    Ok(Restarts { busy_seconds, busy_snapshot_bytes, settled_seconds })
+}
+
+/// The size of a stopped node's newest complete snapshot, or 0 without one.
+fn newest_snapshot_bytes(node: &Node) -> Result<u64, BenchError> {
+    let directory = node.home.join("data/snapshots");
+    let files = std::fs::read_dir(&directory).map_err(BenchError::io("read", &directory))?;
+    let paths = files.flatten().map(|file| file.path());
+    let Some(newest) = paths.filter(|path| path.extension().is_some_and(|extension| extension == "snapshot")).max() else {
+        return Ok(0);
+    };
+    Ok(std::fs::metadata(&newest).map_err(BenchError::io("read", &newest))?.len())
 }
 
 /// Restarts the node, and returns the CPU time that it used until it had served the last secret.
