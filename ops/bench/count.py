@@ -1,6 +1,6 @@
 """Counts the work of three nodes per read, write and login, and compares two builds.
 
-One caller makes one gRPC call at a time to a follower. Values have 1 KiB, except in write-password, and each write creates a secret.
+One caller makes one gRPC call at a time to a follower. Values have 1 KiB, except in write-password. Writes create secrets.
 A single call pays for a whole Raft round. The batch workloads have 32 values per call, and are reported per value.
 
 Counts do not depend on the machine's speed or load. The nodes run under Callgrind with one worker thread each, and their clock
@@ -86,19 +86,19 @@ class Run:
             share = 1 / (repeats * values)
             roles = {role: combine((share, busy[role]), (-share, idle[role])) for role in ROLES}
             results[name] = {"total": combine(*((1, counts) for counts in roles.values())), **roles}
-        with self._cluster.clock.running():
-            if self._cluster.leader() != self._leader:
-                raise RuntimeError("the leader changed during the run")
+        if self._caller.leader() != self._leader:
+            raise RuntimeError("the leader changed during the run")
         return results
 
     def _window(self, title: str, workloads: list[str]) -> dict[str, Counts]:
         print(f"{self._cluster.programs}: {title}", file=sys.stderr, flush=True)
-        for name in workloads:
-            WORKLOADS[name].call(self._caller)
-            # Otherwise a node that lags would handle several calls at once.
-            self._cluster.clock.wait_until_asleep()
-            # A call at the same instant as the previous one would wait for a timer.
-            self._cluster.clock.tick(microseconds=1)
+        with self._cluster.clock.paused():
+            for name in workloads:
+                WORKLOADS[name].call(self._caller)
+                # Otherwise a node that lags would handle several calls at once.
+                self._cluster.clock.wait_until_asleep()
+                # A call at the same instant as the previous one would wait for a timer.
+                self._cluster.clock.tick(microseconds=1)
         self._cluster.clock.advance(WINDOW_MS)
         return {role: self._collect(title, role) for role in ROLES}
 

@@ -3,6 +3,7 @@
 The Python SDK uses REST, and grpcio sends pings to estimate bandwidth, which would be counted as the work of a call.
 """
 
+import io
 import select
 import socket
 import ssl
@@ -102,11 +103,16 @@ def field(number: int, *parts: bytes | str) -> bytes:
     return _varint(number << 3 | 2) + _varint(len(content)) + content
 
 
-def first_field(message: bytes) -> bytes:
-    """The content of the first field of a message, which must be a string, bytes or a message."""
-    start = next(at for at in range(1, len(message)) if message[at] < 128) + 1
-    length = sum((byte & 127) << 7 * at for at, byte in enumerate(message[1:start]))
-    return message[start : start + length]
+def find_field(message: bytes, number: int) -> bytes:
+    """The content of a field, or the encoding of an integer. No earlier field may have a fixed-size type."""
+    rest = io.BytesIO(message)
+    while rest.tell() < len(message):
+        key = _read_varint(rest)
+        value = _read_varint(rest)
+        content = rest.read(value) if key & 7 == 2 else _varint(value)
+        if key >> 3 == number:
+            return content
+    raise RuntimeError(f"a response has no field {number}")
 
 
 def _frame(kind: int, flags: int, stream: int, payload: bytes) -> bytes:
@@ -121,3 +127,8 @@ def _literal(text: str) -> bytes:
 
 def _varint(number: int) -> bytes:
     return bytes([number]) if number < 128 else bytes([number & 127 | 128]) + _varint(number >> 7)
+
+
+def _read_varint(stream: io.BytesIO) -> int:
+    byte = stream.read(1)[0]
+    return byte if byte < 128 else byte & 127 | _read_varint(stream) << 7

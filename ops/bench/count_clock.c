@@ -1,4 +1,4 @@
-// The clock of a node under count.py, loaded with LD_PRELOAD. It is a number in the file $COUNT_CLOCK, which count_clock.py advances.
+// The clock of a node under count.py, loaded with LD_PRELOAD. It is in the file $COUNT_CLOCK, which count_clock.py writes.
 // A wait with a timeout is repeated in short slices until that clock has reached its deadline.
 #define _GNU_SOURCE
 #include <dlfcn.h>
@@ -16,23 +16,27 @@
 
 #define SECOND_NS 1000000000LL
 #define MILLISECOND_NS 1000000LL
+#define SLICE (&(struct timespec){0, shared->slice_ms * MILLISECOND_NS})
 
-static const struct timespec slice = {0, SLICE_MS * MILLISECOND_NS};
-static const volatile int64_t *clock_ns;
+static const volatile struct {
+    int64_t now_ns;
+    // In real time, and less than a second.
+    int64_t slice_ms;
+} *shared;
 static long (*real_syscall)(long, ...);
 
 __attribute__((constructor)) static void start(void) {
-    if (clock_ns) return;
+    if (shared) return;
     real_syscall = dlsym(RTLD_NEXT, "syscall");
     int file = open(getenv("COUNT_CLOCK"), O_RDONLY);
-    clock_ns = mmap(NULL, sizeof *clock_ns, PROT_READ, MAP_SHARED, file, 0);
-    if (clock_ns == MAP_FAILED) abort();
+    shared = mmap(NULL, sizeof *shared, PROT_READ, MAP_SHARED, file, 0);
+    if (shared == MAP_FAILED) abort();
     close(file);
 }
 
 static int64_t now(void) {
     start();
-    return *clock_ns;
+    return shared->now_ns;
 }
 
 static int64_t nanoseconds(const struct timespec *time) {
@@ -52,7 +56,7 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
 int clock_nanosleep(clockid_t clock, int flags, const struct timespec *time, struct timespec *left) {
     int64_t deadline = nanoseconds(time) + (flags & TIMER_ABSTIME ? 0 : now());
     start();
-    do real_syscall(SYS_clock_nanosleep, CLOCK_MONOTONIC, 0, &slice, NULL);
+    do real_syscall(SYS_clock_nanosleep, CLOCK_MONOTONIC, 0, SLICE, NULL);
     while (must_repeat(deadline));
     return 0;
 }
@@ -62,7 +66,7 @@ int nanosleep(const struct timespec *time, struct timespec *left) { return clock
 int epoll_wait(int poll, struct epoll_event *events, int events_max, int timeout_ms) {
     int64_t deadline = now() + timeout_ms * MILLISECOND_NS;
     int ready;
-    do ready = epoll_pwait(poll, events, events_max, timeout_ms > 0 ? SLICE_MS : timeout_ms, NULL);
+    do ready = epoll_pwait(poll, events, events_max, timeout_ms > 0 ? shared->slice_ms : timeout_ms, NULL);
     while (ready == 0 && must_repeat(deadline));
     return ready;
 }
@@ -80,7 +84,7 @@ long syscall(long number, ...) {
         return real_syscall(number, argument[0], argument[1], argument[2], argument[3], argument[4], argument[5]);
     int64_t deadline = nanoseconds((const struct timespec *)argument[3]) + (operation == FUTEX_WAIT ? began : 0);
     long result;
-    do result = real_syscall(SYS_futex, argument[0], FUTEX_WAIT | (argument[1] & FUTEX_PRIVATE_FLAG), argument[2], &slice);
+    do result = real_syscall(SYS_futex, argument[0], FUTEX_WAIT | (argument[1] & FUTEX_PRIVATE_FLAG), argument[2], SLICE);
     while (result < 0 && errno == ETIMEDOUT && must_repeat(deadline));
     return result;
 }

@@ -11,10 +11,14 @@ from pathlib import Path
 
 # How often a waiting thread looks at the clock, in real time.
 SLICE_MS = 20
+# While the clock stands still. On a busy machine, threads that wake often would rarely all be asleep.
+PAUSED_SLICE_MS = 500
 # Less than the 500 ms within which a peer must answer a ping.
 STEP_MS = 100
 STEP_NS = STEP_MS * 1_000_000
 BUSY_SECONDS_MAX = 120
+# The fields of `shared` in count_clock.c.
+NOW, SLICE = 0, 1
 
 
 class Clock:
@@ -23,12 +27,13 @@ class Clock:
     def __init__(self, home: Path, processes: Callable[[], list[int]]) -> None:
         library = home / "clock.so"
         source = Path(__file__).with_suffix(".c")
-        subprocess.run(["cc", "-O2", "-shared", "-fPIC", f"-DSLICE_MS={SLICE_MS}", "-o", library, source, "-ldl"], check=True)
+        subprocess.run(["cc", "-O2", "-shared", "-fPIC", "-o", library, source, "-ldl"], check=True)
         path = home / "clock"
-        path.write_bytes(bytes(8))
+        path.write_bytes(bytes(16))
         with path.open("r+b") as file:
-            self._nanoseconds = memoryview(mmap.mmap(file.fileno(), 8)).cast("q")
-        self._nanoseconds[0] = time.time_ns()
+            self._shared = memoryview(mmap.mmap(file.fileno(), 16)).cast("q")
+        self._shared[NOW] = time.time_ns()
+        self._shared[SLICE] = SLICE_MS
         self._step()
         self._processes = processes
         self.variables = {"LD_PRELOAD": str(library), "COUNT_CLOCK": str(path)}
@@ -40,8 +45,15 @@ class Clock:
             time.sleep(1.25 * SLICE_MS / 1000)
             self.wait_until_asleep()
 
+    @contextmanager
+    def paused(self) -> Generator[None]:
+        self._shared[SLICE] = PAUSED_SLICE_MS
+        yield
+        self._shared[SLICE] = SLICE_MS
+        time.sleep(PAUSED_SLICE_MS / 1000)
+
     def tick(self, microseconds: int) -> None:
-        self._nanoseconds[0] += microseconds * 1000
+        self._shared[NOW] += microseconds * 1000
 
     @contextmanager
     def running(self) -> Generator[None]:
@@ -68,7 +80,7 @@ class Clock:
 
     def _step(self) -> None:
         """Ends on a whole step even after ticks. Otherwise periodic timers would miss steps, and idle work would differ."""
-        self._nanoseconds[0] = (self._nanoseconds[0] // STEP_NS + 1) * STEP_NS
+        self._shared[NOW] = (self._shared[NOW] // STEP_NS + 1) * STEP_NS
 
     def _sleeps_within(self, seconds: int) -> bool:
         deadline = time.monotonic() + seconds
@@ -76,7 +88,7 @@ class Clock:
         while self._is_busy() or self._is_busy():
             if time.monotonic() > deadline:
                 return False
-            time.sleep(0.003)
+            time.sleep(0.004)
         return True
 
     def _is_busy(self) -> bool:

@@ -1,4 +1,4 @@
-"""The calls whose work count.py counts. Field numbers are those of secrets.proto and identity.proto."""
+"""The calls whose work count.py counts. Field numbers are those of proto/proto/holdfast/v1."""
 
 import itertools
 import json
@@ -8,7 +8,7 @@ from collections.abc import Callable
 from typing import NamedTuple
 
 import testkit
-from count_client import Client, field, first_field
+from count_client import Client, field, find_field
 from count_clock import Clock
 
 VALUE_BYTES = 1024
@@ -25,7 +25,8 @@ class Caller:
         issued = json.loads(cluster.run("machine", "secret-id", "create", "count", "-o", "json"))
         self._login = field(1, issued["role_id"]) + field(2, issued["secret_id"])
         self._client = Client(cluster.address(node), cluster.ca_file, clock)
-        self._token = first_field(self._client.call("Login/Machine", self._login)).decode()
+        self._token = find_field(self._client.call("Login/Machine", self._login), 1).decode()
+        self._root_token = cluster.root_token
         self._numbers = itertools.count()
         self._stored = {f"stored/{number:06}": os.urandom(VALUE_BYTES) for number in range(BATCH)}
         self._transact(self._stored)
@@ -51,6 +52,9 @@ class Caller:
 
     def login(self) -> None:
         self._client.call("Login/Machine", self._login)
+
+    def leader(self) -> int:
+        return find_field(self._client.call("Cluster/Status", b"", self._root_token), 3)[0]
 
     def _transact(self, values: dict[str, bytes]) -> None:
         items = (field(2, field(1, path), field(3, field(1, field(1, value)))) for path, value in values.items())
