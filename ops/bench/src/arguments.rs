@@ -25,7 +25,7 @@ const EXAMPLES: &str = "Examples:
   ops-bench restore --secrets 20000                  destroy a cluster and restore it from a snapshot
   ops-bench scale --secrets 100000                   how memory, startup time and p99 grow with the data
   ops-bench costs --only environments,mounts         the overhead of objects that a request does not use
-  ops-bench read-nodes                               the leader's CPU per read with 0, 2 and 4 read nodes
+  ops-bench read-nodes                               each node's CPU per read with 0, 2 and 4 read nodes
   ops-bench strangers --seconds 30                   the impact of a flood of unauthenticated clients
   ops-bench protocols                                the cost of a read over HTTP, compared with gRPC
   ops-bench peers --only reads --foreign-max 20      compare with OpenBao and etcd on a busy machine
@@ -41,7 +41,7 @@ pub(crate) enum Benchmark {
     Scale(ScalePlan),
     /// Measure what secrets, environments, mounts and rules cost a node in memory, CPU time and disk space
     Costs(CostsPlan),
-    /// Measure the leader's CPU time per read with and without read nodes, and project the cluster's capacity
+    /// Measure each node's CPU time per read with and without read nodes, and project the cluster's capacity
     ReadNodes(ReadNodesPlan),
     /// Flood a cluster with unauthenticated clients for five minutes, and measure the impact on authenticated ones
     #[command(name = "strangers")]

@@ -1,7 +1,9 @@
-//! `ops-bench read-nodes`: the leader's CPU time per read with and without read nodes, and the capacity that follows.
+//! `ops-bench read-nodes`: each node's CPU time per read with and without read nodes, and the capacity that follows.
 //!
 //! On one machine, more nodes only compete for the same cores. With a machine per node, the limit would be set by the node that
 //! uses the most CPU time per read served by the cluster.
+
+mod roles;
 
 use std::{
     io::{self, Write},
@@ -15,6 +17,7 @@ use clap::Args;
 use proto_client::{Client, ClientConfig, v1};
 use serde::Serialize;
 
+use self::roles::{RoleResult, measure_roles};
 use crate::{
     error::BenchError,
     log_progress,
@@ -76,7 +79,9 @@ struct CaseResult {
 #[derive(Serialize)]
 struct Report {
     cores_per_node: u16,
+    callers_per_node: u16,
     rows: Vec<CaseResult>,
+    roles: Vec<RoleResult>,
 }
 
 /// Runs the benchmark. Fails if a read fails.
@@ -84,6 +89,7 @@ pub(crate) async fn run(plan: &ReadNodesPlan, processes: &mut Processes) -> Resu
     let server = cluster::named_or_default(plan.server.as_deref()).await?;
     let mut ports = Ports::from(plan.port);
     let mut rows = Vec::new();
+    let mut roles = Vec::new();
     for &count in &plan.read_nodes {
         log_progress(&format!("starting three voters and {count} read nodes"));
         let directory = processes.directory_in(plan.directory.as_deref())?;
@@ -97,12 +103,14 @@ pub(crate) async fn run(plan: &ReadNodesPlan, processes: &mut Processes) -> Resu
         for leader_serves in [true, false] {
             rows.push(measure_case(plan, &nodes, &processes.servers(), count, leader_serves).await?);
         }
+        roles.push(measure_roles(plan, &nodes, &processes.servers(), count).await?);
         processes.check_running()?;
         std::mem::take(processes).clean_up().await;
     }
-    let report = Report { cores_per_node: plan.cores, rows };
+    let report = Report { cores_per_node: plan.cores, callers_per_node: plan.in_flight, rows, roles };
     show(&report, Report::write, plan.json.as_deref())?;
-    Ok(if report.rows.iter().all(|row| row.errors == 0) { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    let errors: u64 = report.rows.iter().map(|row| row.errors).chain(report.roles.iter().map(|row| row.errors)).sum();
+    Ok(if errors == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
 fn start_read_nodes(
@@ -163,11 +171,7 @@ async fn measure_case(
         let workers =
             measure::start_workers(Workload::Reads, usize::from(plan.in_flight) * serving.len(), &serving, ENVIRONMENT, window);
         let trial = measure::finish((), workers, serving.len(), window, &servers).await?;
-        if trial.stats.operations() == 0 || nodes.leader_position().await? != leader {
-            return Err(BenchError::Unexpected(
-                "no read completed in a round, or the leader changed: the machine is too busy".into(),
-            ));
-        }
+        check_round(nodes, leader, trial.stats.operations()).await?;
         let per_read_us = |seconds: f64| seconds * 1e6 / trial.stats.operations() as f64;
         rates.push(per_second(&trial));
         at_leader.extend(trial.cpu_usage.servers.map(per_read_us));
@@ -193,6 +197,16 @@ async fn measure_case(
     })
 }
 
+/// Fails if the CPU times of a round cannot be attributed to reads and roles.
+async fn check_round(nodes: &Nodes, leader: usize, reads: u64) -> Result<(), BenchError> {
+    if reads == 0 || nodes.leader_position().await? != leader {
+        return Err(BenchError::Unexpected(
+            "no read completed in a round, or the leader changed: the machine is too busy".into(),
+        ));
+    }
+    Ok(())
+}
+
 impl Report {
     fn write(&self, out: &mut dyn Write) -> io::Result<()> {
         let cells = |row: &CaseResult| {
@@ -214,6 +228,7 @@ impl Report {
             "\nCPU times are per read of the whole cluster. The projection is not a measurement: it divides {} cores",
             self.cores_per_node
         )?;
-        writeln!(out, "per node by the larger CPU time, and assumes that no disk, network or single thread sets a lower limit.")
+        writeln!(out, "per node by the larger CPU time, and assumes that no disk, network or single thread sets a lower limit.")?;
+        roles::write_tables(out, &self.roles, self.callers_per_node, self.cores_per_node)
     }
 }

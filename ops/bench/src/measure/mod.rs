@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
-pub(crate) use self::cpu::{CpuUsage, Servers, total_cpu_seconds};
+pub(crate) use self::cpu::{CpuUsage, Servers, total_cpu_seconds, watch as watch_cpu};
 use self::{calls::Job, disk::RawFile, stats::Stats};
 use crate::{
     error::BenchError,
