@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-ROLES = ("answering", "leader", "other voter")
+ROLES: tuple[str, ...] = ("answering", "leader", "other voter")
 
 
 class Counts(NamedTuple):
