@@ -4,8 +4,8 @@ One caller makes one gRPC call at a time to a follower. Values have 1 KiB, excep
 A single call pays for a whole Raft round. The batch workloads have 32 values per call, and are reported per value.
 
 Counts do not depend on the machine's speed or load. The nodes run under Callgrind with one worker thread each, and their clock
-stands still during the calls. It then advances by 10 s, in which they do the work that they have deferred. The counts of 10 idle
-seconds are subtracted.
+stands still during the calls. It then advances by 10 s, in which they do the work that they have deferred. The counts of the
+next 10 s, which are idle, are subtracted.
 
 Instructions are those in user space, on Valgrind's processor, which has no AVX-512 or SHA extensions. Allocations are calls of
 mimalloc and malloc, and need a build with symbols. A write to a peer socket can hold several Raft messages.
@@ -77,12 +77,13 @@ class Run:
         for counter in self._cluster.counters.values():
             counter.instrument()
         self._window("warm-up", names * WARMUP_CALLS)
-        idle = self._window("idle", [])
         results: Results = {}
         for name in names:
             values = WORKLOADS[name].values
             repeats = calls if values == 1 else math.ceil(calls / CALLS_PER_BATCH)
             busy = self._window(name, [name] * repeats)
+            # Measured each time, because periodic checks cost more as secrets are added.
+            idle = self._window(f"{name}-idle", [])
             share = 1 / (repeats * values)
             roles = {role: combine((share, busy[role]), (-share, idle[role])) for role in ROLES}
             results[name] = {"total": combine(*((1, counts) for counts in roles.values())), **roles}
