@@ -3,7 +3,7 @@
 //! A connection pool belongs to one origin and one set of CAs, so a changed address or CA applies to the next request.
 
 use super::Outgoing;
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use reqwest::{Certificate, Client, ClientBuilder};
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -55,11 +55,15 @@ impl ClientPools {
     /// # Errors
     /// If the URL is invalid, or [`Outgoing::client`] fails.
     pub async fn client(&self, url: &str, ca_pem: &str) -> Result<PooledClient, String> {
-        let origin = origin_of(url)?;
+        let mut key = (origin_of(url)?, blake3::hash(ca_pem.as_bytes()), None);
+        // A pool that does not depend on the file of `outgoing.ca` is found without parsing `ca_pem`.
+        if let Some(pooled) = self.existing_client(&key) {
+            return Ok(pooled);
+        }
         let authorities = Certificate::from_pem_bundle(ca_pem.as_bytes()).unwrap_or_default();
         let outgoing = if authorities.is_empty() { self.outgoing.clone() } else { self.outgoing.without_ca() };
-        let node_cas = outgoing.ca_digest().await?;
-        let pool = self.pool((origin, blake3::hash(ca_pem.as_bytes()), node_cas));
+        key.2 = outgoing.ca_digest().await?;
+        let pool = self.pool(key);
         let is_reused = pool.client.initialized();
         let configure = self.configure;
         let client = pool.client.get_or_try_init(move || new_client(outgoing, configure, authorities)).await?.clone();
@@ -83,9 +87,21 @@ impl ClientPools {
         self.pools.lock().retain(|key, pool| key.0 != origin || pool.created > time);
     }
 
-    fn pool(&self, key: PoolKey) -> Arc<Pool> {
+    fn existing_client(&self, key: &PoolKey) -> Option<PooledClient> {
+        let pool = self.current_pools().get(key)?.clone();
+        let client = pool.client.get()?.clone();
+        Some(PooledClient { client, pool, is_reused: true })
+    }
+
+    /// The pools, without those that are too old.
+    fn current_pools(&self) -> MutexGuard<'_, HashMap<PoolKey, Arc<Pool>>> {
         let mut pools = self.pools.lock();
         pools.retain(|_, pool| pool.created.elapsed() < POOL_AGE_MAX);
+        pools
+    }
+
+    fn pool(&self, key: PoolKey) -> Arc<Pool> {
+        let mut pools = self.current_pools();
         if let Some(pool) = pools.get(&key) {
             return pool.clone();
         }
@@ -136,5 +152,20 @@ mod tests {
                 assert_eq!(pools.client("https://127.0.0.1/keys", "").await.unwrap().is_reused, is_reused);
             }
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_client_with_its_own_ca_is_reused_until_that_changes_or_the_pool_is_too_old() {
+        let config = OutgoingConfig { ca: Some("/missing/ca.pem".into()), proxy: None, no_proxy: None };
+        let pools = ClientPools::new(Outgoing::new(&config), |builder| builder);
+        let is_reused = async |ca_pem: &str| pools.client("https://127.0.0.1/keys", ca_pem).await.map(|pooled| pooled.is_reused);
+        let [first, second] =
+            ["one", "two"].map(|name| rcgen::generate_simple_self_signed([name.to_owned()]).unwrap().cert.pem());
+        assert_eq!(is_reused(&first).await, Ok(false));
+        assert_eq!(is_reused(&first).await, Ok(true));
+        assert_eq!(is_reused(&second).await, Ok(false));
+        assert!(is_reused("no certificate").await.is_err(), "it needs the node's CA file");
+        tokio::time::advance(POOL_AGE_MAX).await;
+        assert_eq!(is_reused(&first).await, Ok(false));
     }
 }
