@@ -98,6 +98,10 @@ impl Search<'_> {
     /// Adds the credentials inside a text, and returns whether it has any.
     fn scan_document(&mut self, text: &str, depth: usize) -> bool {
         let Some(depth) = depth.checked_sub(1) else { return false };
+        // Most values are one word, such as a key or a token. Every format below needs some other character.
+        if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"+-./_".contains(&byte)) {
+            return false;
+        }
         let before = self.found.len();
         let json = text.starts_with(['{', '[']).then(|| serde_json::from_str(text).ok()).flatten();
         let is_json = json.is_some();

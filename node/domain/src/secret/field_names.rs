@@ -42,7 +42,7 @@ pub fn classify(name: &str) -> NameKind {
     let starts_word =
         |pair: &[u8]| !pair[0].is_ascii_alphabetic() || (pair[0].is_ascii_lowercase() && pair[1].is_ascii_uppercase());
     let last_word = &trimmed.as_bytes()[trimmed.as_bytes().windows(2).rposition(starts_word).map_or(0, |at| at + 1)..];
-    let is_among = |words: &str| words.split(' ').any(|word| word.as_bytes().eq_ignore_ascii_case(last_word));
+    let is_among = |words: &str| words.as_bytes().split(|byte| *byte == b' ').any(|word| word.eq_ignore_ascii_case(last_word));
     let mentions_password =
         name.rsplit('/').next().unwrap_or(name).split(['_', '-', '.']).any(|word| word.eq_ignore_ascii_case("password"));
     if name == "password" || ends_with(name, &["secretaccesskey"]) {
@@ -81,7 +81,6 @@ pub fn is_user_or_address(name: &str) -> bool {
 }
 
 fn ends_with(name: &str, endings: &[&str]) -> bool {
-    let plain: String =
-        name.chars().filter(char::is_ascii_alphanumeric).map(|character| character.to_ascii_lowercase()).collect();
-    endings.iter().any(|ending| plain.ends_with(ending))
+    let backwards = || name.bytes().rev().filter(u8::is_ascii_alphanumeric).map(|byte| byte.to_ascii_lowercase());
+    endings.iter().any(|ending| backwards().take(ending.len()).eq(ending.bytes().rev()))
 }
