@@ -1,6 +1,7 @@
 //! A part of the state with so few rows that each change hashes all of them again.
 
 use super::{Digest, DigestBuilder};
+use crate::copy_on_write::CopyOnWrite;
 use serde::Serialize;
 use std::ops::Deref;
 
@@ -20,9 +21,9 @@ pub(crate) trait Rows {
 
 /// Reads like the `T` that it wraps.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Rehashed<T>(T);
+pub(crate) struct Rehashed<T>(CopyOnWrite<T>);
 
-impl<T: Rows> Rehashed<T> {
+impl<T: Rows + Clone> Rehashed<T> {
     pub(crate) fn change<R>(&mut self, digest: &mut Digest, change: impl FnOnce(&mut T) -> R) -> R {
         self.0.rows().for_each(|row| digest.subtract(T::KIND, &row));
         let outcome = change(&mut self.0);

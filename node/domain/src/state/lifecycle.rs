@@ -66,23 +66,22 @@ impl State {
         if ctx.level < DEPARTURES_LEVEL {
             return Ok(());
         }
-        let lifecycle = &mut self.areas.lifecycle;
         match event {
             Event::Identity(IdentityEvent::UserDeleted { name }) => {
-                lifecycle.set(&PersonKey::Login(user_principal(name)), None, &mut self.digest);
+                self.areas.lifecycle.set(&PersonKey::Login(user_principal(name)), None, &mut self.digest);
             }
             Event::Identity(IdentityEvent::MachineDeleted { name }) => {
-                lifecycle.set(&PersonKey::Login(machine_principal(name)), None, &mut self.digest);
+                self.areas.lifecycle.set(&PersonKey::Login(machine_principal(name)), None, &mut self.digest);
             }
             Event::Identity(IdentityEvent::UserEnabled { name }) => {
-                lifecycle.forget_reached(&PersonKey::Login(user_principal(name)), &mut self.digest);
+                self.areas.lifecycle.forget_reached(&PersonKey::Login(user_principal(name)), &mut self.digest);
             }
             Event::Area(AreaEvent::Entities(EntitiesEvent::Changed { changes, .. })) => {
                 for change in changes {
                     match change {
-                        Change::Drop(id) => lifecycle.set(&PersonKey::Entity(*id), None, &mut self.digest),
+                        Change::Drop(id) => self.areas.lifecycle.set(&PersonKey::Entity(*id), None, &mut self.digest),
                         Change::Put(entry) if entry.entity().is_some_and(|entity| !entity.disabled) => {
-                            lifecycle.forget_reached(&PersonKey::Entity(entry.id), &mut self.digest);
+                            self.areas.lifecycle.forget_reached(&PersonKey::Entity(entry.id), &mut self.digest);
                         }
                         Change::Put(_) => {}
                     }

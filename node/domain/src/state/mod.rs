@@ -84,6 +84,7 @@ pub use vault_mounts::{AuthMount, MountTtls};
 pub use verdict::{AuditSearch, OffboardingVerdict};
 
 use crate::areas::{Area, Areas};
+use crate::copy_on_write::CopyOnWrite;
 use crate::guard::{GuardState, ReuseIndex};
 use crate::identity::IdentityState;
 use crate::ids::{
@@ -130,11 +131,11 @@ pub struct State {
     /// Derived from `environments`.
     pub(crate) mount_index: MountIndex,
     pub(crate) keys: KeysState,
-    pub(crate) identity: IdentityState,
-    pub(crate) guard: GuardState,
+    pub(crate) identity: CopyOnWrite<IdentityState>,
+    pub(crate) guard: CopyOnWrite<GuardState>,
     pub(crate) recovery: Rehashed<RecoveryState>,
     pub(crate) members: Rehashed<MembersState>,
-    pub(crate) areas: Areas,
+    pub(crate) areas: CopyOnWrite<Areas>,
     pub(crate) rotation: RotationState,
     /// Derived from the secrets.
     pub(crate) reuse: ReuseIndex,
@@ -180,11 +181,11 @@ impl State {
             grants_cache: GrantsCache::default(),
             mount_index: MountIndex::default(),
             keys: KeysState::default(),
-            identity: IdentityState::default(),
-            guard: GuardState::default(),
+            identity: CopyOnWrite::default(),
+            guard: CopyOnWrite::default(),
             recovery: Rehashed::default(),
             members: Rehashed::default(),
-            areas: Areas::default(),
+            areas: CopyOnWrite::default(),
             rotation: RotationState::default(),
             reuse: ReuseIndex::default(),
             receipts: Receipts::default(),

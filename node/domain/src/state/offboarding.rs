@@ -62,8 +62,8 @@ impl State {
                 let principal = user_principal(name);
                 self.revoke_credentials(&principal, ctx)?;
                 self.mark_owner_deleted(&principal);
-                if let Some((alias, _)) = self.areas.entities.alias_for(&principal) {
-                    self.areas.offboarding.set_alias_stale(alias.id, true, &mut self.digest);
+                if let Some(alias) = self.areas.entities.alias_for(&principal).map(|(alias, _)| alias.id) {
+                    self.areas.offboarding.set_alias_stale(alias, true, &mut self.digest);
                 }
             }
             Event::Identity(IdentityEvent::MachineDeleted { name }) => {

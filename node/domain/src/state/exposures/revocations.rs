@@ -41,15 +41,18 @@ impl State {
     /// Notes the credentials of `previous` that readers of a connected secret no longer get.
     pub(super) fn expect_revocations(&mut self, environment: &EnvironmentName, previous: &Version, secret: &Secret) {
         let rotations = self.rotation.environment(environment);
-        let exposures = &mut self.areas.exposures;
         let current = secret.live().map_or(&[][..], Version::credentials);
         // A password can be set again. A key stays revoked.
         for fingerprint in current.iter().filter(|_| !rotations.ledgers.contains_key(&secret.id)) {
-            exposures.set_revocation(ValueId { secret: secret.id, fingerprint: *fingerprint }, None, &mut self.digest);
+            let value = ValueId { secret: secret.id, fingerprint: *fingerprint };
+            if self.areas.exposures.revocation(value).is_some() {
+                self.areas.exposures.set_revocation(value, None, &mut self.digest);
+            }
         }
         if previous.state != VersionState::Live || rotations.target_of(secret).is_none() {
             return;
         }
+        let exposures = &mut self.areas.exposures;
         // A rotation replaces exactly the credential that its target knows.
         let is_rotation = secret.live().is_some_and(is_rotated);
         let candidates = if is_rotation { previous.credentials() } else { previous.reuse.primary() };
