@@ -8,8 +8,8 @@
 //! A module uses only modules of its own layer and of lower ones.
 //!
 //! 1. `ids`, `limits`, `rejection`, `token`, `policy`, `operation`, `record`, `secret`, `folder`, `glob`, `prefix_map`, `cached`,
-//!    `retention`, `words`, `compact_tree`, `copy_on_write`, `mount_names`, `quantity`, `token_text`, `vault_paths`: what every
-//!    area needs.
+//!    `retention`, `words`, `compact_tree`, `copy_on_write`, `mount_names`, `quantity`, `token_text`, `vault_paths`,
+//!    `byte_array`: what every area needs.
 //! 2. `keys`, `identity`, `guard`, `recovery`, `members`, `repair`: commands, events and state of the older areas.
 //! 3. `rotation`, `areas`: commands, events and state of rotation, and of features.
 //! 4. `command`, `event`, `batch`, `redaction`, `role_ids`: all commands and all events, one enum each; batches of decisions;
@@ -26,6 +26,7 @@
 pub mod areas;
 pub mod auth_type;
 pub mod batch;
+mod byte_array;
 mod cached;
 pub mod capacity;
 pub mod command;

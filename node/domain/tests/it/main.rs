@@ -5,6 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "test helpers unwrap only fixed inputs")]
 
 mod areas;
+mod byte_array;
 mod capacity;
 mod compact_tree;
 mod corrupt_entries;
