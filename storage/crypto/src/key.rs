@@ -98,10 +98,9 @@ fn hash_into(context: &'static str, parts: &[&[u8]], derived: &mut [u8]) {
 }
 
 /// Overwrites what functions that have just returned left on the stack: BLAKE3 copies keys there, and a core file would show them.
-#[inline(never)]
+#[inline(always)]
 fn clear_stack() {
-    let mut buffer = [0_u64; 1024];
-    buffer.zeroize();
+    zeroize::zeroize_stack::<8192>();
 }
 
 impl PartialEq for Key {

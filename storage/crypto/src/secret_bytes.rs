@@ -3,12 +3,11 @@
 use std::fmt;
 
 use subtle::ConstantTimeEq as _;
-use zeroize::Zeroizing;
 
 /// A secret plaintext: zeroed when dropped, compared in constant time.
 ///
 /// It is deliberately neither `Clone` nor `Serialize`, and its `Debug` shows the length only.
-pub struct SecretBytes(Zeroizing<Vec<u8>>);
+pub struct SecretBytes(Vec<u8>);
 
 impl SecretBytes {
     /// Returns the plaintext.
@@ -30,9 +29,18 @@ impl SecretBytes {
     }
 }
 
+impl Drop for SecretBytes {
+    /// Zeroes the whole allocation with one `memset`. `Zeroizing` would write each byte separately, and twice.
+    fn drop(&mut self) {
+        self.0.clear();
+        self.0.resize(self.0.capacity(), 0);
+        zeroize::optimization_barrier(self.0.as_slice());
+    }
+}
+
 impl From<Vec<u8>> for SecretBytes {
     fn from(bytes: Vec<u8>) -> Self {
-        SecretBytes(Zeroizing::new(bytes))
+        SecretBytes(bytes)
     }
 }
 

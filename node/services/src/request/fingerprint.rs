@@ -2,6 +2,7 @@
 
 use super::{Call, Caller, RequestScope, ServiceContext};
 use node_domain::operation::Operation;
+use storage_crypto::secret_bytes::SecretBytes;
 
 impl ServiceContext {
     /// Like `receive`, for a mutating call. Adds a fingerprint, so that the same id with different content is not treated as a
@@ -38,12 +39,13 @@ impl ServiceContext {
             Operation::SecretPatch => Operation::SecretSetMetadata,
             operation => operation,
         };
-        let mut encoded = zeroize::Zeroizing::new(Vec::<u8>::with_capacity(size_of::<u16>() + message.encoded_len()));
+        let mut encoded = Vec::with_capacity(size_of::<u16>() + message.encoded_len());
         encoded.extend_from_slice(&(operation as u16).to_be_bytes());
-        message.encode(&mut *encoded).expect("a vector takes every byte");
-        caller.meta.fingerprint = self.barrier.fingerprint(&encoded);
+        message.encode(&mut encoded).expect("a vector takes every byte");
+        let encoded = SecretBytes::from(encoded);
+        caller.meta.fingerprint = self.barrier.fingerprint(encoded.expose());
         if caller.edit.is_some() {
-            self.set_request_hash(&mut caller, &[&encoded]);
+            self.set_request_hash(&mut caller, &[encoded.expose()]);
         }
         caller
     }
