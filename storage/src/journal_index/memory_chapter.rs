@@ -8,6 +8,9 @@ use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher;
 use std::ops::Range;
 
+/// A map whose keys are hashes already, so that a fast seeded hash is enough.
+type HashKeyMap<V> = HashMap<u32, V, foldhash::fast::RandomState>;
+
 /// An activity and its records. Every write is a distinct activity, so entries with one record are common, and do not allocate.
 struct Entry {
     /// Its strings are ranges of `MemoryChapter::texts`.
@@ -68,9 +71,9 @@ pub(super) struct MemoryChapter {
     /// The hashed request id of each record, in order.
     pub(super) requests: Vec<u32>,
     /// Entries by the hash of their activity, with linear probing on collisions.
-    slots: HashMap<u32, u16>,
+    slots: HashKeyMap<u16>,
     /// Entries by the terms of their activity.
-    terms: HashMap<u32, SmallList>,
+    terms: HashKeyMap<SmallList>,
     hasher: RandomState,
 }
 
@@ -85,8 +88,8 @@ impl MemoryChapter {
             entries: Vec::new(),
             texts: String::new(),
             requests: Vec::new(),
-            slots: HashMap::new(),
-            terms: HashMap::new(),
+            slots: HashMap::default(),
+            terms: HashMap::default(),
             hasher: RandomState::new(),
         }
     }
