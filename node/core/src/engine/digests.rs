@@ -2,6 +2,7 @@
 //! checks.
 
 use super::divergence::DivergenceMarker;
+use super::view::send_if_watched;
 use node_domain::Batch;
 use node_domain::event::Event;
 use node_domain::ids::Revision;
@@ -50,7 +51,7 @@ impl Digests {
         }
         history.push_back((revision, digest));
         drop(history);
-        self.newest.send_replace(revision);
+        send_if_watched(&self.newest, revision);
     }
 
     /// Clears the history, after the state was replaced.

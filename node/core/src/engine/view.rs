@@ -56,7 +56,7 @@ impl PublishedView {
         self.view.store(Arc::new(view));
         self.revision.send_replace(revision);
         if activity >= Activity::Writes {
-            self.writes.send_replace(revision);
+            send_if_watched(&self.writes, revision);
         }
         if activity == Activity::Other {
             self.control.send_replace(revision);
@@ -89,4 +89,13 @@ impl PublishedView {
         let _ = watch.wait_for(|published| *published >= revision).await;
         self.view()
     }
+}
+
+/// Like `send_replace`, for a channel that changes with every batch but seldom has a receiver. Notifying nobody takes eight locks.
+pub(super) fn send_if_watched<T>(sender: &watch::Sender<T>, value: T) {
+    sender.send_if_modified(|current| {
+        *current = value;
+        // Counted under the channel's lock, so a later receiver reads the new value.
+        sender.receiver_count() > 0
+    });
 }
