@@ -87,9 +87,9 @@ def test_a_second_install_continues_with_the_old_data_or_says_what_is_left_over(
     release.assert_has_the_secret()
 
     release.sh(f"{uninstall}kubectl -n holdfast delete pvc --all")
-    commands = commands_in(release.refusal(install))
-    assert "delete secret holdfast-0" in commands
-    release.sh(commands + install)
+    commands = commands_in(release.start_install("--set nodes=1").partition("Secrets of an earlier cluster")[2])
+    assert " holdfast-0 " in commands
+    release.sh(uninstall + commands + install)
 
     release.sh(f"{uninstall}kubectl -n holdfast delete secrets --all")
     commands = commands_in(release.start_install("--set nodes=1").partition("volumes of an earlier install")[2])

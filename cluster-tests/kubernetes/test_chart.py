@@ -3,8 +3,9 @@
 import json
 import os
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
-from testkit import REPOSITORY
+from testkit import REPOSITORY, until
 from testkit.api_server import ApiServer, Etcd
 
 CHART = REPOSITORY / "ops/deploy/kubernetes/holdfast"
@@ -98,3 +99,61 @@ class Chart(unittest.TestCase):
         self.assertEqual(self.anti_affinity(), {"preferred": 1})
         self.install({"zones": ["a", "b", "c"], "antiAffinity": "required"})
         self.assertEqual(self.anti_affinity(), {"required": 1})
+
+    def report_pods(self, total: int, ready: int, updated: int | None = None) -> None:
+        """Writes the StatefulSet's status, as its controller would."""
+        status = {"replicas": total, "readyReplicas": ready, "updatedReplicas": total if updated is None else updated}
+        self.sh(f"kubectl patch statefulset holdfast --subresource status --type merge -p '{json.dumps({'status': status})}'")
+
+    def start_with(self, values: str) -> None:
+        """Installs the chart, and creates the account `deployer`, which may read neither pods nor volumes."""
+        kinds = "statefulsets,services,secrets,poddisruptionbudgets,networkpolicies"
+        self.sh(f"""kubectl create role deployer --verb get,list,create,update,patch,delete --resource {kinds}
+            kubectl create rolebinding deployer --role deployer --user deployer
+            helm install holdfast {CHART} --set bootstrap.enabled=false,{values}""")
+
+    def upgrade_as_deployer(self, values: str) -> str:
+        return self.sh(f"helm upgrade holdfast {CHART} --kube-as-user deployer --reuse-values --set {values}")
+
+    def test_fewer_nodes_are_refused_while_the_surplus_pods_stay_ready(self) -> None:
+        self.start_with("nodes=5")
+        self.report_pods(5, ready=5)
+        with self.assertRaisesRegex(RuntimeError, "5 pods are ready, so they are still members"):
+            self.upgrade_as_deployer("nodes=3")
+        self.assertEqual(self.api.get("statefulsets")["holdfast"]["spec"]["replicas"], 5)
+
+    def test_helm_waits_until_the_pods_of_removed_members_are_no_longer_ready(self) -> None:
+        def reads() -> int:
+            counters = self.sh("kubectl get --raw /metrics | grep '^apiserver_request_total.*statefulsets.*\"GET\"' || true")
+            return sum(int(line.split()[-1]) for line in counters.splitlines())
+
+        self.start_with("nodes=3")
+        self.report_pods(3, ready=3)
+        before = reads()
+        with ThreadPoolExecutor() as pool:
+            upgrade = pool.submit(self.upgrade_as_deployer, "nodes=1")
+            # The other templates read it fewer times.
+            until("Helm waits", lambda: upgrade.done() or reads() > before + 8)
+            self.report_pods(3, ready=1)
+        self.assertIn("WARNING: the cluster had more pods than nodes=1", upgrade.result())
+
+    def test_fewer_nodes_only_get_a_warning_unless_ready_members_would_lose_their_majority(self) -> None:
+        self.start_with("nodes=7")
+        self.report_pods(7, ready=7)
+        self.assertIn("lists holdfast-5 or a later pod", self.upgrade_as_deployer("nodes=5"))
+        self.report_pods(5, ready=5)
+        self.assertNotIn("WARNING", self.upgrade_as_deployer("maintenance=true"))
+        # Pods in maintenance are ready, whether they are members or not.
+        self.assertIn("WARNING", self.upgrade_as_deployer("nodes=3,maintenance=false"))
+        self.report_pods(3, ready=3, updated=0)
+        self.assertIn("WARNING", self.upgrade_as_deployer("nodes=2"))
+        self.report_pods(2, ready=1)
+        self.assertNotIn("No majority", self.upgrade_as_deployer("nodes=1"))
+
+    def test_an_install_over_old_secrets_proceeds_with_warnings(self) -> None:
+        install = f"helm install holdfast {CHART}"
+        self.sh("kubectl create secret generic holdfast-admin")
+        self.assertNotIn("WARNING", self.sh(f"{install} --dry-run=server"))
+        notes = self.sh(f"for at in 0 1 2 3; do kubectl create secret generic holdfast-$at; done; {install}")
+        self.assertIn("the Secrets of an earlier cluster exist", notes)
+        self.assertIn("lists holdfast-3 or a later pod", notes)

@@ -13,67 +13,50 @@
 {{- end }}
 {{- end }}
 
-{{/* `helm uninstall` keeps the volumes and the Secrets. The Secrets alone start no node. NOTES.txt warns of the volumes alone. */}}
-{{- define "holdfast.checkLeftovers" }}
-{{- $secrets := list }}
-{{- $hasFirstFiles := false }}
-{{- range $at := until 9 }}
-{{- $pod := printf "%s-%d" $.name $at }}
-{{- if lookup "v1" "Secret" $.namespace $pod }}{{ $secrets = append $secrets $pod }}{{ end }}
-{{- if lookup "v1" "Secret" $.namespace (printf "%s-first" $pod) }}{{ $hasFirstFiles = true }}{{ end }}
+{{/*
+A member without a pod still counts for the majority, and this upgrade restarts the other pods. Helm cannot ask the cluster, but only a
+member's pod stays ready. That of a removed member is ready for about 8 more seconds: 2 until the node notices, and 6 for two probes.
+A script upgrades sooner, so this waits.
+*/}}
+{{- define "holdfast.checkFewerNodes" }}
+{{- $nodes := int .root.Values.nodes }}
+{{- $members := include "holdfast.membersAtRisk" (list .live $nodes) }}
+{{- $deadline := now | dateModify "15s" }}
+{{- range until 1000 }}
+{{- if and $members (now.Before $deadline) }}
+{{- /* A template cannot sleep, so a slow hash spaces the requests. */}}
+{{- range until 5 }}{{ $_ := htpasswd "pause" "" }}{{ end }}
+{{- $members = include "holdfast.membersAtRisk" (list (lookup "apps/v1" "StatefulSet" $.namespace $.name) $nodes) }}
 {{- end }}
-{{- range list (printf "%s-kit" .name) (printf "%s-admin" .name) }}
-{{- if lookup "v1" "Secret" $.namespace . }}{{ $secrets = append $secrets . }}{{ end }}
 {{- end }}
-{{- if and $secrets (not $hasFirstFiles) }}
-{{- $hasVolume := false }}
-{{- range $at := until 9 }}
-{{- if lookup "v1" "PersistentVolumeClaim" $.namespace (printf "data-%s-%d" $.name $at) }}{{ $hasVolume = true }}{{ end }}
-{{- end }}
-{{- if not $hasVolume }}
+{{- if $members }}
 {{- fail (join "\n" (list
-  "the Secrets of an earlier cluster exist, but its volumes do not, so no node could start."
-  "To get its data back, follow operate/kubernetes.md#restore-a-lost-cluster. Its backups need the seal in these Secrets, so copy them first."
-  "To start an empty cluster, delete them and install again:"
-  (printf "  %s delete secret %s" .kubectl (join " " $secrets)))) }}
-{{- end }}
+  (printf "%s pods are ready, so they are still members of the cluster. With nodes=%d, one restart would leave them without a majority." $members $nodes)
+  (printf "Remove the members from the pod %s-%d upward, and repeat this command (operate/kubernetes.md#remove-nodes):" .name $nodes)
+  "  holdfast cluster status       # shows the id of each pod"
+  "  holdfast cluster remove ID")) }}
 {{- end }}
 {{- end }}
 
-{{/* A member without a pod still counts for the majority. Helm cannot ask the cluster, so the user marks the volumes of removed members. */}}
-{{- define "holdfast.checkFewerNodes" }}
-{{- $nodes := int .root.Values.nodes }}
-{{- $volumes := list }}
-{{- range $at := untilStep $nodes (int (dig "spec" "replicas" 9 .live)) 1 }}
-{{- $pod := printf "%s-%d" $.name $at }}
-{{- if lookup "v1" "Secret" $.namespace $pod }}
-{{- with lookup "v1" "PersistentVolumeClaim" $.namespace (printf "data-%s" $pod) }}
-{{- if not (include "holdfast.isRemoved" .) }}{{ $volumes = append $volumes .metadata.name }}{{ end }}
+{{/* Takes the StatefulSet and the new `nodes`. The number of ready members, if some lose their pod and the rest cannot spare one. */}}
+{{- define "holdfast.membersAtRisk" -}}
+{{- $live := first . }}
+{{- $nodes := last . }}
+{{- $ready := int $live.status.readyReplicas }}
+{{- /* A pod in maintenance has no probe, and is always ready. One with an earlier template may be such a pod. */}}
+{{- $hasProbe := false }}
+{{- range $live.spec.template.spec.containers }}
+{{- if and (eq .name "holdfast") .readinessProbe }}{{ $hasProbe = true }}{{ end }}
 {{- end }}
-{{- end }}
-{{- end }}
-{{- if $volumes }}
-{{- fail (join "\n" (list
-  (printf "nodes=%d would leave members of the cluster without a pod, and one restart could then stop it. Their volumes are %s." $nodes (join ", " $volumes))
-  "Raise `nodes`, or remove those members, mark their volumes, and repeat this command (operate/kubernetes.md#remove-nodes):"
-  "  holdfast cluster status       # shows the id of each pod"
-  "  holdfast cluster remove ID"
-  (printf "  %s annotate pvc %s holdfast/removed=true" .kubectl (join " " $volumes)))) }}
-{{- end }}
+{{- $areMembers := and $hasProbe (eq (int $live.status.updatedReplicas) (int $live.status.replicas)) }}
+{{- if and $areMembers (gt (min $ready (int $live.spec.replicas)) $nodes) (le (mul 2 (sub $nodes 1)) $ready) }}{{ $ready }}{{ end }}
 {{- end }}
 
 {{/* Every pod mounts the Secrets of all nodes, so none could restart while one is missing. */}}
 {{- define "holdfast.checkMoreNodes" }}
 {{- range $at := untilStep (int .live.spec.replicas) (int .root.Values.nodes) 1 }}
 {{- $pod := printf "%s-%d" $.name $at }}
-{{- if lookup "v1" "Secret" $.namespace $pod }}
-{{- /* A new node has its first files, so adding one needs no access to volumes. */}}
-{{- if not (lookup "v1" "Secret" $.namespace (printf "%s-first" $pod)) }}
-{{- if include "holdfast.isRemoved" (lookup "v1" "PersistentVolumeClaim" $.namespace (printf "data-%s" $pod)) }}
-{{- fail (printf "%s would start on the volume of a removed member. Delete it, and repeat this command:\n  %s delete pvc data-%s" $pod $.kubectl $pod) }}
-{{- end }}
-{{- end }}
-{{- else if include "holdfast.isUnmanaged" (lookup "v1" "Secret" $.namespace (printf "%s-0" $.name)) }}
+{{- if and (not (lookup "v1" "Secret" $.namespace $pod)) (include "holdfast.isUnmanaged" (lookup "v1" "Secret" $.namespace (printf "%s-0" $.name))) }}
 {{- $host := printf "%s.%s-nodes.%s.svc" $pod $.name $.namespace }}
 {{- fail (join "\n" (list
   (printf "nodes=%d needs the Secret %s, and no pod could start without it." (int $.root.Values.nodes) $pod)
@@ -107,11 +90,6 @@
   (printf "  %s delete statefulset %s --cascade=orphan" .kubectl .name)
   (printf "Then repeat this command with --set antiAffinity=%s" (include "holdfast.antiAffinity" .root)))) }}
 {{- end }}
-{{- end }}
-
-{{/* Takes a PersistentVolumeClaim. Empty, unless the user has marked it. */}}
-{{- define "holdfast.isRemoved" -}}
-{{ dig "metadata" "annotations" "holdfast/removed" "" . }}
 {{- end }}
 
 {{/* Takes a Secret. Empty if it is missing, or comes from a chart or controller, which may create the next one with this upgrade. */}}

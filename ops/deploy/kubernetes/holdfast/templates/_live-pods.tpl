@@ -16,8 +16,10 @@ Helm fails if it may not read an object, and it needs no access to pods otherwis
 {{- define "holdfast.podsWithoutMajority" -}}
 {{- $status := include "holdfast.liveStatus" . | fromJson }}
 {{- $pods := list }}
-{{- if le (mul 2 (int $status.readyReplicas)) (int $status.replicas) }}
-{{- range $at := until (int (min (int $status.replicas) .Values.nodes)) }}
+{{- /* The pods of removed members are not ready, and do not count. */}}
+{{- $staying := int (min (int $status.replicas) .Values.nodes) }}
+{{- if le (mul 2 (int $status.readyReplicas)) $staying }}
+{{- range $at := until $staying }}
 {{- $pods = prepend $pods (printf "%s-%d" (include "holdfast.name" $) $at) }}
 {{- end }}
 {{- end }}
