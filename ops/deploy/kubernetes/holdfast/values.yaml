@@ -29,7 +29,7 @@ tls:
   publicSecretName: ""
 
 image:
-  # No image is published: name the one that you have built and pushed.
+  # Load a release's image archive, or build the image, and push it to your registry. Name that repository here.
   repository: holdfast
   # The chart's appVersion, when left out.
   tag: ""
