@@ -3,12 +3,14 @@
 One caller makes one gRPC call at a time to a follower. Values have 1 KiB, except in write-password. Writes create secrets.
 A single call pays for a whole Raft round. The batch workloads have 32 values per call, and are reported per value.
 
-Counts do not depend on the machine's speed or load. The nodes run under Callgrind with one worker thread each, and their clock
+Counts hardly depend on the machine's speed or load. The nodes run under Callgrind with one worker thread each, and their clock
 stands still during the calls. It then advances by 10 s, in which they do the work that they have deferred. The counts of the
 next 10 s, which are idle, are subtracted.
 
 Instructions are those in user space, on Valgrind's processor, which has no AVX-512 or SHA extensions. Allocations are calls of
 mimalloc and malloc, and need a build with symbols. A write to a peer socket can hold several Raft messages.
+
+The total instructions of two runs agree within 2 %. System calls vary by a few per call, because threads compete for locks.
 """
 
 import argparse
@@ -147,6 +149,8 @@ def parse_arguments() -> argparse.Namespace:
         parser.error(f'unknown workload "{unknown[0]}"; choose from {", ".join(WORKLOADS)}')
     if not 1 <= arguments.calls <= CALLS_MAX:
         parser.error(f"--calls must be between 1 and {CALLS_MAX}")
+    if arguments.json and not arguments.json.parent.is_dir():
+        parser.error(f"--json: the folder {arguments.json.parent} does not exist")
     for folder in filter(None, (arguments.old, arguments.new)):
         if not all((folder / program).is_file() for program in ("holdfastd", "holdfast")):
             parser.error(f"{folder} must contain holdfastd and holdfast")
