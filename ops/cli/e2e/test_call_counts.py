@@ -15,7 +15,7 @@ class CallCounts(CommandCase):
         self.sh(f"holdfast import - --format dotenv --prefix {folder}", "".join(f"k{n}=v\n" for n in range(count)))
 
     def observe(self, line, stdin="", code=0):
-        """The number of calls by operation, and the paths that were read."""
+        """The number of calls by their first operation, and the paths that were read."""
         done = self.attempt(f"holdfast {line}", stdin, HOLDFAST_TOKEN=self.caller)
         self.assertEqual(done.returncode, code, done.stderr)
         records = [record for record in self.records("--actor $APP --limit 700") if record["seq"] not in self.seen]
@@ -29,9 +29,35 @@ class CallCounts(CommandCase):
         self.fill("b", 20)
         for line in "run --prefix a/ -- true", "export --prefix a/":
             calls, read = self.observe(line)
-            self.assertEqual((calls, len(read)), ({"secret.list": 1, "secret.read": 2}, 260), line)
+            self.assertEqual((calls, len(read)), ({"secret.list": 1, "secret.read": 1}, 260), line)
         calls, read = self.observe("diff a/ b/")
         self.assertEqual((calls, len(read)), ({"secret.list": 2, "policy.test": 3, "secret.read": 2}, 40))
+
+    def test_folders_are_listed_and_read_in_one_call(self):
+        self.fill("a", 2)
+        self.fill("b", 1)
+        self.write("t", "{{ secrets('a') | length }}")
+        for line in "run --prefix a/ -- true", "export --prefix a/", "template t":
+            self.assertEqual(self.observe(line), ({"secret.list": 1}, ["a/k0", "a/k1"]), line)
+        self.assertEqual(self.observe("run --prefix a --prefix b -- true"), ({"secret.list": 1}, ["a/k0", "a/k1", "b/k0"]))
+        self.assertEqual(self.observe("export --prefix a --prefix b"), ({"secret.list": 2}, ["a/k1", "b/k0"]))
+        self.write(".holdfast.toml", 'version = 3\nenvironment = "$APP"\nfolder = "b/"\nshared = ["a/"]\n')
+        for line in "run -- true", "export":
+            self.assertEqual(self.observe(line), ({"secret.list": 1}, ["a/k1", "b/k0"]), line)
+
+    def test_run_reads_nothing_after_what_makes_it_fail(self):
+        for path in "low/key", "clash/a-b", "clash/a_b", "field/db-user", "denied/key":
+            self.put(path, "v")
+        self.put("field/db", {"user": "v"})
+        self.sh('holdfast policy put $APP --allow "$APP:*:read,list" --deny "$APP:denied/*:read" --yes')
+        self.write("references", "A=holdfast:///typo\n")
+        for flags, code, read in (
+            ("--prefix clash", 2, ["clash/a-b", "clash/a_b"]),
+            ("--prefix field", 2, ["field/db", "field/db-user"]),
+            ("--prefix denied", 4, ["denied/key"]),
+            ("--env-file references", 3, ["typo"]),
+        ):
+            self.assertEqual(self.observe(f"run --prefix low {flags} -- true", code=code)[1], read, flags)
 
     def test_values_that_exceed_one_response_are_recorded_once(self):
         self.put("a/0", "v" * 1_000_000)

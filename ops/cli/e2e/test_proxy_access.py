@@ -43,6 +43,7 @@ WAYS_TO_READ = {
     sdk('client.get("vendor/key")'): DENIED,
     f"{REST}/secrets/vendor/key": HTTP_ERROR,
     f"""{REST}/read -d '{{"items": [{{"path": "vendor/key"}}]}}'""": None,
+    f"""{REST}/read-folders -d '{{"folders": [{{"prefix": "vendor"}}]}}'""": HTTP_ERROR,
     f"{CURL} $NODE/v1/$APP/data/vendor/key": HTTP_ERROR,
 }
 # These never print a value, but tell something about it, or copy it.

@@ -88,7 +88,9 @@ class RandomProjects(Case):
         # Version 2 gets a folder inside a later one with that one's batch. Version 3 skips it there if it is hidden there.
         folders = self.project.folders
         nested = sum(any(folder.startswith(later) for later in folders[at + 1 :]) for at, folder in enumerate(folders))
-        self.assertLessEqual(calls["run"], calls["version-2"] + nested, "the calls of run, with version 3 and 2")
+        # Version 2 may need a single call. After a hidden secret, version 3 may need another for each folder.
+        calls_max = max(calls["version-2"] + nested, 1 + len(folders))
+        self.assertLessEqual(calls["run"], calls_max, "the calls of run, with version 3 and 2")
 
     def version_2_options(self, environment):
         """Version 2 gets the override as it always could: as an env file on the command line."""
