@@ -40,7 +40,7 @@ use crate::engine::digests::Digests;
 use crate::engine::fold::{Fold, FoldStores};
 use crate::engine::materializer::Materializer;
 use crate::engine::snapshots::{RestoreOutcome, Snapshots};
-use crate::engine::stores::Stores;
+use crate::engine::stores::{CHECKPOINTS_LEVEL, Stores};
 use crate::engine::{Barrier, PublishedView, Values, View};
 use crate::platform::{BootError, Platform, boot_error};
 use crate::repair::Repairs;
@@ -249,7 +249,7 @@ pub fn open_stores(
     let applied = load_state(startup, &snapshots, &wal, purged, &materializer, &values)?;
     let AppliedState { state, chain } = applied.unwrap_or_else(|| AppliedState::genesis(State::empty(local.owner.cluster)));
     // A corrupt state may have removed values, which the replay then has to write again.
-    if state.revision().0 > 0 && !crate::repair::state::is_rebuilding(&*platform.disk, data) {
+    if state.members().level() >= CHECKPOINTS_LEVEL && !crate::repair::state::is_rebuilding(&*platform.disk, data) {
         stores.load_checkpoint();
     }
     let head = journal.head();

@@ -97,7 +97,7 @@ impl Fold {
         }
         self.values.replace(key, payload.clone());
         let added = vec![(environment.clone(), key, payload)];
-        self.materializer.enqueue(ValueChanges { revision: state.revision().0, added, removed: Vec::new(), is_repair: true });
+        self.materializer.enqueue(ValueChanges { revision: state.revision().0, added, removed: Vec::new() });
     }
 
     fn apply_batch(&self, index: u64, payload: &Bytes) -> Result<Reply, ApplyError> {
@@ -140,7 +140,7 @@ impl Fold {
             let Effects { mut added, rewrapped, removed, .. } = effects;
             added.extend(rewrapped);
             let removed_keys: Vec<ValueKey> = removed.iter().map(|(_, key)| *key).collect();
-            self.materializer.enqueue(ValueChanges { revision, added, removed, is_repair: false });
+            self.materializer.enqueue(ValueChanges { revision, added, removed });
             // In this order, a snapshot that begins now either flushes the removals or records them.
             self.snapshots.removals.add(removed_keys);
         }

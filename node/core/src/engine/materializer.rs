@@ -46,8 +46,6 @@ pub struct ValueChanges {
     pub revision: u64,
     pub added: Vec<(EnvironmentName, ValueKey, Arc<Payload>)>,
     pub removed: Vec<(EnvironmentName, ValueKey)>,
-    /// Whether they replace damaged rows. They are then written even if a checkpoint covers `revision`.
-    pub is_repair: bool,
 }
 
 enum Work {
@@ -195,13 +193,11 @@ struct WriteBuffer {
     payloads: BTreeMap<EnvironmentName, BTreeMap<ValueKey, Option<Arc<Payload>>>>,
     /// Estimated memory use.
     bytes: usize,
-    has_repair: bool,
 }
 
 impl WriteBuffer {
     fn push(&mut self, changes: ValueChanges) {
         self.revision = changes.revision;
-        self.has_repair |= changes.is_repair;
         for (environment, key, payload) in changes.added {
             self.put(environment, key, Some(payload));
         }
@@ -302,7 +298,7 @@ impl Writer {
         let mut has_written = false;
         for (environment, payloads) in &buffer.payloads {
             let home = DatabaseId::Environment(environment.clone());
-            if !buffer.has_repair && self.stores.has_stored(&home, buffer.revision) {
+            if self.stores.has_stored(&home, buffer.revision) {
                 continue;
             }
             has_written = true;
@@ -392,7 +388,7 @@ mod tests {
         let payload = Payload { wrapped_key: vec![1; 100].into(), ciphertext: vec![2; 1000].into() };
         let added = added.iter().map(|version| (home.clone(), (SecretId(7), *version), Arc::new(payload.clone())));
         let removed = removed.iter().map(|version| (home.clone(), (SecretId(7), *version)));
-        Work::Applied(Box::new(ValueChanges { revision, added: added.collect(), removed: removed.collect(), is_repair: false }))
+        Work::Applied(Box::new(ValueChanges { revision, added: added.collect(), removed: removed.collect() }))
     }
 
     #[test]
@@ -417,7 +413,7 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
         runtime.spawn(async move {
             tokio::spawn(async move { done.send(work.recv().is_ok()) });
-            materializer.enqueue(ValueChanges { revision: 1, added: Vec::new(), removed: Vec::new(), is_repair: false });
+            materializer.enqueue(ValueChanges { revision: 1, added: Vec::new(), removed: Vec::new() });
         });
         let received = finished.recv_timeout(Duration::from_secs(60));
         runtime.shutdown_background();

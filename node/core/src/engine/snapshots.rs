@@ -211,6 +211,7 @@ impl Snapshots {
         }
         written?;
         writer.finish(&self.barrier.signer()).map_err(io::Error::other)?;
+        self.stores.forget_damage();
         self.prune()?;
         Ok(path)
     }
@@ -437,7 +438,7 @@ mod tests {
         let snapshots = Snapshots::open(&platform, PathBuf::from("/snapshots"), world.barrier.clone(), owner, stores).unwrap();
         let key = values_in(&newer.state).next().unwrap();
         let added = vec![(EnvironmentName::parse("production").unwrap(), key, Arc::new(new.payload.unwrap()))];
-        materializer.enqueue(ValueChanges { revision: newer.state.revision().0, added, removed: Vec::new(), is_repair: false });
+        materializer.enqueue(ValueChanges { revision: newer.state.revision().0, added, removed: Vec::new() });
         let write = |standing: &AppliedState, now: &AppliedState| {
             let published = PublishedView::new(View { state: now.state.clone(), chain: now.chain });
             snapshots.write(Vec::new(), standing, &materializer, &values, &published)

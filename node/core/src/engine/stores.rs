@@ -3,6 +3,7 @@
 mod checkpoint;
 mod staged;
 
+pub(crate) use checkpoint::CHECKPOINTS_LEVEL;
 pub(crate) use staged::StagedValues;
 
 use node_domain::ids::EnvironmentName;
@@ -203,7 +204,7 @@ impl Stores {
             // Ignore errors from a database that is already being replaced.
             if open.values().any(|other| Arc::ptr_eq(other, database)) && !self.is_unusable() {
                 tracing::error!(%error, "rebuilding the state database");
-                if let Err(unmarked) = self.mark_unusable(&error.to_string()) {
+                if let Err(unmarked) = self.write_marker_file(UNUSABLE, &error.to_string()) {
                     tracing::error!(%unmarked, "the state database could not be marked as unusable");
                 }
                 self.unusable.send_replace(Some(error.to_string()));
@@ -212,9 +213,9 @@ impl Stores {
         result
     }
 
-    fn mark_unusable(&self, why: &str) -> io::Result<()> {
-        let mut file = File::create(self.directory.join(UNUSABLE))?;
-        file.write_all(why.as_bytes())?;
+    fn write_marker_file(&self, name: &str, text: &str) -> io::Result<()> {
+        let mut file = File::create(self.directory.join(name))?;
+        file.write_all(text.as_bytes())?;
         file.sync_all()?;
         File::open(&self.directory)?.sync_all()
     }

@@ -76,6 +76,13 @@ impl Values {
         self.cache.invalidate(&key);
     }
 
+    /// Records that a row on disk is damaged. It may sync a file.
+    pub(crate) fn note_damage(&self) {
+        if let Err(error) = self.stores.note_damage() {
+            tracing::warn!(%error, "the state database could not be marked as damaged");
+        }
+    }
+
     /// Removes the value of a version that was destroyed or is no longer retained.
     pub fn remove(&self, key: ValueKey) {
         // A value is either pending or cached, and invalidating the cache costs more.

@@ -51,6 +51,8 @@ impl ValueRepair {
         seal: &SealRef,
     ) -> Result<Arc<Payload>, LostValue> {
         metrics::counter!("holdfast_values_damaged_total").increment(1);
+        let values = self.engine.values.clone();
+        drop(raft::offload(move || values.note_damage()).await);
         let view = self.engine.view();
         let metadata =
             view.state.environment(environment).map_err(|rejection| LostValue(rejection.to_string()))?.metadata.clone();

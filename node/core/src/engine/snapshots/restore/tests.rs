@@ -44,10 +44,10 @@ impl Node {
     }
 
     /// Writes one value, and returns the mark that the database then has for it.
-    fn apply(&self, revision: u64, mark: u8, is_repair: bool) -> Option<u8> {
+    fn apply(&self, revision: u64, mark: u8) -> Option<u8> {
         let key = (SecretId(revision), 1);
         let added = vec![(production(), key, payload(mark))];
-        self.materializer.enqueue(ValueChanges { revision, added, removed: Vec::new(), is_repair });
+        self.materializer.enqueue(ValueChanges { revision, added, removed: Vec::new() });
         self.materializer.flush().unwrap();
         self.read(key)
     }
@@ -75,7 +75,7 @@ fn staged(data: &Path) -> (Fixture, Node, [ValueKey; 3]) {
     let keys: [ValueKey; 3] = values_in(&world.state).collect::<Vec<_>>().try_into().unwrap();
     let node = Node::open(&world, data);
     let added = keys.into_iter().zip(1..).map(|(key, mark)| (production(), key, payload(mark))).collect();
-    node.materializer.enqueue(ValueChanges { revision: world.state.revision().0, added, removed: Vec::new(), is_repair: false });
+    node.materializer.enqueue(ValueChanges { revision: world.state.revision().0, added, removed: Vec::new() });
     node.snapshots.stage(&node.save(&world), &node.materializer, &node.values).unwrap();
     (world, node, keys)
 }
@@ -106,7 +106,7 @@ fn a_fill_undoes_no_later_destruction_or_rewrap() {
     node.materializer.fill_in_background(&world.state).unwrap();
     let added = vec![(production(), keys[1], rewrapped)];
     let removed = vec![(production(), keys[0])];
-    node.materializer.enqueue(ValueChanges { revision: world.state.revision().0 + 1, added, removed, is_repair: false });
+    node.materializer.enqueue(ValueChanges { revision: world.state.revision().0 + 1, added, removed });
     node.materializer.flush().unwrap();
     assert_eq!(keys.map(|key| node.read(key)), [None, Some(9), Some(3)]);
     drop(node);
@@ -142,22 +142,33 @@ fn a_failed_fill_stops_the_node_and_no_later_flush_marks_the_databases_complete(
 }
 
 #[test]
-fn a_replay_writes_only_repairs_and_the_values_after_the_last_checkpoint() {
+fn a_replay_writes_only_the_values_after_the_last_checkpoint_unless_a_row_was_damaged() {
     let data = tempfile::tempdir().unwrap();
     let world = fixture();
     let node = Node::open(&world, data.path());
-    node.apply(1, 1, false);
+    node.apply(1, 1);
     let large = Arc::new(Payload { wrapped_key: vec![1; 2].into(), ciphertext: vec![7; 1 << 20].into() });
     let added = (1..=16).map(|version| (production(), (SecretId(2), version), large.clone())).collect();
-    node.materializer.enqueue(ValueChanges { revision: 2, added, removed: Vec::new(), is_repair: false });
-    node.apply(3, 1, false);
+    node.materializer.enqueue(ValueChanges { revision: 2, added, removed: Vec::new() });
+    node.apply(3, 1);
     drop(node);
 
     // A real replay has the same values. Other marks show which of them are written.
     let node = Node::open(&world, data.path());
     node.stores.load_checkpoint();
-    assert_eq!([1, 2, 3].map(|revision| node.apply(revision, 9, false)), [Some(1), Some(1), Some(9)]);
-    assert_eq!(node.apply(1, 9, true), Some(9));
+    assert_eq!([1, 2, 3].map(|revision| node.apply(revision, 9)), [Some(1), Some(1), Some(9)]);
+    node.stores.note_damage().unwrap();
+    assert_eq!(node.apply(1, 8), Some(8), "a repair is written at once");
+    node.apply(3, 8);
+    drop(node);
+
+    let node = Node::open(&world, data.path());
+    node.stores.load_checkpoint();
+    assert_eq!(node.apply(1, 7), Some(7), "the next start writes everything too");
+    node.apply(3, 7);
+    node.stores.forget_damage();
+    node.stores.load_checkpoint();
+    assert_eq!(node.apply(1, 6), Some(7));
 }
 
 #[test]
@@ -165,14 +176,14 @@ fn a_checkpoint_does_not_cover_a_database_that_was_lost_or_rebuilt() {
     let data = tempfile::tempdir().unwrap();
     let world = fixture();
     let node = Node::open(&world, data.path());
-    node.apply(5, 1, false);
+    node.apply(5, 1);
     node.stores.checkpoint(5).unwrap();
     drop(node);
     std::fs::remove_dir_all(data.path().join("state/production")).unwrap();
 
     let node = Node::open(&world, data.path());
     node.stores.load_checkpoint();
-    assert_eq!(node.apply(5, 2, false), Some(2));
+    assert_eq!(node.apply(5, 2), Some(2));
     node.stores.reset().unwrap();
-    assert_eq!([3, 4].map(|mark| node.apply(5, mark, false)), [Some(3), Some(4)]);
+    assert_eq!([3, 4].map(|mark| node.apply(5, mark)), [Some(3), Some(4)]);
 }
