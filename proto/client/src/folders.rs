@@ -1,6 +1,6 @@
 //! Lists and reads folders in one round trip, or in two with a server of release 0.5.0 or older.
 
-use std::sync::atomic::Ordering;
+use std::{fmt, sync::atomic::Ordering};
 
 use prost::Message;
 use proto::v1;
@@ -25,13 +25,18 @@ pub struct FolderListing {
 }
 
 /// One secret of a [`FolderListing`].
-#[derive(Debug)]
 #[non_exhaustive]
 pub struct ListedSecret {
     /// The full path.
     pub path: String,
     /// The newest version, or why it was refused. `None` if it was not read.
     pub result: Option<Result<v1::GetResponse, v1::Refusal>>,
+}
+
+impl fmt::Debug for ListedSecret {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("ListedSecret").field("path", &self.path).finish_non_exhaustive()
+    }
 }
 
 impl Secrets<'_> {
