@@ -41,7 +41,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bulk_load_takes_snapshots_whose_total_size_is_linear() {
+    fn the_total_size_of_snapshots_in_a_bulk_load_is_linear() {
         assert!(snapshots_of_load(100_000).is_empty());
         assert_eq!(snapshots_of_load(1_000_000), [250_000, 500_000, 750_000]);
         assert!(snapshots_of_load(100_000_000).iter().sum::<u64>() <= 300_000_000);
