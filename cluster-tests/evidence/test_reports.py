@@ -151,7 +151,7 @@ class Verdicts(ReportCase):
         since = now()
         self.administer("good")
         self.drill(passed=True)
-        self.sh("set -e; holdfast policy review --start; holdfast policy review --keep bob,good,$APP")
+        self.sh("set -e; holdfast policy review; holdfast policy review --start; holdfast policy review --keep bob,good,$APP")
         self.sh("holdfast policy review --keep ada", HOLDFAST_TOKEN=reviewer)
         self.sh("set -e; holdfast policy review --finish; holdfast audit checkpoint")
         self.sh("holdfast user create left --policy good --password-file - && holdfast user disable left", PASSWORD)
@@ -240,8 +240,9 @@ class Verdicts(ReportCase):
         self.assertIn("development:vital/*", self.read("report/permissions.csv"))
 
         self.restart_with_faults()
-        # These fail in test_change_approvals.py, test_provider_notices.py and ops/cli/e2e/test_proxy_audit.py.
-        elsewhere = {"change_approvals", "provider_notices", "proxies", "uses"}
+        # These fail in test_change_approvals.py, test_report_formats.py, test_provider_notices.py and
+        # ops/cli/e2e/test_proxy_audit.py.
+        elsewhere = {"change_approvals", "finished_reviews", "provider_notices", "proxies", "uses"}
         self.assertEqual(self.having("exception", self.report("")), set(QUESTIONS) - absent - lost - elsewhere)
         controls = json.loads(self.read("report/report.json"))["controls_digest"]
         self.sh(f"holdfast audit export --out all && holdfast audit verify --report report --controls {controls} --bundle all")

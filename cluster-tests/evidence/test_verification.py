@@ -94,7 +94,7 @@ class Recounts(Case):
             self.assertIn("rely on report.json", done.stdout)
 
     def test_a_report_of_a_newer_release_is_neither_valid_nor_invalid_unless_it_was_changed(self) -> None:
-        report = {**self.report(), "layout_digest": "another"}
+        report = {**self.report(f"--template {REPOSITORY}/ops/cli/report"), "layout_digest": "another"}
         script = runpy.run_path(str(REPOSITORY / "ops/audit/verify-audit.py"))
         self.assertEqual(
             ("holdfast {}.{}.{}".format(*script["RELEASE"]), script["REPORT_FORMAT"]),

@@ -72,10 +72,10 @@ def assert_approvals_work(firm, one="ines", other="omar"):
 
 
 def review_verdict(firm, folder):
-    """Answers "Were permissions reviewed?" as the auditor, with a report that verifies offline."""
+    """Answers "Was a recorded access review finished?" as the auditor, with a report that verifies offline."""
     firm.sh("ines", f"holdfast audit report --framework soc2 --out {folder} --token-file auditor.token")
     firm.sh("ines", f"holdfast audit verify --report {folder}; python3 {folder}/verify-audit.py --report {folder}")
-    return json.loads((firm.home / folder / "report.json").read_text())["questions"]["access_reviews"]["verdict"]
+    return json.loads((firm.home / folder / "report.json").read_text())["questions"]["finished_reviews"]["verdict"]
 
 
 def review_access(firm):

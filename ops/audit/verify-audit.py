@@ -35,7 +35,7 @@ from typing import Any, NamedTuple
 NUMBER = "(0|[1-9][0-9]{0,17})"
 AUDIT_REPORT = 525  # the number of the operation `audit.report`
 RELEASE = (0, 5, 0)  # of this script
-REPORT_FORMAT = 2  # the newest that it knows
+REPORT_FORMAT = 3  # the newest that it knows
 # The digests of the controls that each release has built in. `holdfast` reads this list too. Never remove a released one.
 BUILT_IN_CONTROLS = {
     "8ada5a65b7c94fe339a38ca754e69163987e5b0ea857d41c35614d5554e9d4c2",  # soc2, format 1
@@ -82,10 +82,10 @@ BUILT_IN_CONTROLS = {
     "8ea5a0c5869ebc950fef1fa03349e8fc46b0f91226e82b89304141f085694ec0",  # hipaa, format 2
     "1afd37c9b2c5699664a1484a3b13b34ea3f7ff61984be86696ce9124836484d0",  # pci, format 2
     "15997fd61d1ca2db2fcefdaa9db2bdbb51e0bab416a6a05a6ef44d463825af10",  # gdpr, format 2
-    "45abeabb07c7276af28d4a795ff17bff6e737720c976ab7b4e84a02dfe8c8367",  # soc2, format 2
-    "4185c16f062067a70715fdef1536af1512ecc8bdff124c12740e397eb1beefcc",  # hipaa, format 2
-    "728516235cbb82100b0855a1dff6b786c2e6d24743ed3bdeee9721e6625c6392",  # pci, format 2
-    "01ebbba57b513f2a751f0f019cc0a3acc49e664abfd7f850519e79468ad02649",  # gdpr, format 2
+    "cf0377337cac894422883dec5d900b0e46352324b0c1ede22c6025ed2ab593d9",  # soc2, format 3
+    "6672896457a8ec11ea50e6056eaf6e266ae4913cf1125a9ae9ecd760242487d8",  # hipaa, format 3
+    "4969bd627028578a69219ec720b7d01cd5a4906b48d925d0a23525e6e6e9fddb",  # pci, format 3
+    "9b155eaefab66146008ed07eac3e4cdddff07ed35ff789d252d123a97ff50870",  # gdpr, format 3
 }
 # A record has only the number of its operation. Numbers and names never change.
 NAMES_TEXT = """

@@ -8,11 +8,13 @@ mod catalog;
 mod cluster_state;
 mod counts;
 pub(super) mod folder;
+mod format;
 mod identities;
 mod model;
 mod notices;
 pub(super) mod recount;
 mod render;
+mod reviews;
 mod tables;
 mod verdict;
 
@@ -101,8 +103,8 @@ impl Report {
             return Err(Failure::usage("cannot report on this period", why, "give a period such as --since 365d"));
         }
         let templates = Templates::load(self.template.as_deref())?;
-        let controls = self.controls_of.map_or(templates.controls.as_str(), |release| release.controls());
-        let catalog = Catalog::parse(controls, self.framework.word())?;
+        let chosen = self.controls_of.map(Release::controls).or(templates.controls.as_deref());
+        let mut catalog = Catalog::parse(chosen.unwrap_or(catalog::CURRENT), self.framework.word())?;
         let mut folder = Folder::new(&self.out)?;
         let client = session.client().await?;
         let checkpoint = checkpoint::create(session, &client).await?;
@@ -110,7 +112,13 @@ impl Report {
         let to_ms = self.until.unwrap_or(0);
         let request = v1::SummarizeRequest { from_ms, to_ms, from_seq: 0, to_seq: checkpoint.last_seq };
         let mut names = Names::new();
-        let (counts, mut summary) = Counts::fetch(session, &client, request, &mut names).await?;
+        let (mut counts, mut summary) = Counts::fetch(session, &client, request, &mut names).await?;
+        if chosen.is_none() && !format::tests_new_feature(&catalog, &counts) {
+            // The newer questions would have nothing to test, and would only keep 0.5.0 from verifying the report.
+            catalog = Catalog::parse(Release::V0_5.controls(), self.framework.word())?;
+        }
+        let notes = format::number_new_operations(&catalog, &mut counts);
+        catalog.excluded.extend(notes);
         // Older servers do not know the operations that the approvals check queries.
         if summary.checks_version >= 2 && catalog.has_check(approvals::CHECK) {
             let period_ms = from_ms..self.until.unwrap_or(u64::MAX);
@@ -135,6 +143,9 @@ impl Report {
         claims["checkpoint"] = checkpoint::to_json(&checkpoint);
         claims["keys_fingerprint"] = keys.fingerprint.into();
         notices::add_to(&mut claims, &catalog, &counts, &records);
+        if catalog.has_check(reviews::CHECK) {
+            claims["checks"][reviews::CHECK] = reviews::check(&counts);
+        }
         let sources =
             model::Sources { catalog: &catalog, counts: &counts, records: &records, last: checkpoint.last_seq, claims: &claims };
         let mut report = sources.report();
@@ -237,24 +248,25 @@ mod tests {
     /// The known operations come from a golden file, so a new one is known only once that file is blessed.
     #[test]
     fn the_built_in_controls_of_every_framework_name_only_known_operations() {
-        let templates = Templates::load(None).unwrap();
         for framework in Framework::value_variants() {
-            assert!(!Catalog::parse(&templates.controls, framework.word()).unwrap().questions.is_empty());
+            assert!(!Catalog::parse(catalog::CURRENT, framework.word()).unwrap().questions.is_empty());
         }
     }
 
     #[test]
     fn the_verifiers_know_the_built_in_controls() {
-        let templates = Templates::load(None).unwrap();
         for framework in Framework::value_variants() {
-            let digest = Catalog::parse(&templates.controls, framework.word()).unwrap().digest(&model::FORMAT.into());
-            assert!(catalog::is_built_in(&digest), "add {digest} to BUILT_IN_CONTROLS in ops/audit/verify-audit.py");
+            for controls in [catalog::CURRENT, Release::V0_5.controls()] {
+                let parsed = Catalog::parse(controls, framework.word()).unwrap();
+                let digest = parsed.digest(&format::required_by(&parsed).into());
+                assert!(catalog::is_built_in(&digest), "add {digest} to BUILT_IN_CONTROLS in ops/audit/verify-audit.py");
+            }
         }
     }
 
     #[test]
     fn a_control_with_an_unknown_operation_is_refused() {
-        let controls = Templates::load(None).unwrap().controls.replace("\"group.sync\"", "\"group.snyc\"");
+        let controls = catalog::CURRENT.replace("\"group.sync\"", "\"group.snyc\"");
         assert!(Catalog::parse(&controls, "soc2").is_err());
     }
 }

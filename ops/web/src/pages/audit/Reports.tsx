@@ -28,7 +28,7 @@ interface Period {
   to: string;
 }
 interface SummaryPage {
-  groups: { operation: string; outcome: string; count: number }[];
+  groups: { operation: string; operation_name?: string; outcome: string; count: number }[];
   next_seq: number;
   coverage?: Coverage;
   checks?: ControlCheck[];
@@ -50,8 +50,8 @@ async function summarize(period: Period) {
   for (let from_seq = 0; ;) {
     const page = await get<SummaryPage>(`/audit/summary${queryString({ ...period, from_seq })}`);
     first ??= page;
-    for (const { operation, outcome, count } of page.groups)
-      counts.set(operation, { ...counts.get(operation), [outcome]: (counts.get(operation)?.[outcome] ?? 0) + count });
+    for (const { operation, operation_name: name = operation, outcome, count } of page.groups)
+      counts.set(name, { ...counts.get(name), [outcome]: (counts.get(name)?.[outcome] ?? 0) + count });
     from_seq = page.next_seq;
     if (from_seq > 0) continue;
     const approvals = approvalCheck((operation) => counts.get(operation)?.done ?? 0);

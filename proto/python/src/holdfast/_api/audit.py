@@ -207,7 +207,7 @@ class AsyncAudit:
             page = await self._transport.call("GET", target, None, _IDLE_SECONDS)
             coverage = coverage or page.get("coverage")
             for group in page["groups"]:
-                key = (group["operation"], group["outcome"])
+                key = (group.get("operation_name") or group["operation"], group["outcome"])
                 counts[key] = counts.get(key, 0) + group["count"]
             if not (from_seq := page["next_seq"]):
                 return AuditSummary(counts, page["oldest_seq"], parse_coverage(coverage))

@@ -9,8 +9,11 @@ use serde_json::{Value, json};
 
 use crate::exit::Failure;
 
+/// The built-in controls of this release.
+pub(super) const CURRENT: &str = include_str!("../../../../report/controls.toml");
+
 /// The named checks that a question can use. The server runs the first eight, and the CLI the others.
-const CHECKS: [&str; 13] = [
+const CHECKS: [&str; 14] = [
     "break-glass-reviews",
     "break-glass-exposures",
     "alert-delivery",
@@ -24,6 +27,7 @@ const CHECKS: [&str; 13] = [
     "complete-log",
     super::approvals::CHECK,
     super::notices::CHECK,
+    super::reviews::CHECK,
 ];
 
 /// An earlier release whose built-in controls differ from the current ones.
@@ -118,9 +122,8 @@ impl Question {
     }
 
     pub(super) fn matches(&self, operation: &str, outcome: &str) -> bool {
-        let matches_name =
-            |name: &String| name.strip_suffix('*').map_or(name == operation, |prefix| operation.starts_with(prefix));
-        self.operations.iter().any(matches_name) && self.outcomes.iter().any(|wanted| wanted == outcome)
+        self.operations.iter().any(|pattern| matches_name(pattern, operation))
+            && self.outcomes.iter().any(|wanted| wanted == outcome)
     }
 }
 
@@ -222,6 +225,11 @@ impl Catalog {
 /// Whether some release has these controls built in. The list is in `verify-audit.py`, which must work as a single file.
 pub(super) fn is_built_in(digest: &str) -> bool {
     super::render::VERIFIER.contains(&format!("\"{digest}\","))
+}
+
+/// Whether an entry of a question's `operations` selects this operation.
+pub(super) fn matches_name(pattern: &str, operation: &str) -> bool {
+    pattern.strip_suffix('*').map_or(pattern == operation, |prefix| operation.starts_with(prefix))
 }
 
 fn field<T: DeserializeOwned>(object: &Value, name: &str) -> Option<T> {

@@ -7,6 +7,7 @@ use proto_record::leaf::Leaf;
 
 use super::{catalog::Question, cluster_state::Names};
 use crate::{
+    commands::audit::evidence::operation_name,
     exit::{ErrorContext, Failure},
     settings::Session,
 };
@@ -79,7 +80,9 @@ impl Counts {
     }
 
     fn add(&mut self, page: v1::RecordGroup) {
-        let group = self.groups.entry((page.operation, page.outcome)).or_default();
+        // Named by this release, as a recount names it, even if the server is newer.
+        let operation = u16::try_from(page.operation_number).map_or(page.operation, operation_name);
+        let group = self.groups.entry((operation, page.outcome)).or_default();
         group.count += page.count;
         for day in page.days {
             *group.days.entry(day.day).or_default() += day.count;
@@ -90,6 +93,11 @@ impl Counts {
         group.first.get_or_insert(page.first_seq);
         group.newest.extend(page.newest_seqs);
         group.newest.drain(..group.newest.len().saturating_sub(EXCEPTIONS_MAX));
+    }
+
+    /// The number of successful records of one operation.
+    pub(super) fn done(&self, operation: &str) -> u64 {
+        self.groups.get(&(operation.to_owned(), "done".to_owned())).map_or(0, |group| group.count)
     }
 
     pub(super) fn matching(&self, question: &Question) -> Vec<(&(String, String), &Group)> {

@@ -11,12 +11,11 @@ use serde_json::{Map, Value, json};
 use super::{
     catalog::{Catalog, Control, Question},
     counts::{Counts, Group},
+    format,
     verdict::{Assessment, Verdict},
 };
 use crate::{commands::audit::evidence::parse_time_ms, output::time};
 
-/// Increment this when the same records produce a different report. `audit verify` fully recomputes only reports of this format.
-pub(super) const FORMAT: u64 = 2;
 const DAY_MS: u64 = 86_400_000;
 /// Maximum number of bars in a chart. For a longer period, each bar covers several days.
 const BARS_MAX: u32 = 62;
@@ -84,14 +83,15 @@ impl Sources<'_> {
         let outcomes: Map<_, _> = Outcome::ALL.into_iter().map(Outcome::word).map(outcome_entry).collect();
         let all: Vec<_> = self.counts.groups.values().collect();
         let framework = &self.catalog.framework;
+        let format = format::required_by(self.catalog);
         let count = |verdict: Verdict| {
             self.catalog.questions.values().filter(|question| self.assess(question).verdict() == verdict).count()
         };
         json!({
             "schema": "holdfast/v1",
             "framework": { "id": self.catalog.id, "title": framework.title, "scope": framework.scope },
-            "format": FORMAT,
-            "controls_digest": self.catalog.digest(&FORMAT.into()),
+            "format": format,
+            "controls_digest": self.catalog.digest(&format.into()),
             "period": {
                 "since": time::utc(since_ms),
                 "until": time::utc(until_ms),

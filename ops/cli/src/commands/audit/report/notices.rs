@@ -22,7 +22,7 @@ pub(super) const CHECK: &str = "provider-notices";
 /// The member of `report.json` that lists the leavers.
 pub(super) const FIELD: &str = "reported_leavers";
 const NOTICE: &str = "scim.notice";
-const ENDED: &str = "offboard.access-ended";
+pub(super) const ENDED: &str = "offboard.access-ended";
 const AMBIGUOUS: &str = "scim.ambiguous";
 /// The time that the assertion in `controls.toml` allows.
 const ALLOWED_MS: u64 = 86_400_000;
@@ -40,7 +40,7 @@ pub(super) async fn fetch(
     period: &v1::SummarizeRequest,
 ) -> Result<BTreeSet<u64>, Failure> {
     // This also keeps a server that lacks SCIM from being asked for its operations.
-    if !catalog.has_check(CHECK) || count(counts, NOTICE) == 0 {
+    if !catalog.has_check(CHECK) || counts.done(NOTICE) == 0 {
         return Ok(BTreeSet::new());
     }
     let filter =
@@ -113,9 +113,9 @@ fn check(rows: &[Value], counts: &Counts) -> Value {
         Some(format!("Record {}: {} {what}.", row["notice"], row["login"].as_str().unwrap_or_default()))
     };
     let mut failures: Vec<String> = rows.iter().filter_map(failure).collect();
-    let ambiguous = count(counts, AMBIGUOUS);
+    let ambiguous = counts.done(AMBIGUOUS);
     failures.extend((ambiguous > 0).then(|| format!("Notices that matched several people, and disabled nobody: {ambiguous}.")));
-    let notices = count(counts, NOTICE);
+    let notices = counts.done(NOTICE);
     let gap = (notices != rows.len() as u64).then(|| format!("Only {} of {notices} notices were tested.", rows.len()));
     let mut check = build_check(CHECK, rows.len() + usize::from(ambiguous > 0), failures, gap.as_slice());
     if check.examined == 0 {
@@ -126,10 +126,6 @@ fn check(rows: &[Value], counts: &Counts) -> Value {
 
 fn next_end(ends: &Ends, login: &str, notice: u64) -> Option<u64> {
     ends.range((login.to_owned(), notice)..).next().filter(|(own, _)| own == login).map(|(_, seq)| *seq)
-}
-
-fn count(counts: &Counts, operation: &str) -> u64 {
-    counts.groups.get(&(operation.to_owned(), "done".to_owned())).map_or(0, |group| group.count)
 }
 
 #[cfg(test)]

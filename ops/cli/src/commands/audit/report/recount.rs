@@ -10,7 +10,9 @@ use super::{
     cluster_state,
     counts::{Counts, Group},
     folder::VerifiedReport,
-    model::{self, FORMAT, Sources},
+    format,
+    model::{self, Sources},
+    reviews,
 };
 use crate::commands::audit::{
     evidence::{self, VerifiedClaim, parse_time_ms},
@@ -39,7 +41,7 @@ impl<'a> Recount<'a> {
     pub(crate) fn new(report: &'a VerifiedReport) -> Recount<'a> {
         let content = &report.content;
         let period = &report.content["period"];
-        let period_ms = if content["format"] == FORMAT {
+        let period_ms = if has_verdicts(content) {
             model::requested_period(content)
         } else {
             let until = parse_time_ms(&period["until"]).filter(|_| period["until"] != content["generated_at"]);
@@ -95,10 +97,16 @@ impl<'a> Recount<'a> {
             .groups
             .into_iter()
             .map(|((number, outcome), group)| ((evidence::operation_name(number), outcome.word().to_owned()), group));
-        let counts = Counts { groups: named.collect(), oldest: self.oldest };
+        let mut counts = Counts { groups: named.collect(), oldest: self.oldest };
+        format::number_new_operations(catalog, &mut counts);
+        if catalog.has_check(reviews::CHECK)
+            && let Some(found) = difference(&content["checks"][reviews::CHECK], &reviews::check(&counts), &[])
+        {
+            return Err(format!("the export contradicts it: report.checks.{}{found}", reviews::CHECK));
+        }
         let expected = Sources { catalog, counts: &counts, records, last: head.last(), claims: content }.report();
         let is_capped = counts.groups.values().any(|group| group.actors.len() > SERVER_ACTORS_MAX);
-        let (compared, found) = if content["format"] == FORMAT {
+        let (compared, found) = if has_verdicts(content) {
             ("counts and verdicts", difference(content, &expected, if is_capped { &["principals", "actors"] } else { &[] }))
         } else {
             ("counts", difference(&extract_counts(content), &extract_counts(&expected), &[]))
@@ -128,6 +136,11 @@ impl<'a> Recount<'a> {
             "the export does not lead to its record {end}, so the two could be of different histories: give a full export"
         ))
     }
+}
+
+/// Whether this release can recompute the report's verdicts, and not only its counts.
+fn has_verdicts(report: &Value) -> bool {
+    report["format"].as_u64() >= Some(format::OF_0_5)
 }
 
 /// Extracts the counts that every report format has.

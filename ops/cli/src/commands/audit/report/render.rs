@@ -16,7 +16,8 @@ pub(super) const VERIFIER: &str = include_str!("../../../../../audit/verify-audi
 const FUEL: u64 = 50_000_000;
 
 pub(super) struct Templates {
-    pub(super) controls: String,
+    /// The user's own controls.
+    pub(super) controls: Option<String>,
     page: String,
     instructions: String,
 }
@@ -34,14 +35,14 @@ impl Templates {
                 "give a folder with at least one of them",
             ));
         }
-        let load = |name: &str, built_in: &str| match custom.map(|custom| custom.join(name)).filter(|path| path.exists()) {
-            Some(path) => input::read_text_file(&path).map(|text| text.to_string()),
-            None => Ok(built_in.to_owned()),
+        let load = |name: &str| {
+            let path = custom.map(|custom| custom.join(name)).filter(|path| path.exists());
+            path.map(|path| input::read_text_file(&path).map(|text| text.to_string())).transpose()
         };
         Ok(Templates {
-            controls: load(CONTROLS, include_str!("../../../../report/controls.toml"))?,
-            page: load(PAGE, include_str!("../../../../report/report.html"))?,
-            instructions: load(INSTRUCTIONS, include_str!("../../../../report/README.txt"))?,
+            controls: load(CONTROLS)?,
+            page: load(PAGE)?.unwrap_or_else(|| include_str!("../../../../report/report.html").to_owned()),
+            instructions: load(INSTRUCTIONS)?.unwrap_or_else(|| include_str!("../../../../report/README.txt").to_owned()),
         })
     }
 
