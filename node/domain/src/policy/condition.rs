@@ -22,7 +22,7 @@ pub struct Conditions {
     pub hours: Option<Hours>,
     /// Whether the login must have used a second factor.
     pub mfa: bool,
-    /// The maximum age of the token. A child token is as old as its login.
+    /// The maximum age of the token. A child token is usually as old as its login.
     pub token_age_ms_max: Option<u64>,
 }
 

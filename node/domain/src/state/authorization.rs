@@ -209,7 +209,7 @@ impl State {
     }
 
     /// Combines the verdict of the token's native rules with its bindings, its scope and its Vault policies.
-    fn evaluate_with(
+    pub(super) fn evaluate_with(
         &self,
         access: &AccessContext<'_>,
         target: (Capability, Option<&EnvironmentName>, &str),

@@ -6,8 +6,9 @@
 use super::State;
 use super::acl::{Extent, Target};
 use crate::identity::TokenAttributes;
-use crate::ids::{PolicyName, Stamp};
-use crate::policy::{AccessContext, ConditionContext, Grants, ROOT, TokenScope};
+use crate::ids::{EnvironmentName, PolicyName, Stamp};
+use crate::policy::vault_settings::{ORPHAN_ENDPOINT, ORPHANS, VAULT_ENV};
+use crate::policy::{AccessContext, Capability, ConditionContext, Conditions, Grants, ROOT, TokenScope};
 use crate::token::Token;
 use std::borrow::Cow;
 
@@ -23,24 +24,43 @@ impl State {
     pub fn condition_context(&self, access: &AccessContext<'_>, grants: &Grants) -> ConditionContext {
         let token = access.token;
         // Few policies limit the age, so most requests need not look up any ancestor.
-        let token_created = if grants.limits_age() { self.authenticated_at(token) } else { token.created };
+        let token_created = if grants.limits_age() { self.authenticated_at(access) } else { token.created };
         ConditionContext { address: access.address, now: access.now, clock: access.clock, mfa: token.mfa, token_created }
     }
 
-    /// When the holder of a token authenticated, which is when its topmost ancestor was created. Activating a break-glass grant,
-    /// and issuing a token with a root token, start a new age.
-    fn authenticated_at(&self, token: &Token) -> Stamp {
-        let mut created = token.created;
-        for ancestor in self.lineage(token) {
+    /// When the holder of a token authenticated, which is when its topmost ancestor was created. A new age starts with a
+    /// break-glass grant, with a token from a root token, and with a token in another name whose issuer may create orphans.
+    fn authenticated_at(&self, access: &AccessContext<'_>) -> Stamp {
+        let mut oldest = access.token;
+        for ancestor in self.lineage(access.token) {
             if !ancestor.login.is_auth_method() && ancestor.policies.iter().any(|name| name.as_str() == ROOT) {
                 break;
             }
-            created = ancestor.created;
+            if ancestor.principal != oldest.principal
+                && self.may_start_age(&AccessContext { token: ancestor, vault: None, ..*access })
+            {
+                break;
+            }
+            oldest = ancestor;
             if self.restricting_grant(&ancestor.accessor).is_some_and(|incident| incident.token() == Some(ancestor.accessor)) {
                 break;
             }
         }
-        created
+        oldest.created
+    }
+
+    /// Whether an issuer may create orphans, whose age starts at zero anyway. Any other issuer could otherwise refresh a stale
+    /// login by using a token in another name. The permission must not depend on the issuer's age, address or time of day.
+    fn may_start_age(&self, issuer: &AccessContext<'_>) -> bool {
+        let Ok(vault) = EnvironmentName::parse(VAULT_ENV) else { return false };
+        let applies = |deny: bool, conditions: &Conditions| {
+            deny || conditions.is_empty() || *conditions == Conditions { mfa: issuer.token.mfa, ..Conditions::default() }
+        };
+        let is_allowed = |path: &str| {
+            let by_rules = |grants: &Grants| grants.evaluate_with(Capability::Identities, Some(&vault), path, applies);
+            self.evaluate_with(issuer, (Capability::Identities, Some(&vault), path), Extent::One, by_rules).is_allowed()
+        };
+        self.restricting_grant(&issuer.token.accessor).is_none() && (is_allowed(ORPHANS) || is_allowed(ORPHAN_ENDPOINT))
     }
 
     /// The policies that are attached to a token and still apply. A child has an inherited policy only while its parent does.

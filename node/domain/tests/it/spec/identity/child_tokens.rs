@@ -32,9 +32,13 @@ fn world_with_login() -> World {
 }
 
 /// `creator` creates a token with both policies, which `holder` uses from now on.
-fn with_token(mut world: World, creator: &str, holder: &str, orphan: bool) -> World {
+fn with_token(world: World, creator: &str, holder: &str, orphan: bool) -> World {
+    with_named_token(world, creator, holder, holder, orphan)
+}
+
+fn with_named_token(mut world: World, creator: &str, holder: &str, name: &str, orphan: bool) -> World {
     let hash = world.next_token_hash();
-    let spec = TokenSpec { orphan, ..TokenSpec::plain(hash, principal(holder), vec![policy("own"), policy("db")], 50_000) };
+    let spec = TokenSpec { orphan, ..TokenSpec::plain(hash, principal(name), vec![policy("own"), policy("db")], 50_000) };
     world.establish_as(creator, Command::CreateToken(Box::new(spec)));
     world.use_token(holder, hash);
     world
@@ -53,8 +57,9 @@ fn without_group(world: World) -> World {
 }
 
 #[test]
-fn descendants_are_as_old_as_their_login_and_have_its_second_factor() {
-    let world = with_descendants(world_with_login().and(later_ms(8_000)));
+fn descendants_in_the_own_name_are_as_old_as_their_login_and_have_its_second_factor() {
+    let world = with_named_token(world_with_login().and(later_ms(8_000)), "ana", "child", "ana", false);
+    let world = with_named_token(world, "child", "grandchild", "ana", false);
     let later = world.clone().and(later_ms(3_000));
     for who in ["ana", "child", "grandchild"] {
         assert!(may_read(&world, who, "recent"), "{who}");
@@ -64,19 +69,35 @@ fn descendants_are_as_old_as_their_login_and_have_its_second_factor() {
 }
 
 #[test]
+fn a_token_in_another_name_has_its_own_age_only_if_its_issuer_may_create_orphans() {
+    let recent = Conditions { token_age_ms_max: Some(10_000), ..Conditions::default() };
+    let orphans = |conditions: &Conditions| vec![Rule { conditions: conditions.clone(), ..rule("identities", "*") }];
+    let mfa = Conditions { mfa: true, ..Conditions::default() };
+    let cases = [(orphans(&Conditions::default()), true), (vec![], false), (orphans(&recent), false), (orphans(&mfa), false)];
+    for (mut rules, has_own_age) in cases {
+        rules.extend([rule("tokens", "*"), Rule { conditions: recent.clone(), ..rule("read", "recent") }]);
+        let world = world_with_login().and(done(put_policy("own", rules))).and(later_ms(11_000));
+        let world = with_token(world, "ana", "job", false);
+        assert_eq!(may_read(&world, "job", "recent"), has_own_age);
+        let later = with_named_token(world.and(later_ms(11_000)), "job", "child", "job", false);
+        assert!(!may_read(&later, "job", "recent") && !may_read(&later, "child", "recent"));
+    }
+}
+
+#[test]
 fn orphans_and_tokens_from_root_have_their_own_age_and_keep_their_policies() {
     let world = world_with_login().and(done(create_environment("vault"))).and(later_ms(11_000));
     let world = without_group(with_token(with_token(world, "ana", "orphan", true), "root", "issued", false));
     for who in ["orphan", "issued"] {
         assert!(may_read(&world, who, "recent") && may_read(&world, who, "db"), "{who}");
-        let later = with_token(world.clone().and(later_ms(11_000)), who, "child", false);
+        let later = with_named_token(world.clone().and(later_ms(11_000)), who, "child", who, false);
         assert!(!may_read(&later, "child", "recent"), "{who}");
     }
 }
 
 #[test]
 fn a_policy_test_can_assume_another_age_for_a_child() {
-    let world = with_descendants(world_with_login().and(later_ms(11_000)));
+    let world = with_named_token(world_with_login().and(later_ms(11_000)), "ana", "child", "ana", false);
     let child = world.state.token_by_accessor(&world.accessor("child")).unwrap();
     for (token_age_ms, expected) in [(None, false), (Some(1_000), true)] {
         let request = AccessRequest { token_age_ms, ..question(TestedCaller::Oneself, "recent") };
