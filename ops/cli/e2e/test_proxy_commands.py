@@ -119,7 +119,7 @@ class Team(ProxyCase):
 
     def test_the_starter_policies_use_proxies_only_outside_production(self):
         self.add_proxy(environment="production")
-        agent = {"HOLDFAST_TOKEN": self.sh("holdfast token create $APP-bot --policy agent -o raw").strip()}
+        agent = {"HOLDFAST_TOKEN": self.sh("holdfast token create $APP-bot --policy use-proxies -o raw").strip()}
         for token in agent, self.login("ana", "developer"):
             self.assert_called(self.sh(f"holdfast run --proxy $APP -- {CALL}", **token))
             self.fails(4, "", "holdfast run -e production --proxy $APP -- true", **token)
@@ -128,7 +128,7 @@ class Team(ProxyCase):
         auditor = self.login("ida", "auditor")
         self.assertIn("can neither use it", self.sh("holdfast proxy get $APP -e production", **auditor))
         findings = self.json("HOLDFAST_ENV= holdfast posture --kind wide-policy,outdated-policy")["findings"]
-        self.assertEqual([found for found in findings if found["subject"] in ("agent", "developer", "auditor")], [])
+        self.assertEqual([found for found in findings if found["subject"] in ("use-proxies", "developer", "auditor")], [])
 
     def test_a_developer_creates_a_token_that_can_only_use_proxies(self):
         self.add_proxy("$APP-2")
@@ -181,7 +181,7 @@ class OlderMembers(Case):
         return cluster
 
     def test_no_rule_names_use_until_every_member_knows_it(self):
-        self.assertIn("developer and agent got no rules for proxies", self.sh("holdfast policy init 2>&1"))
+        self.assertIn("developer and use-proxies got no rules for proxies", self.sh("holdfast policy init 2>&1"))
         rule = "'development:proxy/*:use'"
         for line in (
             f"put new --allow {rule}",
@@ -196,7 +196,7 @@ class OlderMembers(Case):
         self.cluster.kill(1)
         self.cluster.start()
         until("the level is raised", lambda: self.attempt(f"holdfast policy update developer --add-allow {rule}").returncode == 0)
-        self.assertEqual(self.json("holdfast policy init")["created"], ["agent"])
+        self.assertEqual(self.json("holdfast policy init")["created"], ["use-proxies"])
 
 
 class Pipelines(ProxyCase, PipelineCase):

@@ -46,5 +46,5 @@ pub const POLICIES: [(&str, &[Rule]); 8] = [
     ("application-development", &[application("development")]),
     ("application-staging", &[application("staging")]),
     ("application-production", &[application("production")]),
-    ("agent", &PROXIES),
+    ("use-proxies", &PROXIES),
 ];

@@ -72,7 +72,7 @@ pub(crate) enum Command {
     /// List policies.
     #[command(after_help = "Examples:\n  holdfast policy list")]
     List,
-    /// Create the starter policies administrator, developer, agent, auditor and application-ENVIRONMENT. Existing ones are kept.
+    /// Create the starter policies administrator, developer, auditor, use-proxies and application-ENVIRONMENT, if missing.
     #[command(after_help = "Examples:\n  holdfast policy init")]
     Init,
     Grant(grant::Grant),

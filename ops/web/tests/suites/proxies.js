@@ -50,7 +50,7 @@ scenario(
     await ada.sees("Copied");
     assert.equal(await clipboardOf(ada), "holdfast run --proxy staging:ai -- COMMAND");
 
-    const bot = await addUser("bot", "agent");
+    const bot = await addUser("bot", "use-proxies");
     assert.match(callProxy(cluster, bot, "staging", "ai", "/v1/models"), /"ok": true/);
     assert.match(callProxy(cluster, bot, "staging", "ai", "/echo"), /authorization/);
     await ada.page.reload();
@@ -128,7 +128,7 @@ scenario(
   "proxies: each role sees what it may use without a denial, and a paused or blocked proxy names the next step",
   async (open) => {
     const logIn = await setUpTeam(open);
-    await Promise.all([addUser("leaver", "administrator"), addUser("bot", "agent")]);
+    await Promise.all([addUser("leaver", "administrator"), addUser("bot", "use-proxies")]);
     const put = async (environment, name) => {
       await cluster.put(environment, `keys/${name}`, random());
       const proxy = { secret: `keys/${name}`, url: `https://${name}.vendor.test`, allow: ["GET /*"] };
