@@ -153,8 +153,13 @@ class Tokens(ProjectCase):
         done = self.fails(0, "set HOLDFAST_CONFIG instead", f"{run} -q -- printenv HOLDFAST_CONFIG")
         self.assertEqual(done.stdout, f"{self.cluster.profile}\n")
 
+    def test_the_callers_own_holdfast_project_reaches_the_program(self):
+        for project in PROJECT, OLDER:
+            self.write(".holdfast.toml", project)
+            self.assertEqual(self.sh("holdfast run -- printenv HOLDFAST_PROJECT", HOLDFAST_PROJECT="shop"), "shop\n")
+
     def test_no_source_of_the_project_chooses_a_token_or_an_environment_without_consent(self):
-        for name in ["HOLDFAST_TOKEN_FILE", "HOLDFAST_TOKEN", "HOLDFAST_ENV", "HOLDFAST_PROJECT", "HOLDFAST_KEY_FILE"]:
+        for name in ["HOLDFAST_TOKEN_FILE", "HOLDFAST_TOKEN", "HOLDFAST_ENV", "HOLDFAST_RUN_PROJECT", "HOLDFAST_KEY_FILE"]:
             self.write(".holdfast.toml", PROJECT + f'{name} = ""\n')
             self.fails(2, f"--allow {name}", "holdfast run -- true")
         self.write(".holdfast.toml", HEAD + 'env_files = ["dev.env"]\n')

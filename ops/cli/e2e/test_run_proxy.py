@@ -132,7 +132,7 @@ class Projects(ProxyCase):
         self.addCleanup(self.attempt, "holdfast session end")
         self.sh("holdfast session start")
         self.write("app.py", 'import holdfast\nprint(holdfast.variable("KEY").reveal())')
-        self.fails(1, "did not pass its token", f"{RUN} -- env -u HOLDFAST_PROJECT {sys.executable} app.py")
+        self.fails(1, "did not pass its token", f"{RUN} -- env -u HOLDFAST_RUN_PROJECT {sys.executable} app.py")
 
     def test_check_finds_what_keeps_run_from_starting(self):
         for text, code, words in [

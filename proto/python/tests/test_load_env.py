@@ -303,7 +303,7 @@ def test_the_variables_of_another_run_are_not_taken(project, root):
     project()
     root.put("api/key", "stored")
     for marker in f"{root.environment}:KEY:/elsewhere", f"staging:KEY:{Path.cwd()}", f"{root.environment}:KEY,LOST:{Path.cwd()}":
-        os.environ.update(KEY="inherited", HOLDFAST_PROJECT=marker)
+        os.environ.update(KEY="inherited", HOLDFAST_RUN_PROJECT=marker)
         assert holdfast.load_env() == {"KEY": "stored"}, marker
 
 

@@ -13,7 +13,7 @@ use crate::{
 const ENVIRONMENT: &str = "HOLDFAST_ENV";
 const TOKEN_FILE: &str = "HOLDFAST_TOKEN_FILE";
 /// `ENVIRONMENT:NAME,NAME:DIRECTORY`. It tells the SDKs that the program already has these variables of that project.
-const PROJECT: &str = "HOLDFAST_PROJECT";
+const PROJECT: &str = "HOLDFAST_RUN_PROJECT";
 /// Beyond this, [`PROJECT`] is left out, so that it cannot exceed the kernel's limit for one variable.
 const PROJECT_BYTES_MAX: usize = 64 << 10;
 

@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from .._api.secrets import Secrets
 
 # `holdfast run` sets it to `ENVIRONMENT:NAME,NAME:DIRECTORY`: what it gave the program, and from which project.
-_RUN_MARKER = "HOLDFAST_PROJECT"
+_RUN_MARKER = "HOLDFAST_RUN_PROJECT"
 # Linux limits one variable, with its name, to this many memory pages (execve(2)).
 _VARIABLE_PAGES_MAX = 32
 
