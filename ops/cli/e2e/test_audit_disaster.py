@@ -239,6 +239,8 @@ class Disaster(Case):
         """The restore drill verifies the audit backup, and fails if a file is damaged or missing."""
         drill = f"holdfast drill --from {lost.backups} --seal seal --name before-loss --report report.json"
         self.assertEqual(self.json(drill)["audit_records"], saved["revision"])
+        self.write("older", "#!/bin/sh\necho \"error: unexpected argument '--drill' found\" >&2; exit 2\n")
+        self.fails(2, "upgrade holdfastd", f"chmod +x older && {drill} --server ./older")
         if not IS_DRILL:
             return
         oldest = list(lost.backups.glob(f"audit/*/{1:020}-*"))

@@ -125,8 +125,7 @@ impl ScratchNode {
         let input_error = [Exit::Usage, Exit::Unavailable].into_iter().find(|exit| output.status.code() == Some(*exit as i32));
         self.keys = lines.clone().find_map(ScratchKeys::parse).filter(|_| input_error.is_none());
         let exit = input_error.unwrap_or(Exit::Integrity);
-        server::check_output(&command, output, exit)
-            .map_err(|failure| Failure::new(exit, "nothing was restored", failure.why()))?;
+        server::check_output(&command, output, exit).map_err(|failure| self.restore_failure(exit, failure.why()))?;
         let Receipt { node_id, report, notes, audit, .. } = Receipt::parse(lines.next().unwrap_or_default())?;
         let report = serde_json::from_value(report)
             .map_err(|error| Failure::new(Exit::Unexpected, "cannot parse the report of the restore", error.to_string()))?;
@@ -171,6 +170,17 @@ impl ScratchNode {
             let _ = child.kill();
             let _ = child.wait();
         }
+    }
+
+    /// This program chooses the flags of the restore, so a server that does not know one is of an earlier release.
+    fn restore_failure(&self, exit: Exit, why: &str) -> Failure {
+        if exit == Exit::Usage && why.starts_with("unexpected argument") {
+            let why = format!("{} is older than this command line ({why})", self.server.display());
+            let hint =
+                "upgrade holdfastd on this machine, or name one of this release with --server; it also restores older backups";
+            return Failure::usage("the backup was not tested", why, hint);
+        }
+        Failure::new(exit, "nothing was restored", why)
     }
 
     /// Builds a server command without the inherited `HOLDFAST_*` settings, except those for object store access and those that
