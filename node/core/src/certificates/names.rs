@@ -3,8 +3,11 @@
 //! A kit lists them in this order, which tells a node's own names from those that were meant for all nodes:
 //!
 //! ```text
-//! names given for this node only | localhost, 127.0.0.1, ::1 | the node's first host | names given for all nodes
+//! names given for this node only | 127.0.0.1, ::1 | the node's first host, names from 0.5.0 | localhost | names given for all nodes
 //! ```
+//!
+//! Until a name is given for all nodes, `localhost` comes before `127.0.0.1`. Kits up to release 0.5.0 always left it there, and
+//! appended every name, so their certificates do not show for which nodes a name was meant.
 
 use super::certificates;
 use super::resolver::alternative_names;
@@ -44,10 +47,21 @@ impl CertificateNames {
         self.all().any(|own| own == name || own.strip_prefix("*.").is_some_and(|domain| Some(domain) == parent))
     }
 
-    /// The names after the loopback ones.
-    pub(super) fn general(&self) -> &[String] {
-        let loopback = self.issued.windows(LOOPBACK_NAMES.len()).position(|names| names == LOOPBACK_NAMES);
-        loopback.map(|at| &self.issued[at + LOOPBACK_NAMES.len()..]).unwrap_or_default()
+    pub(super) fn given_for_all(&self) -> &[String] {
+        self.sections().nth(1).unwrap_or_default()
+    }
+
+    /// The node's first host, and the names that a kit up to release 0.5.0 has added.
+    pub(super) fn unmarked(&self) -> &[String] {
+        self.sections().next().unwrap_or_default()
+    }
+
+    /// The names after the loopback addresses, split at `localhost`.
+    fn sections(&self) -> impl Iterator<Item = &[String]> {
+        let [localhost, addresses @ ..] = LOOPBACK_NAMES;
+        let start = self.issued.windows(addresses.len()).position(|names| names == addresses);
+        let rest = start.map(|at| &self.issued[at + addresses.len()..]).unwrap_or_default();
+        rest.split(move |name| name == localhost)
     }
 }
 

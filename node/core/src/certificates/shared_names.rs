@@ -2,8 +2,10 @@
 //! former, and health reports members that lack one.
 //!
 //! A name is shared if two members have it, unless it is one member's address. A name that only one member has is shared if it
-//! was given for all nodes (see `names`). Certificates up to release 0.5.0 do not show that, so if several members each have
-//! such a name, these are taken for their own.
+//! was given for all nodes (see `names`). If several members each have such a name, these are taken for their own.
+//!
+//! Certificates up to release 0.5.0 do not show for which nodes a name was given. Health takes such a name of one member for its
+//! own, and a new node gets it only from the sole member of a group.
 
 use super::names::{CertificateNames, LOOPBACK_NAMES, host_of};
 use serde::{Deserialize, Serialize};
@@ -51,6 +53,9 @@ impl ClusterNames {
         for group in [NodeGroup::Primary, group] {
             let members = self.members(group);
             names.extend(self.shared(group).into_iter().filter(|name| is_issued(&members, name)));
+            if let [only] = members.as_slice() {
+                names.extend(only.of_unknown_scope().filter(|name| !self.is_address_of_one(name)).map(str::to_owned));
+            }
             // One member's address, which now leads to all of them.
             if let [first, _, ..] = members.as_slice() {
                 let is_common = |name: &&str| members.iter().all(|member| member.issued().any(|own| own == *name));
@@ -127,10 +132,14 @@ impl MemberNames {
         self.names.iter().flat_map(|names| &names.issued).map(String::as_str).filter(|name| !LOOPBACK_NAMES.contains(name))
     }
 
-    /// Skips the first host, which stays in the certificate after the node has moved.
     fn given_for_all(&self) -> impl Iterator<Item = &str> {
+        self.names.iter().flat_map(CertificateNames::given_for_all).map(String::as_str)
+    }
+
+    /// Skips the first host, which stays in the certificate after the node has moved.
+    fn of_unknown_scope(&self) -> impl Iterator<Item = &str> {
         let has_host = self.group != NodeGroup::ReadNodes && !LOOPBACK_NAMES.contains(&host_of(&self.client_address).as_str());
-        self.names.iter().flat_map(CertificateNames::general).skip(usize::from(has_host)).map(String::as_str)
+        self.names.iter().flat_map(CertificateNames::unmarked).skip(usize::from(has_host)).map(String::as_str)
     }
 }
 
@@ -142,10 +151,14 @@ fn is_issued(members: &[&MemberNames], name: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// Node N is at `hostN`. `_` stands for the loopback names, `+` begins the foreign ones, and `?` is a silent member.
+    /// Node N is at `hostN`. `_` stands for the loopback names, `|` begins those given for all nodes, `+` begins the foreign ones,
+    /// and `?` is a silent member.
     fn cluster(primary: &[&str], standbys: &[&str]) -> ClusterNames {
         let groups = primary.iter().map(|_| NodeGroup::Primary).chain(standbys.iter().map(|_| NodeGroup::Standbys));
-        let words = |text: &str| text.replace('_', &LOOPBACK_NAMES.join(" ")).split_whitespace().map(str::to_owned).collect();
+        let words = |text: &str| {
+            let loopback = LOOPBACK_NAMES[usize::from(text.contains('|'))..].join(" ");
+            text.replace('_', &loopback).replace('|', "localhost").split_whitespace().map(str::to_owned).collect()
+        };
         let mut members = Vec::new();
         for (text, group) in primary.iter().chain(standbys).zip(groups) {
             let id = members.len() as u64 + 1;
@@ -169,11 +182,11 @@ mod tests {
 
     #[test]
     fn a_member_that_lacks_a_shared_name_is_reported() {
-        assert_eq!(missing(&["_ host1 lb", "_ host2", "_ host3"], &[]), "2: lb; 3: lb");
-        assert_eq!(missing(&["a _ host1 lb", "b _ host2"], &[]), "2: lb");
+        assert_eq!(missing(&["_ host1 | lb", "_ host2", "_ host3"], &[]), "2: lb; 3: lb");
+        assert_eq!(missing(&["a _ host1 | lb", "b _ host2"], &[]), "2: lb");
         assert_eq!(missing(&["lb _ host1", "lb _ host2", "_ host3"], &[]), "3: lb");
         assert_eq!(missing(&["_ host1 + www", "_ host2 + www", "_ host3"], &[]), "3: www");
-        assert_eq!(missing(&["_ host1 lb"], &["a _ host2"]), "2: lb");
+        assert_eq!(missing(&["_ host1 | lb"], &["a _ host2"]), "2: lb");
     }
 
     #[test]
@@ -181,22 +194,32 @@ mod tests {
         for primary in [
             ["_ host1", "_ host2", "?"],
             ["a _ host1", "_ host2", "_ host3"],
-            ["_ host1 a", "_ host2 b", "_ host3"],
-            ["_ host1 192.0.2.1", "_ host2", "_ host3"],
+            ["_ host1 | a", "_ host2 | b", "_ host3"],
+            ["_ host1 | 192.0.2.1", "_ host2", "_ host3"],
             ["_ moved host1", "_ host2", "_ host3"],
             ["_ host1 host2", "_ host2 host1", "_ host3"],
             ["_ host1 lb.example", "_ host2 lb.example", "_ host3 + *.example"],
         ] {
             assert_eq!(missing(&primary, &[]), "", "{primary:?}");
         }
-        assert_eq!(missing(&["_ host1 lb"], &["_ host2 west", "_ host3 west"]), "");
+        assert_eq!(missing(&["_ host1 | lb"], &["_ host2 west", "_ host3 west"]), "");
+    }
+
+    #[test]
+    fn a_name_from_0_5_0_that_one_member_has_is_not_reported() {
+        let primary = ["_ host1 a", "_ host2", "_ host3"];
+        assert_eq!(missing(&primary, &[]), "");
+        assert_eq!(missing(&["_ host1 a | lb"], &["_ host2 | lb"]), "");
+        assert_eq!(missing(&["_ host1 lb.example", "_ host2 lb.example", "_ host3"], &[]), "3: lb.example");
+        assert!(cluster(&primary, &[]).for_new_node(NodeGroup::Primary).is_empty());
+        assert_eq!(Vec::from_iter(cluster(&primary[..1], &[]).for_new_node(NodeGroup::Primary)), ["a"]);
     }
 
     #[test]
     fn a_new_node_gets_only_the_shared_names_of_the_clusters_ca() {
         let names = |cluster: ClusterNames, group| Vec::from_iter(cluster.for_new_node(group));
-        assert_eq!(names(cluster(&["a _ host1 lb + www"], &["_ host2 west"]), NodeGroup::Primary), ["lb"]);
-        assert_eq!(names(cluster(&["_ host1 lb"], &["_ host2 west"]), NodeGroup::Standbys), ["lb", "west"]);
+        assert_eq!(names(cluster(&["a _ host1 | lb + www"], &["_ host2 west"]), NodeGroup::Primary), ["lb"]);
+        assert_eq!(names(cluster(&["_ host1 | lb"], &["_ host2 west"]), NodeGroup::Standbys), ["lb", "west"]);
         assert_eq!(names(cluster(&["_ host1 + www", "_ host2 host1 + www"], &[]), NodeGroup::Primary), ["host1"]);
     }
 }

@@ -134,17 +134,19 @@ pub fn reissue(
     Ok(renewed)
 }
 
-/// A node's own names come before the loopback ones (see `certificates/names.rs`), except for its `host`.
+/// A node's own names come first, and shared ones last, after `localhost` (see `certificates/names.rs`). Its `host` stays in place.
 fn with_names(mut names: Vec<String>, host: &str, extra_names: &[String], scope: NameScope) -> Vec<String> {
     for name in extra_names {
-        let loopback = names.iter().position(|known| known == LOOPBACK_NAMES[0]).unwrap_or(0);
         let found = names.iter().position(|known| known.eq_ignore_ascii_case(name));
         match (scope, found) {
-            (_, Some(_)) if LOOPBACK_NAMES.contains(&name.as_str()) => {}
-            (NameScope::Shared, Some(at)) if at < loopback => names[at..].rotate_left(1),
-            (NameScope::Shared, Some(_)) => {}
-            (NameScope::Shared, None) => names.push(name.clone()),
-            (NameScope::Own, Some(_)) if name.eq_ignore_ascii_case(host) => {}
+            (_, Some(_)) if LOOPBACK_NAMES.contains(&name.as_str()) || name.eq_ignore_ascii_case(host) => {}
+            (NameScope::Shared, _) => {
+                let name = found.map_or_else(|| name.clone(), |at| names.remove(at));
+                if let Some(at) = names.windows(LOOPBACK_NAMES.len()).position(|known| known == LOOPBACK_NAMES) {
+                    names[at..].rotate_left(1);
+                }
+                names.push(name);
+            }
             (NameScope::Own, Some(at)) => names[..=at].rotate_right(1),
             (NameScope::Own, None) => names.insert(0, name.clone()),
         }
@@ -290,6 +292,15 @@ pub(super) fn replace(path: &Path, contents: &[u8], mode: u32) -> Result<(), Kit
 mod tests {
     use super::*;
     use crate::kit::{NodePlan, create_without_keys};
+
+    #[test]
+    fn only_a_name_that_is_given_for_all_nodes_follows_localhost() {
+        let of_050 = ["localhost", "127.0.0.1", "::1", "host", "a", "b"].map(str::to_owned);
+        let add = |name: &str, scope| with_names(of_050.to_vec(), "host", &[name.to_owned()], scope).join(" ");
+        assert_eq!(add("a", NameScope::Shared), "127.0.0.1 ::1 host b localhost a");
+        assert_eq!(add("a", NameScope::Own), "a localhost 127.0.0.1 ::1 host b");
+        assert_eq!(add("host", NameScope::Shared), of_050.join(" "));
+    }
 
     #[test]
     fn renewed_certificates_are_for_the_same_names_and_of_the_same_authority() {
