@@ -383,6 +383,12 @@ class Features(PostureCase):
         self.assertIn(("reused", guess), self.findings("-e development"))
         self.fails(4, "nothing could be checked", "holdfast posture", HOLDFAST_TOKEN=self.token("development:$APP/*:create"))
 
+    def test_the_stored_spelling_of_a_vault_setting_is_no_secret(self):
+        self.sh("holdfast env create vault || true")
+        for path in "written/vault/audit/file", "kv/written/key":
+            self.sh(f"holdfast put {path} -e vault --generate 32")
+        self.assertEqual({subject for _, subject in self.findings("-e vault --kind no-rotation")}, {"kv/written/key"})
+
     def test_defaults_can_be_spelled_out_and_hidden_effects_are_stated(self):
         self.assertIn("findings: ", self.sh("holdfast posture --format table --fail-on never"))
         self.fails(2, "cannot be used with", "holdfast pdca run --dry-run --apply")

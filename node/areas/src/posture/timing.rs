@@ -5,7 +5,7 @@ use super::value_dates::ValueDates;
 use node_domain::State;
 use node_domain::areas::posture::Stage;
 use node_domain::ids::{EnvironmentName, SecretPath, Stamp};
-use node_domain::policy::vault_settings::is_setting;
+use node_domain::policy::vault_settings::is_setting_or_copy;
 use node_domain::rotation::{EnvironmentRotations, Target, When};
 use node_domain::secret::{Secret, SecretType};
 use node_domain::state::Environment;
@@ -114,7 +114,7 @@ pub(crate) fn rotation_counts(state: &State, dates: &ValueDates, env: &Environme
     let secrets = env
         .secrets
         .values()
-        .filter(|secret| !is_setting(&env.metadata.name, &secret.path) && !state.areas().protection.is_canary(secret.id));
+        .filter(|secret| !is_setting_or_copy(&env.metadata.name, &secret.path) && !state.areas().protection.is_canary(secret.id));
     for secret in secrets.filter(|secret| secret.live().is_some()) {
         let timing = timings.for_secret(secret);
         let is_exempt = secret.about.ttl_ms.is_some()

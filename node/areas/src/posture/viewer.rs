@@ -5,7 +5,7 @@ use super::value_dates::ValueDates;
 use node_core::engine::View;
 use node_domain::areas::protection::CANARIES_PATH;
 use node_domain::ids::{ClockTime, EnvironmentName, Stamp};
-use node_domain::policy::vault_settings::is_setting;
+use node_domain::policy::vault_settings::is_setting_or_copy;
 use node_domain::policy::{AccessContext, Capability};
 use node_domain::secret::Secret;
 use node_domain::state::Environment;
@@ -78,7 +78,7 @@ impl Viewer {
         let is_listed = self.may_list(&env.metadata.name);
         let is_visible = self.secret_filter(env);
         let all = env.secrets.values().take_while(move |_| is_listed);
-        all.filter(move |secret| secret.live().is_some() && !is_setting(name, &secret.path) && is_visible(secret))
+        all.filter(move |secret| secret.live().is_some() && !is_setting_or_copy(name, &secret.path) && is_visible(secret))
     }
 
     /// Returns a predicate for whether the viewer may list or audit a secret.

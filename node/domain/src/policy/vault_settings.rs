@@ -114,6 +114,9 @@ const OWN_ISSUER: &str = "oidc/config";
 /// The folder of KV mount configurations, by environment and folder.
 const KV_CONFIGS: &str = "config/";
 
+/// The folder that keeps settings as a client wrote them, only to show them again. The name has no trailing `/`.
+pub const VERBATIM: &str = "written";
+
 /// Each folder, with the capabilities that allow changing its settings. Any one of them is enough.
 const FOLDERS: [(&str, &[Capability]); 15] = [
     (MACHINES, &[Identities]),
@@ -322,6 +325,14 @@ pub fn is_setting(environment: &EnvironmentName, path: &SecretPath) -> bool {
     path.starts_with('~')
         || is_checked_when_written(environment, path)
         || extra_permission(Update, environment, path, |_| None).is_some()
+}
+
+/// Like [`is_setting`], but also for the copies in [`VERBATIM`]. Only for reports, because the copies are written as any secret is.
+#[must_use]
+pub fn is_setting_or_copy(environment: &EnvironmentName, path: &SecretPath) -> bool {
+    let is_copy =
+        environment.as_str() == VAULT_ENV && path.as_str().split_once('/').is_some_and(|(folder, _)| folder == VERBATIM);
+    is_copy || is_setting(environment, path)
 }
 
 /// Adds an author to the [`WRITERS`] of a setting that another principal saves again.

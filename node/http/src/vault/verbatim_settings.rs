@@ -14,9 +14,8 @@ use super::settings_store::{Entry, VAULT_ENV};
 use axum::http::StatusCode;
 use node_core::status::Refused;
 use node_domain::policy::Capability;
+use node_domain::policy::vault_settings::VERBATIM as FOLDER;
 use serde_json::{Map, Value, json};
-
-const FOLDER: &str = "written";
 
 /// The JSON type in which Vault returns a setting.
 #[derive(Clone, Copy)]
