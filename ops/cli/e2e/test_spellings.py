@@ -45,6 +45,7 @@ class Spellings(Case):
         self.fails(3, "no earlier version", "holdfast rollback $APP/a")
         self.put("a", "two")
         self.fails(6, "not v1", "holdfast rollback $APP/a --if-version 1")
+        self.fails(2, "VERSION", "holdfast rollback $APP/a ''")
         self.assertEqual(self.sh("holdfast rollback $APP/a -q && holdfast get $APP/a"), "one")
         self.fails(6, "v2 is deleted", "holdfast rm $APP/a --versions 2 && holdfast rollback $APP/a")
         self.fails(6, "holdfast undelete", "holdfast rm $APP/a && holdfast rollback $APP/a")
