@@ -161,7 +161,7 @@ class Team(ProxyCase):
         self.assertIn(item, self.sh("holdfast offboard $APP-ada"))
         self.assertIn(item, self.attempt("holdfast offboard $APP-ada --revoke --rotate --yes 2>&1").stdout)
         self.sh("holdfast offboard $APP-ada --pause --only proxy --yes")
-        self.assertIn("holdfast proxy", self.sh(f"holdfast run --proxy $APP-own -- {CALL} 2>&1 || true"))
+        self.assertIn("holdfast proxy update", self.sh(f"holdfast run --proxy $APP-own -- {CALL} 2>&1 || true"))
         self.sh("holdfast offboard $APP-ada --transfer-to $APP-ben --yes")
         proxy = self.json("holdfast proxy get $APP-own")
         self.assertEqual((proxy["owner"], proxy["paused"]), (f"{self.app}-ben", True))

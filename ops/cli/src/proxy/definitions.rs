@@ -2,6 +2,7 @@
 
 use futures::future::try_join_all;
 use proto_client::{Client, v1};
+use proto_text::shell_word;
 use zeroize::Zeroizing;
 
 use super::{environment::is_reserved, origin::Origin};
@@ -93,8 +94,8 @@ impl ProxySet {
                 return Err(cannot_use(proxy, Exit::Denied, "no policy of this token allows its use").hint(hint));
             }
             if proxy.paused {
-                let hint =
-                    format!("an administrator resumes it by writing it again with `holdfast proxy put {environment}:{name}`");
+                let url = shell_word(&proxy.url);
+                let hint = format!("an administrator resumes it with `holdfast proxy update {environment}:{name} --url {url}`");
                 return Err(cannot_use(proxy, Exit::Conflict, "it is paused").hint(hint));
             }
             if !proxy.blocked.is_empty() {
@@ -115,10 +116,12 @@ impl ProxySet {
                 let why = format!("proxy {} is also for {origin}, so a request could mean either", other.proxy.name);
                 return Err(cannot_use(proxy, Exit::Usage, why).hint("give the program only one of them"));
             }
-            let url_names = proxy.url_variables.iter().map(|entry| split_url_variable(entry).0);
-            for name in proxy.variables.iter().map(String::as_str).chain(url_names) {
+            let keys = proxy.variables.iter().map(|entry| ("variable", entry, entry.as_str()));
+            let urls = proxy.url_variables.iter().map(|entry| ("url-variable", entry, split_url_variable(entry).0));
+            for (flag, entry, name) in keys.chain(urls) {
                 if !is_valid_name(name) || is_reserved(name) {
-                    let hint = format!("remove that variable with `holdfast proxy put {}:{}`", proxy.environment, proxy.name);
+                    let update = format!("holdfast proxy update {}:{}", proxy.environment, proxy.name);
+                    let hint = format!("an administrator removes it with `{update} --remove-{flag} {}`", shell_word(entry));
                     return Err(cannot_use(proxy, Exit::Usage, format!("a proxy cannot set the variable {name}")).hint(hint));
                 }
                 if (is_protected(name) || is_client_setting(name)) && !allow.iter().any(|allowed| allowed == name) {
