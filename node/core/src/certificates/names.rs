@@ -3,7 +3,7 @@
 //! A kit lists them in this order, which tells a node's own names from those that were meant for all nodes:
 //!
 //! ```text
-//! names given for this node only | 127.0.0.1, ::1 | the node's first host, names from 0.5.0 | localhost | names given for all nodes
+//! for this node only | 127.0.0.1, ::1 | the node's first host, names from 0.5.0 | localhost | for all nodes
 //! ```
 //!
 //! Until a name is given for all nodes, `localhost` comes before `127.0.0.1`. Kits up to release 0.5.0 always left it there, and

@@ -151,8 +151,8 @@ fn is_issued(members: &[&MemberNames], name: &str) -> bool {
 mod tests {
     use super::*;
 
-    /// Node N is at `hostN`. `_` stands for the loopback names, `|` begins those given for all nodes, `+` begins the foreign ones,
-    /// and `?` is a silent member.
+    /// Node N is at `hostN`. `_` stands for the loopback names, `|` begins those given for all nodes, `+` begins the foreign
+    /// ones, and `?` is a silent member.
     fn cluster(primary: &[&str], standbys: &[&str]) -> ClusterNames {
         let groups = primary.iter().map(|_| NodeGroup::Primary).chain(standbys.iter().map(|_| NodeGroup::Standbys));
         let words = |text: &str| {

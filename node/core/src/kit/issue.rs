@@ -134,7 +134,7 @@ pub fn reissue(
     Ok(renewed)
 }
 
-/// A node's own names come first, and shared ones last, after `localhost` (see `certificates/names.rs`). Its `host` stays in place.
+/// A node's own names come first, and shared ones last, after `localhost` (see `certificates/names.rs`). Its `host` stays.
 fn with_names(mut names: Vec<String>, host: &str, extra_names: &[String], scope: NameScope) -> Vec<String> {
     for name in extra_names {
         let found = names.iter().position(|known| known.eq_ignore_ascii_case(name));

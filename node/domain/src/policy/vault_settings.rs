@@ -327,7 +327,7 @@ pub fn is_setting(environment: &EnvironmentName, path: &SecretPath) -> bool {
         || extra_permission(Update, environment, path, |_| None).is_some()
 }
 
-/// Like [`is_setting`], but also for the copies in [`VERBATIM`]. Only for reports, because the copies are written as any secret is.
+/// Like [`is_setting`], but also for the copies in [`VERBATIM`]. Only for reports: the copies have no special write rules.
 #[must_use]
 pub fn is_setting_or_copy(environment: &EnvironmentName, path: &SecretPath) -> bool {
     let is_copy =
