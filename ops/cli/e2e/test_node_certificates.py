@@ -41,6 +41,8 @@ class Renewal(NodeCase):
 
     def test_a_kit_keeps_its_choice_for_renewed_and_added_nodes(self):
         self.assertEqual(self.renews(), 2)
+        for name in ("client", "peer"):
+            self.assertRegex(self.sh(f"openssl x509 -noout -text -in $TLS/{name}.pem"), "Server Authentication, .*Client Auth")
         self.sh(f"{KIT} --renew --auto-renew off && {KIT} --add {node_flags([2])[0]}")
         self.assertIn("--auto-renew on", self.sh(f"{KIT} --renew"))
         self.assertEqual((self.renews(1), self.renews(2)), (0, 0))

@@ -9,7 +9,9 @@ use crate::certificates::successors::{INTERVAL_DAYS, RENEW_AT_DAYS, SEPARATOR};
 use crate::certificates::{LOOPBACK_NAMES, host_names};
 use jiff::{Timestamp, ToSpan, Unit, Zoned, tz::TimeZone};
 use proto::tls::KIT_CA_NAME;
-use rcgen::{BasicConstraints, CertificateParams, CertifiedIssuer, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose};
+use rcgen::{
+    BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
+};
 use rustls::pki_types::CertificateDer;
 use std::path::{Path, PathBuf};
 use x509_parser::parse_x509_certificate;
@@ -213,6 +215,8 @@ fn with_successors(
         let mut params = CertificateParams::new(names.to_vec())?;
         params.distinguished_name.push(DnType::CommonName, common_name);
         params.use_authority_key_identifier_extension = true;
+        // Apple's verifier requires `serverAuth`. A node also connects to other nodes, which then require `clientAuth`.
+        params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
         // A successor is valid a year early, so that a node whose clock is in the wrong year stays reachable. Apple allows 825 days in all.
         let early = from.min(NODE_DAYS);
         set_validity(&mut params, from - early, early + NODE_DAYS)?;
