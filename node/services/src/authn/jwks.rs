@@ -141,7 +141,7 @@ impl KeySets {
         let mut cached = entry.cached.lock();
         cached.last_attempt = Some(now);
         cached.failed = fetched.is_err();
-        cached.busy = matches!(fetched, Err(RequestError::Overloaded(_) | RequestError::TimedOut));
+        cached.busy = matches!(fetched, Err(RequestError::Overloaded { .. } | RequestError::TimedOut));
         match fetched {
             Ok(set) => cached.set = Some((Arc::new(set), now)),
             Err(cause) => tracing::warn!(host = host_of(url), %cause, "the key set of an issuer could not be fetched"),

@@ -10,7 +10,7 @@ use super::jwks::{self, KeySets};
 use super::jwt::{self, JwtError, VerifiedJwt, reject};
 use super::kubernetes_reviews::{self, ReviewError, check_authenticated, review};
 use super::provider_client::{RequestError, TIMEOUT};
-use super::queue::{Busy, Waiter};
+use super::queue::{Busy, OVERLOAD_PAUSE, Waiter};
 use jsonwebtoken::jwk::JwkSet;
 use node_domain::identity::{ANY_ISSUER, Issuer, IssuerKeys, LoginFailure};
 use node_domain::ids::ClockTime;
@@ -119,6 +119,10 @@ impl Cluster {
             signed => signed,
         };
         let _slot = sets.providers.queues.wait(&self.host, waiter).await.map_err(Failure::Busy)?;
+        let credential = self.reviewer.as_ref().map_or(jwt, |reviewer| reviewer.as_str());
+        // Kubernetes throttles each of its clients separately, so one pod's own reviews must not pause those of the others.
+        let client = Zeroizing::new(format!("{} {credential}", self.host));
+        self.wait_for_pause(sets, &client, waiter).await.map_err(Failure::Busy)?;
         let (signed, deadline) = match signed {
             // A login ahead in the queue has found the API server unreachable.
             Some(signed) if is_optional && sets.was_unreachable(&self.host) => return unreviewed(signed),
@@ -126,8 +130,13 @@ impl Cluster {
             Some(signed) if is_optional => (Some(signed), Instant::now() + TIMEOUT),
             signed => (signed, waiter.finish_by),
         };
-        let credential = self.reviewer.as_ref().map_or(jwt, |reviewer| reviewer.as_str());
-        match (review(sets, &self.host, &self.ca_pem, credential, jwt, self.audience.as_deref(), deadline).await, signed) {
+        let reviewed = review(sets, &self.host, &self.ca_pem, credential, jwt, self.audience.as_deref(), deadline).await;
+        if let Err(ReviewError::Unavailable(cause @ RequestError::Overloaded { retry_after: Some(pause), .. })) = &reviewed
+            && is_throttled(cause)
+        {
+            sets.providers.review_pauses.start(&client, *pause);
+        }
+        match (reviewed, signed) {
             (Ok(status), Some(signed)) => Ok(check_authenticated(&status).map(|()| signed)?),
             (Ok(status), None) => Ok(kubernetes_reviews::verify_review(issuer, self.audience.as_deref(), &status, now)?),
             (Err(ReviewError::Forbidden), Some(signed)) if is_optional => unreviewed(signed),
@@ -138,6 +147,18 @@ impl Cluster {
             }
             (Err(error), _) => Err(self.failure(error, issuer, is_for_api)),
         }
+    }
+
+    /// Waits until the pause that the API server has asked of `client` is over. A pause never lets a login skip its review.
+    async fn wait_for_pause(&self, sets: &KeySets, client: &str, waiter: Waiter) -> Result<(), Busy> {
+        while let Some(end) = sets.providers.review_pauses.end_of(client) {
+            if end > waiter.start_by {
+                tokio::time::sleep_until(waiter.finish_by.min(Instant::now() + OVERLOAD_PAUSE)).await;
+                return Err(Busy::report(&self.host, "the server has asked for a pause"));
+            }
+            tokio::time::sleep_until(end).await;
+        }
+        Ok(())
     }
 
     /// Checks the signature and the bound claims. The caller checks `iss`, and the audience of a role that names none.
@@ -169,7 +190,7 @@ impl Cluster {
 
 /// Whether the API server returned 429. A flood of logins can cause that, so it is no reason to skip a review.
 fn is_throttled(cause: &RequestError) -> bool {
-    matches!(cause, RequestError::Overloaded(status) if status.as_u16() == 429)
+    matches!(cause, RequestError::Overloaded { status, .. } if status.as_u16() == 429)
 }
 
 fn audiences(claims: &Map<String, Value>) -> impl Iterator<Item = &str> {

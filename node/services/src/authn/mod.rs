@@ -12,6 +12,7 @@ pub mod aws_iam;
 pub mod certificate;
 pub mod certificate_rules;
 pub mod claims;
+mod cooldowns;
 pub mod jwks;
 pub mod jwt;
 pub mod jwt_rules;

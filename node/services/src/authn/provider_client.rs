@@ -1,8 +1,10 @@
 //! HTTP requests to Kubernetes, STS and identity providers, over connections that are reused.
 
+use super::cooldowns::Cooldowns;
 use super::queue::{LoginQueues, OVERLOAD_PAUSE};
 use crate::outgoing::{ClientPools, Outgoing, PooledClient, error_chain};
 use futures::future::select;
+use reqwest::header::RETRY_AFTER;
 use reqwest::{Client, RequestBuilder, Response, StatusCode};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -15,6 +17,8 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(5);
 const HEDGE_AFTER: Duration = Duration::from_secs(2);
 /// Logins that one Kubernetes API or STS endpoint verifies at the same time.
 const REQUESTS_MAX: usize = 64;
+/// The longest `Retry-After` that is obeyed. Kubernetes asks for 32 seconds at most.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(32);
 /// The largest response, in bytes.
 const BYTES_MAX: usize = 256 << 10;
 
@@ -22,20 +26,23 @@ pub(super) struct Providers {
     pools: ClientPools,
     /// Per-server queues for the logins that need a request each (Kubernetes and AWS IAM).
     pub(super) queues: LoginQueues,
+    /// The pauses that Kubernetes API servers have asked for.
+    pub(super) review_pauses: Cooldowns,
 }
 
 /// A complete response.
 pub(super) struct HttpReply {
     pub(super) status: StatusCode,
     pub(super) body: Zeroizing<Vec<u8>>,
+    retry_after: Option<Duration>,
 }
 
 /// Why there is no usable response.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum RequestError {
-    /// With the status 429 or 503.
-    #[error("the server answered {0}")]
-    Overloaded(StatusCode),
+    /// With the status 429 or 503, and the pause that `Retry-After` asks for, if it gives seconds.
+    #[error("the server answered {status}")]
+    Overloaded { status: StatusCode, retry_after: Option<Duration> },
     #[error("the request timed out")]
     TimedOut,
     #[error("{0}")]
@@ -56,7 +63,7 @@ impl HttpReply {
 impl Providers {
     pub(super) fn new(outgoing: Outgoing) -> Providers {
         let pools = ClientPools::new(outgoing, |builder| builder.connect_timeout(TIMEOUT).pool_max_idle_per_host(REQUESTS_MAX));
-        Providers { pools, queues: LoginQueues::new(REQUESTS_MAX) }
+        Providers { pools, queues: LoginQueues::new(REQUESTS_MAX), review_pauses: Cooldowns::default() }
     }
 
     /// Sends the request that `build` creates for `url`. It is repeated once if its connection may have been stale.
@@ -93,7 +100,7 @@ impl Providers {
             };
             if matches!(reply.status.as_u16(), 429 | 503) {
                 tokio::time::sleep_until(deadline.min(Instant::now() + OVERLOAD_PAUSE)).await;
-                return Err(RequestError::Overloaded(reply.status));
+                return Err(RequestError::Overloaded { status: reply.status, retry_after: reply.retry_after });
             }
             Ok(reply)
         }
@@ -132,10 +139,12 @@ impl Providers {
 async fn exchange(request: RequestBuilder) -> Result<HttpReply, String> {
     let response = request.send().await.map_err(describe)?;
     let status = response.status();
+    let seconds = response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
+    let retry_after = seconds.map(|seconds| Duration::from_secs(seconds).min(RETRY_AFTER_MAX));
     let received = read_body(response).await;
     // Keep an error status even if its body cannot be read.
     let bytes = if status.is_success() { received? } else { received.unwrap_or_default() };
-    Ok(HttpReply { status, body: Zeroizing::new(bytes) })
+    Ok(HttpReply { status, body: Zeroizing::new(bytes), retry_after })
 }
 
 /// The body of any response, unless it is too long.
