@@ -28,6 +28,8 @@ pub(super) struct Providers {
     pub(super) queues: LoginQueues,
     /// The pauses that Kubernetes API servers have asked for.
     pub(super) review_pauses: Cooldowns,
+    /// The userinfo endpoints whose last request timed out.
+    pub(super) hung_userinfo: Cooldowns,
 }
 
 /// A complete response.
@@ -63,7 +65,12 @@ impl HttpReply {
 impl Providers {
     pub(super) fn new(outgoing: Outgoing) -> Providers {
         let pools = ClientPools::new(outgoing, |builder| builder.connect_timeout(TIMEOUT).pool_max_idle_per_host(REQUESTS_MAX));
-        Providers { pools, queues: LoginQueues::new(REQUESTS_MAX), review_pauses: Cooldowns::default() }
+        Providers {
+            pools,
+            queues: LoginQueues::new(REQUESTS_MAX),
+            review_pauses: Cooldowns::default(),
+            hung_userinfo: Cooldowns::default(),
+        }
     }
 
     /// Sends the request that `build` creates for `url`. It is repeated once if its connection may have been stale.

@@ -23,7 +23,9 @@ impl State {
         issuer.is_interactive() || self.names_by_email(issuer)
     }
 
-    pub(crate) fn names_by_email(&self, issuer: &Issuer) -> bool {
+    /// Whether a role's user claim is the email address.
+    #[must_use]
+    pub fn names_by_email(&self, issuer: &Issuer) -> bool {
         self.user_claim(issuer).is_some_and(|claim| claim.trim_start_matches('/') == "email")
     }
 

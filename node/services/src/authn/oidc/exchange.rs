@@ -8,9 +8,15 @@ use crate::authn::queue::{AttemptError, Busy, Waiter};
 use crate::authn::rate_limit::{AttemptPermit, LoginLimiter};
 use serde_json::{Map, Value};
 use std::net::IpAddr;
+use std::time::Duration;
 use tokio::time::Instant;
 use url::form_urlencoded;
 use zeroize::Zeroizing;
+
+/// How long a login that can do without userinfo waits for an endpoint whose last request timed out.
+const HUNG_TIMEOUT: Duration = Duration::from_millis(500);
+/// How long that applies, unless the endpoint answers earlier.
+const HUNG_PERIOD: Duration = Duration::from_secs(3600);
 
 /// This cluster's OAuth client registration at the provider.
 pub struct Client {
@@ -151,19 +157,30 @@ async fn request_tokens(
 }
 
 /// Adds the userinfo claims if any of `wanted` is missing. Signed claims are never overwritten. Returns `false` if userinfo was
-/// needed but unusable.
+/// needed but unusable. With `is_optional`, an endpoint that is known to hang gets only [`HUNG_TIMEOUT`].
 pub(crate) async fn merge_userinfo(
     sets: &KeySets,
     client: &Client,
     tokens: &ProviderTokens,
     claims: &mut Map<String, Value>,
     wanted: &[&str],
+    is_optional: bool,
 ) -> bool {
     let url = client.discovered(ENDPOINTS[2]);
     if url.is_empty() || tokens.access_token.is_empty() || wanted.iter().all(|name| claim(claims, name).is_some()) {
         return true;
     }
-    match fetch_userinfo(sets, url, &client.ca_pem, &tokens.access_token).await {
+    let began = Instant::now();
+    let hung = &sets.providers.hung_userinfo;
+    let timeout = if is_optional && hung.end_of(url).is_some() { HUNG_TIMEOUT } else { TIMEOUT };
+    let fetched = fetch_userinfo(sets, url, &client.ca_pem, &tokens.access_token, timeout).await;
+    match &fetched {
+        Ok(_) => hung.cancel(url),
+        // The connect timeout is equally long, and is reported as another failure.
+        Err(_) if began.elapsed() >= TIMEOUT => hung.start(url, HUNG_PERIOD),
+        Err(_) => {}
+    }
+    match fetched {
         // The subjects must match, or another user's access token could have been substituted.
         Ok(mut userinfo) if userinfo.get("sub") == claims.get("sub") => {
             let emails = [&userinfo, &*claims].map(|source| source.get("email").and_then(Value::as_str).map(str::to_lowercase));
@@ -182,11 +199,17 @@ pub(crate) async fn merge_userinfo(
     false
 }
 
-async fn fetch_userinfo(sets: &KeySets, url: &str, ca_pem: &str, access_token: &str) -> Result<Map<String, Value>, RequestError> {
+async fn fetch_userinfo(
+    sets: &KeySets,
+    url: &str,
+    ca_pem: &str,
+    access_token: &str,
+    timeout: Duration,
+) -> Result<Map<String, Value>, RequestError> {
     check_address(url).map_err(RequestError::Failed)?;
     let response = sets
         .providers
-        .send_idempotent(url, ca_pem, Instant::now() + TIMEOUT, |http| http.get(url).bearer_auth(access_token))
+        .send_idempotent(url, ca_pem, Instant::now() + timeout, |http| http.get(url).bearer_auth(access_token))
         .await?;
     serde_json::from_slice(response.success()?).map_err(|_| RequestError::Failed("its response is not valid JSON".to_owned()))
 }
@@ -225,6 +248,21 @@ mod tests {
         (url, asked)
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn after_a_timeout_only_logins_that_need_userinfo_wait_for_it_in_full() {
+        let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}/", silent.local_addr().unwrap());
+        let endpoints = Map::from_iter([(ENDPOINTS[2].to_owned(), Value::from(url))]);
+        let client = Client { endpoints, ca_pem: String::new(), id: String::new(), secret: Zeroizing::default() };
+        let tokens = ProviderTokens { jwt: Zeroizing::default(), access_token: Zeroizing::new("more".into()), _attempt: None };
+        let sets = KeySets::new(Outgoing::default());
+        for (is_optional, waits_in_full) in [(true, true), (true, false), (false, true), (true, false)] {
+            let began = Instant::now();
+            assert!(!merge_userinfo(&sets, &client, &tokens, &mut Map::new(), &["email_verified"], is_optional).await);
+            assert_eq!(began.elapsed() >= TIMEOUT, waits_in_full);
+        }
+    }
+
     #[tokio::test]
     async fn a_code_is_traded_for_a_token_and_what_that_lacks_is_asked_for() {
         let given = json!({ "id_token": "x.y.z", "access_token": "more" });
@@ -254,14 +292,14 @@ mod tests {
         assert_eq!(*traded.jwt, "x.y.z");
 
         let mut claims = json!({ "sub": "ana", "name": "Ana" }).as_object().unwrap().clone();
-        merge_userinfo(&sets, &client, &traded, &mut claims, &["sub", "name"]).await;
+        merge_userinfo(&sets, &client, &traded, &mut claims, &["sub", "name"], false).await;
         assert_eq!(claims.len(), 2, "nothing is missing, so nobody is asked");
-        merge_userinfo(&sets, &client, &traded, &mut claims, &["email"]).await;
+        merge_userinfo(&sets, &client, &traded, &mut claims, &["email"], false).await;
         assert_eq!(Value::Object(claims.clone()), json!({ "sub": "ana", "name": "Ana", "email": "ana@example.org" }));
-        assert!(!merge_userinfo(&sets, &client, &traded, &mut claims, &["groups"]).await);
+        assert!(!merge_userinfo(&sets, &client, &traded, &mut claims, &["groups"], false).await);
         assert!(!claims.contains_key("groups"), "they are those of somebody else");
         for verified in [None, Some(false)] {
-            merge_userinfo(&sets, &client, &traded, &mut claims, &["email_verified"]).await;
+            merge_userinfo(&sets, &client, &traded, &mut claims, &["email_verified"], false).await;
             assert_eq!(claims.get("email_verified").and_then(Value::as_bool), verified);
         }
         let asked = asked.await.unwrap();

@@ -6,12 +6,12 @@ use crate::authn::queue::{AttemptError, Waiter};
 use crate::authn::{jwt, mount_credentials};
 use crate::request::{Call, Caller, Reply, RequestScope, ServiceContext};
 use node_core::status::Refused;
-use node_domain::RejectionKind;
 use node_domain::identity::{
     Issuer, IssuerKeys, JwtLogin, LoginCommand, LoginFailure, NONCE, OIDC_ONLY, ProviderAssertion, jwt_principal,
 };
 use node_domain::ids::{IdentityName, TokenHash};
 use node_domain::operation::Operation;
+use node_domain::{RejectionKind, State};
 use proto::v1;
 use serde_json::{Map, Value};
 use zeroize::Zeroizing;
@@ -161,7 +161,9 @@ impl LoginService {
         let has_required = wanted.iter().all(|name| jwt::claim(&claims, name).is_some());
         // Okta reports `email_verified` only at its userinfo endpoint. The claim is optional.
         wanted.push("email_verified");
-        let userinfo_ok = oidc::merge_userinfo(&authn.key_sets, client, tokens, &mut claims, &wanted).await;
+        // Where the address selects the alias, a new address gets every chance to be reported as unverified.
+        let is_optional = has_required && (!view.state.names_by_email(issuer) || has_known_email(&view.state, issuer, &claims));
+        let userinfo_ok = oidc::merge_userinfo(&authn.key_sets, client, tokens, &mut claims, &wanted, is_optional).await;
         let is_complete = has_required || userinfo_ok;
         // The nonce was verified above. Replace it with the marker that OIDC roles are bound to.
         claims.insert(NONCE.to_owned(), OIDC_ONLY.into());
@@ -186,6 +188,13 @@ impl LoginService {
         }
         Ok((verified, statement, claims))
     }
+}
+
+/// Whether this subject had the same email address at its last login through the role.
+fn has_known_email(state: &State, issuer: &Issuer, claims: &Map<String, Value>) -> bool {
+    let text = |name: &str| claims.get(name).and_then(Value::as_str).unwrap_or_default();
+    let profile = jwt_principal(&issuer.name, text("sub")).ok().and_then(|principal| state.areas().people.profile(&principal));
+    profile.is_some_and(|profile| profile.attributes.email.eq_ignore_ascii_case(text("email")))
 }
 
 impl ServiceContext {
