@@ -49,12 +49,6 @@ class HttpsProxy(Case):
         for proxy in (f"127.0.0.1:{self.closed_port}", f"socks5://127.0.0.1:{self.closed_port}", "not a URL"):
             self.sh(self.reachable, HOLDFAST_PROXY=proxy)
 
-    def test_a_token_that_is_bound_to_the_proxy_is_told_how_to_prefer_it(self):
-        proxy = self.enterContext(ForwardProxy(self.cluster.address(1), source="127.0.0.2"))
-        self.sh("holdfast token create $APP --policy root --ttl 1h --bind-cidr 127.0.0.2/32 --out bound")
-        self.fails(5, "set HOLDFAST_PROXY", f"{self.reachable} --token-file bound", HTTPS_PROXY=proxy.address)
-        self.sh(f"{self.reachable} --token-file bound", HOLDFAST_PROXY=proxy.address)
-
     def test_a_direct_route_that_never_answers_does_not_block_the_proxy(self):
         self.enterContext(socket.create_server(("127.0.0.1", self.closed_port)))
         self.sh(self.firewalled)
@@ -63,6 +57,47 @@ class HttpsProxy(Case):
         self.proxy.status = 407
         routes = "through the proxy in HTTPS_PROXY.*requires a valid login.*; directly: nothing listens"
         self.assertNotIn("hunter", assert_times_out_with(self, routes, self.firewalled))
+
+
+class AccessByAddress(Case):
+    """Both routes reach the node, which sees the proxy as 127.0.0.2."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.put("key", "value")
+        self.proxy = self.enterContext(ForwardProxy(self.cluster.address(1), source="127.0.0.2"))
+        profile = remote_profile(self.cluster, self.home, f"https://{REMOTE_HOST}:{self.proxy.target[1]}")
+        self.remote = f"HOLDFAST_CONFIG={profile} HTTPS_PROXY={self.proxy.address} holdfast"
+        self.get = f"{self.remote} get $APP/key --token-file token"
+
+    def test_a_token_or_a_login_that_is_bound_to_the_proxy_works(self) -> None:
+        self.sh("holdfast token create $APP --policy root --ttl 1h --bind-cidr 127.0.0.2/32 --out token")
+        self.assertEqual(self.sh(self.get), "value")
+        self.sh("holdfast policy put $APP --allow 'development:*:read'")
+        role_id = self.json("holdfast machine create $APP --policy $APP --bind-cidr 127.0.0.2/32")["role_id"]
+        self.sh("holdfast machine secret create $APP --out secret")
+        self.sh(f"{self.remote} login --role-id {role_id} --secret-id-file secret -o raw")
+        self.proxy.status = 403
+        self.fails(5, "set HOLDFAST_PROXY", self.get)
+
+    def test_a_rule_for_the_proxy_allows_reads_writes_and_batches(self) -> None:
+        self.sh("holdfast policy put $APP --allow 'development:*:read,update' --when address=127.0.0.2/32")
+        self.sh("holdfast policy put $APP-list --allow 'development:*:list'")
+        self.sh("holdfast token create $APP --policy $APP --policy $APP-list --out token")
+        self.sh(f"printf new | {self.remote} put $APP/key - --token-file token")
+        self.assertEqual(self.sh(self.get), "new")
+        self.assertEqual(self.sh(f"{self.remote} run --token-file token --prefix $APP/ -- sh -c 'test $KEY = new'"), "")
+
+    def test_other_denials_and_password_logins_are_not_repeated(self) -> None:
+        self.sh("holdfast policy put $APP --allow 'development:other:read' && holdfast token create $APP --policy $APP --out token")
+        self.fails(4, "no rule", self.get)
+        self.sh("holdfast policy put $APP-deny --deny 'development:*:read' --when address=127.0.0.1/32")
+        self.sh("holdfast policy put $APP --allow 'development:*:read' --when address=127.0.0.2/32 --yes")
+        self.sh("rm token && holdfast token create $APP --policy $APP --policy $APP-deny --out token")
+        self.fails(4, "-deny", self.get)
+        self.write("password", "a wrong password")
+        self.fails(5, "set HOLDFAST_PROXY", f"{self.remote} login --user $APP --password-file password -o raw")
+        self.assertEqual(self.proxy.requests, [])
 
 
 class ProxyProtocol(ProxyCase):

@@ -15,7 +15,7 @@ pub(crate) async fn complete(failure: Failure, session: &Session) -> Failure {
     if failure.exit == Exit::NotAuthenticated && session.addresses.iter().any(|address| proto_client::has_fallback_proxy(address))
     {
         session.out.warn(
-            "HTTPS_PROXY is used only if a direct connection fails; if access depends on its address, set HOLDFAST_PROXY to it",
+            "a direct connection is tried before HTTPS_PROXY; if access depends on the proxy's address, set HOLDFAST_PROXY to it",
         );
     }
     let advice = match failure.cause() {

@@ -1,6 +1,8 @@
 //! The client: its nodes, and the retry and failover loop.
 
+mod call;
 mod edits;
+mod other_route;
 mod proxy_failover;
 
 use std::{
@@ -9,18 +11,20 @@ use std::{
     time::Duration,
 };
 
-use futures::future::BoxFuture;
-use proto::Timeline;
 use tokio::time::Instant;
 use tonic::{
     Code, Request, Response, Status,
-    metadata::{Ascii, MetadataMap, MetadataValue},
+    metadata::{Ascii, MetadataValue},
     service::{Interceptor, interceptor::InterceptedService},
     transport::{Channel, Endpoint},
 };
 use uuid::Uuid;
 
 pub use self::edits::EditObserver;
+use self::{
+    call::{Call, TypedCall},
+    other_route::Outcome,
+};
 use crate::{
     config::{BULK_BYTES, ClientConfig, ConfigError, Token},
     connection::{Link, TlsDialer},
@@ -29,6 +33,7 @@ use crate::{
     gateway::GatewayFilter,
     node_choice::{Hint, NodeChoice},
     ping_timeout::{PING_TIMEOUT_MAX, PING_TIMEOUT_MIN},
+    proxy::has_fallback_proxy,
     proxy_call::LinkPool,
     retry,
     timelines::{KnownTimelines, StreamTimeline},
@@ -61,6 +66,8 @@ pub struct Client {
     edit_observer: Option<Arc<dyn EditObserver>>,
     /// Whether a node has answered `ReadFolders` with `Unimplemented`.
     pub(crate) lacks_read_folders: Arc<AtomicBool>,
+    /// Whether calls go through `HTTPS_PROXY` first, because one has worked only there.
+    prefers_proxy: Arc<AtomicBool>,
 }
 
 type WarningHandler = Arc<dyn Fn(&str) + Send + Sync>;
@@ -73,6 +80,8 @@ struct Node {
     ping_timeout_min: Duration,
     links: Arc<Mutex<Links>>,
     proxy_links: LinkPool,
+    /// The same node with connections that prefer `HTTPS_PROXY`, if that is only the fallback for it.
+    through_proxy: Option<Arc<Node>>,
 }
 
 struct Links {
@@ -90,7 +99,21 @@ impl Links {
 impl Node {
     fn new(address: &str, endpoint: Endpoint, dialer: Option<TlsDialer>, ping_timeout_min: Duration) -> Node {
         let links = Arc::new(Mutex::new(Links::new(&endpoint, dialer.as_ref(), ping_timeout_min)));
-        Node { address: address.to_owned(), endpoint, dialer, ping_timeout_min, links, proxy_links: LinkPool::default() }
+        Node {
+            address: address.to_owned(),
+            endpoint,
+            dialer,
+            ping_timeout_min,
+            links,
+            proxy_links: LinkPool::default(),
+            through_proxy: None,
+        }
+    }
+
+    fn with_proxy_route(self) -> Node {
+        let dialer = self.dialer.as_ref().filter(|_| has_fallback_proxy(&self.address)).map(TlsDialer::preferring_proxy);
+        let route = dialer.map(|dialer| Node::new(&self.address, self.endpoint.clone(), Some(dialer), self.ping_timeout_min));
+        Node { through_proxy: route.map(Arc::new), ..self }
     }
 
     fn link(&self, is_bulk: bool) -> Link {
@@ -120,7 +143,7 @@ impl Client {
         let nodes = config.endpoints.iter().zip(endpoints);
         let nodes = nodes.map(|(address, (endpoint, dialer))| Node::new(address, endpoint, dialer, ping_timeout_min));
         Ok(Client {
-            nodes: nodes.collect(),
+            nodes: nodes.map(Node::with_proxy_route).collect(),
             choice: Arc::new(NodeChoice::new(config.endpoints.len())),
             credentials: Credentials::build(config.token.as_ref(), KnownTimelines::default())?,
             timeout: config.timeout,
@@ -131,6 +154,7 @@ impl Client {
             on_warning: None,
             edit_observer: None,
             lacks_read_folders: Arc::default(),
+            prefers_proxy: Arc::default(),
         })
     }
 
@@ -203,7 +227,7 @@ impl Client {
     /// request id, and neither retries nor limits time.
     #[must_use]
     pub fn service(&self) -> Service {
-        self.with_credentials(self.nodes[self.choice.preferred()].link(false).channel)
+        self.with_credentials(self.nodes[self.choice.preferred()].on_route(self.prefers_proxy()).link(false).channel)
     }
 
     pub(crate) fn timeout(&self) -> Duration {
@@ -217,8 +241,8 @@ impl Client {
     /// Makes a unary call, retrying until it succeeds, fails permanently or times out.
     pub(crate) async fn call<Q, A, F, S>(&self, message: Q, send: F) -> Result<A, ClientError>
     where
-        Q: Clone + prost::Message,
-        A: Send,
+        Q: Clone + prost::Message + 'static,
+        A: Send + 'static,
         F: Fn(GrpcService, Request<Q>) -> S + Send,
         S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
@@ -226,21 +250,22 @@ impl Client {
         // One late ping must not abort a long call and repeat it on another node.
         let is_bulk = bytes >= BULK_BYTES || !self.attempt_timeout.is_zero();
         let mut call = TypedCall { message: || message.clone(), send, response: None };
-        self.send_with_failover(TimeoutScope::WholeCall, is_bulk, bytes, &mut call).await?;
+        self.send(TimeoutScope::WholeCall, is_bulk, bytes, &mut call).await?;
         Ok(call.into_response())
     }
 
     /// Opens a response stream. The timeout applies only to opening it.
     pub(crate) async fn open<Q, A, F, S>(&self, message: impl Fn() -> Q + Send, send: F) -> Result<OpenStream<A>, ClientError>
     where
-        A: Send,
+        Q: 'static,
+        A: Send + 'static,
         F: Fn(GrpcService, Request<Q>) -> S + Send,
         S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
         let mut call = TypedCall { message, send, response: None };
         let timelines = self.credentials.timelines.clone();
         let generation = timelines.generation();
-        let (request_id, address, own) = self.send_with_failover(TimeoutScope::StreamOpen, false, 0, &mut call).await?;
+        let (request_id, address, own) = self.send(TimeoutScope::StreamOpen, false, 0, &mut call).await?;
         Ok(OpenStream {
             response: call.into_response(),
             request_id,
@@ -249,14 +274,15 @@ impl Client {
         })
     }
 
-    /// Tries the nodes in turn. Returns the request id, and the address and timeline of the node that answered.
+    /// Tries the nodes in turn, on one route.
     async fn send_with_failover(
         &self,
+        through_proxy: bool,
         scope: TimeoutScope,
         is_bulk: bool,
         bytes: usize,
         call: &mut dyn Call,
-    ) -> Result<(Uuid, String, Option<Timeline>), ClientError> {
+    ) -> Outcome {
         let request_id = self.request_id.unwrap_or_else(Uuid::now_v7);
         let began = Instant::now();
         let mut deadline = began + self.timeout;
@@ -264,7 +290,7 @@ impl Client {
         let choice = self.choice.begin();
         for attempt in 0_u32.. {
             let index = (choice.first + attempt as usize) % self.nodes.len();
-            let node = &self.nodes[index];
+            let node = self.nodes[index].on_route(through_proxy);
             let attempt_deadline = deadline.max(Instant::now() + self.attempt_timeout);
             let request = request(request_id, scope, attempt_deadline);
             let Link { channel, state, speed } = node.link(is_bulk);
@@ -321,41 +347,6 @@ impl Client {
             tokio::time::sleep_until(resume).await;
         }
         unreachable!("attempts end by an answer, a refusal or the deadline")
-    }
-}
-
-/// A type-erased call, so that the failover loop is compiled once instead of for each RPC.
-trait Call: Send {
-    /// Sends the message to one node, stores the response, and returns its headers.
-    fn send(&mut self, service: GrpcService, request: Request<()>) -> BoxFuture<'_, Result<MetadataMap, Status>>;
-}
-
-struct TypedCall<M, F, A> {
-    message: M,
-    send: F,
-    response: Option<A>,
-}
-
-impl<M, F, A> TypedCall<M, F, A> {
-    fn into_response(self) -> A {
-        self.response.expect("an attempt that succeeds keeps its answer")
-    }
-}
-
-impl<Q, A, M, F, S> Call for TypedCall<M, F, A>
-where
-    A: Send,
-    M: Fn() -> Q + Send,
-    F: Fn(GrpcService, Request<Q>) -> S + Send,
-    S: Future<Output = Result<Response<A>, Status>> + Send + 'static,
-{
-    fn send(&mut self, service: GrpcService, request: Request<()>) -> BoxFuture<'_, Result<MetadataMap, Status>> {
-        let pending = (self.send)(service, request.map(|()| (self.message)()));
-        Box::pin(async move {
-            let (headers, response, _) = pending.await?.into_parts();
-            self.response = Some(response);
-            Ok(headers)
-        })
     }
 }
 
