@@ -75,8 +75,8 @@ class AccessByAddress(Case):
         self.assertEqual(self.sh(self.get), "value")
         self.sh("holdfast policy put $APP --allow 'development:*:read'")
         role_id = self.json("holdfast machine create $APP --policy $APP --bind-cidr 127.0.0.2/32")["role_id"]
-        self.sh("holdfast machine secret create $APP --out secret")
-        self.sh(f"{self.remote} login --role-id {role_id} --secret-id-file secret -o raw")
+        self.sh("holdfast machine secret-id $APP --out secret")
+        self.sh(f"{self.remote} login --machine {role_id} --secret-id-file secret -o raw")
         self.proxy.status = 403
         self.fails(5, "set HOLDFAST_PROXY", self.get)
 
@@ -89,7 +89,9 @@ class AccessByAddress(Case):
         self.assertEqual(self.sh(f"{self.remote} run --token-file token --prefix $APP/ -- sh -c 'test $KEY = new'"), "")
 
     def test_other_denials_and_password_logins_are_not_repeated(self) -> None:
-        self.sh("holdfast policy put $APP --allow 'development:other:read' && holdfast token create $APP --policy $APP --out token")
+        self.sh(
+            "holdfast policy put $APP --allow 'development:other:read' && holdfast token create $APP --policy $APP --out token"
+        )
         self.fails(4, "no rule", self.get)
         self.sh("holdfast policy put $APP-deny --deny 'development:*:read' --when address=127.0.0.1/32")
         self.sh("holdfast policy put $APP --allow 'development:*:read' --when address=127.0.0.2/32 --yes")
