@@ -37,7 +37,7 @@ impl Client {
         let deadline = Instant::now() + self.timeout;
         let time_left = || deadline.saturating_duration_since(Instant::now());
         let through_proxy = self.prefers_proxy();
-        let mut call = AskingCall { inner: call, has_other_rule: false };
+        let mut call = RoutedCall { inner: call, has_other_rule: false };
         let first = self.send_with_failover(through_proxy, scope, is_bulk, bytes, &mut call).await;
         let (address, may_depend_on_address) = match &first {
             Ok((_, address, _)) => (address, call.has_other_rule && call.has_denied_item()),
@@ -64,7 +64,7 @@ impl Client {
     }
 
     /// A node does not say why a token is invalid or a login has failed, because that would help a thief.
-    fn may_depend_on_address(&self, error: &ClientError, call: &AskingCall<'_>) -> bool {
+    fn may_depend_on_address(&self, error: &ClientError, call: &RoutedCall<'_>) -> bool {
         let is_invalid_token = self.credentials.bearer.is_some() && error.details.is_kind(Kind::Unauthenticated);
         let is_failed_login = call.is_workload_login() && error.code == Code::Unauthenticated;
         let lacks_rule = call.has_other_rule && matches!(error.reason(), Some(Reason::NoRule { .. }));
@@ -86,12 +86,12 @@ impl Node {
 }
 
 /// A call that asks the node whether the token has a rule for another address.
-struct AskingCall<'a> {
+struct RoutedCall<'a> {
     inner: &'a mut dyn Call,
     has_other_rule: bool,
 }
 
-impl Call for AskingCall<'_> {
+impl Call for RoutedCall<'_> {
     fn send(&mut self, service: GrpcService, mut request: Request<()>) -> BoxFuture<'_, Result<MetadataMap, Status>> {
         request.metadata_mut().insert(OTHER_ADDRESS_METADATA, MetadataValue::from_static("true"));
         Box::pin(async move {
