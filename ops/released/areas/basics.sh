@@ -37,7 +37,8 @@ ask_basics() {
         same "export-$environment" holdfast export -e "$environment" --format json
     done
     same history holdfast secret history app/db/password -e development -o json
-    same destroyed holdfast secret history bulk/2 -e staging -o json
+    # `changes` comes from audit records, which make.sh archives afterwards.
+    passing=changes same destroyed holdfast secret history bulk/2 -e staging -o json
     same secrets holdfast ls -r --deleted -e staging -o json
     same policies holdfast policy list -o json
     same roles holdfast role list -o json

@@ -14,6 +14,6 @@ store_proxies() {
 ask_proxies() {
     same proxy holdfast proxy get vendor -e proxied -o json
     same proxy-pipeline holdfast pipeline get proxied -o json
-    same use-only-proxies holdfast --token-file kept/use-only.token proxy list -e proxied -o json
+    passing=index same use-only-proxies holdfast --token-file kept/use-only.token proxy list -e proxied -o json
     promise "a use-only token cannot read the key" refused holdfast --token-file kept/use-only.token secret get ai/key -e proxied
 }
