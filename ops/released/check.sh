@@ -94,6 +94,7 @@ if [ $# = 0 ]; then
     # For the time budget of CI. The data of 0.3.0 has the other areas. The key is the last area that a release stored.
     only_areas[grants]='standby witness integrations exposures changes grants' # 0.4.0
     only_areas[folders]='exposures changes final_answers credentials admin_requests folders' # 0.5.0
+    only_areas[reviews]='proxies admissions scoped_tokens memberships comparisons kept_forms lifecycle scim reviews' # 0.6.0
     for file in "$here"/*.tar.gz; do set -- "$@" "$(basename "$file" .tar.gz)"; done
 fi
 # The ports are fixed, so two checks take turns.

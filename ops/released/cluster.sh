@@ -3,7 +3,8 @@
 
 # Each area has a file in areas/, with store_AREA and ask_AREA. The first is there in every release.
 areas=(basics standby logins vault keys certificates rotation approvals audit_streams posture protection proofs stores break_glass pipelines groups scan offboarding invitations
-    witness integrations exposures changes grants final_answers credentials admin_requests folders proxies)
+    witness integrations exposures changes grants final_answers credentials admin_requests folders proxies
+    admissions scoped_tokens memberships comparisons kept_forms lifecycle scim reviews)
 for area in "${areas[@]}"; do . "$here/areas/$area.sh"; done
 
 unset HOLDFAST_TOKEN HOLDFAST_TOKEN_FILE HOLDFAST_ADDR HOLDFAST_ENV
@@ -67,6 +68,13 @@ field() {
     python3 -S -c 'import functools, json, sys
 step = lambda found, name: found[int(name) if isinstance(found, list) else name]
 print(functools.reduce(step, sys.argv[1].split("/"), json.load(sys.stdin)))' "$1"
+}
+
+# rows LIST PATTERN COMMAND…: the items of this list in the answer whose name matches. Other areas change the rest.
+rows() {
+    "${@:3}" | python3 -S -c 'import json, re, sys
+found = [row for row in json.load(sys.stdin)[sys.argv[1]] if re.fullmatch(sys.argv[2], row["name"])]
+print(json.dumps({sys.argv[1]: found})) if found else sys.exit(f"no name matches {sys.argv[2]}")' "$1" "$2"
 }
 
 # is TEXT COMMAND…: the command prints this text.

@@ -1,0 +1,17 @@
+# shellcheck shell=bash
+# A rotation schedule that keeps the length and alphabet of a generated value.
+
+store_kept_forms() {
+    holdfast env create forms
+    holdfast secret put key --generate 64,hex -e forms
+    holdfast rotate schedule create key --every 3650d --keep-form -e forms
+}
+
+ask_kept_forms() {
+    same kept-form-schedules holdfast rotate schedules -e forms -o json
+    once "a rotation keeps the form" rotates_to_hex
+}
+
+rotates_to_hex() {
+    holdfast rotate now key -e forms && eventually holdfast secret get key --version 2 -e forms -o raw | grep -xE '[0-9a-f]{64}'
+}
