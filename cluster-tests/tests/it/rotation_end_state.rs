@@ -32,6 +32,7 @@ async fn rotations_are_verified_and_commands_report_their_effect_on_the_database
     restoring_an_old_value_prints_a_warning(&fixture).await;
     an_emergency_changes_the_leaked_field_or_fails(&fixture).await;
     a_generated_value_rotates_without_a_schedule(&fixture).await;
+    a_schedule_keeps_the_form_of_a_value_unless_it_names_one(&fixture).await;
     an_emergency_revokes_a_user_at_its_connection_limit(&fixture).await;
     commands_that_affect_leases_print_a_warning(&fixture);
     an_emergency_stays_open_while_the_old_password_logs_in(&fixture).await;
@@ -135,6 +136,23 @@ async fn a_generated_value_rotates_without_a_schedule(fixture: &Fixture) {
     }
     fixture.put("keys/session", &json!("issued by somebody else"));
     assert_eq!(fixture.run("rotate now keys/session").0, Some(3));
+}
+
+async fn a_schedule_keeps_the_form_of_a_value_unless_it_names_one(fixture: &Fixture) {
+    for (folder, form, options, length) in [
+        ("kept", "64,hex", "", 64),
+        ("length", "64,hex", " --length 32", 32),
+        ("letters", "64,hex", " --alphabet letters", 32),
+        ("short", "16", "", 32),
+    ] {
+        let path = format!("{folder}/key");
+        fixture.succeeds(&format!("put {path} --generate {form}"));
+        fixture.succeeds(&format!("rotate schedule {folder}/ --every monthly{options}"));
+        fixture.succeeds(&format!("rotate schedule update {folder}/ --every weekly"));
+        fixture.rotate(&path).await;
+        let value = fixture.succeeds(&format!("get {path} -o raw"));
+        assert_eq!((value.len(), value.bytes().all(|byte| byte.is_ascii_hexdigit())), (length, length == 64), "{folder}");
+    }
 }
 
 async fn an_emergency_revokes_a_user_at_its_connection_limit(fixture: &Fixture) {

@@ -51,29 +51,3 @@ class ScheduleUpdates(CommandCase):
         self.fails(2, "no longer has", "holdfast rotate now db/app --emergency --reason leaked --yes")
         self.assertEqual(self.sh("holdfast get db/app --field password -o raw"), self.passwords["app"])
         self.assertNotIn("skips", self.attempt(f"{schedule} --connection crm").stderr)
-
-
-class ValueForm(CommandCase):
-    def rotated(self, path: str) -> str:
-        self.sh(f"holdfast rotate now {path}")
-        until("the secret is rotated", lambda: self.json(f"holdfast get {path}")["version"]["version"] == 2)
-        return self.sh(f"holdfast get {path} -o raw")
-
-    def test_a_schedule_without_options_generates_the_default_and_warns_if_the_form_changes(self) -> None:
-        self.sh("holdfast put api/same --generate 32; holdfast put api/key --generate 64,hex")
-        create = "holdfast rotate schedule create --every monthly"
-        self.fails(0, "gives at least 1 of its secrets another length or alphabet", f"{create} api/")
-        self.fails(0, "gives api/key another length or alphabet", f"{create} api/key")
-        self.assertNotIn("--keep-form", self.attempt(f"{create} api/same").stderr)
-        self.assertRegex(self.rotated("api/key"), r"^[0-9A-Za-z]{32}$")
-
-    def test_keep_form_lasts_until_another_option_replaces_it(self) -> None:
-        self.sh("holdfast put api/key --generate 64,hex; holdfast rotate schedule create api/ --every monthly --length 40")
-        self.put("api/entered", "issued elsewhere")
-        update = "holdfast rotate schedule update api/"
-        self.fails(0, "the schedule skips 1 of", f"{update} --keep-form")
-        self.assertNotIn("--keep-form", self.attempt(f"{update} --every weekly").stderr)
-        self.assertRegex(self.rotated("api/key"), r"^[0-9a-f]{64}$")
-        self.fails(2, "cannot be used with", f"{update} --keep-form --length 40")
-        self.assert_includes(self.json(f"{update} --length 20")["generator"], {"keeps_form": False, "length": 20})
-        self.fails(2, "has no form to keep", "holdfast rotate schedule create --type ssh-key --every monthly --keep-form")

@@ -1,10 +1,11 @@
 # shellcheck shell=bash
-# A rotation schedule that keeps the length and alphabet of a generated value.
+# A rotation schedule that keeps the length and alphabet of a generated value, and one that names the default alphabet.
 
 store_kept_forms() {
     holdfast env create forms
     holdfast secret put key --generate 64,hex -e forms
-    holdfast rotate schedule create key --every 3650d --keep-form -e forms
+    holdfast rotate schedule create key --every 3650d -e forms
+    holdfast rotate schedule create letters/ --every 3650d --alphabet letters -e forms
 }
 
 ask_kept_forms() {

@@ -118,10 +118,10 @@ impl EnvironmentRotations {
         self.stored_generator(secret).filter(|_| !is_copy())
     }
 
-    /// The generator of the current value, if `schedule` keeps the form of values.
+    /// The generator of the current value, if `schedule` says nothing about new values and so keeps their form.
     #[must_use]
     pub fn kept_generator(&self, schedule: &Schedule, secret: &Secret) -> Option<&Generator> {
-        self.stored_generator(secret).filter(|_| schedule.generator.keeps_form()).map(|stored| &stored.generator)
+        self.stored_generator(secret).filter(|_| schedule.generator == Generator::default()).map(|stored| &stored.generator)
     }
 
     /// The connection to the system that accepts the secret's values.
@@ -134,9 +134,7 @@ impl EnvironmentRotations {
         running.or_else(|| Some(&self.schedule(secret)?.outside.as_ref()?.connection))
     }
 
-    /// How the current value was generated, for this secret or for the one that it was copied from.
-    #[must_use]
-    pub fn stored_generator(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
+    fn stored_generator(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
         self.generated.get(&secret.id).filter(|(version, _)| *version == secret.newest).map(|(_, schedule)| schedule)
     }
 

@@ -43,6 +43,6 @@ pub use ledger::{KeyLedger, ListedKey};
 pub use run::{Account, Phase, RotationCause, Run, RunStart, RunStep};
 pub use saga::{Action, SecretFacts, TargetObservations, WhichPassword, next_action};
 pub use schedule::{
-    Alphabet, Generator, GeneratorKind, KEPT_FORM_LEVEL, Schedule, Strategy, Target, TargetBinding, When, Window,
+    Alphabet, EXPLICIT_ALPHABET_LEVEL, Generator, GeneratorKind, Schedule, Strategy, Target, TargetBinding, When, Window,
 };
 pub use state::{RotationRow, RotationState};

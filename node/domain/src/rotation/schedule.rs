@@ -112,8 +112,8 @@ words! {
     }
 }
 
-/// From this feature level on, a schedule can keep the form of its values.
-pub const KEPT_FORM_LEVEL: u32 = 19;
+/// From this feature level on, a schedule records that it named the default alphabet.
+pub const EXPLICIT_ALPHABET_LEVEL: u32 = 19;
 
 /// The characters of a generated token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -124,17 +124,16 @@ pub enum Alphabet {
     Hex,
     /// Letters, digits, `-` and `_`.
     Url,
-    /// The alphabet and length that the value was generated with, or else the defaults. It is a schedule's only option.
-    Kept,
+    /// Letters and digits, as the only option that a schedule names. Unlike the default, it overrides the form of the value.
+    ExplicitLetters,
 }
 
 impl Alphabet {
-    /// The user-facing name. `Kept` has none.
+    /// The user-facing name.
     #[must_use]
     pub fn word(self) -> &'static str {
         match self {
-            Alphabet::Kept => "",
-            Alphabet::Letters => "letters",
+            Alphabet::Letters | Alphabet::ExplicitLetters => "letters",
             Alphabet::Hex => "hex",
             Alphabet::Url => "url",
         }
@@ -344,22 +343,20 @@ impl Default for Generator {
 }
 
 impl Generator {
-    /// Whether it describes new values. Keeping their form does not.
+    /// Whether it differs from the default. Naming the default alphabet makes no difference here.
     pub(crate) fn has_options(&self) -> bool {
-        !self.keeps_form() && *self != Generator::default()
+        !self.is_equivalent(&Generator::default())
     }
 
-    /// Whether a generated value keeps its length and alphabet.
-    #[must_use]
-    pub fn keeps_form(&self) -> bool {
-        self.alphabet == Alphabet::Kept
+    /// Whether both have the same options, named or by default.
+    pub(crate) fn is_equivalent(&self, other: &Generator) -> bool {
+        self.alphabet.word() == other.alphabet.word() && *self == Generator { alphabet: self.alphabet, ..other.clone() }
     }
 
     /// Rejects options that have no effect for `kind`.
     fn check_options(&self, kind: GeneratorKind) -> Result<(), Rejection> {
         use GeneratorKind::{Password, SshKey, Tls, Token};
-        let options: [(bool, &str, &[GeneratorKind]); 8] = [
-            (self.keeps_form(), "form to keep", &[Password, Token]),
+        let options: [(bool, &str, &[GeneratorKind]); 7] = [
             (self.length > 0, "length", &[Password, Token]),
             (self.classes != CharacterClasses::default(), "classes", &[Password]),
             (!self.prefix.is_empty(), "prefix", &[Token]),

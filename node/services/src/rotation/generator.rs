@@ -11,12 +11,11 @@ use storage_crypto::secret_bytes::SecretBytes;
 
 /// Default length in characters, which gives 190 bits with letters and digits.
 const LENGTH_DEFAULT: u32 = 32;
-const CLASSES_DEFAULT: CharacterClasses = CharacterClasses { lower: true, upper: true, digit: true, symbol: false };
 /// Default validity of a certificate.
 const DAYS_DEFAULT: u32 = 90;
 
 /// A schedule's generator settings, adjusted to satisfy the value rules.
-pub(crate) struct ValueGenerator {
+pub(super) struct ValueGenerator {
     length: u32,
     classes: CharacterClasses,
     kind: GeneratorKind,
@@ -27,13 +26,13 @@ pub(crate) struct ValueGenerator {
 
 impl ValueGenerator {
     /// Combines a schedule's generator with the value rules that apply to the secret.
-    pub(crate) fn new<'a>(generator: &Generator, kind: SecretType, rules: impl Iterator<Item = &'a ValueRule>) -> ValueGenerator {
+    pub(super) fn new<'a>(generator: &Generator, kind: SecretType, rules: impl Iterator<Item = &'a ValueRule>) -> ValueGenerator {
         let length = if generator.length == 0 { LENGTH_DEFAULT } else { generator.length };
         let kind = generator.kind.unwrap_or_else(|| GeneratorKind::for_type(kind));
         let mut adjusted =
             ValueGenerator { length, classes: generator.classes, kind, generator: generator.clone(), policy: None };
         if adjusted.classes == CharacterClasses::default() {
-            adjusted.classes = CLASSES_DEFAULT;
+            adjusted.classes = CharacterClasses { lower: true, upper: true, digit: true, symbol: false };
         }
         rules.for_each(|rule| adjusted.apply_rule(rule));
         adjusted
@@ -54,18 +53,6 @@ impl ValueGenerator {
         classes.symbol |= wanted.symbol;
     }
 
-    /// Whether both generate the same number of characters from the same alphabet.
-    pub(crate) fn has_form_of(&self, other: &ValueGenerator) -> bool {
-        let is_alphanumeric = |of: &ValueGenerator| match of.kind {
-            GeneratorKind::Password => of.classes == CLASSES_DEFAULT,
-            GeneratorKind::Token => of.generator.alphabet == Alphabet::Letters && of.generator.prefix.is_empty(),
-            GeneratorKind::SshKey | GeneratorKind::Tls => false,
-        };
-        let characters = |of: &ValueGenerator| (of.kind, of.classes, of.generator.alphabet, of.generator.prefix.clone());
-        self.length == other.length
-            && ((is_alphanumeric(self) && is_alphanumeric(other)) || characters(self) == characters(other))
-    }
-
     /// Whether the schedule leaves the password format to the target's policy.
     pub(super) fn uses_target_policy(&self) -> bool {
         let all = CharacterClasses { lower: true, upper: true, digit: true, symbol: true };
@@ -74,8 +61,15 @@ impl ValueGenerator {
             && [CharacterClasses::default(), all].contains(&self.generator.classes)
     }
 
+    /// Whether it generates only letters and digits, and fewer of them than the default.
+    pub(super) fn is_shortened_default(&self) -> bool {
+        self.length < LENGTH_DEFAULT
+            && self.classes == CharacterClasses { lower: true, upper: true, digit: true, symbol: false }
+            && matches!(self.generator.alphabet, Alphabet::Letters | Alphabet::ExplicitLetters)
+    }
+
     /// Whether it generates a password or token, which a target can accept as a login.
-    pub(crate) fn is_password(&self) -> bool {
+    pub(super) fn is_password(&self) -> bool {
         matches!(self.kind, GeneratorKind::Password | GeneratorKind::Token)
     }
 
@@ -117,7 +111,7 @@ impl ValueGenerator {
         let length = self.length as usize;
         if self.kind == GeneratorKind::Token {
             let alphabet = match self.generator.alphabet {
-                Alphabet::Letters | Alphabet::Kept => generate::Alphabet::Letters,
+                Alphabet::Letters | Alphabet::ExplicitLetters => generate::Alphabet::Letters,
                 Alphabet::Hex => generate::Alphabet::Hex,
                 Alphabet::Url => generate::Alphabet::Url,
             };

@@ -14,7 +14,7 @@ pub(crate) mod daily_summary;
 mod drift;
 #[doc(hidden)]
 pub mod fuzzing;
-pub(crate) mod generator;
+mod generator;
 mod heartbeat;
 pub(crate) mod key_issuer;
 mod key_steps;

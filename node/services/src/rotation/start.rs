@@ -199,7 +199,8 @@ impl Rotator {
         // The current form gives way to the target's password policy, and below to a value rule that rejects it.
         let kept =
             job.rotation.kept_generator(schedule, job.secret).filter(|_| generator.is_password() && generator.policy.is_none());
-        let kept = kept.map(|kept| ValueGenerator::new(kept, kind, applicable()));
+        // Schedules rely on the default length to replace short values with stronger ones.
+        let kept = kept.map(|kept| ValueGenerator::new(kept, kind, applicable())).filter(|kept| !kept.is_shortened_default());
         let authority = self.read_ca(job, schedule).await?;
         let entropy = self.engine.barrier.entropy();
         // A clock jump can make a rotation due. Its certificate must still be valid when the clock is corrected.

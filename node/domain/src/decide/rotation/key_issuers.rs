@@ -5,7 +5,7 @@ use super::uses_connection;
 use crate::ids::EnvironmentName;
 use crate::operation::{ISSUED_KEYS_LEVEL, MAINTENANCE_LEVEL};
 use crate::rejection::Rejection;
-use crate::rotation::{Connection, Generator, Phase, Run, Schedule, Strategy, SystemKind, SystemTls};
+use crate::rotation::{Connection, Phase, Run, Schedule, Strategy, SystemKind, SystemTls};
 use crate::state::State;
 
 impl State {
@@ -58,7 +58,7 @@ pub(super) fn check_schedule(schedule: &Schedule, connection: &Connection) -> Re
     let why = match connection.kind {
         kind if !kind.issues_keys() => return Ok(()),
         _ if schedule.strategy == Strategy::TwoUsers => "the old key works during the grace period: use the strategy graceful",
-        _ if schedule.generator != Generator::default() => "Holdfast generates nothing: omit the generator's options",
+        _ if schedule.generator.has_options() => "Holdfast generates nothing: omit the generator's options",
         // A user that came from the value would let every writer obtain the keys of any user.
         SystemKind::AwsIam if !has_user => "the schedule must be for one secret, and name its IAM user with `--user`",
         _ => return Ok(()),

@@ -12,7 +12,8 @@ use node_domain::ids::{ConnectionName, EnvironmentName, PrincipalName, Stamp};
 use node_domain::operation::Operation;
 use node_domain::policy::Capability;
 use node_domain::rotation::{
-    Alphabet, Generator, GeneratorKind, KEPT_FORM_LEVEL, RotationCommand, Schedule, Strategy, Target, TargetBinding, When, Window,
+    Alphabet, EXPLICIT_ALPHABET_LEVEL, Generator, GeneratorKind, RotationCommand, Schedule, Strategy, Target, TargetBinding,
+    When, Window,
 };
 use node_domain::secret::SecretType;
 use node_domain::{Rejection, State, limits};
@@ -40,13 +41,9 @@ served! { schedules_server::Schedules for SchedulesService }
 impl SchedulesService {
     async fn put(&self, call: Call<v1::Schedule>) -> Reply<v1::Schedule> {
         let (caller, message) = self.0.receive_change(call, Operation::SchedulePut);
-        let parsed = parse(&message).and_then(|(environment, schedule)| {
-            // Checked here, because an older member could not decode the command.
-            if schedule.generator.keeps_form() {
-                self.0.view().state.check_feature(KEPT_FORM_LEVEL, "keeping the form of values")?;
-            }
-            Ok((environment, schedule))
-        });
+        let level = self.0.view().state.members().level();
+        let parsed =
+            parse(&message).map(|(environment, schedule)| (environment, with_explicit_alphabet(schedule, &message, level)));
         let command = parsed
             .clone()
             .map(|(environment, schedule)| rotation(RotationCommand::PutSchedule { environment, schedule: Box::new(schedule) }));
@@ -139,7 +136,7 @@ fn parse(message: &v1::Schedule) -> Result<(EnvironmentName, Schedule), Rejectio
         grace_ms_min,
         grace_ms_max,
         outside: account,
-        generator: parse_schedule_generator(message.generator.as_ref())?,
+        generator: parse_generator(message.generator.as_ref())?,
         version: 0,
         updated: Stamp(0),
         updated_by: PrincipalName::parse("nobody")?,
@@ -153,11 +150,13 @@ fn parse(message: &v1::Schedule) -> Result<(EnvironmentName, Schedule), Rejectio
     Ok((EnvironmentName::parse(&message.environment)?, schedule))
 }
 
-fn parse_schedule_generator(message: Option<&v1::ValueGenerator>) -> Result<Generator, Rejection> {
-    if message == Some(&v1::ValueGenerator { keeps_form: true, ..Default::default() }) {
-        return Ok(Generator { alphabet: Alphabet::Kept, ..Generator::default() });
+/// Marks a schedule whose only option is the default alphabet, because one without options keeps the form of its values.
+fn with_explicit_alphabet(mut schedule: Schedule, message: &v1::Schedule, level: u32) -> Schedule {
+    let is_named = message.generator.as_ref().is_some_and(|generator| !generator.alphabet.is_empty() && !generator.keeps_form);
+    if is_named && schedule.generator == Generator::default() && level >= EXPLICIT_ALPHABET_LEVEL {
+        schedule.generator.alphabet = Alphabet::ExplicitLetters;
     }
-    parse_generator(message)
+    schedule
 }
 
 fn grace_bounds(strategy: Strategy, min: u64, max: u64) -> (u64, u64) {
@@ -208,9 +207,6 @@ fn parse_minute(text: &str) -> Result<u16, Rejection> {
 
 pub(super) fn parse_generator(message: Option<&v1::ValueGenerator>) -> Result<Generator, Rejection> {
     let Some(message) = message else { return Ok(Generator::default()) };
-    if message.keeps_form {
-        return Err(Rejection::invalid("keeps_form is only for a schedule that has no other option for new values"));
-    }
     convert::check_count("names", message.names.len(), limits::GENERATED_NAMES_MAX)?;
     Ok(Generator {
         kind: convert::optional(&message.kind, GeneratorKind::parse)?,
@@ -286,7 +282,7 @@ fn generator_to_proto(schedule: &Schedule) -> v1::ValueGenerator {
         ca: generator.authority.as_ref().map(ToString::to_string).unwrap_or_default(),
         names: generator.names.clone(),
         valid_days: generator.valid_days,
-        keeps_form: generator.keeps_form(),
+        keeps_form: *generator == Generator::default(),
     }
 }
 
@@ -359,17 +355,19 @@ mod tests {
     }
 
     #[test]
-    fn only_keeps_form_alone_keeps_the_form() {
-        let stored = |alphabet: &str, keeps_form| {
-            let generator = Some(v1::ValueGenerator { alphabet: alphabet.into(), keeps_form, ..Default::default() });
-            parse(&v1::Schedule { generator, ..asked(ProtoWhen::Every("daily".into())) })
-        };
-        for (alphabet, keeps_form) in [("", false), ("letters", false), ("", true)] {
-            let (environment, schedule) = stored(alphabet, keeps_form).unwrap();
-            assert_eq!(schedule.generator == Generator::default(), !keeps_form);
-            assert_eq!(parse(&to_proto(&environment, &schedule)).unwrap().1, schedule);
+    fn naming_the_default_alphabet_survives_a_round_trip_and_so_does_naming_none() {
+        let stored = |message: &v1::Schedule, level| with_explicit_alphabet(parse(message).unwrap().1, message, level);
+        let environment = EnvironmentName::parse("production").unwrap();
+        for (alphabet, expected) in [("", Alphabet::Letters), ("letters", Alphabet::ExplicitLetters)] {
+            let generator = Some(v1::ValueGenerator { alphabet: alphabet.into(), ..Default::default() });
+            let message = v1::Schedule { generator, ..asked(ProtoWhen::Every("daily".into())) };
+            let schedule = stored(&message, EXPLICIT_ALPHABET_LEVEL);
+            assert_eq!(schedule.generator.alphabet, expected);
+            let shown = to_proto(&environment, &schedule);
+            assert_eq!(shown.generator.as_ref().unwrap().alphabet, "letters");
+            assert_eq!(stored(&shown, EXPLICIT_ALPHABET_LEVEL), schedule);
+            assert_eq!(stored(&message, EXPLICIT_ALPHABET_LEVEL - 1).generator, Generator::default(), "older members decode it");
         }
-        assert!(stored("hex", true).unwrap_err().to_string().contains("no other option"));
     }
 
     #[test]

@@ -3,13 +3,12 @@
 //! Warnings about a secret name no connection and no user: the caller may be allowed to write it and nothing else.
 
 use crate::rotation::calendar::Calendar;
-use crate::rotation::generator::ValueGenerator;
 use node_domain::State;
 use node_domain::areas::leases;
 use node_domain::decide::{SYSTEM_PRINCIPAL, Trigger, ValueAt};
 use node_domain::folder::Folder;
 use node_domain::ids::{CredsRoleName, EnvironmentName, PrincipalName};
-use node_domain::rotation::{Connection, Generator, Phase, Schedule, Target, When};
+use node_domain::rotation::{Connection, Phase, Schedule, Target, When};
 use node_domain::secret::Secret;
 use proto::v1::WriteWarning;
 
@@ -74,67 +73,25 @@ pub(super) fn for_schedule(state: &State, environment: &EnvironmentName, schedul
         for_due(state, environment, schedule),
         for_skipped(state, environment, schedule),
         for_no_expiry(state, environment, schedule),
-        for_changed_form(state, environment, schedule),
     ];
     warnings.into_iter().flatten().reduce(|first, second| format!("{first}; {second}"))
-}
-
-/// Warns that a schedule without options for new values replaces a generated value by one of another length or alphabet.
-fn for_changed_form(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
-    let rotation = state.rotation().environment(environment);
-    let is_issued = schedule.outside.as_ref().is_some_and(|target| rotation.issuer(&target.connection).is_some());
-    if is_issued || schedule.generator != Generator::default() {
-        return None;
-    }
-    let changes_form = |secret: &Secret| {
-        let kind = secret.about.kind;
-        let with_rules = |generator: &Generator| {
-            ValueGenerator::new(
-                generator,
-                kind,
-                state.guard().rules.rules_for(environment, &secret.path, kind).map(|rule| &**rule),
-            )
-        };
-        rotation.stored_generator(secret).is_some_and(|stored| {
-            let new = with_rules(&schedule.generator);
-            rotation.schedule(secret).is_some_and(|applied| applied.target == schedule.target)
-                && new.is_password()
-                && !new.has_form_of(&with_rules(&stored.generator))
-        })
-    };
-    let subject = affected_secrets(state, environment, schedule, changes_form)?;
-    Some(format!(
-        "the schedule gives {subject} another length or alphabet than `put --generate` did: add `--keep-form` to keep them"
-    ))
-}
-
-/// Names the secret of a schedule if it is affected, or counts the affected secrets in its folder.
-fn affected_secrets(
-    state: &State,
-    environment: &EnvironmentName,
-    schedule: &Schedule,
-    is_affected: impl Fn(&Secret) -> bool,
-) -> Option<String> {
-    let secrets = state.environment(environment).ok()?;
-    if let Target::Secret(path) = &schedule.target {
-        return is_affected(secrets.secrets.get(path)?).then(|| path.to_string());
-    }
-    let folder = Folder::parse(schedule.target.prefix()).ok()?;
-    let count = secrets.under(&folder, "").take(EXAMINED_MAX).filter(|secret| is_affected(secret)).count();
-    (count > 0).then(|| format!("at least {count} of its secrets"))
 }
 
 /// Warns that a rotate-before-expiry schedule never rotates values without an expiry. The schedule is still accepted, because a
 /// later version may have one.
 fn for_no_expiry(state: &State, environment: &EnvironmentName, schedule: &Schedule) -> Option<String> {
-    if !matches!(schedule.when, When::BeforeExpiry(_)) {
-        return None;
-    }
+    let secrets = state.environment(environment).ok().filter(|_| matches!(schedule.when, When::BeforeExpiry(_)))?;
     let lacks_expiry = |secret: &Secret| {
         state.active_schedule(environment, secret).is_some_and(|applied| applied.target == schedule.target)
             && secret.live().is_some_and(|newest| state.areas().posture.expiry().schedule_date_of(secret, newest).is_none())
     };
-    let subject = affected_secrets(state, environment, schedule, lacks_expiry)?;
+    let subject = if let Target::Secret(path) = &schedule.target {
+        lacks_expiry(secrets.secrets.get(path)?).then(|| path.to_string())?
+    } else {
+        let folder = Folder::parse(schedule.target.prefix()).ok()?;
+        let count = secrets.under(&folder, "").take(EXAMINED_MAX).filter(|secret| lacks_expiry(secret)).count();
+        (count > 0).then(|| format!("at least {count} of its secrets"))?
+    };
     Some(format!(
         "the schedule never rotates {subject}, because the value has no expiry date: set a TTL or a type, or use `--every`"
     ))

@@ -4,7 +4,7 @@ use clap::Args;
 use proto_client::v1;
 use serde_json::{Value, json};
 
-/// Settings for the values that a schedule generates. Defaults depend on the secret's type.
+/// Settings for the values that a schedule generates. Without any, a generated value keeps its form, and others get the default of their type.
 #[derive(Args)]
 #[command(next_help_heading = "New values")]
 pub(super) struct GeneratorFlags {
@@ -32,9 +32,6 @@ pub(super) struct GeneratorFlags {
     /// For tls: how many days the certificate is valid (default: 90).
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
     days: Option<u32>,
-    /// Keep the length and alphabet of each value from `put --generate`. Other values get the defaults.
-    #[arg(long, conflicts_with_all = ["generate", "length", "classes", "start", "alphabet", "ca", "names", "days"])]
-    keep_form: bool,
 }
 
 impl GeneratorFlags {
@@ -49,7 +46,7 @@ impl GeneratorFlags {
             ca,
             names: self.names,
             valid_days: self.days.unwrap_or(0),
-            keeps_form: self.keep_form,
+            keeps_form: false,
         };
         (generator != v1::ValueGenerator::default()).then_some(generator)
     }
@@ -65,6 +62,5 @@ pub(super) fn to_json(generator: &v1::ValueGenerator) -> Value {
         "ca": generator.ca,
         "names": generator.names,
         "valid_days": generator.valid_days,
-        "keeps_form": generator.keeps_form,
     })
 }

@@ -11,7 +11,7 @@ use super::{
 };
 use crate::{
     commands::{offboard, resolve_in, route},
-    exit::{ErrorContext, Exit, Failure},
+    exit::{ErrorContext, Failure},
     output::{table, time},
     resolver::{Purpose, resolve},
     settings::Session,
@@ -42,9 +42,9 @@ Strategies:
 
 /// Flags that conflict with `--by-store`, where the store generates the value and handles the old one.
 #[rustfmt::skip]
-const BY_STORE_CONFLICTS: [&str; 22] = [
+const BY_STORE_CONFLICTS: [&str; 21] = [
     "kind", "cron", "before_expiry", "after_read", "time_zone", "window", "strategy", "grace_min", "grace_max", "connection", "user",
-    "second_user", "generate", "length", "classes", "start", "alphabet", "ca", "names", "days", "keep_form", "unset",
+    "second_user", "generate", "length", "classes", "start", "alphabet", "ca", "names", "days", "unset",
 ];
 
 /// Selects the secrets that a schedule applies to.
@@ -164,20 +164,9 @@ impl Put {
             check_folder_connection(&schedule, &existing)?;
         }
         let schedule = client.schedules().put(schedule).await.context(action)?;
-        if keeps_form(&given) && !keeps_form(&schedule) {
-            let why = "the server is too old for --keep-form, and has stored the schedule without it";
-            let failure = Failure::new(Exit::Partial, format!("the schedule for {name} does not keep the form of values"), why);
-            return Err(
-                failure.hint("give the form with --generate, --length and --alphabet, or upgrade the cluster and try again")
-            );
-        }
         schedule.warning.iter().chain(&kept_warning).for_each(|warning| session.out.warn(warning));
         session.out.done(&to_json(&schedule), &format!("the schedule for {name} is at {}", summary(&schedule)))
     }
-}
-
-fn keeps_form(schedule: &v1::Schedule) -> bool {
-    schedule.generator.as_ref().is_some_and(|generator| generator.keeps_form)
 }
 
 fn is_manual(schedule: &v1::Schedule) -> bool {

@@ -11,9 +11,9 @@ const NAMED_INTERVALS: [&str; 4] = ["hourly", "daily", "weekly", "monthly"];
 const DAYS: [&str; 7] = ["mon", "tue", "wed", "thu", "fri", "sat", "sun"];
 /// Flags that make `--every` optional, because each of them can be changed alone.
 #[rustfmt::skip]
-const OTHER_OPTIONS: [&str; 19] = [
+const OTHER_OPTIONS: [&str; 18] = [
     "cron", "before_expiry", "after_read", "never", "window", "strategy", "grace_min", "grace_max", "connection", "generate",
-    "length", "classes", "start", "alphabet", "ca", "names", "days", "keep_form", "unset",
+    "length", "classes", "start", "alphabet", "ca", "names", "days", "unset",
 ];
 
 /// When a secret is due, counted from its newest version.

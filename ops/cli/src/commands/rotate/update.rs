@@ -74,7 +74,7 @@ pub(super) fn kept_warning(given: &v1::Schedule, merged: &v1::Schedule) -> Optio
     };
     let generator = |schedule: &v1::Schedule| {
         let current = schedule.generator.clone().unwrap_or_default();
-        v1::ValueGenerator { alphabet: given_or(current.alphabet, "letters".to_owned()), ..current }
+        v1::ValueGenerator { alphabet: given_or(current.alphabet, "letters".to_owned()), keeps_form: false, ..current }
     };
     let options = [
         ("--unset window", given.window != merged.window),
@@ -92,19 +92,15 @@ pub(super) fn kept_warning(given: &v1::Schedule, merged: &v1::Schedule) -> Optio
     })
 }
 
-/// Merges generator options. If a kind is given, only the old options that apply to it are kept. Keeping the form excludes all
-/// other options.
+/// Merges generator options. If a kind is given, only the old options that apply to it are kept.
 fn merge_generator(given: v1::ValueGenerator, old: v1::ValueGenerator) -> v1::ValueGenerator {
-    if given.keeps_form {
-        return given;
-    }
     let applies = |kinds: &[&str]| given.kind.is_empty() || kinds.contains(&given.kind.as_str());
     let is_password = applies(&["password"]);
     let is_token = applies(&["token"]);
     let is_tls = applies(&["tls"]);
     let keeps_names = applies(&["tls", "ssh-key"]) && (old.kind.is_empty() || applies(&[old.kind.as_str()]));
     v1::ValueGenerator {
-        keeps_form: old.keeps_form && given == v1::ValueGenerator::default(),
+        keeps_form: old.keeps_form && given.alphabet.is_empty(),
         kind: given_or(given.kind, old.kind),
         length: given_or(given.length, keep_if(is_password || is_token, old.length)),
         classes: given_or(given.classes, keep_if(is_password, old.classes)),

@@ -149,7 +149,8 @@ impl Check<'_> {
         match event {
             E::SchedulePut { environment, schedule } => {
                 let old = state.rotation.environment(environment).schedules.get(&schedule.target);
-                let is_redirected = old.is_some_and(|old| old.outside != schedule.outside || old.generator != schedule.generator);
+                let is_redirected =
+                    old.is_some_and(|old| old.outside != schedule.outside || !old.generator.is_equivalent(&schedule.generator));
                 let writer = Exception::Schedule(schedule.target.clone());
                 self.check_writer(environment, &writer, is_redirected, |rule| rule.is_reached_by(&schedule.target))
             }
