@@ -52,6 +52,7 @@ pub(super) const EXEMPTIONS: &[Exemption] = &[
     allow("ops/cli/src/commands/audit/detail.rs", "field names", &[" ms"]),
     allow("ops/cli/src/commands/audit/report/folder.rs", "a report's generator field", &["holdfast "]),
     allow("ops/cli/src/commands/break_glass/approve.rs", "the text that an approver signs", &["approver: "]),
+    allow("ops/cli/src/commands/drill/scratch.rs", "clap's errors", &["unexpected argument"]),
     allow("ops/cli/src/commands/import/vault/api.rs", "Vault's errors", &["no handler for route"]),
     allow("ops/cli/src/commands/import/vault/mounts.rs", "Vault's errors", &["path is already in use at {}"]),
     allow("ops/cli/src/commands/import/vault/secrets.rs", "Vault's errors", &["check-and-set"]),
