@@ -34,7 +34,7 @@ from typing import Any, NamedTuple
 
 NUMBER = "(0|[1-9][0-9]{0,17})"
 AUDIT_REPORT = 525  # the number of the operation `audit.report`
-RELEASE = (0, 5, 0)  # of this script
+RELEASE = (0, 6, 0)  # of this script
 REPORT_FORMAT = 3  # the newest that it knows
 # The digests of the controls that each release has built in. `holdfast` reads this list too. Never remove a released one.
 BUILT_IN_CONTROLS = {

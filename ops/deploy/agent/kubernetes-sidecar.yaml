@@ -49,7 +49,7 @@ spec:
         fsGroup: 10001
       initContainers:
         - name: holdfast-agent
-          image: registry.example.com/holdfast:0.5.0
+          image: registry.example.com/holdfast:0.6.0
           command: [holdfast, agent, --config, /etc/holdfast-agent/agent.toml]
           restartPolicy: Always
           startupProbe:

@@ -9,7 +9,7 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast
     app.kubernetes.io/instance: holdfast
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   maxUnavailable: 1
   selector:
@@ -24,7 +24,7 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast
     app.kubernetes.io/instance: holdfast
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   podSelector:
     matchLabels:
@@ -53,7 +53,7 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast
     app.kubernetes.io/instance: holdfast
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
   annotations: { holdfast/anti-affinity: preferred }
 spec:
   serviceName: holdfast-nodes
@@ -112,7 +112,7 @@ spec:
         # Puts the first files of a new node on its empty volume. Once the Secret RELEASE-N-first is deleted, a node that has lost its volume
         # does not come back as if it were new.
         - name: first-files
-          image: holdfast:0.5.0
+          image: holdfast:0.6.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -149,7 +149,7 @@ spec:
             - { name: first, mountPath: /first, readOnly: true }
       containers:
         - name: holdfast
-          image: holdfast:0.5.0
+          image: holdfast:0.6.0
           imagePullPolicy: IfNotPresent
           securityContext:
             allowPrivilegeEscalation: false
@@ -294,7 +294,7 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast
     app.kubernetes.io/instance: holdfast
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   type: ClusterIP
   selector:
@@ -311,7 +311,7 @@ metadata:
   labels:
     app.kubernetes.io/name: holdfast
     app.kubernetes.io/instance: holdfast
-    app.kubernetes.io/version: "0.5.0"
+    app.kubernetes.io/version: "0.6.0"
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
