@@ -6,9 +6,9 @@ import re
 from collections.abc import Callable
 from contextlib import nullcontext
 
-from ._api.folders import Listing
 from ._client import Client
 from ._errors import SecretNotFoundError, SecretsManagementError, misconfigured
+from ._read_folders import Listing
 from ._reference import is_meant_as_reference
 from ._runtime import run_blocking
 from ._secret import Secret

@@ -10,12 +10,12 @@ from .._cache import Cache
 from .._errors import SecretsManagementError
 from .._models import Change, Health, Indicator, SecretInfo, Source, Version, Written, parse
 from .._offline import OfflineCache, SecretId
+from .._read_folders import Folders, Listing
 from .._reference import parse_reference
 from .._secret import VALUE_DECODER, Secret, Value, decode, encode
 from .._transport import Transport
 from .._watch import Watch
 from .._wire import Duration, Json
-from .folders import Folders, Listing
 
 Versions: TypeAlias = Literal["newest", "all"] | Sequence[int]
 

@@ -3,10 +3,10 @@
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from .._errors import SecretsManagementError
-from .._secret import VALUE_DECODER
-from .._transport import Transport
-from .._wire import Json
+from ._errors import SecretsManagementError
+from ._secret import VALUE_DECODER
+from ._transport import Transport
+from ._wire import Json
 
 # The server's limits. The last is below its limit for a single string.
 _FOLDERS_MAX = 16
