@@ -3,14 +3,13 @@
 use super::{certificates, roots};
 use crate::platform::{BootError, boot_error};
 use raft::transport::grpc::PeerCredentials;
-use rustls::CertificateError;
+use rustls::RootCertStore;
 use rustls::client::WebPkiServerVerifier;
-use rustls::client::danger::ServerCertVerifier;
 use rustls::crypto::aws_lc_rs;
-use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use std::net::Ipv4Addr;
+use rustls::pki_types::{CertificateDer, UnixTime};
 use std::sync::Arc;
 use std::time::Duration;
+use webpki::{EndEntityCert, ExtendedKeyUsageValidator, KeyPurposeIdIter};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::ParsedExtension;
 use x509_parser::prelude::FromDer;
@@ -23,9 +22,9 @@ use x509_parser::prelude::FromDer;
 /// # Errors
 /// If the CA did not issue the peer certificate, or a certificate is corrupt.
 pub(super) fn check(peer: &PeerCredentials, client: &[u8]) -> Result<(), BootError> {
-    let verifier = verifier(&peer.ca_pem)?;
+    let authorities = roots("tls.ca", &peer.ca_pem)?;
     let chain = certificates("tls.peer_certificate", &peer.cert_pem)?;
-    match chain_error(&verifier, &chain) {
+    match chain_error(&authorities, &chain) {
         None => {}
         Some(why) => {
             let to_error = boot_error("setting tls.peer_certificate: verify it against tls.ca");
@@ -39,7 +38,7 @@ pub(super) fn check(peer: &PeerCredentials, client: &[u8]) -> Result<(), BootErr
         );
     }
     let chain = certificates("tls.client_certificate", client)?;
-    match chain_error(&verifier, &chain) {
+    match chain_error(&authorities, &chain) {
         Some(why) if claims_issuer(&chain[0], &peer.ca_pem)? => {
             let to_error = boot_error("setting tls.client_certificate: verify it against tls.ca");
             Err(to_error(format!("{why}: one of the two files is damaged")))
@@ -84,17 +83,21 @@ pub(super) fn verifier(authorities: &[u8]) -> Result<Arc<WebPkiServerVerifier>, 
 }
 
 /// Returns why a chain is not trusted, ignoring its names, key usage and the current time.
-fn chain_error(verifier: &WebPkiServerVerifier, chain: &[CertificateDer<'_>]) -> Option<rustls::Error> {
-    use CertificateError::{InvalidPurpose, InvalidPurposeContext, NotValidForName, NotValidForNameContext};
-    // Names are checked after signatures, so any name will do.
-    let name = ServerName::from(Ipv4Addr::LOCALHOST);
+fn chain_error(authorities: &RootCertStore, chain: &[CertificateDer<'_>]) -> Option<webpki::Error> {
+    let algorithms = aws_lc_rs::default_provider().signature_verification_algorithms.all;
     let time = valid_from(chain).unwrap_or_else(UnixTime::now);
-    match verifier.verify_server_cert(&chain[0], &chain[1..], &name, &[], time) {
-        Ok(_) => None,
-        Err(rustls::Error::InvalidCertificate(
-            InvalidPurpose | InvalidPurposeContext { .. } | NotValidForName | NotValidForNameContext { .. },
-        )) => None,
-        Err(why) => Some(why),
+    let verify = |leaf: EndEntityCert<'_>| {
+        leaf.verify_for_usage(algorithms, &authorities.roots, &chain[1..], time, AnyUsage, None, None).map(drop)
+    };
+    EndEntityCert::try_from(&chain[0]).and_then(verify).err()
+}
+
+/// Accepts every extended key usage. A TLS verifier stops at a wrong one, before it has checked the signature.
+struct AnyUsage;
+
+impl ExtendedKeyUsageValidator for AnyUsage {
+    fn validate(&self, mut purposes: KeyPurposeIdIter<'_, '_>) -> Result<(), webpki::Error> {
+        purposes.try_for_each(|purpose| purpose.map(drop))
     }
 }
 
