@@ -35,6 +35,8 @@ WARMUP_CALLS = 2
 CALLS_PER_BATCH = 5
 # With more, the writes of a run would cause a snapshot.
 CALLS_MAX = 500
+# Per call. Every node sends at least one message, but subtracting the idle work leaves some noise.
+PEER_WRITES_MIN = 0.25
 SETTINGS = (
     "replication.heartbeat_ms=1000",
     "replication.election_min_ms=3000",
@@ -88,6 +90,9 @@ class Run:
             idle = self._window(f"{name}-idle", [])
             share = 1 / (repeats * values)
             roles = {role: combine((share, busy[role]), (-share, idle[role])) for role in ROLES}
+            for role, counts in roles.items():
+                if counts.peer_socket_writes * values < PEER_WRITES_MIN:
+                    raise RuntimeError(f"the node '{role}' did not answer each {name}, so its counts are too low. Run it again")
             results[name] = {"total": combine(*((1, counts) for counts in roles.values())), **roles}
         if self._caller.leader() != self._leader:
             raise RuntimeError("the leader changed during the run")
