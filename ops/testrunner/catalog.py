@@ -101,7 +101,7 @@ OPTIONAL: list[Suite] = [
     Script("drills", f"{DRILLS}/chaos-smoke.sh 90s regions", programs=CHAOS),
     Script("drills", f"{DRILLS}/chaos-planted-bugs.sh", programs=CHAOS),
     Script("drills", "HOLDFAST_TRAINING_SECONDS=1 ops/dist/train.sh", programs=["holdfast", "holdfastd", "ops-bench"]),
-    Script("drills", "ops/released/check.sh 3dd53686 85061645", variables=LONG_FORM),
+    Script("drills", "ops/released/check.sh 3dd53686 85061645 cb499b2d", variables=LONG_FORM),
     Pytest("drills", RECOVERY, RECOVERY_DRILLS, variables=LONG_FORM),
     Pytest("drills", E2E, ["test_random_projects.py"], variables=LONG_FORM),
     journeys("drills", "test_installation.py::*killed_again*", "test_one_address.py", "test_total_loss.py", variables=LONG_FORM),
