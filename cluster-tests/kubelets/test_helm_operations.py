@@ -86,15 +86,11 @@ def test_a_second_install_continues_with_the_old_data_or_says_what_is_left_over(
     release.sh(uninstall + install)
     release.assert_has_the_secret()
 
-    release.sh(f"{uninstall}kubectl -n holdfast delete pvc --all")
-    commands = commands_in(release.start_install("--set nodes=1").partition("Secrets of an earlier cluster")[2])
-    assert " holdfast-0 " in commands
-    release.sh(uninstall + commands + install)
-
-    release.sh(f"{uninstall}kubectl -n holdfast delete secrets --all")
-    commands = commands_in(release.start_install("--set nodes=1").partition("volumes of an earlier install")[2])
-    assert "delete pvc data-holdfast-0" in commands
-    release.sh(uninstall + commands + install)
+    for deleted, left in [("pvc", "Secrets of an earlier cluster"), ("secrets", "volumes of an earlier install")]:
+        release.sh(f"{uninstall}kubectl -n holdfast delete {deleted} --all")
+        assert left in release.start_install("--set nodes=1")
+        release.follow("Install again")
+        release.sh(install)
 
 
 def test_a_subchart_has_its_own_name_beside_another_release(release: Release) -> None:

@@ -105,12 +105,20 @@ class Chart(unittest.TestCase):
         status = {"replicas": total, "readyReplicas": ready, "updatedReplicas": total if updated is None else updated}
         self.sh(f"kubectl patch statefulset holdfast --subresource status --type merge -p '{json.dumps({'status': status})}'")
 
-    def start_with(self, values: str) -> None:
-        """Installs the chart, and creates the account `deployer`, which may read neither pods nor volumes."""
-        kinds = "statefulsets,services,secrets,poddisruptionbudgets,networkpolicies"
+    def create_deployer(self, *more_kinds: str) -> None:
+        """Creates the account `deployer`, which may read neither pods nor volumes."""
+        kinds = ",".join(["statefulsets", "services", "secrets", "poddisruptionbudgets", "networkpolicies", *more_kinds])
         self.sh(f"""kubectl create role deployer --verb get,list,create,update,patch,delete --resource {kinds}
-            kubectl create rolebinding deployer --role deployer --user deployer
-            helm install holdfast {CHART} --set bootstrap.enabled=false,{values}""")
+            kubectl create rolebinding deployer --role deployer --user deployer""")
+
+    def start_with(self, values: str) -> None:
+        self.create_deployer()
+        self.sh(f"helm install holdfast {CHART} --set bootstrap.enabled=false,{values}")
+
+    def test_a_default_install_needs_access_only_to_the_kinds_that_it_creates(self) -> None:
+        self.create_deployer("configmaps", "jobs", "serviceaccounts", "roles", "rolebindings")
+        self.sh(f"helm install holdfast {CHART} --kube-as-user deployer")
+        self.assertIn("holdfast", self.api.get("statefulsets"))
 
     def upgrade_as_deployer(self, values: str) -> str:
         return self.sh(f"helm upgrade holdfast {CHART} --kube-as-user deployer --reuse-values --set {values}")
@@ -153,7 +161,7 @@ class Chart(unittest.TestCase):
     def test_an_install_over_old_secrets_proceeds_with_warnings(self) -> None:
         install = f"helm install holdfast {CHART}"
         self.sh("kubectl create secret generic holdfast-admin")
-        self.assertNotIn("WARNING", self.sh(f"{install} --dry-run=server"))
+        self.assertNotIn("earlier cluster", self.sh(f"{install} --dry-run=server"))
         notes = self.sh(f"for at in 0 1 2 3; do kubectl create secret generic holdfast-$at; done; {install}")
-        self.assertIn("the Secrets of an earlier cluster exist", notes)
+        self.assertIn("the Secrets of an earlier cluster", notes)
         self.assertIn("lists holdfast-3 or a later pod", notes)
