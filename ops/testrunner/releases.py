@@ -7,7 +7,7 @@ from fnmatch import fnmatchcase
 from .environment import ROOT
 
 # The commit of each, newest first.
-RELEASES = {"0.4.0": "e90013cc", "0.3.0": "c2d100c9"}
+RELEASES = {"0.5.0": "fa04b90a", "0.4.0": "e90013cc", "0.3.0": "c2d100c9"}
 SDK_TESTS = "proto/python/tests/"
 CLI_TESTS = "ops/cli/e2e/"
 
