@@ -161,7 +161,9 @@ class Chart(unittest.TestCase):
     def test_an_install_over_old_secrets_proceeds_with_warnings(self) -> None:
         install = f"helm install holdfast {CHART}"
         self.sh("kubectl create secret generic holdfast-admin")
-        self.assertNotIn("earlier cluster", self.sh(f"{install} --dry-run=server"))
+        notes = self.sh(f"{install} --dry-run=server")
+        self.assertNotIn("WARNING", notes)
+        self.assertNotIn("earlier cluster", notes)
         notes = self.sh(f"for at in 0 1 2 3; do kubectl create secret generic holdfast-$at; done; {install}")
         self.assertIn("the Secrets of an earlier cluster", notes)
         self.assertIn("lists holdfast-3 or a later pod", notes)
