@@ -87,7 +87,7 @@ pub enum Line {
     Unseal,
     /// Waits for this many milliseconds.
     Wait(u64),
-    /// Waits until all running nodes are at the same revision.
+    /// Waits until all running nodes are ready, and at the same revision.
     Settle,
     /// Checks that these nodes have the same revision, chain hash and state digest.
     SameState(Vec<u64>),

@@ -53,10 +53,10 @@ impl Runner<'_> {
             Line::Request { client, call, key, node, expected } => {
                 let node = node.or_else(|| leader(sim)).unwrap_or(1);
                 let operation = self.send_request(client, call.clone(), key, node).await;
-                let actual = operation.to_string();
+                let actual = format!("{operation} {}", operation.message);
                 let is_expected = expected.matches(&operation.outcome);
                 self.last_operation = Some(operation);
-                return Ok(if is_expected { Ok(()) } else { Err(format!("expected {expected:?}, got {actual}")) });
+                return Ok(if is_expected { Ok(()) } else { Err(format!("expected {expected:?}, got {}", actual.trim_end())) });
             }
             Line::Repeat(node, expected) => {
                 let first = self.last_operation.clone().ok_or("`again` must follow a request")?;
@@ -121,7 +121,7 @@ impl Runner<'_> {
             Line::Seal => return Ok(perform(sim, leader(sim).unwrap_or(1), OperatorAction::Seal).await),
             Line::Unseal => return Ok(perform(sim, leader(sim).unwrap_or(1), OperatorAction::Unseal).await),
             Line::Wait(ms) => tokio::time::sleep(Duration::from_millis(*ms)).await,
-            Line::Settle => return Ok(self.wait_until("all nodes are at the same revision", have_same_revision).await),
+            Line::Settle => return Ok(self.wait_until("all nodes are ready, and at the same revision", have_settled).await),
             Line::SameState(nodes) => return Ok(check_same_state(sim, nodes)),
         }
         Ok(Ok(()))
@@ -218,9 +218,11 @@ fn pairs<'a>(left: &'a [u64], right: &'a [u64]) -> impl Iterator<Item = (u64, u6
     left.iter().flat_map(|from| right.iter().map(|to| (*from, *to)))
 }
 
-fn have_same_revision(sim: &Simulator) -> bool {
-    let revisions: Vec<u64> = sim.cluster.up().iter().map(|(_, node)| node.applied_state().0).collect();
-    revisions.windows(2).all(|pair| pair[0] == pair[1])
+/// A node that was cut off may catch up before it notices that it can serve again. Until then it is not ready, and refuses requests.
+fn have_settled(sim: &Simulator) -> bool {
+    let up = sim.cluster.up();
+    let revisions: Vec<u64> = up.iter().map(|(_, node)| node.applied_state().0).collect();
+    up.iter().all(|(_, node)| node.is_ready()) && revisions.windows(2).all(|pair| pair[0] == pair[1])
 }
 
 fn check_same_state(sim: &Simulator, nodes: &[u64]) -> Result<(), String> {
