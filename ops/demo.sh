@@ -25,8 +25,9 @@ fi
 
 if [ -z "${HOLDFAST_BIN:-}" ]; then
     step "1 of 4: build the server and the command line"
-    # With huge pages for its allocator, the compiler is about 5 % faster.
-    MALLOC_CONF=thp:always,metadata_thp:always cargo build --profile demo --no-default-features -p node --bin holdfastd -p ops-cli --bin holdfast
+    # The compiler is faster if its allocator uses huge pages, and keeps them.
+    MALLOC_CONF=thp:always,metadata_thp:always,dirty_decay_ms:-1,narenas:1 \
+        cargo build --profile demo --no-default-features -p node --bin holdfastd -p ops-cli --bin holdfast
     echo "built after $(took)"
 fi
 
