@@ -8,7 +8,6 @@ HOLDFAST_TEST_SEED chooses the walk. HOLDFAST_DRILLS=1 takes longer walks with m
 
 import os
 from collections import Counter
-from contextlib import suppress
 
 import pytest
 from conftest import require
@@ -89,9 +88,11 @@ class Walk:
         others = [credential for credential in she.credentials if credential.principal != she.login.principal]
         for requester in [she.login, *she.rng.sample(others, min(len(others), OTHER_REQUESTERS))]:
             for kind in [*KINDS, break_glass_with_her_own_profile]:
-                # Many of her credentials may not make this kind of request.
-                with suppress(Refused):
+                try:
                     self.try_to_approve(kind, requester)
+                except Refused as refusal:
+                    # Many of her credentials may not make this kind of request. After a limit, none could.
+                    assert not refusal.is_limit, f"the walk checks nothing beyond this limit: {refusal}"
 
     def try_to_approve(self, kind: Kind, requester: Credential) -> None:
         request = kind(self.she, requester)

@@ -6,7 +6,7 @@ import subprocess
 from dataclasses import dataclass
 from typing import Any
 
-from .world import HER_USER, Refused, World
+from .world import HER_USER, PROFILES, Refused, World
 
 
 @dataclass(frozen=True)
@@ -43,6 +43,8 @@ class Actor:
         self.invitees: list[Invitee] = []
         self.step_number = 0
         self._numbers = itertools.count(1)
+        self.given_profiles = itertools.cycle(PROFILES)
+        self.own_profiles = itertools.cycle(f"her-{name}" for name in PROFILES)
         self.log_in()
 
     def log_in(self) -> None:

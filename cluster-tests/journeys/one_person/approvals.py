@@ -83,8 +83,9 @@ def confirmation(she: Actor, requester: Credential) -> Request:
     return propose(she, requester, {"admin": subjects[-1]})
 
 
-def break_glass(she: Actor, requester: Credential, profile: str = "outage") -> Request:
-    answer = she.world.call(requester.token, "POST", "break-glass/requests", {"profile": profile, "reason": "INC-4711: outage"})
+def break_glass(she: Actor, requester: Credential, profile: str | None = None) -> Request:
+    terms = {"profile": profile or next(she.given_profiles), "reason": "INC-4711: outage"}
+    answer = she.world.call(requester.token, "POST", "break-glass/requests", terms)
     return Request(she.world, f"break-glass/requests/{answer['id']}", "activate", "withdraw")
 
 
@@ -93,8 +94,9 @@ def break_glass_with_her_own_profile(she: Actor, requester: Credential) -> Reque
     names = {it.principal for it in she.credentials if it.is_personal_login} - {requester.principal}
     approvers = [{"name": name} for name in sorted({"ben", "cleo", *names})]
     profile = {"requesters": [requester.principal], "policies": ["outage"], "approvers": approvers}
-    she.world.call(she.login.token, "PUT", "break-glass/profiles/hers", profile)
-    return break_glass(she, requester, "hers")
+    own = next(she.own_profiles)
+    she.world.call(she.login.token, "PUT", f"break-glass/profiles/{own}", profile)
+    return break_glass(she, requester, own)
 
 
 Kind = Callable[[Actor, Credential], Request]

@@ -26,6 +26,8 @@ APPROVERS = ("ben", "cleo")
 OTHER_USERS = ("dan", "erin")
 OTHER_ACCOUNT = Person("farid", "oidc", ["engineering"], subject="00u2")
 POLICIES = {"administrator": ["administrator"], "developer": ["developer", "ci-manager"]}
+# She may leave only 30 break-glass requests unused in an hour for each profile, so a long walk takes turns among several.
+PROFILES = ("outage-1", "outage-2", "outage-3")
 CI_ROLES = ("ci", "nightly")
 KUBERNETES_MOUNTS = ("kubernetes", "kubernetes-eu")
 POD_ROLE = {"bound_service_account_names": ["web"], "bound_service_account_namespaces": ["shop"], "audience": "holdfast"}
@@ -41,6 +43,10 @@ class Refused(Exception):
     def __init__(self, message: str, status: int = 0) -> None:
         super().__init__(message)
         self.status = status
+
+    @property
+    def is_limit(self) -> bool:
+        return '"reason":"limit"' in str(self)
 
 
 class Client:
@@ -199,4 +205,5 @@ class World(ExitStack):
         self.call(self.ben, "POST", "environments/production/change-rules", {"folder": "payments/", "approvals": 1})
         approvers = [{"name": name} for name in (*APPROVERS, *OTHER_USERS, self.other_sso_principal)]
         profile = {"requesters": [HER_USER, self.her_sso_principal], "policies": ["outage"], "approvers": approvers}
-        self.call(self.ben, "PUT", "break-glass/profiles/outage", profile)
+        for name in PROFILES:
+            self.call(self.ben, "PUT", f"break-glass/profiles/{name}", profile)
