@@ -14,8 +14,8 @@ jobs:
       matrix:
         # The server needs the glibc of its build or a newer one, and must run on Debian 12.
         include:
-          - { target: x86_64-unknown-linux-gnu, runner: ubuntu-24.04, image: "rust:1.95-bookworm" }
-          - { target: aarch64-unknown-linux-gnu, runner: ubuntu-24.04-arm, image: "rust:1.95-bookworm" }
+          - { target: x86_64-unknown-linux-gnu, runner: ubuntu-24.04, image: "rust:1.100-bookworm" }
+          - { target: aarch64-unknown-linux-gnu, runner: ubuntu-24.04-arm, image: "rust:1.100-bookworm" }
           - { target: aarch64-apple-darwin, runner: macos-15, image: "" }
     runs-on: ${{ matrix.runner }}
     container: ${{ matrix.image }}

@@ -14,7 +14,7 @@ jobs:
     timeout-minutes: 120
     # The tests install Debian's servers, and mount disk images to simulate power cuts.
     container:
-      image: rust:1.95-bookworm
+      image: rust:1.100-bookworm
       options: --init --privileged
     steps:
       - uses: actions/checkout@v5
@@ -23,6 +23,6 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - run: ops/ci/prepare-runner.sh
       - run: .ci/run

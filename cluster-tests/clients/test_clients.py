@@ -85,7 +85,7 @@ class ClientCase(UpstreamCase):
 
     def runtime(self, name):
         if not (RUNTIMES / name).exists():
-            print("NOT CHECKED: the credential proxy with Node.js 24 and Python 3.13; they need micromamba")
+            print("NOT CHECKED: the credential proxy with Node.js 20 and Python 3.13; they need micromamba")
             self.skipTest("micromamba is missing")
         return RUNTIMES / name
 
@@ -125,17 +125,17 @@ class OpenAi(ClientCase):
         self.put_proxy(self.FLAGS)
         self.assert_prints(EXPECTED, self.python(OPENAI_PYTHON))
 
-    def test_node_24(self):
+    def test_node(self):
         self.put_proxy(self.FLAGS)
-        self.assert_prints(EXPECTED, self.node(OPENAI_NODE, self.runtime("node")))
+        self.assert_prints(EXPECTED, self.node(OPENAI_NODE))
 
     def test_python_by_the_base_url(self):
         self.put_proxy(f"{self.FLAGS} --url-variable OPENAI_BASE_URL=/v1")
         self.assert_prints(EXPECTED, self.python(OPENAI_PYTHON))
 
-    def test_any_node_by_the_base_url(self):
+    def test_node_20_by_the_base_url(self):
         self.put_proxy(f"{self.FLAGS} --url-variable OPENAI_BASE_URL=/v1")
-        self.assert_prints(EXPECTED, self.node(OPENAI_NODE))
+        self.assert_prints(EXPECTED, self.node(OPENAI_NODE, self.runtime("node")))
 
     def test_both_sdks_show_the_rule_that_is_missing(self):
         self.put_proxy("--allow 'GET /v1/files' --variable OPENAI_API_KEY --url-variable OPENAI_BASE_URL=/v1")
@@ -165,17 +165,17 @@ class Anthropic(ClientCase):
         self.put_proxy(self.FLAGS)
         self.assert_prints(EXPECTED, self.python(ANTHROPIC_PYTHON), "x-api-key", "")
 
-    def test_node_24(self):
+    def test_node(self):
         self.put_proxy(self.FLAGS)
-        self.assert_prints(EXPECTED, self.node(ANTHROPIC_NODE, self.runtime("node")), "x-api-key", "")
+        self.assert_prints(EXPECTED, self.node(ANTHROPIC_NODE), "x-api-key", "")
 
     def test_python_by_the_base_url(self):
         self.put_proxy(f"{self.FLAGS} --url-variable ANTHROPIC_BASE_URL")
         self.assert_prints(EXPECTED, self.python(ANTHROPIC_PYTHON), "x-api-key", "")
 
-    def test_any_node_by_the_base_url(self):
+    def test_node_20_by_the_base_url(self):
         self.put_proxy(f"{self.FLAGS} --url-variable ANTHROPIC_BASE_URL")
-        self.assert_prints(EXPECTED, self.node(ANTHROPIC_NODE), "x-api-key", "")
+        self.assert_prints(EXPECTED, self.node(ANTHROPIC_NODE, self.runtime("node")), "x-api-key", "")
 
     def test_both_sdks_show_the_rule_that_is_missing(self):
         self.put_proxy("--allow 'GET /v1/models' --variable ANTHROPIC_API_KEY --url-variable ANTHROPIC_BASE_URL")
@@ -205,11 +205,11 @@ class GitHub(ClientCase):
     def test_pygithub(self):
         self.assert_prints(EXPECTED[2:], self.python(PYGITHUB))
 
-    def test_octokit_on_node_24(self):
-        self.assert_prints(EXPECTED[2:], self.node(OCTOKIT % "URL", self.runtime("node")))
+    def test_octokit(self):
+        self.assert_prints(EXPECTED[2:], self.node(OCTOKIT % "URL"))
 
-    def test_octokit_on_any_node_needs_the_base_url_in_its_code(self):
-        self.assert_prints(EXPECTED[2:], self.node(OCTOKIT % "HOLDFAST_PROXY_URL_API"))
+    def test_octokit_on_node_20_needs_the_base_url_in_its_code(self):
+        self.assert_prints(EXPECTED[2:], self.node(OCTOKIT % "HOLDFAST_PROXY_URL_API", self.runtime("node")))
 
 
 class Stripe(ClientCase):
@@ -222,10 +222,9 @@ class Stripe(ClientCase):
         self.assertIn("CERTIFICATE_VERIFY_FAILED", self.run_program(self.python(STRIPE_PYTHON % "")).stderr)
         self.assert_prints(EXPECTED[2:], self.python(STRIPE_PYTHON % 'stripe.ca_bundle_path = os.environ["SSL_CERT_FILE"]'))
 
-    def test_node_24_needs_the_fetch_client_in_its_code(self):
-        node = self.runtime("node")
-        self.assertIn("bypassed the proxy", self.run_program(self.node(STRIPE_NODE % "", node)).stderr)
-        self.assert_prints(EXPECTED[2:], self.node(STRIPE_NODE % "httpClient: Stripe.createFetchHttpClient()", node))
+    def test_node_needs_the_fetch_client_in_its_code(self):
+        self.assertIn("bypassed the proxy", self.run_program(self.node(STRIPE_NODE % "")).stderr)
+        self.assert_prints(EXPECTED[2:], self.node(STRIPE_NODE % "httpClient: Stripe.createFetchHttpClient()"))
 
 
 class StrictVerification(ClientCase):

@@ -10,7 +10,7 @@
 #   ops/bench/proxy.sh [--mib 1024] [--seconds 10]   the size of a transfer, and the time for each latency and rate
 #   ops/bench/proxy.sh --mib 64 --seconds 1          a quick run
 #
-# HOLDFAST_BIN names a directory with holdfastd and holdfast (default: target/release). Installing varlock needs micromamba.
+# HOLDFAST_BIN names a directory with holdfastd and holdfast (default: target/release).
 cargo_profile=release
 # shellcheck source=cluster-tests/testkit/kit.sh
 . "$(dirname "$(realpath "$0")")/../../cluster-tests/testkit/kit.sh"

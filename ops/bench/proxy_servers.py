@@ -116,7 +116,7 @@ def varlock(folder: Path, direct: Route, tool: Path) -> Generator[Route]:
         f'# @proxyConfig={{egress="strict"}}\n# ---\n# @proxy(domain="127.0.0.1") @placeholder=placeholder-key\nAPI_KEY={KEY}\n'
     )
     variables = {
-        "PATH": f"{tool / 'bin'}:{os.environ['PATH']}",
+        "PATH": os.environ["PATH"],
         "DO_NOT_TRACK": "1",
         "VARLOCK_TELEMETRY_DISABLED": "1",
         "NODE_ENV": "production",

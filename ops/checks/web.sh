@@ -4,7 +4,7 @@
 #        ops/checks/web.sh --all           the checks and all browser tests (also needs slapd and redis-server)
 #        ops/checks/web.sh --checks        only the checks
 #        ops/checks/web.sh --only PATTERN  only the browser tests whose name matches
-# Needs Node.js 20.19 or later with npm, nginx, PostgreSQL, and chromium-headless-shell (faster) or chromium on PATH, or a browser in CHROMIUM.
+# Needs Node.js 26 with npm, nginx, PostgreSQL, and chromium-headless-shell (faster) or chromium on PATH, or a browser in CHROMIUM.
 # HOLDFAST_BIN: the directory with holdfast and holdfastd (default: target/debug).
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -105,7 +105,6 @@ impl Replica {
     /// [`start`](Replica::start) with the transport that servers use.
     ///
     /// It is not generic, so openraft is compiled with this crate and its optimization level, and not again with each caller.
-    #[must_use]
     pub fn start_grpc(
         id: u64,
         config: ReplicaConfig,

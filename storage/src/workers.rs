@@ -55,7 +55,7 @@ struct HelperPermit;
 impl HelperPermit {
     fn try_acquire() -> Option<HelperPermit> {
         let increment = |count| (count < HELPERS_MAX).then_some(count + 1);
-        HELPERS.fetch_update(Ordering::Relaxed, Ordering::Relaxed, increment).ok().map(|_| HelperPermit)
+        HELPERS.try_update(Ordering::Relaxed, Ordering::Relaxed, increment).ok().map(|_| HelperPermit)
     }
 }
 

@@ -143,12 +143,12 @@ impl<'a> Search<'a> {
     fn candidates(&self, config: &Configuration) -> (Vec<usize>, u64) {
         let mut candidates = Vec::new();
         let mut first_return = u64::MAX;
-        for index in config.next..self.completed.len() {
-            if self.completed[index].operation.called_ns > first_return {
+        for (index, completed) in self.completed.iter().enumerate().skip(config.next) {
+            if completed.operation.called_ns > first_return {
                 break;
             }
             if config.linearized_ahead.binary_search(&index).is_err() {
-                first_return = first_return.min(self.completed[index].operation.returned_ns);
+                first_return = first_return.min(completed.operation.returned_ns);
                 candidates.push(index);
             }
         }

@@ -148,7 +148,7 @@ impl Worker {
         let mut archive = zip::ZipArchive::new(source)?;
         for index in 0..archive.len() {
             place.budget.spend(0, 1)?;
-            let path = format!("{}!{}", place.path, archive.name_for_index(index).unwrap_or_default());
+            let path = format!("{}!{}", place.path, archive.name_for_index(index).and_then(Result::ok).unwrap_or_default());
             match archive.by_index(index) {
                 Ok(member) if member.is_dir() && member.size() == 0 => {}
                 Ok(member) => self.member(Place { path: &path, ..place }, &mut Metered(member, place.budget), None),

@@ -143,7 +143,7 @@ fn wrapped_end(text: &[u8], mut line: Range<usize>) -> usize {
 /// Whether the start or the end of a run decodes to text. Two probes let a character outside ASCII pass.
 fn is_base64_text(run: &[u8]) -> bool {
     let is_text = |probe: &[u8]| {
-        probe.chunks_exact(4).all(|quad| {
+        probe.as_chunks::<4>().0.iter().all(|quad| {
             let bits = quad.iter().fold(0_u32, |bits, byte| bits << 6 | u32::from(BASE64[usize::from(*byte)]));
             // Zero bytes are part of UTF-16 text.
             bits != 0 && bits.to_be_bytes()[1..].iter().all(|byte| is_printable(*byte) || *byte == 0)
@@ -155,7 +155,7 @@ fn is_base64_text(run: &[u8]) -> bool {
 
 fn hex_run(text: &[u8], mut run: Range<usize>) -> Option<Decoded> {
     run.start += if text[run.start..].starts_with(b"0x") { 2 } else { 0 };
-    let pairs = text[run.clone()].chunks_exact(2).map(hex_byte);
+    let pairs = text[run.clone()].as_chunks::<2>().0.iter().map(|pair| hex_byte(pair));
     if run.len() < 32 || !pairs.clone().take(12).all(|byte| byte.is_some_and(is_printable)) {
         return None;
     }

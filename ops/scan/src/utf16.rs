@@ -15,7 +15,7 @@ pub(crate) type ByteOrder = fn([u8; 2]) -> u16;
 pub(crate) fn detect(head: &[u8]) -> Option<ByteOrder> {
     let orders: [ByteOrder; 2] = [u16::from_le_bytes, u16::from_be_bytes];
     orders.into_iter().find(|order| {
-        let units = || head.chunks_exact(2).map(|pair| order([pair[0], pair[1]]));
+        let units = || head.as_chunks().0.iter().copied().map(order);
         let is_ascii = |unit: &u16| u8::try_from(*unit).is_ok_and(is_printable);
         let sample = units().take(256).count();
         let starts_so = units().next() == Some(0xfeff) || sample >= 4 && units().take(256).filter(is_ascii).count() * 2 > sample;
@@ -42,7 +42,7 @@ impl<R: Read> Transcoder<R> {
         if bytes.last_chunk().is_some_and(|last| (0xd800..0xdc00).contains(&(self.order)(*last))) {
             self.source.by_ref().take(2).read_to_end(&mut bytes)?;
         }
-        let units = bytes.chunks_exact(2).map(|pair| (self.order)([pair[0], pair[1]]));
+        let units = bytes.as_chunks().0.iter().copied().map(self.order);
         let signs = char::decode_utf16(units).map(|sign| sign.unwrap_or(char::REPLACEMENT_CHARACTER));
         self.output = io::Cursor::new(signs.collect::<String>().into_bytes());
         Ok(())

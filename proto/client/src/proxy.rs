@@ -162,5 +162,5 @@ fn intercept(node: &Uri, proxy: &str, exceptions: &str) -> Option<Intercept> {
     }
     let port = format!(":{}", node.port_u16().unwrap_or(443));
     let hosts: Vec<&str> = entries.map(|entry| entry.trim_end_matches(port.as_str()).trim_matches(['*', '[', ']'])).collect();
-    Matcher::builder().all(proxy.trim().to_owned()).no(hosts.join(",")).build().intercept(node)
+    Matcher::builder().all(proxy.trim().to_owned()).no(hosts.join(",")).build_lossy().intercept(node)
 }

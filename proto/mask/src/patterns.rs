@@ -32,7 +32,7 @@ impl Patterns {
         let mut sorted: Vec<Box<[u8]>> = Vec::new();
         for value in values.into_iter().filter(|value| value.as_ref().len() >= VALUE_BYTES_MIN) {
             for form in encodings::all(value.as_ref()).iter().filter(|form| form.len() >= VALUE_BYTES_MIN) {
-                sorted.extend(form.chunks_exact(PIECE_BYTES_MAX).map(Box::from));
+                sorted.extend(form.as_chunks::<PIECE_BYTES_MAX>().0.iter().map(|piece| piece.as_slice().into()));
                 sorted.push(form[form.len().saturating_sub(PIECE_BYTES_MAX)..].into());
             }
         }

@@ -121,18 +121,14 @@ fn decode_utf8(bytes: &[u8]) -> Result<Zeroizing<String>, DecodeError> {
 }
 
 fn decode_utf16(bytes: &[u8], little_endian: bool) -> Result<Zeroizing<String>, DecodeError> {
-    let unit =
-        |pair: &[u8]| if little_endian { u16::from_le_bytes([pair[0], pair[1]]) } else { u16::from_be_bytes([pair[0], pair[1]]) };
-    let characters = char::decode_utf16(bytes.chunks_exact(2).map(unit)).map(Result::ok);
+    let unit = if little_endian { u16::from_le_bytes } else { u16::from_be_bytes };
+    let characters = char::decode_utf16(bytes.as_chunks().0.iter().copied().map(unit)).map(Result::ok);
     collect(characters, bytes.len().is_multiple_of(2), "this is damaged UTF-16: save it as UTF-8")
 }
 
 fn decode_utf32(bytes: &[u8], little_endian: bool) -> Result<Zeroizing<String>, DecodeError> {
-    let character = |unit: &[u8]| {
-        let unit = [unit[0], unit[1], unit[2], unit[3]];
-        char::from_u32(if little_endian { u32::from_le_bytes(unit) } else { u32::from_be_bytes(unit) })
-    };
-    let characters = bytes.chunks_exact(4).map(character);
+    let unit = if little_endian { u32::from_le_bytes } else { u32::from_be_bytes };
+    let characters = bytes.as_chunks().0.iter().copied().map(unit).map(char::from_u32);
     collect(characters, bytes.len().is_multiple_of(4), "this is damaged UTF-32: save it as UTF-8")
 }
 

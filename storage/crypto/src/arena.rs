@@ -136,7 +136,7 @@ impl Arena {
         self.protection.excluded_from_forks &= no_fork;
         self.chunks += 1;
         let bytes: &'static mut MmapMut = Box::leak(Box::new(map));
-        self.free.extend(bytes.chunks_exact_mut(KEY_BYTES));
+        self.free.extend(bytes.as_chunks_mut::<KEY_BYTES>().0.iter_mut().map(|slot| slot.as_mut_slice()));
     }
 }
 

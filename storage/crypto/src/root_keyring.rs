@@ -194,7 +194,7 @@ impl Keyring {
             return None;
         }
         let mut roots = BTreeMap::new();
-        for entry in rest.chunks_exact(ROOT_BYTES) {
+        for entry in rest.as_chunks::<ROOT_BYTES>().0 {
             let version = read_u32(&entry[..4])?;
             // The encoding is canonical: versions are positive and strictly ascending.
             let is_next = version > roots.last_key_value().map_or(0, |(last, _)| *last);

@@ -163,7 +163,7 @@ type Rows = Vec<(Vec<u8>, Vec<u8>)>;
 fn contents(db: &Database) -> (Option<u64>, Rows, [Rows; 2]) {
     let mut all: Rows = db.iter().map(Result::unwrap).collect();
     all.sort();
-    (db.marker(), all, [b's', b'v'].map(|table| db.iter_table(table).map(Result::unwrap).collect()))
+    (db.marker(), all, b"sv".map(|table| db.iter_table(table).map(Result::unwrap).collect()))
 }
 
 #[test]

@@ -53,7 +53,7 @@ enum Ack {
 
 fn acks(path: &Path, len: usize) -> Vec<(u8, u64, u64)> {
     let bytes = std::fs::read(path).unwrap();
-    let complete = bytes[..len].chunks_exact(17);
+    let complete = bytes[..len].as_chunks::<17>().0.iter();
     let number = |bytes: &[u8]| u64::from_be_bytes(bytes.try_into().unwrap());
     complete.map(|ack| (ack[0], number(&ack[1..9]), number(&ack[9..17]))).collect()
 }

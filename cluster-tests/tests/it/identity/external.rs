@@ -239,7 +239,8 @@ async fn a_jwt_logs_in_only_with_a_valid_signature_and_valid_claims() {
     let unsigned = format!("{}.{}.", part(&json!({ "alg": "none", "typ": "JWT", "kid": "one" })), part(&claims(&[])));
     assert_eq!(code(b.login().jwt(login("inline", unsigned)).await), Code::Unauthenticated);
     let header = Header { kid: Some("one".into()), ..Header::new(Algorithm::HS256) };
-    let shared = jsonwebtoken::encode(&header, &claims(&[]), &EncodingKey::from_secret(signer.key.public_key_raw())).unwrap();
+    let shared =
+        jsonwebtoken::encode(&header, &claims(&[]), &EncodingKey::from_secret(signer.key.public_key_raw()).unwrap()).unwrap();
     assert_eq!(code(b.login().jwt(login("inline", shared)).await), Code::Unauthenticated);
 
     // The issuer's keys are unavailable, so the JWT may be valid. The client gets a retryable error.

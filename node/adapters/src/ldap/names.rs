@@ -83,7 +83,7 @@ pub(super) fn format_sid(bytes: &[u8]) -> Option<String> {
     if parts.len() != usize::from(head[1]) * 4 {
         return None;
     }
-    let parts = parts.chunks_exact(4).map(|part| part.iter().rev().fold(0_u32, |number, byte| (number << 8) | u32::from(*byte)));
+    let parts = parts.as_chunks().0.iter().copied().map(u32::from_le_bytes);
     Some(parts.fold(format!("S-{}-{authority}", head[0]), |id, part| format!("{id}-{part}")))
 }
 

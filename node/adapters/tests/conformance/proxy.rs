@@ -76,7 +76,7 @@ async fn forward(mut client: TcpStream, mut server: TcpStream, faults: Arc<Fault
                 }
             }
             length = server.read(&mut response) => {
-                let may_pass = faults.responses.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok();
+                let may_pass = faults.responses.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok();
                 match length {
                     Ok(length) if length > 0 && may_pass && client.write_all(&response[..length]).await.is_ok() => {}
                     _ => return,

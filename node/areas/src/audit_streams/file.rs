@@ -52,13 +52,13 @@ fn append_to(directory: &Path, path: &Path, lines: &str) -> io::Result<()> {
     }
     let mut file = OpenOptions::new().read(true).append(true).create(true).mode(0o640).open(path)?;
     let length = file.metadata()?.len();
-    let mut last = [b'\n'];
+    let mut last = *b"\n";
     match length.checked_sub(1) {
         Some(offset) => file.read_exact_at(&mut last, offset)?,
         None => File::open(directory)?.sync_all()?,
     }
     // A crash may have cut the last line short. Its record is sent again, on a line of its own.
-    let start = if last == [b'\n'] { "" } else { "\n" };
+    let start = if last == *b"\n" { "" } else { "\n" };
     file.write_all([start, lines].concat().as_bytes())?;
     file.sync_data()
 }

@@ -98,7 +98,7 @@ impl Archive {
         let was_faulty = self.faults.lock().contains_key(&segment.last.0);
         if found.bytes != segment.bytes {
             let why = format!("it has {} bytes instead of {}", found.bytes, segment.bytes);
-            self.note_fault(&segment, Some(&ArchiveError::Changed { segment, why }));
+            self.note_fault(&segment, Some(&ArchiveError::Changed { segment: Box::new(segment), why }));
         } else if was_faulty
             && progress.damaged.get(&segment.last.0) != Some(&found)
             && matches!(self.open(segment).await, Err(ArchiveError::Changed { .. }))

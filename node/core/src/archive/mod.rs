@@ -106,9 +106,9 @@ pub enum ArchiveError {
     #[error("audit records {} to {} were archived to the backup store, but {} is missing there", .0.first.0, .0.last.0, .0.file())]
     Missing(ArchivedSegment),
     #[error("audit records {} to {} were archived to the backup store, but {} was changed or damaged: {why}", .segment.first.0, .segment.last.0, .segment.file())]
-    Changed { segment: ArchivedSegment, why: String },
+    Changed { segment: Box<ArchivedSegment>, why: String },
     #[error("audit records {} to {} were archived to the backup store, which is unavailable: {why}", .segment.first.0, .segment.last.0)]
-    Unavailable { segment: ArchivedSegment, why: String },
+    Unavailable { segment: Box<ArchivedSegment>, why: String },
     #[error("record {0} is neither on this node's disk nor in the backup store")]
     NotFound(u64),
     #[error("this node is already serving {READERS_MAX} reads from the backup store: try another node, or try again later")]
@@ -220,7 +220,7 @@ impl Archive {
     }
 
     async fn fetch(&self, segment: ArchivedSegment) -> Result<OpenSegment, ArchiveError> {
-        let unavailable = |error: BackupError| ArchiveError::Unavailable { segment, why: error.to_string() };
+        let unavailable = |error: BackupError| ArchiveError::Unavailable { segment: Box::new(segment), why: error.to_string() };
         let temp_file = self.temp_file();
         let store = self.location.store().await.map_err(unavailable)?;
         let fetched = store.fetch_file(&segment.file(), &temp_file.0).await;
@@ -231,15 +231,17 @@ impl Archive {
         let path = temp_file.0.clone();
         let key = self.identity_key.duplicate();
         let opened = raft::offload(move || CopyReader::open(disk, &path, &segment.digest, &key)).await;
-        let copy =
-            opened.map_err(|error| ArchiveError::Unavailable { segment, why: error.to_string() })?.map_err(
-                |error| match error {
-                    CopyError::Io(error) => ArchiveError::Unavailable { segment, why: error.to_string() },
-                    changed => ArchiveError::Changed { segment, why: changed.to_string() },
-                },
-            )?;
+        let copy = opened
+            .map_err(|error| ArchiveError::Unavailable { segment: Box::new(segment), why: error.to_string() })?
+            .map_err(|error| match error {
+                CopyError::Io(error) => ArchiveError::Unavailable { segment: Box::new(segment), why: error.to_string() },
+                changed => ArchiveError::Changed { segment: Box::new(segment), why: changed.to_string() },
+            })?;
         if (copy.first_seq(), copy.next_seq(), copy.chain()) != (segment.first.0, segment.last.0 + 1, segment.chain) {
-            return Err(ArchiveError::Changed { segment, why: "it contains different records than expected".to_owned() });
+            return Err(ArchiveError::Changed {
+                segment: Box::new(segment),
+                why: "it contains different records than expected".to_owned(),
+            });
         }
         Ok(OpenSegment { copy, _temp_file: temp_file })
     }

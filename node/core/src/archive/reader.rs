@@ -57,7 +57,7 @@ impl Reader {
             }
         };
         let read = raft::offload(move || copy.copy.records_around(record)).await;
-        let changed = |why: String| ArchiveError::Changed { segment, why };
+        let changed = |why: String| ArchiveError::Changed { segment: Box::new(segment), why };
         let records = read.map_err(|error| changed(error.to_string()))?.map_err(|error| changed(error.to_string()))?;
         if records.is_empty() { Err(ArchiveError::NotFound(record)) } else { Ok(records) }
     }

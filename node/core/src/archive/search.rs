@@ -57,7 +57,7 @@ impl ArchiveSearch {
             let Ok(leaf) = Leaf::decode(&record.leaf) else {
                 let segment = self.archive.segment(next)?;
                 let why = format!("audit record {} cannot be decoded", record.seq);
-                return Err(ArchiveError::Changed { segment, why });
+                return Err(ArchiveError::Changed { segment: Box::new(segment), why });
             };
             if self.stamps_us.contains(&leaf.stamp_us) && self.filters.iter().any(|filter| filter.matches(&leaf)) {
                 found.push((record.seq, record.leaf.clone()));

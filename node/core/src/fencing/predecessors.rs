@@ -24,9 +24,13 @@ impl Fence {
     /// Keeps notifying them even after they respond, because an old machine can also return from a disk snapshot.
     pub(super) async fn notify_predecessors(&self) -> Infallible {
         let read = std::fs::read(self.data.join(FILE)).ok();
-        let Some(old) = read.and_then(|bytes| serde_json::from_slice::<BTreeMap<u64, Member>>(&bytes).ok()) else {
-            return std::future::pending().await;
-        };
+        match read.and_then(|bytes| serde_json::from_slice(&bytes).ok()) {
+            Some(old) => self.keep_notifying(old).await,
+            None => std::future::pending().await,
+        }
+    }
+
+    async fn keep_notifying(&self, old: BTreeMap<u64, Member>) -> Infallible {
         let published = self.engine.forwarder.published();
         published.wait_started().await;
         loop {

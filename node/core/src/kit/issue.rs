@@ -7,7 +7,7 @@ use super::{KitError, node_directory, read, write};
 use crate::certificates::renewal::kit_issuer;
 use crate::certificates::successors::{INTERVAL_DAYS, RENEW_AT_DAYS, SEPARATOR};
 use crate::certificates::{LOOPBACK_NAMES, host_names};
-use jiff::{Timestamp, ToSpan, Unit, Zoned, tz::TimeZone};
+use jiff::{Timestamp, ToSpan, Unit, ZonedDateTime, tz::TimeZone};
 use proto::tls::KIT_CA_NAME;
 use rcgen::{
     BasicConstraints, CertificateParams, CertifiedIssuer, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
@@ -238,8 +238,8 @@ fn with_successors(
 
 /// Sets a validity of `days`, starting `from` days after today. It is backdated by one day for clocks that are behind.
 fn set_validity(params: &mut CertificateParams, from: i64, days: i64) -> Result<(), KitError> {
-    let today = Timestamp::now().to_zoned(TimeZone::UTC);
-    let to_date = |day: Result<Zoned, jiff::Error>| {
+    let today = Timestamp::now().to_zoned_datetime(TimeZone::UTC);
+    let to_date = |day: Result<ZonedDateTime, jiff::Error>| {
         let day = day
             .and_then(|day| day.round(Unit::Second))
             .map_err(|error| KitError::Plan(format!("this machine's clock: {error}")))?;

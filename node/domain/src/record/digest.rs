@@ -49,8 +49,8 @@ impl Digest {
     #[must_use]
     pub fn bytes(self) -> [u8; 32] {
         let mut bytes = [0; 32];
-        for (chunk, lane) in bytes.chunks_exact_mut(8).zip(self.lanes) {
-            chunk.copy_from_slice(&lane.to_be_bytes());
+        for (chunk, lane) in bytes.as_chunks_mut().0.iter_mut().zip(self.lanes) {
+            *chunk = lane.to_be_bytes();
         }
         bytes
     }
@@ -79,8 +79,8 @@ fn lanes(kind: u8, row: &impl Serialize) -> Lanes {
     let mut hasher = BASE.get_or_init(|| blake3::Hasher::new_derive_key(CONTEXT)).clone();
     let hash = codec::with_encoded(Kind::Row, row, |bytes| hasher.update(&[kind]).update(bytes).finalize());
     let mut lanes = [0; 4];
-    for (lane, chunk) in lanes.iter_mut().zip(hash.as_bytes().chunks_exact(8)) {
-        *lane = chunk.iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte));
+    for (lane, chunk) in lanes.iter_mut().zip(hash.as_bytes().as_chunks().0) {
+        *lane = u64::from_be_bytes(*chunk);
     }
     lanes
 }

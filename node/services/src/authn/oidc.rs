@@ -105,7 +105,7 @@ impl PendingLogin {
         }
         let login: PendingLogin = serde_json::from_slice(&URL_SAFE_NO_PAD.decode(text).ok()?).ok()?;
         let age = (now.as_ms() / 1000).saturating_sub(login.at);
-        Some(login).filter(|_| age < LOGIN_TTL_SECONDS)
+        (age < LOGIN_TTL_SECONDS).then_some(login)
     }
 }
 

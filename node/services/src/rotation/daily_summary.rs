@@ -87,7 +87,7 @@ fn summary_alerts(state: &State, now: Stamp) -> Vec<GuardSystemCommand> {
 }
 
 fn date(now: Stamp) -> Option<String> {
-    Some(calendar::to_timestamp(now)?.to_zoned(TimeZone::UTC).date().to_string())
+    Some(calendar::to_timestamp(now)?.to_zoned_datetime(TimeZone::UTC).date().to_string())
 }
 
 impl Summary {

@@ -10,6 +10,7 @@ mod access_key;
 pub(crate) mod age_metric;
 pub mod calendar;
 mod credential;
+mod cron;
 pub(crate) mod daily_summary;
 mod drift;
 #[doc(hidden)]

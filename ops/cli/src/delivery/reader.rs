@@ -281,7 +281,8 @@ impl Reader {
             let why = if names.is_empty() { "the value has no fields".to_owned() } else { format!("its fields are {names}") };
             Failure::new(Exit::NotFound, format!("{} has no field {field}", reference.path), why).hint("correct the reference")
         };
-        Ok(Some(plain.field(field).ok_or_else(missing)?).filter(|_| !plain.is_null(field)))
+        let value = plain.field(field).ok_or_else(missing)?;
+        Ok((!plain.is_null(field)).then_some(value))
     }
 }
 

@@ -7,7 +7,7 @@ use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp, civil, tz::TimeZone}
 /// Formats as RFC 3339 in the local time zone; `-` for 0.
 pub(crate) fn local(stamp_ms: u64) -> String {
     match timestamp(stamp_ms) {
-        Some(stamp) => stamp.to_zoned(TimeZone::system()).strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string(),
+        Some(stamp) => stamp.to_zoned_datetime(TimeZone::system()).strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string(),
         None => "-".to_owned(),
     }
 }
@@ -113,13 +113,13 @@ fn parse_time_at(text: &str, now: Timestamp) -> Result<u64, String> {
     let text = text.trim();
     // The duration parser would read `09:00:00` as nine hours, but the user means nine o'clock.
     if text.contains(':') && text.chars().all(|ch| ch.is_ascii_digit() || ":.".contains(ch)) {
-        let today = now.to_zoned(TimeZone::system()).date();
+        let today = now.to_zoned_datetime(TimeZone::system()).date();
         return Err(format!("`{text}` has no date: write {today}T09:00, or 9h for nine hours ago"));
     }
     let stamp = if let Ok(stamp) = text.parse::<Timestamp>() {
         stamp
     } else if let Ok(date) = text.parse::<civil::DateTime>() {
-        date.to_zoned(TimeZone::system()).map_err(|error| error.to_string())?.timestamp()
+        date.to_zoned_datetime(TimeZone::system()).map_err(|error| error.to_string())?.timestamp()
     } else {
         let advice = || format!("`{text}` is not a time: write 2h (ago), 2026-11-22 or 2026-11-22T10:00:00Z");
         let before = parse_duration(text.trim_end().trim_end_matches(" ago")).map_err(|_| advice())?;

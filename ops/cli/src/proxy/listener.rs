@@ -96,7 +96,7 @@ impl Listener {
                 }
                 Err(failure) => {
                     settings.out.warn(&format!("{failure:#}; the program keeps running, but its proxy calls fail"));
-                    return std::future::pending().await;
+                    std::future::pending::<()>().await;
                 }
             }
         }

@@ -143,7 +143,7 @@ fn parse_rows(text: &str) -> Result<Vec<Row>, ParseError> {
 fn detect_separator(text: &str) -> u8 {
     let first = text.trim_start().lines().next().unwrap_or_default();
     let count = |candidate: &u8| first.bytes().filter(|byte| byte == candidate).count();
-    [b'\t', b';', b','].into_iter().max_by_key(count).unwrap_or(b',')
+    b"\t;,".iter().copied().max_by_key(count).unwrap_or(b',')
 }
 
 /// Whether the cell looks like a long number that a spreadsheet, which keeps 15 digits, has rounded: `1.23457E+11`, `3E+11` or

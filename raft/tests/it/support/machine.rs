@@ -100,7 +100,7 @@ impl Machine for MemoryMachine {
             if full.load(Ordering::SeqCst) {
                 return Err(io::ErrorKind::StorageFull.into());
             }
-            if outdated.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |outdated| outdated.checked_sub(1)).is_ok() {
+            if outdated.try_update(Ordering::SeqCst, Ordering::SeqCst, |outdated| outdated.checked_sub(1)).is_ok() {
                 return Err(io::ErrorKind::Interrupted.into());
             }
             files::write(&path, &files::Snapshot { index, position, payloads })?;
@@ -122,7 +122,7 @@ impl Machine for MemoryMachine {
     }
 
     fn verify_snapshot(&self, file: &Path) -> io::Result<Vec<u8>> {
-        if self.damaged.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |damaged| damaged.checked_sub(1)).is_ok() {
+        if self.damaged.try_update(Ordering::SeqCst, Ordering::SeqCst, |damaged| damaged.checked_sub(1)).is_ok() {
             return Err(io::Error::new(io::ErrorKind::InvalidData, "damaged, the test says so"));
         }
         Ok(files::read(file)?.position)

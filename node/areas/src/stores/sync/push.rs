@@ -60,7 +60,7 @@ pub(super) async fn send(job: &Job, outgoing: &Outgoing, marks_at_once: bool) ->
     let attempts = AtomicU32::new(0);
     let owner = owner_mark(job, old.is_created || old.remote.is_none());
     let token = format!("{}-{}-{:016x}", job.view.state.epoch(), old.intent, outgoing.digest);
-    let owner = Some(owner.as_str()).filter(|_| marks_at_once || link.kind != StoreKind::Vault);
+    let owner = (marks_at_once || link.kind != StoreKind::Vault).then_some(owner.as_str());
     let write = Write {
         name: &old.name,
         value: &outgoing.value,

@@ -88,7 +88,7 @@ impl UpdatePublisher<'_> {
                     }
                     Err(failure) => {
                         out.warn(&format!("{failure:#}; the program keeps running, but changes are no longer watched"));
-                        return std::future::pending().await;
+                        std::future::pending::<()>().await;
                     }
                 }
                 break;

@@ -296,7 +296,7 @@ async fn write(role: &Role<'_>, name: &str) -> Result<Reply, Refusal> {
         );
         return Err(Refusal::invalid(why).recorded());
     }
-    let settings = merge_settings(call, Some(before).filter(|_| !has_diverged));
+    let settings = merge_settings(call, (!has_diverged).then_some(before));
     let merged = call.with_body(settings.clone());
     validate(role, fields.as_ref(), &merged)?;
     if merged.number("token_num_uses")?.is_some_and(|uses| uses > 0) {
