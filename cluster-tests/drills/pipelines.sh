@@ -149,7 +149,7 @@ check_refusal() {
 
 say "Check the workflow with actionlint"
 mkdir -p "$repository/.github/workflows" "$logs" "$home/planted"
-cp -r ops/ci "$parts"/{leak,wait-for-cancellation}.sh "$repository"
+cp -R ops/ci "$parts"/{leak,wait-for-cancellation}.sh "$repository"
 cp "$parts/github-workflow.yml" "$repository/.github/workflows/drill.yml"
 cp "$parts/gitlab-ci.yml" "$repository/.gitlab-ci.yml"
 read -r gitlab_variable _ gitlab_audience < <(grep -A2 '^  id_tokens:' ops/ci/gitlab/holdfast.yml | tail -2 | tr -d : | xargs)

@@ -95,7 +95,7 @@ holdfastd restore --config kit/node5/holdfast.toml --from backups --name earlier
 start_node 5 "${settings[@]}" checkpoints.every_ms=5000
 eventually holdfast audit prove 8193 --out restored.proof
 eventually holdfast audit prove --from middle.checkpoint --out middle-restored.proof
-grep /r1$ middle-restored.proof | grep -qv /e1/ || fail "the new epoch does not continue the tree"
+grep -qv /e1/ < <(grep /r1$ middle-restored.proof) || fail "the new epoch does not continue the tree"
 renew_keys
 verified ./*.proof
 holdfast audit verify --keys keys --checkpoint discarded.checkpoint

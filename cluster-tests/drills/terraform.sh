@@ -49,7 +49,7 @@ provider_installation {
 END
 # Terraform and OpenTofu expand hashicorp/vault to different hosts.
 mkdir "$home/mirror"
-cp -rs "$(realpath "$tofu_home/plugins/registry.terraform.io")" "$home/mirror/registry.opentofu.org"
+cp -Rs "$(realpath "$tofu_home/plugins/registry.terraform.io")" "$home/mirror/registry.opentofu.org"
 echo "$("$tofu_home/bin/tofu" version | sed -n 1p), Vault provider $(ls "$home/mirror/registry.opentofu.org/hashicorp/vault")"
 
 postgres_user=terraform postgres_password=terraform-password status=0
