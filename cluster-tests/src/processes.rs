@@ -54,14 +54,10 @@ pub struct ProcessCluster {
 /// When it has not been built: `cargo build --workspace` does.
 #[must_use]
 pub fn binary(name: &str) -> PathBuf {
-    let mut directory = std::env::current_exe().expect("a running program has a path");
-    directory.pop();
-    if directory.ends_with("deps") {
-        directory.pop();
-    }
-    let path = directory.join(name);
-    assert!(path.exists(), "{} is missing: run `cargo build --workspace` first", path.display());
-    path
+    let program = std::env::current_exe().expect("a running program has a path");
+    // Cargo puts test programs below the folder of the profile, at a depth that it does not promise.
+    let found = program.ancestors().map(|directory| directory.join(name)).find(|path| path.is_file());
+    found.unwrap_or_else(|| panic!("{name} is in no folder above {}: run `cargo build --workspace` first", program.display()))
 }
 
 impl ProcessCluster {

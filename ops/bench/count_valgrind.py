@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 # The entry points of mimalloc, which Rust code uses, and of the C library's allocator.
-ALLOCATOR = re.compile(r"mi_(malloc|zalloc|realloc)(_aligned)?|malloc|calloc|realloc")
+ALLOCATOR = re.compile(r"mi_(malloc|zalloc|realloc)(_aligned)?|mi_w[mz]alloc_small|malloc|calloc|realloc")
 SYSTEM_CALL = re.compile(r"SYSCALL\[\d+,(\d+)\]\(\d+\) (?:\.\.\. \[async\] --> (\w+)\((\w+)\)|(?:sys_)?(\w+) ?(?:\( ?(\d+))?)")
 SOCKET_WRITES = ("write", "writev", "sendto", "sendmsg")
 

@@ -20,6 +20,7 @@ pub mod idle;
 pub mod journal;
 pub mod journal_index;
 mod keyspace;
+mod lz4;
 pub mod materialized;
 pub mod segment;
 pub mod snapshot;

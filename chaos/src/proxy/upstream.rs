@@ -37,8 +37,8 @@ impl Upstream {
         let mut parameters = CertificateParams::default();
         parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         parameters.distinguished_name.push(DnType::CommonName, "holdfast-chaos");
-        let ca = CertifiedIssuer::self_signed(parameters, KeyPair::generate()?)?;
-        let key_pair = KeyPair::generate()?;
+        let ca = CertifiedIssuer::self_signed(parameters, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?)?;
+        let key_pair = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         let certificate = CertificateParams::new([host.to_owned()])?.signed_by(&key_pair, &ca)?;
         let config = ServerConfig::builder_with_provider(rustls::crypto::aws_lc_rs::default_provider().into())
             .with_safe_default_protocol_versions()?

@@ -70,7 +70,7 @@ mod slow {
     #[tokio::test(flavor = "multi_thread")]
     async fn each_of_200_concurrent_runs_ends_once_and_is_fully_audited_when_the_leader_is_killed() {
         let directory = tempfile::tempdir().unwrap();
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let mut cluster = ProcessCluster::prepare(directory.path(), 3);
         cluster.start_all();
         let leader = cluster.ready().await;

@@ -380,7 +380,7 @@ mod tests {
         let until = |year| {
             let mut params = CertificateParams::new(vec!["a".to_owned()]).unwrap();
             params.not_after = date_time_ymd(year, 1, 1);
-            params.self_signed(&KeyPair::generate().unwrap()).unwrap().pem()
+            params.self_signed(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap().pem()
         };
         let year_of = |pem: String| 1970 + earliest_expiry("tls.ca", pem.as_bytes()).unwrap().0 / 31_556_952;
         assert_eq!(year_of(until(2200) + &until(2101)), 2101);

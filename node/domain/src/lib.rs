@@ -46,6 +46,7 @@ mod legacy_text;
 pub mod limits;
 pub mod members;
 pub mod mount_names;
+pub mod networks;
 pub mod operation;
 pub mod policy;
 pub mod prefix_map;

@@ -18,13 +18,6 @@ const SPARSE_BYTES: usize = 256 << 10;
 /// Blocks of at least this size get a dedicated `mmap`. mimalloc would clear a reused block by writing to it, which makes its
 /// pages resident.
 const MAPPED_BYTES: usize = 2 << 20;
-/// Every block of mimalloc has this alignment.
-const WORD_BYTES: usize = size_of::<usize>();
-
-// SAFETY: this is the declaration in `mimalloc.h`. It accepts any size, and `MiMalloc` frees its blocks.
-unsafe extern "C" {
-    safe fn mi_malloc(bytes: usize) -> *mut libc::c_void;
-}
 
 static SPARE: SpareMappings = SpareMappings::new();
 
@@ -37,15 +30,8 @@ pub struct Allocator;
 unsafe impl GlobalAlloc for Allocator {
     #[inline(always)]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
-        if let Some(length) = mapped_length(layout) {
-            map(length)
-        } else if layout.align() <= WORD_BYTES {
-            // `MiMalloc` always asks for an aligned block. That takes a slow path, and puts a block of exactly 48 or 96 bytes into the next size class.
-            mi_malloc(layout.size()).cast()
-        } else {
-            // SAFETY: the caller's guarantees are passed on.
-            unsafe { MiMalloc.alloc(layout) }
-        }
+        // SAFETY: the caller's guarantees are passed on.
+        if let Some(length) = mapped_length(layout) { map(length) } else { unsafe { MiMalloc.alloc(layout) } }
     }
 
     #[inline(always)]
@@ -143,7 +129,7 @@ mod tests {
             unsafe {
                 let block = Allocator.alloc(layout);
                 assert_eq!(block.addr() % alignment, 0, "{layout:?}");
-                assert!(alignment > WORD_BYTES || mi_usable_size(block.cast()) == bytes, "{layout:?}");
+                assert!(alignment > size_of::<usize>() || mi_usable_size(block.cast()) == bytes, "{layout:?}");
                 Allocator.dealloc(block, layout);
             }
         }

@@ -1,11 +1,11 @@
 //! Keeps a few freed mappings for reuse, so that the buffers of large batches cost no system calls or page faults.
 //!
-//! mimalloc puts blocks of these sizes into pages of 4 MiB. After a bulk load, one surviving buffer would keep a whole page resident.
+//! Unlike mimalloc's pages, such a mapping never shares its memory with a block that outlives a bulk load.
 
 use std::ptr::null_mut;
 use std::sync::atomic::{AtomicPtr, Ordering};
 
-/// Smaller blocks are in mimalloc's medium pages, and each larger one has a page of its own.
+/// Smaller blocks are in mimalloc's medium pages.
 const BYTES_MIN: usize = (80 << 10) + 1;
 const BYTES_MAX: usize = 512 << 10;
 /// The length of a mapping is a multiple of this.

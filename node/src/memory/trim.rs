@@ -9,7 +9,7 @@ use std::cell::Cell;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A busy thread has to fault in again what it has returned, so this is longer than mimalloc's own delay of one second.
+/// A busy thread has to fault in again what it has returned, so this is longer than a pause between bursts.
 const INTERVAL: Duration = Duration::from_secs(3);
 
 // SAFETY: this is the declaration in `mimalloc.h`, and any thread may call the function at any time.

@@ -14,7 +14,8 @@ seconds=${1:-10}
 # The benchmark first writes 2,048 secrets.
 WARM_RECORDS=3000
 
-offset() { nm "$programs/holdfastd" | awk -v name="$1" '$3 == name {print $1}'; }
+# An assignment of its offset to a variable of its name, for each function of mimalloc that allocates or frees.
+offsets() { nm "$programs/holdfastd" | awk '$3 ~ /^mi_(w?[mz]alloc|free)[a-z_]*$/ {printf "%s=%s ", $3, $1}'; }
 records() { "$bin/holdfast" cluster status | awk '$1 == "journal" {print $3 + 0}'; }
 counts() { echo "$(records) $(od -An -t u8 "$home/counts")"; }
 
@@ -25,8 +26,7 @@ cc -O2 -shared -fPIC -o "$home/count.so" ops/bench/footprint/count_allocations.c
 head -c 16 /dev/zero > "$home/counts"
 cat > "$bin/holdfastd" << EOF
 #!/bin/sh
-OFFSET_MALLOC=$(offset mi_malloc_aligned) OFFSET_ZALLOC=$(offset mi_zalloc_aligned) OFFSET_FREE=$(offset mi_free) \\
-    OFFSET_WORDS=$(offset mi_malloc) COUNTS_FILE='$home/counts' LD_PRELOAD='$home/count.so' exec '$programs/holdfastd' "\$@"
+$(offsets) COUNTS_FILE='$home/counts' LD_PRELOAD='$home/count.so' exec '$programs/holdfastd' "\$@"
 EOF
 chmod +x "$bin/holdfastd"
 start_cluster 3

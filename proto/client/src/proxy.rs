@@ -154,7 +154,7 @@ pub(crate) fn choose(node: &Uri, proxy: &str, exceptions: &str) -> Option<Interc
     if is_loopback(node.host()?) { None } else { intercept(node, proxy, exceptions) }
 }
 
-/// Applies `NO_PROXY`. The library lacks some common forms: `*` for IP addresses, `*.example.com`, `host:port`, and spaces as separators.
+/// Applies `NO_PROXY`. The library lacks some common forms: `*.example.com`, `host:port`, and spaces as separators.
 fn intercept(node: &Uri, proxy: &str, exceptions: &str) -> Option<Intercept> {
     let entries = exceptions.split([',', ' ']);
     if entries.clone().any(|entry| entry == "*") {

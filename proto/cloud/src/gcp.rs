@@ -236,7 +236,7 @@ async fn subject_token(source: &Value) -> Result<Zeroizing<String>, StoreError> 
         (None, Some(url)) if source["environment_id"].is_null() => {
             let mut request = Http::direct()?.request(Method::GET, url);
             for (name, value) in source["headers"].as_object().into_iter().flatten() {
-                request = request.header(name, value.as_str().unwrap_or_default());
+                request = request.header(name, value.as_str().unwrap_or_default().as_bytes());
             }
             let response = http::send(request, Effect::Reads).await?;
             if !response.is_success() {

@@ -12,8 +12,6 @@ use crate::segment::NUMBER_MAX;
 
 /// Maximum decompressed size, so that a corrupt length cannot exhaust memory.
 const BLOCK_BYTES_MAX: usize = 512 * 1024 * 1024;
-/// LZ4's maximum compression ratio. A block that claims more is corrupt, and is rejected before allocating.
-const EXPANSION_MAX: usize = 255;
 const LINKS_BYTES: usize = 64;
 
 /// A run of consecutive records.
@@ -106,11 +104,7 @@ impl Block {
         if first_seq > NUMBER_MAX {
             return Err(damaged("its record number is out of range"));
         }
-        let (len, _) = lz4_flex::block::uncompressed_size(body).map_err(|_| damaged("its block is empty"))?;
-        if len > BLOCK_BYTES_MAX || len > body.len().saturating_mul(EXPANSION_MAX) {
-            return Err(damaged("its block claims to be impossibly long"));
-        }
-        let plain = lz4_flex::block::decompress_size_prepended(body).map_err(|_| damaged("its block does not decompress"))?;
+        let plain = crate::lz4::decompress(body, BLOCK_BYTES_MAX).map_err(|why| damaged(&format!("its block {why}")))?;
         let mut rest = Bytes::from(plain);
         if rest.len() < LINKS_BYTES {
             return Err(damaged("its block has no chain hashes"));

@@ -1,6 +1,6 @@
 //! Row encoding for the index. Sorted lists are split into rows, so that a query reads only those that it needs.
 
-use lz4_flex::block::{compress_prepend_size, decompress_size_prepended, uncompressed_size};
+use lz4_flex::block::compress_prepend_size;
 use proto_record::codec::{self, Kind};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -24,11 +24,7 @@ pub(super) fn compress(encoded: &[u8]) -> Vec<u8> {
 }
 
 pub(super) fn decompress(row: &[u8]) -> Result<Vec<u8>, String> {
-    let (bytes, _) = uncompressed_size(row).map_err(|error| error.to_string())?;
-    if bytes > ROW_BYTES_MAX {
-        return Err(format!("it claims to have {bytes} bytes"));
-    }
-    decompress_size_prepended(row).map_err(|error| error.to_string())
+    crate::lz4::decompress(row, ROW_BYTES_MAX).map_err(|why| format!("it {why}"))
 }
 
 /// Splits a list into rows. Each row ends with the entry that brings its weight to `weight_max` or more.

@@ -143,12 +143,8 @@ impl Chunks<'_> {
 
     fn decode_chunk(&self, number: u64, sealed: &[u8]) -> Result<Bytes, SnapshotError> {
         let body = self.open(number, RECORDS, sealed)?;
-        let (plain_len, _) = lz4_flex::block::uncompressed_size(&body).map_err(|_| self.sections.damaged("a chunk is empty"))?;
-        if plain_len > CHUNK_BYTES_MAX {
-            return Err(self.sections.damaged("a chunk claims to be impossibly long"));
-        }
-        let records = lz4_flex::block::decompress_size_prepended(&body);
-        records.map(Bytes::from).map_err(|_| self.sections.damaged("a chunk does not decompress"))
+        let records = crate::lz4::decompress(&body, CHUNK_BYTES_MAX);
+        records.map(Bytes::from).map_err(|why| self.sections.damaged(format!("a chunk {why}")))
     }
 
     fn open(&self, number: u64, kind: u8, sealed: &[u8]) -> Result<Vec<u8>, SnapshotError> {

@@ -19,7 +19,7 @@ pub(super) fn run(bytes: &[u8]) {
 }
 
 pub(super) fn seeds() -> Vec<Vec<u8>> {
-    let key = KeyPair::generate().expect("a key can be generated");
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).expect("a key can be generated");
     let mut params = CertificateParams::new(vec!["node-1".to_owned()]).expect("the name is valid");
     params.subject_alt_names.push(SanType::URI("spiffe://example.com/a".try_into().expect("the name is ASCII")));
     params.subject_alt_names.push(SanType::Rfc822Name("ana@example.com".try_into().expect("the name is ASCII")));

@@ -18,7 +18,7 @@ fn generate_ca() -> CertifiedIssuer<'static, KeyPair> {
     let mut params = CertificateParams::default();
     params.distinguished_name.push(DnType::CommonName, "authority of clients");
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-    CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+    CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap()
 }
 
 fn certificate(names: &[&str], common_name: &str, ca: &CertifiedIssuer<'_, KeyPair>) -> Identity {
@@ -27,7 +27,7 @@ fn certificate(names: &[&str], common_name: &str, ca: &CertifiedIssuer<'_, KeyPa
     params.subject_alt_names.extend(uris.into_iter().map(|uri| SanType::URI(uri.try_into().unwrap())));
     params.distinguished_name.push(DnType::CommonName, common_name);
     params.serial_number = Some(SerialNumber::from_slice(common_name.as_bytes()));
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let certificate_pem = params.signed_by(&key, ca).unwrap().pem().into_bytes();
     Identity { certificate_pem, key_pem: zeroize::Zeroizing::new(key.serialize_pem().into_bytes()) }
 }
@@ -128,7 +128,7 @@ struct Signer {
 
 impl Signer {
     fn new(id: &'static str) -> Signer {
-        Signer { key: KeyPair::generate().unwrap(), id }
+        Signer { key: KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap(), id }
     }
 
     fn jwk(&self) -> serde_json::Value {

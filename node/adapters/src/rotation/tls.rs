@@ -57,7 +57,8 @@ pub fn issue_certificate(
     let to_time = |unix: u64| date_time_ymd(1970, 1, 1) + Duration::from_secs(unix);
     params.not_before = to_time(from_unix.saturating_sub(BACKDATE_SECONDS));
     params.not_after = to_time(until);
-    let signed = KeyPair::generate().and_then(|key| Ok((params.signed_by(&key, &issuer)?, key)));
+    let signed =
+        KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).and_then(|key| Ok((params.signed_by(&key, &issuer)?, key)));
     let (certificate, key) = signed.map_err(|error| format!("cannot sign the certificate: {error}"))?;
     check_issuer_name(certificate.der(), &authority.certificate_pem)?;
     Ok(IssuedCertificate {
@@ -123,7 +124,7 @@ mod tests {
         let mut params = CertificateParams::default();
         params.is_ca = is_ca;
         params.not_after = date_time_ymd(2027, 1, 1);
-        let made = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let made = CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap();
         Authority { certificate_pem: made.pem(), key_pem: made.key().serialize_pem().into() }
     }
 
@@ -138,7 +139,8 @@ mod tests {
         read.verify_signature(Some(ca.public_key())).unwrap();
         assert_eq!(read.validity().not_after.timestamp(), i64::try_from(NOW + 30 * DAY_SECONDS).unwrap());
         assert_eq!(read.subject_alternative_name().unwrap().unwrap().value.general_names.len(), 2);
-        assert!(KeyPair::from_pem(std::str::from_utf8(issued.private_key.expose()).unwrap()).is_ok());
+        let key = KeyPair::from_pem(std::str::from_utf8(issued.private_key.expose()).unwrap()).unwrap();
+        assert_eq!(key.algorithm(), &rcgen::PKCS_ECDSA_P256_SHA256);
     }
 
     #[test]

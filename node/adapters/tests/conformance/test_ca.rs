@@ -15,7 +15,7 @@ impl TestCa {
         let mut params = CertificateParams::default();
         params.distinguished_name.push(DnType::CommonName, "databases under test");
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
-        TestCa(CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap())
+        TestCa(CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap())
     }
 
     pub(crate) fn pem(&self) -> String {
@@ -24,7 +24,7 @@ impl TestCa {
 
     /// Puts `ca.pem`, `server.pem` and `server.key` into a folder.
     pub(crate) fn write(&self, folder: &Path) {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let names = vec!["127.0.0.1".to_owned(), "localhost".to_owned()];
         let certificate = CertificateParams::new(names).unwrap().signed_by(&key, &self.0).unwrap();
         std::fs::write(folder.join("ca.pem"), self.pem()).unwrap();

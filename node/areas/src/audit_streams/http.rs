@@ -155,11 +155,24 @@ fn authorization(is_splunk: bool, credential: &str) -> Result<Option<HeaderValue
     let value = match (is_splunk, credential) {
         (true, "") => return Err("a Splunk stream needs an HEC token".to_owned()),
         (false, "") => return Ok(None),
-        (true, token) => HeaderValue::try_from(format!("Splunk {}", token.strip_prefix("Splunk ").unwrap_or(token))),
-        (false, token) if !token.contains(' ') => HeaderValue::try_from(format!("Bearer {token}")),
-        (false, header) => HeaderValue::try_from(header),
+        (true, token) => format!("Splunk {}", token.strip_prefix("Splunk ").unwrap_or(token)),
+        (false, token) if !token.contains(' ') => format!("Bearer {token}"),
+        (false, header) => header.to_owned(),
     };
+    // As bytes, because a credential need not be ASCII.
+    let value = HeaderValue::try_from(value.into_bytes());
     let mut value = value.map_err(|_| "the credential must be one line without control characters".to_owned())?;
     value.set_sensitive(true);
     Ok(Some(value))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_credential_need_not_be_ascii() {
+        assert_eq!(authorization(false, "schlüssel").unwrap().unwrap().as_bytes(), "Bearer schlüssel".as_bytes());
+        assert!(authorization(false, "two\nlines").is_err());
+    }
 }

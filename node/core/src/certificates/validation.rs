@@ -161,7 +161,7 @@ mod tests {
         let lacking = |purposes| {
             let mut params = rcgen::CertificateParams::new(vec!["node-1".to_owned()]).unwrap();
             params.extended_key_usages = purposes;
-            let certificate = params.self_signed(&rcgen::KeyPair::generate().unwrap()).unwrap();
+            let certificate = params.self_signed(&rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap();
             missing_key_usage(certificate.pem().as_bytes())
         };
         assert_eq!(lacking(vec![ServerAuth]), Some("clientAuth"));

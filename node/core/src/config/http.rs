@@ -94,5 +94,5 @@ impl HttpConfig {
 }
 
 fn network(text: &str) -> Option<IpNet> {
-    text.parse().ok().or_else(|| text.parse::<IpAddr>().ok().map(|address| address.to_canonical().into()))
+    node_domain::networks::parse(text).or_else(|| text.parse::<IpAddr>().ok().map(|address| address.to_canonical().into()))
 }

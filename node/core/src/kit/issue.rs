@@ -201,7 +201,7 @@ pub(super) fn new_ca_named(name: &str) -> Result<CertifiedIssuer<'static, KeyPai
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     set_validity(&mut params, 0, CA_DAYS)?;
-    Ok(CertifiedIssuer::self_signed(params, KeyPair::generate()?)?)
+    Ok(CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?)?)
 }
 
 /// The contents of a certificate file for `names`, and of its key file with the successors that the next `days` need.
@@ -220,7 +220,7 @@ fn with_successors(
         // A successor is valid a year early, so that a node whose clock is in the wrong year stays reachable. Apple allows 825 days in all.
         let early = from.min(NODE_DAYS);
         set_validity(&mut params, from - early, early + NODE_DAYS)?;
-        let key = KeyPair::generate()?;
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)?;
         Ok::<_, KitError>((params.signed_by(&key, authority)?.pem(), key.serialize_pem()))
     };
     let (first, mut keys) = issue(0)?;

@@ -3,10 +3,10 @@
 use super::fields::{self, Field};
 use super::leases;
 use super::schema::{self, Schema, Weakened};
-use ipnet::IpNet;
 use node_domain::State;
 use node_domain::areas::proxies::AllowRule;
 use node_domain::glob;
+use node_domain::networks;
 use node_services::api::objects::{ObjectCatalog, ObjectKey};
 use node_services::request::{ServiceContext, Transition};
 use prost_reflect::{DynamicMessage, ReflectMessage};
@@ -150,8 +150,8 @@ fn is_weakened(how: Weakened, old: &Field, new: &Field) -> bool {
 
 /// Whether `list` allows something that `other` does not. An empty list allows everything.
 fn allows_more(list: &[String], other: &[String]) -> bool {
-    let covers = |wide: &String, item: &String| match (wide.parse::<IpNet>(), item.parse::<IpNet>()) {
-        (Ok(wide), Ok(item)) => wide.contains(&item),
+    let covers = |wide: &String, item: &String| match (networks::parse(wide), networks::parse(item)) {
+        (Some(wide), Some(item)) => wide.contains(&item),
         _ => match (AllowRule::parse(wide), AllowRule::parse(item)) {
             (Ok(wide), Ok(item)) => wide.covers(&item),
             _ => glob::is_match(wide, item),

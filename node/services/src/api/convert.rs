@@ -281,9 +281,9 @@ pub(crate) fn roles(names: &[String]) -> Result<Vec<RoleName>, Rejection> {
 /// Parses CIDR networks such as `10.0.0.0/8`. A bare address is a single-host network. IPv4-mapped networks become IPv4 networks.
 pub fn networks(texts: &[String]) -> Result<Vec<IpNet>, Rejection> {
     let parse = |text: &String| {
-        let found = text.parse::<IpNet>().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
+        let found = node_domain::networks::parse(text).or_else(|| text.parse::<IpAddr>().ok().map(IpNet::from));
         let quoted: String = text.chars().take(limits::QUOTE_BYTES_MAX / 4).collect();
-        let network = found.map_err(|_| {
+        let network = found.ok_or_else(|| {
             Rejection::invalid(format!(
                 "invalid network {quoted:?}: use CIDR notation such as 10.0.0.0/8 or fd00::/8, or a single address"
             ))

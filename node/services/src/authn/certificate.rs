@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn a_name_that_is_too_long_is_not_taken_for_its_beginning() {
         let params = CertificateParams::new(vec!["a".repeat(limits::CERTIFICATE_NAME_BYTES_MAX + 1), "ci".to_owned()]).unwrap();
-        let own = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+        let own = params.self_signed(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap();
         assert_eq!(parse_login(own.der(), None, [0; 32]).unwrap().names[0], "ci");
     }
 
@@ -137,7 +137,7 @@ mod tests {
         let hosts = ["spiffe://prod/payments", "ana@example.org", "ci.example.org"].map(str::to_owned);
         let mut params = CertificateParams::new(hosts.to_vec()).unwrap();
         params.subject_alt_names.push(SanType::URI("spiffe://prod/ci".try_into().unwrap()));
-        let own = params.self_signed(&KeyPair::generate().unwrap()).unwrap();
+        let own = params.self_signed(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap();
         assert_eq!(parse_login(own.der(), None, [0; 32]).unwrap().names[..2], ["ci.example.org", "spiffe://prod/ci"]);
     }
 
@@ -149,7 +149,7 @@ mod tests {
 
     fn new_authority() -> (CertificateDer<'static>, Issuer<'static, KeyPair>) {
         let params = of_authorities();
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let certificate = params.self_signed(&key).unwrap().der().clone();
         (certificate, Issuer::new(params, key))
     }
@@ -161,7 +161,7 @@ mod tests {
     /// The certificate of a client, signed by this issuer.
     fn client(issuer: &Issuer<'_, KeyPair>) -> CertificateDer<'static> {
         let params = CertificateParams::new(vec!["ana".to_owned()]).unwrap();
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         params.signed_by(&key, issuer).unwrap().der().clone()
     }
 
@@ -169,16 +169,16 @@ mod tests {
     fn a_certificate_is_of_the_authority_that_has_signed_it_and_of_no_other_with_the_same_name() {
         let (ours, issuer) = new_authority();
         let (other, _) = new_authority();
-        let own = KeyPair::generate().unwrap();
+        let own = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let own = CertificateParams::new(vec!["ci".to_owned()]).unwrap().signed_by(&own, &issuer).unwrap().der().clone();
         let trusted = [other.clone(), ours.clone()];
         assert_eq!(found(std::slice::from_ref(&own), &trusted), [ca_name(&ours)]);
         assert!(found(&[own, ours.clone()], &[other]).is_empty());
         let client = CertificateParams::new(vec!["ci".to_owned()]).unwrap();
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let shown = client.signed_by(&key, &issuer).unwrap().der().clone();
         let client = Issuer::new(client, key);
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let below = CertificateParams::new(vec!["ana".to_owned()]).unwrap().signed_by(&key, &client).unwrap().der().clone();
         assert!(found(&[below, shown], &[ours]).is_empty(), "who is no authority signs nobody");
     }
@@ -188,7 +188,7 @@ mod tests {
         let (partners, by_partners) = new_authority();
         let (people, by_people) = new_authority();
         let mut between = of_authorities();
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let lasting = between.signed_by(&key, &by_people).unwrap().der().clone();
         between.not_after = date_time_ymd(2020, 1, 1);
         let ended = between.signed_by(&key, &by_partners).unwrap().der().clone();
@@ -204,7 +204,7 @@ mod tests {
         let (partners, by_partners) = new_authority();
         let (people, by_people) = new_authority();
         let between = of_authorities();
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let [revoked, lasting] = [&by_partners, &by_people].map(|by| between.signed_by(&key, by).unwrap().der().clone());
         let chain = [client(&Issuer::new(between, key)), revoked.clone(), lasting];
         let names = authority_names(&chain, &[partners, people.clone()], |way| !way.contains(&revoked));
@@ -214,7 +214,7 @@ mod tests {
     #[test]
     fn an_authority_that_was_renewed_with_the_same_key_is_known_by_each_certificate_with_the_same_limits() {
         let mut params = of_authorities();
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let [old, new] = [2050, 2100].map(|year| {
             params.not_after = date_time_ymd(year, 1, 1);
             params.self_signed(&key).unwrap().der().clone()

@@ -242,7 +242,7 @@ mod tests {
 
     #[test]
     fn an_issuer_without_name_and_audience_is_known_by_its_key() {
-        let key = rcgen::KeyPair::generate().unwrap();
+        let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let (x, y) = key.public_key_raw()[1..].split_at(32);
         let jwk = json!({ "kty": "EC", "crv": "P-256", "x": URL_SAFE_NO_PAD.encode(x), "y": URL_SAFE_NO_PAD.encode(y) });
         let keys = serde_json::from_value::<JwkSet>(json!({ "keys": [jwk] })).unwrap();

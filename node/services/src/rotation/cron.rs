@@ -22,7 +22,8 @@ fn to_strict(text: &str) -> Option<String> {
     // A leading plus sign requires both day fields to match. Otherwise, either of two restricted fields is enough.
     let (plus, weekdays) = weekdays.strip_prefix('+').map_or(("", weekdays), |rest| ("+", rest));
     let [minutes, hours, months] = [minutes, hours, months].map(|field| rewrite_list(field, str::to_owned));
-    let (days, weekdays) = (rewrite_list(days, strict_day), rewrite_list(weekdays, strict_weekday));
+    let days = rewrite_list(days, strict_day);
+    let weekdays = rewrite_list(weekdays, strict_weekday);
 
     let is_restricted = |field: &str| !matches!(field, "" | "*" | "?");
     let has_day = if days.is_empty() || weekdays.is_empty() {

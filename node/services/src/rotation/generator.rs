@@ -214,7 +214,8 @@ mod tests {
     fn a_renewed_certificate_matches_its_key_and_is_signed_by_the_authority() {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let issuer = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
+        let issuer =
+            CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap();
         let ca_pem = issuer.pem();
         let ca_key = issuer.key().serialize_pem();
         let authority = fields(&[("certificate", ca_pem.as_str()), ("private_key", ca_key.as_str())]);

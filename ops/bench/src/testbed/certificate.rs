@@ -2,6 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
+use rcgen::{CertificateParams, KeyPair, PKCS_ECDSA_P256_SHA256};
+
 use crate::error::BenchError;
 
 /// A self-signed certificate and its private key, both in PEM format.
@@ -13,9 +15,12 @@ pub(crate) struct SelfSignedCertificate {
 impl SelfSignedCertificate {
     pub(crate) fn for_localhost() -> Result<SelfSignedCertificate, BenchError> {
         let names = ["localhost", "127.0.0.1"].map(str::to_owned);
-        let generated = rcgen::generate_simple_self_signed(names);
-        let generated = generated.map_err(|error| BenchError::Unexpected(format!("generate a certificate: {error}")))?;
-        Ok(SelfSignedCertificate { certificate: generated.cert.pem(), key: generated.signing_key.serialize_pem() })
+        // The algorithm of Holdfast's own certificates, so that a handshake costs a peer the same.
+        let generated = KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).and_then(|key| {
+            let certificate = CertificateParams::new(names)?.self_signed(&key)?;
+            Ok(SelfSignedCertificate { certificate: certificate.pem(), key: key.serialize_pem() })
+        });
+        generated.map_err(|error| BenchError::Unexpected(format!("generate a certificate: {error}")))
     }
 
     /// Writes both to files in `directory`, and returns the paths of the certificate and the key.

@@ -24,6 +24,8 @@ fn group(key: Key) -> Option<u8> {
 /// The client for the bucket of `gs://BUCKET/PREFIX`.
 pub(super) fn client(url: &Url, variables: impl Iterator<Item = (String, String)>) -> Result<GoogleCloudStorage, SettingsError> {
     let defaults = GoogleCloudStorageBuilder::new().with_config(Key::Client(ClientConfigKey::Timeout), REQUEST_TIMEOUT);
+    // Bulk deletes use the JSON API, which an endpoint or a firewall for the XML API may not offer.
+    let defaults = defaults.with_disable_bulk_delete(true);
     let builder = VARIABLES.read(variables)?.into_iter().fold(defaults, |builder, (key, value)| builder.with_config(key, value));
     // The library's errors about credentials have no public type, and may quote a key that was given in place of a file name.
     builder.with_url(url.as_str()).with_retry(retries()).build().map_err(|error| match error.to_string() {

@@ -43,7 +43,7 @@ async fn the_jwt_role_from_the_manual_accepts_only_its_bound_claims() {
     let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
     let anonymous = Client { cluster: &cluster, token: String::new() };
-    let key = KeyPair::generate().unwrap();
+    let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let config = json!({ "bound_issuer": ISSUER, "jwt_validation_pubkeys": [key.public_key_pem()] });
     root.expect_ok("POST", "auth/jwt/config", config.clone(), &[]).await;
     let (path, role) = manual_example("vault write auth/jwt/role/deploy ");
@@ -156,7 +156,7 @@ async fn a_weaker_token_of_an_administrator_cannot_grant_the_administrators_poli
     ana.expect_ok("POST", "auth/jwt/role/back", json!({ "token_policies": "logins" }), &[]).await;
     root.expect_ok("POST", &data_path, json!({ "data": first["data"] }), &inside).await;
     root.expect_ok("POST", &metadata_path, json!({ "custom_metadata": first["metadata"]["custom_metadata"] }), &inside).await;
-    let config = json!({ "bound_issuer": ISSUER, "jwt_validation_pubkeys": [KeyPair::generate().unwrap().public_key_pem()] });
+    let config = json!({ "bound_issuer": ISSUER, "jwt_validation_pubkeys": [KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().public_key_pem()] });
     let warnings = ana.expect_ok("POST", "auth/jwt/config", config.clone(), &[]).await["warnings"].to_string();
     let is_disabled = |role: &str| warnings.contains(&format!("\\\"{role}\\\" allows no logins until it is written again"));
     assert!(is_disabled("other") && is_disabled("back") && !warnings.contains("own"), "{warnings}");
@@ -194,8 +194,8 @@ async fn replacing_the_keys_of_a_role_cannot_hijack_an_entity_before_its_first_l
     let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
     let grpc = cluster.client(None).await;
-    let own = KeyPair::generate().unwrap();
-    let other = KeyPair::generate().unwrap();
+    let own = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
+    let other = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     root.expect_ok("POST", "sys/auth/other", json!({ "type": "jwt" }), &[]).await;
     let role = json!({ "role_type": "jwt", "user_claim": "email", "bound_audiences": "holdfast", "token_policies": "default" });
     for (mount, key) in [("jwt", &own), ("other", &other)] {
@@ -301,7 +301,7 @@ async fn an_entry_planted_under_a_name_gives_no_access_to_later_objects_with_tha
 
     // An auth mount must have a known type. Otherwise a mount whose type equals its own path would share the roles of `jwt`.
     store_entry("logins/corp", "", json!({ "type": "corp" })).await;
-    let config = json!({ "bound_issuer": ISSUER, "jwt_validation_pubkeys": [KeyPair::generate().unwrap().public_key_pem()] });
+    let config = json!({ "bound_issuer": ISSUER, "jwt_validation_pubkeys": [KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().public_key_pem()] });
     root.expect_error("POST", "auth/corp/config", config).await;
 
     // Writes to `database/` go to the database engine. An earlier release allowed a KV mount there, which must not be mistaken

@@ -31,7 +31,7 @@ async fn every_endpoint_warns_about_fields_that_it_ignores() {
         root.post(&format!("sys/mounts/{engine}"), json!({ "type": engine })).await;
     }
     root.post("sys/auth/ldap", json!({ "type": "ldap" })).await;
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let certificate = rcgen::CertificateParams::new(["a.example".to_owned()]).unwrap().self_signed(&key).unwrap().pem();
     let pod = json!({ "bound_service_account_names": "web", "bound_service_account_namespaces": "shop" });
     for (path, mut body) in [

@@ -31,7 +31,7 @@ async fn without_token_review_a_token_is_valid_only_for_the_lifetime_that_its_po
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     let host = format!("https://127.0.0.1:{}", cluster_tests::ports::free());
     let mut config = json!({ "kubernetes_host": host, "pem_keys": [key.public_key_pem()] });
     root.mount_kubernetes("keys", config.clone()).await;

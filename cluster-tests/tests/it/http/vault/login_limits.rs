@@ -86,7 +86,7 @@ async fn the_limits_of_an_auth_mount_and_of_a_role_apply_to_every_kind_of_login(
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
-    let signer = Signer(KeyPair::generate().unwrap());
+    let signer = Signer(KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
     for (kind, mount) in [("approle", "approle"), ("approle", "team/jobs"), ("userpass", "userpass"), ("jwt", "ci")] {
         let limits = json!({ "default_lease_ttl": "10m", "max_lease_ttl": "1h" });
         root.post(&format!("sys/auth/{mount}"), json!({ "type": kind, "config": limits })).await;
@@ -146,7 +146,7 @@ async fn a_jwt_logs_in_only_with_a_listed_algorithm_and_within_the_leeway_of_its
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
-    let ec = Signer(KeyPair::generate().unwrap());
+    let ec = Signer(KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
     let rsa = Signer(KeyPair::generate_for(&rcgen::PKCS_RSA_SHA256).unwrap());
     let config = |algorithms: &str| json!({ "jwt_validation_pubkeys": [ec.certificate(), rsa.certificate()], "jwt_supported_algs": algorithms });
     let logs_in = async |body: Value| root.send("POST", "auth/jwt/login", body, &[]).await.code == 200;

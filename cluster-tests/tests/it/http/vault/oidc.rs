@@ -25,7 +25,7 @@ impl Issuer {
     pub(super) async fn start() -> Arc<Issuer> {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let point = key.public_key_raw().to_vec();
         let key = EncodingKey::from_ec_der(&key.serialize_der());
         let issuer = Arc::new(Issuer { url, key, point, claims: Mutex::default(), last_token_request: Mutex::default() });

@@ -13,7 +13,7 @@ async fn roles_are_read_back_as_written_and_keep_their_tokens_when_they_change()
     let directory = tempfile::tempdir().unwrap();
     let (cluster, header) = start_node(directory.path()).await;
     let root = Client::new(&cluster, &header);
-    let signer = Signer(KeyPair::generate().unwrap());
+    let signer = Signer(KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap());
     for kind in ["approle", "userpass", "jwt"] {
         for mount in [kind.to_owned(), format!("{LONG_PATH}/{kind}")] {
             root.post(&format!("sys/auth/{mount}"), json!({ "type": kind })).await;
@@ -130,7 +130,7 @@ async fn a_certificate_must_meet_every_condition_of_its_role() {
         let mut params = CertificateParams::default();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.distinguished_name.push(DnType::CommonName, name);
-        CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap()
+        CertifiedIssuer::self_signed(params, KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap()
     });
     let mut cluster = ProcessCluster::prepare(&directory.path().join("cluster"), 1);
     cluster.set(&format!("tls.client_ca={}", file("clients.pem", ca.pem() + &other_ca.pem())));
@@ -153,7 +153,7 @@ async fn a_certificate_must_meet_every_condition_of_its_role() {
         (&ca, ["web-1", "a.example.org", "platform", "gray"], 400),
     ] {
         let mut params = CertificateParams::new([host.to_owned()]).unwrap();
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         params.distinguished_name.push(DnType::CommonName, name);
         params.distinguished_name.push(DnType::OrganizationalUnitName, unit);
         // A UTF8String of four bytes.

@@ -289,7 +289,7 @@ async fn deferred_changes_are_applied_with_the_permissions_of_their_author_not_o
     // Ana writes a role before root configures its mount. The role allows no logins, because Ana may not grant its policy.
     let role = json!({ "role_type": "jwt", "bound_audiences": "holdfast", "bound_subject": "ana", "token_policies": "later" });
     ana.expect_ok("POST", "auth/jwt/role/mine", role, &[]).await;
-    let config = json!({ "bound_issuer": "https://ci.example.org", "jwt_validation_pubkeys": [KeyPair::generate().unwrap().public_key_pem()] });
+    let config = json!({ "bound_issuer": "https://ci.example.org", "jwt_validation_pubkeys": [KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().public_key_pem()] });
     root.expect_ok("POST", "auth/jwt/config", config, &[]).await;
     let issuers = cluster.client(None).await.issuers().list(v1::ListIssuersRequest {}).await.unwrap().issuers;
     assert!(issuers.is_empty(), "{issuers:?}");

@@ -127,7 +127,7 @@ impl Session {
             request = request.header("content-type", content_type).body(body.to_string());
         }
         if let Some(namespace) = self.settings.option("namespace") {
-            request = request.header("x-vault-namespace", namespace);
+            request = request.header("x-vault-namespace", namespace.as_bytes());
         }
         match token {
             Some(token) => request.header("x-vault-token", token),

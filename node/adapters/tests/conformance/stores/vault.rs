@@ -94,7 +94,7 @@ async fn approle_logs_in_again_when_its_token_is_revoked(server: &Server) {
 
 /// The JWT method takes the same request as the Kubernetes method, and needs no API server.
 async fn the_service_account_token_is_read_for_each_login(server: &Server) {
-    let key = rcgen::KeyPair::generate().unwrap();
+    let key = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
     post(server, "sys/auth/kubernetes", json!({ "type": "jwt" })).await;
     post(server, "auth/kubernetes/config", json!({ "jwt_validation_pubkeys": [key.public_key_pem()] })).await;
     let role = json!({ "role_type": "jwt", "user_claim": "sub", "bound_subject": "pod", "token_policies": ["all"] });

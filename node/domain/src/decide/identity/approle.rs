@@ -47,7 +47,9 @@ pub(super) fn authenticate(state: &State, context: &Context, login: &MachineLogi
 
 /// Parses comma-separated networks. An invalid one becomes `::1`, so that a mistake never admits remote callers.
 fn parse_networks(text: &str) -> Vec<IpNet> {
-    text.split(',').map(|network| network.parse().unwrap_or_else(|_| IpAddr::V6(Ipv6Addr::LOCALHOST).into())).collect()
+    text.split(',')
+        .map(|network| crate::networks::parse(network).unwrap_or_else(|| IpAddr::V6(Ipv6Addr::LOCALHOST).into()))
+        .collect()
 }
 
 /// The networks of a secret id that are still within the machine's, which may have changed. `None` if it had some and none

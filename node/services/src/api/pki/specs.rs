@@ -101,7 +101,7 @@ mod tests {
 
     #[test]
     fn a_request_says_the_common_name_unless_it_says_none() {
-        let key = KeyPair::generate().unwrap();
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let role = PkiRole::new(PkiName::parse("web").unwrap());
         for (own, name) in [("b.example.org", "b.example.org"), ("", "a.example.org")] {
             let mut params = CertificateParams::default();

@@ -101,7 +101,7 @@ fn parse_headers(field: &str, url: &Url) -> Option<HeaderMap> {
         let [value] = values.as_array().map_or(std::slice::from_ref(&values), Vec::as_slice) else { return None };
         let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let name = HeaderName::from_bytes(name.as_bytes()).ok()?;
-        let value = HeaderValue::from_str(&text).ok()?;
+        let value = HeaderValue::from_bytes(text.as_bytes()).ok()?;
         if headers.try_insert(name, value).ok()?.is_some() {
             return None;
         }

@@ -4,6 +4,7 @@
 //! backoff is stored in the state, so it survives a change of leader.
 
 mod link;
+mod mailbox;
 mod oauth;
 mod pagerduty;
 mod sender;

@@ -1,12 +1,14 @@
 //! Sends one alert to one sink, with time and size limits.
 
 use super::target::{Smtp, SmtpTls, Target};
-use super::{pagerduty, slack, teams};
+use super::{mailbox, pagerduty, slack, teams};
 use crate::outgoing::{Outgoing, error_chain};
 use hmac::{Hmac, KeyInit, Mac};
 use jiff::Timestamp;
 use lettre::Message;
-use lettre::message::header::ContentType;
+use lettre::address::{Address, Envelope};
+use lettre::message::Mailboxes;
+use lettre::message::header::{self, ContentType};
 use lettre::transport::smtp::Error as SmtpError;
 use lettre::transport::smtp::authentication::{Credentials, DEFAULT_MECHANISMS, Mechanism};
 use lettre::transport::smtp::client::{AsyncSmtpConnection, Certificate, TlsParameters};
@@ -221,21 +223,13 @@ fn signature(secret: &str, sent_ms: u64, body: &str) -> String {
 ///
 /// A temporary failure for any recipient fails the delivery, so that it is tried again (RFC 5321, 4.2.1). Recipients in `accepted` are skipped then.
 async fn mail_all(smtp: &Smtp, ca_pem: &[u8], notification: &Notification, accepted: &AcceptedMails) -> Result<(), String> {
-    let address = |text: &str| text.parse().map_err(|_| format!("{text:?} is not a valid email address"));
-    let message = Message::builder()
-        .from(address(&smtp.from)?)
-        .subject(format!("Holdfast {}", notification.title))
-        .message_id(Some(format!("<{}@holdfast>", notification.id)))
-        .header(ContentType::TEXT_PLAIN);
     let key = |recipient: &String| (notification.id.clone(), format!("{}:{}", smtp.host, smtp.port), recipient.clone());
     let pending: Vec<&String> = smtp.to.iter().filter(|recipient| !accepted.lock().contains(&key(recipient))).collect();
     let mut failure = None;
     let mut deferred = None;
     let mut any_delivered = pending.len() < smtp.to.len();
     for recipient in pending {
-        let message = message.clone().to(address(recipient)?);
-        let message =
-            message.body(format!("{}\n\n{}\n", notification.details, notification.body)).map_err(|error| error.to_string())?;
+        let message = compose(&smtp.from, recipient, notification)?;
         let Err(cause) = send_mail(smtp, ca_pem, &message).await else {
             any_delivered = true;
             let mut accepted = accepted.lock();
@@ -266,6 +260,25 @@ async fn mail_all(smtp: &Smtp, ca_pem: &[u8], notification: &Notification, accep
     Ok(())
 }
 
+fn compose(from: &str, to: &str, notification: &Notification) -> Result<Message, String> {
+    let parse = |text: &str| mailbox::parse(text).ok_or_else(|| format!("{text:?} is not a valid email address"));
+    let from = parse(from)?;
+    let to = parse(to)?;
+    let envelope = Envelope::new(Some(from.email.clone()), vec![to.email.clone()]).map_err(|error| error.to_string())?;
+    let mut message = Message::builder()
+        .envelope(envelope)
+        // A placeholder, because the builder parses this header again, and more strictly.
+        .from(Address::new_dangerous("holdfast", "localhost").into())
+        .subject(format!("Holdfast {}", notification.title))
+        .message_id(Some(format!("<{}@holdfast>", notification.id)))
+        .header(ContentType::TEXT_PLAIN)
+        .to(to)
+        .body(format!("{}\n\n{}\n", notification.details, notification.body))
+        .map_err(|error| error.to_string())?;
+    message.headers_mut().set(header::From::from(Mailboxes::from(from)));
+    Ok(message)
+}
+
 /// Why a mail was not accepted.
 enum MailError {
     Server(SmtpError),
@@ -281,8 +294,11 @@ async fn with_timeout<T>(timeout: Duration, step: impl Future<Output = Result<T,
 async fn send_mail(smtp: &Smtp, ca_pem: &[u8], message: &Message) -> Result<(), MailError> {
     let hello = ehlo_name(&host_name(), &smtp.from).map_or_else(ClientId::default, ClientId::Domain);
     let tls = || {
-        let private_cas = Certificate::from_pem(ca_pem).map_err(MailError::Server)?;
-        TlsParameters::builder(smtp.host.clone()).add_root_certificate(private_cas).build().map_err(MailError::Server)
+        let mut builder = TlsParameters::builder(smtp.host.clone());
+        if !ca_pem.is_empty() {
+            builder = builder.add_root_certificate(Certificate::from_pem(ca_pem).map_err(MailError::Server)?);
+        }
+        builder.build().map_err(MailError::Server)
     };
     let implicit_tls = if smtp.tls == SmtpTls::Tls { Some(tls()?) } else { None };
     let server = (smtp.host.as_str(), smtp.port);
@@ -314,7 +330,7 @@ fn ehlo_name(host: &str, from: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
+    use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader};
     use tokio::net::TcpListener;
     use tokio::time::Instant;
 
@@ -384,6 +400,37 @@ mod tests {
         assert!(refused.contains("did not respond within 300s"), "{refused}");
         assert!(begun.elapsed() < SMTP_STEP_TIMEOUT + DELIVERY_TIMEOUT, "{:?}", begun.elapsed());
         serving.abort();
+    }
+
+    #[tokio::test]
+    async fn a_mail_goes_from_and_to_a_domain_with_an_underscore() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (Target::Smtp(mut smtp), letter) = sink(&listener) else { panic!("a sink for mail") };
+        smtp.from = "Holdfast <holdfast@vault_01>".into();
+        smtp.to = vec!["ops@mail_relay.corp".into()];
+        let serving = tokio::spawn(greet_late(listener, Duration::ZERO));
+        assert_eq!(mail_all(&smtp, &[], &letter, &AcceptedMails::default()).await, Ok(()));
+        let received = serving.await.unwrap().unwrap();
+        for line in [
+            "MAIL FROM:<holdfast@vault_01>",
+            "RCPT TO:<ops@mail_relay.corp>",
+            "From: Holdfast <holdfast@vault_01>",
+            "To: ops@mail_relay.corp",
+        ] {
+            assert!(received.lines().any(|sent| sent == line), "{line} is not in {received}");
+        }
+    }
+
+    #[tokio::test]
+    async fn a_tls_handshake_begins_without_a_private_ca() {
+        const HANDSHAKE_RECORD: u8 = 22;
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let (Target::Smtp(mut smtp), letter) = sink(&listener) else { panic!("a sink for mail") };
+        smtp.tls = SmtpTls::Tls;
+        let serving = tokio::spawn(async move { listener.accept().await?.0.read_u8().await });
+        let failure = mail_all(&smtp, &[], &letter, &AcceptedMails::default()).await.unwrap_err();
+        let first_byte = tokio::time::timeout(DELIVERY_TIMEOUT, serving).await.expect(&failure);
+        assert_eq!(first_byte.unwrap().unwrap(), HANDSHAKE_RECORD);
     }
 
     /// A mail server that answers `RCPT TO` with these codes, one for each connection. Returns the recipients that it accepted.

@@ -193,9 +193,7 @@ impl Smtp {
             return Err(invalid(format!("needs 1 to {RECIPIENTS_MAX} recipients")));
         }
         for address in request.to.iter().chain([&request.from]) {
-            address
-                .parse::<lettre::message::Mailbox>()
-                .map_err(|_| invalid(format!("cannot use the invalid email address {address:?}")))?;
+            super::mailbox::parse(address).ok_or_else(|| invalid(format!("cannot use the invalid email address {address:?}")))?;
         }
         if tls == SmtpTls::None && !request.password.is_empty() {
             return Err(invalid("cannot use a password without TLS, which would send it unencrypted".into()));

@@ -25,7 +25,7 @@ impl ApiServer {
     /// Starts the binaries in the directory `KUBERNETES_BIN`. Returns `None` if that variable is not set.
     pub(super) async fn start(directory: &Path) -> Option<ApiServer> {
         let programs = PathBuf::from(std::env::var_os("KUBERNETES_BIN")?);
-        let signer = rcgen::KeyPair::generate().unwrap();
+        let signer = rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap();
         let tls = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
         let ca_pem = tls.cert.pem();
         let key_pem = signer.public_key_pem();

@@ -166,7 +166,7 @@ mod tests {
     fn made(is_authority: bool) -> String {
         let mut params = CertificateParams::new(vec!["ci.example.org".to_owned()]).unwrap();
         params.is_ca = if is_authority { IsCa::Ca(BasicConstraints::Unconstrained) } else { IsCa::NoCa };
-        params.self_signed(&KeyPair::generate().unwrap()).unwrap().pem()
+        params.self_signed(&KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap()).unwrap().pem()
     }
 
     #[tokio::test]

@@ -304,7 +304,7 @@ mod tests {
 
     /// A mount with a key that is written down, and no word of whose it is.
     fn by_key() -> Value {
-        json!({ "jwt_validation_pubkeys": rcgen::KeyPair::generate().unwrap().public_key_pem() })
+        json!({ "jwt_validation_pubkeys": rcgen::KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).unwrap().public_key_pem() })
     }
 
     #[tokio::test]

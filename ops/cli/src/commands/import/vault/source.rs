@@ -114,7 +114,7 @@ fn headers(token: &str, namespace: Option<String>) -> Result<HeaderMap, Failure>
         ("x-vault-request".parse().expect("it is a name"), HeaderValue::from_static("true")),
     ]);
     if let Some(name) = namespace {
-        headers.insert("x-vault-namespace", HeaderValue::try_from(name).map_err(|_| invalid("namespace"))?);
+        headers.insert("x-vault-namespace", HeaderValue::from_bytes(name.as_bytes()).map_err(|_| invalid("namespace"))?);
     }
     Ok(headers)
 }

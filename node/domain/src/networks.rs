@@ -1,0 +1,57 @@
+//! Parses networks in CIDR notation, with the same result in every release.
+
+use ipnet::IpNet;
+
+/// Also accepts two spellings that the library refuses: octets with leading zeros, which are decimal, and `::` beside eight groups.
+#[must_use]
+pub fn parse(text: &str) -> Option<IpNet> {
+    text.parse().ok().or_else(|| {
+        let (address, prefix) = text.split_once('/')?;
+        let address = without_leading_zeros(address);
+        let with_prefix = |address: &str| format!("{address}/{prefix}").parse().ok();
+        with_prefix(&address).or_else(|| with_prefix(&without_empty_gap(&address)?))
+    })
+}
+
+/// Changes only an IPv4 address, which may be the end of an IPv6 address.
+fn without_leading_zeros(address: &str) -> String {
+    let (groups, last) = address.split_at(address.rfind(':').map_or(0, |colon| colon + 1));
+    let is_octet = |part: &str| last.contains('.') && part.len() <= 3 && part.bytes().all(|byte| byte.is_ascii_digit());
+    let shorten =
+        |part: &str| part.parse::<u8>().ok().filter(|_| is_octet(part)).map_or_else(|| part.to_owned(), |n| n.to_string());
+    format!("{groups}{}", last.split('.').map(shorten).collect::<Vec<_>>().join("."))
+}
+
+fn without_empty_gap(address: &str) -> Option<String> {
+    let (head, tail) = address.split_once("::")?;
+    let joined = if head.is_empty() { tail.to_owned() } else { format!("{head}:{tail}") };
+    (!joined.contains("::")).then_some(joined)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_network_that_0_5_0_accepted_keeps_its_meaning() {
+        for (text, meaning) in [
+            ("10.0.0.0/8", "10.0.0.0/8"),
+            ("010.000.00.0/8", "10.0.0.0/8"),
+            ("192.168.001.0/24", "192.168.1.0/24"),
+            ("::ffff:010.0.0.0/104", "::ffff:10.0.0.0/104"),
+            ("1:2:3:4::5:6:7:010/128", "1:2:3:4:5:6:7:10/128"),
+            ("::1:2:3:4:5:6:7:8/128", "1:2:3:4:5:6:7:8/128"),
+        ] {
+            assert_eq!(parse(text), Some(meaning.parse().unwrap()), "{text}");
+        }
+    }
+
+    #[test]
+    fn a_malformed_network_is_refused() {
+        for text in
+            ["", "10.0.0.1", "0010.0.0.0/8", "+1.0.0.0/8", "256.0.0.0/8", "01.0.0/8", "::10.0.0.0.0/8", "1::2::3/64", "1:::2/64"]
+        {
+            assert_eq!(parse(text), None, "{text}");
+        }
+    }
+}
