@@ -15,6 +15,7 @@ mod golden;
 mod invariants;
 mod model;
 mod names;
+mod networks;
 mod operations;
 mod oracle;
 mod prefix_map;
