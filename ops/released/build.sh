@@ -13,6 +13,8 @@ if [ ! -x "$out/holdfastd" ]; then
     git archive "$commit" | tar -x -C "$source"
     # The profile demo builds fastest. In commits that do not define it, it is the same as dev.
     export CARGO_PROFILE_DEMO_INHERITS=dev CARGO_PROFILE_DEV_DEBUG=false CARGO_INCREMENTAL=0
+    # ops/test.sh lints while it compiles, and earlier sources do not pass today's lints.
+    unset RUSTC_WORKSPACE_WRAPPER CLIPPY_ARGS
     (cd "$source" && cargo build --locked --profile demo --target-dir target --bins -p node -p ops-cli >&2)
     install -D -t "$out" "$source"/target/demo/{holdfast,holdfastd}
 fi

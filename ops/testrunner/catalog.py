@@ -98,7 +98,8 @@ OPTIONAL: list[Suite] = [
     Script("drills", f"{DRILLS}/import-vault.sh", variables=LONG_FORM),
     Script("drills", f"{DRILLS}/break-glass.sh", variables=LONG_FORM),
     Script("drills", f"python3 {DRILLS}/region_loss.py", variables=LONG_FORM),
-    Script("drills", f"{DRILLS}/chaos-smoke.sh 90s regions", programs=CHAOS),
+    # Six unoptimized nodes under load miss their election timeouts on a busy machine.
+    Script("drills", f"{DRILLS}/chaos-smoke.sh 90s regions", programs=CHAOS, exclusive=True),
     Script("drills", f"{DRILLS}/chaos-planted-bugs.sh", programs=CHAOS),
     Script("drills", "HOLDFAST_TRAINING_SECONDS=1 ops/dist/train.sh", programs=["holdfast", "holdfastd", "ops-bench"]),
     Script("drills", "ops/released/check.sh 3dd53686 85061645 cb499b2d", variables=LONG_FORM),
