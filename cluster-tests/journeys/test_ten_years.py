@@ -63,6 +63,7 @@ def test_ten_years(clock, team, issuer):
     if IS_DRILL:
         journeys.test_handle_a_leak(team)
         journeys.test_offboard(team, issuer)
+        journeys.test_the_provider_reports_a_leaver_while_the_leader_fails(team)
         journeys.test_lose_the_cluster(team, issuer)
         journeys.test_pass_an_audit(team)
         team.check()

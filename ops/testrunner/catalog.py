@@ -98,8 +98,6 @@ OPTIONAL: list[Suite] = [
     Script("drills", f"{DRILLS}/import-vault.sh", variables=LONG_FORM),
     Script("drills", f"{DRILLS}/break-glass.sh", variables=LONG_FORM),
     Script("drills", f"python3 {DRILLS}/region_loss.py", variables=LONG_FORM),
-    # Six unoptimized nodes under load miss their election timeouts on a busy machine.
-    Script("drills", f"{DRILLS}/chaos-smoke.sh 90s regions", programs=CHAOS, exclusive=True),
     Script("drills", f"{DRILLS}/chaos-planted-bugs.sh", programs=CHAOS),
     Script("drills", "HOLDFAST_TRAINING_SECONDS=1 ops/dist/train.sh", programs=["holdfast", "holdfastd", "ops-bench"]),
     Script("drills", "ops/released/check.sh 3dd53686 85061645 cb499b2d", variables=LONG_FORM),
@@ -110,6 +108,8 @@ OPTIONAL: list[Suite] = [
     Nextest("mysql", ["mysql8"], slots=2, needs=["mysql"]),
     Nextest("kubernetes", ["kube_apiserver"], needs=["kubernetes"]),
     Pytest("kubernetes", "cluster-tests/kubelets", together=True, needs=["kubelet"], slots=PROCESSORS, exclusive=True),
+    # Six unoptimized nodes under load miss their election timeouts on a busy machine.
+    Script("drills", f"{DRILLS}/chaos-smoke.sh 90s regions", programs=CHAOS, exclusive=True),
     Pytest("chart", "cluster-tests/kubernetes", needs=["helm"]),
     Pytest("witness", E2E, ["test_witnesses.py"], needs=["litewitness"]),
     Pytest("consumers", CONSUMERS, ["test_consumers.py::Tools::*"], [E2E], needs=["compose", "direnv"]),
