@@ -10,6 +10,7 @@ from conftest import require, running_company, running_team
 from list_operator import Operator
 from team import ADMIN
 from testkit import IS_DRILL, FakeClock, until
+from testkit.company.set_up import log_in_administrator
 from time_travel import set_clock
 
 ALL_VISITS = range(13, 3654, 28)
@@ -63,6 +64,7 @@ def test_ten_years(clock, team, issuer):
     if IS_DRILL:
         journeys.test_handle_a_leak(team)
         journeys.test_offboard(team, issuer)
+        log_in_administrator(team.company)
         journeys.test_the_provider_reports_a_leaver_while_the_leader_fails(team)
         journeys.test_lose_the_cluster(team, issuer)
         journeys.test_pass_an_audit(team)

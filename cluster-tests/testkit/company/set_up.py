@@ -1,6 +1,7 @@
 """What the company has done with the root token."""
 
 import secrets
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from ..processes import until
@@ -69,7 +70,13 @@ def archive_audit_log(company: "Company", root: Api) -> None:
 
 def revoke_root_token(company: "Company") -> None:
     """From here on, `company.cluster` runs its commands as the administrator."""
-    cluster, token_file = company.cluster, company.cluster.kit / "administrator-token"
-    cluster.run("login", ADMINISTRATOR, "--password-file", company.password_file, "--out", token_file)
-    cluster.run("token", "revoke", "--self")
-    cluster.variables["HOLDFAST_TOKEN_FILE"] = str(token_file)
+    token_file = log_in_administrator(company)
+    company.cluster.run("token", "revoke", "--self")
+    company.cluster.variables["HOLDFAST_TOKEN_FILE"] = str(token_file)
+
+
+def log_in_administrator(company: "Company") -> Path:
+    """Writes a new token for the commands of `company.cluster`, and returns its file."""
+    token_file = company.cluster.kit / "administrator-token.new"
+    company.cluster.run("login", ADMINISTRATOR, "--password-file", company.password_file, "--out", token_file)
+    return token_file.replace(token_file.with_suffix(""))
