@@ -37,9 +37,11 @@ pub(crate) struct Put {
     #[arg(long, value_name = "NAME", value_parser = NonEmptyStringValueParser::new())]
     field: Option<String>,
     /// The only server that gets the key, such as https://api.example.com.
+    #[allow(rustdoc::bare_urls, reason = "this is help text")]
     #[arg(long, value_name = "ORIGIN", value_parser = NonEmptyStringValueParser::new())]
     url: String,
     /// Allowed requests, as 'METHOD[,METHOD] PATH'; repeatable. A final * matches any rest, and an inner * one segment.
+    #[allow(rustdoc::broken_intra_doc_links, reason = "this is help text")]
     #[arg(long, value_name = "RULE", required = true, value_parser = NonEmptyStringValueParser::new())]
     allow: Vec<String>,
     /// The header that carries the key, as NAME or 'NAME: PREFIX' (default: 'Authorization: Bearer').
