@@ -38,6 +38,23 @@ async fn nodes_that_are_far_apart_elect_a_leader_and_the_next_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_write_that_follows_the_leadership_is_applied_once() {
+    let cluster = TestCluster::with_nodes(Net::channel(), relaxed_config(), 3).await;
+    let follower = cluster.others(cluster.leader().await)[0];
+    cluster.write_starting_at(follower, "refused at first").await;
+
+    let old = cluster.leader().await;
+    cluster.net.isolate(old, &cluster.others(old));
+    let replace_leader = async {
+        cluster.leader_among(&cluster.others(old)).await;
+        cluster.net.heal();
+    };
+    let (last, ()) = tokio::join!(cluster.write_starting_at(old, "overwritten at first"), replace_leader);
+    cluster.assert_all_applied(last, &["refused at first", "overwritten at first"]).await;
+    cluster.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_network_that_has_healed_has_a_leader_again_though_all_its_connections_are_dead() {
     let config = ReplicaConfig { barrier_timeout: Duration::from_millis(500), ..relaxed_config() };
     let cluster = TestCluster::with_nodes(Net::grpc(), config, 3).await;

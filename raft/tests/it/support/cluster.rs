@@ -251,22 +251,50 @@ impl TestCluster {
     /// Writes through the leader, and returns the index.
     pub(crate) async fn write(&self, payload: &'static str) -> u64 {
         let leader = self.leader().await;
-        self.write_at(leader, payload).await
+        self.write_starting_at(leader, payload).await
     }
 
+    /// Writes exactly once, even if node `id` has lost its leadership or loses it meanwhile. That can happen at any time after a
+    /// restart or a partition, and on a busy machine. Returns an index at or after the entry's.
+    pub(crate) async fn write_starting_at(&self, mut id: u64, payload: &'static str) -> u64 {
+        let copies = |id: u64| self.memory(id).payloads().iter().filter(|held| **held == payload).count();
+        let copies_before = copies(id);
+        let written = async {
+            loop {
+                match self.propose_at(id, payload).await {
+                    Err(ProposeError::NotLeader { .. }) => id = self.leader().await,
+                    Err(ProposeError::Unknown(_)) if !matches!(*self.replica(id).watch_role().borrow(), Role::Stopped { .. }) => {
+                        // Once the next leader has passed a read barrier, the entry is either applied there or lost for good.
+                        id = self.leader().await;
+                        if copies(id) > copies_before {
+                            return self.replica(id).applied_index().unwrap();
+                        }
+                    }
+                    other => return other.unwrap(),
+                }
+            }
+        };
+        wait_for(&format!("a leader to commit {payload}"), written).await
+    }
+
+    /// Writes through node `id`, which must be the leader and stay it.
     pub(crate) async fn write_at(&self, id: u64, payload: &'static str) -> u64 {
+        self.propose_at(id, payload).await.unwrap()
+    }
+
+    async fn propose_at(&self, id: u64, payload: &'static str) -> Result<u64, ProposeError> {
         let written = async {
             loop {
                 match self.replica(id).propose(Bytes::from_static(payload.as_bytes())).await {
                     // It did not enter the log; on a busy machine answers may be late for a moment.
                     Err(ProposeError::NoQuorum) => drop(self.replica(id).read_barrier().await),
-                    other => return other.unwrap(),
+                    other => return other,
                 }
             }
         };
-        let (index, reply) = wait_for(&format!("{payload} to commit"), written).await;
+        let (index, reply) = wait_for(&format!("{payload} to commit"), written).await?;
         assert!(matches!(reply, Reply::Accepted { .. }), "{reply:?}");
-        index
+        Ok(index)
     }
 
     /// Waits until node `id` has applied `index`.
