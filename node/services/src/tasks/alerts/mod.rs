@@ -9,6 +9,7 @@ mod oauth;
 mod pagerduty;
 mod sender;
 mod slack;
+mod smtp;
 pub mod target;
 mod teams;
 
