@@ -274,6 +274,26 @@ mod tests {
         v1::Fields { json }.encode_to_vec()
     }
 
+    /// A new version of the library must not change which values a stored rule accepts.
+    #[test]
+    fn a_schema_that_0_5_0_stored_accepts_the_same_values() {
+        let rule = |schema: Value| ValueRule { json_schema: Some(schema.to_string()), ..rule() };
+        for (pattern, accepted, refused) in [
+            ("^[^]]+$", "abc", "a]c"),
+            ("^[]a]+$", "a]", "b"),
+            ("^(.|\n)+;$", "one\r\ntwo;", "one"),
+            (r"^(?=.*\d)\w+$", "größe1", "größe"),
+        ] {
+            let rule = rule(serde_json::json!({ "properties": { "note": { "pattern": pattern } } }));
+            let violation = |text: &str| broken(rule.clone(), &fields(&[("note", &Value::from(text).to_string())]), true);
+            assert_eq!(violation(accepted), None, "{pattern}");
+            assert_eq!(violation(refused).as_deref(), Some("the value does not match the schema at /note"), "{pattern}");
+        }
+        let draft_4 = "http://json-schema.org/draft-04/schema#";
+        let forbidden_field = rule(serde_json::json!({ "$schema": draft_4, "properties": { "legacy": { "enum": [] } } }));
+        assert_eq!(broken(forbidden_field, &fields(&[("note", "1")]), true), None);
+    }
+
     #[test]
     fn lengths_are_counted_in_characters() {
         let rule = || ValueRule { length_min: 4, length_max: 6, ..rule() };
