@@ -8,8 +8,9 @@ use proto_cloud::aws::partition::Partition;
 
 const VARIABLES: Variables<Key> = Variables { own: S3_PREFIX, standard: "AWS_", key, group };
 
+/// `AWS_USE_DUALSTACK_ENDPOINT` applies only to a KMS seal. Obeying it here would send existing installations' backups to another host.
 fn key(name: &str) -> Option<Key> {
-    format!("aws_{name}").parse().ok()
+    format!("aws_{name}").parse().ok().filter(|key| *key != Key::UseDualstackEndpoint)
 }
 
 fn group(key: Key) -> Option<u8> {
@@ -124,6 +125,14 @@ mod tests {
             assert_eq!(value(&set, Key::Endpoint).as_deref(), Some("https://store"));
         }
         assert_eq!(value(&[("AWS_REGION", "eu-west-1")], Key::Endpoint), None);
+    }
+
+    #[test]
+    fn the_dual_stack_setting_of_a_kms_seal_does_not_apply_to_backups() {
+        for setting in ["true", "not a boolean"] {
+            let variables = [("AWS_REGION", "eu-west-1"), ("AWS_USE_DUALSTACK_ENDPOINT", setting)];
+            assert_eq!(value(&variables, Key::UseDualstackEndpoint).as_deref(), Some("false"));
+        }
     }
 
     #[test]
