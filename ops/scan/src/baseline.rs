@@ -7,6 +7,7 @@ use std::{
 };
 
 use crate::{
+    cp437,
     error::Error,
     project,
     report::{Finding, Report},
@@ -131,7 +132,18 @@ impl Baseline {
     }
 
     fn entry(&self, source: &Source, finding: &Finding) -> Entry {
-        Entry { path: self.portable(source, &finding.path), rule: finding.rule.clone(), fingerprint: finding.fingerprint.clone() }
+        let path = self.portable(source, &finding.path);
+        let entry = Entry { path, rule: finding.rule.clone(), fingerprint: finding.fingerprint.clone() };
+        if self.entries.contains(&entry) { entry } else { self.misdecoded_entry(&entry).unwrap_or(entry) }
+    }
+
+    /// Releases up to 0.5.0 read a zip member's UTF-8 name as code page 437 if the archive did not flag it, and stored that path.
+    fn misdecoded_entry(&self, entry: &Entry) -> Option<Entry> {
+        let spellings = entry.path.match_indices('!').map(|(at, _)| {
+            let (archive, member) = entry.path.split_at(at);
+            format!("{archive}{}", cp437::decode(member.as_bytes()))
+        });
+        spellings.map(|path| Entry { path, ..entry.clone() }).find(|stored| self.entries.contains(stored))
     }
 
     /// The path as the file has it, whatever the working directory is.

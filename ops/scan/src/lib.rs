@@ -13,6 +13,7 @@ mod cases;
 mod checksum;
 mod content;
 mod context;
+mod cp437;
 mod credential;
 mod decode;
 mod detector;

@@ -42,6 +42,20 @@ fn a_baseline_survives_moved_lines_and_a_squash_merge() {
 }
 
 #[test]
+fn an_entry_with_a_zip_member_in_code_page_437_still_matches() {
+    let repository = Repository::new();
+    repository.write("é!/a.zip", crate::archives::zip("café.env", token(1).as_bytes()));
+    let written_by_0_5_0 = accept(&repository, &repository.files()).replace("café", "caf├⌐");
+    repository.write(BASELINE_FILE, &written_by_0_5_0);
+    let report = check(&repository, &repository.files());
+    assert_eq!((report.findings.len(), report.summary.baselined, report.unused_baseline.len()), (0, 1, 0));
+    assert_eq!(accept(&repository, &repository.files()), written_by_0_5_0);
+
+    repository.write("é!/a.zip", crate::archives::zip("cafè.env", token(1).as_bytes()));
+    assert_eq!(check(&repository, &repository.files()).findings.len(), 1);
+}
+
+#[test]
 fn a_new_secret_on_an_accepted_line_is_found_and_the_old_entry_is_unused() {
     let repository = Repository::new();
     repository.write("a", token(1));
