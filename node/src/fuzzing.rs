@@ -26,7 +26,7 @@ pub use node_services::authn::aws_iam::fuzzing as aws_login;
 pub use node_services::connections::proxy_protocol;
 pub use node_services::connections::reverse_proxy::ReverseProxy;
 pub use node_services::request::json_limits::JsonLimits;
-pub use node_services::rotation::fuzzing::{keys_in_reply, replace_access_key, rotate};
+pub use node_services::rotation::fuzzing::{is_cron_expression, keys_in_reply, replace_access_key, rotate};
 pub use node_services::{
     pki::parse_certificate as pem_certificate, ssh::PublicKey as SshPublicKey, transit::Backup as TransitBackup,
     vault_policy::duration::parse_ms as parse_duration_ms,

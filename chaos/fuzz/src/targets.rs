@@ -13,7 +13,7 @@
 //! | `journal-bundle`, `dotenv`, `documents`, `references`, `ticket`, `node-files` | the CLI's input; `documents` covers JSON, YAML and TOML, and `references` covers `holdfast://` references and templates' lookups |
 //! | `settings`, `node-plan`, `identity-file` | settings with flags and variables, log filters, kit plans, tokens, `identity.json`, `members.json` |
 //! | `scan`, `scan-baseline` | files as the secret scanner reads them; its baseline |
-//! | `names`, `policy`, `value-rules` | names, paths, patterns, time windows and timeline headers; policies with conditions and their evaluation; value rules; sinks |
+//! | `names`, `policy`, `value-rules` | names, paths, patterns, networks, time windows, cron expressions and timeline headers; policies with conditions and their evaluation; value rules; sinks |
 //! | `signed-tokens`, `certificates` | JWKS and JWTs, including validly signed ones; client certificates and node credentials |
 //! | `key-texts` | SSH public keys, PEM certificates, backups of transit keys, and expiry dates in stored values |
 //! | `redis-replies`, `ldap-names` | the Redis protocol; distinguished names, security ids and LDAP filters |

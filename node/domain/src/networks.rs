@@ -2,9 +2,15 @@
 
 use ipnet::IpNet;
 
+/// No spelling of a network is longer. Longer text is refused before it is copied.
+const TEXT_BYTES_MAX: usize = 64;
+
 /// Also accepts two spellings that the library refuses: octets with leading zeros, which are decimal, and `::` beside eight groups.
 #[must_use]
 pub fn parse(text: &str) -> Option<IpNet> {
+    if text.len() > TEXT_BYTES_MAX {
+        return None;
+    }
     text.parse().ok().or_else(|| {
         let (address, prefix) = text.split_once('/')?;
         let address = without_leading_zeros(address);

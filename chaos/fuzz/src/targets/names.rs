@@ -1,4 +1,4 @@
-//! The names, paths, patterns, time windows and keywords that users write in requests.
+//! The names, paths, patterns, networks, schedules and keywords that users write in requests.
 
 use crate::input::text;
 use node_domain::areas::{administration::Grantee, changes::Exception, exposures::ExposureCause};
@@ -9,8 +9,8 @@ use node_domain::ids::{
 };
 use node_domain::operation::Operation;
 use node_domain::policy::{Capabilities, Capability, Hours, PathPattern};
-use node_domain::redaction;
 use node_domain::secret::SecretType;
+use node_domain::{networks, redaction};
 
 /// Gives each line to every parser and checks its round trip. Then matches each line that is a pattern against all lines.
 pub(super) fn run(bytes: &[u8]) {
@@ -57,6 +57,12 @@ fn parse_line(line: &str) {
     if let Ok(accessor) = Accessor::parse(line) {
         assert_eq!(Accessor::parse(&accessor.to_string()).ok(), Some(accessor), "an accessor changes in a round trip");
     }
+    if let Some(network) = networks::parse(line) {
+        assert_eq!(networks::parse(&network.to_string()), Some(network), "a network changes in a round trip");
+    }
+    if node::fuzzing::is_cron_expression(line) {
+        assert!(line.contains('@') || line.split_whitespace().count() == 5, "a cron expression does not have five fields");
+    }
     drop((EnvironmentName::parse(line), IdentityName::parse(line), PolicyName::parse(line), PrincipalName::parse(line)));
     drop((RoleName::parse(line), RuleName::parse(line), SinkName::parse(line), SecretType::parse(line)));
     drop((Capability::parse(line), Capabilities::parse(line.split(',')), CharacterClasses::parse(line.split(','))));
@@ -76,6 +82,8 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
         "0123456789abcdef01234567\nproduction\nread,write",
         "*.example.com\nspiffe://example.com/*\nana@example.com\na.example.com",
         "https://issuer.example.com/keys\nhttp://127.0.0.1:80/\nhttp://[::1]/",
+        "10.0.0.0/8\n192.168.001.0/24\n::ffff:010.0.0.0/104\n1:2:3:4::5:6:7:8/128",
+        "0 3 * * mon-fri\n,0 3,,15 15W5,L jan +5#2L,\n@daily",
         "password\nviolation\ncritical\nrefuse\nlower,upper,digit,symbol\n12",
     ];
     texts.iter().map(|text| text.as_bytes().to_vec()).collect()

@@ -102,7 +102,7 @@ pub(super) fn value_seeds() -> Vec<Vec<u8>> {
         host: "mail.example.com".to_owned(),
         port: 25,
         from: "a@example.com".to_owned(),
-        to: vec!["Ops <ops@example.com>".to_owned()],
+        to: vec!["Ops <ops@example.com>".to_owned(), "ops@mail_relay.corp".to_owned()],
         tls: "tls".to_owned(),
         ..v1::SmtpSink::default()
     };

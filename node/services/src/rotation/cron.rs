@@ -65,6 +65,7 @@ fn strict_weekday(entry: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use proptest::prelude::*;
 
     fn occurrences(text: &str) -> Vec<jiff::ZonedDateTime> {
         let start: jiff::ZonedDateTime = "2027-01-01T00:00:00[UTC]".parse().unwrap();
@@ -99,6 +100,27 @@ mod tests {
     fn a_malformed_expression_is_refused() {
         for text in ["", "* * * *", "0 3 * * 8x", "* * * * * *", "0 3 * * 8,", "0 25, * * *", "@reboot"] {
             assert!(parse(text).is_none(), "{text:?}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn an_empty_list_entry_changes_nothing(
+            text in "([1-5]?[0-9]|[*]/15) (1?[0-9]|9-17) ([*]|[1-9]|L|15W) ([*]|[1-9]|jan|MAR-OCT) ([*]|[0-7]|mon-fri|sun|5#2)",
+            field in 0..5_usize,
+            is_leading: bool,
+        ) {
+            let mut fields: Vec<String> = text.split(' ').map(str::to_owned).collect();
+            // `*,` is a list, and so restricts its field.
+            prop_assume!(fields[field] != "*");
+            let position = if is_leading { 0 } else { fields[field].len() };
+            fields[field].insert(position, ',');
+            prop_assert_eq!(occurrences(&fields.join(" ")), occurrences(&text));
+        }
+
+        #[test]
+        fn only_five_fields_are_accepted(fields in prop::collection::vec("([0-9]|[*,/#?+LWé-]|SUN|JAN){1,3}", 0..8)) {
+            prop_assert!(parse(&fields.join(" ")).is_none() || fields.len() == 5);
         }
     }
 }

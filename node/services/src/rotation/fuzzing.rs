@@ -1,4 +1,4 @@
-//! The entry points of the fuzz targets for connection strings, AWS access keys and the replies of targets that issue keys.
+//! The entry points of the fuzz targets for connection strings, cron expressions, AWS access keys and the replies of targets that issue keys.
 
 use super::access_key;
 use super::credential::Credential;
@@ -23,4 +23,10 @@ pub fn replace_access_key(fields: &[u8], id: &str) -> Option<String> {
     let key = Key { id: id.to_owned(), secret: b"a/b+c".to_vec().into() };
     let (replaced, _) = access_key::replace(&parse(fields)?, &key).ok()?;
     Some(parse(replaced.as_slice()).as_ref().and_then(access_key::find).map(|found| found.id).unwrap_or_default())
+}
+
+/// Whether `text` is accepted as a cron expression.
+#[must_use]
+pub fn is_cron_expression(text: &str) -> bool {
+    super::cron::parse(text).is_some()
 }
