@@ -16,6 +16,7 @@ use crate::{
     report::Report,
     text, utf16,
     workers::Job,
+    zip_member,
 };
 
 const ZIP_MAGIC: &[u8] = b"PK\x03\x04";
@@ -149,9 +150,9 @@ impl Worker {
         for index in 0..archive.len() {
             place.budget.spend(0, 1)?;
             let path = format!("{}!{}", place.path, archive.name_for_index(index).and_then(Result::ok).unwrap_or_default());
-            match archive.by_index(index) {
-                Ok(member) if member.is_dir() && member.size() == 0 => {}
-                Ok(member) => self.member(Place { path: &path, ..place }, &mut Metered(member, place.budget), None),
+            match zip_member::open(&mut archive, index) {
+                Ok(None) => {}
+                Ok(Some(member)) => self.member(Place { path: &path, ..place }, &mut Metered(member, place.budget), None),
                 Err(error) => self.report.fail(&path, error.to_string()),
             }
         }

@@ -44,6 +44,7 @@ mod text;
 mod utf16;
 mod validation;
 mod workers;
+mod zip_member;
 
 pub use baseline::{BASELINE_FILE, Baseline};
 pub use cases::{expand_template, test_rules};

@@ -3,15 +3,37 @@
 use std::io::{Cursor, Write};
 
 use flate2::{Compression, write::GzEncoder};
-use zip::{ZipWriter, write::SimpleFileOptions};
+use zip::{CompressionMethod, ZipWriter, write::SimpleFileOptions};
 
 use crate::fixtures::{Repository, SCANNER, locations, scan, token};
 
 pub(crate) fn zip(name: &str, content: &[u8]) -> Vec<u8> {
+    zip_with(CompressionMethod::Deflated, name, content)
+}
+
+fn zip_with(method: CompressionMethod, name: &str, content: &[u8]) -> Vec<u8> {
     let mut writer = ZipWriter::new(Cursor::new(Vec::new()));
-    writer.start_file(name, SimpleFileOptions::default()).unwrap();
+    writer.start_file(name, SimpleFileOptions::default().compression_method(method)).unwrap();
     writer.write_all(content).unwrap();
     writer.finish().unwrap().into_inner()
+}
+
+/// Fields of a zip member, by their offset in its local header.
+#[derive(Clone, Copy)]
+enum Field {
+    Flags = 6,
+    Method = 8,
+    Checksum = 14,
+    Size = 22,
+}
+
+/// Overwrites a field in both headers of an archive's only member.
+fn with_field(mut archive: Vec<u8>, field: Field, value: &[u8]) -> Vec<u8> {
+    let central = archive.windows(4).rposition(|bytes| bytes == b"PK\x01\x02").unwrap();
+    for at in [field as usize, central + 2 + field as usize] {
+        archive[at..at + value.len()].copy_from_slice(value);
+    }
+    archive
 }
 
 pub(crate) fn tar(name: &str, content: &[u8]) -> Vec<u8> {
@@ -54,6 +76,17 @@ fn a_decompression_bomb_stops_at_the_limit_and_keeps_earlier_findings() {
 }
 
 #[test]
+fn a_zip_member_is_read_to_its_end_whatever_size_it_declares() {
+    let content = format!("{}{}", "filler\n".repeat(50), token(1));
+    for method in [CompressionMethod::Stored, CompressionMethod::Deflated] {
+        for size in [0_u32, 10, 100_000] {
+            let report = scan("a", with_field(zip_with(method, "b", content.as_bytes()), Field::Size, &size.to_le_bytes()));
+            assert!(report.complete && report.findings.len() == 1, "{method}, {size}: {:?}", report.skipped);
+        }
+    }
+}
+
+#[test]
 fn an_archive_that_cannot_be_read_makes_the_scan_incomplete() {
     let packed = gzip(&[b'a'; 5000]);
     let zipped = zip("a", b"text");
@@ -61,6 +94,9 @@ fn an_archive_that_cannot_be_read_makes_the_scan_incomplete() {
         ((0..9).fold(b"text".to_vec(), |inner, _| gzip(&inner)), "nested more than 6 deep"),
         (packed[..packed.len() - 9].to_vec(), "not read to its end"),
         (zipped[..zipped.len() - 30].to_vec(), "not read to its end"),
+        (with_field(zipped.clone(), Field::Checksum, &[0; 4]), "Invalid checksum"),
+        (with_field(zipped.clone(), Field::Flags, &[1]), "Password required"),
+        (with_field(zipped.clone(), Field::Method, &[12]), "supported"),
         (tar("a", &[b'a'; 5000])[..2000].to_vec(), "damaged"),
         (b"\xfd7zXZ\0\0\0".to_vec(), "xz archives are not supported"),
     ] {
