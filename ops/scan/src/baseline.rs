@@ -139,7 +139,12 @@ impl Baseline {
 
     /// Releases up to 0.5.0 read a zip member's UTF-8 name as code page 437 if the archive did not flag it, and stored that path.
     fn misdecoded_entry(&self, entry: &Entry) -> Option<Entry> {
-        let spellings = entry.path.match_indices('!').map(|(at, _)| {
+        /// Each candidate for the member's start costs a copy of the path.
+        const CANDIDATES_MAX: usize = 32;
+        if entry.path.is_ascii() {
+            return None;
+        }
+        let spellings = entry.path.rmatch_indices('!').take(CANDIDATES_MAX).map(|(at, _)| {
             let (archive, member) = entry.path.split_at(at);
             format!("{archive}{}", cp437::decode(member.as_bytes()))
         });
