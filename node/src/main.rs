@@ -178,7 +178,6 @@ enum KitSeal {
 }
 
 fn main() -> ExitCode {
-    node::memory::disable_huge_pages();
     node::memory::harden();
     storage::idle::set_hook(node::memory::trim_if_due);
     node::file_limit::raise_limit();

@@ -19,20 +19,6 @@ pub const THREAD_KEEP_ALIVE: Duration = Duration::from_secs(1);
 /// The allocator itself, to be named as `#[global_allocator]`.
 pub const ALLOCATOR: Allocator = Allocator;
 
-/// Turns Linux's transparent huge pages off for this process, unless `MIMALLOC_ALLOW_THP` is set: mimalloc then acts on that variable itself.
-///
-/// mimalloc gives each thread and size class its own pages, and uses few bytes of most. With huge pages, one used byte keeps 2 MiB resident,
-/// which doubles the memory of a small node. A kernel that refuses the call only leaves the node larger.
-#[allow(unsafe_code)]
-pub fn disable_huge_pages() {
-    #[cfg(target_os = "linux")]
-    if std::env::var_os("MIMALLOC_ALLOW_THP").is_none() {
-        let [disabled, unused]: [libc::c_ulong; 2] = [1, 0];
-        // SAFETY: this option takes four integers and accesses no memory.
-        unsafe { libc::prctl(libc::PR_SET_THP_DISABLE, disabled, unused, unused, unused) };
-    }
-}
-
 /// Disables core dumps and, on Linux, tracing by other processes of the same user.
 ///
 /// A failure of either is only a warning. It goes to standard error, because this runs before logging starts.
@@ -50,9 +36,12 @@ pub fn harden() {
 #[cfg(test)]
 #[cfg(target_os = "linux")]
 mod tests {
+    /// mimalloc uses few bytes of most of its pages. With huge pages, one used byte keeps 2 MiB resident, which doubles the memory of a
+    /// small node. Its feature `no_thp` turns them off for the process.
     #[test]
-    fn the_kernel_reports_that_huge_pages_are_off() {
-        super::disable_huge_pages();
+    fn the_allocator_turns_huge_pages_off() {
+        // The call makes sure that mimalloc is linked into the test and has started.
+        super::trim_if_due();
         let status = std::fs::read_to_string("/proc/self/status").unwrap();
         assert!(status.contains("THP_enabled:\t0"), "{status}");
     }
