@@ -5,6 +5,7 @@
 
 mod link;
 mod mailbox;
+mod notification;
 mod oauth;
 mod pagerduty;
 mod sender;
@@ -23,8 +24,9 @@ use node_domain::command::SystemCommand;
 use node_domain::guard::{Alert, GuardSystemCommand, Severity, Sink};
 use node_domain::ids::SinkName;
 use node_domain::{Command, State};
+use notification::Notification;
 use raft::Replica;
-use sender::{AlertSender, Notification};
+use sender::AlertSender;
 use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::Duration;

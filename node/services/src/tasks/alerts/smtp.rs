@@ -1,7 +1,7 @@
 //! Sends an alert by mail, to each recipient separately.
 
 use super::mailbox;
-use super::sender::{DELIVERY_TIMEOUT, Notification};
+use super::notification::Notification;
 use super::target::{Smtp, SmtpTls};
 use crate::outgoing::error_chain;
 use lettre::Message;
@@ -24,6 +24,8 @@ const SMTP_SEND_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 pub(super) const SMTP_TOTAL_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// After this time, the host's next address is tried.
 const SMTP_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+/// The wait for the answer to QUIT, on which the delivery does not depend.
+const SMTP_QUIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long after an alert a temporarily failing recipient is retried, once another recipient has received the mail. Greylisting
 /// expires sooner, and a mailbox that stays full must not delay the sink forever.
 const DEFERRAL_MAX: Duration = Duration::from_secs(3600);
@@ -133,7 +135,7 @@ async fn send_mail(smtp: &Smtp, ca_pem: &[u8], message: &Message) -> Result<(), 
     }
     with_timeout(SMTP_SEND_TIMEOUT, connection.send(message.envelope(), &message.formatted())).await?;
     // The mail is already accepted, so a failed `QUIT` does not matter.
-    let _ = with_timeout(DELIVERY_TIMEOUT, connection.quit()).await;
+    let _ = with_timeout(SMTP_QUIT_TIMEOUT, connection.quit()).await;
     Ok(())
 }
 
@@ -148,7 +150,7 @@ fn ehlo_name(host: &str, from: &str) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::sender::AlertSender;
+    use super::super::sender::{AlertSender, DELIVERY_TIMEOUT};
     use super::super::target::Target;
     use super::*;
     use crate::outgoing::Outgoing;
