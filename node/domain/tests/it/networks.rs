@@ -28,7 +28,7 @@ fn a_malformed_network_is_refused() {
 
 #[test]
 fn the_longest_spelling_is_accepted() {
-    assert_eq!(parse("0001:0002:0003:0004:0005:0006:010.000.000.001/128"), "1:2:3:4:5:6:a00:1/128".parse().ok());
+    assert_eq!(parse("0001:0002:0003:0004:0005:0006:010.000.000.001/128"), Some("1:2:3:4:5:6:a00:1/128".parse().unwrap()));
 }
 
 proptest! {
