@@ -8,7 +8,7 @@ use proto_cloud::aws::partition::Partition;
 
 const VARIABLES: Variables<Key> = Variables { own: S3_PREFIX, standard: "AWS_", key, group };
 
-/// `AWS_USE_DUALSTACK_ENDPOINT` applies only to a KMS seal. Obeying it here would send existing installations' backups to another host.
+/// Obeying `AWS_USE_DUALSTACK_ENDPOINT` would send existing installations' backups to another host.
 fn key(name: &str) -> Option<Key> {
     format!("aws_{name}").parse().ok().filter(|key| *key != Key::UseDualstackEndpoint)
 }
