@@ -30,6 +30,7 @@ pub mod kit;
 mod legacy_text;
 pub mod members;
 pub mod network;
+pub mod opaque;
 pub mod ownership;
 pub mod paused_archiver;
 pub mod platform;

@@ -10,7 +10,7 @@ use node_core::data_dir::{LocalNode, NodeStores};
 use node_core::engine::forward_stream::{LeaderClient, forward_service};
 use node_core::engine::proposer::Submission;
 use node_core::engine::rules::RuleChecker;
-use node_core::engine::{Engine, Forwarder, PublishedView};
+use node_core::engine::{Engine, EngineParts, Forwarder, PublishedView};
 use node_core::failover::{Promoter, PromoterStorage, failover_service};
 use node_core::fencing::{Announcer, Fence, revoked_epochs, timelines_service};
 use node_core::gate::Gate;
@@ -31,11 +31,11 @@ use node_services::health::{Health, HealthSources};
 use node_services::member_list::MemberList;
 use node_services::outgoing::Outgoing;
 use node_services::pki::CrlCache;
-use node_services::request::ServiceContext;
 use node_services::request::UnwrapLocks;
 use node_services::request::rate_limit::Throttle;
 use node_services::request::refusals::RefusalLimiter;
 use node_services::request::streams::Streams;
+use node_services::request::{ServiceContext, ServiceParts};
 use node_services::traces::Traces;
 use raft::Replica;
 use raft::timeline::LogPayloads;
@@ -125,7 +125,7 @@ pub(super) fn service_context(
     backups: &Backups,
 ) -> Arc<ServiceContext> {
     let BootContext { config, platform, local, opened, .. } = *boot;
-    let engine = Arc::new(Engine {
+    let engine = Arc::new(Engine::from(EngineParts {
         node_id: local.owner.node,
         forwarder,
         barrier: local.barrier.clone(),
@@ -136,11 +136,11 @@ pub(super) fn service_context(
         index: opened.index.index().clone(),
         promotion_reads: Arc::new(PromotionReadCache::new(opened.journal.clone(), opened.index.index().clone())),
         backup: backups.tracker.clone(),
-    });
+    }));
     let location = Arc::new(BackupLocation::for_node(config, platform.clock.clone()));
     let data = config.node.data.clone();
     let archive = Archive::new(engine.clone(), location, platform.disk.clone(), data, local.identity_key.duplicate(), config);
-    Arc::new(ServiceContext {
+    Arc::new(ServiceContext::from(ServiceParts {
         archive: Arc::new(archive),
         value_repair: Arc::new(ValueRepair {
             engine: engine.clone(),
@@ -162,7 +162,7 @@ pub(super) fn service_context(
         crls: CrlCache::default(),
         http: config.http.clone(),
         report_access: node_areas::OBJECT_CATALOG.report_access,
-    })
+    }))
 }
 
 /// Builds the component that promotes the standbys.

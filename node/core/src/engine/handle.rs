@@ -3,8 +3,10 @@
 use super::backup_tracker::BackupTracker;
 use super::proposer::Decided;
 use super::{Backfill, Barrier, Forwarder, JournalPins, SubmitError, Values, View};
+use crate::opaque::Opaque;
 use crate::promotion_reads::PromotionReadCache;
 use node_domain::{Command, RequestMeta};
+use std::ops::Deref;
 use std::sync::Arc;
 use std::time::Duration;
 use storage::journal::Journal;
@@ -12,7 +14,10 @@ use storage::journal_index::JournalIndex;
 use tokio::time::Instant;
 
 /// The engine of one node: submits commands, and gives access to the committed state, values and journal.
-pub struct Engine {
+pub struct Engine(Opaque<EngineParts>);
+
+/// The fields of an [`Engine`].
+pub struct EngineParts {
     pub node_id: u64,
     pub forwarder: Forwarder,
     pub barrier: Arc<Barrier>,
@@ -23,6 +28,20 @@ pub struct Engine {
     pub index: Arc<JournalIndex>,
     pub promotion_reads: Arc<PromotionReadCache>,
     pub backup: Arc<BackupTracker>,
+}
+
+impl From<EngineParts> for Engine {
+    fn from(parts: EngineParts) -> Engine {
+        Engine(Opaque::new(parts))
+    }
+}
+
+impl Deref for Engine {
+    type Target = EngineParts;
+
+    fn deref(&self) -> &EngineParts {
+        &self.0
+    }
 }
 
 impl Engine {

@@ -34,7 +34,7 @@ pub(crate) mod view;
 
 pub use barrier::Barrier;
 pub use forwarder::{Forwarder, SubmitError};
-pub use handle::Engine;
+pub use handle::{Engine, EngineParts};
 pub use missing_records::{Backfill, BackfillState, MissingRecords};
 pub use pins::JournalPins;
 pub use timeline_role::NotLive;

@@ -20,6 +20,7 @@ use node_core::engine::proposer::Decided;
 use node_core::engine::rules::RuleChecker;
 use node_core::engine::{Engine, SubmitError, View};
 use node_core::gate::Gate;
+use node_core::opaque::Opaque;
 use node_core::repair::values::ValueRepair;
 use node_core::status::Refused;
 use node_domain::command::Attempt;
@@ -45,7 +46,10 @@ const JOIN_WAIT: Duration = Duration::from_secs(3);
 const NOT_JOINED: &str = "this node has not joined its cluster yet; try again in a moment";
 
 /// State shared by all handlers. It receives calls and commits their commands. Features keep their own state outside it.
-pub struct ServiceContext {
+pub struct ServiceContext(Opaque<ServiceParts>);
+
+/// The fields of a [`ServiceContext`].
+pub struct ServiceParts {
     pub engine: Arc<Engine>,
     /// The archive of journal records that this node has pruned.
     pub archive: Arc<Archive>,
@@ -86,7 +90,21 @@ pub struct Committed {
     pub view: Arc<View>,
 }
 
+impl From<ServiceParts> for ServiceContext {
+    fn from(parts: ServiceParts) -> ServiceContext {
+        ServiceContext(Opaque::new(parts))
+    }
+}
+
 impl Deref for ServiceContext {
+    type Target = ServiceParts;
+
+    fn deref(&self) -> &ServiceParts {
+        &self.0
+    }
+}
+
+impl Deref for ServiceParts {
     type Target = Engine;
 
     fn deref(&self) -> &Engine {

@@ -20,7 +20,7 @@ mod warnings;
 
 pub use call::{Call, Reply};
 pub use caller::{Caller, OneAddress, Oversized, RequestScope, TokenStatus};
-pub use context::{Committed, ServiceContext};
+pub use context::{Committed, ServiceContext, ServiceParts};
 pub(crate) use edit::hold_reason;
 pub use edit::{Describe, Edit, EditOutcome, Transition};
 pub use grpc::{gated, served, sized};
