@@ -9,7 +9,7 @@ use std::{
 use crate::{
     cp437,
     error::Error,
-    project,
+    limits, project,
     report::{Finding, Report},
     scanner::Source,
     utf16,
@@ -139,12 +139,10 @@ impl Baseline {
 
     /// Releases up to 0.5.0 read a zip member's UTF-8 name as code page 437 if the archive did not flag it, and stored that path.
     fn misdecoded_entry(&self, entry: &Entry) -> Option<Entry> {
-        /// Each candidate for the member's start costs a copy of the path.
-        const CANDIDATES_MAX: usize = 32;
         if entry.path.is_ascii() {
             return None;
         }
-        let spellings = entry.path.rmatch_indices('!').take(CANDIDATES_MAX).map(|(at, _)| {
+        let spellings = entry.path.rmatch_indices('!').take(limits::MEMBER_STARTS).map(|(at, _)| {
             let (archive, member) = entry.path.split_at(at);
             format!("{archive}{}", cp437::decode(member.as_bytes()))
         });

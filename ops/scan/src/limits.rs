@@ -29,6 +29,8 @@ pub(crate) const OBJECT_REQUESTS: usize = 60;
 pub(crate) const FINDINGS: usize = 100_000;
 /// A rule file or a baseline.
 pub(crate) const SETTINGS_BYTES: u64 = 32 << 20;
+/// The `!` in a path, from its end, at which a baseline of 0.5.0 may have misread a zip member's name. Each costs a copy of the path.
+pub(crate) const MEMBER_STARTS: usize = 32;
 /// A pattern of paths.
 pub(crate) const GLOB_BYTES: usize = 4096;
 /// A compiled expression.

@@ -87,6 +87,16 @@ fn a_zip_member_is_read_to_its_end_whatever_size_it_declares() {
 }
 
 #[test]
+fn a_zip_member_that_declares_a_small_size_stops_at_the_expansion_limit() {
+    let repository = Repository::new();
+    let content = [token(1).as_bytes(), &vec![b' '; 48 << 20]].concat();
+    repository.write("bomb.zip", with_field(zip("a", &content), Field::Size, &10_u32.to_le_bytes()));
+    let report = SCANNER.scan(&repository.files());
+    assert!(report.skipped.iter().any(|skipped| skipped.incomplete && skipped.reason.contains("expands to more than 100 times")));
+    assert!(report.findings.len() == 1 && report.summary.bytes < 40 << 20, "{:?}", report.summary);
+}
+
+#[test]
 fn an_archive_that_cannot_be_read_makes_the_scan_incomplete() {
     let packed = gzip(&[b'a'; 5000]);
     let zipped = zip("a", b"text");
