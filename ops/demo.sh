@@ -8,6 +8,7 @@
 set -euo pipefail
 cd "$(dirname "$0")/.."
 port=${HOLDFAST_DEMO_PORT:-7100}
+cores=$(nproc 2> /dev/null || echo 2)
 started=$SECONDS
 
 step() { printf '\n== %s\n' "$*"; }
@@ -19,14 +20,15 @@ if [ -n "${HOLDFAST_BIN:-}" ]; then
 elif [ -x "$bin/holdfastd" ] && [ -x "$bin/holdfast" ]; then
     echo "A cluster of three in less than a minute, and the time that it takes to build what has changed."
 else
-    cores=$(nproc 2> /dev/null || echo 2)
     echo "A cluster of three in about $((14 / cores + 1)) minutes with $cores cores. Nearly all of that is for building it, the first time only."
 fi
 
 if [ -z "${HOLDFAST_BIN:-}" ]; then
     step "1 of 4: build the server and the command line"
     # The compiler is faster if its allocator uses huge pages, and keeps them.
+    # The extra job is for the command line, which is compiled whenever the server's crates leave a core idle.
     MALLOC_CONF=thp:always,metadata_thp:always,dirty_decay_ms:-1,narenas:1 \
+        CARGO_BUILD_JOBS=${CARGO_BUILD_JOBS:-$((cores + 1))} RUSTC_WORKSPACE_WRAPPER=$PWD/ops/dist/server-first.sh \
         cargo build --profile demo --no-default-features -p node --bin holdfastd -p ops-cli --bin holdfast
     echo "built after $(took)"
 fi
