@@ -1,8 +1,11 @@
 //! Files as `holdfast scan` reads them: text, encodings and archives.
 
+use std::io::{self, Cursor, Write};
 use std::sync::LazyLock;
 
+use flate2::{Compression, write::GzEncoder};
 use ops_scan::{Baseline, Confidence, RuleSet, Scanner, expand_template};
+use zip::{CompressionMethod, ZipWriter, write::SimpleFileOptions};
 
 static SCANNER: LazyLock<Scanner> = LazyLock::new(|| Scanner::new(RuleSet::builtin()).with_min_confidence(Confidence::Low));
 
@@ -22,7 +25,28 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
         "eyJhbGciOiJIUzI1NiJ9.eyJzdWIiOiJkZXBsb3kifQ.<url:43> ghp_<alnum:36> datadog(\"<hex:32>\")",
         "p\0a\0s\0s\0w\0o\0r\0d\0=\0a\0b\0c\0",
     ];
-    templates.iter().map(|template| expand_template(template, 0).expect("the templates are valid")).collect()
+    let mut seeds: Vec<_> =
+        templates.iter().map(|template| expand_template(template, 0).expect("the templates are valid")).collect();
+    seeds.extend(archives(&seeds[0]).expect("archives can be written to memory"));
+    seeds
+}
+
+/// `content` in each kind of archive that the scanner reads.
+fn archives(content: &[u8]) -> io::Result<[Vec<u8>; 3]> {
+    let mut gzip = GzEncoder::new(Vec::new(), Compression::default());
+    gzip.write_all(content)?;
+
+    let mut tar = tar::Builder::new(Vec::new());
+    let mut header = tar::Header::new_gnu();
+    header.set_size(content.len() as u64);
+    tar.append_data(&mut header, "a.yaml", content)?;
+
+    let mut zip = ZipWriter::new(Cursor::new(Vec::new()));
+    for (name, method) in [("a.yaml", CompressionMethod::Stored), ("é.yaml", CompressionMethod::Deflated)] {
+        zip.start_file(name, SimpleFileOptions::default().compression_method(method))?;
+        zip.write_all(content)?;
+    }
+    Ok([gzip.finish()?, tar.into_inner()?, zip.finish()?.into_inner()])
 }
 
 /// `.holdfast-baseline`, which any contributor of a repository can change.
