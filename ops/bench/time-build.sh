@@ -5,7 +5,7 @@
 #   ops/bench/time-build.sh OLD HEAD            two revisions beside each other
 #   ops/bench/time-build.sh --tests OLD HEAD    with `ops/test.sh`, too: up to 100 minutes more for each
 #
-# For each: `ops/demo.sh` until "Done", and the crate of ours that took longest in it. Then one end-to-end test for the first time, and again
+# For each: `ops/demo.sh` until "Done", and the crate that took the most CPU time. Then one end-to-end test for the first time, and again
 # after one line of the domain has changed. Packages are downloaded before the clock starts. A revision takes about half an hour, and 10 GB.
 #
 # HOLDFAST_DEMO_PORT: as for ops/demo.sh.
@@ -22,7 +22,7 @@ for revision in "$@"; do revisions+=("$(git rev-parse --short --verify "$revisio
 origin=$PWD
 unset HOLDFAST_BIN CARGO_TARGET_DIR
 
-# Cargo calls it in place of rustc for each crate of ours.
+# Cargo calls it in place of rustc.
 cat > "$home/timed-rustc" << 'END'
 #!/usr/bin/env bash
 TIMEFORMAT="%R %U %S ${CARGO_CRATE_NAME:-}"
@@ -48,9 +48,9 @@ for revision in "${revisions[@]}"; do
     cd "$home/clone"
     git checkout --quiet --detach "$revision"
     cargo fetch --quiet
-    RUSTC_WORKSPACE_WRAPPER=$home/timed-rustc timed 'ops/demo.sh, from nothing' ops/demo.sh
-    read -r seconds user system crate < <(sort -rn "$home/crates")
-    line "of that, the longest crate: $crate" "$seconds" "$user" "$system"
+    RUSTC_WRAPPER=$home/timed-rustc timed 'ops/demo.sh, from nothing' ops/demo.sh
+    read -r seconds user system crate < <(sort -rn -k 2 "$home/crates")
+    line "of that, the costliest crate: $crate" "$seconds" "$user" "$system"
     if $with_tests; then
         timed 'ops/test.sh, the first time' ops/test.sh
         timed 'ops/test.sh, already built' ops/test.sh
