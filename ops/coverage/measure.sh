@@ -17,9 +17,9 @@ export CARGO_TARGET_DIR=$out COVERAGE_ROOT=$PWD RUSTC_WRAPPER=$PWD/ops/coverage/
 # %m: one file for each program. %c: updated while it runs.
 export LLVM_PROFILE_FILE=$out/profiles/%m%c.profraw
 
-programs() { find "$out/debug" -maxdepth 2 -type f -executable ! -name '*.so' "$@"; }
+programs() { find "$out/debug/build" -type f -executable ! -name '*.so' ! -name 'build?script*' "$@"; }
 # Programs of earlier sources would add lines that no longer exist.
-[ ! -d "$out/debug" ] || programs -delete
+[ ! -d "$out/debug/build" ] || programs -delete
 rm -rf "$out/profiles" "$out"/*.lcov
 
 status=0 phases=()
