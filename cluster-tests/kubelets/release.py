@@ -31,7 +31,7 @@ class Release:
     def __exit__(self, *_: object) -> None:
         self.shell.__exit__()
         # pytest shows this if the test has failed.
-        state = "kubectl -n holdfast get pods -o wide; kubectl -n holdfast logs -l app.kubernetes.io/name --prefix --tail 15"
+        state = "kubectl -n holdfast get pods,hpa -o wide; kubectl -n holdfast logs -l app.kubernetes.io/name --prefix --tail 15"
         print(self.kubernetes.run(f"{state} --all-containers --ignore-errors").stdout)
         # A namespace that still has pods takes most of their grace period to go.
         self.kubernetes.sh("""for namespace in holdfast shop; do
@@ -41,6 +41,8 @@ class Release:
             kubectl delete namespace holdfast shop --ignore-not-found
             kubectl taint nodes --all node-role.kubernetes.io/control-plane- || true
             kubectl uncordon -l kubernetes.io/os""")
+        # The next test's Services have the same names, and other addresses.
+        self.kubernetes.flush_dns_cache()
 
     def follow(self, heading: str, *blocks: int, answers: Sequence[Answer] = ()) -> str:
         """Runs the commands of a section of the manual: all, or these blocks."""

@@ -59,6 +59,16 @@ class Kubernetes:
         """What `kubectl get` lists with these arguments, by name."""
         return {item["metadata"]["name"]: item for item in json.loads(self.sh(f"kubectl get {arguments} -o json"))["items"]}
 
+    def flush_dns_cache(self) -> None:
+        """Makes CoreDNS reload, which empties its cache."""
+
+        def reloads() -> int:
+            return (self.control.home / "coredns.log").read_text().count("Reloading complete")
+
+        before = reloads()
+        self.sh(f"kill -USR1 $(< {self.control.home}/coredns.pid)")
+        until("CoreDNS has reloaded", lambda: reloads() > before)
+
     def _start(self) -> None:
         self.home = Path(tempfile.mkdtemp(prefix="kubernetes-"))
         self._cleanup.callback(shutil.rmtree, self.home)

@@ -49,7 +49,7 @@ cluster.local {
     }
 }
 END
-daemon coredns
+daemon coredns -pidfile coredns.pid
 daemon python3 "$(dirname "$0")/metrics_server.py"
 touch ready
 wait
