@@ -1,5 +1,7 @@
 """The real autoscaler adds and removes read nodes by their CPU use."""
 
+import json
+
 from client_pod import start_client
 from release import Release
 from testkit import Guide, until
@@ -10,8 +12,13 @@ LOAD = """while true; do
     curl --silent --cacert $HOLDFAST_CA_FILE --header "Authorization: Bearer $(< $HOLDFAST_TOKEN_FILE)" --parallel \\
         "$HOLDFAST_ADDR/api/v1/environments/production/secrets/app/db#[1-200]" > /dev/null
 done"""
-# The chart waits ten minutes before it removes a pod.
-SOONER = '{"spec": {"behavior": {"scaleDown": {"stabilizationWindowSeconds": 15}}}}'
+# An idle node uses less, and the load more.
+CPU_PERCENT = 15
+# The chart waits ten minutes before it removes a pod. The autoscaler removes one of two only if both use at most half the target.
+SCALE_DOWN = [
+    {"op": "replace", "path": "/spec/behavior/scaleDown/stabilizationWindowSeconds", "value": 15},
+    {"op": "replace", "path": "/spec/metrics/0/resource/target/averageUtilization", "value": 2 * CPU_PERCENT},
+]
 
 
 def test_read_nodes_follow_the_load_and_never_vote(release: Release) -> None:
@@ -22,12 +29,12 @@ def test_read_nodes_follow_the_load_and_never_vote(release: Release) -> None:
     def read_members() -> int:
         return sum(member["read_node"] for member in release.members())
 
-    release.install({"readNodes": {"max": 2, "cpuPercent": 15}})
+    release.install({"readNodes": {"max": 2, "cpuPercent": CPU_PERCENT}})
     release.keep_the_kit()
     release.sh(Guide("operate/read-nodes.md", {"read.secrets.example.com": "holdfast-read.holdfast.svc"}).blocks()[0])
     release.follow("Scale read nodes by load")
     release.await_ready(1, READ_NODES)
-    until("the autoscaler sees an idle node", lambda: measured_percent() in range(15), 180, 1)
+    until("the autoscaler sees an idle node", lambda: measured_percent() in range(CPU_PERCENT), 180, 1)
     assert len(release.get(f"pods {READ_NODES}")) == 1
 
     start_client(release, "holdfast-read", LOAD)
@@ -36,6 +43,7 @@ def test_read_nodes_follow_the_load_and_never_vote(release: Release) -> None:
     assert release.voters() == [1, 2, 3]
     assert "kept" in release.sh("kubectl -n holdfast exec client -- holdfast get app/db -o raw")
 
-    release.sh(f"kubectl -n holdfast delete pod client; kubectl -n holdfast patch hpa holdfast-read -p '{SOONER}'")
+    release.sh(f"""kubectl -n holdfast delete pod client
+        kubectl -n holdfast patch hpa holdfast-read --type json -p '{json.dumps(SCALE_DOWN)}'""")
     release.await_ready(1, READ_NODES)
     until("the stopped node has left the cluster", lambda: read_members() == 1, pause=1)
