@@ -72,6 +72,12 @@ impl greetings_server::Greetings for Greetings {
             certificate_names: names.issued,
             foreign_certificate_names: names.foreign,
             machine: self.presence.own_machine(),
+            origins: self
+                .replica
+                .members()
+                .into_keys()
+                .filter_map(|id| Some((id, self.channels.origin(id)?.to_string())))
+                .collect(),
         }))
     }
 }
@@ -184,8 +190,15 @@ impl Greetings {
             // If this node was paused, even a timely response is read late.
             Ok(Ok(response)) if sent_at.elapsed() <= TIMEOUT => {
                 self.addresses.mark_seen(member.id);
-                let peer::GreetResponse { now_us, moved, settings, certificate_names, foreign_certificate_names, machine } =
-                    response.into_inner();
+                let peer::GreetResponse {
+                    now_us,
+                    moved,
+                    settings,
+                    certificate_names,
+                    foreign_certificate_names,
+                    machine,
+                    origins,
+                } = response.into_inner();
                 self.presence.record_answer(member.id, machine);
                 self.settings.compare(member.id, settings);
                 let names = CertificateNames { issued: certificate_names, foreign: foreign_certificate_names };
@@ -193,6 +206,11 @@ impl Greetings {
                 let latency_us = u64::try_from(sent_at.elapsed().as_micros() / 2).unwrap_or(0);
                 self.clock.record(member.id, Some(ClockTime(now_us.saturating_add(latency_us))));
                 if self.accepts_addresses() {
+                    for id in self.replica.members().into_keys() {
+                        if let Some(address) = origins.get(&id).and_then(|address| address.parse().ok()) {
+                            self.channels.add_reported_origin(id, address);
+                        }
+                    }
                     let (own, others): (Vec<_>, Vec<_>) =
                         moved.into_iter().partition(|address| address.node_id == self.replica.id());
                     others.into_iter().for_each(|address| self.addresses.add_hint(address.node_id, address.peer_address));

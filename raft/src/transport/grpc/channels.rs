@@ -3,7 +3,7 @@
 use std::{
     collections::HashMap,
     io,
-    net::SocketAddr,
+    net::{IpAddr, SocketAddr},
     sync::{Arc, OnceLock},
     time::Duration,
 };
@@ -81,6 +81,17 @@ impl PeerChannels {
     /// initial address.
     pub fn redirect(&self, target: u64, address: &str) {
         self.redirects.lock().insert(target, address.to_owned());
+    }
+
+    /// The IP address from which `member` has last connected to this node, unless it is known to be misleading.
+    #[must_use]
+    pub fn origin(&self, member: u64) -> Option<IpAddr> {
+        self.trust.origins().observed(member)
+    }
+
+    /// Takes another node's [`origin`](PeerChannels::origin) of `member` as a place to dial if its name fails.
+    pub fn add_reported_origin(&self, member: u64, address: IpAddr) {
+        self.trust.origins().record_report(member, address);
     }
 
     /// Drops the connections and redirects of read nodes that are no longer members.

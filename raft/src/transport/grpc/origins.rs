@@ -3,6 +3,9 @@
 //!
 //! Only connections that have proved their membership count, and whoever answers at the address has to prove it again. A copy of a
 //! member's disk passes those checks too. So an address is never used if the member was also alive at another one.
+//!
+//! Two members that have both moved cannot connect to each other by name. So a member that has no connection from another one uses the
+//! address that a third one reports.
 
 use std::{
     collections::HashMap,
@@ -20,12 +23,18 @@ pub(super) struct Origins(watch::Sender<HashMap<u64, Origin>>);
 
 struct Origin {
     address: IpAddr,
-    /// When the member first connected from there.
-    since: Instant,
+    /// When the member first connected from there. `None` if another member has reported the address.
+    since: Option<Instant>,
     /// Whether dialling it has failed to authenticate, since the member last connected from there.
     is_wrong: bool,
     /// Addresses from which the member's identity was used at the same time.
     contested: Vec<IpAddr>,
+}
+
+impl Origin {
+    fn is_usable(&self) -> bool {
+        !self.is_wrong && !self.contested.contains(&self.address)
+    }
 }
 
 impl Origins {
@@ -33,19 +42,36 @@ impl Origins {
     pub(super) fn record_connection(&self, member: u64, address: IpAddr, now: Instant) {
         self.0.send_if_modified(|origins| {
             let contested = match origins.get_mut(&member) {
-                Some(known) if known.address == address => return std::mem::take(&mut known.is_wrong),
+                Some(known) if known.address == address && known.since.is_some() => return std::mem::take(&mut known.is_wrong),
                 Some(known) => known.contested.clone(),
                 None => Vec::new(),
             };
-            origins.insert(member, Origin { address, since: now, is_wrong: false, contested });
+            origins.insert(member, Origin { address, since: Some(now), is_wrong: false, contested });
             true
         });
+    }
+
+    /// Records where `member` has connected from, according to another member. It never replaces what this node has seen itself.
+    pub(super) fn record_report(&self, member: u64, address: IpAddr) {
+        self.0.send_if_modified(|origins| {
+            let is_new = origins.get(&member).is_none_or(|known| known.since.is_none() && known.address != address);
+            if is_new {
+                origins.insert(member, Origin { address, since: None, is_wrong: false, contested: Vec::new() });
+            }
+            is_new
+        });
+    }
+
+    /// The address to report for `member`. Reports are not passed on, so an outdated one cannot circulate.
+    pub(super) fn observed(&self, member: u64) -> Option<IpAddr> {
+        self.0.borrow().get(&member).filter(|origin| origin.since.is_some() && origin.is_usable()).map(|origin| origin.address)
     }
 
     /// Records a request on a connection that was opened at `opened`. After a move, the old connections are silent.
     pub(super) fn record_request(&self, member: u64, address: IpAddr, opened: Instant) {
         self.0.send_if_modified(|origins| {
-            if let Some(known) = origins.get_mut(&member).filter(|known| known.address != address && opened <= known.since) {
+            if let Some(known) = origins.get_mut(&member).filter(|known| known.address != address && Some(opened) <= known.since)
+            {
                 known.contested.retain(|other| ![address, known.address].contains(other));
                 known.contested.splice(0..0, [address, known.address]);
                 known.contested.truncate(CONTESTED_MAX);
@@ -69,7 +95,7 @@ impl Origins {
     pub(super) fn alternative(&self, member: u64, name: &str) -> Option<SocketAddr> {
         let port = name.rsplit_once(':').filter(|_| name.parse::<SocketAddr>().is_err())?.1.parse().ok()?;
         let origins = self.0.borrow();
-        let origin = origins.get(&member).filter(|origin| !origin.is_wrong && !origin.contested.contains(&origin.address))?;
+        let origin = origins.get(&member).filter(|origin| origin.is_usable())?;
         Some(SocketAddr::new(origin.address, port))
     }
 
@@ -114,6 +140,20 @@ mod tests {
     }
 
     #[test]
+    fn a_reported_address_is_used_until_the_member_connects_and_is_not_passed_on() {
+        let origins = Origins::default();
+        origins.record_report(2, ip(1));
+        origins.record_report(2, ip(5));
+        assert_eq!((origins.alternative(2, NAME), origins.observed(2)), (Some(SocketAddr::new(ip(5), 7200)), None));
+        origins.forget(2, ip(5));
+        origins.record_report(2, ip(5));
+        assert_eq!(origins.alternative(2, NAME), None);
+        origins.record_connection(2, ip(5), Instant::now());
+        origins.record_report(2, ip(9));
+        assert_eq!((origins.alternative(2, NAME), origins.observed(2)), (Some(SocketAddr::new(ip(5), 7200)), Some(ip(5))));
+    }
+
+    #[test]
     fn a_copy_that_ran_beside_the_member_is_not_dialled_while_the_member_restarts() {
         let origins = Origins::default();
         let start = Instant::now();
@@ -123,6 +163,7 @@ mod tests {
         assert_eq!(origins.alternative(2, NAME), None);
         origins.record_connection(2, ip(1), start + Duration::from_secs(2));
         origins.record_connection(2, ip(9), start + Duration::from_secs(3));
-        assert_eq!(origins.alternative(2, NAME), None);
+        origins.record_report(2, ip(9));
+        assert_eq!((origins.alternative(2, NAME), origins.observed(2)), (None, None));
     }
 }
