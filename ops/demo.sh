@@ -28,7 +28,7 @@ if [ -z "${HOLDFAST_BIN:-}" ]; then
     # The compiler is faster if its allocator uses huge pages, and keeps them.
     # The extra job is for the command line, which is compiled whenever the server's crates leave a core idle.
     MALLOC_CONF=thp:always,metadata_thp:always,dirty_decay_ms:-1,narenas:1 \
-        CARGO_BUILD_JOBS=${CARGO_BUILD_JOBS:-$((cores + 1))} RUSTC_WORKSPACE_WRAPPER=$PWD/ops/dist/server-first.sh \
+        CARGO_BUILD_JOBS=${CARGO_BUILD_JOBS:-$((cores + 1))} RUSTC_WORKSPACE_WRAPPER=$PWD/ops/dist/demo-rustc.sh \
         cargo build --profile demo --no-default-features -p node --bin holdfastd -p ops-cli --bin holdfast
     echo "built after $(took)"
 fi
