@@ -26,8 +26,8 @@ fi
 if [ -z "${HOLDFAST_BIN:-}" ]; then
     step "1 of 4: build the server and the command line"
     # The compiler is faster if its allocator uses huge pages, and keeps them.
-    # The extra job is for the command line, which is compiled whenever the server's crates leave a core idle.
     # It is also faster without lints, and with the simpler calls that partial RELRO allows.
+    # The extra job is for the command line, which is compiled whenever the server's crates leave a core idle.
     MALLOC_CONF=thp:always,metadata_thp:always,dirty_decay_ms:-1,narenas:1 \
         CARGO_BUILD_JOBS=${CARGO_BUILD_JOBS:-$((cores + 1))} RUSTC_WORKSPACE_WRAPPER=$PWD/ops/dist/server-first.sh \
         CARGO_BUILD_RUSTFLAGS="--cap-lints allow -Crelro-level=partial" \
