@@ -67,7 +67,8 @@ class RandomProjects(Case):
 
         given = dict(line.split("=", 1) for line in read("run", "run", "--", "env", "-0").split("\0")[:-1])
         self.assertEqual(given.pop("HOLDFAST_ENV"), environment)
-        given = {name: value for name, value in given.items() if not name.startswith("HOLDFAST_")}
+        # A program that is built for coverage sets a variable for its children.
+        given = {name: value for name, value in given.items() if not name.startswith(("HOLDFAST_", "__LLVM_"))}
         self.assertEqual({name: value for name, value in given.items() if name not in self.variables}, values, "run")
         self.assertEqual(json.loads(read("export", "export", "--format", "json")), values, "export")
         self.assertEqual(json.loads(read("template", "template", "-", stdin=template)), [values[name] for name in some], template)

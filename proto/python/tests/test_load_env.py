@@ -43,7 +43,7 @@ def run(cli):
 
 
 def is_own(name):
-    return name.startswith(("HOLDFAST_", "XDG_", "PATH", "LLVM_"))
+    return name.startswith(("HOLDFAST_", "XDG_", "PATH", "LLVM_", "__LLVM_"))
 
 
 def paths_read(root):
