@@ -66,7 +66,8 @@ def sh(script, *prefix):
 
 
 def create_network(home):
-    (home / "hosts").write_text("127.0.0.1 localhost\n" + "".join(f"{OLD[node]} member{node}.test\n" for node in OLD))
+    hosts = ["127.0.0.1 localhost", f"{NEW[3]} renamed.test", *(f"{OLD[node]} member{node}.test" for node in OLD)]
+    (home / "hosts").write_text("\n".join(hosts) + "\n")
     sh(f"mount --bind {home}/hosts /etc/hosts; ip link set dev lo up")
     sh(f"ip link add name pods up type bridge; ip address add {FIXED}/24 dev pods")
     for node in OLD:
@@ -76,27 +77,40 @@ def create_network(home):
         sh(f"ip address add {OLD[node]}/24 dev eth; ip link set dev eth up; ip link set dev lo up", *namespace(home, node))
 
 
-def move_members(home):
+def move_two_members(cluster):
+    cluster.move(3)
+    cluster.move(2)
+    # Neither of the two has ever connected to the other's new address, and now they are the majority.
+    time.sleep(PRE_STOP_SECONDS)
+    cluster.kill(1)
+    until("the moved nodes serve without the third", lambda: cluster.write_to(2).status == 200, seconds=20)
+
+
+def rename_a_member(cluster):
+    cluster.node_variables[3]["HOLDFAST_ADVERTISE_PEER"] = "renamed.test:7203"
+    cluster.move(3)
+    status = ("--addr", f"https://{FIXED}:7101", "cluster", "status", "-o", "json")
+    until("the cluster has the new name", lambda: "renamed.test:7203" in cluster.attempt(*status).stdout, seconds=60, pause=1)
+
+
+def run_scenario(home, name):
     create_network(home)
     with Pods(home) as cluster:
         cluster.settled(3)
         until("node 1 leads", lambda: cluster.leader() == 1 or cluster.attempt("cluster", "transfer-leader", "1").returncode == 0)
-        cluster.move(3)
-        cluster.move(2)
-        # Neither of the two has ever connected to the other's new address, and now they are the majority.
-        time.sleep(PRE_STOP_SECONDS)
-        cluster.kill(1)
-        until("the moved nodes serve without the third", lambda: cluster.write_to(2).status == 200, seconds=20)
+        globals()[name](cluster)
 
 
-def test_members_at_new_addresses_are_reached_while_their_names_resolve_to_the_old_ones(tmp_path):
+@pytest.mark.parametrize("scenario", [move_two_members.__name__, rename_a_member.__name__])
+def test_members_at_new_addresses_are_reached_while_their_names_resolve_to_the_old_ones(tmp_path, scenario):
     variables = os.environ | {"PATH": f"{os.environ['PATH']}:/usr/sbin", "PYTHONPATH": os.pathsep.join(sys.path)}
     trial = "mount --bind /etc/hosts /etc/hosts; ip link add type veth; ip link add type bridge; nsenter --version"
     if subprocess.run(f"{' '.join(UNSHARE)} sh -ec '{trial}'", shell=True, env=variables, capture_output=True).returncode != 0:
         pytest.skip("NOT CHECKED: a member that moves while DNS is stale; it needs user and network namespaces, and ip")
-    done = subprocess.run([*UNSHARE, *TIED, sys.executable, __file__, tmp_path], env=variables, capture_output=True, text=True)
+    command = [*UNSHARE, *TIED, sys.executable, __file__, tmp_path, scenario]
+    done = subprocess.run(command, env=variables, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
 
 
 if __name__ == "__main__":
-    move_members(Path(sys.argv[1]))
+    run_scenario(Path(sys.argv[1]), sys.argv[2])

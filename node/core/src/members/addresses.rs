@@ -47,6 +47,8 @@ struct KnownAddresses {
     logged: BTreeMap<u64, String>,
     /// When each member last answered a greeting, or was first checked.
     last_seen: BTreeMap<u64, Instant>,
+    /// Since when probes of the current address have failed, for members that are reported at another one.
+    unreachable_since: BTreeMap<u64, Instant>,
     /// Whether the warning about an unreadable `moved.json` was logged.
     has_warned: bool,
 }
@@ -192,9 +194,10 @@ impl Addresses {
         known.logged.retain(|id, _| members.contains_key(id));
         known.claims.retain(|id, _| members.contains_key(id));
         known.last_seen.retain(|id, _| members.contains_key(id));
+        known.unreachable_since.retain(|id, _| members.contains_key(id));
     }
 
-    /// Probes a member's reported addresses, once it has been silent for a while and is unreachable at its current one.
+    /// Probes a member's reported addresses, once it has been unreachable at its current one for a while.
     async fn probe(&self, member: &MemberState, channels: &PeerChannels) {
         let id = member.id;
         let current = channels.redirected(member.id).unwrap_or_else(|| member.member.peer_address.clone());
@@ -205,7 +208,13 @@ impl Addresses {
         };
         // Its own claim is newer than others' hints.
         let candidates: Vec<String> = [claimed, hinted].into_iter().flatten().filter(|address| *address != current).collect();
-        if candidates.is_empty() || last_seen.elapsed() < SILENT_MIN || channels.probe(id, &current).await.is_ok() {
+        if candidates.is_empty() || channels.probe(id, &current).await.is_ok() {
+            self.known.lock().unreachable_since.remove(&id);
+            return;
+        }
+        // A member with a new host name is not silent: it still answers at the IP address that it connects from.
+        let unreachable_since = *self.known.lock().unreachable_since.entry(id).or_insert_with(Instant::now);
+        if last_seen.min(unreachable_since).elapsed() < SILENT_MIN {
             return;
         }
         for address in candidates {

@@ -206,9 +206,11 @@ impl Greetings {
                 let latency_us = u64::try_from(sent_at.elapsed().as_micros() / 2).unwrap_or(0);
                 self.clock.record(member.id, Some(ClockTime(now_us.saturating_add(latency_us))));
                 if self.accepts_addresses() {
-                    for id in self.replica.members().into_keys() {
-                        if let Some(address) = origins.get(&id).and_then(|address| address.parse().ok()) {
-                            self.channels.add_reported_origin(id, address);
+                    // A member without a vote is often in another region, and sees the addresses of a NAT gateway.
+                    if member.voter {
+                        for id in self.replica.members().into_keys() {
+                            let address = origins.get(&id).and_then(|address| address.parse().ok());
+                            self.channels.set_reported_origin(id, member.id, address);
                         }
                     }
                     let (own, others): (Vec<_>, Vec<_>) =

@@ -69,12 +69,13 @@ impl PeerChannels {
         self.trust.id()
     }
 
-    /// Verifies by its certificate and proof that node `target` is at `address`.
+    /// Verifies by its certificate and proof that node `target` is at `address`. No other address is tried.
     ///
     /// # Errors
     /// If the address is unreachable, or authentication fails.
     pub async fn probe(&self, target: u64, address: &str) -> io::Result<()> {
-        connect_with_timeout(&self.trust, &*self.dial, target, address).await.map(drop)
+        let connecting = async { authenticate(&self.trust, self.dial.dial(target, address).await?, target).await };
+        time::timeout(CONNECT_TIMEOUT, connecting).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map(drop)
     }
 
     /// Sends all new connections to `target` to `address`, overriding the caller's. Needed because replication keeps using its
@@ -89,9 +90,9 @@ impl PeerChannels {
         self.trust.origins().observed(member)
     }
 
-    /// Takes another node's [`origin`](PeerChannels::origin) of `member` as a place to dial if its name fails.
-    pub fn add_reported_origin(&self, member: u64, address: IpAddr) {
-        self.trust.origins().record_report(member, address);
+    /// Takes the [`origin`](PeerChannels::origin) of `member` on the node `reporter` as a place to dial if its name fails.
+    pub fn set_reported_origin(&self, member: u64, reporter: u64, address: Option<IpAddr>) {
+        self.trust.origins().record_report(member, reporter, address);
     }
 
     /// Drops the connections and redirects of read nodes that are no longer members.

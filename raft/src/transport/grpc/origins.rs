@@ -25,6 +25,8 @@ struct Origin {
     address: IpAddr,
     /// When the member first connected from there. `None` if another member has reported the address.
     since: Option<Instant>,
+    /// That other member.
+    reporter: Option<u64>,
     /// Whether dialling it has failed to authenticate, since the member last connected from there.
     is_wrong: bool,
     /// Addresses from which the member's identity was used at the same time.
@@ -46,19 +48,28 @@ impl Origins {
                 Some(known) => known.contested.clone(),
                 None => Vec::new(),
             };
-            origins.insert(member, Origin { address, since: Some(now), is_wrong: false, contested });
+            origins.insert(member, Origin { address, since: Some(now), reporter: None, is_wrong: false, contested });
             true
         });
     }
 
-    /// Records where `member` has connected from, according to another member. It never replaces what this node has seen itself.
-    pub(super) fn record_report(&self, member: u64, address: IpAddr) {
+    /// Records where `member` has connected from according to `reporter`, or that `reporter` no longer knows. It never replaces what this
+    /// node has seen itself, and replaces another member's report only if that has proved wrong.
+    pub(super) fn record_report(&self, member: u64, reporter: u64, address: Option<IpAddr>) {
         self.0.send_if_modified(|origins| {
-            let is_new = origins.get(&member).is_none_or(|known| known.since.is_none() && known.address != address);
-            if is_new {
-                origins.insert(member, Origin { address, since: None, is_wrong: false, contested: Vec::new() });
+            let is_news = origins.get(&member).is_none_or(|known| {
+                let is_replaceable = known.reporter.is_some_and(|earlier| earlier == reporter || known.is_wrong);
+                is_replaceable && Some(known.address) != address
+            });
+            if !is_news {
+                return false;
             }
-            is_new
+            let Some(address) = address else { return origins.remove(&member).is_some() };
+            origins.insert(
+                member,
+                Origin { address, since: None, reporter: Some(reporter), is_wrong: false, contested: Vec::new() },
+            );
+            true
         });
     }
 
@@ -142,15 +153,30 @@ mod tests {
     #[test]
     fn a_reported_address_is_used_until_the_member_connects_and_is_not_passed_on() {
         let origins = Origins::default();
-        origins.record_report(2, ip(1));
-        origins.record_report(2, ip(5));
+        origins.record_report(2, 1, Some(ip(1)));
+        origins.record_report(2, 1, Some(ip(5)));
         assert_eq!((origins.alternative(2, NAME), origins.observed(2)), (Some(SocketAddr::new(ip(5), 7200)), None));
         origins.forget(2, ip(5));
-        origins.record_report(2, ip(5));
+        origins.record_report(2, 1, Some(ip(5)));
         assert_eq!(origins.alternative(2, NAME), None);
         origins.record_connection(2, ip(5), Instant::now());
-        origins.record_report(2, ip(9));
+        origins.record_report(2, 1, Some(ip(9)));
+        origins.record_report(2, 1, None);
         assert_eq!((origins.alternative(2, NAME), origins.observed(2)), (Some(SocketAddr::new(ip(5), 7200)), Some(ip(5))));
+    }
+
+    #[test]
+    fn a_report_stands_until_its_author_withdraws_it_or_it_proves_wrong() {
+        let origins = Origins::default();
+        origins.record_report(2, 1, Some(ip(1)));
+        origins.record_report(2, 4, Some(ip(4)));
+        origins.record_report(2, 5, None);
+        assert_eq!(origins.alternative(2, NAME), Some(SocketAddr::new(ip(1), 7200)));
+        origins.forget(2, ip(1));
+        origins.record_report(2, 4, Some(ip(4)));
+        assert_eq!(origins.alternative(2, NAME), Some(SocketAddr::new(ip(4), 7200)));
+        origins.record_report(2, 4, None);
+        assert_eq!(origins.alternative(2, NAME), None);
     }
 
     #[test]
@@ -163,7 +189,7 @@ mod tests {
         assert_eq!(origins.alternative(2, NAME), None);
         origins.record_connection(2, ip(1), start + Duration::from_secs(2));
         origins.record_connection(2, ip(9), start + Duration::from_secs(3));
-        origins.record_report(2, ip(9));
+        origins.record_report(2, 1, Some(ip(9)));
         assert_eq!((origins.alternative(2, NAME), origins.observed(2)), (None, None));
     }
 }
