@@ -75,7 +75,7 @@ impl PeerChannels {
     /// If the address is unreachable, or authentication fails.
     pub async fn probe(&self, target: u64, address: &str) -> io::Result<()> {
         let connecting = async { authenticate(&self.trust, self.dial.dial(target, address).await?, target).await };
-        time::timeout(CONNECT_TIMEOUT, connecting).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map(drop)
+        with_connect_timeout(connecting).await.map(drop)
     }
 
     /// Sends all new connections to `target` to `address`, overriding the caller's. Needed because replication keeps using its
@@ -170,7 +170,7 @@ impl PeerChannels {
             let remote = address.clone();
             // Spawned so that it survives cancellation of the call: the next call finds the connection ready, and the peer sees
             // no aborted handshake.
-            let connecting = tokio::spawn(async move { connect_with_timeout(&trust, &*dial, target, &remote).await });
+            let connecting = tokio::spawn(async move { with_connect_timeout(connect(&trust, &*dial, target, &remote)).await });
             async move {
                 let stream = connecting.await.unwrap_or_else(|error| Err(io::Error::other(error)));
                 stream.map(TokioIo::new).map_err(|cause| ConnectError { target, address, cause })
@@ -189,9 +189,8 @@ fn endpoint(target: u64) -> Endpoint {
         .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
 }
 
-async fn connect_with_timeout(trust: &PeerTrust, dial: &dyn Dial, target: u64, address: &str) -> io::Result<PeerConnection> {
-    let connected = time::timeout(CONNECT_TIMEOUT, connect(trust, dial, target, address)).await;
-    connected.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
+async fn with_connect_timeout(connecting: impl Future<Output = io::Result<PeerConnection>>) -> io::Result<PeerConnection> {
+    time::timeout(CONNECT_TIMEOUT, connecting).await.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into()))
 }
 
 /// Connects to `address`. If that fails or is slow, also tries where the node has last connected from, or connects from meanwhile.

@@ -23,17 +23,26 @@ pub(super) struct Origins(watch::Sender<HashMap<u64, Origin>>);
 
 struct Origin {
     address: IpAddr,
-    /// When the member first connected from there. `None` if another member has reported the address.
-    since: Option<Instant>,
-    /// That other member.
-    reporter: Option<u64>,
+    source: Source,
     /// Whether dialling it has failed to authenticate, since the member last connected from there.
     is_wrong: bool,
     /// Addresses from which the member's identity was used at the same time.
     contested: Vec<IpAddr>,
 }
 
+/// How this node knows an origin.
+enum Source {
+    /// The member has connected to this node from there, first at this time.
+    Observed(Instant),
+    /// The member with this id has reported it.
+    Reported(u64),
+}
+
 impl Origin {
+    fn is_observed(&self) -> bool {
+        matches!(self.source, Source::Observed(_))
+    }
+
     fn is_usable(&self) -> bool {
         !self.is_wrong && !self.contested.contains(&self.address)
     }
@@ -44,11 +53,11 @@ impl Origins {
     pub(super) fn record_connection(&self, member: u64, address: IpAddr, now: Instant) {
         self.0.send_if_modified(|origins| {
             let contested = match origins.get_mut(&member) {
-                Some(known) if known.address == address && known.since.is_some() => return std::mem::take(&mut known.is_wrong),
+                Some(known) if known.address == address && known.is_observed() => return std::mem::take(&mut known.is_wrong),
                 Some(known) => known.contested.clone(),
                 None => Vec::new(),
             };
-            origins.insert(member, Origin { address, since: Some(now), reporter: None, is_wrong: false, contested });
+            origins.insert(member, Origin { address, source: Source::Observed(now), is_wrong: false, contested });
             true
         });
     }
@@ -58,30 +67,30 @@ impl Origins {
     pub(super) fn record_report(&self, member: u64, reporter: u64, address: Option<IpAddr>) {
         self.0.send_if_modified(|origins| {
             let is_news = origins.get(&member).is_none_or(|known| {
-                let is_replaceable = known.reporter.is_some_and(|earlier| earlier == reporter || known.is_wrong);
+                let is_replaceable = matches!(known.source, Source::Reported(earlier) if earlier == reporter || known.is_wrong);
                 is_replaceable && Some(known.address) != address
             });
             if !is_news {
                 return false;
             }
             let Some(address) = address else { return origins.remove(&member).is_some() };
-            origins.insert(
-                member,
-                Origin { address, since: None, reporter: Some(reporter), is_wrong: false, contested: Vec::new() },
-            );
+            origins
+                .insert(member, Origin { address, source: Source::Reported(reporter), is_wrong: false, contested: Vec::new() });
             true
         });
     }
 
     /// The address to report for `member`. Reports are not passed on, so an outdated one cannot circulate.
     pub(super) fn observed(&self, member: u64) -> Option<IpAddr> {
-        self.0.borrow().get(&member).filter(|origin| origin.since.is_some() && origin.is_usable()).map(|origin| origin.address)
+        self.0.borrow().get(&member).filter(|origin| origin.is_observed() && origin.is_usable()).map(|origin| origin.address)
     }
 
     /// Records a request on a connection that was opened at `opened`. After a move, the old connections are silent.
     pub(super) fn record_request(&self, member: u64, address: IpAddr, opened: Instant) {
         self.0.send_if_modified(|origins| {
-            if let Some(known) = origins.get_mut(&member).filter(|known| known.address != address && Some(opened) <= known.since)
+            if let Some(known) = origins.get_mut(&member)
+                && known.address != address
+                && matches!(known.source, Source::Observed(since) if opened <= since)
             {
                 known.contested.retain(|other| ![address, known.address].contains(other));
                 known.contested.splice(0..0, [address, known.address]);
