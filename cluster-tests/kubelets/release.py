@@ -13,6 +13,7 @@ from testkit.kubernetes.shell import Answer
 CHART = "ops/deploy/kubernetes/holdfast"
 PASSWORD = "plum-tractor-violin-48"
 MANUAL = Guide("operate/kubernetes.md", {"s3://bucket/holdfast": "/backups"})
+NO_BACKUPS = "--set allowNoBackups=true"
 NODES = "-l app.kubernetes.io/name=holdfast"
 
 
@@ -47,15 +48,15 @@ class Release:
     def follow(self, heading: str, *blocks: int, answers: Sequence[Answer] = ()) -> str:
         """Runs the commands of a section of the manual: all, or these blocks."""
         found = MANUAL.blocks(heading)
-        return self.sh("".join(found[at] for at in blocks or range(len(found))), answers)
+        return self.sh(_without_backups("".join(found[at] for at in blocks or range(len(found))), NO_BACKUPS), answers)
 
     def write_values(self, values: dict[str, Any]) -> None:
         (self.folder / "values.yaml").write_text(json.dumps({"image": {"repository": REPOSITORY_NAME}} | values))
 
-    def install(self, values: dict[str, Any] | None = None) -> None:
+    def install(self, values: dict[str, Any] | None = None, flags: str = NO_BACKUPS) -> None:
         """Installs and logs in as the manual does, with these values too, and writes a secret."""
         self.write_values(values or {})
-        self.sh(MANUAL.blocks("Install")[0].replace("helm install", "helm install -f values.yaml"))
+        self.sh(_without_backups(MANUAL.blocks("Install")[0], flags).replace("helm install", "helm install -f values.yaml"))
         self.sh("printf kept | holdfast put app/db - -e production")
 
     def start_install(self, flags: str = "") -> str:
@@ -63,7 +64,8 @@ class Release:
         return self.sh(self.install_command(flags))
 
     def install_command(self, flags: str = "") -> str:
-        return f"helm install holdfast {CHART} -n holdfast --create-namespace --set image.repository={REPOSITORY_NAME} {flags}"
+        image = f"--set image.repository={REPOSITORY_NAME}"
+        return f"helm install holdfast {CHART} -n holdfast --create-namespace {image} {NO_BACKUPS} {flags}"
 
     def upgrade_command(self, flags: str = "") -> str:
         return f"helm upgrade holdfast {CHART} -n holdfast --reuse-values {flags}"
@@ -110,3 +112,10 @@ class Release:
         nodes = ",".join(f"https://holdfast-{at}.holdfast-nodes.holdfast.svc:7100" for at in range(3))
         holdfast = f"holdfast --addr {nodes} --ca-file /etc/holdfast/holdfast-0/tls/ca.pem"
         return self.kubernetes.run(f"kubectl -n holdfast exec holdfast-0 -- {holdfast} cluster health -o json").stdout
+
+
+def _without_backups(commands: str, flags: str) -> str:
+    """The manual's backup location exists only in the tests whose values mount and name it."""
+    return commands.replace("--set settings.backup.to=/backups", flags).replace(
+        "--from-literal=to=/backups", "--from-literal=to="
+    )

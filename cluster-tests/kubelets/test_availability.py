@@ -69,7 +69,7 @@ def evict(release: Release, pod: str) -> None:
 
 
 def test_ten_drains_in_quick_succession_fail_and_delay_no_request(release: Release) -> None:
-    release.install({"antiAffinity": "required"})
+    release.install()
     with unnoticed(release):
         for number in range(10):
             evict(release, f"holdfast-{number % 3}")
@@ -84,9 +84,10 @@ def test_a_rolling_upgrade_from_0_5_0_fails_and_delays_no_request(release: Relea
         subprocess.run([*machine.command(machine.home), "ctr", "--namespace=k8s.io", "images", "import", archive], check=True)
     # The manual's commands find the released chart at the usual path.
     release.sh(f"rm ops; git -C {REPOSITORY} archive {RELEASED} ops/deploy | tar x")
-    release.install({"image": {"repository": REPOSITORY_NAME, "tag": "released"}})
+    release.install({"image": {"repository": REPOSITORY_NAME, "tag": "released"}}, flags="")
     with unnoticed(release):
-        release.sh(f"""helm upgrade holdfast {REPOSITORY / CHART} -n holdfast --reuse-values --set image.tag=
+        release.sh(f"""helm upgrade holdfast {REPOSITORY / CHART} -n holdfast --reuse-values --set image.tag= \\
+                --set allowNoBackups=true,antiAffinity=preferred
             kubectl -n holdfast rollout status statefulset/holdfast""")
 
 

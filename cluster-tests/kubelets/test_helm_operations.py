@@ -36,7 +36,7 @@ def test_without_the_job_the_notes_name_the_pods_to_delete(release: Release) -> 
     release.follow("Install with your own kit", 0)
     release.start_install("--set bootstrap.enabled=false,settings.log.mistyped=1")
     await_reason(release, "CrashLoopBackOff", 3)
-    flags = f"--reset-values --set bootstrap.enabled=false,image.repository={REPOSITORY_NAME}"
+    flags = f"--reset-values --set allowNoBackups=true,bootstrap.enabled=false,image.repository={REPOSITORY_NAME}"
     notes = release.sh(f"helm upgrade holdfast {CHART} -n holdfast {flags}")
     release.sh(commands_in(notes.partition("delete the pods")[2]))
     release.await_ready(3)
@@ -45,7 +45,8 @@ def test_without_the_job_the_notes_name_the_pods_to_delete(release: Release) -> 
 
 
 def test_nodes_are_added_and_removed_only_together_with_their_members(release: Release) -> None:
-    release.install()
+    # There are three machines.
+    release.install({"antiAffinity": "preferred"})
     release.keep_the_kit()
     assert "create secret generic holdfast-3 " in release.refusal(release.upgrade_command("--set nodes=5"))
     release.follow("Add nodes")
@@ -63,16 +64,15 @@ def test_volumes_grow_while_the_pods_keep_running(release: Release) -> None:
     def uids() -> set[str]:
         return {pod["metadata"]["uid"] for pod in release.get(f"pods {NODES}").values()}
 
-    release.install({"antiAffinity": "required", "storage": {"size": "51200Mi"}})
+    release.install({"storage": {"size": "51200Mi"}})
     before = uids()
-    # Kubernetes has stored 50Gi. The requirement is now only in the StatefulSet, as after an upgrade from 0.4.0.
-    release.upgrade("--set antiAffinity=")
+    # Kubernetes has stored 50Gi.
+    release.upgrade()
     assert "Set storage.size=50Gi" in release.refusal(release.upgrade_command("--set storage.size=50G"))
     assert 'Set storage.class=""' in release.refusal(release.upgrade_command("--set storage.class=fast"))
     refusal = release.refusal(release.upgrade_command("--set storage.size=60Gi"))
-    assert "--set antiAffinity=required" in refusal
     release.sh(commands_in(refusal))
-    release.upgrade("--set storage.size=60Gi --set antiAffinity=required --wait")
+    release.upgrade("--set storage.size=60Gi --wait")
     release.follow("Enlarge the volumes")
     release.sh("kubectl -n holdfast rollout status statefulset/holdfast")
     assert {claim["spec"]["resources"]["requests"]["storage"] for claim in release.get("pvc").values()} == {"80Gi"}
@@ -99,7 +99,7 @@ def test_a_subchart_has_its_own_name_beside_another_release(release: Release) ->
     (parent / "charts").mkdir(parents=True)
     (parent / "charts/holdfast").symlink_to(REPOSITORY / CHART)
     (parent / "Chart.yaml").write_text("apiVersion: v2\nname: shop\nversion: 1.0.0\n")
-    own = {"nodes": 1, "fullnameOverride": "secrets", "image": {"repository": REPOSITORY_NAME}}
+    own = {"nodes": 1, "allowNoBackups": True, "fullnameOverride": "secrets", "image": {"repository": REPOSITORY_NAME}}
     (parent / "values.yaml").write_text(json.dumps({"global": {"team": "a"}, "holdfast": own}))
     release.sh("""helm install shop ./shop -n holdfast --wait --wait-for-jobs
         kubectl -n holdfast exec secrets-0 -- holdfast --addr https://secrets.holdfast.svc:7100 \\
@@ -112,7 +112,7 @@ def test_a_subchart_has_its_own_name_beside_another_release(release: Release) ->
 
 def test_two_nodes_share_a_machine_if_the_third_is_tainted_and_the_notes_say_so(release: Release) -> None:
     release.sh("kubectl taint node machine3 node-role.kubernetes.io/control-plane:NoSchedule")
-    release.start_install("--set antiAffinity=required")
+    release.start_install()
     release.await_ready(2)
     notes = release.upgrade("--set antiAffinity=preferred")
     assert "Two voters may share a machine" in notes

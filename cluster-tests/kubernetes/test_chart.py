@@ -9,6 +9,7 @@ from testkit import REPOSITORY, until
 from testkit.api_server import ApiServer, Etcd
 
 CHART = REPOSITORY / "ops/deploy/kubernetes/holdfast"
+INSTALL = f"helm install holdfast {CHART} --set allowNoBackups=true"
 EVERYTHING = {
     "enabled": True,
     "settings": {"backup.to": "/backups", "seal.vault_role": "holdfast"},
@@ -51,7 +52,10 @@ class Chart(unittest.TestCase):
 
     def install(self, values):
         """Also has each pod admitted, which a controller would do."""
-        self.sh(f"helm upgrade --install holdfast {CHART} --reset-then-reuse-values --values -", json.dumps(values))
+        self.sh(
+            f"helm upgrade --install holdfast {CHART} --reset-then-reuse-values --set allowNoBackups=true --values -",
+            json.dumps(values),
+        )
         self.templates = {}
         for workload in self.api.get("statefulsets,deployments,jobs,cronjobs").values():
             template = self.templates[workload["kind"]] = workload["spec"].get("jobTemplate", workload)["spec"]["template"]
@@ -91,10 +95,14 @@ class Chart(unittest.TestCase):
         with self.assertRaisesRegex(RuntimeError, "one entry for each node"):
             self.install({"zones": ["a"]})
 
-    def test_a_release_of_0_3_0_upgrades(self):
+    def test_a_release_of_0_3_0_upgrades_once_backups_and_placement_are_chosen(self):
         self.sh(f"""git -C {REPOSITORY} archive c2d100c9 ops/deploy | tar x
-            helm install holdfast ops/deploy/kubernetes/holdfast
-            helm upgrade holdfast {CHART} --reuse-values""")
+            helm install holdfast ops/deploy/kubernetes/holdfast""")
+        before = self.api.get("statefulsets")
+        with self.assertRaisesRegex(RuntimeError, "(?s)nothing was changed.*settings.backup.to.*antiAffinity=preferred"):
+            self.sh(f"helm upgrade holdfast {CHART} --reuse-values")
+        self.assertEqual(self.api.get("statefulsets"), before)
+        self.sh(f"helm upgrade holdfast {CHART} --reuse-values --set allowNoBackups=true,antiAffinity=preferred")
         self.install({})
         self.assertEqual(self.anti_affinity(), {"preferred": 1})
         self.install({"zones": ["a", "b", "c"], "antiAffinity": "required"})
@@ -113,11 +121,11 @@ class Chart(unittest.TestCase):
 
     def start_with(self, values: str) -> None:
         self.create_deployer()
-        self.sh(f"helm install holdfast {CHART} --set bootstrap.enabled=false,{values}")
+        self.sh(f"{INSTALL} --set bootstrap.enabled=false,{values}")
 
     def test_a_default_install_needs_access_only_to_the_kinds_that_it_creates(self) -> None:
         self.create_deployer("configmaps", "jobs", "serviceaccounts", "roles", "rolebindings")
-        self.sh(f"helm install holdfast {CHART} --kube-as-user deployer")
+        self.sh(f"{INSTALL} --kube-as-user deployer")
         self.assertIn("holdfast", self.api.get("statefulsets"))
 
     def upgrade_as_deployer(self, values: str) -> str:
@@ -159,11 +167,10 @@ class Chart(unittest.TestCase):
         self.assertNotIn("No majority", self.upgrade_as_deployer("nodes=1"))
 
     def test_an_install_over_old_secrets_proceeds_with_warnings(self) -> None:
-        install = f"helm install holdfast {CHART}"
         self.sh("kubectl create secret generic holdfast-admin")
-        notes = self.sh(f"{install} --dry-run=server")
+        notes = self.sh(f"{INSTALL} --dry-run=server")
         self.assertNotIn("WARNING", notes)
         self.assertNotIn("earlier cluster", notes)
-        notes = self.sh(f"for at in 0 1 2 3; do kubectl create secret generic holdfast-$at; done; {install}")
+        notes = self.sh(f"for at in 0 1 2 3; do kubectl create secret generic holdfast-$at; done; {INSTALL}")
         self.assertIn("the Secrets of an earlier cluster", notes)
         self.assertIn("lists holdfast-3 or a later pod", notes)

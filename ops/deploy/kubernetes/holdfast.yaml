@@ -1,5 +1,5 @@
 # The plain manifests of the chart beside this file, made by render.py: kubectl -n holdfast apply -f holdfast.yaml
-# Which Secrets they need, and how they are made: ops/docs/operate/kubernetes.md.
+# Which Secrets and ConfigMap they need, and how they are made: ops/docs/operate/kubernetes.md.
 ---
 # Machines are emptied one after the other: a second missing node of three would stop the cluster.
 apiVersion: policy/v1
@@ -54,7 +54,7 @@ metadata:
     app.kubernetes.io/name: holdfast
     app.kubernetes.io/instance: holdfast
     app.kubernetes.io/version: "0.6.0"
-  annotations: { holdfast/anti-affinity: preferred }
+  annotations: { holdfast/anti-affinity: required }
 spec:
   serviceName: holdfast-nodes
   replicas: 3
@@ -86,14 +86,12 @@ spec:
       terminationGracePeriodSeconds: 60
       affinity:
         podAntiAffinity:
-          preferredDuringSchedulingIgnoredDuringExecution:
-          - podAffinityTerm:
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/instance: holdfast
-                  app.kubernetes.io/name: holdfast
-              topologyKey: kubernetes.io/hostname
-            weight: 100
+          requiredDuringSchedulingIgnoredDuringExecution:
+          - labelSelector:
+              matchLabels:
+                app.kubernetes.io/instance: holdfast
+                app.kubernetes.io/name: holdfast
+            topologyKey: kubernetes.io/hostname
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: kubernetes.io/hostname
@@ -183,6 +181,11 @@ spec:
             - { name: HOLDFAST_SEAL_FILE, value: /var/lib/holdfast/seal.json }
             - { name: HOLDFAST_LISTEN_HEALTH, value: "[::]:7300" }
             - { name: HOLDFAST_LOG_FORMAT, value: json }
+            - name: HOLDFAST_BACKUP_TO
+              valueFrom:
+                configMapKeyRef:
+                  key: to
+                  name: holdfast-backup
           ports:
             - { name: clients, containerPort: 7100 }
             - { name: nodes, containerPort: 7200 }

@@ -24,12 +24,15 @@ VERSIONS = ("1.30", "1.33", "1.37")
 FOREIGN = "monitoring.coreos.com"
 HEAD = """\
 # The plain manifests of the chart beside this file, made by render.py: kubectl -n holdfast apply -f holdfast.yaml
-# Which Secrets they need, and how they are made: ops/docs/operate/kubernetes.md.
+# Which Secrets and ConfigMap they need, and how they are made: ops/docs/operate/kubernetes.md.
 """
 # What releases may look like; the first is the plain one.
 WISHES = {
-    # `kubectl apply` cannot tell whether existing nodes share a machine.
-    "plain": {"bootstrap": {"enabled": False}, "antiAffinity": "preferred"},
+    # `kubectl apply` cannot refuse a missing backup location, but no pod starts without this ConfigMap.
+    "plain": {
+        "bootstrap": {"enabled": False},
+        "extraEnv": [{"name": "HOLDFAST_BACKUP_TO", "valueFrom": {"configMapKeyRef": {"name": "holdfast-backup", "key": "to"}}}],
+    },
     "everything": {
         "nodes": 5, "settings": {"backup.to": "s3://bucket/holdfast", "journal.keep_ms": 7776000000}, "variablesFrom": ["store"],
         "storage": {"class": "fast"}, "unevenZones": "DoNotSchedule", "monitoring": {"enabled": True, "labels": {"release": "prometheus"}},
@@ -39,8 +42,8 @@ WISHES = {
         "readNodes": {"enabled": True},
     },
     "nested": {"settings": {"backup": {"to": "s3://bucket/holdfast"}, "journal": {"keep_ms": 7776000000}}, "drill": {"schedule": "30 4 * * 0"}},
-    "two read nodes": {"readNodes": {"enabled": True, "min": 2, "max": 2}, "tls": {"secretName": "issued"}},
-    "shares": {"sealKey": False, "reach": {"enabled": False}},
+    "two read nodes": {"allowNoBackups": True, "readNodes": {"enabled": True, "min": 2, "max": 2}, "tls": {"secretName": "issued"}},
+    "shares": {"allowNoBackups": True, "antiAffinity": "preferred", "sealKey": False, "reach": {"enabled": False}},
 }
 
 

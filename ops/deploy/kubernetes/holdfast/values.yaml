@@ -37,10 +37,14 @@ image:
   pullSecrets: []
 
 # Settings of the nodes over those of the kit, as table.key: value or as nested tables (--set settings.backup.to=…).
+# backup.to is required.
 settings: {}
 #  backup.to: s3://bucket/holdfast
 #  journal.keep_ms: 7776000000
 #  limits.requests_per_second: 500
+
+# true installs a test cluster without settings.backup.to. Its secrets are lost with its volumes.
+allowNoBackups: false
 
 # Whether the Secrets hold the seal's key. false for shares, a passphrase or a key management service.
 sealKey: true
@@ -77,8 +81,8 @@ resources:
   requests: { cpu: 500m, memory: 1Gi }
   limits: { memory: 4Gi }
 
-# required: each node needs a machine of its own. preferred: nodes may share one, and then fail together.
-# When left out, it is preferred, unless `helm upgrade` finds a release that has the requirement.
+# required: each node needs a machine of its own. preferred, for a test cluster: nodes may share one, and then fail together.
+# When left out, it is required, and `helm upgrade` refuses a release whose nodes may share one.
 antiAffinity: ""
 
 # The zones of the pods 0, 1, 2 …, where Kubernetes does not tell them (before 1.35). They are reported, and do not place the pods.

@@ -1,5 +1,30 @@
 {{/* The checks of checks.yaml, which also makes their argument. `live` is the StatefulSet as it is now, if there is one. */}}
 
+{{/* Says what to set if no value names a backup location, and is otherwise empty. */}}
+{{- define "holdfast.missingBackups" -}}
+{{- $isNamed := get (include "holdfast.settings" .root | fromJson) "backup.to" }}
+{{- range .root.Values.extraEnv }}
+{{- if and (eq .name "HOLDFAST_BACKUP_TO") (or .value .valueFrom) }}{{ $isNamed = true }}{{ end }}
+{{- end }}
+{{- if not (or $isNamed .root.Values.allowNoBackups) -}}
+No backup location is named, so the secrets would be lost with the volumes (operate/kubernetes.md#install). Add one of:
+  --set settings.backup.to=s3://BUCKET/holdfast   # if the kit or variablesFrom already names a location, repeat that one
+  --set allowNoBackups=true                       # for a test cluster
+{{- end }}
+{{- end }}
+
+{{/* Says what to set if running voters may share a machine. Their volumes may tie them to it, so that a restarted pod could not start. */}}
+{{- define "holdfast.unclearPlacement" -}}
+{{- if and .live (not .root.Values.antiAffinity) (gt (int (min .live.spec.replicas .root.Values.nodes)) 1) }}
+{{- if ne (dig "metadata" "annotations" "holdfast/anti-affinity" "" .live) "required" -}}
+The voters of this release may share a machine, whose loss can stop the cluster (operate/kubernetes.md#spread-the-nodes).
+Check with `{{ .kubectl }} get pods -o wide`, and add one of:
+  --set antiAffinity=required    # if each voter has a machine of its own, or its volume can move to one
+  --set antiAffinity=preferred   # to keep them as they are
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/* Under another name, Helm would delete the nodes and start an empty cluster. */}}
 {{- define "holdfast.checkName" }}
 {{- if not .live }}
@@ -88,7 +113,7 @@ A script upgrades sooner, so this waits.
   "Helm cannot enlarge the volumes of a StatefulSet. These commands do, and the pods keep running:"
   (printf `  %s patch pvc %s -p '{"spec": {"resources": {"requests": {"storage": "%s"}}}}'` .kubectl (join " " $volumes) $size)
   (printf "  %s delete statefulset %s --cascade=orphan" .kubectl .name)
-  (printf "Then repeat this command with --set antiAffinity=%s" (include "holdfast.antiAffinity" .root)))) }}
+  "Then repeat this command.")) }}
 {{- end }}
 {{- end }}
 

@@ -1,10 +1,6 @@
-{{/* required or preferred. An upgrade keeps the live choice. `helm template` cannot see that, and its volumes may share a machine. */}}
+{{/* required or preferred. `holdfast.unclearPlacement` stops an upgrade that this default could harm. */}}
 {{- define "holdfast.antiAffinity" -}}
-{{- $kept := "preferred" }}
-{{- if .Release.IsUpgrade }}
-{{- $kept = lookup "apps/v1" "StatefulSet" .Release.Namespace (include "holdfast.name" .) | dig "metadata" "annotations" "holdfast/anti-affinity" "preferred" }}
-{{- end }}
-{{- .Values.antiAffinity | default $kept }}
+{{ .Values.antiAffinity | default "required" }}
 {{- end }}
 
 {{/* The value `affinity`, with one more term that keeps the voters apart. */}}
