@@ -89,7 +89,7 @@ def test_pushes_continue_with_a_new_token(connect, root, grants):
 
 def test_a_replaced_token_file_is_read_again(connect, root, token, tmp_path):
     root.put("key", "value")
-    file = tmp_path / "token"
+    (file := tmp_path / "token").touch(0o600)
     file.write_text(token("read"))
     client = connect(token_file=file, cache_ttl=0)
     client.request("DELETE", "/tokens/self")
@@ -133,6 +133,7 @@ def test_a_token_that_another_process_kept_alive_is_used_instead_of_a_second_log
 
 def test_the_token_of_a_file_is_renewed_and_outlasts_an_empty_file(connect, root, grants, tmp_path, advance, caplog):
     issued = root.request("POST", "/login/machine", json=machine(root, grants).request()[1])
+    (tmp_path / "token").touch(0o600)
     (tmp_path / "token").write_text(issued["token"])
     client = connect(token_file="token", cache_ttl=0, renew_token=True)
     client.get("key")
@@ -156,6 +157,7 @@ def test_a_revoked_login_that_cannot_be_repeated_empties_the_cache(connect, root
 
 def test_a_given_token_causes_no_background_request_unless_it_is_to_be_renewed(connect, root, grants, tmp_path):
     issued = root.request("POST", "/login/machine", json=machine(root, grants).request()[1])
+    (tmp_path / "token").touch(0o600)
     (tmp_path / "token").write_text(issued["token"])
     client = connect(token_file="token", cache_ttl=0)
     client._api.transport.runtime.spawn = lambda _: pytest.fail("it would count against a use limit")

@@ -52,7 +52,7 @@ def test_a_refused_retry_is_unknown_unless_the_refusal_is_final(connect, token, 
 
 @pytest.mark.parametrize("has_next_token", [True, False])
 def test_the_outcome_stays_unknown_across_a_new_token(connect, root, token, tmp_path, has_next_token):
-    file = tmp_path / "token"
+    (file := tmp_path / "token").touch(0o600)
     file.write_text(token("create"))
     client = connect(token_file=file, cache_ttl=0)
     accessor = client.request("GET", "/tokens/self")["accessor"]
@@ -73,7 +73,8 @@ def test_a_write_whose_answer_is_lost_with_its_token_is_not_repeated(connect, ro
         file.write_text(token("create", "update"))
         raise NetworkError("timed out")
 
-    (file := tmp_path / "token").write_text(token("create"))
+    (file := tmp_path / "token").touch(0o600)
+    file.write_text(token("create"))
     client = connect(token_file=file, cache_ttl=0)
     accessor, runtime = client.request("GET", "/tokens/self")["accessor"], client._api.transport.runtime
     send, runtime.send = runtime.send, lose_answer

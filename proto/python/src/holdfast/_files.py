@@ -3,6 +3,7 @@
 import codecs
 import contextlib
 import os
+import stat
 import sys
 from collections.abc import Generator
 from pathlib import Path
@@ -35,6 +36,24 @@ def config_directory() -> Path:
 def read_text(path: str | os.PathLike[str], what: str) -> str:
     """Reads a text file with any line endings."""
     return read_verbatim(path, what).replace("\r\n", "\n").replace("\r", "\n")
+
+
+def read_token_file(path: str) -> str:
+    """Like SSH, it refuses a file of this user that others can read. A mounted secret has the mode that its platform chose."""
+    # `read_text` reports a file that cannot be read.
+    with contextlib.suppress(OSError):
+        found = os.stat(path)
+        is_own = hasattr(os, "geteuid") and found.st_uid == os.geteuid()
+        if is_own and stat.S_ISREG(found.st_mode) and found.st_mode & 0o077 and not _is_mounted_secret(path):
+            raise misconfigured(
+                f"cannot use the token in {path}: other users can read the file (mode {stat.S_IMODE(found.st_mode):04o}); "
+                f"run `chmod 600 {path}`; if others may have read it, revoke the token"
+            )
+    return read_text(path, "token file")
+
+
+def _is_mounted_secret(path: str) -> bool:
+    return bool(os.statvfs(path).f_flag & os.ST_RDONLY) or Path(path).resolve().is_relative_to("/run/secrets")
 
 
 def read_verbatim(path: str | os.PathLike[str], what: str) -> str:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field, replace
 from ._auth import CloudLogin, Login
 from ._backoff import Backoff
 from ._errors import AccessDeniedError, SecretsManagementError, is_refusal, misconfigured
-from ._files import read_text
+from ._files import read_token_file
 from ._runtime import Runtime
 from ._settings import WITHHELD_TOKEN_FILE, Settings
 from ._single_flight import SingleFlight
@@ -121,7 +121,7 @@ class Tokens:
             raise AccessDeniedError(message, reason="unauthenticated")
         token, self._read_file_at = self._token, time.monotonic() + _FILE_CHECK_SECONDS
         try:
-            text = _checked(read_text(file, "token file"), f"the token file {file}")
+            text = _checked(read_token_file(file), f"the token file {file}")
         except SecretsManagementError as error:
             # A file is empty or missing for a moment while a shell replaces it.
             if token is None or token.is_rejected:
