@@ -16,6 +16,9 @@ class Verifier:
 
     def save(self, key: str) -> None:
         salt, draft = os.urandom(_SALT_BYTES), self._file.with_suffix(".new")
+        # The hash allows guessing the key offline.
+        draft.unlink(missing_ok=True)
+        draft.touch(mode=0o600)
         draft.write_bytes(salt + _hash(key, salt))
         draft.replace(self._file)
 

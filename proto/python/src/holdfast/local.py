@@ -1,4 +1,4 @@
-"""A private one-node `holdfastd`, which clients use when no cluster is configured.
+"""A private one-node `holdfastd`, which clients use for development when no cluster is configured.
 
 `python -m holdfast.local start|status|stop|seal` controls it from a shell.
 """
@@ -122,6 +122,9 @@ class LocalServer:
     def _ensure_running(self) -> None:
         if not self._kit.exists():
             self._create()
+        # The kit has the root token and the seal key, and its directory may be in a repository, such as one for dotfiles.
+        if not (ignore_file := self._kit / ".gitignore").exists():
+            ignore_file.write_text("*\n")
         if time.time() - (self._kit / "node1/tls/client.pem").stat().st_mtime > _RENEW_AFTER_SECONDS:
             self._stop()
             _run("kit", "--out", str(self._kit), "--renew")
