@@ -127,9 +127,10 @@ def test_backup_names_are_those_of_the_server_and_give_no_variable(root, cli):
     secrets.store_secret("key", "newer")
     file = Path(secrets.create_backup("before upgrade")).name
     assert root.backups.named()["before_upgrade"].file == file
-    assert "BACKUP" not in cli("run", "--", "env").stdout
+    assert "BACKUP" not in cli("run", "--all", "--", "env").stdout
     assert secrets.restore_backup("year-end") == {"restored_secrets": 1, "errors": []}
-    secrets.create_backup("year-end")
+    with pytest.raises(holdfast.SecretsManagementError, match="cannot be named year-end, so it will expire"):
+        secrets.create_backup("year-end")
     secrets.backup_manager.cleanup_old_backups(keep_days=0)
     assert (root.backups.named()["year-end"].file, root.backups.named().get("before_upgrade")) == (theirs.file, None)
     root.backups.remove_name("year-end")

@@ -35,8 +35,9 @@ def homes(tmp_path_factory):
 @pytest.fixture
 def on_both_hosts(homes, aws, monkeypatch, server_environments):
     """Calls a constructor once on each host, with these variables. The hosts' instance role is that of the fake."""
-    for name in [name for name in os.environ if name.startswith(("AWS_", "VAULT_", "GOOGLE_", "HOLDFAST_LOCAL"))]:
+    for name in [name for name in os.environ if name.startswith(("AWS_", "VAULT_", "GOOGLE_"))]:
         monkeypatch.delenv(name)
+    monkeypatch.setenv("HOLDFAST_LOCAL", "on")
     monkeypatch.setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", aws.facts["metadata_endpoint"])
     monkeypatch.setenv("AWS_SHARED_CREDENTIALS_FILE", os.devnull)
     monkeypatch.setenv("AWS_CONFIG_FILE", os.devnull)
@@ -83,8 +84,9 @@ def test_fedzk_hosts_list_overwrite_and_delete_with_an_iam_role(aws, on_both_hos
             app.delete_secret(name)
 
     aws.control("POST", "/faults", kind="deny", operations=["list"])
-    with pytest.raises(holdfast.BackendUnavailableError):
-        app.retrieve_secret("unknown")
+    for read in lambda: app.retrieve_secret("unknown"), app.list_secrets:
+        with pytest.raises(holdfast.BackendUnavailableError):
+            read()
     aws.control("POST", "/faults", kind="deny", name="read")
     assert app.retrieve_secret("read") == "first" and "may be outdated" in caplog.text
     aws.control("DELETE", "/faults")
@@ -226,22 +228,31 @@ def test_an_adapter_without_an_environment_does_not_overwrite_the_value_of_anoth
     assert aws.value("guarded") == "production's"
 
 
-def test_any_host_updates_a_value_of_the_same_or_an_unknown_environment(
-    on_both_hosts: Callable[..., Any], caplog: pytest.LogCaptureFixture
-) -> None:
+def test_a_value_of_an_unknown_environment_is_not_overwritten_for_a_named_one(on_both_hosts: Callable[..., Any]) -> None:
     with external_stores.start("azure") as azure:
         one, other = on_both_hosts(beast.AzureAdapter, **variables("azure", azure.facts))
         secret = beast.Secret("key", "first", environment="production")
-        assert one.store_secret(replace(secret, environment=None))
-        for adapter in other, one:
-            assert adapter.update_secret("key", replace(secret, value="second"))
-            assert caplog.text.count("its value is unknown") == 1 and adapter.list_secrets() == ["key"]
+        assert one.store_secret(secret) and other.update_secret("key", replace(secret, value="second"))
+        assert other.list_secrets() == ["key"]
 
         secret = beast.Secret("reused", "first", environment="production")
         assert one.store_secret(secret) and one.delete_secret("reused")
         assert one.store_secret(replace(secret, environment=None))
-        assert other.update_secret("reused", replace(secret, value="second", environment="staging"))
-        assert "cannot tell its environment" not in caplog.text
+        with pytest.raises(beast.EnvironmentViolationError, match="may belong to another environment than staging"):
+            other.update_secret("reused", replace(secret, value="second", environment="staging"))
+        assert one.retrieve_secret("reused").value == "first"
+        assert other.update_secret("reused", replace(secret, value="second", environment=None))
+
+
+def test_production_does_not_fall_back_to_a_plain_name_that_development_wrote(aws, on_both_hosts):
+    config = beast.AWSConfig(aws.facts["region"], endpoint_url=aws.facts["endpoint"])
+    environments = iter([None, "production"])
+    laptop, server = on_both_hosts(lambda: beast.AWSAdapter(config, next(environments)), **variables("aws", aws.facts))
+    for name in "development", "production":
+        assert laptop.store_secret(beast.Secret(f"of-{name}", name, environment=name))
+    assert server.retrieve_secret("of-production").value == "production"
+    with pytest.raises(holdfast.SecretNotFoundError):
+        server.retrieve_secret("of-development")
 
 
 def test_the_local_adapter_uses_the_local_server_beside_a_cluster(on_both_hosts, configured, root):

@@ -15,7 +15,7 @@ import json
 import logging
 import re
 import time
-from collections.abc import Callable, Generator
+from collections.abc import Callable, Generator, Mapping
 from dataclasses import dataclass, field
 from datetime import timedelta
 from typing import Any
@@ -171,9 +171,13 @@ class SharedStore:
         """The environment of a plain name's value. None if the store has no mark that this host can read."""
         unavailable = contextlib.suppress(holdfast.BackendUnavailableError)
         with self._exclusive(), unavailable, self._mirror("", force=force) as (mirror, copies):
-            copy = copies.get(self._names.plain(environment_mark(path)))
-            if copy and copy.state == "synced" and (environment := mirror.get(copy.path).reveal()) != _UNMARKED:
-                return environment
+            return self._mark(path, mirror, copies)
+        return None
+
+    def _mark(self, path: str, mirror: holdfast.Client, copies: Mapping[str, holdfast.StoreCopy]) -> str | None:
+        copy = copies.get(self._names.plain(environment_mark(path)))
+        if copy and copy.state == "synced" and (environment := mirror.get(copy.path).reveal()) != _UNMARKED:
+            return environment
         return None
 
     def mark_environment(self, path: str, environment: str | None) -> None:
@@ -350,6 +354,8 @@ class SharedStore:
         for folder in self._mirror_environments:
             with self._mirror(folder, force=force) as (mirror, copies):
                 if copy := copies.get(name := self._names.plain(folder + path)):
+                    if folder != self._names.folder and self._mark(path, mirror, copies) not in (None, self.environment):
+                        break
                     self._copy(path, known, mirror, copy)
                     if folder != self._names.folder and path not in self._reported_plain:
                         self._reported_plain.add(path)

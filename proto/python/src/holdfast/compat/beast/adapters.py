@@ -1,7 +1,6 @@
 """Backends that keep secrets on the local server, or in Vault, AWS or Azure, which they reach through it."""
 
 import importlib
-import logging
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 from datetime import timedelta
@@ -21,7 +20,6 @@ from .models import AccessContext, AccessPolicy, ClientConfig, Environment, Filt
 from .storage import in_environment, put, schedule
 
 VaultRotationConfig = RotationPolicy
-_log = logging.getLogger("holdfast")
 # Starts the tag by which an adapter without an environment remembers a secret's.
 _ENVIRONMENT_TAG = f"{NAME}-in-"
 
@@ -156,10 +154,10 @@ class _StoreAdapter(HoldfastBackend):
         tags = self.client.info(path).tags
         owner = marked or next((tag.removeprefix(_ENVIRONMENT_TAG) for tag in tags if tag.startswith(_ENVIRONMENT_TAG)), None)
         remedy = "To keep environments apart, pass environment= to the adapter, or set HOLDFAST_ENV"
-        if owner is None:
-            _log.warning("overwriting %s for %s, although the environment of its value is unknown. %s", path, wanted, remedy)
-        elif owner != wanted:
-            message = f"{path} was not changed, because its value belongs to {owner}, not to {wanted}. {remedy}"
+        if owner != wanted:
+            remedy += "" if owner else ". To overwrite the value anyway, pass a Secret without an environment"
+            why = f"belongs to {owner}, not to {wanted}" if owner else f"may belong to another environment than {wanted}"
+            message = f"{path} was not changed, because its value {why}. {remedy}"
             raise holdfast.EnvironmentViolationError(message, reason="violation")
 
     def _write(self, secret: Secret) -> None:

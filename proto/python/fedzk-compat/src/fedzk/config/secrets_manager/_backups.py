@@ -4,7 +4,6 @@ The newest backup of each name gets that name on the server. This interface also
 name is the description of a marker secret too, `.backup-names/<snapshot file>`. It is soft-deleted, so no program receives it.
 """
 
-import logging
 import re
 from datetime import datetime, timedelta, timezone
 from typing import TypedDict
@@ -12,7 +11,6 @@ from typing import TypedDict
 import holdfast
 from holdfast.compat.shared_store import SharedStore
 
-_log = logging.getLogger("holdfast.fedzk")
 MARKERS = ".backup-names/"
 
 
@@ -37,9 +35,9 @@ class BackupManager:
         """Saves a snapshot of the cluster, and returns its location. Without a name, its file name is used."""
         backup = self._client.backups.create()
         if name:
+            self._name_on_server(_server_name(name), backup)
             self._client.put(MARKERS + backup.file, backup.file, description=name, ttl=0)
             self._client.delete(MARKERS + backup.file)
-            self._name_on_server(_server_name(name), backup)
         return f"{backup.place.rstrip('/')}/{backup.file}"
 
     def list_backups(self) -> list[BackupInfo]:
@@ -89,7 +87,11 @@ class BackupManager:
                 raise holdfast.SecretsManagementError("another backup has that name there", reason="conflict")
             self._client.backups.set_name(name, backup)
         except holdfast.SecretsManagementError as error:
-            _log.warning("the backup %s is saved, but has no name on the server, which may prune it: %s", name, error)
+            # Without a name, the server would prune a backup that the caller expects to be kept.
+            error.args = (
+                f"the backup is saved as {backup.file}, but cannot be named {name}, so it will expire: {error.args[0]}",
+            )
+            raise
 
     def _is_own(self, name: str, backup: holdfast.Backup) -> bool:
         return _server_name(self._markers().get(MARKERS + backup.file, "")) == name

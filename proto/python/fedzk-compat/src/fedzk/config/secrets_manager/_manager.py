@@ -1,6 +1,5 @@
 """The object that `get_secrets_manager` returns."""
 
-import logging
 from collections.abc import Mapping
 from dataclasses import dataclass
 from enum import Enum
@@ -13,8 +12,6 @@ from holdfast.compat.shared_store import CREDENTIAL, SharedStore
 from ._audit import AuditLog
 from ._backups import MARKERS, BackupInfo, BackupManager, RestoreResult
 from ._stores import ExternalStore
-
-_log = logging.getLogger("holdfast.fedzk")
 
 
 class SecretRotationPolicy(Enum):
@@ -88,11 +85,7 @@ class FEDzkSecretsManager:
         infos = (info for info in self.client.list() if not info.path.startswith(MARKERS) and info.path != CREDENTIAL)
         known = {info.path: SecretMetadata(info.description, info.custom) for info in infos}
         if self._shared:
-            try:
-                return {name: known.get(name, SecretMetadata("", {})) for name in self._shared.names()}
-            except holdfast.BackendUnavailableError as error:
-                _log.warning("listing only the secrets that this host has used: %s", error)
-                return {name: metadata for name, metadata in known.items() if not self._shared.is_reserved(name)}
+            return {name: known.get(name, SecretMetadata("", {})) for name in self._shared.names()}
         return known
 
     def update_secret_metadata(self, name: str, metadata: SecretMetadata | Mapping[str, Any]) -> bool:
