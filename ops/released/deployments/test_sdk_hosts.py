@@ -101,10 +101,21 @@ def test_another_host_updates_a_secret_with_a_token_for_only_that_name(old: Path
     token = call(bao, "auth/token/create", policies=["job"])["auth"]["client_token"]
     adapter = f"from holdfast.compat.beast import *; adapter = VaultAdapter(VaultConfig('{bao.url}')); assert adapter"
     hosts[0].run(old, f"{adapter}.store_secret(Secret('job', 'first', environment='production'))", VAULT_TOKEN=token)
-    update = f"{adapter}.update_secret('job', Secret('job', 'second', environment='production'))"
+    refused = f"{adapter}.update_secret('job', Secret('job', 'other', environment='development'))"
+    with pytest.raises(AssertionError, match="may belong to another environment"):
+        hosts[1].run(REPOSITORY, refused, VAULT_TOKEN=token)
+    assert value(bao, "job") == "first"
+    update = f"{adapter}.update_secret('job', Secret('job', 'second'))"
     warnings = hosts[1].run(REPOSITORY, f"{update}; assert adapter.retrieve_secret('job').value == 'second'", VAULT_TOKEN=token)
-    assert value(bao, "job") == "second"
-    assert "its value is unknown" in warnings and "holdfast-env/_marks/job" in warnings and "outdated" not in warnings
+    assert value(bao, "job") == "second" and "outdated" not in warnings
+
+
+def test_a_host_that_keeps_production_on_its_local_server_is_told_how_to_continue(old: Path, hosts: list[Host]) -> None:
+    hosts[0].run(old, "import holdfast; holdfast.Client().put('shop/key', 'kept')", HOLDFAST_ENV="production")
+    read = "import holdfast; assert holdfast.Client().get('shop/key').reveal() == 'kept'"
+    with pytest.raises(AssertionError, match="set HOLDFAST_LOCAL=on"):
+        hosts[0].run(REPOSITORY, read, HOLDFAST_ENV="production", HOLDFAST_LOCAL="")
+    hosts[0].run(REPOSITORY, read, HOLDFAST_ENV="production")
 
 
 def test_one_programs_master_key_does_not_lock_out_the_others_after_a_reboot(old: Path, hosts: list[Host]) -> None:

@@ -68,12 +68,12 @@ def test_a_reference_means_the_same(root, cli, monkeypatch):
         assert {text: read(text.replace("ENV", root.environment)) for text in REFERENCES} == REFERENCES, read.__name__
 
 
-def test_a_first_start_with_an_empty_folder_warns_unless_it_is_optional(root, cli, caplog):
+def test_a_first_start_with_an_empty_folder_fails_unless_it_is_optional(root, cli, caplog):
     assert not cli("run", "--prefix", "app/", "--optional", "app/", "--", "true").stderr
     assert config.load("app", optional=True) == {} and not caplog.text
-    warning = f"there are no secrets below app/ in {root.environment}"
-    assert warning in cli("run", "--prefix", "app/", "--", "true").stderr
-    assert config.load("app") == {} and warning in caplog.text
+    assert cli("run", "--prefix", "app/", "--", "true", check=False).returncode == 3
+    with pytest.raises(holdfast.SecretNotFoundError, match=f"there are no secrets below app/ in {root.environment}"):
+        config.load("app")
 
 
 def test_an_emptied_folder_does_not_replace_what_works(root, cli):
@@ -106,8 +106,8 @@ def test_a_moved_or_ended_session_does_not_lead_to_the_environment_of_the_profil
         cli("session", "end")
     root.put("app/origin", "the project")
     assert cli("run", "--no-mask", "--", "printenv", "ORIGIN").stdout == "the project\n"
-    with pytest.raises(holdfast.SecretsManagementError, match="the session has ended"):
-        holdfast.Client()
+    with holdfast.Client() as client:
+        assert client.environment == root.environment
     holdfast.Client(environment="production").close()
     Path("../client.toml").write_text(profile)
     with holdfast.Client() as client:

@@ -32,6 +32,13 @@ def test_variables_come_from_the_folder_unless_the_environment_sets_them(root, r
     assert "hunter2" not in repr(config.load("mahavishnu"))
 
 
+def test_the_whole_environment_is_loaded_only_on_request():
+    for folder in "", "/":
+        with pytest.raises(holdfast.SecretsManagementError, match="all_secrets=True"):
+            config.export("mahavishnu", folder=folder, optional=True)
+    assert config.load("mahavishnu", all_secrets=True)["SHARED__LOGIN__USER"].reveal() == "shared"
+
+
 def test_a_broken_reference_names_its_variable():
     os.environ["MAHAVISHNU_SECRETS__TOKEN"] = "holdfast:///typo"
     with pytest.raises(holdfast.SecretNotFoundError, match=r"MAHAVISHNU_SECRETS__TOKEN: \S") as refused:
@@ -112,11 +119,13 @@ def test_pydantic_settings_honour_aliases_json_and_null(root):
     }
 
 
-def test_a_default_is_not_used_silently_for_an_empty_folder_or_a_lost_field(root, caplog):
+def test_a_default_is_not_used_silently_for_an_empty_folder_or_a_lost_field(root):
     class Settings(Base):
         smtp_user: str = "default"
 
-    assert HoldfastSettingsSource(Settings, "typo")() == {} and "no secrets below typo/" in caplog.text
+    with pytest.raises(holdfast.SecretNotFoundError, match="no secrets below typo/"):
+        HoldfastSettingsSource(Settings, "typo")()
+    assert HoldfastSettingsSource(Settings, "typo", optional=True)() == {}
     assert Settings().smtp_user == "mail"
     root.patch("mahavishnu/smtp", remove=["user"])
     with pytest.raises(holdfast.SecretNotFoundError, match="SMTP__USER"):

@@ -71,7 +71,8 @@ def test_a_shared_vector_holds_for_the_sdk_and_for_run(case, root, run):
     assert run() == case["variables"]
 
 
-def test_random_env_files_mean_the_same(project, run):
+def test_random_env_files_mean_the_same(project, root, run):
+    root.put("api/key", "stored")
     project('env_files = ["app.env"]')
     rng = random.Random(117)
     pieces = ["'", '"', "`", "\\", "\\n", " ", "#", " #", "\n", "\r\n", "\r", "\nB=", "\nexport C=", "x", "y=", "$A", "\u00a0"]
@@ -180,41 +181,67 @@ def test_without_a_project_nothing_is_loaded(root):
             read()
 
 
-@pytest.mark.parametrize("settings", ["", 'prefixes = ["api", "ENV:other/"]', 'prefixes = ["api"]\nenv_files = ["app.env"]'])
-@pytest.mark.parametrize("header", ["", "# Holdfast's settings for this repository\n"])
-def test_older_files_give_what_run_gives(project, root, run, header, settings):
-    root.put("api/db", {"user": "ana"})
-    root.put("other/db", "plain")
-    Path("app.env").write_text("MODE=debug\nWHO=holdfast:///api/db?version=1#user\n")
-    for environment in root.environment, "development":
-        project(header + settings.replace("ENV", root.environment), version=0, environment=environment)
-        assert holdfast.load_env() == run()
+@pytest.mark.parametrize("name", ["KEY", "LOGIN_USER"])
+def test_a_required_variable_must_not_be_empty(project, root, run, name):
+    project(f'required = ["{name}"]')
+    root.put("api/login", {"user": "", "port": 1})
+    Path(".holdfast.local.env").write_text("KEY=\n")
+    with pytest.raises(holdfast.SecretNotFoundError, match=f"{name} is empty"):
+        holdfast.load_env()
+    os.environ[name] = ""
+    with pytest.raises(holdfast.SecretNotFoundError, match=f"{name} is already set, but empty"):
+        holdfast.load_env(preserve_env=True)
+    assert run() is None
 
 
-@pytest.mark.parametrize("version", [0, 2, 3])
-def test_the_environment_is_chosen_as_run_chooses_it(project, cluster, root, run, version):
-    project(version=version)
+def test_a_mistyped_folder_does_not_fall_back_to_shared_values(project, root, run):
+    project('shared = ["shared/"]')
+    root.put("shared/key", "shared")
+    for read in holdfast.load_env, lambda: holdfast.variable("KEY"):
+        with pytest.raises(holdfast.SecretNotFoundError, match=r"no secrets below api/.*optional=\['api/'\]"):
+            read()
+    assert "KEY" not in os.environ and run() is None
+    assert holdfast.load_env(optional=["api"]) == run("--optional", "api/") == {"KEY": "shared"}
+    with pytest.raises(holdfast.SecretsManagementError, match="does not have: typo"):
+        holdfast.load_env(optional=["typo/"])
+
+
+def test_a_new_project_starts_in_development_unless_the_token_cannot_list_its_folder(project, root, run):
+    project(environment="development")
+    os.environ["HOLDFAST_ENV"] = "development"
+    assert holdfast.load_env() == run() == {}
+    rule = {"environment": "development", "path": "other/*", "capabilities": ["read", "list"]}
+    root.request("PUT", "/policies/other", json={"rules": [rule]})
+    os.environ["HOLDFAST_TOKEN"] = root.request("POST", "/tokens", json={"principal": "app", "policies": ["other"]})["token"]
+    with pytest.raises((holdfast.SecretNotFoundError, holdfast.AccessDeniedError)):
+        holdfast.load_env()
+    assert run() is None
+
+
+def test_a_file_without_a_version_can_be_loaded_twice(project, root):
+    project('prefixes = ["api/"]', version=0)
+    root.put("api/key", "stored")
+    del os.environ["HOLDFAST_ENV"]
+    assert holdfast.load_env() == holdfast.load_env() == {"KEY": "stored"}
+
+
+def test_a_named_profile_chooses_the_environment_as_it_does_for_run(project, cluster, root, run):
+    project()
     root.put("api/origin", "project")
     with holdfast.Client(profile=cluster.profile, environment="staging") as staging:
         staging.put("api/origin", "profile")
-    profile = Path(os.environ["XDG_CONFIG_HOME"], "holdfast/client.toml")
-    profile.parent.mkdir(parents=True)
+    profile = Path("client.toml").absolute()
     files = f'ca_file = "{cluster.ca_file}"\ntoken_file = "{cluster.kit}/root-token"\n'
     profile.write_text(f'addr = "{cluster.addresses[0]}"\n{files}environment = "staging"\n')
-    for named in "", str(profile):
-        del os.environ["HOLDFAST_ENV"], os.environ["HOLDFAST_CONFIG"]
-        os.environ.update({"HOLDFAST_CONFIG": named} if named else {})
-        expected = run()
-        assert set(expected.values()) == {"profile" if named or not version else "project"}
-        if version == 3:
-            with holdfast.Client() as client:
-                assert client.variable("ORIGIN").reveal() == expected["ORIGIN"]
-        assert holdfast.load_env() == expected
-        os.environ.update(HOLDFAST_ENV="", HOLDFAST_CONFIG="")
+    del os.environ["HOLDFAST_ENV"]
+    os.environ["HOLDFAST_CONFIG"] = str(profile)
+    with holdfast.Client() as client:
+        assert client.variable("ORIGIN").reveal() == "profile"
+    assert run() == holdfast.load_env() == {"ORIGIN": "profile"}
 
 
 @pytest.mark.parametrize("version", [2, 3])
-def test_the_token_is_chosen_as_run_chooses_it(project, cluster, root, cli, run, token, version, caplog):
+def test_the_token_is_chosen_as_run_chooses_it(project, cluster, root, cli, run, token, version):
     project(version=version)
     root.put("api/key", "session")
     with holdfast.Client(profile=cluster.profile, environment="production") as production:
@@ -223,13 +250,9 @@ def test_the_token_is_chosen_as_run_chooses_it(project, cluster, root, cli, run,
     try:
         assert holdfast.variable("KEY", environment="production").reveal() == run("-e", "production")["KEY"] == "own token"
         os.environ["HOLDFAST_TOKEN"] = token("list")
-        if version == 3:
-            with pytest.raises(holdfast.AccessDeniedError):
-                holdfast.load_env()
-            assert run() is None
-        else:
-            assert holdfast.load_env() == run() == {"KEY": "session"}
-            assert "the session's token instead of HOLDFAST_TOKEN" in caplog.text
+        with pytest.raises(holdfast.AccessDeniedError):
+            holdfast.load_env()
+        assert run() is None
     finally:
         cli("session", "end")
 
@@ -307,8 +330,9 @@ def test_the_variables_of_another_run_are_not_taken(project, root):
         assert holdfast.load_env() == {"KEY": "stored"}, marker
 
 
-def test_an_override_is_reported_and_so_is_one_that_git_does_not_ignore(project, caplog):
+def test_an_override_is_reported_and_so_is_one_that_git_does_not_ignore(project, root, caplog):
     project()
+    root.put("api/key", "stored")
     Path(".holdfast.local.env").write_text("HOST=localhost\nURL=${HOST}\n")
     subprocess.run(["git", "init", "--quiet"], check=True)
     holdfast.load_env()

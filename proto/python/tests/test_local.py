@@ -2,6 +2,7 @@ import os
 import signal
 import socket
 import stat
+import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -52,19 +53,35 @@ def test_the_local_server_is_shared_private_and_survives_what_happens_on_a_lapto
     assert certificate.read_text() != old
 
 
-def test_each_process_and_each_missing_secret_name_the_local_store_unless_it_was_chosen(server, monkeypatch, caplog):
-    notice = "no Holdfast cluster is configured"
-    # An earlier process has created it.
-    server.start()
-    caplog.clear()
-    with monkeypatch.context() as chosen, pytest.raises(holdfast.SecretNotFoundError) as missing:
-        chosen.setenv("HOLDFAST_LOCAL", "on")
-        read()
-    assert notice not in caplog.text + str(missing.value)
-    for _ in range(2):
-        with pytest.raises(holdfast.SecretNotFoundError, match=notice):
-            read()
-    assert caplog.text.count(notice) == 1
+def test_only_development_uses_it_unasked(server, monkeypatch, caplog):
+    with pytest.raises(holdfast.SecretsManagementError, match="HOLDFAST_LOCAL=on"):
+        holdfast.Client(environment="staging")
+    monkeypatch.setenv("HOLDFAST_ENV", "production")
+    for connect in holdfast.Client, holdfast.AsyncClient, get_secrets_manager.__wrapped__:
+        with pytest.raises(holdfast.SecretsManagementError, match="no cluster is configured for the environment production"):
+            connect()
+    assert not server.directory.exists()
+
+    with holdfast.Client(environment="development") as client:
+        client.put("key", "development's")
+    monkeypatch.setenv("HOLDFAST_LOCAL", "on")
+    with holdfast.Client() as client:
+        client.put("key", "production's")
+    assert read() == "production's" and not caplog.text
+
+
+def test_a_named_profile_without_an_address_does_not_lead_to_it(server, monkeypatch, tmp_path):
+    (tmp_path / "client.toml").touch()
+    monkeypatch.setenv("HOLDFAST_CONFIG", "client.toml")
+    with holdfast.Client() as client:
+        assert not client.is_local
+
+
+def test_its_keys_stay_out_of_git(server, tmp_path):
+    subprocess.run(["git", "init", "--quiet"], check=True)
+    server.start().stop()
+    untracked = subprocess.check_output(["git", "ls-files", "--others", "--exclude-standard"], text=True)
+    assert "client.toml" in untracked and "root-token" not in untracked and "seal.key" not in untracked
 
 
 def test_it_can_be_turned_off():
@@ -94,6 +111,7 @@ def test_a_master_key_replaces_the_key_file_and_is_needed_from_then_on(server, m
     with (secrets := get_secrets_manager.__wrapped__()).client:
         assert secrets.retrieve_secret("key") == "value"
     assert "is not the key" in refusal("a typo")
+    assert stat.S_IMODE((server.directory / "master-key.check").stat().st_mode) == 0o600
     server.stop()
     files = [path.read_bytes() for path in server.directory.rglob("*") if path.is_file()]
     assert not any(key in content for content in files for key in (old_key, b"the master key"))

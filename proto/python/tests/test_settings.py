@@ -22,10 +22,11 @@ def token_of(root):
 
 
 def write_session(cluster, token, expires_in):
-    Path(".holdfast.toml").touch()
+    Path(".holdfast.toml").write_text('environment = "staging"\n')
     name = hashlib.sha256(os.fsencode(os.path.realpath("."))).hexdigest()[:32]
     folder = Path(os.environ["XDG_STATE_HOME"], "holdfast/sessions", name)
     folder.mkdir(parents=True, exist_ok=True)
+    (folder / "token").touch(0o600)
     (folder / "token").write_text(token + "\n")
     connection = {"addresses": cluster.addresses, "ca_file": str(cluster.ca_file), "server_name": None}
     session = {"environment": "staging", "expires_at_ms": int(time.time() + expires_in) * 1000, "connection": connection}
@@ -39,14 +40,28 @@ def test_each_source_of_a_token_wins_over_the_one_before(configured, cluster, ro
     login = [Path(find_server()).with_name("holdfast"), "login", "cli", "--password-file", "-"]
     subprocess.run(login, input=password, text=True, check=True)
     assert principal().endswith("cli")
+    monkeypatch.setenv("HOLDFAST_ENV", "staging")
     write_session(cluster, token_of("session"), 600)
     assert principal() == "session"
+    (tmp_path / "token").touch(0o600)
     (tmp_path / "token").write_text(token_of("file"))
     monkeypatch.setenv("HOLDFAST_TOKEN_FILE", "token")
     assert principal() == "file"
     monkeypatch.setenv("HOLDFAST_TOKEN", token_of("variable") + "\r\n")
     assert principal() == "variable"
     assert principal(token=token_of("argument")) == "argument"
+
+
+def test_a_token_file_that_other_users_can_read_is_refused(cluster, tmp_path):
+    (tmp_path / "token").write_text(cluster.root_token)
+    (tmp_path / "link").symlink_to("token")
+    for mode in 0o644, 0o640:
+        (tmp_path / "token").chmod(mode)
+        with pytest.raises(holdfast.SecretsManagementError, match=f"mode 0{mode:o}.*chmod 600") as raised:
+            principal(profile=cluster.profile, token_file="link")
+        assert raised.value.reason == "configuration"
+    (tmp_path / "token").chmod(0o400)
+    assert principal(profile=cluster.profile, token_file="link") == "root"
 
 
 def test_a_session_applies_below_its_project_to_its_own_cluster_until_it_expires(cluster, relay, token_of, monkeypatch, tmp_path):
@@ -69,6 +84,7 @@ def test_files_work_as_editors_save_them(cluster, tmp_path, encoding, newline):
     profile = f'# Café\naddr = " {address}/ ,"\nca_file = "ca.pem"\ntoken_file = "token"\nserver_name = "localhost"\n'
     files = {"client.toml": profile, "ca.pem": "# Café\n" + cluster.ca_file.read_text(), "token": cluster.root_token + "\n"}
     for name, text in files.items():
+        (tmp_path / name).touch(0o600)
         (tmp_path / name).write_text(text, encoding=encoding, newline=newline)
     assert principal(profile="client.toml") == "root"
 

@@ -81,7 +81,9 @@ class _BaseClient(Wrapper[Secrets], ABC):
         push: bool = True,
         renew_token: bool = False,
     ) -> None:
-        """What is left out comes from the `HOLDFAST_*` variables and the CLI's profile. With neither, the local server is used.
+        """What is left out comes from the `HOLDFAST_*` variables and the CLI's profile.
+
+        With neither, the environment `development` uses the local server. Other environments need HOLDFAST_LOCAL=on for that.
 
         Args:
             address: The nodes, as a list or separated by commas.

@@ -17,7 +17,14 @@ _TIMEOUT_SECONDS = 10
 _FALLBACK_SECONDS = 3
 
 
-def load_env(*, environment: str | None = None, preserve_env: bool = False, allow: Iterable[str] = ()) -> dict[str, str]:
+def load_env(
+    *,
+    environment: str | None = None,
+    preserve_env: bool = False,
+    allow: Iterable[str] = (),
+    optional: Iterable[str] = (),
+    all_secrets: bool = False,
+) -> dict[str, str]:
     """Sets the variables that `holdfast run` would give this program in `os.environ`, and returns them.
 
         holdfast.load_env()
@@ -31,16 +38,18 @@ def load_env(*, environment: str | None = None, preserve_env: bool = False, allo
         environment: Like `run -e`. By default HOLDFAST_ENV, or else the project's environment.
         preserve_env: Variables that are already set keep their values. By default they are replaced, as by `run`.
         allow: Variables that the project may set although they control how programs run, like `run --allow`.
+        optional: Folders of the project that may have no readable secret, like `run --optional`. Otherwise that is an error.
+        all_secrets: Read the whole environment instead of the project's variables, like `run --all`.
     """
     from ._project.environment import inherited_from_run
 
     if inherited := inherited_from_run(environment):
         return inherited.variables
     with _connect(environment) as api:
-        return run_blocking(api.load_env(preserve_env=preserve_env, allow=allow))
+        return run_blocking(api.load_env(preserve_env=preserve_env, allow=allow, optional=optional, all_secrets=all_secrets))
 
 
-def variable(name: str, *, environment: str | None = None) -> Secret:
+def variable(name: str, *, environment: str | None = None, optional: Iterable[str] = (), all_secrets: bool = False) -> Secret:
     """Reads one of the variables of `load_env`, and only the secrets that it needs. It does not change `os.environ`.
 
     url = holdfast.variable("DATABASE_URL").reveal()
@@ -55,7 +64,7 @@ def variable(name: str, *, environment: str | None = None) -> Secret:
         message = f"`holdfast run` gave this program no variable {name}, and a project with proxies reads no others"
         raise SecretNotFoundError(message, reason="not-found")
     with _connect(inherited.environment if inherited else environment) as api:
-        return run_blocking(api.variable(name))
+        return run_blocking(api.variable(name, optional=optional, all_secrets=all_secrets))
 
 
 @contextmanager
@@ -71,7 +80,7 @@ def _connect(environment: str | None) -> Generator[Secrets]:
         raise no_project()
     # A missing token must not hide this error: a token would not help.
     check_no_proxies(root)
-    settings = discover(Settings(environment=environment), None, like_run=True)
+    settings = discover(Settings(environment=environment), None)
     timeout = _FALLBACK_SECONDS if settings.session and settings.session.cache_file.exists() else _TIMEOUT_SECONDS
     transport = Transport(settings, ThreadRuntime(settings), timeout)
     try:

@@ -1,8 +1,6 @@
 """Finds the cluster and the credentials: arguments, environment variables, a development session, then the profile."""
 
 import contextlib
-import functools
-import logging
 import os
 import re
 from collections.abc import Sequence
@@ -16,27 +14,24 @@ from ._errors import AccessDeniedError, SecretsManagementError, misconfigured
 from ._files import config_directory, read_text, read_toml, state_directory, variable
 from ._session import (
     PROJECT_FILE,
-    VARIABLES_VERSION,
     Project,
     SessionCache,
-    check_without_session,
     find_project,
     find_session,
     has_ended_session,
     has_had_session,
     project_environment,
-    project_version,
-    read_project,
+    project_settings,
 )
 
 File: TypeAlias = str | os.PathLike[str]
 
 # What `holdfast run` sets HOLDFAST_TOKEN_FILE to, so that its program does not fall back to a stored, stronger token.
 WITHHELD_TOKEN_FILE = "/dev/null/holdfast-run-needs--pass-token"
+# The one environment in which a missing cluster or an empty project is usual.
+DEVELOPMENT = "development"
 
-_log = logging.getLogger("holdfast")
 _DEFAULT_ADDRESS = "https://127.0.0.1:7100"
-_UPGRADE_ADVICE = "to use that one, run `holdfast init --upgrade`"
 _PROFILE_KEYS = ("addr", "ca_file", "token_file", "environment", "server_name")
 
 
@@ -52,8 +47,6 @@ class Settings:
     key_file: File | None = None
     server_name: str | None = None
     is_local: bool = False
-    # Added to every "not found" error.
-    not_found_advice: str = ""
     renew_token: bool = False
     session: SessionCache | None = None
     project: Project | None = None
@@ -63,29 +56,27 @@ class Settings:
         return (self.token, self.token_file, self.login) != (None, None, None)
 
 
-def discover(given: Settings, profile_file: File | None, *, like_run: bool = False) -> Settings:
+def discover(given: Settings, profile_file: File | None) -> Settings:
     """Completes the arguments. If nothing at all names a cluster or a credential, starts or finds the local server.
 
-    With `like_run` or a project file of version 3, the environment and the session are chosen as `holdfast run` chooses them.
+    In a project, the environment and the session are chosen as `holdfast run` chooses them.
     """
     if sum(value is not None for value in (given.token, given.token_file, given.login)) > 1:
         raise misconfigured("pass only one of token, token_file and login")
     # A profile that the caller names is an argument, so it wins over variables that may describe another cluster.
     layers = [given, _read_profile(profile_file), _from_variables()] if profile_file else [given, _from_variables(), _profile()]
     root = find_project()
-    version = project_version(root) if root else None
-    project = root and (_unversioned_project(root, layers) if version == 0 else Project(root))
-    if project and not profile_file and (like_run or version == VARIABLES_VERSION):
-        layers = _with_choices_of_run(project, *layers)
-    elif not profile_file and not any(layer.has_credentials for layer in layers[:2]):
-        layers = _with_session(*layers)
+    project = root and Project(root, has_named_environment=bool(_first(layers, "environment")))
+    names_profile = bool(profile_file or variable("HOLDFAST_CONFIG"))
+    if root and not profile_file:
+        layers = _with_choices_of_run(root, *layers)
 
     addresses = _first(layers, "addresses") or [_DEFAULT_ADDRESS]
     names = ("environment", "ca_file", "cert_file", "key_file", "server_name")
     settings = replace(
         _credentials(layers), addresses=addresses, project=project, **{name: _first(layers, name) for name in names}
     )
-    if not (_first(layers, "addresses") or settings.has_credentials or settings.ca_file or settings.cert_file or profile_file):
+    if not (_first(layers, "addresses") or settings.has_credentials or settings.ca_file or settings.cert_file or names_profile):
         return _local(settings.environment)
     if bool(settings.cert_file) != bool(settings.key_file):
         raise misconfigured("a client certificate needs both cert_file and key_file (HOLDFAST_CERT_FILE, HOLDFAST_KEY_FILE)")
@@ -104,20 +95,8 @@ def _credentials(layers: Sequence[Settings]) -> Settings:
     return next((layer for layer in (*layers[:-1], last_login, layers[-1], fallback) if layer.has_credentials), Settings())
 
 
-def _with_session(given: Settings, variables: Settings, profile: Settings) -> list[Settings]:
-    chosen = given.environment or variables.environment
-    session = _from_session()
-    if not session and profile.environment and not chosen:
-        check_without_session(profile.environment)
-    # A session's token is sent only to the session's own cluster.
-    if not session or not set(given.addresses or variables.addresses) <= set(session.addresses):
-        return [given, variables, profile]
-    return [given, variables, session if chosen in (None, session.environment) else replace(session, session=None), profile]
-
-
-def _with_choices_of_run(project: Project, given: Settings, variables: Settings, profile: Settings) -> list[Settings]:
+def _with_choices_of_run(root: Path, given: Settings, variables: Settings, profile: Settings) -> list[Settings]:
     """The layers, with the session or the environment that `holdfast run` would use. Given credentials are its --token-file."""
-    root = project.root
     chosen = given.environment or variables.environment
     has_named_profile = variable("HOLDFAST_CONFIG") is not None
     addresses = _first([given, variables, profile], "addresses") or [_DEFAULT_ADDRESS]
@@ -125,11 +104,7 @@ def _with_choices_of_run(project: Project, given: Settings, variables: Settings,
     is_same_cluster = session and not set(addresses).isdisjoint(session.addresses)
     if session and (is_same_cluster or not (given.addresses or variables.addresses or has_named_profile)):
         wanted = chosen or project_environment(root)
-        has_own_token = variables.has_credentials and not _has_same_token(variables, session)
-        prefers_own_token = variables.token_file == WITHHELD_TOKEN_FILE or project_version(root) == VARIABLES_VERSION
-        if wanted == session.environment and not (has_own_token and prefers_own_token):
-            if has_own_token:
-                _log.warning("using the session's token instead of HOLDFAST_TOKEN or HOLDFAST_TOKEN_FILE; %s", _UPGRADE_ADVICE)
+        if wanted == session.environment and (not variables.has_credentials or _has_same_token(variables, session)):
             # A session's token is sent only to the session's own nodes.
             nodes = [address for address in given.addresses or variables.addresses if address in session.addresses]
             return [
@@ -145,19 +120,29 @@ def _with_choices_of_run(project: Project, given: Settings, variables: Settings,
             )
     if chosen:
         return [given, variables, profile]
-    if project.is_ignored:
-        _log.warning("using the profile's %s, and ignoring %s, which has no version", profile.environment, root / PROJECT_FILE)
-        return [given, variables, profile]
+    layers = [given, variables, profile]
     has_ended = not given.has_credentials and (has_ended_session(root) if session else has_had_session(root))
-    if has_ended and not session and project_version(root) == 0 and read_project(root).get("policies"):
-        message = f"the development session has ended, and the policies of {PROJECT_FILE} need one; run `holdfast session start`"
-        raise AccessDeniedError(message, reason="unauthenticated")
-    own = project_environment(root)
+    if has_ended and not session and not variables.has_credentials and project_settings(root).get("policies"):
+        message = f"the development session has ended, and the policies of {PROJECT_FILE} need one"
+        advice = "run `holdfast session start`, or set HOLDFAST_ENV to use your own token"
+        raise AccessDeniedError(f"{message}; {advice}", reason="unauthenticated")
     # A deployed checkout that names its profile must not switch to its developers' environment.
-    used = profile.environment if has_named_profile and profile.environment and not has_ended else own
-    if profile.environment and profile.environment != own:
-        _log.warning("using %s: %s names %s, and the profile names %s", used, root / PROJECT_FILE, own, profile.environment)
-    return [given, variables, Settings(environment=used), profile]
+    if has_named_profile and profile.environment and not has_ended:
+        return layers
+    own = project_environment(root)
+    if own and profile.environment not in (None, "", own) and not (has_named_profile or session or _is_person(layers)):
+        raise misconfigured(
+            f"cannot choose an environment: the saved profile names {profile.environment}, "
+            f"and {root / PROJECT_FILE} names {own}; set HOLDFAST_ENV, or pass environment="
+        )
+    return [given, variables, Settings(environment=own), profile]
+
+
+def _is_person(layers: Sequence[Settings]) -> bool:
+    """Whether the credentials are those of a person's `holdfast login`. A workload's login stores no method."""
+    credentials = _credentials(layers)
+    is_login = not credentials.has_credentials or credentials.token_file == _login_file("logins", layers)
+    return is_login and _login_file("login-methods", layers).exists()
 
 
 def _has_same_token(variables: Settings, session: Settings) -> bool:
@@ -166,21 +151,6 @@ def _has_same_token(variables: Settings, session: Settings) -> bool:
         own, other = (layer.token or read_text(layer.token_file or "", "token file").strip() for layer in (variables, session))
         return own == other
     return False
-
-
-def _unversioned_project(root: Path, layers: Sequence[Settings]) -> Project:
-    """0.3.0 applied such a file only to sessions, so it may not be meant for a user who has never started one."""
-    if not _first(layers, "environment") or has_had_session(root):
-        return Project(root)
-    is_own_choice = _first(layers[:2], "environment") or variable("HOLDFAST_CONFIG")
-    # A workload's login stores no method.
-    is_person = _credentials(layers).token_file == _login_file("logins", layers) and _login_file("login-methods", layers).exists()
-    if not is_own_choice and not is_person:
-        with contextlib.suppress(SecretsManagementError):
-            if project_environment(root) == layers[-1].environment:
-                return Project(root, has_full_paths=True)
-        return Project(root, is_ignored=True)
-    return Project(root, has_full_paths=True)
 
 
 def parse_addresses(addresses: str | Sequence[str] | None) -> list[str]:
@@ -209,28 +179,21 @@ def _local(environment: str | None) -> Settings:
             f"{project} has a .holdfast.toml but no active session or login; run `holdfast login URL`. "
             "If a session has expired, run `holdfast session start`"
         )
-    switch = (variable("HOLDFAST_LOCAL") or "on").lower()
+    switch = (variable("HOLDFAST_LOCAL") or "").lower()
     if switch in ("off", "0", "false", "no"):
         raise misconfigured("no cluster is configured and HOLDFAST_LOCAL is off; set HOLDFAST_ADDR or HOLDFAST_CONFIG")
-    if switch not in ("on", "1", "true", "yes"):
+    if switch not in ("", "on", "1", "true", "yes"):
         raise misconfigured(f"HOLDFAST_LOCAL must be on or off, not {switch!r}")
+    # A deployment that has lost its address must not store its secrets where no other host finds them.
+    if not switch and environment and environment != DEVELOPMENT:
+        raise misconfigured(
+            f"no cluster is configured for the environment {environment}; set HOLDFAST_ADDR or HOLDFAST_CONFIG. "
+            "To keep its secrets on this machine, set HOLDFAST_LOCAL=on"
+        )
     from .local import LocalServer
 
-    server = LocalServer().start()
-    profile = _read_profile(server.profile)
-    advice = "" if variable("HOLDFAST_LOCAL") else _announce_local(server.directory)
-    return replace(profile, environment=environment or profile.environment, is_local=True, not_found_advice=advice)
-
-
-@functools.cache
-def _announce_local(directory: Path) -> str:
-    """Warns once in each process, because a deployment that has lost its configuration would otherwise look empty."""
-    notice = (
-        f"no Holdfast cluster is configured, so secrets are stored on this machine, in {directory}. "
-        "Set HOLDFAST_ADDR or HOLDFAST_CONFIG to use a cluster, or HOLDFAST_LOCAL=on if this is intended"
-    )
-    _log.warning("%s", notice)
-    return notice
+    profile = _read_profile(LocalServer().start().profile)
+    return replace(profile, environment=environment or profile.environment, is_local=True)
 
 
 def _from_variables() -> Settings:

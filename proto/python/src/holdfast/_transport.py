@@ -249,8 +249,6 @@ class Transport:
                 document = problem.document
                 if not _is_transient(document):
                     advice = token_advice if document["reason"] == "unauthenticated" else ""
-                    if document["status"] == 404:
-                        advice = self.settings.not_found_advice
                     refusal = from_problem(document, headers["idempotency-key"], advice)
                     # Unless the refusal is final, an earlier attempt may still arrive and be applied.
                     maybe_done &= document.get("final_for") != headers["idempotency-key"]

@@ -22,11 +22,16 @@ _exported: dict[str, tuple[str | None, str]] = {}
 
 
 def read_variables(
-    app: str, client: Client | None, folder: str | None, only: Callable[[str], bool] | None, optional: bool
+    app: str, client: Client | None, folder: str | None, only: Callable[[str], bool] | None, optional: bool, all_secrets: bool
 ) -> dict[str, Secret | None]:
     """The values by `<NAME>`. None is a field that is null."""
     prefix = _prefix(app)
-    folder = (app if folder is None else folder).strip("/")
+    if all_secrets and folder:
+        raise misconfigured("pass only one of folder and all_secrets")
+    folder = "" if all_secrets else (app if folder is None else folder).strip().strip("/")
+    # An empty name often comes from a variable that is not set.
+    if not folder and not all_secrets:
+        raise misconfigured("the folder's name is empty; pass one, or all_secrets=True for every secret of the environment")
     wanted: Callable[[str], bool] = only or (lambda _: True)
     variables = {
         name.upper().removeprefix(prefix): _given(name) for name in (*_exported, *os.environ) if name.upper().startswith(prefix)
@@ -56,10 +61,11 @@ def read_variables(
         if optional:
             return values
         _check_none_lost(client, folder, origins, lambda name: wanted(name) and name not in variables)
-        if names and only:
+        if not names:
+            message = f"there are no secrets below {folder}/ in {client.environment} that this token may list"
+            raise SecretNotFoundError(f"{message}; if that is intended, pass optional=True", reason="not-found")
+        if only:
             _warn_of_deleted(client, folder, lambda name: wanted(name) and name not in (*variables, *values, *names.values()))
-        elif not names:
-            _log.warning("there are no secrets below %s/ in %s that this token may list", folder, client.environment)
     return values
 
 

@@ -24,7 +24,7 @@ class HoldfastSettingsSource(PydanticBaseSettingsSource):
 
     `DB__PASSWORD` fills `db.password` or `db_password`, by alias or by name. Secrets without a matching field are not read.
     List this source before `env_settings`, so that references are replaced by their values.
-    `optional` is that of `holdfast.config.load`.
+    `optional` and `all_secrets` are those of `holdfast.config.load`.
     """
 
     def __init__(
@@ -35,12 +35,14 @@ class HoldfastSettingsSource(PydanticBaseSettingsSource):
         client: Client | None = None,
         folder: str | None = None,
         optional: bool = False,
+        all_secrets: bool = False,
     ) -> None:
         super().__init__(settings_cls)
         self._app = app
         self._client = client
         self._folder = folder
         self._optional = optional
+        self._all_secrets = all_secrets
 
     def get_field_value(self, field: FieldInfo, field_name: str) -> tuple[Any, str, bool]:
         """Required by the base class. `__call__` reads all fields together instead."""
@@ -52,7 +54,7 @@ class HoldfastSettingsSource(PydanticBaseSettingsSource):
         def is_wanted(name: str) -> bool:
             return any(_targets(self.settings_cls, root + name, partial=True))
 
-        secrets = read_variables(self._app, self._client, self._folder, is_wanted, self._optional)
+        secrets = read_variables(self._app, self._client, self._folder, is_wanted, self._optional, self._all_secrets)
         found = [(target, name) for name in secrets for target in _targets(self.settings_cls, root + name, partial=False)]
         values: dict[str, Any] = {}
         filled: dict[tuple[str, ...], tuple[tuple[int, ...], str]] = {}

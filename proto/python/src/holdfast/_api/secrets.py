@@ -75,17 +75,20 @@ class Secrets:
         (secret,) = await self.offline.secrets([SecretId(environment or self.transport.environment, path, version or 0)], online)
         return secret.field(field) if field else secret
 
-    async def variable(self, name: str) -> Secret:
+    async def variable(self, name: str, *, optional: Iterable[str] = (), all_secrets: bool = False) -> Secret:
         """Reads one variable of the project, with the value that `holdfast run` gives it. It does not use the cache."""
         from .._project.environment import read_variable
 
-        return await read_variable(self, name)
+        return await read_variable(self, name, _wire.strings(optional, "optional"), all_secrets=all_secrets)
 
-    async def load_env(self, *, preserve_env: bool = False, allow: Iterable[str] = ()) -> dict[str, str]:
+    async def load_env(
+        self, *, preserve_env: bool = False, allow: Iterable[str] = (), optional: Iterable[str] = (), all_secrets: bool = False
+    ) -> dict[str, str]:
         """Sets the project's variables in `os.environ`, and returns them. Unlike `holdfast.load_env`, it always reads them."""
         from .._project.environment import load_env
 
-        return await load_env(self, _wire.strings(allow, "allow"), preserve_env=preserve_env)
+        allowed, folders = _wire.strings(allow, "allow"), _wire.strings(optional, "optional")
+        return await load_env(self, allowed, folders, preserve_env=preserve_env, all_secrets=all_secrets)
 
     async def put(
         self,

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from .._errors import SecretsManagementError, misconfigured
 from .._files import variable
 from .._secret import Secret
-from .._session import PROJECT_FILE, VARIABLES_VERSION, find_project
+from .._session import PROJECT_FILE, find_project
 from .reader import Reader
 from .resolver import Resolver
 from .sources import Sources, load_sources
@@ -34,8 +34,9 @@ class Inherited(NamedTuple):
     variables: Variables
 
 
-async def read_variable(api: "Secrets", name: str) -> Secret:
-    return await Resolver(await _sources(api), Reader(api)).read_one(name)
+async def read_variable(api: "Secrets", name: str, optional: Collection[str], *, all_secrets: bool) -> Secret:
+    sources = await _sources(api, all_secrets=all_secrets, is_one_variable=True)
+    return await Resolver(sources, Reader(api), optional).read_one(name)
 
 
 def no_project() -> SecretsManagementError:
@@ -45,16 +46,20 @@ def no_project() -> SecretsManagementError:
     )
 
 
-async def load_env(api: "Secrets", allow: Collection[str], *, preserve_env: bool) -> Variables:
+async def load_env(
+    api: "Secrets", allow: Collection[str], optional: Collection[str], *, preserve_env: bool, all_secrets: bool
+) -> Variables:
     """Sets all variables or none."""
-    sources = await _sources(api)
+    sources = await _sources(api, all_secrets=all_secrets, is_one_variable=False)
     sources.check_consent(allow, is_in_session=api.transport.settings.session is not None)
-    values = await Resolver(sources, Reader(api)).read_all(allow, inherited=os.environ if preserve_env else ())
-    changes = {name: value for name, value in values.items() if not (preserve_env and name in os.environ)}
+    inherited = {name: text for name, text in os.environ.items() if preserve_env}
+    values = await Resolver(sources, Reader(api), optional).read_all(allow, inherited)
+    changes = {name: value for name, value in values.items() if name not in inherited}
     for name, value in changes.items():
         if value:
             _check_fits(name, value.reveal_bytes())
-    if sources.file.version >= VARIABLES_VERSION:
+    # With a file that may expect full paths, the variable would make the next call fail, as in a reloader's child process.
+    if not (sources.file.may_expect_full_paths and api.transport.environment == sources.file.environment):
         os.environ["HOLDFAST_ENV"] = api.transport.environment
     for name, value in changes.items():
         if value:
@@ -80,10 +85,12 @@ def inherited_from_run(environment: str | None) -> Inherited | None:
     return Inherited(used, Variables({name: os.environ[name] for name in names}))
 
 
-async def _sources(api: "Secrets") -> Sources:
+async def _sources(api: "Secrets", *, all_secrets: bool, is_one_variable: bool) -> Sources:
     if (project := api.transport.settings.project) is None:
         raise no_project()
-    return await api.transport.runtime.offload(lambda: load_sources(project, api.transport.environment))
+    return await api.transport.runtime.offload(
+        lambda: load_sources(project, api.transport.environment, all_secrets=all_secrets, is_one_variable=is_one_variable)
+    )
 
 
 def _check_fits(name: str, value: bytes) -> None:

@@ -2,24 +2,21 @@
 
 import os
 import re
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import cast
 
-from .._errors import SecretsManagementError, misconfigured
 from .._files import read_text
-from .._session import PROJECT_FILE, VARIABLES_VERSION, project_version, read_project
+from .._session import PROJECT_FILE, project_settings
 from .._wire import Json
 from .composition import Expression, ExpressionError
+from .conversion import Converted, cannot_use, read_project
 from .names import NAME
 
-# Each setting, with the first version that has it.
-_SETTINGS = {
-    **dict.fromkeys(("version", "environment", "prefixes", "env_files", "keep_case"), 0),
-    **dict.fromkeys(("ttl", "cache_ttl", "policies", "template"), 0),
-    "folder": 2,
-    **dict.fromkeys(("shared", "required", "variables", "proxies"), VARIABLES_VERSION),
-}
+_SETTINGS = (
+    *("version", "environment", "folder", "shared", "required", "proxies", "variables"),
+    *("env_files", "keep_case", "ttl", "cache_ttl", "policies", "template"),
+)
 # The command line's limits.
 _SHARED_MAX = 32
 _NAMES_MAX = 1000
@@ -30,14 +27,19 @@ _UNQUOTED_LINE = re.compile(r"^[ \t]*(\w+)[ \t]*=[ \t]*([\w+-][^#\n]*)", re.MULT
 
 @dataclass(frozen=True)
 class ProjectFile:
-    version: int
     environment: str
-    # Lowest precedence first. An empty one is the whole environment.
+    # The shared folders and the project's own, lowest precedence first. A shared one may start with `ENVIRONMENT:`.
     folders: list[str]
-    env_files: list[Path] = field(default_factory=list[Path])
-    keep_case: bool = False
-    required: list[str] = field(default_factory=list[str])
-    composed: dict[str, Expression] = field(default_factory=dict[str, Expression])
+    own_folder: str | None
+    # False if the file names no source of variables and no template.
+    has_selection: bool
+    env_files: list[Path]
+    keep_case: bool
+    required: list[str]
+    composed: dict[str, Expression]
+    # See `Converted`.
+    may_expect_full_paths: bool
+    may_expect_plain_values: bool
 
 
 class _SettingError(Exception):
@@ -45,15 +47,14 @@ class _SettingError(Exception):
 
 
 def read_project_file(root: Path) -> ProjectFile:
-    check_owner(root / PROJECT_FILE)
     try:
-        return _parse(root, read_project(root), project_version(root))
+        return _parse(root, read_project(root))
     except _SettingError as error:
         raise cannot_use(root / PROJECT_FILE, str(error)) from None
 
 
 def has_proxies(root: Path) -> bool:
-    return project_version(root) >= VARIABLES_VERSION and bool(read_project(root).get("proxies"))
+    return bool(project_settings(root).get("proxies"))
 
 
 def check_no_proxies(root: Path) -> None:
@@ -63,54 +64,37 @@ def check_no_proxies(root: Path) -> None:
         raise cannot_use(root / PROJECT_FILE, why)
 
 
-def check_owner(path: Path) -> None:
-    """Refuses a file that another user planted, for example in /tmp."""
-    # A checkout that is mounted into a container has a foreign owner, so the working directory's owner is accepted too.
-    if hasattr(os, "geteuid") and path.lstat().st_uid not in (0, os.geteuid(), os.stat(".").st_uid):
-        raise cannot_use(path, "it belongs to another user; remove it, or change its owner if you trust it")
-
-
-def cannot_use(path: Path, why: str) -> SecretsManagementError:
-    return misconfigured(f"cannot use {path}: {why}")
-
-
-def _parse(root: Path, table: Json, version: int) -> ProjectFile:
-    _check_settings(table, version)
+def _parse(root: Path, converted: Converted) -> ProjectFile:
+    table = converted.settings
+    _check_settings(table)
     _strings(table, "proxies")
     environment = table.get("environment")
     if not isinstance(environment, str) or not _ENVIRONMENT.fullmatch(environment.strip()):
         raise _SettingError("environment must be a name of lower-case letters, digits and dashes")
     if not isinstance(keep_case := table.get("keep_case", False), bool):
         raise _SettingError("keep_case must be true or false, without quotes")
-    folders = _strings(table, "prefixes") + [_folder("each entry of shared", text) for text in _strings(table, "shared")]
-    folders += [_folder("folder", table["folder"])] if "folder" in table else []
-    if version >= VARIABLES_VERSION and len(set(folders)) < len(folders):
+    own_folder = _folder("folder", table["folder"]) if "folder" in table else None
+    folders = [_shared_folder(text) for text in _strings(table, "shared")] + ([own_folder] if own_folder else [])
+    if len(set(folders)) < len(folders):
         raise _SettingError("shared lists a folder that the project already has")
-    # An empty list selects nothing; only a file without any list selects the whole environment.
-    has_selection = table.get("template") or table.keys() & {"folder", "prefixes", "env_files"}
     return ProjectFile(
-        version,
         environment.strip(),
-        folders if has_selection else [""],
+        folders,
+        own_folder,
+        has_selection=bool(folders) or any(table.get(key) for key in ("env_files", "variables", "template")),
         env_files=[root / (os.path.expanduser(name) if name.startswith("~/") else name) for name in _strings(table, "env_files")],
         keep_case=keep_case,
         required=[_name("required", name) for name in dict.fromkeys(_strings(table, "required"))],
         composed=_composed(root, table.get("variables", {})),
+        may_expect_full_paths=converted.may_expect_full_paths,
+        may_expect_plain_values=converted.may_expect_plain_values,
     )
 
 
-def _check_settings(table: Json, version: int) -> None:
+def _check_settings(table: Json) -> None:
     for key in table:
         if key not in _SETTINGS:
             raise _SettingError(f"unknown setting {key!r}; valid settings are {', '.join(_SETTINGS)}")
-        if version < _SETTINGS[key]:
-            raise _SettingError(f"{key} needs the line version = {_SETTINGS[key]}")
-    if version >= VARIABLES_VERSION and "prefixes" in table:
-        raise _SettingError(f"version {version} has no prefixes; list the shared folders in shared")
-    if version >= VARIABLES_VERSION and "folder" not in table:
-        raise _SettingError(f'version {version} needs the setting folder, such as folder = "app/"')
-    if type(table.get("version", 0)) is not int:
-        raise _SettingError("version must be a whole number")
     for key, limit in ("shared", _SHARED_MAX), ("required", _NAMES_MAX), ("variables", _NAMES_MAX):
         if isinstance(table.get(key), list | dict) and len(table[key]) > limit:
             raise _SettingError(f"{key} has {len(table[key])} entries, and the limit is {limit}")
@@ -123,10 +107,18 @@ def _strings(table: Json, key: str) -> list[str]:
     return cast("list[str]", items)
 
 
+def _shared_folder(text: str) -> str:
+    """Only the cluster knows whether the text before a colon is an environment or a part of the path."""
+    text = text.strip().removeprefix("/")
+    if ":" not in text:
+        return _folder("each entry of shared", text)
+    return text if text.endswith((":", "/")) else f"{text}/"
+
+
 def _folder(what: str, text: object) -> str:
     segments = text.strip().removeprefix("/").removesuffix("/").split("/") if isinstance(text, str) else [""]
     if not all(_SEGMENT.fullmatch(segment) and segment not in (".", "..", "+") for segment in segments):
-        raise _SettingError(f"{what} must be a path such as app/, without an environment")
+        raise _SettingError(f"{what} must be the path of a folder, such as app/")
     return "/".join(segments) + "/"
 
 

@@ -44,11 +44,6 @@ def is_protected(name: str) -> bool:
     return bool(_PROTECTED.fullmatch(name))
 
 
-def is_connection_setting(name: str) -> bool:
-    """Whether a client of Holdfast would take its server or its CA from this variable."""
-    return bool(_CONNECTION.fullmatch(name))
-
-
 def is_client_setting(name: str) -> bool:
-    """Like `is_connection_setting`, but also for the token, the environment and every other setting of such a client."""
-    return is_connection_setting(name) or bool(_CLIENT.fullmatch(name))
+    """Whether a client of Holdfast would take its server, CA, token, environment or another setting from this variable."""
+    return bool(_CONNECTION.fullmatch(name) or _CLIENT.fullmatch(name))

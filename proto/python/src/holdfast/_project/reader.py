@@ -51,6 +51,13 @@ class Reader:
         paths = self._listed[folder] if folder in self._listed else await self._api.offline.paths(prefix, online)
         return {path.removeprefix(prefix): SecretId(environment, path) for path in paths}
 
+    async def may_list(self, folder: str) -> bool:
+        """A listing leaves out what the token may not list, so it cannot tell. Offline, the session has checked it."""
+        if self._api.offline.is_offline:
+            return True
+        body = {"environment": self.environment, "capability": "list", "paths": [folder]}
+        return all((await self._api.transport.call("POST", "/permission-tests", body))["allowed"])
+
     def secret_id(self, reference: Reference) -> SecretId:
         return SecretId(reference.environment or self.environment, reference.path, reference.version or 0)
 
