@@ -76,6 +76,7 @@ DEFAULT: list[Suite] = [
     Script("tour", f"{DRILLS}/tour.sh"),
     Script("doctests", "cargo test --workspace --doc --quiet"),
     Pytest("deployments", "ops/released/deployments", imports=[E2E]),
+    Pytest("deployments", "ops/released/projects", imports=[E2E]),
     Pytest("evidence", "cluster-tests/evidence"),
     Pytest("delivery", E2E),
     Pytest("delivery", CONSUMERS, ["test_consumers.py::Runtimes::*"], [E2E]),
