@@ -91,7 +91,7 @@ class Transfers(CommandCase):
         self.fails(0, "deletes the old copies", "holdfast mv pay/key pay/other")
         self.fails(0, "policy support", "holdfast cp pay/other public")
         with Terminal("CI= exec holdfast mv pay/ new/", self.home, self.variables) as terminal:
-            terminal.answer("Apply this change?", "yes")
+            terminal.answer("Type yes", "yes")
             terminal.finish()
         self.sh("holdfast get new/other")
 

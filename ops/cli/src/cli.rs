@@ -207,11 +207,10 @@ fn reword_errors(text: String) -> String {
 /// Runs the parsed command. `noun` is the name of the top-level subcommand.
 pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
     let mut session = session(&cli)?;
-    // Check for CI explicitly, because some CI runners give unattended jobs a terminal.
-    let is_unattended = session.yes || crate::settings::is_ci();
-    session.out.edits = cli.edit_mode.map(|mode| output::edits::EditLog::new(mode, is_unattended, commands::is_confirmed).into());
+    let consent = crate::risk::Consent::of(&session);
+    session.out.edits = cli.edit_mode.map(|mode| output::edits::EditLog::new(mode, consent).into());
     let result = commands::dispatch(cli.command, &session, manual_command).await;
-    let result = result.map_err(|failure| session.out.edits.as_ref().and_then(|log| log.declined()).unwrap_or(failure));
+    let result = result.map_err(|failure| session.out.edits.as_ref().and_then(|log| log.take_refusal()).unwrap_or(failure));
     if result.is_ok() && cli.has_environment_flag && !session.has_used_environment() {
         let can_bind = ["cert-role", "issuer", "machine", "token", "user"].contains(&noun);
         let advice = if can_bind { ". To limit tokens to an environment, use --bind-env" } else { "" };

@@ -66,15 +66,12 @@ pub(crate) mod user;
 pub(crate) mod watch;
 pub(crate) mod wrap;
 
-use std::io::{self, IsTerminal};
-
 use clap::Subcommand;
 use futures::future::LocalBoxFuture;
 use proto_client::{Client, v1};
 
 use crate::{
     exit::{ErrorContext, Failure},
-    output,
     resolver::{permissions, resolve_existing, resolve_in, resolve_prefix, resolve_readable, split_environment},
     secret_path::folder,
     settings::Session,
@@ -364,24 +361,6 @@ pub(crate) fn dispatch(command: Command, session: &Session, tree: fn() -> clap::
         Command::Update(command) => Box::pin(command.run(session)),
         Command::Program(command) => Box::pin(async move { command.run(session, tree) }),
     }
-}
-
-/// Asks for confirmation of an irreversible action.
-fn confirm(session: &Session, question: &str) -> Result<(), Failure> {
-    if session.yes || session.out.is_dry_run() {
-        return Ok(());
-    }
-    let refused = |why: &str| Failure::usage("nothing was done", why, "pass --yes to skip the confirmation");
-    if !io::stdin().is_terminal() {
-        return Err(refused("confirmation is needed, but there is no terminal"));
-    }
-    if is_confirmed(question)? { Ok(()) } else { Err(refused("the answer was not yes")) }
-}
-
-pub(crate) fn is_confirmed(question: &str) -> Result<bool, Failure> {
-    output::to_stderr(&format!("{question} Type yes to continue:"));
-    let answer = crate::input::terminal::read_visible()?.unwrap_or_default();
-    Ok(matches!(answer.to_lowercase().as_str(), "y" | "yes"))
 }
 
 /// Formats a count: `1 secret`, `2 secrets`.

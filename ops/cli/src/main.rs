@@ -33,6 +33,7 @@ mod process;
 mod project_view;
 mod proxy;
 mod resolver;
+mod risk;
 mod secret_file;
 mod secret_path;
 mod server;

@@ -15,12 +15,12 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use crate::{
-    commands::confirm,
     exit::{ErrorContext, Exit, Failure},
     journal::hex,
     nodes::{self, NodeName},
     numbers,
     output::{missing_records, table},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -175,13 +175,16 @@ impl Command {
                 print_change(session, &format!("node {node_id} is a learner"), node_id, &response)
             }
             Command::Replace { node_id, by } => {
-                confirm(session, &format!("Remove node {node_id} from the cluster, and make node {by} a voter instead?"))?;
+                risk::confirm(
+                    session,
+                    &Risk::Disruption(format!("Remove node {node_id} from the cluster, and make node {by} a voter instead?")),
+                )?;
                 let request = v1::ReplaceRequest { node_id, by_node_id: by };
                 let response = client.await?.cluster().replace(request).await.context(|| format!("replace node {node_id}"))?;
                 print_change(session, &format!("node {by} is a voter, and node {node_id} was removed"), node_id, &response)
             }
             Command::Remove { node_id, even_so } => {
-                confirm(session, &format!("Remove node {node_id} from the cluster?"))?;
+                risk::confirm(session, &Risk::Disruption(format!("Remove node {node_id} from the cluster?")))?;
                 let response = client.await?.cluster().remove(member(node_id, even_so)).await;
                 let response = response.context(|| format!("remove node {node_id}"))?;
                 print_change(session, &format!("node {node_id} was removed"), node_id, &response)

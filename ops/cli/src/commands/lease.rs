@@ -4,10 +4,11 @@ use clap::{ArgGroup, Args, Subcommand, builder::NonEmptyStringValueParser};
 use proto_client::v1;
 use serde_json::{Value, json};
 
-use super::{PAGE_ENTRIES_MAX, confirm};
+use super::PAGE_ENTRIES_MAX;
 use crate::{
     exit::{ErrorContext, Failure},
     output::{table, time},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -145,7 +146,7 @@ impl Revoke {
         let environment = session.environment()?;
         if self.forget {
             let question = "Their users will stay in the database, if it still exists, and will never be removed.";
-            confirm(session, question)?;
+            risk::confirm(session, &Risk::Unverified(question.to_owned()))?;
         }
         let request = v1::RevokeLeasesRequest {
             environment: environment.clone(),

@@ -12,6 +12,7 @@ use crate::{
     accessor,
     exit::{ErrorContext, Failure},
     output::{Format, table, time},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -121,7 +122,10 @@ impl Command {
                 session.out.done(&to_json(&machine), &format!("changed the grants of machine {name}; its tokens were revoked"))
             }
             Command::Delete { name } => {
-                super::confirm(session, &format!("Machine {name}, its secret ids and its tokens will be deleted permanently."))?;
+                risk::confirm(
+                    session,
+                    &Risk::Loss(format!("Machine {name}, its secret ids and its tokens will be deleted permanently.")),
+                )?;
                 let request = v1::MachineRequest { name: name.clone() };
                 let response =
                     session.client().await?.machines().delete(request).await.context(|| format!("delete machine {name}"))?;

@@ -9,10 +9,10 @@ mod verdict;
 use clap::{Args, builder::NonEmptyStringValueParser};
 use proto_client::{Client, v1};
 
-use super::confirm;
 use crate::{
     exit::{ErrorContext, Exit, Failure},
     output::{display_names, mask::sanitize},
+    risk::{self, Risk},
     settings::Session,
 };
 use checklist::Checklist;
@@ -90,7 +90,7 @@ impl Offboard {
         if is_change {
             self.check_arguments(session, &inventory)?;
             self.check_sign_offs(&client, &inventory).await?;
-            confirm(session, &self.confirmation_prompt(&inventory))?;
+            risk::confirm(session, &Risk::Disruption(self.confirmation_prompt(&inventory)))?;
             for kind in CASCADING.into_iter().map(Some).chain([None]) {
                 let done = self.apply(&client, &inventory, kind).await;
                 if !done.is_empty() {

@@ -15,11 +15,11 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use crate::{
-    commands::confirm,
     exit::{ErrorContext, Exit, Failure},
     journal::hex,
     nodes::{self, Node, NodeName},
     output::table,
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -252,7 +252,7 @@ async fn seal(session: &Session, only: Option<&NodeName>) -> Result<(), Failure>
         None => nodes::all(session).await?,
     };
     let names = nodes::names(&nodes);
-    confirm(session, &format!("Seal {names}? A sealed node serves nothing until it is unsealed."))?;
+    risk::confirm(session, &Risk::Disruption(format!("Seal {names}? A sealed node serves nothing until it is unsealed.")))?;
     // All at once: without a quorum, a load balancer takes the remaining nodes out of its pool.
     let outcomes = join_all(nodes.iter().map(seal_node)).await;
     let failed: Vec<(&Node, Failure)> =

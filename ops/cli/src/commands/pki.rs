@@ -8,10 +8,10 @@ use clap::{Args, Subcommand};
 use proto_client::v1;
 use serde_json::{Value, json};
 
-use super::confirm;
 use crate::{
     exit::{ErrorContext, Exit, Failure},
     output::{table, time},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -177,7 +177,7 @@ async fn list_certificates(session: &Session, authority: String) -> Result<(), F
 
 async fn revoke(session: &Session, authority: String, serial: String) -> Result<(), Failure> {
     let request = v1::CertificateRequest { environment: session.environment()?, authority, serial: normalize_serial(&serial) };
-    confirm(session, &format!("Revoking the certificate {serial} cannot be undone."))?;
+    risk::confirm(session, &Risk::Loss(format!("Revoking the certificate {serial} cannot be undone.")))?;
     let revoked = session.client().await?.pki().revoke(request).await.context(|| format!("revoke the certificate {serial}"))?;
     session.out.done(&to_json(&revoked), &format!("revoked the certificate {serial} of {}", revoked.common_name))
 }

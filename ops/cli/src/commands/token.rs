@@ -3,7 +3,7 @@
 mod scope;
 
 use std::{
-    io::{self, IsTerminal, Write},
+    io::{self, Write},
     path::{Path, PathBuf},
 };
 
@@ -16,6 +16,7 @@ use crate::{
     accessor,
     exit::{ErrorContext, Failure},
     output::{Format, display_names, table, time},
+    risk::{self, Consent, Risk},
     secret_file::ReservedFile,
     settings::Session,
 };
@@ -262,9 +263,12 @@ async fn revoke(session: &Session, accessor: Option<String>) -> Result<(), Failu
     let request = v1::RevokeTokenRequest { accessor: accessor.clone().unwrap_or_default() };
     let accessor = accessor.unwrap_or_else(|| "the token in use".to_owned());
     if let Some(others) = others.filter(|others| *others > 0)
-        && io::stdin().is_terminal()
+        && Consent::of(session) == Consent::Prompt
     {
-        super::confirm(session, &format!("{others} other tokens were created with {accessor} and will be revoked with it."))?;
+        risk::confirm(
+            session,
+            &Risk::Disruption(format!("{others} other tokens were created with {accessor} and will be revoked with it.")),
+        )?;
     }
     let response = client.tokens().revoke(request).await.context(|| format!("revoke {accessor}"))?;
     response.warning_text().iter().for_each(|warning| session.out.warn(warning));

@@ -18,6 +18,7 @@ use crate::{
     exit::{ErrorContext, Failure},
     input,
     output::{table, time},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -192,7 +193,7 @@ impl Command {
                 (name, "unlocked", changed)
             }
             Command::Delete { name } => {
-                super::confirm(session, &format!("User {name} and their tokens will be deleted permanently."))?;
+                risk::confirm(session, &Risk::Loss(format!("User {name} and their tokens will be deleted permanently.")))?;
                 let changed = users.delete(request(&name)).await;
                 (name, "deleted", changed)
             }
@@ -324,9 +325,9 @@ impl Totp {
                     .done(&json!({ "name": name, "index": response.index }), &format!("two-factor login is enabled for {name}"))
             }
             Totp::Delete { name } => {
-                super::confirm(
+                risk::confirm(
                     session,
-                    &format!("{name} will then log in with the password alone, unless a second factor is required."),
+                    &Risk::Loss(format!("{name} will then log in with the password alone, unless a second factor is required.")),
                 )?;
                 let request = v1::UserRequest { name: name.clone() };
                 let response =

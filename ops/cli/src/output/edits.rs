@@ -1,47 +1,52 @@
-//! Collects the reports of a command's edits for its output, and prompts on a terminal before a risky edit is applied.
+//! Collects the reports of a command's edits for its output, and has the user confirm a risky edit before it is applied.
 
 use std::{
-    io::{self, IsTerminal, Write},
-    sync::{
-        Mutex, PoisonError,
-        atomic::{AtomicBool, Ordering},
-    },
+    io::{self, Write},
+    sync::{Mutex, PoisonError},
 };
 
 use proto_client::{EditObserver, v1};
 use serde_json::{Value, json};
 
 use super::{mask::sanitize, to_stderr};
-use crate::exit::{Exit, Failure};
+use crate::{
+    exit::Failure,
+    risk::{Consent, Risk},
+};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {
     Apply,
     DryRun,
-    /// Warn or prompt, but add nothing to the output.
+    /// Confirm risks, but add nothing to the output.
     RisksOnly,
 }
 
 pub(crate) struct EditLog {
     pub(super) mode: Mode,
-    is_interactive: bool,
-    prompt: fn(&str) -> Result<bool, Failure>,
-    is_declined: AtomicBool,
+    consent: Consent,
+    refusal: Mutex<Option<Failure>>,
     reports: Mutex<Vec<v1::EditReport>>,
 }
 
 impl EditLog {
-    /// Prompts are enabled only on a terminal. Scripts get a warning instead.
-    pub(crate) fn new(mode: Mode, skip_confirmation: bool, prompt: fn(&str) -> Result<bool, Failure>) -> EditLog {
-        let is_interactive =
-            mode != Mode::DryRun && !skip_confirmation && io::stdin().is_terminal() && io::stderr().is_terminal();
-        EditLog { mode, is_interactive, prompt, is_declined: AtomicBool::new(false), reports: Mutex::default() }
+    pub(crate) fn new(mode: Mode, consent: Consent) -> EditLog {
+        EditLog { mode, consent, refusal: Mutex::default(), reports: Mutex::default() }
     }
 
-    /// The error of a command whose edit the user has declined.
-    pub(crate) fn declined(&self) -> Option<Failure> {
-        let failure = || Failure::new(Exit::Usage, "the change was not applied", "the answer was not yes");
-        self.is_declined.load(Ordering::Relaxed).then(failure)
+    /// Shows an edit that the server has held back, and succeeds if the user accepts its risks.
+    pub(crate) fn ask(&self, report: &v1::EditReport) -> Result<(), Failure> {
+        to_stderr(&format!("{}\n{}", heading(report), lines(report).join("\n")));
+        self.consent.confirm(&Risk::Edit(report.risks.clone()))
+    }
+
+    /// The error of a command whose edit was not confirmed.
+    pub(crate) fn take_refusal(&self) -> Option<Failure> {
+        self.refusal.lock().unwrap_or_else(PoisonError::into_inner).take()
+    }
+
+    fn requires_confirmation(&self) -> bool {
+        self.mode != Mode::DryRun && self.consent != Consent::Given
     }
 
     pub(crate) fn take(&self) -> Vec<v1::EditReport> {
@@ -50,7 +55,7 @@ impl EditLog {
 
     pub(super) fn write(&self, out: &mut dyn Write, reports: &[v1::EditReport]) -> io::Result<()> {
         // The confirmation prompt has already shown the reports with risks.
-        for report in reports.iter().filter(|report| !self.is_interactive || report.risks.is_empty()) {
+        for report in reports.iter().filter(|report| !self.requires_confirmation() || report.risks.is_empty()) {
             if !report.applied {
                 writeln!(out, "dry run: {}", heading(report))?;
             }
@@ -64,21 +69,19 @@ impl EditObserver for EditLog {
     fn options(&self) -> v1::EditOptions {
         v1::EditOptions {
             dry_run: self.mode == Mode::DryRun,
-            require_confirmation: self.is_interactive,
+            require_confirmation: self.requires_confirmation(),
             confirmation: String::new(),
         }
     }
 
     fn confirm(&self, report: &v1::EditReport) -> bool {
-        to_stderr(&format!("{}\n{}", heading(report), lines(report).join("\n")));
-        warn(report);
-        let is_confirmed = (self.prompt)("Apply this change?").unwrap_or(false);
-        self.is_declined.store(!is_confirmed, Ordering::Relaxed);
-        is_confirmed
+        let Err(refusal) = self.ask(report) else { return true };
+        *self.refusal.lock().unwrap_or_else(PoisonError::into_inner) = Some(refusal);
+        false
     }
 
     fn report(&self, report: &v1::EditReport) {
-        if !self.is_interactive {
+        if !self.requires_confirmation() {
             warn(report);
         }
         if self.mode != Mode::RisksOnly {

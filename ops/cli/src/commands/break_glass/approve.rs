@@ -11,13 +11,13 @@ use proto_client::{Client, v1};
 
 use super::{profile, status};
 use crate::{
-    commands::confirm,
     exit::{ErrorContext, Exit, Failure},
     input, numbers,
     output::{
         self, display_names,
         mask::{sanitize, sanitize_lines},
     },
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -91,7 +91,7 @@ impl Approve {
                     sanitize(&display_names::lookup(&request.display_names, &request.requester))
                 ),
             };
-            confirm(session, &question)?;
+            risk::confirm(session, &Risk::Unverified(question))?;
         }
         match (key, &self.signature) {
             (Some(key), _) => sign(text, &key),

@@ -14,10 +14,10 @@ use tonic::Code;
 
 use super::{audit_copy, invite, member_json, print_change};
 use crate::{
-    commands::confirm,
     exit::{ErrorContext, Exit, Failure},
     numbers,
     output::{table, time},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -143,7 +143,7 @@ async fn switch(session: &Session, mut voters: Vec<u64>, force: bool) -> Result<
     voters.sort_unstable();
     voters.dedup();
     let nodes = node_list(&voters);
-    confirm(session, &format!("Move all votes to {nodes}, and make the current voters standbys?"))?;
+    risk::confirm(session, &Risk::Disruption(format!("Move all votes to {nodes}, and make the current voters standbys?")))?;
     let request = v1::SwitchVotersRequest { node_ids: voters.clone(), even_so: force };
     let response = session.client().await?.cluster().switch_voters(request).await.context(|| format!("switch to {nodes}"))?;
     let message = format!("all votes are with {nodes}; the leader is node {}", response.leader_id);

@@ -7,8 +7,9 @@ use serde_json::json;
 
 use super::is_sensitive;
 use crate::{
-    commands::{all_below, confirm, count_secrets, location::environments, secret::destroy},
+    commands::{all_below, count_secrets, location::environments, secret::destroy},
     exit::{ErrorContext, Exit, Failure},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -20,7 +21,7 @@ pub(super) async fn run(session: &Session, name: &str, destroy_secrets: bool) ->
         count = found.filter(|found| destroy_secrets || !is_sensitive(found)).map_or(0, |found| found.secrets as usize);
     }
     let contents = if count == 0 { "its keys".to_owned() } else { format!("permanently destroy its {}", count_secrets(count)) };
-    confirm(session, &format!("Delete the environment {name} and {contents}?"))?;
+    risk::confirm(session, &Risk::Loss(format!("Delete the environment {name} and {contents}?")))?;
 
     let client = session.client().await?;
     let request = v1::DeleteEnvironmentRequest { name: name.to_owned() };

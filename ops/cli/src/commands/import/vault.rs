@@ -32,8 +32,8 @@ use self::{
     target::Target,
 };
 use crate::{
-    commands::confirm,
     exit::{Exit, Failure},
+    risk::{self, Risk},
     settings::Session,
     transfer::join_truncated,
 };
@@ -104,7 +104,10 @@ impl Vault {
             return Ok(());
         }
         if preview.written() > 0 || self.overwrite {
-            confirm(session, &format!("Import this from {} into {}?", importer.source.address, session.addresses.join(", ")))?;
+            risk::confirm(
+                session,
+                &Risk::Unverified(format!("Import this from {} into {}?", importer.source.address, session.addresses.join(", "))),
+            )?;
         }
 
         let done = Report::new(&session.out, session.out.progress(0, "importing"));

@@ -7,9 +7,9 @@ use zeroize::Zeroizing;
 
 use super::{Seal, seal_input};
 use crate::{
-    commands::confirm,
     exit::{ErrorContext, Failure},
     output::to_stderr,
+    risk::{self, Risk},
     secret_file::ReservedFile,
     settings::Session,
 };
@@ -104,7 +104,7 @@ impl Rekey {
         let removed = removed.join(", ");
         let next =
             format!("pass --yes to remove {removed}. --keep-others keeps KMS keys, and one of shares, passphrase and key file");
-        confirm(session, &format!("Remove these seals: {removed}?")).map_err(|failure| failure.hint(next))
+        risk::confirm(session, &Risk::Loss(format!("Remove these seals: {removed}?"))).map_err(|failure| failure.hint(next))
     }
 }
 

@@ -13,9 +13,10 @@ use serde_json::{Value, json};
 
 use super::{rule, simulate};
 use crate::{
-    commands::{confirm, expectation},
+    commands::expectation,
     exit::{ErrorContext, Exit, Failure},
     output::{self, coverage, display_names, table, time},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -102,7 +103,7 @@ async fn apply(session: &Session, client: &Client, simulation: &Simulation<'_>) 
         let next = format!("review a longer period with --within; `holdfast policy review {name} -o json` lists those requests");
         return Err(Failure::new(Exit::Conflict, format!("the policy {name} was not changed"), why).hint(next));
     }
-    confirm(session, &format!("This replaces the policy {name} for all its holders."))?;
+    risk::confirm(session, &Risk::Disruption(format!("This replaces the policy {name} for all its holders.")))?;
     let request = v1::PutPolicyRequest { policy: Some(to_policy(proposal)), expect: expectation(Some(proposal.version)) };
     let version = match client.policies().put(request).await {
         Err(error) if matches!(error.reason(), Some(Reason::ObjectVersion { .. })) => {

@@ -11,10 +11,11 @@ use super::{
     revocation::{self, Outcome},
 };
 use crate::{
-    commands::{confirm, count_secrets, pipeline::secrets_read, route},
+    commands::{count_secrets, pipeline::secrets_read, route},
     exit::{ErrorContext, Exit, Failure},
     output::{table, time},
     resolver::{Purpose, resolve},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -77,7 +78,7 @@ impl Now {
                 "Old values in {environment} are revoked immediately: clients that use them will fail until they read the new \
                  ones."
             );
-            confirm(session, &question)?;
+            risk::confirm(session, &Risk::Disruption(question))?;
         }
         if !request.seen_by.is_empty() {
             let reader = &request.seen_by;

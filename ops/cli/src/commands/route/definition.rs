@@ -6,10 +6,11 @@ use serde_json::{Value, json};
 
 use super::{status, wait::Wait};
 use crate::{
-    commands::{confirm, count_secrets, offboard},
+    commands::{count_secrets, offboard},
     exit::{ErrorContext, Exit, Failure},
     output::{table, time},
     resolver::{Purpose, resolve},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -205,7 +206,10 @@ impl Delete {
         let environment = session.environment()?;
         let client = session.client().await?;
         if self.remove_copies {
-            confirm(session, &format!("Services that read the copies of route {name} will no longer find them."))?;
+            risk::confirm(
+                session,
+                &Risk::Disruption(format!("Services that read the copies of route {name} will no longer find them.")),
+            )?;
         }
         let request =
             v1::DeleteRouteRequest { environment: environment.clone(), name: name.clone(), remove_copies: self.remove_copies };

@@ -13,11 +13,12 @@ use crate::{
         all_below,
         bulk::CALLS_IN_FLIGHT,
         change::{Proposal, item},
-        confirm, count_secrets, expectation, folder, resolve_existing,
+        count_secrets, expectation, folder, resolve_existing,
     },
     exit::{ErrorContext, Exit, Failure},
     output::{self, mask::sanitize, table},
     resolver::{Write, Writes, as_argument},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -112,7 +113,7 @@ pub(super) async fn delete(
     }
     if mode == DeleteMode::Confirm {
         preview(&targets);
-        confirm(session, &format!("Delete {} of {environment}?", count_secrets(targets.len())))?;
+        risk::confirm(session, &Risk::Loss(format!("Delete {} of {environment}?", count_secrets(targets.len()))))?;
     }
     let mut index = 0;
     for (batch_index, batch) in targets.chunks(BATCH_SIZE_MAX).enumerate() {

@@ -15,7 +15,7 @@ use super::report_write;
 use crate::{
     commands::{
         change::{Proposal, item},
-        count_secrets, expectation, is_confirmed,
+        count_secrets, expectation,
         location::Location,
         permissions::has_permission,
     },
@@ -26,7 +26,8 @@ use crate::{
         table,
     },
     resolver::{Write, Writes},
-    settings::{LONG_TIMEOUT, PROJECT_FILE, Session, is_ci},
+    risk::Consent,
+    settings::{LONG_TIMEOUT, PROJECT_FILE, Session},
 };
 
 /// Copies newest versions.
@@ -101,7 +102,7 @@ pub(crate) async fn copy_environment(session: &Session, client: &Client, from: &
     let environment = from.to_owned();
     let to_environment = to.to_owned();
     let request = v1::TransferRequest { environment, to_environment, skip_existing: true, ..Default::default() };
-    let response = match send(session, client, &EditLog::new(Mode::RisksOnly, true, is_confirmed), request).await {
+    let response = match send(session, client, &EditLog::new(Mode::RisksOnly, Consent::of(session)), request).await {
         Err(failure) if *failure.cause() == Cause::Missing(ObjectKind::Secret) => return Ok(0),
         response => response?,
     };
@@ -120,7 +121,7 @@ impl Transfer {
         check_usage(&request)?;
         self.paths.check_variables(session, &client, &from, &to, request.is_move).await?;
         let mode = if self.dry_run || self.proposal.propose { Mode::DryRun } else { Mode::Apply };
-        let log = Arc::new(EditLog::new(mode, session.yes || is_ci(), is_confirmed));
+        let log = Arc::new(EditLog::new(mode, Consent::of(session)));
         let is_proposal = self.proposal.propose && !self.dry_run;
         let outcome = if is_proposal && request.is_direct() {
             // Proposing a copy can need fewer permissions than its dry run. For a move, the dry run only adds warnings.
@@ -215,7 +216,7 @@ fn check_usage(request: &v1::TransferRequest) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Sends the transfer. As with other edits, risks need confirmation on a terminal, and are warnings in a script.
+/// Sends the transfer. As with other edits, its risks need confirmation.
 async fn send(
     session: &Session,
     client: &Client,
@@ -253,9 +254,7 @@ async fn send(
             }
             return Ok(response);
         }
-        if !log.confirm(&report) {
-            return Err(Failure::new(Exit::Usage, "the change was not applied", "the answer was not yes"));
-        }
+        log.ask(&report)?;
         options.confirmation = report.confirmation;
     }
 }

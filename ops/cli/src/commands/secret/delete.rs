@@ -13,11 +13,12 @@ use proto_client::ObjectKind;
 use crate::{
     commands::{
         change::{Proposal, item},
-        confirm, resolve_existing,
+        resolve_existing,
     },
     exit::{Cause, ErrorContext, Failure},
     numbers,
     resolver::{Write, Writes},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -223,7 +224,7 @@ impl Destroy {
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
         let request = self.versions.request(&environment, &path);
-        confirm(session, &format!("Permanently destroy {} in {environment}?", self.versions.describe(&path)))?;
+        risk::confirm(session, &Risk::Loss(format!("Permanently destroy {} in {environment}?", self.versions.describe(&path))))?;
         let response = client.secrets().destroy(request).await;
         self.versions.report(session, "destroy", "destroyed", &path, response)
     }

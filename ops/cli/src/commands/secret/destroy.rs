@@ -13,11 +13,12 @@ use crate::{
         all_below,
         bulk::{self, CALLS_IN_FLIGHT},
         change::{Proposal, item},
-        confirm, count_secrets, folder,
+        count_secrets, folder,
         permissions::test_permissions,
         resolve_existing,
     },
     exit::{ErrorContext, Exit, Failure},
+    risk::{self, Risk},
     settings::Session,
     transfer::join_truncated,
 };
@@ -42,13 +43,13 @@ pub(super) async fn destroy_folder(session: &Session, client: &Client, text: &st
             let items = paths.iter().map(|path| item(path, None, all())).collect();
             return proposal.submit_items(session, client, &environment, items).await;
         }
-        confirm(
+        risk::confirm(
             session,
-            &format!(
+            &Risk::Loss(format!(
                 "Permanently destroy all versions of {} in {location} ({})?",
                 count_secrets(paths.len()),
                 join_truncated(&paths)
-            ),
+            )),
         )?;
         destroy_all(session, client, &environment, &paths, true).await?;
     }

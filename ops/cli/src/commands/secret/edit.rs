@@ -17,13 +17,13 @@ use self::{draft::Draft, editor::Editor, stored::Versions};
 use crate::{
     commands::{
         change::{self, Proposal},
-        is_confirmed,
         location::Location,
     },
     exit::{Cause, ErrorContext, Exit, Failure},
     input::terminal,
     output::{self, mask::sanitize_lines},
     resolver::{Write, Writes},
+    risk::{self, Consent, Risk},
     settings::Session,
     transfer::join_truncated,
     value::Plain,
@@ -128,10 +128,10 @@ impl Edit {
 /// and the user may only want to view the secrets.
 fn confirm_read_only(session: &Session, location: &Location) -> Result<(), Failure> {
     session.out.warn(&format!("{location} is read-only for you: you have no permission to save changes"));
-    if session.yes || !io::stdin().is_terminal() || is_confirmed("Open it anyway?")? {
+    if Consent::of(session) != Consent::Prompt {
         return Ok(());
     }
-    Err(Failure::silent(Exit::Denied))
+    risk::confirm(session, &Risk::Loss("Open it anyway?".to_owned())).map_err(|_| Failure::silent(Exit::Denied))
 }
 
 /// Fails if a secret was deleted or moved during the edit. Check-and-set does not detect a soft delete, which keeps the version

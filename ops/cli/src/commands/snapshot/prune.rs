@@ -8,8 +8,8 @@ use storage_backup::{Entry, Restorable, RetentionPolicy};
 
 use super::{list, open_existing, restorable, store_failure};
 use crate::{
-    commands::confirm,
     exit::{ErrorContext, Exit, Failure},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -66,7 +66,7 @@ async fn prune_location(session: &Session, prune: &Prune, location: &str) -> Res
     let restorable = restorable::evaluate(&store, &remaining.filtered(|entry| !prunable.contains(entry)), None).await?;
     let snapshots: Vec<Entry> = prunable.iter().filter(|entry| !entry.is_continuous).cloned().collect();
     if !prune.dry_run && !snapshots.is_empty() {
-        confirm(session, &format!("Delete {} snapshots from {}?", snapshots.len(), store.location()))?;
+        risk::confirm(session, &Risk::Loss(format!("Delete {} snapshots from {}?", snapshots.len(), store.location())))?;
         for entry in &prunable {
             store.remove(entry).await.map_err(store_failure)?;
         }
@@ -81,7 +81,7 @@ async fn prune_on_node(session: &Session, prune: &Prune) -> Result<PruneOutcome,
     let mut response =
         client.snapshots().prune(request).await.context(|| "list the snapshots that would be deleted".to_owned())?;
     if !prune.dry_run && !response.entries.is_empty() {
-        confirm(session, &format!("Delete {} snapshots from {}?", response.entries.len(), response.place))?;
+        risk::confirm(session, &Risk::Loss(format!("Delete {} snapshots from {}?", response.entries.len(), response.place)))?;
         request.dry_run = false;
         response = client.snapshots().prune(request).await.context(|| "delete snapshots".to_owned())?;
     }

@@ -8,10 +8,11 @@ use proto_client::{v1, v1::restore_in_place_event::Event};
 use serde_json::{Value, json};
 
 use crate::{
-    commands::{confirm, folder},
+    commands::folder,
     exit::{ErrorContext, Failure},
     output::{table, time},
     resolver::{Purpose, resolve},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -86,7 +87,10 @@ impl Restore {
             let revision = outcome.point.revision;
             let kinds: Vec<&str> = outcome.not_restored.iter().map(|objects| objects.kind.as_str()).collect();
             let without = if kinds.is_empty() { String::new() } else { format!(", without {}", kinds.join(", ")) };
-            confirm(session, &format!("Restore {affected} secrets of {} to record {revision}{without}?", request.environment))?;
+            risk::confirm(
+                session,
+                &Risk::Loss(format!("Restore {affected} secrets of {} to record {revision}{without}?", request.environment)),
+            )?;
             request.dry_run = false;
             // Pin the confirmed point, even if snapshots were saved meanwhile. A named snapshot keeps its exact time, since its
             // record number may exist in two epochs.

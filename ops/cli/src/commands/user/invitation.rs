@@ -5,10 +5,11 @@ use proto_client::v1;
 use serde_json::json;
 
 use crate::{
-    commands::{confirm, grants, unwrap::extract_token},
+    commands::{grants, unwrap::extract_token},
     exit::{ErrorContext, Exit, Failure},
     input,
     output::{Format, time, to_stderr},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -91,7 +92,10 @@ impl Invite {
 impl Reset {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let Reset { name, totp, valid_for } = self;
-        confirm(session, &format!("{name} will be logged out, and cannot log in until they have used the link."))?;
+        risk::confirm(
+            session,
+            &Risk::Disruption(format!("{name} will be logged out, and cannot log in until they have used the link.")),
+        )?;
         let request =
             v1::CreateInvitationRequest { name, reset_totp: totp, ttl_ms: valid_for.unwrap_or(0), ..Default::default() };
         create(session, "reset", request).await

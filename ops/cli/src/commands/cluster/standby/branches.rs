@@ -7,10 +7,10 @@ use proto_client::{Client, v1};
 use serde_json::{Value, json};
 
 use crate::{
-    commands::confirm,
     exit::{ErrorContext, Failure},
     journal::hex,
     output::{table, time},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -34,7 +34,10 @@ impl Branches {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client_for_long_calls().await?;
         if let Some(epoch) = self.close {
-            confirm(session, &format!("Declare that no node of epoch {epoch} runs any more? Audit answers will rely on it."))?;
+            risk::confirm(
+                session,
+                &Risk::Unverified(format!("Declare that no node of epoch {epoch} runs any more? Audit answers will rely on it.")),
+            )?;
             let closed = client.branches().close(v1::BranchRequest { epoch }).await.context(|| "close the branch".to_owned())?;
             return session.out.done(&summary_json(&closed), &format!("the branch of epoch {epoch} is closed"));
         }

@@ -8,8 +8,8 @@ use serde_json::json;
 
 use super::{export, render};
 use crate::{
-    commands::confirm,
     exit::{ErrorContext, Exit, Failure},
+    risk::{self, Risk},
     settings::Session,
 };
 
@@ -94,7 +94,10 @@ impl Recorded {
 
     async fn decide(self, session: &Session) -> Result<(), Failure> {
         if !self.remove.is_empty() {
-            confirm(session, &format!("This ends the access of {}. A machine is deleted.", self.remove.join(", ")))?;
+            risk::confirm(
+                session,
+                &Risk::Disruption(format!("This ends the access of {}. A machine is deleted.", self.remove.join(", "))),
+            )?;
         }
         let request =
             v1::DecideReviewRequest { id: 0, keep: self.keep, remove: self.remove, reason: self.reason.unwrap_or_default() };
