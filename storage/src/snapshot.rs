@@ -37,8 +37,8 @@ use crate::disk::{self, Disk, DiskFile};
 /// journal's archive, 5 entities, certificate authorities and SSH signing, 6 values retained by cancelling their rotation, 7
 /// decisions with role ids masked in the journal, 8 Vault policies stored as written, 9 owners, 10 timeline roles, witnesses and
 /// invitations, 11 standby members, 12 identity providers' claims about people, 13 deleted environments, 14 exposures, 15 final
-/// answers, 16 credential fingerprints, 17 more change requests, 18 folder operations, 19 typed reasons.
-pub const FORMAT: u32 = 19;
+/// answers, 16 credential fingerprints, 17 more change requests, 18 folder operations, 19 typed reasons, 20 safe defaults.
+pub const FORMAT: u32 = 20;
 /// The oldest format that this release reads. It is also written for clusters with members that read no newer one.
 pub const FORMAT_MIN: u32 = 2;
 

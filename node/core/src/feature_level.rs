@@ -29,7 +29,8 @@ use storage::{injected_bugs, snapshot};
 /// - 17: more kinds of change requests.
 /// - 18: operations on folders.
 /// - 19: refusals have typed reasons, and their records a code; tokens can be read-only, names-only or use-only.
-const LEVEL: u32 = 19;
+/// - 20: safe defaults, and the reasons of their refusals.
+const LEVEL: u32 = 20;
 
 // Operations with new numbers need this build.
 const _: () = assert!(LEVEL == NEWEST_LEVEL);

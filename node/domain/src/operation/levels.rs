@@ -71,10 +71,12 @@ pub const DEPARTURES_LEVEL: u32 = 19;
 pub const SCOPED_TOKENS_LEVEL: u32 = 19;
 /// From this feature level on, there are credential proxies.
 pub const PROXIES_LEVEL: u32 = 19;
+/// From this feature level on, the records that safe defaults need are written, such as the reasons of their refusals.
+pub const SAFE_DEFAULTS_LEVEL: u32 = 20;
 /// This build's feature level, which applies to the last range of operation numbers. A release that raises `LEVEL` in
 /// `node/core/src/feature_level.rs` closes that range in [`Operation::level`], and starts a new one at its own first operation. An empty
 /// range simply takes the new level.
-pub const NEWEST_LEVEL: u32 = 19;
+pub const NEWEST_LEVEL: u32 = 20;
 
 impl Operation {
     /// Whether it is requested with the shared command for journal queries.
@@ -125,7 +127,8 @@ impl Operation {
             900..910 => LIFECYCLE_LEVEL,
             910..984 => MAINTENANCE_LEVEL,
             984..996 => APPROVALS_LEVEL,
-            996.. => NEWEST_LEVEL,
+            996..1080 => PROXIES_LEVEL,
+            1080.. => NEWEST_LEVEL,
             _ => 0,
         }
     }

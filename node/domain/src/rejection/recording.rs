@@ -2,10 +2,15 @@
 
 use super::Rejection;
 use super::legacy_text::to_released;
+use crate::operation::SAFE_DEFAULTS_LEVEL;
+use proto_reason::Reason;
 use serde::{Deserialize, Serialize};
 
 /// From this feature level on, rejections have typed reasons, and their records have a code and the caller's message.
 pub const REASONS_LEVEL: u32 = 19;
+
+/// The number of entries that the table of reasons has at [`REASONS_LEVEL`].
+const FIRST_REASONS: usize = 39;
 
 /// A rejection in an event, from [`REASONS_LEVEL`] on.
 ///
@@ -24,7 +29,9 @@ pub struct RecordedRejection {
 impl Rejection {
     /// Converts it to a form that every member of a cluster at this feature level can decode.
     pub fn adapt_to_level(&mut self, level: u32) {
-        if let (Rejection::Reason(reason), true) = (&*self, level < REASONS_LEVEL) {
+        if let Rejection::Reason(reason) = &*self
+            && level < reason_level(reason)
+        {
             *self = to_released(reason);
         }
     }
@@ -42,4 +49,9 @@ impl Rejection {
     pub(crate) fn into_recorded(self, message: String) -> Rejection {
         Rejection::Recorded(Box::new(RecordedRejection { code: self.code().to_owned(), message, rejection: self }))
     }
+}
+
+/// The feature level from which every member can decode the reason.
+fn reason_level(reason: &Reason) -> u32 {
+    if Reason::CODES[..FIRST_REASONS].contains(&reason.code()) { REASONS_LEVEL } else { SAFE_DEFAULTS_LEVEL }
 }

@@ -41,6 +41,11 @@ fn in_released_format(reason: &Reason) -> Rejection {
     rejection
 }
 
+/// The number of reasons that `REASONS_LEVEL` has.
+fn first_reasons() -> usize {
+    Reason::CODES.iter().position(|code| *code == "upstream-failed").unwrap() + 1
+}
+
 fn recorded_text(outcome: &Asked) -> String {
     Leaf::decode(&outcome.decision.leaf(0, Revision(1), &[0; 16], 1)).unwrap().reason.to_owned()
 }
@@ -89,7 +94,7 @@ fn a_reason_survives_the_form_that_older_members_understand() {
         "proxy-paused",
     ];
     let at_version_zero = [(0, 2), (3, 0)].map(|(found, expected)| Reason::SecretVersion { path: "a".into(), found, expected });
-    for reason in examples().into_iter().chain(at_version_zero) {
+    for reason in examples().into_iter().take(first_reasons()).chain(at_version_zero) {
         let old = in_released_format(&reason);
         assert!(!matches!(old, Rejection::Reason(_)), "{reason:?}");
         assert!(old.to_string().ends_with(&reason.to_string()), "{old}");
@@ -99,6 +104,19 @@ fn a_reason_survives_the_form_that_older_members_understand() {
             assert_eq!(old.kind(), reason.kind());
             assert_eq!(old.retry_ms(), Rejection::from(reason).retry_ms());
         }
+    }
+}
+
+#[test]
+fn a_reason_is_recorded_only_once_every_member_can_decode_it() {
+    for (position, reason) in examples().into_iter().enumerate() {
+        let is_kept_at = |level| {
+            let mut rejection = Rejection::from(reason.clone());
+            rejection.adapt_to_level(level);
+            matches!(rejection, Rejection::Reason(_))
+        };
+        assert_eq!(is_kept_at(REASONS_LEVEL), position < first_reasons(), "{reason:?}");
+        assert!(is_kept_at(node_domain::operation::NEWEST_LEVEL), "{reason:?}");
     }
 }
 
