@@ -107,7 +107,7 @@ fn route(state: &State, key: &ObjectKey) -> Option<v1::PutRouteRequest> {
         to,
         from,
         backup: message.backup,
-        prefix: message.prefix,
+        prefix: if message.prefix.is_empty() { "/".to_owned() } else { message.prefix },
         r#type: message.r#type,
         tags: message.tags,
         remote_prefix: message.remote_prefix,

@@ -111,7 +111,11 @@ pub(super) fn parse(message: &v1::PutRouteRequest) -> Result<(EnvironmentName, R
         ("", from) if !from.is_empty() => (Direction::Pull, from, limits::PULL_SCAN_MS_DEFAULT),
         _ => return Err(Rejection::invalid("a route needs either a store to push to, or one to pull from")),
     };
-    let prefix = String::from(Folder::parse(&message.prefix)?);
+    let prefix = match message.prefix.as_str() {
+        "" => return Err(Rejection::invalid("a route needs a folder: set prefix to it, or to \"/\" for the whole environment")),
+        views::NO_PREFIX => String::new(),
+        folder => String::from(Folder::parse(folder)?),
+    };
     let remote_prefix = match message.remote_prefix.as_str() {
         "" => prefix.clone(),
         views::NO_PREFIX => String::new(),

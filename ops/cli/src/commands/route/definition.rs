@@ -38,9 +38,12 @@ pub(crate) struct Put {
     /// With --to: a second store that is always written too. With --from: the store that is read while the first is down.
     #[arg(long, value_name = "STORE", value_parser = NonEmptyStringValueParser::new())]
     backup: Option<String>,
-    /// The folder in Holdfast [default: the whole environment].
+    /// The folder in Holdfast.
     #[arg(long, value_name = "FOLDER", value_parser = NonEmptyStringValueParser::new())]
     prefix: Option<String>,
+    /// The whole environment, instead of one folder.
+    #[arg(long, conflicts_with = "prefix")]
+    all: bool,
     /// Push only secrets of this type.
     #[arg(long = "type", value_name = "TYPE", value_parser = NonEmptyStringValueParser::new())]
     kind: Option<String>,
@@ -81,13 +84,18 @@ impl Put {
         let client = session.client().await?;
         let (environment, prefix) =
             resolve(session, &client, self.prefix.as_deref().unwrap_or_default(), Purpose::Folder).await?;
+        if prefix.is_empty() && !self.all {
+            let why = format!("no folder is named, so the route would cover all of {environment}");
+            let hint = "give --prefix FOLDER, or --all for the whole environment";
+            return Err(Failure::usage(format!("cannot write route {name}"), why, hint));
+        }
         let request = v1::PutRouteRequest {
             environment,
             name: name.clone(),
             to: self.to.unwrap_or_default(),
             from: self.from.unwrap_or_default(),
             backup: self.backup.unwrap_or_default(),
-            prefix,
+            prefix: if self.all { "/".to_owned() } else { prefix },
             r#type: self.kind.unwrap_or_default(),
             tags: self.tag,
             remote_prefix: self.remote_prefix.unwrap_or_default(),

@@ -184,7 +184,7 @@ def _body(prefix: str, options: RouteOptions) -> Json:
     return {
         **{name: options.get(name) for name in ("to", "backup", "type", "remote_prefix", "field", "on_drift", "on_delete")},
         "from": options.get("from_"),
-        "prefix": "" if prefix == "/" else prefix,
+        "prefix": prefix,
         "tags": [*tags],
         "every_ms": _wire.positive_ms(options.get("every"), "every"),
         "stale_max_ms": _wire.positive_ms(options.get("stale_max"), "stale_max"),
