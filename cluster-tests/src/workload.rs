@@ -170,8 +170,7 @@ async fn write(client: Client, writer: usize, stop: Arc<AtomicBool>, history: Ar
             environment: ENVIRONMENT.into(),
             path: path_of(writer),
             value: Some(v1::Value { kind: Some(v1::value::Kind::Bytes(value.into_bytes().into())) }),
-            expect: None,
-            metadata: None,
+            ..Default::default()
         };
         match client.with_request_id(operation.request).secrets().put(put).await {
             Ok(response) => {

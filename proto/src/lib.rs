@@ -12,9 +12,11 @@ mod timeline;
 pub mod tls;
 mod transfers;
 mod unary;
+mod values;
 mod warnings;
 
 pub use timeline::{TIMELINE_METADATA, Timeline};
+pub use values::{is_empty_field, is_empty_value};
 pub use warnings::{WARNING_METADATA, warnings_in};
 
 /// The header with a node id: in a request, the member that must handle it; in the response, the one that did.

@@ -83,7 +83,7 @@ impl Cluster {
             path: path.to_owned(),
             value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(fields)) }),
             expect,
-            metadata: None,
+            ..Default::default()
         };
         Ok(call!(self.root, secrets.put, request).map_err(RunError::call("write a secret"))?.version)
     }

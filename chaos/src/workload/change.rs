@@ -26,6 +26,6 @@ pub(crate) async fn send(
     };
     let value = Some(v1::Value { kind: Some(v1::value::Kind::Bytes(outcome::value(value, value_bytes).into())) });
     let expect = kind.map(|kind| v1::Expectation { kind: Some(kind) });
-    let response = client.secrets().put(v1::PutRequest { environment, path, value, expect, metadata: None }).await?;
+    let response = client.secrets().put(v1::PutRequest { environment, path, value, expect, ..Default::default() }).await?;
     Ok((response.index, Outcome::Written { version: response.version }))
 }

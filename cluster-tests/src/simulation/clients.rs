@@ -245,7 +245,7 @@ impl Clients {
                 };
                 let value = v1::Value { kind: Some(v1::value::Kind::Bytes(value.clone().into_bytes().into())) };
                 let expect = kind.map(|kind| v1::Expectation { kind: Some(kind) });
-                let put = v1::PutRequest { environment, path, value: Some(value), expect, metadata: None };
+                let put = v1::PutRequest { environment, path, value: Some(value), expect, ..Default::default() };
                 let response = secrets.put(self.request(put, id)).await?.into_inner();
                 Ok(success(response.index, Outcome::Written { version: response.version }))
             }

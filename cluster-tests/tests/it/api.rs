@@ -40,7 +40,7 @@ fn structured(entries: &[(&str, &str)]) -> Option<v1::Value> {
 }
 
 fn put(path: &str, value: Option<v1::Value>) -> v1::PutRequest {
-    v1::PutRequest { environment: ENVIRONMENT.into(), path: path.into(), value, expect: None, metadata: None }
+    v1::PutRequest { environment: ENVIRONMENT.into(), path: path.into(), value, ..Default::default() }
 }
 
 fn get(path: &str, version: u64) -> v1::GetRequest {
@@ -118,7 +118,7 @@ async fn structured_values_listings_searches_and_transactions_work() {
         path: "db/main".into(),
         set: Some(fields(&[("password", "\"s3cret\"")])),
         remove: vec!["port".into()],
-        expect: None,
+        ..Default::default()
     };
     assert_eq!(b.secrets().patch(patch).await.unwrap().version, 2);
     assert_eq!(read(c, "db/main", 0).await.unwrap(), r#"{"password": "\"s3cret\"", "user": "\"app\""}"#);
@@ -167,7 +167,7 @@ async fn structured_values_listings_searches_and_transactions_work() {
         expect: Some(v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) }),
         change: Some(change),
     };
-    let change = |value: &str| v1::transact_item::Change::Put(v1::TransactPut { value: text(value), metadata: None });
+    let change = |value: &str| v1::transact_item::Change::Put(v1::TransactPut { value: text(value), ..Default::default() });
     let transact = |items| v1::TransactRequest { environment: ENVIRONMENT.into(), items };
     let refused = transact(vec![item("top", 1, change("t2")), item("db/a", 9, change("a2"))]);
     assert_eq!(b.secrets().transact(refused).await.unwrap_err().code, Code::FailedPrecondition);
@@ -490,6 +490,7 @@ fn patch(expect: Option<v1::expectation::Kind>, name: &str, json: &str) -> v1::P
         set: Some(fields(&[(name, json)])),
         remove: vec![],
         expect: expect.map(|kind| v1::Expectation { kind: Some(kind) }),
+        ..Default::default()
     }
 }
 

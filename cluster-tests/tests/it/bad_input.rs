@@ -51,7 +51,7 @@ fn value_of_size(size: usize) -> Option<v1::Value> {
 }
 
 fn put(path: &str, value: Option<v1::Value>) -> v1::PutRequest {
-    v1::PutRequest { environment: "development".into(), path: path.into(), value, expect: None, metadata: None }
+    v1::PutRequest { environment: "development".into(), path: path.into(), value, ..Default::default() }
 }
 
 async fn assert_still_works(client: &Client, path: &str) {

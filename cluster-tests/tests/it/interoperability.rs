@@ -61,7 +61,7 @@ async fn a_transaction_of_the_maximum_size_is_accepted() {
     // The values stay within the limit of 4 MiB, but with the paths the message exceeds 4 MiB on the wire.
     let put = |path: String, bytes: usize| {
         let value = Some(v1::Value { kind: Some(v1::value::Kind::Bytes(vec![b'x'; bytes].into())) });
-        let put = v1::TransactPut { value, metadata: None };
+        let put = v1::TransactPut { value, ..Default::default() };
         v1::TransactItem { path, expect: None, change: Some(v1::transact_item::Change::Put(put)) }
     };
     let large = (0..4).map(|number| put(format!("large/{number}"), 1_040_000));

@@ -60,13 +60,8 @@ async fn no_value_name_or_token_is_in_any_data_directory_or_log() {
     let name = random_text("name");
     let moved = random_text("moved");
     let refused = random_text("refused");
-    let put = |path: &str, value| v1::PutRequest {
-        environment: ENVIRONMENT.into(),
-        path: path.into(),
-        value,
-        expect: None,
-        metadata: None,
-    };
+    let put =
+        |path: &str, value| v1::PutRequest { environment: ENVIRONMENT.into(), path: path.into(), value, ..Default::default() };
     let get = |path: &str| v1::GetRequest { environment: ENVIRONMENT.into(), path: path.into(), version: 0 };
     let copy = |from: &str, to: &str| v1::CopyRequest {
         environment: ENVIRONMENT.into(),

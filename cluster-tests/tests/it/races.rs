@@ -13,7 +13,7 @@ async fn put_if(client: &Client, path: &str, value: String, version: u64) -> Res
         path: path.into(),
         value: Some(v1::Value { kind: Some(v1::value::Kind::Bytes(value.into_bytes().into())) }),
         expect: Some(v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) }),
-        metadata: None,
+        ..Default::default()
     };
     client.secrets().put(request).await.map(|done| done.version).map_err(|error| error.code)
 }

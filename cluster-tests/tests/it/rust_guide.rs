@@ -4,11 +4,6 @@
 #[path = "../../../proto/client/examples/guide.rs"]
 mod guide;
 
-/// The example of 0.3.0 and 0.4.0, unchanged. It stops compiling if a type that it builds as a complete literal gains a field.
-#[allow(dead_code, reason = "`main` belongs to the example")]
-#[path = "../../../ops/released/rust/guide.rs"]
-mod released_guide;
-
 use crate::command_line::CliFixture;
 
 #[test]

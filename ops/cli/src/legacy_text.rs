@@ -34,7 +34,7 @@ pub(crate) async fn may_overwrite(client: &Client, environment: &str, path: &str
         path: path.to_owned(),
         value: Some(v1::Value::from(&Plain::bytes(String::new()))),
         expect: Some(v1::Expectation { kind: Some(v1::expectation::Kind::Version(u64::MAX)) }),
-        metadata: None,
+        ..Default::default()
     };
     let result = client.secrets().put(request).await;
     result.is_err_and(|error| matches!(error.reason(), Some(Reason::SecretVersion { found: 1.., .. })))

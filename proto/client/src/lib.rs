@@ -49,7 +49,7 @@ mod streams;
 pub mod testing;
 mod timelines;
 
-pub use proto::{Timeline, v1};
+pub use proto::{Timeline, is_empty_field, is_empty_value, v1};
 pub use proto_cloud::{Cloud, IdentityError};
 pub use proto_reason::{Access, CODE_METADATA, Fields, Kind, ObjectKind, Reason};
 pub use proxy::{Tunnels, has_fallback_proxy};

@@ -338,6 +338,28 @@ reasons! {
         /// What failed, as text.
         detail: String,
     } => ("{detail}");
+
+    /// The value, or one of its fields, is empty, and the request does not have `allow_empty`.
+    EmptyValue "empty-value" Invalid {
+        /// The secret's path.
+        path: String,
+        /// What is empty, as text: `the value`, or a field.
+        detail: String,
+    } => ("{detail} of {path} is empty, which usually comes from an unset variable; to store it, set allow_empty");
+
+    /// The request has `keep_fields`, and the newest version has a field that the new value lacks.
+    DroppedFields "dropped-fields" Invalid {
+        /// The secret's path.
+        path: String,
+    } => ("{path} has fields that the new value lacks, and they would be dropped");
+
+    /// The request has `distinct_variable`, and another secret has the variable name of the new one.
+    SameVariable "same-variable" Conflict {
+        /// The new secret's path.
+        path: String,
+        /// The path of the secret that exists.
+        name: String,
+    } => ("{path} would have the same variable name as {name}");
 }
 
 impl Reason {

@@ -55,7 +55,7 @@ fn password(user: &str, password: &str, code: &str) -> v1::LoginPasswordRequest 
 
 fn put(path: &str) -> v1::PutRequest {
     let value = Some(v1::Value { kind: Some(v1::value::Kind::Bytes(b"value".to_vec().into())) });
-    v1::PutRequest { environment: "development".into(), path: path.into(), value, expect: None, metadata: None }
+    v1::PutRequest { environment: "development".into(), path: path.into(), value, ..Default::default() }
 }
 
 fn get(path: &str) -> v1::GetRequest {

@@ -23,7 +23,7 @@ async fn cluster_with_a_faulty_node(directory: &Path) -> (ProcessCluster, usize)
 async fn put_diverging(client: &Client, number: usize) {
     let value = v1::Value { kind: Some(v1::value::Kind::Bytes("another".into())) };
     let path = format!("apart/{number}");
-    let put = v1::PutRequest { environment: ENVIRONMENT.into(), path, value: Some(value), expect: None, metadata: None };
+    let put = v1::PutRequest { environment: ENVIRONMENT.into(), path, value: Some(value), ..Default::default() };
     client.secrets().put(put).await.expect("the cluster accepts a write");
 }
 

@@ -40,8 +40,7 @@ async fn put_all(client: &Client, numbers: std::ops::Range<usize>) {
             environment: ENVIRONMENT.into(),
             path: format!("app/{number}"),
             value: Some(v1::Value { kind: Some(v1::value::Kind::Bytes(value(number).into_bytes().into())) }),
-            expect: None,
-            metadata: None,
+            ..Default::default()
         };
         client.secrets().put(put).await.expect("the cluster accepts a write");
     }

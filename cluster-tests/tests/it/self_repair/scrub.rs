@@ -48,8 +48,7 @@ async fn put_large_values(client: &Client, count: usize) {
             environment: ENVIRONMENT.into(),
             path: format!("big/{number}"),
             value: Some(v1::Value { kind: Some(v1::value::Kind::Bytes(bytes.into())) }),
-            expect: None,
-            metadata: None,
+            ..Default::default()
         };
         client.secrets().put(put).await.expect("the cluster accepts a write");
     }

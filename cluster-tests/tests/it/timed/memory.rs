@@ -48,13 +48,8 @@ async fn send_requests(cluster: &ProcessCluster) -> Secrets {
     let second = random_text("second");
     let field = random_text("field");
     let text = |value: &str| Some(v1::Value { kind: Some(v1::value::Kind::Bytes(value.as_bytes().to_vec().into())) });
-    let put = |path: &str, value| v1::PutRequest {
-        environment: ENVIRONMENT.into(),
-        path: path.into(),
-        value,
-        expect: None,
-        metadata: None,
-    };
+    let put =
+        |path: &str, value| v1::PutRequest { environment: ENVIRONMENT.into(), path: path.into(), value, ..Default::default() };
     let get = |path: &str| v1::GetRequest { environment: ENVIRONMENT.into(), path: path.into(), version: 0 };
     let secrets = client.secrets();
     secrets.put(put("plain", text(&value))).await.unwrap();

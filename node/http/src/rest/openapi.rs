@@ -290,7 +290,7 @@ mod tests {
         let body = &put["requestBody"]["content"]["application/json"]["schema"]["$ref"];
         assert_eq!(body, "#/components/schemas/SecretsPutBody");
         let members: Vec<&String> = schemas["SecretsPutBody"]["properties"].as_object().unwrap().keys().collect();
-        assert_eq!(members, ["expect", "metadata", "value"]);
+        assert_eq!(members, ["allow_empty", "distinct_variable", "expect", "keep_fields", "metadata", "value"]);
         let headers = put["parameters"].as_array().unwrap().iter().filter(|parameter| parameter["in"] == "header");
         assert_eq!(headers.map(|header| &header["name"]).collect::<Vec<_>>(), ["Idempotency-Key", "If-Match", "If-None-Match"]);
         assert_eq!(schemas["Expectation"]["not"], json!({ "anyOf": [{ "required": ["absent", "version"] }] }));

@@ -118,6 +118,7 @@ pub(super) async fn put_secret<const N: usize>(
         environment: environment.to_owned(),
         path: path.to_owned(),
         value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(v1::Fields { json })) }),
+        allow_empty: true,
         ..Default::default()
     };
     Ok(client!(call.requester(), secrets_client::SecretsClient).put(put).await?.into_inner().version)

@@ -183,6 +183,8 @@ impl Vault {
                     custom: Some(v1::Custom { entries: entry.into_iter().collect() }),
                     ..Default::default()
                 }),
+                allow_empty: true,
+                ..Default::default()
             };
             let is_mismatch =
                 |status: &Status| status.code() == Code::FailedPrecondition && http_status(status) == StatusCode::CONFLICT;

@@ -41,6 +41,7 @@ pub mod value_rules;
 pub mod warnings;
 pub(crate) mod watch;
 pub mod write;
+mod write_checks;
 
 use crate::health::Health;
 use crate::request::grpc::Routes;

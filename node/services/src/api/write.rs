@@ -1,6 +1,7 @@
 //! Builds the commands that write secrets. Values are encrypted here, so no command carries plaintext.
 
 use crate::api::convert;
+use crate::api::write_checks::{check_no_empty_field, check_not_empty};
 use crate::request::{Caller, ServiceContext};
 use node_core::engine::View;
 use node_core::engine::barrier::BarrierError;
@@ -53,11 +54,20 @@ impl ServiceContext {
         }
         let plaintext = convert::plaintext(message.value.as_ref())?;
         let change = convert::metadata_patch(message.metadata.as_ref())?;
+        let expect = convert::expectation(message.expect.as_ref())?;
+        if !message.allow_empty {
+            check_not_empty(&path, message.value.as_ref())?;
+        }
+        if message.keep_fields {
+            self.check_keeps_fields(caller, &environment, &path, message.value.as_ref(), expect.as_ref()).await?;
+        }
+        if message.distinct_variable {
+            self.check_distinct_variable(caller, &environment, &path)?;
+        }
         let view = self.view();
         let kind = change.kind.unwrap_or_else(|| secret_type(&view, &environment, &path));
         let target = WriteTarget { environment: &environment, path: &path, kind, structured: plaintext.structured };
         let sealed = self.seal_checked(&view, &metadata, &target, &plaintext.bytes)?;
-        let expect = convert::expectation(message.expect.as_ref())?;
         Ok(Command::Put { environment, path, sealed, expect, about: change, patch: false })
     }
 
@@ -68,6 +78,9 @@ impl ServiceContext {
         let path = convert::path(&message.path)?;
         let set = message.set.clone().unwrap_or_default();
         convert::check_fields(&set)?;
+        if !message.allow_empty {
+            check_no_empty_field(&path, &set)?;
+        }
         let expected = match convert::expectation(message.expect.as_ref())? {
             Some(Expectation::Absent) => return Err(Rejection::invalid("a patch needs an expected version to start from")),
             Some(Expectation::Version(version)) => Some(version),
@@ -162,6 +175,7 @@ impl ServiceContext {
         }
         let mut items = Vec::with_capacity(message.items.len());
         for item in &message.items {
+            let expect = convert::expectation(item.expect.as_ref())?;
             let change = match item
                 .change
                 .as_ref()
@@ -170,8 +184,14 @@ impl ServiceContext {
                 v1::transact_item::Change::Put(put) => {
                     let plaintext = convert::plaintext(put.value.as_ref())?;
                     let change = convert::metadata_patch(put.metadata.as_ref())?;
-                    let view = self.view();
                     let path = convert::path(&item.path)?;
+                    if !put.allow_empty {
+                        check_not_empty(&path, put.value.as_ref())?;
+                    }
+                    if put.keep_fields {
+                        self.check_keeps_fields(caller, &environment, &path, put.value.as_ref(), expect.as_ref()).await?;
+                    }
+                    let view = self.view();
                     let kind = change.kind.unwrap_or_else(|| secret_type(&view, &environment, &path));
                     let target = WriteTarget { environment: &environment, path: &path, kind, structured: plaintext.structured };
                     let sealed = self.seal_checked(&view, &metadata, &target, &plaintext.bytes)?;
@@ -181,7 +201,6 @@ impl ServiceContext {
                 v1::transact_item::Change::Check(true) => TransactChange::Check,
                 _ => return Err(Rejection::invalid("delete and check must be true or omitted")),
             };
-            let expect = convert::expectation(item.expect.as_ref())?;
             items.push(TransactItem { path: convert::path(&item.path)?, expect, change });
         }
         Ok((environment, items))
@@ -373,14 +392,14 @@ pub(crate) fn secret_type(view: &View, environment: &EnvironmentName, path: &Sec
 
 /// The version that a change is based on.
 #[derive(Clone, Copy)]
-enum BaseVersion {
+pub(super) enum BaseVersion {
     /// The newest version, which must equal `expected` if that is set.
     Newest { expected: Option<u64> },
     /// A specific version.
     Version(u64),
 }
 
-fn find_version(
+pub(super) fn find_version(
     view: &View,
     caller: &Caller,
     environment: &EnvironmentName,

@@ -185,7 +185,7 @@ pub(crate) async fn put_range(
 ) -> Result<(), BenchError> {
     let put = |number: u64| {
         let value = Some(numbered_value(number, value_bytes));
-        let change = v1::transact_item::Change::Put(v1::TransactPut { value, metadata: None });
+        let change = v1::transact_item::Change::Put(v1::TransactPut { value, ..Default::default() });
         v1::TransactItem { path: path(number), expect: None, change: Some(change) }
     };
     let transactions = numbers.clone().step_by(TRANSACTION_SIZE as usize).map(|first| {

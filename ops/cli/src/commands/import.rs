@@ -238,7 +238,7 @@ impl FileImport {
 
     fn transaction(&self, environment: &str, entries: &[Entry]) -> v1::TransactRequest {
         let item = |(path, plain): &Entry| {
-            let put = v1::TransactPut { value: Some(v1::Value::from(plain)), metadata: None };
+            let put = v1::TransactPut { value: Some(v1::Value::from(plain)), ..Default::default() };
             v1::TransactItem {
                 path: path.clone(),
                 expect: self.precondition(),

@@ -180,14 +180,20 @@ async fn store_vault_fields(
     };
     if !is_new {
         let set = Some(fields.clone());
-        let patch = v1::PatchRequest { environment: environment.clone(), path: path.clone(), set, ..Default::default() };
+        let patch = v1::PatchRequest {
+            environment: environment.clone(),
+            path: path.clone(),
+            set,
+            allow_empty: true,
+            ..Default::default()
+        };
         match client!(call.requester(), secrets_client::SecretsClient).patch(patch).await {
             Err(status) if status.code() == Code::NotFound => {}
             patched => return unless_denied(patched.map(drop)),
         }
     }
     let value = Some(v1::Value { kind: Some(v1::value::Kind::Fields(fields)) });
-    let put = v1::PutRequest { environment, path, value, ..Default::default() };
+    let put = v1::PutRequest { environment, path, value, allow_empty: true, ..Default::default() };
     unless_denied(client!(call.requester(), secrets_client::SecretsClient).put(put).await.map(drop))
 }
 

@@ -131,7 +131,8 @@ async fn create_empty(target: &Target<'_>) -> Result<(), Refusal> {
         path: target.path.clone(),
         value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(v1::Fields::default())) }),
         expect: Some(v1::Expectation { kind: Some(v1::expectation::Kind::Version(newest)) }),
-        metadata: None,
+        allow_empty: true,
+        ..Default::default()
     };
     match client!(target.call.requester(), secrets_client::SecretsClient).put(put).await {
         Ok(created) => hide(target, created.into_inner().version).await,

@@ -114,6 +114,8 @@ impl Target<'_> {
                     value: Some(v1::Value { kind: Some(v1::value::Kind::Fields(fields(data))) }),
                     expect,
                     metadata,
+                    allow_empty: true,
+                    ..Default::default()
                 };
                 match client!(self.call.requester(), secrets_client::SecretsClient).put(put).await {
                     Ok(put) => return self.write_response(put.into_inner()),
@@ -319,6 +321,7 @@ async fn patch_whole_fields(target: &Target<'_>, change: &Map<String, Value>, ca
         set: Some(fields(set)),
         remove: removed.into_iter().map(|(name, _)| name.clone()).collect(),
         expect: expected.map(|version| v1::Expectation { kind: Some(v1::expectation::Kind::Version(version)) }),
+        allow_empty: true,
     };
     match client!(target.call.requester(), secrets_client::SecretsClient).patch(patch).await {
         Ok(patched) => target.write_response(patched.into_inner()),

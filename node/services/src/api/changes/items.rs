@@ -86,12 +86,13 @@ impl Preparer<'_> {
         let step = parse_step(change)?;
         let environment = self.environment.to_string();
         let mut prepared = match change.clone() {
-            Proposed::Put(v1::TransactPut { value, metadata }) => {
-                let put = v1::PutRequest { environment, path: item.path.clone(), value, metadata, expect: None };
+            Proposed::Put(v1::TransactPut { value, metadata, allow_empty, keep_fields }) => {
+                let path = item.path.clone();
+                let put = v1::PutRequest { environment, path, value, metadata, allow_empty, keep_fields, ..Default::default() };
                 prepared_from(self.services.parse_put(self.caller, &put).await?)
             }
-            Proposed::Patch(v1::ProposedPatch { set, remove }) => {
-                let patch = v1::PatchRequest { environment, path: item.path.clone(), set, remove, expect: None };
+            Proposed::Patch(v1::ProposedPatch { set, remove, allow_empty }) => {
+                let patch = v1::PatchRequest { environment, path: item.path.clone(), set, remove, expect: None, allow_empty };
                 prepared_from(self.services.parse_patch(self.caller, &patch).await?)
             }
             _ => self.prepare_stored(&path, &step).await?,

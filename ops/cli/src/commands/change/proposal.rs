@@ -58,5 +58,5 @@ pub(crate) fn put_item(
     value: &Plain,
     metadata: Option<v1::Metadata>,
 ) -> v1::ProposedItem {
-    item(path, expect, Change::Put(v1::TransactPut { value: Some(v1::Value::from(value)), metadata }))
+    item(path, expect, Change::Put(v1::TransactPut { value: Some(v1::Value::from(value)), metadata, ..Default::default() }))
 }

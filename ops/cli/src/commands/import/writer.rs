@@ -27,7 +27,7 @@ pub(super) async fn write(
         path,
         value: Some(v1::Value::from(&plain)),
         expect: import.precondition(),
-        metadata: None,
+        ..Default::default()
     };
     let requests: Vec<_> = entries.into_iter().map(request).collect();
     let results = client.secrets().put_all(&requests, |count| bar.inc(count as u64)).await;

@@ -206,7 +206,7 @@ async fn roll_back(run: &OpenRun, items: &[Item], written: &v1::TransactResponse
 
 /// Builds a conditional write, or a conditional delete if `value` is `None`.
 fn transact_item(item: &Item, expected: Kind, value: Option<&Plain>) -> v1::TransactItem {
-    let put = |value: &Plain| Change::Put(v1::TransactPut { value: Some(value.into()), metadata: None });
+    let put = |value: &Plain| Change::Put(v1::TransactPut { value: Some(value.into()), ..Default::default() });
     let expect = v1::Expectation { kind: Some(expected) };
     let change = value.map_or(Change::Delete(true), put);
     v1::TransactItem { path: item.path.clone(), expect: Some(expect), change: Some(change) }

@@ -75,6 +75,7 @@ impl Create {
             value: Some(v1::Value::from(&plain)),
             expect,
             metadata: self.metadata.to_proto(),
+            ..Default::default()
         };
         let response = client.secrets().put(request).await.context(|| format!("create {path}")).map_err(|failure| {
             failure

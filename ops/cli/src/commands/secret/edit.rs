@@ -182,7 +182,7 @@ async fn save(
             (Some(_), None) => "created",
             (Some(_), Some(_)) => "changed",
         };
-        let put = |value: &Plain| Change::Put(v1::TransactPut { value: Some(v1::Value::from(value)), metadata: None });
+        let put = |value: &Plain| Change::Put(v1::TransactPut { value: Some(v1::Value::from(value)), ..Default::default() });
         let expect = Some(v1::Expectation { kind: Some(version.map_or(Kind::Absent(true), Kind::Version)) });
         items.push(v1::TransactItem {
             path: location.join(name),

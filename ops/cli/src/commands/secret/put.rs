@@ -75,7 +75,7 @@ impl Put {
         note_references(session, [&value]);
         if self.proposal.propose {
             let item = if self.patch {
-                let patch = v1::ProposedPatch { set: to_fields(&value), remove: self.remove.clone() };
+                let patch = v1::ProposedPatch { set: to_fields(&value), remove: self.remove.clone(), ..Default::default() };
                 item(&path, self.expect.to_proto(), v1::proposed_item::Change::Patch(patch))
             } else {
                 put_item(&path, self.expect.to_proto(), &value, self.metadata.to_proto())
@@ -127,6 +127,7 @@ impl Put {
             value: Some(v1::Value::from(plain)),
             expect: self.expect.to_proto(),
             metadata: self.metadata.to_proto(),
+            ..Default::default()
         };
         let response = client.secrets().put(request).await.context(|| format!("write {}", self.path))?;
         if response.version > 1 && !self.json && !plain.field_names().is_empty() {
@@ -143,7 +144,14 @@ impl Put {
         fields: &Plain,
     ) -> Result<v1::PutResponse, Failure> {
         let set = to_fields(fields);
-        let request = v1::PatchRequest { environment, path, set, remove: self.remove.clone(), expect: self.expect.to_proto() };
+        let request = v1::PatchRequest {
+            environment,
+            path,
+            set,
+            remove: self.remove.clone(),
+            expect: self.expect.to_proto(),
+            ..Default::default()
+        };
         client.secrets().patch(request).await.context(|| format!("patch {}", self.path))
     }
 

@@ -116,6 +116,7 @@ impl Importer<'_> {
                 value: version.value.as_ref().map(v1::Value::from),
                 expect: expectation(Some(newest)),
                 metadata: Some(v1::Metadata { ttl_ms, ..metadata.clone() }),
+                ..Default::default()
             };
             match self.client.secrets().put(request).await.context(|| format!("write {path}")) {
                 Ok(response) => {
