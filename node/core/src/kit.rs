@@ -271,7 +271,8 @@ fn create_empty_dir(directory: &Path) -> Result<(), KitError> {
     if entries.next().is_some() {
         return Err(KitError::Plan(format!("{} is not empty: name a new directory", directory.display())));
     }
-    Ok(())
+    // The nodes later write their data and renewed keys into it.
+    proto_file::exclude_from_git(directory).map_err(file_error)
 }
 
 /// Writes a world-readable file, for certificates and settings.
@@ -280,7 +281,7 @@ fn write_public(path: &Path, contents: &[u8]) -> Result<(), KitError> {
 }
 
 fn write_private(path: &Path, contents: &[u8]) -> Result<(), KitError> {
-    write(path, contents, 0o600)
+    fill(path, proto_file::create_new(path), contents)
 }
 
 fn read(path: PathBuf) -> Result<Vec<u8>, KitError> {
@@ -288,7 +289,11 @@ fn read(path: PathBuf) -> Result<Vec<u8>, KitError> {
 }
 
 fn write(path: &Path, contents: &[u8], mode: u32) -> Result<(), KitError> {
-    let written = std::fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(path).and_then(|mut file| {
+    fill(path, std::fs::OpenOptions::new().write(true).create_new(true).mode(mode).open(path), contents)
+}
+
+fn fill(path: &Path, created: std::io::Result<std::fs::File>, contents: &[u8]) -> Result<(), KitError> {
+    let written = created.and_then(|mut file| {
         file.write_all(contents)?;
         file.sync_all()
     });

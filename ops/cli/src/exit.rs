@@ -117,6 +117,9 @@ impl Failure {
 
     /// A local I/O error.
     pub(crate) fn io(what: impl Into<String>, error: &io::Error) -> Failure {
+        if let Some(committable) = error.get_ref().and_then(|inner| inner.downcast_ref::<proto_file::Committable>()) {
+            return Failure::usage(what, committable.to_string(), committable.advice());
+        }
         let (why, hint) = describe_io_error(error);
         Failure::new(Exit::from_io(error), what, why).hint(hint)
     }

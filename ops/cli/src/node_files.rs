@@ -135,9 +135,15 @@ impl NodeFiles {
 
     /// Writes and syncs the files in a directory set up by [`prepare_dirs`].
     pub(crate) fn write(&self, node_dir: &Path) -> io::Result<()> {
+        proto_file::exclude_from_git(node_dir)?;
         for (name, mode, _) in FILES {
             let Some(contents) = self.0.get(name) else { continue };
-            let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(node_dir.join(name))?;
+            let path = node_dir.join(name);
+            let mut file = if mode == proto_file::MODE_PRIVATE {
+                proto_file::create_new(&path)?
+            } else {
+                OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?
+            };
             file.write_all(contents)?;
             file.sync_all()?;
         }

@@ -92,13 +92,19 @@ impl Output {
         self.write(write_text, |is_yaml| if is_yaml { document::yaml(result) } else { document::json(result) + "\n" })
     }
 
+    /// Prepares standard output for a secret: a file becomes private, and is excluded from Git.
+    pub(crate) fn for_secret(&self) -> Result<&Output, Failure> {
+        let protected = proto_file::protect_open(&io::stdout());
+        protected.map(|()| self).map_err(|error| Failure::io("cannot write a secret to the file on standard output", &error))
+    }
+
     /// Like `show`, for a result that contains secret values.
     pub(crate) fn show_values(
         &self,
         result: Node,
         write_text: impl FnOnce(&mut dyn Write) -> io::Result<()>,
     ) -> Result<(), Failure> {
-        self.write(write_text, |is_yaml| {
+        self.for_secret()?.write(write_text, |is_yaml| {
             let document = document::with_schema(result);
             if is_yaml { yaml_writer::write(&document) } else { document.pretty_json() + "\n" }
         })

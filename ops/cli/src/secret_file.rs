@@ -1,4 +1,4 @@
-//! Writes files that contain secrets: atomically, and without exposing them to other users while they are written.
+//! Writes files that contain secrets: atomically, without exposing them to other users, and out of Git's reach.
 
 mod record;
 mod reserved;
@@ -6,17 +6,21 @@ mod reserved;
 use std::{
     fs::{self, File, Metadata, Permissions},
     io::{self, Write},
-    os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, fchown},
+    os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt, fchown},
     path::{Path, PathBuf},
 };
 
+use proto_file::{MODE_PRIVATE, exclude_from_git};
 use tempfile::NamedTempFile;
 
 pub(crate) use self::record::{FileId, FileRecord, FolderContents};
 pub(crate) use self::reserved::ReservedFile;
-use crate::{exit::Failure, platform};
+use crate::{
+    exit::Failure,
+    platform,
+    settings::{cache_home, state_home},
+};
 
-const MODE_DEFAULT: u32 = 0o600;
 /// Sticky, or writable by everyone.
 const SHARED_FOLDER_BITS: u32 = 0o1002;
 
@@ -26,6 +30,7 @@ pub(crate) struct Destination {
     mode: Option<u32>,
     owner: Option<u32>,
     group: Option<u32>,
+    holds_secret: bool,
 }
 
 impl Destination {
@@ -40,7 +45,12 @@ impl Destination {
         let mode = mode.map(parse_mode).transpose().map_err(invalid)?;
         let owner = owner.map(|name| numeric_id("user", name)).transpose().map_err(invalid)?;
         let group = group.map(|name| numeric_id("group", name)).transpose().map_err(invalid)?;
-        Ok(Destination { path, mode, owner, group })
+        Ok(Destination { path, mode, owner, group, holds_secret: true })
+    }
+
+    /// A file without a secret, such as a certificate, which may be committed.
+    pub(crate) fn without_secret(path: PathBuf, mode: u32) -> Destination {
+        Destination { path, mode: Some(mode), owner: None, group: None, holds_secret: false }
     }
 
     /// Replaces the file unless it is up to date, and returns whether it did. After an error the old file is still there.
@@ -60,16 +70,19 @@ impl Destination {
     }
 
     fn stage_over(&self, found: Option<&Metadata>, contents: &[u8], previous: Option<&FileRecord>) -> io::Result<StagedFile> {
+        let folder = parent_dir(&self.path);
+        fs::create_dir_all(folder)?;
+        if self.holds_secret {
+            exclude_from_git(&self.path)?;
+        }
         let own = found.zip(previous).filter(|(found, record)| FileId::from_metadata(found) == record.id);
         // A later `chmod` of a written file stays in effect, except for what it grants to everyone.
         let kept_mode = own.filter(|(_, record)| !record.has_configured_mode).map(|(found, _)| found.mode() & 0o770);
-        let mode = self.mode.or(kept_mode).unwrap_or(MODE_DEFAULT);
+        let mode = self.mode.or(kept_mode).unwrap_or(MODE_PRIVATE);
         let record_of = |metadata: &Metadata| FileRecord::new(&self.path, metadata, contents, self.mode.is_some());
         if let Some(found) = found.filter(|found| self.has_access_settings(found, mode) && self.contains(contents)) {
             return Ok(StagedFile { file: None, record: record_of(found), warnings: Vec::new() });
         }
-        let folder = parent_dir(&self.path);
-        fs::create_dir_all(folder)?;
         // In a folder such as /tmp, another user could create the file first in order to be given the secret.
         let is_shared = fs::metadata(folder)?.mode() & SHARED_FOLDER_BITS != 0;
         let mut file = tempfile::Builder::new().prefix(".holdfast-").tempfile_in(folder)?;
@@ -141,31 +154,44 @@ fn parent_dir(path: &Path) -> &Path {
 
 /// Writes a file that only this user can read, in a folder that only this user can enter.
 pub(crate) fn write_private(path: &Path, contents: &[u8]) -> Result<(), Failure> {
-    if let Some(folder) = path.parent() {
-        let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
-        created.map_err(|error| Failure::io(format!("cannot create {}", folder.display()), &error))?;
+    create_private_parent(path)?;
+    // A home directory may be a repository. One rule for our folder then replaces one for each of its short-lived files.
+    if let Some(home) = [state_home(), cache_home()].into_iter().flatten().find(|home| path.starts_with(home)) {
+        exclude_from_git(&home).map_err(|error| Failure::io(format!("cannot write {}", path.display()), &error))?;
     }
-    Destination { path: path.to_owned(), mode: Some(MODE_DEFAULT), owner: None, group: None }.write(contents).map(drop)
+    Destination { holds_secret: true, ..Destination::without_secret(path.to_owned(), MODE_PRIVATE) }.write(contents).map(drop)
+}
+
+/// Like [`write_private`], for settings without a secret, which users may keep in a repository.
+pub(crate) fn write_settings(path: &Path, contents: &[u8]) -> Result<(), Failure> {
+    create_private_parent(path)?;
+    Destination::without_secret(path.to_owned(), MODE_PRIVATE).write(contents).map(drop)
+}
+
+fn create_private_parent(path: &Path) -> Result<(), Failure> {
+    let folder = parent_dir(path);
+    let created = fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
+    created.map_err(|error| Failure::io(format!("cannot create {}", folder.display()), &error))
 }
 
 /// Writes a file that only this user can read, at a path that the user chose. Unlike [`write_private`], it creates no folder and
 /// does not keep the old owner. With `overwrite` it also replaces a link or a pipe; without, it fails if the path exists.
 pub(crate) fn write_atomically(path: &Path, contents: &[u8], overwrite: bool) -> io::Result<()> {
+    // Git must not start to ignore a file that is left as it is.
+    if !overwrite && path.symlink_metadata().is_ok() {
+        return Err(io::ErrorKind::AlreadyExists.into());
+    }
     let mut file = NamedTempFile::new_in(parent_dir(path))?;
+    exclude_from_git(path)?;
     file.write_all(contents)?;
     file.as_file().sync_all()?;
     let persisted = if overwrite { file.persist(path) } else { file.persist_noclobber(path) };
     persisted.map(drop).map_err(|error| error.error)
 }
 
-/// Creates an empty file that only this user can read. Fails if the path exists, even as a dangling link.
-pub(crate) fn create_new(path: &Path) -> io::Result<File> {
-    File::options().write(true).create_new(true).mode(MODE_DEFAULT).open(path)
-}
-
-/// Like [`create_new`], with an error that names the file.
+/// Like [`proto_file::create_new`], with an error that names the file.
 pub(crate) fn new_private_file(path: &Path) -> Result<File, Failure> {
-    create_new(path).map_err(|error| Failure::io(format!("cannot create {}", path.display()), &error))
+    proto_file::create_new(path).map_err(|error| Failure::io(format!("cannot create {}", path.display()), &error))
 }
 
 fn parse_mode(text: &str) -> Result<u32, String> {

@@ -20,7 +20,6 @@ mod timelines;
 mod unquoted;
 
 use std::{
-    io::Write,
     path::{Path, PathBuf},
     sync::{Arc, OnceLock, atomic::AtomicBool},
     time::Duration,
@@ -112,19 +111,7 @@ impl Session {
             let why = "neither XDG_STATE_HOME nor HOME is set";
             Failure::usage("there is no place to store the token", why, "give --out FILE, or -o raw to print it")
         })?;
-        let failed = |error: std::io::Error| Failure::io(format!("cannot store the token in {}", path.display()), &error);
-        if let Some(folder) = path.parent() {
-            std::os::unix::fs::DirBuilderExt::mode(std::fs::DirBuilder::new().recursive(true), 0o700)
-                .create(folder)
-                .map_err(failed)?;
-        }
-        // Write a private file and rename it, so that a concurrent reader sees either the old or the new token.
-        let temporary = path.with_extension(format!("new-{}", std::process::id()));
-        let mut file = secret_file::create_new(&temporary).map_err(failed)?;
-        writeln!(file, "{text}")
-            .and_then(|()| file.sync_all())
-            .and_then(|()| std::fs::rename(&temporary, &path))
-            .map_err(failed)?;
+        secret_file::write_private(&path, zeroize::Zeroizing::new(format!("{text}\n")).as_bytes())?;
         Ok(path)
     }
 
@@ -134,7 +121,7 @@ impl Session {
         let path = stored.ok_or_else(|| {
             Failure::usage("nobody is logged in", "no login token is stored for this cluster", "run `holdfast login` first")
         })?;
-        let token = read_token(&path, &self.out)?;
+        let token = read_token(&path)?;
         Ok((path, token))
     }
 }

@@ -103,8 +103,7 @@ fn configs(kit: &Path, from: u64) -> Result<Vec<Config>, String> {
 
 /// Writes a token to a new file that only its owner can read.
 pub(super) fn write_token(path: &Path, token: &str) -> std::io::Result<()> {
-    use std::os::unix::fs::OpenOptionsExt;
-    let mut file = std::fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    let mut file = proto_file::create_new(path)?;
     file.write_all(token.as_bytes())?;
     file.sync_all()
 }

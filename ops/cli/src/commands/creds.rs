@@ -92,6 +92,7 @@ impl Command {
 async fn create(session: &Session, role: String, ttl: Option<u64>) -> Result<(), Failure> {
     let request =
         v1::CreateCredentialsRequest { environment: session.environment()?, role: role.clone(), ttl_ms: ttl.unwrap_or(0) };
+    session.out.for_secret()?;
     let created = session.client().await?.credentials().create(request).await;
     let created = created.context(|| format!("create credentials for {role}"))?;
     let password = Zeroizing::new(created.password);

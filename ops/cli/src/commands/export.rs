@@ -248,7 +248,7 @@ impl Export {
     }
 
     fn write(&self, session: &Session, text: &str) -> Result<(), Failure> {
-        let Some(path) = &self.out else { return session.out.text(text) };
+        let Some(path) = &self.out else { return session.out.for_secret()?.text(text) };
         let path = proto_text::expand_home(path);
         // Ignore signals while writing: an interrupt would leave the temporary file behind, and the command is about to exit
         // anyway.

@@ -151,7 +151,7 @@ impl Login {
     fn save_token(&self, session: &Session, result: LoginResult, method: Option<Method>) -> Result<(), Failure> {
         let LoginResult { token: text, details } = result;
         if session.out.format() == Format::Raw {
-            return session.out.text(&text);
+            return session.out.for_secret()?.text(&text);
         }
         let path = match &self.out {
             Some(path) => {

@@ -62,7 +62,7 @@ async fn enable(session: &Session, mount: &str, ttl_ms: u64) -> Result<(), Failu
     let url = url(session, &enabled);
     let expires_at = time::utc(enabled.token_expires_at_ms);
     let document = json!({ "mount": mount, "url": url, "token": token.as_str(), "accessor": enabled.token_accessor, "expires_at": expires_at });
-    session.out.show(&document, |out| {
+    session.out.for_secret()?.show(&document, |out| {
         writeln!(out, "url      {}", sanitize(&url))?;
         writeln!(out, "token    {}", token.as_str())?;
         writeln!(out, "expires  {}", expiry(&enabled))

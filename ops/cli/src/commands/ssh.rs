@@ -108,7 +108,7 @@ impl Sign {
         let signed = session.client().await?.ssh().sign(request).await.context(|| format!("sign {name}"))?;
         signed.warnings.iter().for_each(|warning| session.out.warn(warning));
         let file = out.display().to_string();
-        Destination::new(out, Some("0644"), None, None)?.write(format!("{}\n", signed.certificate.trim_end()).as_bytes())?;
+        Destination::without_secret(out, 0o644).write(format!("{}\n", signed.certificate.trim_end()).as_bytes())?;
         let body = json!({ "file": file, "serial": signed.serial, "expires": time::utc(signed.expires_at_ms) });
         session.out.done(&body, &format!("wrote {file}, valid until {}", time::local(signed.expires_at_ms)))
     }

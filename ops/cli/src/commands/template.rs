@@ -102,7 +102,7 @@ impl Template {
         let body = self.body()?;
         let rendered = render(&SecretAccess::open(session, &self.session).await?, &body).await?;
         rendered.warn_of_empty_folders(&session.out);
-        session.out.raw(&rendered.contents)
+        session.out.for_secret()?.raw(&rendered.contents)
     }
 
     fn body(&self) -> Result<Body, Failure> {

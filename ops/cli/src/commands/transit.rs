@@ -232,7 +232,7 @@ async fn decrypt(session: &Session, args: InputArgs) -> Result<(), Failure> {
     check_item(&decrypted.error, action)?;
     let plain = Plain::bytes(decrypted.text);
     if session.out.value_format() == Format::Raw {
-        return session.out.raw(&plain.raw());
+        return session.out.for_secret()?.raw(&plain.raw());
     }
     let body = Node::from(&json!({})).with("text", plain.to_node());
     session.out.show_values(body, |out| writeln!(out, "{}", sanitize_lines(&plain.display_text())))

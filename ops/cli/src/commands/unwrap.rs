@@ -46,6 +46,7 @@ impl Unwrap {
             let found = client.wrapping().lookup(request).await.context(|| "look up the wrapping token".to_owned())?;
             return session.out.show(&to_json(&found), |out| write_details(out, &found));
         }
+        session.out.for_secret()?;
         let response = client.wrapping().unwrap(request).await.context(|| "unwrap".to_owned())?;
         show(session, response)
     }
@@ -79,6 +80,7 @@ fn write_details(out: &mut dyn Write, wrapped: &v1::WrapToken) -> std::io::Resul
 /// Prints a newly created wrapping token.
 pub(crate) fn print_wrap_token(session: &Session, wrapped: v1::WrapToken) -> Result<(), Failure> {
     let text = Zeroizing::new(wrapped.token.clone());
+    session.out.for_secret()?;
     if session.out.format() == Format::Raw {
         return session.out.text(&text);
     }

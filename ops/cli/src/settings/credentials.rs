@@ -1,11 +1,15 @@
 //! Finds the token to use, and locates the stored login token.
 
-use std::path::{Path, PathBuf};
+use std::{
+    os::unix::fs::MetadataExt,
+    path::{Path, PathBuf},
+};
 
 use proto_client::Token;
+use rustix::fs::{StatVfsMountFlags, statvfs};
 
 use super::{EnvLookup, xdg_dir};
-use crate::{exit::Failure, input, output::Output};
+use crate::{exit::Failure, input};
 
 /// The environment variables that supply a token, in order of precedence. Both override a stored login.
 pub(super) const TOKEN_VARIABLES: [&str; 2] = ["HOLDFAST_TOKEN", "HOLDFAST_TOKEN_FILE"];
@@ -88,9 +92,8 @@ pub(super) fn resolve_token(
     login_path: Option<PathBuf>,
     profile_path: Option<PathBuf>,
     variables: EnvLookup<'_>,
-    out: &Output,
 ) -> Result<(Option<Token>, TokenOrigin), Failure> {
-    let from_file = |path: PathBuf| Ok((Some(read_token(&path, out)?), TokenOrigin::File(path)));
+    let from_file = |path: PathBuf| Ok((Some(read_token(&path)?), TokenOrigin::File(path)));
     if let Some(path) = flag {
         return from_file(path);
     }
@@ -104,7 +107,7 @@ pub(super) fn resolve_token(
         return if path == WITHHELD_TOKEN_FILE { Ok((None, TokenOrigin::Withheld)) } else { from_file(path.into()) };
     }
     if let Some(path) = login_path {
-        return Ok((Some(read_token(&path, out)?), TokenOrigin::Login));
+        return Ok((Some(read_token(&path)?), TokenOrigin::Login));
     }
     match profile_path.or_else(|| fallback_token_file(variables)) {
         Some(path) => from_file(path),
@@ -112,10 +115,15 @@ pub(super) fn resolve_token(
     }
 }
 
-pub(super) fn read_token(path: &Path, out: &Output) -> Result<Token, Failure> {
+pub(super) fn read_token(path: &Path) -> Result<Token, Failure> {
     let text = input::read_text_file(path)?;
-    if is_open_to_others(path) {
-        out.warn(&format!("{0} can be read by others: chmod 600 {0}", path.display()));
+    if let Some(mode) = exposing_mode(path) {
+        let word = proto_text::shell_word(&path.display().to_string());
+        return Err(Failure::usage(
+            format!("cannot use the token in {}", path.display()),
+            format!("other users can read the file (mode {mode:04o})"),
+            format!("run `chmod 600 {word}`; if others may have read it, revoke the token"),
+        ));
     }
     Token::parse(text.as_str()).map_err(|error| {
         let hint = format!("{} must contain one token and nothing else; `holdfast login` gets one", path.display());
@@ -123,13 +131,14 @@ pub(super) fn read_token(path: &Path, out: &Output) -> Result<Token, Failure> {
     })
 }
 
-#[cfg(unix)]
-fn is_open_to_others(path: &Path) -> bool {
-    use std::os::unix::fs::PermissionsExt;
-    std::fs::metadata(path).is_ok_and(|found| found.permissions().mode() & 0o077 != 0)
-}
-
-#[cfg(not(unix))]
-fn is_open_to_others(_: &Path) -> bool {
-    false
+/// Returns the mode of a token file that is open to other users. As for SSH, only this user's own files are judged. Nor are mounted
+/// secrets, which container platforms make readable for the whole container.
+fn exposing_mode(path: &Path) -> Option<u32> {
+    let found = path.metadata().ok()?;
+    let is_open = found.is_file() && found.mode() & 0o077 != 0 && found.uid() == rustix::process::geteuid().as_raw();
+    let is_mounted_secret = || {
+        statvfs(path).is_ok_and(|mount| mount.f_flag.contains(StatVfsMountFlags::RDONLY))
+            || path.canonicalize().is_ok_and(|path| path.starts_with("/run/secrets"))
+    };
+    (is_open && !is_mounted_secret()).then_some(found.mode() & 0o777)
 }

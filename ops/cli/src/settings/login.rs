@@ -14,7 +14,10 @@ use super::{
     profile::{self, Profile, load_profile, parse_addresses},
     state_home, variable,
 };
-use crate::{exit::Failure, secret_file::write_private};
+use crate::{
+    exit::Failure,
+    secret_file::{write_private, write_settings},
+};
 
 impl Session {
     /// The settings for a login, at `server` if one is named. They have no token, because it might be another server's.
@@ -75,7 +78,7 @@ impl Session {
             None => default,
         };
         if profile::is_replaceable(&path) {
-            write_private(&path, self.profile_text()?.as_bytes())?;
+            write_settings(&path, self.profile_text()?.as_bytes())?;
         }
         let named = self.flags.profile_file.as_ref().map(|file| format!("the profile {} has other settings", file.display()));
         match obstacle.or(named) {

@@ -38,7 +38,7 @@ impl Session {
         let stored_login = login_file.clone().filter(|file| file.is_file());
         // The profile's token file may be missing: a kit's token is eventually revoked, and its file deleted.
         let profile_token_file = profile.token_file.filter(|path| path.exists());
-        let (token, token_origin) = resolve_token(globals.token_file, stored_login, profile_token_file.clone(), variables, &out)?;
+        let (token, token_origin) = resolve_token(globals.token_file, stored_login, profile_token_file.clone(), variables)?;
         Ok(Session {
             flags,
             out,

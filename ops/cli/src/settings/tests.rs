@@ -9,7 +9,7 @@ fn session(globals: Globals, variables: &[(&str, &str)]) -> Result<Session, Fail
 
 fn write(folder: &tempfile::TempDir, name: &str, text: &str) -> PathBuf {
     let path = folder.path().join(name);
-    std::fs::write(&path, text).unwrap();
+    crate::secret_file::write_private(&path, text.as_bytes()).unwrap();
     path
 }
 

@@ -14,6 +14,7 @@ const FOLDERS: [&str; 7] = ["proto", "storage", "raft", "node", "chaos", "ops", 
 /// Each package, and the workspace packages that it may depend on. `None` allows all.
 const ALLOWED: &[(&str, Option<&[&str]>)] = &[
     ("proto", Some(&[])),
+    ("proto-file", Some(&[])),
     ("proto-mask", Some(&[])),
     ("proto-reason", Some(&[])),
     ("proto-record", Some(&[])),
@@ -34,6 +35,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
         "node-core",
         Some(&[
             "proto",
+            "proto-file",
             "proto-reason",
             "proto-record",
             "proto-text",
@@ -118,6 +120,7 @@ const ALLOWED: &[(&str, Option<&[&str]>)] = &[
             "proto",
             "proto-cloud",
             "proto-client",
+            "proto-file",
             "proto-mask",
             "proto-proof",
             "proto-record",

@@ -78,7 +78,7 @@ impl Activate {
                 print_grant(session, &request, file.path())
             }
             None if is_drill => status::print_change(session, &request),
-            None => session.out.text(&token),
+            None => session.out.for_secret()?.text(&token),
         }
     }
 

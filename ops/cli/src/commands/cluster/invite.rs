@@ -200,6 +200,7 @@ impl Invite {
                 format!("the ticket of node {} is in {}; it can be used once, until {until}", learner.node_id, path.display());
             return session.out.done(&document, &message);
         }
+        session.out.for_secret()?;
         if session.out.format() == Format::Raw {
             return session.out.text(text);
         }

@@ -36,6 +36,7 @@ pub(super) async fn init(session: &Session, Init { seal, setup_code }: Init) -> 
     let setup_code = seal_input::read_setup_code(session, setup_code.as_deref())?;
     let passphrase = if seal.passphrase { seal_input::prompt_new_passphrase()? } else { Default::default() };
     let key_file = seal.key_file.as_deref().map(ReservedFile::create).transpose()?;
+    session.out.for_secret()?;
     let request = v1::InitRequest {
         shares: seal.shares.unwrap_or(0),
         threshold: seal.threshold.unwrap_or(0),

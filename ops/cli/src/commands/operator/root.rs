@@ -47,7 +47,7 @@ impl Root {
             None if token.is_empty() => {
                 Err(Failure::new(Exit::Unexpected, "no token was returned", "the response contains none"))
             }
-            None => session.out.text(&token),
+            None => session.out.for_secret()?.text(&token),
         }
     }
 }

@@ -67,7 +67,7 @@ impl Issue {
             );
             return Err(Failure::usage("cannot issue a certificate", why, "name another file for the key, or delete it first"));
         }
-        let public = Destination::new(self.out, Some("0644"), None, None)?;
+        let public = Destination::without_secret(self.out, 0o644);
         let private = Destination::new(self.key_out, None, None, None)?;
         // The key is returned only once, so find out first whether it can be written.
         for file in [&public, &private] {

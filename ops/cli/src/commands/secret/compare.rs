@@ -86,6 +86,9 @@ impl Compare {
             "same": same.len(),
             "differences": Vec::from_iter(rows.iter().map(|(name, verdict)| verdict.to_json(name, self.reveal))),
         });
+        if self.reveal {
+            session.out.for_secret()?;
+        }
         session.out.show(&document, |out| self.write(out, title, from.as_str(), to.as_str(), &rows, same.len()))?;
         if self.exit_code && !rows.is_empty() { Err(Failure::silent(Exit::Conflict)) } else { Ok(()) }
     }

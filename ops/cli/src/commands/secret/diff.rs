@@ -51,6 +51,9 @@ impl Diff {
         let changes = changes(&before, &after);
         let documents: Vec<_> = changes.iter().map(|change| change.to_json(self.reveal)).collect();
         let document = json!({ "path": self.path, "from": from, "to": to, "changes": documents });
+        if self.reveal {
+            session.out.for_secret()?;
+        }
         session.out.show(&document, |out| {
             writeln!(out, "{}: v{from} → v{to}", sanitize(&self.path))?;
             write_changes(out, &changes, self.reveal)

@@ -157,7 +157,7 @@ impl Get {
             return print_field(session, &found, field);
         }
         match session.out.value_format() {
-            Format::Raw => session.out.raw(&found.plain.raw()),
+            Format::Raw => session.out.for_secret()?.raw(&found.plain.raw()),
             Format::Env => print_env(session, &found),
             Format::Table | Format::Json | Format::Yaml => {
                 session.out.show_values(found.to_json(), |out| write_details(out, &found, self.reveal))
@@ -311,14 +311,14 @@ fn print_field(session: &Session, found: &FetchedSecret, name: &str) -> Result<(
     match session.out.value_format() {
         Format::Json | Format::Yaml => {
             let value = String::from_utf8_lossy(&bytes);
-            session.out.show(&json!({ "path": found.path, "field": name, "value": value }), |_| Ok(()))
+            session.out.for_secret()?.show(&json!({ "path": found.path, "field": name, "value": value }), |_| Ok(()))
         }
         Format::Env => {
             let name = if env_lines::is_variable(name) { name.to_owned() } else { variable_name(name) };
             print_assignments(session, &found.path, &[(name, String::from_utf8_lossy(&bytes).into_owned())])
         }
         Format::Table | Format::Raw => {
-            session.out.raw(&bytes)?;
+            session.out.for_secret()?.raw(&bytes)?;
             if session.out.is_terminal { session.out.text("\n") } else { Ok(()) }
         }
     }
@@ -343,7 +343,7 @@ fn print_env(session: &Session, found: &FetchedSecret) -> Result<(), Failure> {
 
 fn print_assignments(session: &Session, path: &str, texts: &[(String, String)]) -> Result<(), Failure> {
     let pairs = texts.iter().map(|(name, text)| (name.as_str(), text.as_str()));
-    session.out.text(&env_lines::all_for_shells(pairs).map_err(|why| env_failure(path, &why))?)
+    session.out.for_secret()?.text(&env_lines::all_for_shells(pairs).map_err(|why| env_failure(path, &why))?)
 }
 
 fn env_failure(path: &str, why: &str) -> Failure {

@@ -70,7 +70,8 @@ pub(super) async fn run(user: &Session) -> Result<(), Failure> {
             "expires_at_ms": entry.expires_at_ms,
         })
     });
-    user.out.text(&Zeroizing::new(json!({ "paths": paths, "secrets": secrets.collect::<Vec<_>>() }).to_string()))
+    let document = Zeroizing::new(json!({ "paths": paths, "secrets": secrets.collect::<Vec<_>>() }).to_string());
+    user.out.for_secret()?.text(&document)
 }
 
 /// The paths below `prefix`, from the newest listing that covers it.

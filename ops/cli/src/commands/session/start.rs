@@ -8,7 +8,6 @@ use crate::{
     delivery::{FileId, Leases, Reader},
     dev_session::{self, DevSession, Project, SecretAccess},
     exit::{Exit, Failure},
-    git::could_be_committed,
     proxy::ProxySet,
     settings::{ProxyName, Session},
     templates::{Rendered, Template},
@@ -124,9 +123,6 @@ async fn provision(user: &Session, project: &Project, mut session: DevSession) -
     leases.warn_unrenewed(&user.out);
     let Some(session) = &mut access.session else { return Ok(()) };
     write_files(user, project, session, &files)?;
-    for template in project.templates.iter().filter(|template| could_be_committed(&project.root, &template.destination.path)) {
-        user.out.warn(&format!("git does not ignore {}; add it to .gitignore", template.destination.path.display()));
-    }
     super::show(user, session)
 }
 

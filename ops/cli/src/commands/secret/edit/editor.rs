@@ -19,7 +19,6 @@ use crate::{
     exit::Failure,
     input,
     process::{Child, Intent, Signals, exit_like},
-    secret_file::create_new,
 };
 
 /// Time for the editor to restore the terminal before it is killed.
@@ -56,7 +55,7 @@ impl Editor {
         let failed = |error: io::Error| Failure::io("cannot edit a temporary file", &error);
         let scratch = Scratch::create().map_err(failed)?;
         let path = scratch.folder.path().join(file_name);
-        create_new(&path).and_then(|mut file| file.write_all(text)).map_err(failed)?;
+        proto_file::create_new(&path).and_then(|mut file| file.write_all(text)).map_err(failed)?;
         let mut command = Command::new("/bin/sh");
         // Ctrl-C is the editor's to handle: neither its shell nor this process may exit.
         command.arg("-c").arg(format!("trap : INT QUIT; {} \"$@\"", self.command)).arg("sh");
