@@ -5,6 +5,7 @@
 
 mod assignment;
 mod composition;
+mod empty_folders;
 mod leases;
 mod listed_folder;
 mod problem;
@@ -23,15 +24,16 @@ mod watch;
 pub(crate) use crate::secret_file::{Destination, FileId, FileRecord, FolderContents, StagedFile, write_private};
 pub(crate) use assignment::Assignment;
 pub(crate) use composition::Order;
+pub(crate) use empty_folders::{check_among, empty_folder, empty_folder_message};
 pub(crate) use leases::Leases;
 pub(crate) use listed_folder::{ListedFolder, owner_names};
 pub(crate) use problem::Problem;
-pub(crate) use protected::{is_client_setting, is_connection_setting, is_protected};
+pub(crate) use protected::{is_client_setting, is_protected};
 pub(crate) use proxied::ProxiedSecrets;
 pub(crate) use reader::Reader;
 pub(crate) use reference::Reference;
-pub(crate) use selected::{SelectedVariables, empty_folder_message};
-pub(crate) use selection::{Selection, VariableValue};
+pub(crate) use selected::SelectedVariables;
+pub(crate) use selection::{Selection, VariableValue, is_same_folder};
 pub(crate) use snapshot::{Entry, Folder, Listing, ReadSet, SecretId, Snapshot};
 pub(crate) use source::Source;
 pub(crate) use token_source::{Method, TokenSource};

@@ -179,6 +179,7 @@ impl<'a> Invocation<'a> {
     /// Rejects flags that would be ignored. `tree` builds a fresh command tree.
     pub(crate) fn check(&self, arguments: &[OsString], tree: impl Fn() -> Command) -> Result<(), clap::Error> {
         let found = self.unmet_dependency().or_else(|| self.repeated_key()).or_else(|| self.repeated_global(arguments, tree));
+        let found = found.or_else(|| self.empty_prefix());
         found.map_or(Ok(()), |message| Err(self.command.clone().error(ErrorKind::ArgumentConflict, message)))
     }
 
@@ -194,6 +195,15 @@ impl<'a> Invocation<'a> {
             let flag = rule.flags.iter().find(|flag| self.source(flag) == Some(ValueSource::CommandLine))?;
             Some(format!("--{flag} has no effect {}", rule.when))
         })
+    }
+
+    /// `--prefix "$APP"` and `--prefix "production:$APP"` with an unset variable must not select a whole environment.
+    fn empty_prefix(&self) -> Option<String> {
+        let argument = self.argument("prefix").filter(|argument| !argument.is_positional())?;
+        let is_empty = |text: &str| text.is_empty() || text.strip_suffix(':').is_some_and(crate::secret_path::may_be_environment);
+        let mut values = self.matches.get_raw(argument.get_id().as_str())?;
+        let message = "--prefix is empty, perhaps because a variable is not set. Name a folder";
+        values.any(|value| value.to_str().is_some_and(|text| is_empty(text.trim()))).then(|| message.to_owned())
     }
 
     fn repeated_key(&self) -> Option<String> {

@@ -27,7 +27,7 @@ use std::{
 
 pub(crate) use self::{
     listing::{Variable, VariableList},
-    sources::{check_consent, project_selection, team_selection, unversioned_selection},
+    sources::{check_consent, project_selection, team_selection},
 };
 pub(crate) use crate::delivery::{Problem, Source, VariableValue};
 use crate::{
@@ -46,12 +46,12 @@ pub(crate) struct ProjectView {
 }
 
 impl ProjectView {
-    /// Opens the project in the session's environment. `None` unless there is a project file of version 3.
+    /// Opens the project in the session's environment. `None` unless a project file names a source of variables.
     pub(crate) fn open(session: &Session) -> Result<Option<ProjectView>, Failure> {
-        if session.project_root().is_some_and(ProjectFile::has_variables_in) { ProjectView::open_any(session) } else { Ok(None) }
+        Ok(ProjectView::open_any(session)?.filter(|view| view.file.has_variables()))
     }
 
-    /// Like [`ProjectView::open`], for a project file of any version.
+    /// Like [`ProjectView::open`], also for a project without variables.
     pub(crate) fn open_any(session: &Session) -> Result<Option<ProjectView>, Failure> {
         let Some(root) = session.project_root() else { return Ok(None) };
         let file = ProjectFile::read(root)?;
@@ -75,7 +75,7 @@ impl ProjectView {
         if let Err(failure) = personal_override::add(&mut selection, root, &file, &environment) {
             unusable.push(format!("ignoring the personal override: {failure:#}"));
         }
-        if file.has_variables() && !unusable.is_empty() {
+        if !unusable.is_empty() {
             WARNED.call_once(|| unusable.iter().for_each(|warning| session.out.warn(warning)));
         }
         Ok(Some(ProjectView { file, environment, root: root.to_owned(), selection }))
@@ -83,11 +83,35 @@ impl ProjectView {
 
     /// Like [`ProjectView::open`], without the personal override: the project as colleagues and deployments have it.
     pub(crate) fn open_for_team(session: &Session) -> Result<Option<ProjectView>, Failure> {
-        let Some(root) = session.project_root().filter(|root| ProjectFile::has_variables_in(root)) else { return Ok(None) };
+        let Some(root) = session.project_root() else { return Ok(None) };
         let file = ProjectFile::read(root)?;
+        if !file.has_variables() {
+            return Ok(None);
+        }
         let environment = session.environment()?;
         let selection = team_selection(root, &file, &environment)?;
         Ok(Some(ProjectView { file, environment, root: root.to_owned(), selection }))
+    }
+
+    /// Accepts that these folders have no secrets.
+    pub(crate) fn allow_empty(&mut self, folders: &[String]) -> Result<(), Failure> {
+        self.selection.allow_empty(folders)
+    }
+
+    /// Fails if the project's files do not fit this environment.
+    pub(crate) fn check_environment(&self) -> Result<(), Failure> {
+        self.selection.check_environment()
+    }
+
+    /// Returns a failure for each folder that keeps `run` from starting, because it has no secrets.
+    pub(crate) async fn empty_folders(&self, reader: &mut Reader) -> Result<Vec<Failure>, Failure> {
+        let folders = self.selection.list_folders(reader).await?;
+        self.selection.empty_folders(&folders, reader).await
+    }
+
+    /// Whether the last line that sets this variable is empty text.
+    pub(crate) fn is_set_empty(&self, name: &str) -> bool {
+        self.selection.final_assignments().get(name).is_some_and(|line| line.is_empty())
     }
 
     /// The variables that the project's files set, and for which `run` outside a session demands `--allow`.

@@ -6,7 +6,7 @@
 //! Which secrets exist never changes what a path means. It only decides whether a likely mistake is rejected. Resolving an ordinary
 //! path makes no request.
 //!
-//! With a project file of version 3, a name without a slash is a variable, which the project's view maps to a secret:
+//! In a project with a folder, a name without a slash is a variable, which the project's view maps to a secret:
 //! [`resolve_readable`] finds it in any source, and [`resolve_existing`] and [`resolve_write`] only in the project's own folder.
 
 mod effects;
@@ -58,7 +58,7 @@ pub(crate) struct Typed {
     pub(crate) environment: String,
     /// The full path. For a name, it is in the project's own folder.
     pub(crate) path: String,
-    /// The name as typed, if it may be a variable of a project of version 3.
+    /// The name as typed, if it may be a variable of a project.
     pub(crate) name: Option<String>,
 }
 
@@ -100,7 +100,7 @@ pub(crate) async fn parse(session: &Session, client: &Client, text: &str, purpos
         mistakes::check_environment(session, client, text, &environment, &path, purpose).await?;
     }
     let is_name = path != typed && typed != "." && !typed.contains('/') && typed.chars().all(is_path_character);
-    Ok(Typed { environment, path, name: (is_name && has_variables(session)).then(|| typed.to_owned()) })
+    Ok(Typed { environment, path, name: is_name.then(|| typed.to_owned()) })
 }
 
 /// Resolves the path of something that exists, for a command that may change it.
@@ -181,34 +181,14 @@ pub(crate) async fn resolve_prefix(
     client: &Client,
     prefix: Option<&str>,
 ) -> Result<(String, String), Failure> {
-    let Some(prefix) = prefix else { return default_folder(session, "--prefix ") };
+    let Some(prefix) = prefix else { return default_folder(session) };
     let (environment, path) = resolve(session, client, prefix, Purpose::Folder).await?;
-    // Most often that is an unset variable: `--prefix "$APP"`, or `--prefix "production:$APP"`.
-    if path.is_empty() {
-        session.out.warn(&format!("--prefix is empty, so this applies to the whole environment {environment}"));
-    }
     Ok((environment, folder(&path)))
 }
 
-/// The environment and the folder of a command without a path. `flag` is what precedes a folder on its command line.
-pub(crate) fn default_folder(session: &Session, flag: &str) -> Result<(String, String), Failure> {
-    let environment = session.environment()?;
-    let project_dir = session.project_folder()?;
-    if project_dir.is_none()
-        && let Some(last) = session.project_prefixes().last()
-    {
-        session.out.note(&format!(
-            "using all of {environment}, because the prefixes of {PROJECT_FILE} apply only to `run`; add {flag}{last} for that folder"
-        ));
-    }
-    Ok((environment, project_dir.unwrap_or_default()))
-}
-
-/// The folders that `run` reads besides the project's own, if an older project file makes other commands ignore them.
-pub(crate) fn other_folders(session: &Session) -> Option<String> {
-    let own = session.project_folder().ok()?.filter(|_| !has_variables(session))?;
-    let others: Vec<String> = session.project_prefixes().into_iter().filter(|prefix| !prefix.starts_with(&own)).collect();
-    (!others.is_empty()).then(|| others.join(", "))
+/// The environment and the folder of a command without a path.
+pub(crate) fn default_folder(session: &Session) -> Result<(String, String), Failure> {
+    Ok((session.environment()?, session.project_folder()?.unwrap_or_default()))
 }
 
 /// Prints a note if a new secret is outside the project's folders, so that `holdfast run` would not read it.

@@ -30,3 +30,13 @@ pub(crate) fn project_folder(text: &str) -> Option<String> {
         && path.split_terminator('/').all(|segment| !["", ".", "..", "+"].contains(&segment));
     is_valid.then_some(path)
 }
+
+/// An entry of a project's `shared`, if it is valid: a [`project_folder`], `ENVIRONMENT:FOLDER/` or `ENVIRONMENT:`.
+pub(crate) fn shared_folder(text: &str) -> Option<String> {
+    let text = text.trim();
+    if !text.contains(':') {
+        return project_folder(text);
+    }
+    let is_valid = text.chars().all(is_path_character) && !text.contains("//");
+    is_valid.then(|| if text.ends_with(':') { text.to_owned() } else { folder(text) })
+}

@@ -34,7 +34,8 @@ pub(crate) use self::{
     credentials::{GRANTS_FOLDER, WITHHELD_TOKEN_FILE},
     globals::Globals,
     project_file::{
-        OVERRIDE_FILE, PROJECT_FILE, PROJECT_HEADER, PROXIES_MAX, ProjectFile, TemplateConfig, has_trusted_owner, resolve_path,
+        ENVIRONMENT_DEFAULT, OVERRIDE_FILE, PROJECT_FILE, PROJECT_HEADER, PROXIES_MAX, ProjectFile, TemplateConfig,
+        VERSION as PROJECT_VERSION, has_trusted_owner, resolve_path,
     },
     proxy_name::ProxyName,
     unquoted::Unquoted,
@@ -58,8 +59,6 @@ pub(crate) struct Session {
     project_root: Option<PathBuf>,
     project_environment: Arc<OnceLock<String>>,
     project_folder: Arc<OnceLock<Option<String>>>,
-    /// The cached result of `is_deployed_checkout`, which must not change while a command runs.
-    is_deployed: Arc<OnceLock<bool>>,
     profile_environment: Option<String>,
     has_used_environment: Arc<AtomicBool>,
     ca_file: Option<PathBuf>,

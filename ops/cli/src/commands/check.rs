@@ -15,7 +15,7 @@ use crate::{
     dev_session::Project,
     exit::{Exit, Failure},
     output::table,
-    project_view::{ProjectView, Source},
+    project_view::{ProjectView, Source, VariableList},
     settings::{OVERRIDE_FILE, PROJECT_FILE, Session},
 };
 
@@ -24,8 +24,9 @@ Examples:
   holdfast check -e production
   holdfast check --write-example
 
-It finds required variables and references that are missing, expired secrets, cycles in [variables], secrets with the same variable, variables that need --allow, and proxies that cannot be used.
+It finds required variables and references that are missing, empty folders, expired secrets, cycles in [variables], secrets with the same variable, variables that need --allow, and proxies that cannot be used.
 It needs only the list permission. The exit code is 3 if something is missing or expired, and 2 if the project is invalid.
+A problem also counts if only your .holdfast.local.env covers it.
 `holdfast init --require NAME` makes a variable required.";
 
 /// Checks a project.
@@ -41,14 +42,19 @@ pub(crate) struct Check {
     /// Accept these variables although they control how programs run, as `run --allow` does.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     allow: Vec<String>,
+    /// Folders of the project that may have no secrets, as for `run --optional`.
+    #[arg(long, value_name = "FOLDER", value_delimiter = ',')]
+    optional: Vec<String>,
 }
 
 impl Check {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let (Some(root), Some(view)) = (session.project_root(), ProjectView::open_any(session)?) else {
+        let (Some(root), Some(mut view)) = (session.project_root(), ProjectView::open_any(session)?) else {
             let why = format!("neither this directory nor one above it has {PROJECT_FILE}");
             return Err(Failure::usage("there is no project to check", why, "run `holdfast init FOLDER --require NAME`"));
         };
+        view.allow_empty(&self.optional)?;
+        view.check_environment()?;
         let client = session.client().await?;
         // `run` also rejects invalid session settings and templates.
         Project::load(root, Some(&view.environment))?;
@@ -57,16 +63,17 @@ impl Check {
         let list = view.list(&mut reader).await?;
         view.report(&session.out);
         findings.extend(findings::find(&reader, &view, &list, &self.allow).await?);
-        let mut for_others = Vec::new();
-        if list.variables.values().any(|variable| matches!(variable.source, Source::Override { .. }))
-            && let Some(team) = ProjectView::open_for_team(session)?
-        {
-            let team_list = team.list(&mut reader).await?;
-            for_others = findings::find(&reader, &team, &team_list, &self.allow).await?;
-            for_others.retain(|finding| !findings.contains(finding));
+        let mut for_others = self.find_without_override(session, &mut reader, &list).await?;
+        for_others.retain(|finding| !findings.contains(finding));
+        for finding in &mut for_others {
+            finding.message = format!("without your {OVERRIDE_FILE}, {}", finding.message);
         }
-        for finding in &for_others {
-            session.out.warn(&format!("for others, who lack your {OVERRIDE_FILE}, {}", finding.message));
+        // An empty folder explains what is missing, and need not be counted again.
+        if findings.iter().chain(&for_others).all(|finding| finding.kind != Kind::Missing) {
+            let empty = view.empty_folders(&mut reader).await?;
+            let finding =
+                |failure: &Failure| Finding { kind: Kind::Empty, name: String::new(), message: failure.why().to_owned() };
+            findings.extend(empty.iter().map(finding));
         }
         let example = self.write_example.map(|given| given.unwrap_or_else(|| root.join(example::FILE_DEFAULT)));
         if let Some(path) = &example {
@@ -74,7 +81,8 @@ impl Check {
             session.out.note(&format!("wrote the names to {}", path.display()));
         }
         let environment = &view.environment;
-        let problems: Vec<&Finding> = findings.iter().filter(|finding| finding.is_problem()).collect();
+        let all: Vec<&Finding> = findings.iter().chain(&for_others).collect();
+        let problems: Vec<&Finding> = all.iter().copied().filter(|finding| finding.is_problem()).collect();
         let document = json!({
             "environment": environment,
             "variables": list.variables.len(),
@@ -84,17 +92,11 @@ impl Check {
             "example": example.as_ref().map(|path| path.to_string_lossy()),
         });
         session.out.show(&document, |out| {
-            if !findings.is_empty() {
-                table::rows(
-                    out,
-                    &["VARIABLE", "PROBLEM"],
-                    findings.iter().map(|found| [found.name.clone(), found.message.clone()]),
-                )?;
+            if !all.is_empty() {
+                table::rows(out, &["VARIABLE", "PROBLEM"], all.iter().map(|found| [found.name.clone(), found.message.clone()]))?;
             }
-            let unverified = findings.len() - problems.len();
+            let unverified = all.len() - problems.len();
             let rest = if unverified > 0 { format!(", {unverified} not verified") } else { String::new() };
-            let hidden = for_others.iter().filter(|finding| finding.is_problem()).count();
-            let rest = if hidden > 0 { format!("{rest} ({hidden} more without {OVERRIDE_FILE})") } else { rest };
             let variables = count(list.variables.len(), "variable");
             writeln!(
                 out,
@@ -104,6 +106,21 @@ impl Check {
             )
         })?;
         result(environment, &problems)
+    }
+
+    /// The problems that colleagues and deployments have, if the personal override sets any variable.
+    async fn find_without_override(
+        &self,
+        session: &Session,
+        reader: &mut Reader,
+        list: &VariableList,
+    ) -> Result<Vec<Finding>, Failure> {
+        if !list.variables.values().any(|variable| matches!(variable.source, Source::Override { .. })) {
+            return Ok(Vec::new());
+        }
+        let Some(team) = ProjectView::open_for_team(session)? else { return Ok(Vec::new()) };
+        let team_list = team.list(reader).await?;
+        findings::find(reader, &team, &team_list, &self.allow).await
     }
 }
 
@@ -120,13 +137,13 @@ fn result(environment: &str, problems: &[&Finding]) -> Result<(), Failure> {
         format!("if you trust this repository, give --allow {protected} to `check` and to `run`")
     } else if has(&[Kind::Proxy]) {
         format!("correct {PROJECT_FILE} or the proxy; `holdfast proxy list -e ENVIRONMENT` shows the proxies")
-    } else if has(&[Kind::Missing, Kind::Expired]) {
+    } else if has(&[Kind::Missing, Kind::Empty, Kind::Expired]) {
         format!("`holdfast put NAME -e {environment}` writes a value")
     } else {
         format!("correct [variables] in {PROJECT_FILE}, or remove a duplicate with `holdfast rm PATH`")
     };
     // `run` asks for consent before it looks for any secret.
-    let is_missing = has(&[Kind::Missing, Kind::Expired, Kind::Withheld]) && !has(&[Kind::Refused]);
+    let is_missing = has(&[Kind::Missing, Kind::Empty, Kind::Expired, Kind::Withheld]) && !has(&[Kind::Refused]);
     Err(Failure::new(if is_missing { Exit::NotFound } else { Exit::Usage }, what, why).hint(hint))
 }
 

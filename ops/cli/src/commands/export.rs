@@ -19,6 +19,7 @@ use crate::{
         resolve_prefix,
         secret::{batch_result, variable_name},
     },
+    delivery::{check_among, empty_folder, is_same_folder},
     exit::{ErrorContext, Exit, Failure},
     input::DOCUMENT_BYTES_MAX,
     output::Format,
@@ -27,7 +28,7 @@ use crate::{
     resolver::Purpose,
     secret_file::write_atomically,
     secret_path::folder,
-    settings::Session,
+    settings::{PROJECT_FILE, Session},
     transfer::{FileFormat, join_truncated},
     value::Plain,
     variables::is_system_variable,
@@ -42,7 +43,7 @@ Examples:
   holdfast export -e staging --prefix app --format dotenv --variables --reveal
   holdfast export --all --out holdfast.json
 
-In a project of version 3, export without --prefix writes the variables that `holdfast run` gives.
+In a project, export without --prefix writes the variables that `holdfast run` gives.
 
 Formats and what reads them:
   dotenv   shells (set -a; . ./.env), the dotenv libraries of Node and Python, holdfast import
@@ -59,11 +60,14 @@ same secrets, those with fields too.";
 pub(crate) struct Export {
     /// Export every environment with versions and metadata, and policies and roles, as JSON for `import --all`. With --prefix,
     /// only that folder or environment.
-    #[arg(long, conflicts_with_all = ["format", "variables", "allow"])]
+    #[arg(long, conflicts_with_all = ["format", "variables", "allow", "optional"])]
     all: bool,
     /// Folder to export; the names in the output are the paths below it. A later one overrides an earlier one.
     #[arg(long, value_name = "FOLDER")]
     prefix: Vec<String>,
+    /// Folders that may have no secrets.
+    #[arg(long, value_name = "FOLDER", value_delimiter = ',')]
+    optional: Vec<String>,
     /// Output format (default: from the extension of --out, or dotenv).
     #[arg(long, value_parser = writable_formats())]
     format: Option<FileFormat>,
@@ -99,14 +103,19 @@ impl Export {
             if let Some(view) = ProjectView::open(session)? {
                 return self.export_project(session, &client, view).await;
             }
-            project::warn_of_omissions(session);
+            if session.explicit_environment().is_none() {
+                let why = format!("there is no --prefix, and no {PROJECT_FILE} with a folder applies here");
+                let hint = "give --prefix FOLDER, or -e NAME for a whole environment";
+                return Err(Failure::usage("no folder is named", why, hint));
+            }
         } else {
             project::warn_of_proxies(session, "--prefix");
         }
         self.export_folders(session, &client).await
     }
 
-    async fn export_project(&self, session: &Session, client: &Client, view: ProjectView) -> Result<(), Failure> {
+    async fn export_project(&self, session: &Session, client: &Client, mut view: ProjectView) -> Result<(), Failure> {
+        view.allow_empty(&self.optional)?;
         let environment = view.environment.clone();
         let entries = project::read(session, client, view, &self.allow).await?;
         if entries.is_empty() {
@@ -120,18 +129,20 @@ impl Export {
 
     /// Reads the folders from the last to the first, so that a secret that a later folder overrides is not read.
     async fn read_folders(&self, session: &Session, client: &Client) -> Result<FolderSecrets, Failure> {
+        check_among(&self.optional, &Vec::from_iter(self.prefix.iter().cloned().map(Some)))?;
         let mut prefixes: Vec<_> = self.prefix.iter().map(|prefix| Some(prefix.as_str())).collect();
         if prefixes.is_empty() {
             prefixes.push(None);
         }
         let mut secrets = FolderSecrets::default();
         let mut taken = HashSet::new();
-        for prefix in prefixes.into_iter().rev() {
-            let (environment, prefix) = resolve_prefix(session, client, prefix).await?;
+        for typed in prefixes.into_iter().rev() {
+            let (environment, prefix) = resolve_prefix(session, client, typed).await?;
             let mut listed = list(client, &environment, &prefix, &taken).await?;
-            if listed.is_empty() {
-                let scope = if prefix.is_empty() { String::new() } else { format!(" below {prefix}") };
-                self.report_empty(session, &format!("there is no secret{scope} in {environment}"))?;
+            if listed.is_empty() && typed.is_none() {
+                self.report_empty(session, &format!("there is no secret in {environment}"))?;
+            } else if listed.is_empty() && !self.optional.iter().any(|name| is_same_folder(name, typed)) {
+                return Err(empty_folder(&environment, &prefix, typed));
             }
             listed.retain(|secret| !taken.contains(&self.name(&secret.path, &prefix)));
             taken.extend(listed.iter().map(|secret| self.name(&secret.path, &prefix)));
@@ -320,6 +331,7 @@ mod tests {
             all: false,
             prefix: Vec::new(),
             allow: Vec::new(),
+            optional: Vec::new(),
             format: None,
             out: None,
             overwrite: false,

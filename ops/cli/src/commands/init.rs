@@ -15,15 +15,14 @@ use crate::{
     exit::{Exit, Failure},
     input,
     resolver::check_text,
-    secret_path::{folder, may_be_environment, project_folder, relative},
-    settings::{OVERRIDE_FILE, PROJECT_FILE, PROJECT_HEADER, ProjectFile, Session},
+    secret_path::{may_be_environment, project_folder, shared_folder},
+    settings::{ENVIRONMENT_DEFAULT, OVERRIDE_FILE, PROJECT_FILE, PROJECT_HEADER, PROJECT_VERSION, ProjectFile, Session},
 };
 
 const EXAMPLES: &str = r#"Examples:
   holdfast init shop
   holdfast init shop/api --shared shop/shared
   holdfast init --require DATABASE_URL,STRIPE_KEY
-  holdfast init --upgrade
 
 Commit the new .holdfast.toml. It contains no secret, and has these settings:
 
@@ -39,13 +38,8 @@ Commit the new .holdfast.toml. It contains no secret, and has these settings:
   DATABASE_URL = "postgres://app:${DB_PASSWORD|url}@db/shop"
 
 Your own values go into .holdfast.local.env, as NAME=value lines. Do not commit that file.
-It needs version 3, as do shared, required and [variables]. Earlier versions have `prefixes` in place of `shared`.
 `holdfast session start --help` explains ttl, policies, cache_ttl and [[template]]. For a new cluster, see `holdfast operator init`."#;
 
-/// The profile's environment is not used, because it may be production, and the file applies to everyone who clones the
-/// repository.
-const ENVIRONMENT_DEFAULT: &str = "development";
-const VERSION_1: &str = " (version 1)";
 const OVERWRITE_HINT: &str = "edit it, add to it with --shared or --require, or replace it with --overwrite";
 
 /// Writes the project file.
@@ -57,18 +51,15 @@ pub(crate) struct Init {
     /// Further folders, which are accepted only to suggest --shared.
     #[arg(hide = true)]
     other_folders: Vec<String>,
-    /// Folders whose secrets the project gets too; later ones hide earlier ones. Writes version 3, or adds to an existing file.
+    /// Folders whose secrets the project gets too; later ones hide earlier ones. Adds to an existing file.
     #[arg(long, value_name = "FOLDER", num_args = 1..)]
     shared: Vec<String>,
-    /// Variables without which the program must not start. Writes version 3, or adds to an existing file.
+    /// Variables without which the program must not start. Adds to an existing file.
     #[arg(long, value_name = "NAME", num_args = 1.., value_delimiter = ',')]
     require: Vec<String>,
-    /// Convert the existing file to version 3, and keep its settings and comments.
+    /// Save an older file in the current format, and keep its comments.
     #[arg(long, conflicts_with = "overwrite")]
     upgrade: bool,
-    /// A folder for `run` only, in a file that 0.5.0 can read; later ones override earlier ones. Prefer --shared.
-    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["shared", "require", "upgrade"])]
-    prefix: Vec<String>,
     /// Replace the file if it exists.
     #[arg(long)]
     overwrite: bool,
@@ -77,7 +68,7 @@ pub(crate) struct Init {
 impl Init {
     pub(crate) fn run(self, session: &Session) -> Result<(), Failure> {
         let what = format!("cannot write {PROJECT_FILE}");
-        let mut folders = self.folder.iter().chain(&self.other_folders).chain(&self.shared).chain(&self.prefix);
+        let mut folders = self.folder.iter().chain(&self.other_folders).chain(&self.shared);
         folders.try_for_each(|text| check_text(text))?;
         if let Some((own, others)) = self.other_folders.split_last() {
             let shared = Vec::from_iter(self.folder.iter().chain(others).map(String::as_str)).join(" ");
@@ -95,20 +86,17 @@ impl Init {
             let why = "an environment's name has only lower-case letters, digits and dashes";
             return Err(Failure::usage(what, why, "`holdfast env list` shows the names"));
         }
-        if self.upgrade || !self.shared.is_empty() || !self.require.is_empty() {
-            self.write_version_3(session, environment, base_folder)
-        } else {
-            self.write_earlier_version(session, environment, base_folder)
-        }
+        self.write(session, environment, base_folder)
     }
 
     /// Writes a new file, or converts and extends the existing one.
-    fn write_version_3(&self, session: &Session, environment: &str, base_folder: Option<String>) -> Result<(), Failure> {
+    fn write(&self, session: &Session, environment: &str, base_folder: Option<String>) -> Result<(), Failure> {
         let what = format!("cannot write {PROJECT_FILE}");
         let additions = self.additions(base_folder)?;
         let here = std::env::current_dir()?;
-        // Without a folder, the command is about the project that applies here, which may start in a parent directory.
-        let existing = ProjectFile::find_root(&here).filter(|root| !self.overwrite && (self.folder.is_none() || *root == here));
+        // Options without a folder are about the project that applies here, which may start in a parent directory.
+        let extends = self.folder.is_none() && (self.upgrade || !self.shared.is_empty() || !self.require.is_empty());
+        let existing = ProjectFile::find_root(&here).filter(|root| !self.overwrite && (extends || *root == here));
         let root = existing.as_deref().unwrap_or(&here);
         let path = root.join(PROJECT_FILE);
         let before = existing.as_deref().map(ProjectFile::read).transpose()?;
@@ -123,13 +111,16 @@ impl Init {
                 }
                 input::read_text_file(&path)?.to_string()
             }
-            (None, Some(base_folder)) => render(environment, Some(base_folder), &[]),
-            (None, None) => {
+            (None, _) if !self.overwrite && path.symlink_metadata().is_ok() => {
+                return Err(Failure::new(Exit::Conflict, what, "it exists already").hint(OVERWRITE_HINT));
+            }
+            (None, None) if extends && self.shared.is_empty() => {
                 let hint = "name it before the options, as in `holdfast init shop/api --shared shop/shared`";
                 return Err(Failure::usage(what, "a new project needs a folder of its own", hint));
             }
+            (None, base_folder) => render(environment, base_folder.as_deref()),
         };
-        let text = upgrade::to_version_3(root, &old, &additions)?;
+        let text = upgrade::rewrite(root, &old, &additions)?;
         let file = ProjectFile::parse(root, &text)?;
         if text != old {
             replace(&path, &text).map_err(|error| Failure::io(what, &error))?;
@@ -139,7 +130,7 @@ impl Init {
             Ok(false) => {}
             Err(error) => session.out.warn(&format!("cannot add {OVERRIDE_FILE} to .gitignore: {error}. Add that line yourself")),
         }
-        before.iter().flat_map(upgrade::consequences).for_each(|note| session.out.note(note));
+        before.iter().filter_map(upgrade::consequence).for_each(|note| session.out.note(note));
         let name = if root == here { PROJECT_FILE.to_owned() } else { path.display().to_string() };
         let verb = if text == old { "nothing to change in" } else { "wrote" };
         report(session, &path, &file, &format!("{verb} {name}"))
@@ -147,102 +138,43 @@ impl Init {
 
     fn additions(&self, base_folder: Option<String>) -> Result<Additions, Failure> {
         let invalid = |why: &str, hint: &str| Failure::usage(format!("cannot write {PROJECT_FILE}"), why, hint);
-        let shared = self.shared.iter().map(|text| project_folder(text)).collect::<Option<_>>();
         let shared =
-            shared.ok_or_else(|| invalid("--shared is not a folder", "name one such as shop/shared/, without an environment"))?;
+            self.shared.iter().map(|text| shared_folder(text).filter(|folder| !folder.ends_with(':'))).collect::<Option<_>>();
+        let shared = shared.ok_or_else(|| invalid("--shared is not a folder", "name one such as shop/shared/"))?;
         // The argument is not quoted, because it may be NAME=value.
         if !self.require.iter().all(|name| is_variable(name)) {
             return Err(invalid("--require is not a variable name", "use letters, digits and _, as in DATABASE_URL"));
         }
         Ok(Additions { folder: base_folder, shared, required: self.require.clone() })
     }
-
-    /// Writes a file that 0.5.0 can read.
-    fn write_earlier_version(&self, session: &Session, environment: &str, base_folder: Option<String>) -> Result<(), Failure> {
-        let what = format!("cannot write {PROJECT_FILE}");
-        let prefixes: Vec<String> = self.prefix.iter().map(|prefix| folder(relative(prefix.trim()))).collect();
-        if prefixes.iter().any(|prefix| prefix.len() < 2 || prefix.contains('*') || prefix.contains(char::is_control)) {
-            return Err(Failure::usage(
-                what,
-                "--prefix is not a folder",
-                "name one such as app/, or omit --prefix for all secrets",
-            ));
-        }
-        let text = render(environment, base_folder.as_deref(), &prefixes);
-        let path = std::path::absolute(PROJECT_FILE)?;
-        let old = if path.is_file() { std::fs::read_to_string(&path).unwrap_or_default() } else { String::new() };
-        // Release 0.4.0 wrote the header without the `VERSION_1` suffix.
-        let matches_old = |text: &str| old == text || old == text.replacen(VERSION_1, "", 1);
-        let all_prefixes: Vec<String> = prefixes.iter().chain(&base_folder).cloned().collect();
-        // Nothing is lost if `init` wrote the old file, with no folders or with the same ones.
-        let is_upgrade = base_folder.is_some()
-            && (matches_old(&render(environment, None, &[])) || matches_old(&render(environment, None, &all_prefixes)));
-        if !self.overwrite && !matches_old(&text) && !is_upgrade && path.symlink_metadata().is_ok() {
-            return Err(Failure::new(Exit::Conflict, what, "it exists already").hint(OVERWRITE_HINT));
-        }
-        if self.overwrite || !matches_old(&text) {
-            replace(&path, &text).map_err(|error| Failure::io(what, &error))?;
-        }
-        let mut document = json!({ "file": path.to_string_lossy(), "environment": environment, "prefixes": prefixes });
-        if let Some(base_folder) = base_folder {
-            document["folder"] = json!(base_folder);
-            if !prefixes.is_empty() {
-                session.out.note("only `run` uses --prefix; after `holdfast init --upgrade`, export, ls, get and diff do too");
-            }
-            return session
-                .out
-                .done(&document, &format!("wrote {PROJECT_FILE}: commands here use the folder {base_folder} in {environment}"));
-        }
-        let secrets = if prefixes.is_empty() { "all its secrets".to_owned() } else { prefixes.join(", ") };
-        session.out.done(
-            &document,
-            &format!("wrote {PROJECT_FILE}: commands here use {environment}, and `holdfast run` passes on {secrets}"),
-        )?;
-        session.out.note(&folder_hint(&path, environment, &prefixes));
-        Ok(())
-    }
 }
 
 fn report(session: &Session, path: &Path, file: &ProjectFile, result: &str) -> Result<(), Failure> {
     let document = json!({
         "file": path.to_string_lossy(),
-        "version": file.version,
+        "version": PROJECT_VERSION,
         "environment": file.environment,
         "folder": file.folder,
         "shared": file.shared,
         "required": file.required,
     });
-    let own = file.folder.as_deref().unwrap_or_default();
-    let mut lines = vec![format!("{result}: commands here use the folder {own} in {}", file.environment)];
+    let own = file.folder.as_ref().map(|folder| format!("the folder {folder} in ")).unwrap_or_default();
+    let mut lines = vec![format!("{result}: commands here use {own}{}", file.environment)];
     for (title, list) in [("shared", &file.shared), ("required", &file.required)] {
         lines.extend((!list.is_empty()).then(|| format!("{title}: {}", list.join(", "))));
     }
-    session.out.done(&document, &lines.join("\n"))
-}
-
-/// Renders the project file. Without a folder, it has no setting that 0.4.0 rejects. JSON strings and lists are valid TOML.
-fn render(environment: &str, base_folder: Option<&str>, prefixes: &[String]) -> String {
-    let listed = if prefixes.is_empty() { String::new() } else { format!("prefixes = {}\n", json!(prefixes)) };
-    let (remark, settings) =
-        base_folder.map_or((VERSION_1, String::new()), |base_folder| ("", format!("version = 2\nfolder = \"{base_folder}\"\n")));
-    format!("{PROJECT_HEADER}{remark}: see `holdfast init --help`.\n{settings}environment = \"{environment}\"\n{listed}")
-}
-
-/// Suggests the last prefix as the project's folder, or else the name of the directory.
-fn folder_hint(file: &Path, environment: &str, prefixes: &[String]) -> String {
-    let directory = file.parent().and_then(Path::file_name).and_then(|name| project_folder(name.to_str()?));
-    let (base_folder, others) = match prefixes.split_last() {
-        Some((last, others)) => (last.as_str(), others),
-        None => (directory.as_deref().unwrap_or("FOLDER"), prefixes),
-    };
-    let mut words = vec![base_folder.trim_end_matches('/')];
-    words.extend(others.iter().flat_map(|prefix| ["--prefix", prefix.as_str()]));
-    if base_folder.contains(':') {
-        words.push("--overwrite");
-    } else if environment != ENVIRONMENT_DEFAULT {
-        words.extend(["-e", environment]);
+    session.out.done(&document, &lines.join("\n"))?;
+    if !file.has_variables() {
+        session.out.note("`holdfast run` needs a folder: add one with `holdfast init FOLDER`");
     }
-    format!("to make put, get, edit, import and export use one folder, run `holdfast init {}`", words.join(" "))
+    Ok(())
+}
+
+fn render(environment: &str, base_folder: Option<&str>) -> String {
+    let folder = base_folder.map(|folder| format!("folder = \"{folder}\"\n")).unwrap_or_default();
+    format!(
+        "{PROJECT_HEADER}: see `holdfast init --help`.\nversion = {PROJECT_VERSION}\n{folder}environment = \"{environment}\"\n"
+    )
 }
 
 /// Replaces a file atomically, without following a symbolic link from the checkout.

@@ -38,7 +38,7 @@ impl Location {
     /// Resolves the location to open in an editor. It need not exist yet.
     pub(super) async fn for_editor(session: &Session, client: &Client, text: Option<&str>) -> Result<Location, Failure> {
         let Some(text) = text else {
-            return resolver::default_folder(session, "").map(|(environment, path)| Location { environment, path });
+            return resolver::default_folder(session).map(|(environment, path)| Location { environment, path });
         };
         if let Some(whole) = Location::find_project(session, client, text).await? {
             return Ok(whole);

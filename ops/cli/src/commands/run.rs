@@ -31,6 +31,7 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
+  holdfast run -- npm start
   holdfast run -e development --prefix app/ -- npm start
   holdfast run --prefix shared/ --prefix app/ -- ./server --port 8080
   holdfast run --prefix app/ --only DB_PASSWORD,API_KEY -- sh -c 'psql \"$DB_URL\"'
@@ -55,10 +56,12 @@ const STOP_TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Run {
-    /// A folder whose secrets the program gets; a later one overrides an earlier one. Default: what
-    /// .holdfast.toml lists, or else the whole environment, unless there is a proxy.
+    /// A folder whose secrets the program gets; a later one overrides an earlier one. Default: what .holdfast.toml lists.
     #[arg(long, value_name = "FOLDER")]
     prefix: Vec<String>,
+    /// Give the program every secret of the environment, named after its full path.
+    #[arg(long, conflicts_with = "prefix")]
+    all: bool,
     /// A dotenv file whose values are holdfast:// references or plain text. It overrides folders and earlier files.
     #[arg(long, value_name = "FILE")]
     env_file: Vec<PathBuf>,
@@ -71,7 +74,7 @@ pub(crate) struct Run {
     /// Let folders, proxies and .holdfast.toml set these variables although they control how programs run.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     allow: Vec<String>,
-    /// Variables, or folders of --prefix, that may be missing. With --watch, the loss of any other leaves the program as it is.
+    /// Variables that may be missing, and folders that may have no secrets. With --watch, the loss of any other leaves the program as it is.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     optional: Vec<String>,
     /// Set these variables to the path of a private file that holds the value. The file is deleted when the program exits.
@@ -121,11 +124,10 @@ impl Run {
         proxies::check_no_token(&proxy_names, self.pass_token)?;
         let proxy_names = ProxyName::resolve_all(&proxy_names, &access.settings)?;
         access.choose_proxy_login(session, &proxy_names)?;
-        let mut selection = self.selection(&access)?;
-        if !proxy_names.is_empty() && self.only.is_empty() {
-            // The whole environment is only a default, and a program with proxies gets only what was named.
-            selection.prefixes.retain(Option::is_some);
-        }
+        let project = access.settings.project_root().map(ProjectFile::read).transpose()?;
+        // `--all` replaces a project's folders, as `--prefix` does.
+        let project = project.filter(|file| self.prefix.is_empty() && (!self.all || file.folders().is_empty()));
+        let selection = self.selection(&access, project.as_ref(), !proxy_names.is_empty())?;
         let read = async |reader: &mut Reader| {
             let proxies = ProxySet::load(reader, &proxy_names, access.proxy_login()).await?;
             proxies.check_usable()?;
@@ -139,11 +141,9 @@ impl Run {
         selected.report(&session.out);
         proxies::warn_of_login(&proxies, session, &access).await;
         let mut launch = Launch::new(&self.command, access.settings.token(), self.pass_token)?;
-        launch.choices = inheritance::choices(&access, &selected, self.pass_token, !proxies.is_empty())?;
-        let is_only_env_files = !self.env_file.is_empty() && selection.prefixes.is_empty();
-        launch.choices.project.take_if(|_| !self.prefix.is_empty() || is_only_env_files);
+        let uses_project = project.is_some_and(|file| file.has_variables());
+        launch.choices = inheritance::choices(&access, &selected, self.pass_token, uses_project);
         let files = SecretFiles::new(&self.file, &selection, &selected.variables)?;
-        launch::warn_of_full_paths(&session.out, &selected);
         launch::note_overrides(&session.out, &selected.variables);
         let is_default = !self.no_mask && is_ci();
         let masking = if self.mask { Some(Scope::All) } else { is_default.then_some(Scope::Logs) };
@@ -159,7 +159,8 @@ impl Run {
             .await
     }
 
-    fn selection(&self, access: &SecretAccess) -> Result<Selection, Failure> {
+    /// `project` is the project file, unless the command line replaces it.
+    fn selection(&self, access: &SecretAccess, project: Option<&ProjectFile>, has_proxies: bool) -> Result<Selection, Failure> {
         let settings = &access.settings;
         let mut selection = Selection::default();
         for text in &self.prefix {
@@ -168,16 +169,24 @@ impl Run {
             let prefix = if text.starts_with('.') { resolver::full_path(settings, text, Purpose::Folder)? } else { text.clone() };
             selection.prefixes.push(Some(prefix));
         }
-        if self.prefix.is_empty() {
-            if self.env_file.is_empty() || settings.project_folder()?.is_some() {
-                selection = access.default_selection(&[self.allow.as_slice(), &self.only].concat())?;
-            } else if let Some(last) = settings.project_prefixes().last() {
-                settings.out.note(&format!("--env-file replaces the folders of {PROJECT_FILE}; add --prefix {last} to get both"));
-            }
-        } else if settings.project_root().is_some_and(ProjectFile::has_variables_in) {
-            settings
-                .out
-                .note(&format!("--prefix replaces the variables of {PROJECT_FILE}, including composed and required ones"));
+        if project.is_some() {
+            selection = access.project_selection(&[self.allow.as_slice(), &self.only].concat())?;
+        } else if settings.project_root().is_some_and(|root| ProjectFile::read(root).is_ok_and(|file| file.has_variables())) {
+            let flag = if self.all { "--all" } else { "--prefix" };
+            settings.out.note(&format!("{flag} replaces the variables of {PROJECT_FILE}, including composed and required ones"));
+        }
+        let has_source = !self.prefix.is_empty() || !self.env_file.is_empty() || project.is_some_and(ProjectFile::has_variables);
+        let has_templates = project.is_some_and(|file| !file.template.is_empty());
+        // `--only` names secrets by their full paths if nothing else supplies its variables.
+        if self.all || (!has_source && !self.only.is_empty()) {
+            selection.prefixes.push(None);
+        } else if !has_source && !has_proxies && !has_templates {
+            let why = match project {
+                Some(_) => format!("{PROJECT_FILE} names none"),
+                None => format!("there is no --prefix, and no {PROJECT_FILE} applies here"),
+            };
+            let hint = "give --prefix FOLDER, or run `holdfast init FOLDER` in the repository; --all gives the whole environment";
+            return Err(Failure::usage("no folder is named", why, hint));
         }
         let project_lines = selection.assignments.len();
         for file in &self.env_file {

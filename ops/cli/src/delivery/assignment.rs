@@ -63,6 +63,17 @@ impl Assignment {
         self.reference().is_some_and(|reference| reference.environment.as_ref().is_none_or(|named| named == environment))
     }
 
+    /// Whether its value is empty text.
+    pub(crate) fn is_empty(&self) -> bool {
+        match &self.value {
+            Value::Text(text) => text.is_empty(),
+            Value::Composed(expression) => {
+                self.dependencies().is_empty() && expression.expand(|_| &[][..]).is_some_and(|value| value.is_empty())
+            }
+            Value::Reference(_) => false,
+        }
+    }
+
     pub(super) fn reference(&self) -> Option<&Reference> {
         if let Value::Reference(reference) = &self.value { Some(reference) } else { None }
     }

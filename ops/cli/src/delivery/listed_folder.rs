@@ -9,10 +9,7 @@ use super::{
     snapshot::{Folder, SecretId},
     source::Source,
 };
-use crate::{
-    exit::Failure,
-    variables::{Variables, variable_name},
-};
+use crate::{exit::Failure, variables::Variables};
 
 /// A folder whose secrets are known by name.
 pub(crate) struct ListedFolder {
@@ -24,7 +21,6 @@ pub(crate) struct ListedFolder {
     /// Whether it has no secrets, not even proxied ones.
     pub(super) is_empty: bool,
     is_shared: bool,
-    also_full_paths: bool,
 }
 
 /// What is still to be read, after all higher sources.
@@ -41,7 +37,6 @@ pub(super) struct Demand<'a> {
 #[derive(Default)]
 pub(super) struct FolderVariables {
     pub(super) variables: Variables,
-    pub(super) by_full_path: Variables,
     pub(super) origins: BTreeMap<String, Origin>,
     /// The variable names of the secrets that are not wanted.
     pub(super) unread: Vec<String>,
@@ -65,9 +60,7 @@ impl ListedFolder {
             paths_by_name,
             is_required: !selection.optional.iter().any(|name| is_same_folder(name, prefix)),
             is_empty,
-            is_shared: precedence + 1 < selection.prefixes.len(),
-            // A folder with an explicit environment must not supply the full-path variables of the command's own environment.
-            also_full_paths: selection.also_full_paths && prefix.is_none_or(|prefix| !prefix.contains(':')),
+            is_shared: selection.is_all_shared || precedence + 1 < selection.prefixes.len(),
         })
     }
 
@@ -89,7 +82,7 @@ impl ListedFolder {
             for path in paths {
                 if demand.taken.contains(name) {
                     ids.extend(field_owners.contains(name.as_str()).then(|| self.folder.id(path)));
-                } else if demand.wants(name) || (self.also_full_paths && demand.wants(&variable_name(path))) {
+                } else if demand.wants(name) {
                     ids.push(self.folder.id(path));
                 } else {
                     read.unread.push(name.clone());
@@ -114,10 +107,6 @@ impl ListedFolder {
                     read.variables.add_field(name.clone(), &id.path, field, &value)?;
                     read.origins.insert(name, Origin { source: self.source(&id.path), field: Some(field.to_owned()) });
                 }
-            }
-            if self.also_full_paths {
-                // Ignore collisions: these names exist only for compatibility, and no program can rely on an ambiguous one.
-                let _ = read.by_full_path.add(&id.path, &id.path, &value);
             }
         }
         Ok(read)

@@ -20,6 +20,8 @@ pub(crate) enum Problem {
     Cycle { names: Vec<String> },
     /// No source has this variable.
     Missing { name: String, needed_by: Option<String> },
+    /// A required variable has an empty value.
+    Empty { name: String },
     /// No source has exactly this name, but it may be a field of one of these secrets. Only reading them can tell.
     Unverified { name: String, needed_by: Option<String>, paths: Vec<String> },
 }
@@ -36,7 +38,7 @@ impl Problem {
 
     /// Fails if anything is `missing` in `environment`.
     pub(super) fn check_missing(missing: &[Problem], environment: &str) -> Result<(), Failure> {
-        let Some(Problem::Missing { name, .. }) = missing.first() else { return Ok(()) };
+        let Some(Problem::Missing { name, .. } | Problem::Empty { name }) = missing.first() else { return Ok(()) };
         Err(Failure::new(Exit::NotFound, format!("the project's variables are incomplete in {environment}"), describe(missing))
             .hint(format!("store each one, as with `holdfast put {name} -e {environment}`, or correct {PROJECT_FILE}")))
     }
@@ -56,6 +58,7 @@ impl fmt::Display for Problem {
                 names => write!(formatter, "{} refer to each other in a cycle", join_truncated(names)),
             },
             Problem::Missing { name, needed_by } => write!(formatter, "{name} is missing ({})", need(needed_by)),
+            Problem::Empty { name } => write!(formatter, "{name} is empty (required)"),
             Problem::Unverified { name, needed_by, paths } => {
                 write!(formatter, "{name} is missing ({}), unless it is a field of {}", need(needed_by), join_truncated(paths))
             }

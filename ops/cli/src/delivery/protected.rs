@@ -20,7 +20,7 @@ pub(crate) fn is_protected(name: &str) -> bool {
 }
 
 /// Whether a client of Holdfast in the started program would take its server or its CA from this variable.
-pub(crate) fn is_connection_setting(name: &str) -> bool {
+fn is_connection_setting(name: &str) -> bool {
     let suffix = ["HOLDFAST_", "VAULT_", "BAO_"].iter().find_map(|start| name.strip_prefix(start));
     suffix.is_some_and(|rest| {
         rest.ends_with("ADDR") || ["CONFIG", "CA_FILE", "CACERT", "CACERT_BYTES", "CAPATH", "SKIP_VERIFY"].contains(&rest)

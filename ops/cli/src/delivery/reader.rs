@@ -17,7 +17,7 @@ use crate::{
     exit::{self, Cause, ErrorContext, Exit, Failure},
     output::time,
     secret_path::{self, relative},
-    settings::{OVERRIDE_FILE, ProjectFile, Session},
+    settings::{OVERRIDE_FILE, Session},
     value::Plain,
 };
 
@@ -237,7 +237,7 @@ impl Reader {
     fn entry(&self, id: &SecretId) -> Result<&Entry, Failure> {
         self.snapshot.secrets.get(id).ok_or_else(|| match self.refusals.get(id) {
             Some(refusal) => exit::item_failure(&format!("read {}", id.path), refusal),
-            None if self.settings.project_root().is_some_and(ProjectFile::has_variables_in) => not_cached(&id.path).hint(format!(
+            None if self.settings.project_root().is_some() => not_cached(&id.path).hint(format!(
                 "a secret is not cached while {OVERRIDE_FILE} or another source hides it. Set its variable in {OVERRIDE_FILE} for \
                  now, and run `holdfast session start` without that line when the cluster is reachable"
             )),

@@ -12,13 +12,11 @@ use super::{
     problem::Problem,
     proxied::ProxiedSecrets,
     reader::{Reader, is_missing},
-    selected::{Origin, SelectedVariables, empty_folder_message},
+    selected::{Origin, SelectedVariables},
     selection::Selection,
     source::Source,
 };
-use crate::{
-    exit::Failure, masking::values_to_mask, settings::PROJECT_FILE, transfer::join_truncated, value::Plain, variables::Variables,
-};
+use crate::{exit::Failure, masking::values_to_mask, value::Plain, variables::Variables};
 
 /// What to read of a selection.
 #[derive(Clone, Copy)]
@@ -62,7 +60,7 @@ impl Resolution {
         let mut resolution = Resolution { folders: selection.list_folders(reader).await?, ..Resolution::default() };
         resolution.selected.warnings.clone_from(&selection.warnings);
         resolution.selected.notes.clone_from(&selection.notes);
-        resolution.warn_of_folders(selection);
+        resolution.selected.environments = resolution.folders.iter().map(|listed| listed.folder.environment.clone()).collect();
         resolution.unread.extend(unwanted.keys().map(|name| (*name).to_owned()));
         let assigned = read_assignments(&lines, |name| request.is_lenient || selection.optional.contains(name), reader).await?;
         // An optional reference to a missing secret hides nothing.
@@ -89,25 +87,6 @@ impl Resolution {
             selected.overridden.retain(|overridden| *overridden != name);
             if let (Some(line), Some(proxy)) = (lines.get(name.as_str()), proxied.proxy_of_variable(&name)) {
                 selected.warnings.push(format!("{name} from {} is not used, because proxy {proxy} sets it", line.source));
-            }
-        }
-    }
-
-    /// The environment of the last folder. Only a project, which always has a folder, can require or compose variables.
-    pub(super) fn environment(&self) -> &str {
-        self.folders.last().map_or("", |listed| &listed.folder.environment)
-    }
-
-    fn warn_of_folders(&mut self, selection: &Selection) {
-        for (listed, prefix) in self.folders.iter().zip(&selection.prefixes) {
-            let environment = &listed.folder.environment;
-            if prefix.is_some() && listed.folder.prefix.is_empty() {
-                self.selected.warnings.push(format!("--prefix is empty: the whole environment {environment} is meant"));
-            }
-            if listed.is_empty && listed.is_required {
-                let message = empty_folder_message(environment, prefix.as_deref().unwrap_or_default());
-                self.selected.empty_folders.insert(message.clone());
-                self.selected.warnings.push(message);
             }
         }
     }
@@ -143,13 +122,8 @@ impl Resolution {
     }
 
     fn add_folder(&mut self, precedence: usize, read: FolderVariables) {
-        let FolderVariables { variables, mut by_full_path, origins, unread } = read;
+        let FolderVariables { variables, origins, unread } = read;
         let selected = &mut self.selected;
-        let new_full_paths = by_full_path.iter().map(|variable| variable.0).filter(|name| !selected.variables.contains(name));
-        selected.full_path_names.extend(new_full_paths.map(str::to_owned));
-        selected.full_path_names.retain(|name| !variables.contains(name));
-        by_full_path.overlay(std::mem::take(&mut selected.variables));
-        selected.variables = by_full_path;
         if self.folders[precedence].is_required {
             selected.required.extend(variables.iter().map(|(name, _)| (name.to_owned(), precedence)));
         }
@@ -161,12 +135,8 @@ impl Resolution {
     /// `assigned` has the values of `lines`, except for the composed ones.
     fn add_assignments(&mut self, selection: &Selection, lines: &Assignments<'_>, assigned: Variables) {
         let selected = &mut self.selected;
-        let mut foreign = Vec::new();
         for line in lines.values().filter(|line| line.expression().is_some() || assigned.contains(&line.name)) {
-            let overridden = selected.origins.insert(line.name.clone(), Origin { source: line.source.clone(), field: None });
-            if overridden.is_some() && selection.foreign_names.contains(&line.name) {
-                foreign.push(format!("{} (from {})", line.name, line.source));
-            }
+            selected.origins.insert(line.name.clone(), Origin { source: line.source.clone(), field: None });
             if matches!(line.source, Source::Override { .. }) {
                 selected.overridden.push(line.name.clone());
                 // It is often a personal key.
@@ -174,14 +144,6 @@ impl Resolution {
                     selected.masked.extend(values_to_mask(&Plain::bytes(text.as_slice()), &[]));
                 }
             }
-            selected.full_path_names.remove(&line.name);
-        }
-        if !foreign.is_empty() {
-            selected.warnings.push(format!(
-                "{PROJECT_FILE} is for another environment, but its env files override secrets of this one: {}. After `holdfast init \
-                 --upgrade`, they no longer do",
-                join_truncated(&foreign)
-            ));
         }
         // A composed value replaces a field of its name, also if it cannot be built.
         selected.variables.remove_if(|name| lines.get(name).is_some_and(|line| line.expression().is_some()));

@@ -23,15 +23,13 @@ pub(crate) struct SelectedVariables {
     pub(crate) overridden: Vec<String>,
     /// Values to mask besides the secrets that were read.
     pub(crate) masked: Vec<Zeroizing<Vec<u8>>>,
-    /// The variables that exist only under the name of a secret's full path.
-    pub(crate) full_path_names: BTreeSet<String>,
+    /// The environments of the folders.
+    pub(crate) environments: BTreeSet<String>,
     /// The variables that were left out because this process has them, with `--preserve-env`.
     pub(crate) preserved: Vec<String>,
     pub(super) origins: BTreeMap<String, Origin>,
     /// The variables that `optional` covers neither by name nor by folder, each with the precedence of its source.
     pub(super) required: BTreeMap<String, usize>,
-    /// A message for each required folder without secrets.
-    pub(super) empty_folders: BTreeSet<String>,
 }
 
 /// What supplies a variable.
@@ -51,24 +49,17 @@ impl SelectedVariables {
         }
     }
 
-    /// Fails if a required folder has become empty or a required variable has disappeared since `previous`.
+    /// Fails if a required variable has disappeared since `previous`.
     pub(crate) fn check_none_lost(&self, previous: &SelectedVariables) -> Result<(), Failure> {
         let present: BTreeSet<_> = self.variables.iter().map(|(name, _)| name).collect();
         let names = previous.variables.iter().map(|(name, _)| name);
         // A variable of the same name from a source with lower precedence is not a substitute.
         let is_lost = |name: &&str| previous.required.get(*name) > self.required.get(*name).filter(|_| present.contains(name));
         let lost: Vec<_> = names.filter(is_lost).collect();
-        let why = match self.empty_folders.difference(&previous.empty_folders).next() {
-            Some(message) => message.clone(),
-            None if lost.is_empty() => return Ok(()),
-            None => format!("there is no longer a value for {}", join_truncated(&lost)),
-        };
+        if lost.is_empty() {
+            return Ok(());
+        }
+        let why = format!("there is no longer a value for {}", join_truncated(&lost));
         Err(Failure::new(Exit::NotFound, "secrets are missing that --optional does not name", why))
     }
-}
-
-/// Returns the message for an empty folder.
-pub(crate) fn empty_folder_message(environment: &str, prefix: &str) -> String {
-    let below = if prefix.is_empty() { String::new() } else { format!(" below {prefix}") };
-    format!("there are no secrets{below} in {environment} that this token may list")
 }

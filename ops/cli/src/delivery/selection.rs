@@ -7,10 +7,10 @@ use std::{
 
 use super::{
     assignment::{Assignment, Assignments},
+    empty_folders::check_among,
     listed_folder::ListedFolder,
     problem::Problem,
     protected::is_protected,
-    proxied::ProxiedSecrets,
     reader::Reader,
     resolution::{Request, Resolution},
     selected::SelectedVariables,
@@ -18,6 +18,7 @@ use super::{
 };
 use crate::{
     exit::Failure,
+    settings::PROJECT_FILE,
     transfer::join_truncated,
     value::Plain,
     variables::{self, Variables},
@@ -28,6 +29,10 @@ use crate::{
 pub(crate) struct Selection {
     /// `None` means the whole environment.
     pub(crate) prefixes: Vec<Option<String>>,
+    /// Whether the last folder is shared like the others, instead of being the program's own.
+    pub(crate) is_all_shared: bool,
+    /// A folder that may be empty if the token may list it: that of a new project, in development.
+    pub(crate) new_folder: Option<String>,
     pub(crate) assignments: Vec<Assignment>,
     /// Only these variables, unless it is empty.
     pub(crate) only: Vec<String>,
@@ -35,19 +40,19 @@ pub(crate) struct Selection {
     pub(crate) allow: Vec<String>,
     /// Identifies additional protected variables, which a folder may set only if `only` or `allow` lists them.
     pub(crate) also_protected: Option<fn(&str) -> bool>,
-    /// Variables that must have a value.
+    /// Variables that must have a value that is not empty.
     pub(crate) required: Vec<String>,
     /// Variables and folders that may be missing.
     pub(crate) optional: Vec<String>,
     pub(crate) keep_case: bool,
     /// Leaves out the variables that this process has, so that the program inherits them.
     pub(crate) preserve_env: bool,
-    /// Also exports each secret under a variable named after its full path, unless that name is taken.
-    pub(crate) also_full_paths: bool,
     /// Does not read a secret whose name a later source has, so its fields set no variables either.
     pub(crate) skips_hidden: bool,
-    /// Assignments that were written for another environment. It is a warning if one of them overrides a secret.
+    /// Variables of env files that are skipped in this environment, although the program may expect them.
     pub(crate) foreign_names: BTreeSet<String>,
+    /// Shared folders that would bring the secrets of another environment into this one.
+    pub(crate) foreign_folders: Vec<String>,
     /// Warnings about the local files.
     pub(crate) warnings: Vec<String>,
     pub(crate) notes: Vec<String>,
@@ -108,9 +113,14 @@ impl Selection {
 
     /// Reads a program's variables. Fails if anything is missing that is not optional.
     pub(crate) async fn read(&self, reader: &mut Reader) -> Result<SelectedVariables, Failure> {
-        self.check_optional()?;
+        self.check_environment()?;
+        let folders: Vec<String> = self.optional.iter().filter(|name| name.contains('/')).cloned().collect();
+        check_among(&folders, &self.prefixes)?;
         let resolution = Resolution::read(self, Request { only: &self.only, is_lenient: false }, reader).await?;
-        self.check_complete(&resolution, &reader.proxied)?;
+        self.check_complete(&resolution, reader)?;
+        if let Some(failure) = self.empty_folders(&resolution.folders, reader).await?.into_iter().next() {
+            return Err(failure);
+        }
         let Resolution { mut selected, mut unread, withheld, .. } = resolution;
         if !self.only.is_empty() {
             unread.extend(withheld);
@@ -149,8 +159,9 @@ impl Selection {
         if names.is_empty() {
             return Ok(values);
         }
+        self.check_folders()?;
         let resolution = Resolution::read(self, Request { only: names, is_lenient: false }, reader).await?;
-        Problem::check_missing(&resolution.composed.missing, resolution.environment())?;
+        Problem::check_missing(&resolution.composed.missing, &reader.settings().environment()?)?;
         let Resolution { mut selected, folders, .. } = resolution;
         for name in names {
             let Some(origin) = selected.origins.remove(name) else { continue };
@@ -170,19 +181,50 @@ impl Selection {
         Ok(values)
     }
 
-    /// Fails if a composed value refers to a missing variable, or a required one has no value.
-    fn check_complete(&self, resolution: &Resolution, proxied: &ProxiedSecrets) -> Result<(), Failure> {
+    /// Fails if the project file is for another environment, and has sources that cannot simply be left out in this one.
+    pub(crate) fn check_environment(&self) -> Result<(), Failure> {
+        self.check_folders()?;
+        if self.foreign_names.is_empty() {
+            return Ok(());
+        }
+        let names = join_truncated(&Vec::from_iter(&self.foreign_names));
+        let why = format!("it is for another environment, and was written when its env_files applied in all of them: {names}");
+        let hint = "to leave those variables out, run `holdfast init --upgrade`; to set them, give their file with --env-file";
+        Err(Failure::usage(format!("cannot use {PROJECT_FILE}"), why, hint))
+    }
+
+    fn check_folders(&self) -> Result<(), Failure> {
+        if self.foreign_folders.is_empty() {
+            return Ok(());
+        }
+        let why = format!("it shares {}, which is not in the environment in use", join_truncated(&self.foreign_folders));
+        let hint = "remove the environment from that entry, or name the folders with --prefix";
+        Err(Failure::usage(format!("cannot use {PROJECT_FILE}"), why, hint))
+    }
+
+    /// Fails if a composed value refers to a missing variable, or a required one is missing or empty.
+    fn check_complete(&self, resolution: &Resolution, reader: &Reader) -> Result<(), Failure> {
+        let proxied = &reader.proxied;
         let Resolution { selected, withheld, composed, .. } = resolution;
+        let is_inherited = |name: &str| std::env::var_os(name).filter(|_| self.preserve_env);
         let is_waived = |name: &String| {
             self.optional.contains(name)
                 || proxied.proxy_of_variable(name).is_some()
                 || (!self.only.is_empty() && !self.only.contains(name))
-                || (self.preserve_env && std::env::var_os(name).is_some())
+                || is_inherited(name).is_some_and(|value| !value.is_empty())
         };
-        let is_absent = |name: &String| selected.variables.get(name).is_none() && !composed.incomplete.contains(name);
-        let absent = self.required.iter().filter(|name| is_absent(name) && !is_waived(name));
-        let mut problems: Vec<_> = absent.map(|name| Problem::Missing { name: name.clone(), needed_by: None }).collect();
+        let problem = |name: &String| match selected.variables.get(name) {
+            value if is_inherited(name).is_some() || value.is_some_and(<[u8]>::is_empty) => {
+                Some(Problem::Empty { name: name.clone() })
+            }
+            None if !composed.incomplete.contains(name) => Some(Problem::Missing { name: name.clone(), needed_by: None }),
+            _ => None,
+        };
+        let mut problems: Vec<_> = self.required.iter().filter(|name| !is_waived(name)).filter_map(problem).collect();
         problems.extend_from_slice(&composed.missing);
+        if problems.is_empty() {
+            return Ok(());
+        }
         for problem in &problems {
             if let Problem::Missing { name, needed_by } = problem {
                 proxied.check_not_needed(name, needed_by.as_deref().unwrap_or("required"))?;
@@ -191,17 +233,14 @@ impl Selection {
         let is_needed = |name: &&String| {
             problems.iter().any(|problem| matches!(problem, Problem::Missing { name: missing, .. } if missing == *name))
         };
-        Problem::check_missing(&problems, resolution.environment()).map_err(|failure| match withheld.iter().find(is_needed) {
-            Some(name) => failure.hint(format!("{name} controls how programs run; to set it from a secret, give --allow {name}")),
-            None => failure,
+        Problem::check_missing(&problems, &reader.settings().environment()?).map_err(|failure| {
+            match withheld.iter().find(is_needed) {
+                Some(name) => {
+                    failure.hint(format!("{name} controls how programs run; to set it from a secret, give --allow {name}"))
+                }
+                None => failure,
+            }
         })
-    }
-
-    fn check_optional(&self) -> Result<(), Failure> {
-        let is_read = |name: &str| self.prefixes.iter().any(|prefix| is_same_folder(name, prefix.as_deref()));
-        let Some(name) = self.optional.iter().find(|name| name.contains('/') && !is_read(name)) else { return Ok(()) };
-        let hint = "name a variable, or a folder as --prefix names it";
-        Err(Failure::usage(format!("cannot use --optional {name}"), "it is not one of the folders that are read", hint))
     }
 
     fn check_case(&self, only: &[String], found: &Variables) -> Result<(), Failure> {
@@ -218,6 +257,6 @@ impl Selection {
     }
 }
 
-pub(super) fn is_same_folder(name: &str, prefix: Option<&str>) -> bool {
+pub(crate) fn is_same_folder(name: &str, prefix: Option<&str>) -> bool {
     prefix.is_some_and(|prefix| prefix.trim_matches('/') == name.trim_matches('/'))
 }

@@ -1,7 +1,7 @@
 //! How `run` and `template` access secrets: with the user's settings, or through the development session of the current
 //! repository.
 
-use std::{path::Path, time::Duration};
+use std::time::Duration;
 
 use clap::Args;
 use proto_client::Client;
@@ -11,8 +11,7 @@ use crate::{
     delivery::{Reader, Selection, Snapshot, TokenSource},
     exit::{Exit, Failure},
     output::time,
-    project_view::{check_consent, unversioned_selection},
-    secret_path::may_be_environment,
+    project_view::check_consent,
     settings::{PROJECT_FILE, ProjectFile, ProxyName, Session, session_paths},
 };
 
@@ -35,9 +34,6 @@ pub(crate) struct SecretAccess {
     pub(crate) settings: Session,
     pub(crate) client: Client,
     pub(crate) session: Option<DevSession>,
-    /// Whether the project's development session has expired or was closed, and falling back to the user's own token would bypass
-    /// the policies in the project file.
-    requires_session: bool,
     is_offline: bool,
     /// The user's own token, if the session's is not valid for all proxies.
     proxy_login: Option<ProxyLogin>,
@@ -55,26 +51,16 @@ impl SecretAccess {
         let user = if flags.no_session { user.without_project() } else { user.clone() };
         let root = user.project_root().filter(|_| !user.has_token_flag());
         let session = root.map(DevSession::active).transpose()?.flatten();
-        // This check must follow the session lookup, which updates the stored state if the repository has moved.
-        let root = root.filter(|_| !user.is_deployed_checkout());
         let has_session = session.is_some();
         let mut why = "no development session is active here".to_owned();
         if let Some(session) = session.filter(|session| !user.selects_other_cluster(&session.record.connection)) {
             let wanted = user.prefer_project()?.environment()?;
-            let variable = other_token_variable(&user, &session);
-            let prefers_variable = user.is_token_withheld() || user.project_root().is_some_and(ProjectFile::has_variables_in);
             if wanted != session.record.environment {
                 why = format!("the session is for {}, not for {wanted}", session.record.environment);
-            } else if let Some(variable) = variable.filter(|_| prefers_variable) {
+            } else if let Some(variable) = other_token_variable(&user, &session) {
                 why = format!("{variable} is set, and is used instead of the development session");
                 user.out.note(&why);
             } else {
-                if let Some(variable) = variable {
-                    user.out.warn(&format!(
-                        "using the development session's token, not {variable}; to use that, give --token-file, or run `holdfast \
-                         init --upgrade`"
-                    ));
-                }
                 return Ok(SecretAccess { is_offline: flags.offline, ..SecretAccess::from_session(&user, session).await? });
             }
             if !user.is_same_cluster(&session.record.connection) {
@@ -91,34 +77,28 @@ impl SecretAccess {
             return Err(Failure::new(Exit::Unavailable, "cannot work offline", why).hint(hint));
         }
         let file = root.and_then(|root| ProjectFile::read(root).ok());
-        let needing_session = file.filter(|file| !file.policies.is_empty() || !file.template.is_empty());
-        if needing_session.is_some() {
+        let has_ended = root.is_some_and(session_paths::has_ended_in);
+        let is_chosen = user.explicit_environment().is_some() || user.token_variable.is_some();
+        // Falling back to the user's own token would bypass the policies.
+        if has_ended && !has_session && !is_chosen && file.as_ref().is_some_and(|file| !file.policies.is_empty()) {
+            let why = format!("the policies of {PROJECT_FILE} need one");
+            let hint = "run `holdfast session start`, or give -e to use your own token";
+            return Err(Failure::new(Exit::NotAuthenticated, "the development session has ended", why).hint(hint));
+        }
+        if file.is_some_and(|file| !file.policies.is_empty() || !file.template.is_empty()) {
             user.out.warn(&format!(
                 "{why}, so the policies and templates of {PROJECT_FILE} do not apply; `holdfast session start` starts one"
             ));
         }
         // After a session is over, keep using the project's environment instead of switching to the one in the user's profile.
-        let has_ended = root.is_some_and(session_paths::has_ended_in);
-        let requires_session = has_ended
-            && !has_session
-            && user.explicit_environment().is_none()
-            && needing_session.is_some_and(|file| file.version == 0 && !file.policies.is_empty());
         let user = if has_ended { user.prefer_project()? } else { user };
-        let user = if user.is_deployed_checkout() { user.without_project() } else { user };
         if let Some(file) = user.project_root().and_then(|root| ProjectFile::read(root).ok())
             && user.explicit_environment().is_none()
             && let Some(used) = user.environment().ok().filter(|used| *used != file.environment)
         {
             user.out.warn(&format!("using the profile's {used}, instead of {} from {PROJECT_FILE}", file.environment));
         }
-        Ok(SecretAccess {
-            client: user.client().await?,
-            settings: user,
-            session: None,
-            requires_session,
-            is_offline: false,
-            proxy_login: None,
-        })
+        Ok(SecretAccess { client: user.client().await?, settings: user, session: None, is_offline: false, proxy_login: None })
     }
 
     pub(crate) async fn from_session(user: &Session, session: DevSession) -> Result<SecretAccess, Failure> {
@@ -127,7 +107,6 @@ impl SecretAccess {
             client: settings.client().await?,
             settings,
             session: Some(session),
-            requires_session: false,
             is_offline: false,
             proxy_login: None,
         })
@@ -156,49 +135,21 @@ impl SecretAccess {
         self.proxy_login.as_ref().map_or_else(|| self.token_source(), |login| TokenSource::from_settings(&login.settings))
     }
 
-    /// Returns the selection to use if the command line has no folder and no env file. `allowed` lists the protected variables
-    /// that it explicitly permits.
-    pub(crate) fn default_selection(&self, allowed: &[String]) -> Result<Selection, Failure> {
-        let Some(root) = self.settings.project_root() else {
-            return Ok(Selection { prefixes: vec![None], ..Selection::default() });
-        };
-        if self.requires_session {
-            let why = format!("the policies of {PROJECT_FILE} need one");
-            let hint = "run `holdfast session start`, or give -e to use your own token";
-            return Err(Failure::new(Exit::NotAuthenticated, "the development session has ended", why).hint(hint));
-        }
-        let selection = self.project_selection(root)?;
-        for prefix in selection.prefixes.iter().flatten() {
-            if let Some((named, _)) = prefix.split_once(':').filter(|(named, _)| may_be_environment(named))
-                && let Some(given) = self.settings.explicit_environment().filter(|given| *given != named)
-            {
-                self.settings
-                    .out
-                    .warn(&format!("{PROJECT_FILE} lists {prefix}, so those secrets come from {named}, not from {given}"));
-            }
-        }
-        check_consent(root, &selection, allowed, self.session.is_some())?;
-        Ok(selection)
-    }
-
-    /// Returns the selection from the project file.
-    ///
-    /// An unversioned project file without a session is a special case: 0.3.0 ignored it, and 0.4.0 applied it. Its folders limit
-    /// which secrets the program gets, but each is exported under the variable names of both releases. If the command uses
-    /// another environment than the file's, only the env files' references to the environment in use are kept, so that values do
-    /// not cross environments.
-    fn project_selection(&self, root: &Path) -> Result<Selection, Failure> {
-        let file = ProjectFile::read(root)?;
+    /// Returns what the project file selects, which is nothing outside a project. `allowed` lists the protected variables that the
+    /// command line permits.
+    pub(crate) fn project_selection(&self, allowed: &[String]) -> Result<Selection, Failure> {
+        let Some(root) = self.settings.project_root() else { return Ok(Selection::default()) };
         let used = self.settings.environment()?;
-        // In 0.3.0 the environment had to come from another setting.
-        let also_full_paths = self.settings.has_unused_legacy_project() && self.settings.without_project().environment().is_ok();
-        if used == file.environment || !also_full_paths {
-            return Ok(Selection { also_full_paths, ..Project::load(root, Some(&used))?.selection });
+        if ProjectFile::read(root)?.lost_meaning.full_path_names
+            && !session_paths::was_started_in(root)
+            && self.settings.without_project().environment().is_ok()
+        {
+            let why = "it has no version, so the program may expect variables that are named after full paths";
+            let hint = "for the names below its folders, run `holdfast init --upgrade`; for full paths, give --no-project --all";
+            return Err(ProjectFile::invalid(root, why).hint(hint));
         }
-        let selection = Selection { also_full_paths, ..unversioned_selection(root, &file, &used)? };
-        if !file.has_no_selection() {
-            self.settings.out.note(&format!("passing on only what {PROJECT_FILE} lists; --no-project passes on all of {used}"));
-        }
+        let selection = Project::load(root, Some(&used))?.selection;
+        check_consent(root, &selection, allowed, self.session.is_some())?;
         Ok(selection)
     }
 

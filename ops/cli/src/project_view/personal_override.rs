@@ -6,18 +6,13 @@ use crate::{
     delivery::{Assignment, Selection, Source},
     exit::Failure,
     git::could_be_committed,
-    settings::{OVERRIDE_FILE, PROJECT_FILE, ProjectFile, has_trusted_owner},
+    settings::{OVERRIDE_FILE, ProjectFile, has_trusted_owner},
 };
 
 /// Adds the override's lines if it exists and applies in `environment`, and otherwise says why it does not.
 pub(super) fn add(selection: &mut Selection, root: &Path, file: &ProjectFile, environment: &str) -> Result<(), Failure> {
     let path = root.join(OVERRIDE_FILE);
     if path.symlink_metadata().is_err() {
-        return Ok(());
-    }
-    if !file.has_variables() {
-        let needed = format!("it needs version 3 of {PROJECT_FILE}, which `holdfast init --upgrade` writes");
-        selection.warnings.push(format!("{OVERRIDE_FILE} is not used: {needed}"));
         return Ok(());
     }
     if environment != file.environment {

@@ -1,12 +1,13 @@
 //! Builds the selection that a project file describes.
 
-use std::{collections::BTreeSet, path::Path};
+use std::path::Path;
 
 use super::personal_override;
 use crate::{
-    delivery::{Assignment, Selection, is_client_setting, is_connection_setting, is_protected},
+    delivery::{Assignment, Selection, is_client_setting, is_protected},
     exit::Failure,
-    settings::{OVERRIDE_FILE, PROJECT_FILE, ProjectFile, resolve_path},
+    secret_path::may_be_environment,
+    settings::{ENVIRONMENT_DEFAULT, OVERRIDE_FILE, PROJECT_FILE, ProjectFile, resolve_path},
 };
 
 /// The sources of the project's variables in `environment`. Reads the local files.
@@ -28,24 +29,19 @@ pub(super) fn team_selection_with(
     environment: &str,
     on_unusable: &mut impl FnMut(Failure) -> Result<(), Failure>,
 ) -> Result<Selection, Failure> {
-    let mut selection = folder_selection(file);
-    if file.has_variables() && environment != file.environment {
-        let skipped = add_references(&mut selection, root, file, environment, on_unusable)?;
-        selection
-            .notes
-            .extend(skipped.map(|message| format!("{message}. There, env_files supply only references to {environment}")));
-    } else {
-        for name in file.env_files.iter().flatten() {
+    let mut selection = folder_selection(file, environment);
+    if environment == file.environment {
+        for name in &file.env_files {
             let path = resolve_path(&root.join(PROJECT_FILE), name);
             if let Err(failure) = selection.add_named_env_file(&path, name) {
-                on_unusable(if path.exists() { failure } else { failure.hint(missing_file_hint(file)) })?;
+                on_unusable(if path.exists() { failure } else { failure.hint(missing_file_hint()) })?;
             }
         }
-        if environment != file.environment {
-            let lines = selection.final_assignments().into_values();
-            let foreign: BTreeSet<_> = lines.filter(|line| !line.refers_to(environment)).map(|line| line.name.clone()).collect();
-            selection.foreign_names = foreign;
-        }
+    } else {
+        add_references(&mut selection, root, file, environment, on_unusable)?;
+        let is_foreign =
+            |text: &&String| text.split_once(':').is_some_and(|(name, _)| may_be_environment(name) && name != environment);
+        selection.foreign_folders = file.shared.iter().filter(is_foreign).cloned().collect();
     }
     selection.assignments.extend(file.composed.iter().map(|(name, expression)| Assignment::composed(name, expression)));
     for name in file.names_with_references() {
@@ -56,19 +52,10 @@ pub(super) fn team_selection_with(
     Ok(selection)
 }
 
-/// Like [`project_selection`], for a file without a version that 0.3.0 ignored in `environment`.
-pub(crate) fn unversioned_selection(root: &Path, file: &ProjectFile, environment: &str) -> Result<Selection, Failure> {
-    let mut selection = folder_selection(file);
-    let skipped = add_references(&mut selection, root, file, environment, &mut Err)?;
-    selection.warnings.extend(skipped.map(|message| format!("{message}. To use them, give --env-file and --prefix")));
-    personal_override::add(&mut selection, root, file, environment)?;
-    Ok(selection)
-}
-
 /// Fails if the project's files set a variable that needs the user's consent, and `allowed` does not name it.
 ///
-/// By starting a session, the user trusts the repository to set protected variables. Connection settings always need explicit
-/// consent, because they could redirect a token. In version 3, so do the settings that choose a token or an environment.
+/// By starting a session, the user trusts the repository to set protected variables. The settings of a Holdfast client
+/// always need explicit consent, because they could redirect a token, or choose another token or environment.
 pub(crate) fn check_consent(root: &Path, selection: &Selection, allowed: &[String], has_session: bool) -> Result<(), Failure> {
     let refused = refused_lines(selection, allowed, has_session);
     if refused.is_empty() {
@@ -87,35 +74,34 @@ pub(super) fn refused_lines<'a>(selection: &'a Selection, allowed: &[String], ha
     selection.final_assignments().into_values().filter(|line| is_unsafe(&line.name) && !allowed.contains(&line.name)).collect()
 }
 
-fn missing_file_hint(file: &ProjectFile) -> String {
-    let upgrade = if file.has_variables() { "" } else { ", after `holdfast init --upgrade`" };
-    format!(
-        "create it, or remove it from env_files in {PROJECT_FILE}. Your own values belong in the optional {OVERRIDE_FILE}{upgrade}"
-    )
+fn missing_file_hint() -> String {
+    format!("create it, or remove it from env_files in {PROJECT_FILE}. Your own values belong in the optional {OVERRIDE_FILE}")
 }
 
-fn folder_selection(file: &ProjectFile) -> Selection {
+fn folder_selection(file: &ProjectFile, environment: &str) -> Selection {
+    let is_development = environment == ENVIRONMENT_DEFAULT && file.environment == ENVIRONMENT_DEFAULT;
     Selection {
-        prefixes: file.folders(),
+        prefixes: file.folders().into_iter().map(Some).collect(),
+        is_all_shared: file.folder.is_none(),
+        new_folder: file.folder.clone().filter(|_| is_development),
         required: file.required.clone(),
         keep_case: file.keep_case,
-        skips_hidden: file.has_variables(),
-        also_protected: Some(if file.has_variables() { is_client_setting } else { is_connection_setting }),
+        skips_hidden: true,
+        also_protected: Some(is_client_setting),
         ..Selection::default()
     }
 }
 
-/// Adds only those lines of the env files that refer to `environment`, so that values do not cross environments. Returns a
-/// message if it skipped anything.
+/// Adds only those lines of the env files that refer to `environment`, so that values do not cross environments.
 fn add_references(
     selection: &mut Selection,
     root: &Path,
     file: &ProjectFile,
     environment: &str,
     on_unusable: &mut impl FnMut(Failure) -> Result<(), Failure>,
-) -> Result<Option<String>, Failure> {
+) -> Result<(), Failure> {
     let mut missing = Vec::new();
-    for name in file.env_files.iter().flatten() {
+    for name in &file.env_files {
         let path = resolve_path(&root.join(PROJECT_FILE), name);
         // Developers often do not commit their env files.
         if path.exists() {
@@ -124,8 +110,19 @@ fn add_references(
             missing.push(path.display().to_string());
         }
     }
+    if file.lost_meaning.env_files_everywhere {
+        let lines = selection.final_assignments().into_values();
+        let names = lines.filter(|line| !line.refers_to(environment)).map(|line| line.name.clone()).collect();
+        selection.foreign_names = names;
+    }
     let foreign = selection.assignments.extract_if(.., |line| !line.refers_to(environment));
     let skipped = foreign.map(|line| line.name).chain(missing).collect::<Vec<_>>().join(", ");
-    let own = &file.environment;
-    Ok((!skipped.is_empty()).then(|| format!("not used in {environment}, because {PROJECT_FILE} is for {own}: {skipped}")))
+    if !skipped.is_empty() {
+        selection.notes.push(format!(
+            "not used in {environment}, because {PROJECT_FILE} is for {}: {skipped}. There, env_files supply only references to \
+             {environment}",
+            file.environment
+        ));
+    }
+    Ok(())
 }

@@ -64,7 +64,7 @@ impl Project {
     fn reader(&self, view: &ProjectView) -> Reader {
         let environment = self.environment().to_owned();
         let mut cache = Snapshot::default();
-        for prefix in view.file.folders().into_iter().map(Option::unwrap_or_default) {
+        for prefix in view.file.folders() {
             let prefix = crate::secret_path::folder(&prefix);
             let paths = self.secrets.keys().filter(|path| path.starts_with(&prefix)).cloned().collect();
             cache.folders.insert(Folder { environment: environment.clone(), prefix }, Listing { paths, read_at_ms: 0 });

@@ -77,11 +77,8 @@ impl<'a> Writes<'a> {
         Writes { environment, written: written.into_iter().collect(), removed: HashSet::new() }
     }
 
-    /// With version 3, refuses writes that would make `run` fail, and reports what they hide. `loaded` saves another listing.
+    /// Refuses writes that would make `run` fail, and reports what they hide. `loaded` saves another listing.
     pub(crate) async fn check(&self, session: &Session, client: &Client, loaded: Option<ProjectNames>) -> Result<(), Failure> {
-        if !has_variables(session) {
-            return Ok(());
-        }
         let names = if loaded.is_some() { loaded } else { self.load(session, client).await };
         let Some(names) = names else { return Ok(()) };
         let effects = self.effects(client, &names, &names.paths().collect()).await;
@@ -92,34 +89,29 @@ impl<'a> Writes<'a> {
 
     /// Like [`Writes::check`], for deleted secrets. Their fields cannot be read yet, so [`Writes::warn`] reports afterwards.
     pub(crate) async fn check_restore(&self, session: &Session, client: &Client) -> Result<(), Failure> {
-        let loaded = if has_variables(session) { self.load(session, client).await } else { None };
-        let Some(names) = loaded else { return Ok(()) };
+        let Some(names) = self.load(session, client).await else { return Ok(()) };
         let effects = self.effects(client, &names, &names.paths().collect()).await;
         effects.refuse_collisions("restore only one of them, after you move or remove the other")
     }
 
-    /// Warns of what [`Writes::check`] does not cover: an earlier version, or another project's folder. The secrets have just
-    /// been created.
+    /// Warns of what [`Writes::check`] does not cover: another project's folder. The secrets have just been created.
     pub(crate) async fn warn_if_unchecked(&self, session: &Session, client: &Client) {
         if has_variables(session) {
             let paths = Vec::from_iter(self.written.iter().map(|write| write.path));
             other_folder::warn_of_collisions(session, client, self.environment, &paths).await;
-        } else {
-            self.warn(session, client).await;
         }
     }
 
-    /// With any version, reports the effects of secrets that have just been created or restored.
+    /// Reports the effects of secrets that have just been created or restored.
     pub(crate) async fn warn(&self, session: &Session, client: &Client) {
         if let Some(names) = self.load(session, client).await {
             self.effects(client, &names, &HashSet::new()).await.report(session);
         }
     }
 
-    /// With version 3, reports what the variables of secrets that have just been deleted now are.
+    /// Reports what the variables of secrets that have just been deleted now are.
     pub(crate) async fn report_deletion(&self, session: &Session, client: &Client) {
-        let loaded = if has_variables(session) { self.load(session, client).await } else { None };
-        let Some(names) = loaded else { return };
+        let Some(names) = self.load(session, client).await else { return };
         let live: HashSet<&str> = names.paths().collect();
         let gone: BTreeSet<_> =
             self.supplies(&names, &live, &HashMap::new()).into_iter().filter(|at| at.is_new).map(|at| at.variable).collect();
@@ -141,11 +133,10 @@ impl<'a> Writes<'a> {
         self.written.iter().find(|write| prefixes.iter().any(|prefix| write.path.starts_with(prefix)))?;
         match ProjectNames::load(session, client, self.environment).await {
             Ok(names) => names.filter(|names| names.folders.iter().all(|at| at.environment == self.environment)),
-            Err(failure) if has_variables(session) => {
+            Err(failure) => {
                 session.out.warn(&format!("the effect on the project's variables was not checked: {failure:#}"));
                 None
             }
-            Err(_) => None,
         }
     }
 
@@ -163,7 +154,7 @@ impl<'a> Writes<'a> {
         let mut found = HashMap::new();
         for write in &self.written {
             let Some(value) = write.stored.filter(|_| doubtful.contains(write.path)) else { continue };
-            if let Some(fields) = value.field_names(client, names.view.file.has_variables()).await {
+            if let Some(fields) = value.field_names(client).await {
                 found.insert(write.path, fields);
             } else {
                 effects.possible_collisions.insert(format!("a field of {} may have the name of another variable", write.path));
@@ -213,7 +204,7 @@ impl<'a> Writes<'a> {
             for owner in owners.into_iter().filter(|owner| !written.contains(owner) && !self.removed.contains(owner)) {
                 if !stored_fields.contains_key(owner) {
                     let value = StoredValue { environment: self.environment, path: owner, version: 0 };
-                    stored_fields.insert(owner, value.field_names(client, names.view.file.has_variables()).await);
+                    stored_fields.insert(owner, value.field_names(client).await);
                 }
                 let Some(fields) = &stored_fields[owner] else {
                     effects.possible_collisions.insert(format!("a field of {owner} may also be {}", supply.variable));

@@ -18,8 +18,8 @@ pub(crate) struct StoredValue<'a> {
 }
 
 impl StoredValue<'_> {
-    /// The names of its fields; `None` if they are unknown. Only a value with fields is read, and only if `may_read` is set.
-    pub(super) async fn field_names(self, client: &Client, may_read: bool) -> Option<Vec<String>> {
+    /// The names of its fields; `None` if they are unknown. Only a value with fields is read.
+    pub(super) async fn field_names(self, client: &Client) -> Option<Vec<String>> {
         let StoredValue { environment, path, version } = self;
         // Test the permissions first, because a denied call may raise an alert.
         if !has_permission(client, environment, path, "list").await.ok()? {
@@ -31,7 +31,7 @@ impl StoredValue<'_> {
         if !found.structured {
             return Some(Vec::new());
         }
-        if !may_read || !has_permission(client, environment, path, "read").await.ok()? {
+        if !has_permission(client, environment, path, "read").await.ok()? {
             return None;
         }
         let request = v1::GetRequest { environment: environment.to_owned(), path: path.to_owned(), version };
@@ -44,7 +44,7 @@ impl StoredValue<'_> {
 pub(crate) async fn find_hiding_fields(client: &Client, view: &ProjectView, list: &VariableList, name: &str) -> Option<String> {
     let source = list.variables.get(name)?.source.folder_path()?;
     let folders = view.file.folders();
-    let rank = |path: &str| folders.iter().rposition(|folder| folder.as_deref().is_some_and(|folder| path.starts_with(folder)));
+    let rank = |path: &str| folders.iter().rposition(|folder| path.starts_with(folder));
     for path in list.field_candidates(name) {
         if rank(path) > rank(source) && has_fields(client, &view.environment, path).await.unwrap_or(true) {
             return Some(path.to_owned());

@@ -9,7 +9,7 @@ use crate::{
     exit::Failure,
     project_view::{ProjectView, Variable, VariableList},
     secret_path::folder,
-    settings::{ProjectFile, Session},
+    settings::Session,
     transfer::join_truncated,
 };
 
@@ -25,20 +25,20 @@ pub(crate) struct ProjectNames {
     unlisted: Vec<Folder>,
 }
 
-/// Whether a project file of version 3 applies, so that a name without a slash is a variable.
+/// Whether a project file applies, so that a write may change its variables.
 pub(crate) fn has_variables(session: &Session) -> bool {
-    session.project_root().is_some_and(ProjectFile::has_variables_in)
+    session.project_root().is_some()
 }
 
 impl ProjectNames {
-    /// Lists the folders of a project file of any version. `None` outside a project.
+    /// Lists the folders of the project. `None` outside a project.
     pub(crate) async fn load(session: &Session, client: &Client, environment: &str) -> Result<Option<ProjectNames>, Failure> {
         let session = session.clone().with_environment(environment);
         let Some(view) = ProjectView::open_available(&session)? else { return Ok(None) };
         let mut reader = Reader::online(&session, client);
         let mut folders = Vec::new();
         for text in view.file.folders() {
-            let (environment, path) = reader.locate(&text.unwrap_or_default()).await?;
+            let (environment, path) = reader.locate(&text).await?;
             folders.push(Folder { environment, prefix: folder(&path) });
         }
         // Test the permission first, because a denied listing may raise an alert.
@@ -50,14 +50,17 @@ impl ProjectNames {
         Ok(Some(ProjectNames { view, reader, list, folders, unlisted }))
     }
 
-    /// Like [`ProjectNames::load`], to look up a name. `None` if the project's own folder cannot be listed, because any of its
-    /// secrets may hide a shared one.
+    /// Like [`ProjectNames::load`], to look up a name. `None` if the project has no folder of its own, or if that cannot be
+    /// listed, because any of its secrets may hide a shared one. Also `None` if a folder is in another environment, in which a
+    /// variable's path would mean another secret.
     pub(crate) async fn for_lookup(
         session: &Session,
         client: &Client,
         environment: &str,
     ) -> Result<Option<ProjectNames>, Failure> {
         let loaded = ProjectNames::load(session, client, environment).await?;
+        let loaded = loaded
+            .filter(|names| names.view.file.folder.is_some() && names.folders.iter().all(|at| at.environment == environment));
         let names = loaded.filter(|names| names.folders.last().is_some_and(|own| !names.unlisted.contains(own)));
         if let Some(names) = names.as_ref().filter(|names| !names.unlisted.is_empty()) {
             let folders = join_truncated(&Vec::from_iter(names.unlisted.iter().map(|at| &at.prefix)));

@@ -2,7 +2,7 @@
 
 use proto_client::{Client, v1};
 
-use super::{ProjectNames, Typed, has_fields, has_variables};
+use super::{ProjectNames, Typed, has_fields};
 use crate::{
     delivery::Folder,
     exit::{ErrorContext, Exit, Failure},
@@ -38,16 +38,6 @@ pub(super) async fn for_read(
         session.out.note(&format!("{} is another secret for {name}, which is hidden or deleted", other.path));
     }
     Ok((first.environment, path))
-}
-
-/// In an older project, a name means only its own folder. If `path` is missing there, returns the secret that `run` uses instead.
-pub(crate) async fn in_older_project(session: &Session, client: &Client, path: &str) -> Option<String> {
-    let own = session.project_folder().ok()??;
-    let name = path.strip_prefix(&own).filter(|name| !name.contains('/') && !has_variables(session))?;
-    let environment = session.environment().ok()?;
-    let names = ProjectNames::load(session, client, &environment).await.ok()??;
-    let source = names.variable(name)?.1.sources().find_map(Source::folder_path)?;
-    (source != path && names.folders.iter().all(|at| at.environment == environment)).then(|| source.to_owned())
 }
 
 /// Returns the secrets of the variable `name`: the one that applies, those that it hides, and then deleted ones.

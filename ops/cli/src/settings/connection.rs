@@ -51,11 +51,6 @@ impl Session {
         (!self.flags.addr.is_empty() || self.flags.profile_file.is_some()) && !self.is_same_cluster(connection)
     }
 
-    /// Whether `run` started this process, and kept its token from it.
-    pub(crate) fn is_token_withheld(&self) -> bool {
-        self.token_origin == TokenOrigin::Withheld
-    }
-
     pub(crate) fn has_token_flag(&self) -> bool {
         self.flags.token_file.is_some()
     }
@@ -82,11 +77,6 @@ impl Session {
     pub(crate) fn profile_flag_token_file(&self) -> Option<&Path> {
         let is_flag = self.flags.profile_file.as_ref().is_some_and(|file| !is_inherited(PROFILE_VARIABLE, file));
         self.profile_token_file.as_deref().filter(|_| is_flag)
-    }
-
-    /// Whether a login is stored for this cluster, with another token than the one in use.
-    pub(crate) fn has_other_login(&self) -> bool {
-        self.load_login().is_ok_and(|(_, login)| !self.uses_token(&login))
     }
 
     pub(crate) fn uses_token(&self, token: &Token) -> bool {

@@ -14,8 +14,8 @@ impl Session {
         let is_in_named_profile = self.flags.profile_file.is_some() && self.profile_environment.is_some();
         let named = match (&self.environment, self.project_root().filter(|_| !is_in_named_profile)) {
             (Some(name), _) => Some(name.clone()),
-            (None, Some(root)) if !self.is_deployed_checkout() => Some(self.project_environment(root)?),
-            (None, _) => self.profile_environment.clone(),
+            (None, Some(root)) => Some(self.project_environment(root)?),
+            (None, None) => self.profile_environment.clone(),
         };
         let why = match named {
             Some(name) if !name.is_empty() => return Ok(name),
@@ -54,37 +54,6 @@ impl Session {
         self.project_root.as_deref()
     }
 
-    /// Whether the project file is unversioned, and this user has never started a development session in it. In 0.3.0 such a file
-    /// applied only to sessions, so it may not be meant for this user.
-    pub(crate) fn has_unused_legacy_project(&self) -> bool {
-        self.project_root().is_some_and(|root| ProjectFile::is_unversioned(root) && !session_paths::was_started_in(root))
-    }
-
-    /// Whether this is a deployment that ignores a legacy project file: only the default profile sets an environment, it differs
-    /// from the file's, and there is no interactive login. The first call warns if so.
-    pub(crate) fn is_deployed_checkout(&self) -> bool {
-        let profile_env =
-            self.profile_environment.as_ref().filter(|_| self.environment.is_none() && self.flags.profile_file.is_none());
-        let (Some(root), Some(profile_env)) = (self.project_root(), profile_env) else { return false };
-        *self.is_deployed.get_or_init(|| {
-            // A workload's login stores no method.
-            let is_person = matches!(self.token_origin, TokenOrigin::Login | TokenOrigin::Missing)
-                && self.last_login_method::<serde::de::IgnoredAny>().is_some();
-            let is_deployed = !is_person
-                && self.has_unused_legacy_project()
-                && !ProjectFile::read(root).is_ok_and(|file| file.environment == *profile_env);
-            if is_deployed {
-                let file = root.join(PROJECT_FILE);
-                self.out.warn(&format!(
-                    "using the profile's {profile_env}, and ignoring the environment and the folders of {}; to work in the project, give its \
-                     environment with -e",
-                    file.display()
-                ));
-            }
-            is_deployed
-        })
-    }
-
     /// Returns settings in which the project file's environment overrides the profile's.
     pub(crate) fn prefer_project(&self) -> Result<Session, Failure> {
         match (&self.environment, self.project_root()) {
@@ -117,8 +86,23 @@ impl Session {
         }
         let name = ProjectFile::read(root)?.environment;
         if let Some(other) = self.profile_environment.as_ref().filter(|other| **other != name) {
-            self.out.warn(&format!("using {name} from {}, instead of the profile's {other}", root.join(PROJECT_FILE).display()));
+            let file = root.join(PROJECT_FILE);
+            if self.may_be_deployed(root) {
+                let why = format!("the saved profile names {other}, but {} names {name}", file.display());
+                let hint = format!("set HOLDFAST_ENV or give -e; `run --no-project` uses {other} and ignores the file");
+                return Err(Failure::usage("the environment is ambiguous", why, hint));
+            }
+            self.out.warn(&format!("using {name} from {}, instead of the profile's {other}", file.display()));
         }
         Ok(self.project_environment.get_or_init(|| name).clone())
+    }
+
+    /// Whether the checkout may be on a server, which must not start with its developers' secrets: no person has logged in, or
+    /// has a development session here.
+    fn may_be_deployed(&self, root: &Path) -> bool {
+        // A workload's login stores no method.
+        let is_person = matches!(self.token_origin, TokenOrigin::Login | TokenOrigin::Missing)
+            && self.last_login_method::<serde::de::IgnoredAny>().is_some();
+        !is_person && self.flags.profile_file.is_none() && !session_paths::has_session_in(root)
     }
 }

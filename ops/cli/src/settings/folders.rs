@@ -1,10 +1,7 @@
 //! The folders of secrets that the project file names.
 
 use super::{ProjectFile, Session};
-use crate::{
-    exit::Failure,
-    secret_path::{folder, relative},
-};
+use crate::exit::Failure;
 
 impl Session {
     /// The folder of `holdfast init FOLDER`, with its trailing slash. It applies in every environment.
@@ -13,7 +10,7 @@ impl Session {
         if let Some(cached) = self.project_folder.get() {
             return Ok(cached.clone());
         }
-        let read = ProjectFile::read_folder(root)?;
+        let read = ProjectFile::read(root)?.folder;
         Ok(self.project_folder.get_or_init(|| read).clone())
     }
 
@@ -21,6 +18,6 @@ impl Session {
     /// invalid.
     pub(crate) fn project_prefixes(&self) -> Vec<String> {
         let file = self.project_root().and_then(|root| ProjectFile::read(root).ok());
-        file.iter().flat_map(ProjectFile::folders).flatten().map(|prefix| folder(relative(&prefix))).collect()
+        file.iter().flat_map(ProjectFile::folders).collect()
     }
 }

@@ -12,9 +12,14 @@ pub(crate) fn has_ended_in(root: &Path) -> bool {
     marker_paths(root, FileId::at(root)).iter().any(|marker| marker.exists())
 }
 
+/// Whether the repository at `root` has a session on this machine.
+pub(super) fn has_session_in(root: &Path) -> bool {
+    session_dir(root).is_some_and(|folder| folder.exists())
+}
+
 /// Whether the repository at `root` has a session on this machine, or ever had one.
-pub(super) fn was_started_in(root: &Path) -> bool {
-    has_ended_in(root) || session_dir(root).is_some_and(|folder| folder.exists())
+pub(crate) fn was_started_in(root: &Path) -> bool {
+    has_ended_in(root) || has_session_in(root)
 }
 
 /// Returns the markers of an ended session: one keyed by path, which SDKs read too, and one by file id, which survives a move.

@@ -25,14 +25,13 @@ const TASKS: &[Task] = &[
     Task {
         keywords: "personal local override private mine",
         flags: ("put set create", "user me"),
-        advice: "a line NAME=value in .holdfast.local.env, which overrides a variable only in your checkout. It needs a \
-                 project file of version 3: `holdfast init --upgrade`",
+        advice: "a line NAME=value in .holdfast.local.env, which overrides a variable only in your checkout",
     },
     Task {
         keywords: "link ln symlink alias aliases ref reference interpolate interpolation expand derive computed composed",
         flags: ("put set create run exec", "compose map rename from"),
         advice: "a line such as NAME = \"${OTHER_NAME}\" below [variables] in .holdfast.toml, which composes or renames \
-                 variables. It needs a project file of version 3: `holdfast init --upgrade`",
+                 variables",
     },
     Task {
         keywords: "require required mandatory ensure assert expect need",
@@ -77,7 +76,7 @@ const TASKS: &[Task] = &[
         keywords: "clone fork branch duplicate",
         flags: ("", ""),
         advice: "`holdfast env create NAME --from ENVIRONMENT`, if you may create environments. To change values only in your \
-                 checkout, run `holdfast init --upgrade` and write them to .holdfast.local.env",
+                 checkout, write them to .holdfast.local.env",
     },
     Task {
         keywords: "offline cache fallback",
@@ -105,7 +104,7 @@ const TASKS: &[Task] = &[
     Task {
         keywords: "var variable printenv which where explain origin",
         flags: ("ls list", "source resolved effective"),
-        advice: "`holdfast ls`. With a project file of version 3, it shows each variable and where it comes from",
+        advice: "`holdfast ls`. In a project, it shows each variable and where it comes from",
     },
     Task {
         keywords: "switch checkout",

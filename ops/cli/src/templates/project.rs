@@ -27,8 +27,8 @@ impl ProjectVariables {
             self.view = ProjectView::open(reader.settings())?;
         }
         let view = self.view.as_ref().ok_or_else(|| {
-            let why = format!("it needs a {PROJECT_FILE} of version 3 in the working directory or above it");
-            Failure::usage("cannot use variable()", why, "run `holdfast init --upgrade` in the project, or use secret(\"PATH\")")
+            let why = format!("it needs a {PROJECT_FILE} with a folder in the working directory or above it");
+            Failure::usage("cannot use variable()", why, "run `holdfast init FOLDER` in the project, or use secret(\"PATH\")")
         })?;
         for (name, found) in view.read_named(reader, names).await? {
             if matches!(found.source, Source::Override { .. }) {

@@ -21,7 +21,7 @@ use crate::{
 #[derive(PartialEq, Eq)]
 pub(super) struct Finding {
     pub(super) kind: Kind,
-    /// The variable, or `proxy/NAME`.
+    /// The variable, or `proxy/NAME`. It is empty for a folder.
     pub(super) name: String,
     pub(super) message: String,
 }
@@ -30,6 +30,8 @@ pub(super) struct Finding {
 #[serde(rename_all = "lowercase")]
 pub(super) enum Kind {
     Missing,
+    /// A required variable has an empty value, or a folder has no secrets.
+    Empty,
     Expired,
     Cycle,
     Collision,
@@ -87,6 +89,9 @@ pub(super) async fn find(
     });
     let checked: Vec<Option<Finding>> = stream::iter(references).buffered(CALLS_IN_FLIGHT).try_collect().await?;
     findings.extend(checked.into_iter().flatten());
+    let required = view.file.required.iter().map(|name| check_not_empty(client, view, list, name));
+    let checked: Vec<Option<Finding>> = stream::iter(required).buffered(CALLS_IN_FLIGHT).try_collect().await?;
+    findings.extend(checked.into_iter().flatten());
     let expiries = expiries(reader, client, view).await?;
     for (name, variable) in &list.variables {
         let path = variable.source.folder_path().unwrap_or_default();
@@ -102,6 +107,7 @@ async fn refine(client: &Client, environment: &str, problem: &Problem) -> Result
         Problem::Collision { name, .. } => finding(Kind::Collision, name, problem),
         Problem::Cycle { names } => finding(Kind::Cycle, names.first().map_or("", String::as_str), problem),
         Problem::Missing { name, .. } => finding(Kind::Missing, name, problem),
+        Problem::Empty { name } => finding(Kind::Empty, name, problem),
         Problem::Unverified { name, needed_by, paths } => {
             for path in paths {
                 if has_fields(client, environment, path).await? {
@@ -111,6 +117,37 @@ async fn refine(client: &Client, environment: &str, problem: &Problem) -> Result
             finding(Kind::Missing, name, &Problem::Missing { name: name.clone(), needed_by: needed_by.clone() })
         }
     })
+}
+
+/// Checks the size of a required variable's value, as far as metadata shows it.
+async fn check_not_empty(
+    client: &Client,
+    view: &ProjectView,
+    list: &VariableList,
+    name: &str,
+) -> Result<Option<Finding>, Failure> {
+    let is_empty = match list.variables.get(name).map(|variable| &variable.source) {
+        Some(Source::Secret { path, .. }) => has_empty_value(client, &view.environment, path, 0).await?,
+        Some(Source::EnvFile { reference: Some(to), .. } | Source::Override { reference: Some(to) }) => {
+            let environment = to.environment.as_deref().unwrap_or(&view.environment);
+            has_permission(client, environment, &to.path, "list").await?
+                && has_empty_value(client, environment, &to.path, to.version).await?
+        }
+        _ => view.is_set_empty(name),
+    };
+    let problem = Problem::Empty { name: name.to_owned() };
+    Ok(is_empty.then(|| Finding { kind: Kind::Empty, name: name.to_owned(), message: problem.to_string() }))
+}
+
+/// Version 0 is the newest.
+async fn has_empty_value(client: &Client, environment: &str, path: &str, version: u64) -> Result<bool, Failure> {
+    let request = v1::HistoryRequest { environment: environment.to_owned(), path: path.to_owned() };
+    let versions = match client.secrets().history(request).await {
+        Err(error) if error.code == Code::NotFound => Vec::new(),
+        response => response.context(|| format!("find {environment}:{path}"))?.versions,
+    };
+    let found = versions.iter().filter(|at| [0, at.version].contains(&version)).max_by_key(|at| at.version);
+    Ok(found.is_some_and(|at| at.state() == v1::VersionState::Live && !at.structured && at.size_bytes == 0))
 }
 
 /// Checks that the secret and the version of a `holdfast://` reference exist.
@@ -141,7 +178,7 @@ async fn check_reference(client: &Client, environment: &str, name: &str, to: &Re
 async fn expiries(reader: &Reader, client: &Client, view: &ProjectView) -> Result<HashMap<String, u64>, Failure> {
     let mut expiries = HashMap::new();
     for text in view.file.folders() {
-        let (environment, prefix) = reader.locate(&text.unwrap_or_default()).await?;
+        let (environment, prefix) = reader.locate(&text).await?;
         let secrets = secrets_below(client, &environment, &prefix).await?;
         expiries.extend(secrets.into_iter().map(|secret| (secret.path, secret.expires_at_ms)));
     }

@@ -95,6 +95,6 @@ pub(super) fn explains(proxied: &ProxiedSecrets, problem: &Problem) -> bool {
     match problem {
         Problem::Missing { name, .. } => proxied.proxy_withholding(name).is_some(),
         Problem::Unverified { name, .. } => proxied.proxy_of_variable(name).is_some(),
-        Problem::Collision { .. } | Problem::Cycle { .. } => false,
+        Problem::Collision { .. } | Problem::Cycle { .. } | Problem::Empty { .. } => false,
     }
 }

@@ -12,7 +12,7 @@ use crate::{
     value::Plain,
 };
 
-/// Reads the variables of a project of version 3. `allow` names the protected ones that it may set.
+/// Reads the variables of a project. `allow` names the protected ones that it may set.
 pub(super) async fn read(
     session: &Session,
     client: &Client,
@@ -34,23 +34,6 @@ pub(super) fn warn_of_proxies(session: &Session, flag: &str) {
         session.out.warn(&format!(
             "{flag} ignores the proxies of {PROJECT_FILE} ({}), so their keys are exported if they are among these secrets",
             join_truncated(&file.proxies)
-        ));
-    }
-}
-
-/// With an older project file, `export` has only the project's own folder. Warns of the other sources that `run` uses.
-pub(super) fn warn_of_omissions(session: &Session) {
-    let Some(file) = session.project_root().and_then(|root| ProjectFile::read(root).ok()) else { return };
-    let Some(own) = &file.folder else { return };
-    let folders = session.project_prefixes();
-    let mut omitted: Vec<_> = folders.iter().filter(|folder| *folder != own).cloned().collect();
-    let flags: Vec<_> = folders.iter().map(|folder| format!("--prefix {folder}")).collect();
-    let alternative = if omitted.is_empty() { String::new() } else { format!(", or give {}", flags.join(" ")) };
-    omitted.extend(file.env_files.iter().flatten().map(|path| path.display().to_string()));
-    if !omitted.is_empty() {
-        session.out.warn(&format!(
-            "this omits {}, which {PROJECT_FILE} lists for `run`. To export everything, run `holdfast init --upgrade`{alternative}",
-            join_truncated(&omitted)
         ));
     }
 }

@@ -15,7 +15,7 @@ use crate::{
     variables::variable_name,
 };
 
-/// The project's variables, if `folder` is the own folder of a project of version 3.
+/// The project's variables, if `folder` is the own folder of a project.
 pub(super) async fn load_project(session: &Session, client: &Client, folder: &Location) -> Result<Option<ProjectNames>, Failure> {
     if !has_variables(session) || session.project_folder()?.as_ref() != Some(&folder.path) {
         return Ok(None);

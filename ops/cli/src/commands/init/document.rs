@@ -32,6 +32,17 @@ impl Document {
         self.0.insert_str(next_line, &format!("{key} = {value}\n"));
     }
 
+    /// The strings of a list, as written.
+    pub(super) fn list(&self, key: &str) -> Option<Vec<String>> {
+        let table = DeTable::parse(&self.0).ok()?.into_inner();
+        let (_, value) = table.into_iter().find(|(name, _)| name.get_ref() == key)?;
+        let DeValue::Array(items) = value.into_inner() else { return None };
+        items
+            .into_iter()
+            .map(|item| if let DeValue::String(text) = item.into_inner() { Some(text.into_owned()) } else { None })
+            .collect()
+    }
+
     pub(super) fn rename(&mut self, key: &str, new_key: &str) {
         if let Some(setting) = self.find(key) {
             self.0.replace_range(setting.key, new_key);

@@ -12,10 +12,9 @@ use crate::{
     transfer::join_truncated,
 };
 
-/// The project file with its directory, if it has version 3.
+/// The project file with its directory.
 pub(super) fn read_file(session: &Session) -> Result<Option<(&Path, ProjectFile)>, Failure> {
-    let root = session.project_root().filter(|root| ProjectFile::has_variables_in(root));
-    root.map(|root| Ok((root, ProjectFile::read(root)?))).transpose()
+    session.project_root().map(|root| Ok((root, ProjectFile::read(root)?))).transpose()
 }
 
 /// Puts the project's sources above the folders of `step`, and below its env files.
@@ -23,7 +22,7 @@ pub(super) fn read_file(session: &Session) -> Result<Option<(&Path, ProjectFile)
 /// A pipeline that cannot read the project's folders has another purpose, such as publishing a package, so it only gets a warning.
 pub(super) fn apply(step: Selection, run: &OpenRun) -> Result<Selection, Failure> {
     let Some((root, file)) = read_file(&run.session)? else { return Ok(step) };
-    let folders: Vec<_> = file.folders().iter().flatten().map(|text| folder(text)).collect();
+    let folders = file.folders();
     let is_readable = |own: &&String| run.record.read_folders.iter().any(|granted| own.starts_with(&folder(granted)));
     let unreadable: Vec<_> = folders.iter().filter(|own| !is_readable(own)).collect();
     if !unreadable.is_empty() {
@@ -51,6 +50,7 @@ pub(super) fn apply(step: Selection, run: &OpenRun) -> Result<Selection, Failure
     let mut prefixes = step.prefixes;
     prefixes.retain(|prefix| prefix.as_ref().is_none_or(|prefix| !folders.contains(&folder(prefix))));
     prefixes.append(&mut project.prefixes);
+    project.foreign_names.retain(|name| step.assignments.iter().all(|line| line.name != *name));
     project.assignments.extend(step.assignments);
     project.warnings.extend(step.warnings);
     Ok(Selection { prefixes, only: step.only, allow: step.allow, keep_case: step.keep_case || file.keep_case, ..project })

@@ -36,6 +36,9 @@ pub(super) struct VariableFlags {
     /// Let folders and proxies set these variables although they control how programs run.
     #[arg(long, value_name = "NAME", value_delimiter = ',')]
     allow: Vec<String>,
+    /// Folders that may have no secrets.
+    #[arg(long, value_name = "FOLDER", value_delimiter = ',')]
+    optional: Vec<String>,
     /// Do not convert names to upper case, as TF_VAR_db_password needs.
     #[arg(long)]
     keep_case: bool,
@@ -87,7 +90,8 @@ impl VariableFlags {
         let mut reader = Reader::online(&run.session, &run.client);
         selection.prefixes =
             run.record.read_folders.iter().map(|folder| Some(folder.clone()).filter(|folder| !folder.is_empty())).collect();
-        let selection = project::apply(selection, run)?;
+        let mut selection = project::apply(selection, run)?;
+        selection.allow_empty(&self.optional)?;
         let name = |name: &String| ProxyName { environment: run.record.environment.clone(), name: name.clone() };
         let names = Vec::from_iter(run.record.proxies.iter().map(name));
         let proxies = ProxySet::load(&mut reader, &names, None).await.map_err(|failure| run.with_hint(failure))?;
@@ -139,9 +143,7 @@ pub(super) async fn execute(
     launch::note_overrides(&run.session.out, &secrets.variables);
     let mut command = launch.command(&secrets.variables)?;
     command.env_remove(identity::VARIABLE);
-    if passes_token {
-        command.env("HOLDFAST_ENV", &run.record.environment);
-    }
+    command.env("HOLDFAST_ENV", &run.record.environment);
     let mask = masking.map(|scope| Mask::new(&run.session.out, scope, &secrets.masked));
     let mut child = Child::spawn(command, mask.as_ref()).map_err(|error| launch.failure(&error))?;
     let mut heartbeat = pin!(run.keep_alive());

@@ -14,14 +14,14 @@ use zeroize::Zeroizing;
 
 use super::inheritance::Choices;
 use crate::{
-    delivery::{SelectedVariables, Snapshot},
+    delivery::Snapshot,
     exit::{Exit, Failure},
     masking::{VALUE_BYTES_MIN, values_to_mask},
     output::Output,
     platform::page_kib,
     process::withhold_credentials,
     proxy::ProxyEnvironment,
-    settings::{PROJECT_FILE, WITHHELD_TOKEN_FILE},
+    settings::WITHHELD_TOKEN_FILE,
     transfer::join_truncated,
     variables::Variables,
 };
@@ -161,18 +161,6 @@ pub(crate) fn note_overrides(out: &Output, variables: &Variables) {
     let names: Vec<_> = variables.iter().filter(|(name, value)| overrides_inherited(name, value)).map(|(name, _)| name).collect();
     if !names.is_empty() {
         out.note(&format!("{} had another value here; the program gets the secret", names.join(", ")));
-    }
-}
-
-/// Warns if a variable overrides an inherited one under a name that exists only for compatibility, which nobody would expect.
-pub(super) fn warn_of_full_paths(out: &Output, selected: &SelectedVariables) {
-    let overrides = |name: &&String| selected.variables.get(name).is_some_and(|value| overrides_inherited(name, value));
-    let names: Vec<_> = selected.full_path_names.iter().filter(overrides).collect();
-    if !names.is_empty() {
-        out.warn(&format!(
-            "the value of {} is replaced by a secret whose full path has that name; to stop that, add version = 1 to {PROJECT_FILE}",
-            join_truncated(&names)
-        ));
     }
 }
 

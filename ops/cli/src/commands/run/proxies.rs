@@ -56,8 +56,7 @@ impl ServedProxies {
 
 /// The proxies of `--proxy` and of the project. `--prefix` does not replace the latter, or it could pass on their keys.
 pub(super) fn names(flags: &[String], settings: &Session) -> Result<Vec<String>, Failure> {
-    let root = settings.project_root().filter(|root| ProjectFile::has_variables_in(root));
-    let listed = root.map(ProjectFile::read).transpose()?.map(|file| file.proxies).unwrap_or_default();
+    let listed = settings.project_root().map(ProjectFile::read).transpose()?.map(|file| file.proxies).unwrap_or_default();
     Ok(flags.iter().map(|name| name.trim().to_owned()).chain(listed).collect())
 }
 

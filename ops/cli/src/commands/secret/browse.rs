@@ -24,7 +24,7 @@ use crate::{
   holdfast ls production:db
   holdfast ls -r --deleted -o json
 
-With a project file of version 3, `holdfast ls` shows each variable, where it comes from, and what it hides. `holdfast ls .` shows the secrets
+In a project, `holdfast ls` shows each variable, where it comes from, and what it hides. `holdfast ls .` shows the secrets
 of the project's own folder.")]
 pub(crate) struct List {
     /// A folder such as db, one secret or one variable (default: the project or environment).
@@ -56,15 +56,9 @@ impl List {
         } else {
             // A deleted secret is no variable.
             if !self.deleted
-                && resolver::has_variables(session)
-                && let Some(view) = ProjectView::open_available(session)?
+                && let Some(view) = ProjectView::open_available(session)?.filter(|view| view.file.has_variables())
             {
                 return variable_list::show_all(session, &client, &view, self.limit).await;
-            }
-            if let Some(others) = resolver::other_folders(session) {
-                session
-                    .out
-                    .note(&format!("`run` also reads {others}; after `holdfast init --upgrade`, ls shows all its variables"));
             }
             (session.environment()?, session.project_folder()?.unwrap_or_default())
         };

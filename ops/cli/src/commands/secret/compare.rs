@@ -22,7 +22,6 @@ use crate::{
     commands::{bulk, location::Location, permissions::test_permissions, resolve_prefix, resolve_readable},
     exit::{Exit, Failure},
     output::{mask::sanitize, table},
-    resolver::other_folders,
     settings::Session,
     transfer::FileFormat,
     value::Plain,
@@ -37,7 +36,7 @@ use crate::{
   holdfast diff api/key@1 api/key@2 --reveal
 
 It covers the secrets that you may list. Each value that it compares is recorded as a read.
-With a project file of version 3, an environment without a path means the project's variables there.")]
+In a project, an environment without a path means the project's variables there.")]
 pub(crate) struct Compare {
     /// An environment, folder, secret, version or file.
     from: String,
@@ -148,7 +147,6 @@ impl Compare {
                 {
                     return self.compare_projects(session, client, left, right).await;
                 }
-                warn_of_other_folders(session, &from);
             }
             (false, false) => {}
         }
@@ -203,11 +201,10 @@ impl Compare {
             Some(text) => Location::parse_folder(session, client, text).await?,
             None => resolve_prefix(session, client, None).await.map(|(environment, path)| Location { environment, path })?,
         };
-        if folder.is_none_or(|text| text == location.environment) {
-            if let Some(side) = Side::open(session, client, &location.environment).await? {
-                return self.compare_file_with_project(session, client, file, form, side).await;
-            }
-            warn_of_other_folders(session, &location);
+        if folder.is_none_or(|text| text == location.environment)
+            && let Some(side) = Side::open(session, client, &location.environment).await?
+        {
+            return self.compare_file_with_project(session, client, file, form, side).await;
         }
         let stored = location.list(client, false).await?;
         if stored.is_empty() {
@@ -253,16 +250,6 @@ impl Compare {
         let unknown = rows.iter().filter(|(_, verdict)| matches!(verdict, Verdict::Unknown(_))).count();
         let rest = if unknown > 0 { format!(", {unknown} not compared") } else { String::new() };
         writeln!(out, "{} different, {same} {}{rest}", rows.len() - unknown, if self.names_only { "in both" } else { "equal" })
-    }
-}
-
-/// Warns that the comparison of an older project's own folder leaves out others that its program gets.
-fn warn_of_other_folders(session: &Session, compared: &Location) {
-    if let Some(others) = other_folders(session) {
-        session.out.warn(&format!(
-            "only {} is compared, but `run` also reads {others}; after `holdfast init --upgrade`, diff compares all variables",
-            compared.path
-        ));
     }
 }
 

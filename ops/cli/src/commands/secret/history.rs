@@ -13,7 +13,7 @@ use crate::{
     exit::{ErrorContext, Exit, Failure},
     numbers::split_version,
     output::{table, time},
-    resolver::{as_argument, default_folder, resolve_prefix, resolve_readable, suppliers},
+    resolver::{as_argument, default_folder, resolve_prefix, resolve_readable},
     secret_path::folder,
     settings::Session,
 };
@@ -53,7 +53,7 @@ impl History {
         let response = match fetch_versions(&client, &environment, &path).await.context(|| format!("read the history of {text}"))
         {
             Err(failure) if failure.exit == Exit::NotFound => {
-                let hint = missing_hint(session, &client, text, &environment, &path).await;
+                let hint = missing_hint(session, &client, &environment, &path).await;
                 return Err(failure.or_hint(hint));
             }
             response => response?,
@@ -100,7 +100,7 @@ async fn project_requests(session: &Session, client: &Client) -> Result<Vec<v1::
         requests.push(folder_request(environment, prefix));
     }
     if requests.is_empty() {
-        let (environment, prefix) = default_folder(session, "")?;
+        let (environment, prefix) = default_folder(session)?;
         requests.push(folder_request(environment, prefix));
     }
     Ok(requests)
@@ -167,8 +167,8 @@ async fn show_versions(
     Ok(())
 }
 
-/// Advice for a path without a secret: it was moved, it is a folder, or it is a variable of an older project.
-async fn missing_hint(session: &Session, client: &Client, text: &str, environment: &str, path: &str) -> Option<String> {
+/// Advice for a path without a secret: it was moved, or it is a folder.
+async fn missing_hint(session: &Session, client: &Client, environment: &str, path: &str) -> Option<String> {
     let command = |path: &str| match session.environment() {
         Ok(own) if own == environment => format!("`holdfast history {}`", as_argument(session, path)),
         _ => format!("`holdfast history {environment}:{path}`"),
@@ -184,12 +184,6 @@ async fn missing_hint(session: &Session, client: &Client, text: &str, environmen
         return Some(if moved.moved_to.is_empty() { sentence } else { format!("{sentence}; see {}", command(&moved.moved_to)) });
     }
     let below = folder(path);
-    if nearby.changes.iter().any(|record| record.path.starts_with(&below) || record.moved_to.starts_with(&below)) {
-        return Some(format!("for the changes in the folder, add a slash: {}", command(&below)));
-    }
-    if text.contains(['/', ':']) {
-        return None;
-    }
-    let supplier = suppliers::in_older_project(session, client, path).await?;
-    Some(format!("{text} comes from {supplier}: {}", command(&supplier)))
+    let is_folder = nearby.changes.iter().any(|record| record.path.starts_with(&below) || record.moved_to.starts_with(&below));
+    is_folder.then(|| format!("for the changes in the folder, add a slash: {}", command(&below)))
 }

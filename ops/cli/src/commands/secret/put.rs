@@ -182,11 +182,9 @@ pub(crate) fn note_references<'a>(session: &Session, values: impl IntoIterator<I
         |rest: &str| rest.split_once('}').is_some_and(|(inner, _)| inner.split(['|', ':']).next().is_some_and(is_variable));
     let has_reference = |text: &str| text.starts_with("holdfast://") || text.split("${").skip(1).any(names_variable);
     if values.into_iter().any(|value| matches!(value, Plain::Bytes(bytes) if str::from_utf8(bytes).is_ok_and(has_reference))) {
-        let upgrade =
-            if resolver::has_variables(session) { "" } else { ". That needs version 3 of the file: `holdfast init --upgrade`" };
         session.out.note(&format!(
             "a reference in a value is stored as text, and never expanded. To compose a value, write a line such as \
-             URL = \"postgres://app:${{DB_PASSWORD|url}}@db\" below [variables] in {PROJECT_FILE}{upgrade}"
+             URL = \"postgres://app:${{DB_PASSWORD|url}}@db\" below [variables] in {PROJECT_FILE}"
         ));
     }
 }

@@ -1,4 +1,4 @@
-//! `holdfast ls` in a project of version 3: each variable with its source, and what it hides.
+//! `holdfast ls` in a project: each variable with its source, and what it hides.
 
 use proto_client::Client;
 use serde_json::{Value, json};

@@ -41,11 +41,15 @@ pub(crate) struct Start {
     /// How long the session lasts, instead of what .holdfast.toml says; 7d at most.
     #[arg(long, value_name = "DURATION", value_parser = dev_session::parse_ttl)]
     ttl: Option<u64>,
+    /// Folders of the project that may have no secrets.
+    #[arg(long, value_name = "FOLDER", value_delimiter = ',')]
+    optional: Vec<String>,
 }
 
 impl Start {
     pub(super) async fn run(self, user: &Session) -> Result<(), Failure> {
         let mut project = Project::load(super::project_root(user)?, None)?;
+        project.selection.allow_empty(&self.optional)?;
         project.ttl_ms = self.ttl.unwrap_or(project.ttl_ms);
         if let Some(other) = user.explicit_environment().filter(|name| *name != project.environment) {
             let why = format!("-e or HOLDFAST_ENV names {other}, but .holdfast.toml names {}", project.environment);

@@ -1,4 +1,4 @@
-//! `holdfast diff` in a project of version 3: compares the variables that `run` would give, wherever they come from.
+//! `holdfast diff` in a project: compares the variables that `run` would give, wherever they come from.
 //!
 //! It leaves out the personal override, so that everyone gets the same result.
 
@@ -28,7 +28,7 @@ pub(super) struct Side {
 }
 
 impl Side {
-    /// Lists the variables. `None` unless there is a project of version 3.
+    /// Lists the variables. `None` unless there is a project with variables.
     pub(super) async fn open(session: &Session, client: &Client, environment: &str) -> Result<Option<Side>, Failure> {
         let session = session.clone().with_environment(environment);
         let Some(view) = ProjectView::open_for_team(&session)? else { return Ok(None) };

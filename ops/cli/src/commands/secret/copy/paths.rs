@@ -68,7 +68,7 @@ impl Paths {
         Ok((from, to))
     }
 
-    /// With a project file of version 3, checks the effect on the project's variables as `put` does, before anything is written.
+    /// Checks the effect on the project's variables as `put` does, before anything is written.
     pub(super) async fn check_variables(
         &self,
         session: &Session,

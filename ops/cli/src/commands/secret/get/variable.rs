@@ -1,4 +1,4 @@
-//! Resolves the arguments of `get`. In a project of version 3, a name without a slash is a variable, wherever it comes from.
+//! Resolves the arguments of `get`. In a project, a name without a slash is a variable, wherever it comes from.
 
 use proto_client::{Client, v1};
 

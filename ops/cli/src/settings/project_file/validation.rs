@@ -1,13 +1,13 @@
-//! The settings that version 3 of the project file adds.
+//! Validates and normalizes the settings of a project file.
 
 use std::{collections::BTreeSet, path::Path};
 
-use super::{ProjectFile, SETTINGS, VARIABLES_VERSION};
+use super::{ProjectFile, SETTINGS};
 use crate::{
     documents::node::{Kind, Member, Node},
     exit::Failure,
     expression::{Expression, NAME_BYTES_MAX, is_valid_name},
-    secret_path::project_folder,
+    secret_path::{may_be_environment, project_folder, shared_folder},
     settings::ProxyName,
 };
 
@@ -18,49 +18,39 @@ const NAMES_MAX: usize = 1_000;
 /// The proxies of one program. Each costs a call and a certificate at its start.
 pub(crate) const PROXIES_MAX: usize = 32;
 
-/// Refuses settings that do not fit the file's version or are misplaced, with more help than a type error would give.
-pub(super) fn check_settings(root: &Path, document: &Node, version: u32) -> Result<(), Failure> {
+/// Refuses a malformed version and misplaced settings, with more help than a type error would give.
+pub(super) fn check_settings(root: &Path, document: &Node) -> Result<(), Failure> {
     let refuse = |member: &Member, why: &str, hint: &str| {
         Err(ProjectFile::invalid(root, format!("line {}: {} {why}", member.line, member.name)).hint(hint))
     };
-    // This comes first, because an unreadable version makes the settings of version 3 look misplaced.
     let is_number = |member: &Member| matches!(&member.value.kind, Kind::Plain(text) if text.parse::<u32>().is_ok());
     if let Some(member) = members(document).iter().find(|member| member.name == "version" && !is_number(member)) {
         return refuse(member, "must be a whole number", "write it without quotes, as in version = 3");
     }
-    for member in members(document) {
-        match member.name.as_str() {
-            "shared" | "required" | "proxies" | "variables" if version < VARIABLES_VERSION => {
-                return refuse(member, "needs version = 3", "run `holdfast init --upgrade`, or write version = 3 and a folder");
-            }
-            "prefixes" if version >= VARIABLES_VERSION => {
-                return refuse(
-                    member,
-                    "is not a setting of version 3",
-                    "list those folders in shared, as in shared = [\"common/\"]",
-                );
-            }
-            "variables" => {
-                // In TOML, every line after a table's header belongs to that table.
-                if let Some(inner) = members(&member.value).iter().find(|inner| SETTINGS.contains(&inner.name.as_str())) {
-                    return refuse(inner, "is a setting, but it is in the table [variables]", "move that line above [variables]");
-                }
-            }
-            _ => {}
-        }
+    // In TOML, every line after a table's header belongs to that table.
+    let mut variables =
+        members(document).iter().filter(|member| member.name == "variables").flat_map(|table| members(&table.value));
+    if let Some(inner) = variables.find(|inner| is_setting(inner)) {
+        return refuse(inner, "is a setting, but it is in the table [variables]", "move that line above [variables]");
     }
     Ok(())
 }
 
 /// Whether the document has a setting that this release does not know.
 pub(super) fn has_unknown_setting(document: &Node) -> bool {
-    members(document).iter().any(|member| !SETTINGS.contains(&member.name.as_str()))
+    members(document).iter().any(|member| !is_setting(member))
 }
 
 impl ProjectFile {
-    /// Normalizes `shared` and `required`, and parses `[variables]`.
-    pub(super) fn validate_variables(&mut self) -> Result<(), String> {
-        let Some(own) = &self.folder else { return Err("version 3 needs a folder, as in folder = \"app/\"".to_owned()) };
+    /// Normalizes the environment, the folders and `required`, and parses `[variables]`.
+    pub(super) fn validate(&mut self) -> Result<(), String> {
+        self.environment = self.environment.trim().to_owned();
+        if !may_be_environment(&self.environment) {
+            return Err("environment must be a name of lower-case letters, digits and dashes".to_owned());
+        }
+        if let Some(text) = &mut self.folder {
+            *text = project_folder(text).ok_or("folder must be a path such as app/, without an environment")?;
+        }
         check_count("shared", self.shared.len(), SHARED_MAX)?;
         check_count("required", self.required.len(), NAMES_MAX)?;
         check_count("[variables]", self.variables.len(), NAMES_MAX)?;
@@ -68,9 +58,9 @@ impl ProjectFile {
         if !self.proxies.iter().all(|name| ProxyName::is_valid(name)) {
             return Err("each entry of proxies must be the name of a proxy, as in proxies = [\"production:openai\"]".to_owned());
         }
-        let mut folders = BTreeSet::from([own.clone()]);
+        let mut folders = BTreeSet::from_iter(self.folder.clone());
         for text in &mut self.shared {
-            *text = project_folder(text).ok_or("each entry of shared must be a path such as common/, without an environment")?;
+            *text = shared_folder(text).ok_or("each entry of shared must be a folder such as common/")?;
             if !folders.insert(text.clone()) {
                 return Err(format!("shared lists {text}, which the project already has"));
             }
@@ -92,7 +82,11 @@ impl ProjectFile {
     }
 }
 
-fn members(node: &Node) -> &[Member] {
+fn is_setting(member: &Member) -> bool {
+    SETTINGS.contains(&member.name.as_str()) || member.name == "prefixes"
+}
+
+pub(super) fn members(node: &Node) -> &[Member] {
     if let Kind::Object(members) = &node.kind { members } else { &[] }
 }
 
