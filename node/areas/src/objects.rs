@@ -134,7 +134,6 @@ fn expiry(state: &State, key: &ObjectKey) -> v1::SetExpiryRequest {
     let settings = posture::expiry::settings(state);
     let periods = settings.types.iter().find(|periods| periods.r#type == key.get("type"));
     v1::SetExpiryRequest {
-        automatic: Some(settings.automatic),
         r#type: key.get("type").to_owned(),
         period_ms: periods.map(|periods| periods.period_ms),
         lead_ms: periods.map(|periods| periods.lead_ms),

@@ -120,7 +120,7 @@ async fn restores_to_thirty_random_revisions_match_a_replay_from_the_beginning()
 
 #[cfg(debug_assertions)]
 #[tokio::test(flavor = "multi_thread")]
-async fn a_restore_to_the_middle_of_an_upgrade_keeps_automatic_rotation_off() {
+async fn a_restore_to_the_middle_of_an_upgrade_reaches_the_newest_level() {
     let wait_for_level = async |fixture: &Fixture, level: u64| {
         let client = fixture.cluster.client(None).await;
         let query = || v1::QueryRequest { operation: "level.raised".into(), ..Default::default() };
@@ -129,11 +129,6 @@ async fn a_restore_to_the_middle_of_an_upgrade_keeps_automatic_rotation_off() {
             records.into_iter().map(Result::unwrap).find(|record| record.version == level).map(|record| record.seq)
         })
         .await
-    };
-    let is_automatic = |fixture: &Fixture| {
-        let status: serde_json::Value =
-            serde_json::from_str(&fixture.stdout_of("holdfast", &["expiry", "status", "-o", "json"])).unwrap();
-        status["automatic"].as_bool().unwrap()
     };
     let directory = tempfile::tempdir().unwrap();
     let mut fixture = Fixture { cluster: ProcessCluster::prepare(directory.path(), 1), directory };
@@ -147,7 +142,6 @@ async fn a_restore_to_the_middle_of_an_upgrade_keeps_automatic_rotation_off() {
     fixture.cluster.start_all();
     fixture.cluster.ready().await;
     wait_for_level(&fixture, node_domain::operation::NEWEST_LEVEL.into()).await;
-    assert!(!is_automatic(&fixture));
     let middle = wait_for_level(&fixture, 7).await;
     fixture.save_snapshot(&["--incremental"]);
     fixture.destroy_all_nodes();
@@ -155,7 +149,6 @@ async fn a_restore_to_the_middle_of_an_upgrade_keeps_automatic_rotation_off() {
     let (_, report) = new_cluster::restore_new_cluster(&mut fixture, &["--at-revision", &middle.to_string()]).await;
     assert_eq!(report["revision"], middle);
     wait_for_level(&fixture, node_domain::operation::NEWEST_LEVEL.into()).await;
-    assert!(!is_automatic(&fixture));
 }
 
 fn oldest_full_snapshot_revision(backups: &Path) -> Option<u64> {

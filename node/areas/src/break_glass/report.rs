@@ -102,7 +102,10 @@ fn explain_state(
             String::new(),
         ),
         (ExposureState::NeedsReplacement, _) if secret.live().is_some() && custody.is_rotatable() => {
-            let why = custody.objection(Trigger::BreakGlass).map(|why| format!(": {why}")).unwrap_or_default();
+            let why = custody
+                .objection(Trigger::BreakGlass)
+                .map(|why| format!(": {why}. If data is encrypted with it, keep it with `holdfast exposure sign-off`"))
+                .unwrap_or_default();
             return (format!("it was not rotated automatically{why}"), command("rotate now", ""));
         }
         (ExposureState::NeedsReplacement, _) if secret.live().is_none() => {

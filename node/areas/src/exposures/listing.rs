@@ -121,8 +121,7 @@ fn entry(
     detail: String,
 ) -> v1::ExposedValue {
     let ValueLocation { environment, secret, .. } = location;
-    let is_pinned = state.is_rotated_only_by_name(environment, secret, true);
-    let objection = state.custody(environment, secret).objection(Trigger::Schedule);
+    let objection = state.objection(Trigger::Offboarding, environment, secret);
     let stored = STORED_CREDENTIALS.into_iter().find(|(folder, _)| secret.path.as_str().starts_with(folder));
     let objection = objection.map(|why| stored.map_or(why, |(_, remedy)| remedy));
     let is_protected = state.is_rotation_protected(environment, secret);
@@ -136,7 +135,7 @@ fn entry(
         cause: cause.to_string(),
         detail,
         state: stage.to_string(),
-        manual_reason: objection.or(is_pinned.then_some("someone has chosen to keep its value")).unwrap_or_default().to_owned(),
+        manual_reason: objection.unwrap_or_default().to_owned(),
         needs_proposal,
         ..Default::default()
     }

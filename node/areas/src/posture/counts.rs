@@ -2,7 +2,7 @@
 
 use super::timing::{Timing, Timings};
 use super::viewer::Viewer;
-use node_domain::areas::posture::{ExpiryStep, Stage};
+use node_domain::areas::posture::Stage;
 use node_domain::ids::EnvironmentName;
 use node_domain::quantity;
 use node_services::health::Indicator;
@@ -39,11 +39,7 @@ impl Counts {
                 let is_expiring =
                     matches!(timing, Timing::Dated(_, Some(Stage::Expiring)) | Timing::Expires(_, Some(Stage::Expiring)))
                         || matches!(timing, Timing::Embedded(deadline) if !deadline.has_passed());
-                let is_due = match timing {
-                    Timing::Scheduled(due, _) => due <= now,
-                    Timing::Dated(_, Some(_)) => state.expiry_step(name, secret, now) == Some(ExpiryStep::Rotate),
-                    _ => false,
-                };
+                let is_due = matches!(timing, Timing::Scheduled(due, _) if due <= now);
                 let is_started = rotation.queued.contains_key(&secret.id) || run.is_some_and(|run| !run.is_published());
                 counts.secrets += 1;
                 counts.scheduled += u64::from(matches!(timing, Timing::Scheduled(..)));

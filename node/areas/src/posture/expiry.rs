@@ -29,10 +29,9 @@ impl ExpiryService {
 
     pub(super) async fn set(&self, call: Call<v1::SetExpiryRequest>) -> Reply<v1::ExpirySettings> {
         let (caller, message) = self.0.services().receive_change(call, Operation::ExpirySet);
-        let automatic = message.automatic;
         let periods = TypePeriods { period_ms: message.period_ms, lead_ms: message.lead_ms };
         let command = convert::optional(&message.r#type, SecretType::parse)
-            .map(|kind| posture(PostureCommand::SetExpiry(ExpiryChange { automatic, kind, periods })));
+            .map(|kind| posture(PostureCommand::SetExpiry(ExpiryChange { automatic: None, kind, periods })));
         let settings = settings(&self.0.services().submit(&caller, &message, command).await?.view.state);
         let kind = &message.r#type;
         if message.lead_ms.is_some() && settings.types.iter().any(|periods| periods.r#type == *kind && periods.period_ms == 0) {
@@ -49,5 +48,5 @@ pub(crate) fn settings(state: &State) -> v1::ExpirySettings {
         period_ms: expiry.period_ms(kind).unwrap_or(0),
         lead_ms: expiry.lead_ms(kind),
     };
-    v1::ExpirySettings { automatic: expiry.is_automatic(), types: SecretType::ALL.map(periods).into() }
+    v1::ExpirySettings { types: SecretType::ALL.map(periods).into() }
 }

@@ -1,13 +1,12 @@
-//! Scans secrets for due dates and expiries. Every node updates its counts; the leader also requests rotations and raises
-//! notices.
+//! Scans secrets for due dates and expiries. Every node updates its counts; the leader also raises notices.
 
 use super::counts::Counts;
 use super::metrics;
 use super::service::PostureContext;
 use super::viewer::Viewer;
 use node_domain::areas::AreaSystemCommand;
-use node_domain::areas::posture::limits::{EXPIRY_ROTATIONS_MAX, NOTICE_SECRETS_MAX};
-use node_domain::areas::posture::{ExpirySettings, ExpiryStep, PostureSystemCommand, Stage};
+use node_domain::areas::posture::limits::NOTICE_SECRETS_MAX;
+use node_domain::areas::posture::{ExpirySettings, PostureSystemCommand, Stage};
 use node_domain::ids::SecretId;
 use node_domain::operation::Operation;
 use node_domain::state::Environment;
@@ -34,7 +33,7 @@ pub(super) async fn run(shared: Arc<PostureContext>) {
         }
         scanned_with = settings.clone();
         next_scan = Instant::now() + Duration::from_millis(view.state.secret_count()).min(PAUSE_MAX);
-        let is_leader = shared.context.replica.is_leader() && view.state.check_level(Operation::ExpiryRotate).is_ok();
+        let is_leader = shared.context.replica.is_leader() && view.state.check_level(Operation::ExpiryNotice).is_ok();
         let now = shared.now(&view.state);
         let viewer = Viewer::cluster(&shared, view, now);
         let scanned = raft::offload(move || {
@@ -47,34 +46,27 @@ pub(super) async fn run(shared: Arc<PostureContext>) {
         shared.services().rotation.set_late(counts.late);
         for step in steps {
             if let Err(why) = submit(shared.services(), "expiry", AreaSystemCommand::Posture(step)).await {
-                tracing::warn!(why, "a rotation or notice for expiring secrets was not recorded; it will be retried");
+                tracing::warn!(why, "a notice for expiring secrets was not recorded; it will be retried");
                 break;
             }
         }
     }
 }
 
-/// Plans an environment's commands: one that rotates expiring secrets, and one notice per owner and expiry stage.
+/// Plans an environment's commands: one notice per owner and expiry stage.
 fn steps(viewer: &Viewer, env: &Environment) -> Vec<PostureSystemCommand> {
     let state = viewer.state();
     let environment = &env.metadata.name;
     let now = viewer.now;
-    let capacity = EXPIRY_ROTATIONS_MAX.saturating_sub(state.rotation().environment(environment).queued.len());
-    let mut rotations = BTreeSet::new();
     let mut notices = BTreeMap::<(&str, Stage), BTreeSet<SecretId>>::new();
     for secret in env.secrets.values() {
-        let (secrets, limit) = match state.expiry_step(environment, secret, now) {
-            None => continue,
-            Some(ExpiryStep::Rotate) => (&mut rotations, capacity),
-            Some(ExpiryStep::Notify(stage)) => (notices.entry((&secret.about.owner, stage)).or_default(), NOTICE_SECRETS_MAX),
-        };
-        if secrets.len() < limit {
+        let Some(stage) = state.due_notice(environment, secret, now) else { continue };
+        let secrets = notices.entry((&secret.about.owner, stage)).or_default();
+        if secrets.len() < NOTICE_SECRETS_MAX {
             secrets.insert(secret.id);
         }
     }
-    let rotate = (!rotations.is_empty())
-        .then(|| PostureSystemCommand::RotateExpiring { environment: environment.clone(), secrets: rotations });
-    let notify = notices
+    notices
         .into_iter()
         .filter(|((owner, stage), _)| !state.is_notice_too_soon(environment, owner, *stage, now))
         .map(|((owner, stage), secrets)| PostureSystemCommand::Notify {
@@ -82,6 +74,6 @@ fn steps(viewer: &Viewer, env: &Environment) -> Vec<PostureSystemCommand> {
             owner: owner.to_owned(),
             stage,
             secrets,
-        });
-    rotate.into_iter().chain(notify).collect()
+        })
+        .collect()
 }

@@ -166,7 +166,7 @@ impl Scope<'_> {
         }
         let gap = (!undated.is_empty()).then(|| {
             let undated = undated.join(", ");
-            format!("Secrets without a schedule or a due date cannot be judged: {undated}. `holdfast posture` lists them.")
+            format!("Secrets without a schedule or a due date cannot be judged: {undated}. `holdfast posture --kind no-rotation` lists them.")
         });
         check("rotation", results, gap)
     }

@@ -42,10 +42,8 @@ pub(crate) fn system_command(state: &State, context: &Context, command: &Members
         let event = Event::Observed { operation: Operation::MemberSeen, environment: None, subject: "members".to_owned() };
         return Ok((vec![event], CommandReply::Done));
     }
-    let reached = raised.filter(|_| raised == common);
-    let upgraded = posture::pending_upgrade(state).or_else(|| posture::on_level_raised(state, context.stamp, reached?));
     let admissions = raised.into_iter().flat_map(|level| state.admissions_at_upgrade(level));
-    Ok((events.into_iter().map(Event::Members).chain(upgraded).chain(admissions).collect(), CommandReply::Done))
+    Ok((events.into_iter().map(Event::Members).chain(admissions).collect(), CommandReply::Done))
 }
 
 /// The events for the differences between `members` and the stored membership.

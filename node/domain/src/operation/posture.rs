@@ -13,9 +13,9 @@ macro_rules! posture {
             PolicyReview = 602 "policy.review" Audit Query Allowed,
             /// Count expiring secrets and pending rotations. It counts only what the caller may list.
             ExpiryStatus = 603 "expiry.status" nothing Query Allowed,
-            /// Change the periods of a type, or switch automatic rotation on or off.
+            /// Change the periods of a type.
             ExpirySet = 604 "expiry.set" Governance Setting Admin,
-            /// Request the rotation of generated values that are expiring. The leader does this by itself.
+            /// Request the rotation of generated values that are expiring. Only earlier releases record this.
             ExpiryRotate = 605 "expiry.rotate" nothing Progress Admin,
             /// Notify an owner of secrets that are expiring or overdue. The leader does this by itself.
             ExpiryNotice = 606 "expiry.notice" nothing Progress Admin,

@@ -134,7 +134,7 @@ impl EnvironmentRotations {
         running.or_else(|| Some(&self.schedule(secret)?.outside.as_ref()?.connection))
     }
 
-    fn stored_generator(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
+    pub(crate) fn stored_generator(&self, secret: &Secret) -> Option<&Arc<Schedule>> {
         self.generated.get(&secret.id).filter(|(version, _)| *version == secret.newest).map(|(_, schedule)| schedule)
     }
 

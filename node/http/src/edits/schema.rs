@@ -136,7 +136,7 @@ const LIFETIME: (Weakened, Fields) = (Increased, &["grants.ttl_ms", "grants.ttl_
 pub(super) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
     use ObjectKind as K;
     match kind {
-        K::Policy | K::Role | K::Entity | K::Group | K::Token | K::Person | K::Pdca => &[],
+        K::Policy | K::Role | K::Entity | K::Group | K::Token | K::Person | K::Pdca | K::Expiry => &[],
         K::User => &[BINDINGS, LIFETIME, (Cleared, &["requires_totp"])],
         K::Machine => &[BINDINGS, LIFETIME],
         K::CertRole => &[BINDINGS, LIFETIME, (Widened, &["san_globs", "common_names"])],
@@ -193,6 +193,5 @@ pub(super) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
         }
         K::DetectionRule => &[(Cleared, &["enabled"]), (Shrunk, &["actions", "escalate_actions"])],
         K::Lockout => &[(Lowered, &["period_ms"])],
-        K::Expiry => &[(Becomes("false"), &["automatic"])],
     }
 }

@@ -107,8 +107,7 @@ impl Summary {
                 let calendar = calendars.entry(&schedule.target).or_insert_with(|| Calendar::new(schedule).ok()).as_ref()?;
                 Some(calendar.earliest_start(calendar.next_due(rotation, expiry, secret)?))
             });
-            let due = scheduled.or_else(|| state.expiry_rotation(&env.metadata.name, secret));
-            summary.due.extend(due.filter(|due| *due <= now.plus_ms(DAY_MS)).map(|due| (due, secret.path.clone())));
+            summary.due.extend(scheduled.filter(|due| *due <= now.plus_ms(DAY_MS)).map(|due| (due, secret.path.clone())));
         }
         summary.due.sort_unstable();
         summary

@@ -2,7 +2,7 @@
 
 use std::io::{self, Write};
 
-use clap::{Subcommand, ValueEnum};
+use clap::Subcommand;
 use proto_client::v1;
 use serde_json::{Value, json};
 
@@ -16,9 +16,8 @@ const SET_EXAMPLES: &str = "\
 Examples:
   holdfast expiry update --type password --period 60d --lead 14d
   holdfast expiry update --type token --period never
-  holdfast expiry update --automatic on
 
-A change applies to existing secrets too. A generated value that is then within its lead time is rotated within minutes.";
+A change applies to existing secrets too. A due date replaces no value: only a rotation schedule does.";
 
 /// Expiry by type.
 #[derive(Subcommand)]
@@ -26,38 +25,27 @@ pub(crate) enum Command {
     /// Count secrets and pending rotations, and show the periods of each type.
     #[command(after_help = "Examples:\n  holdfast expiry status\n  holdfast expiry status -e production -o json")]
     Status,
-    /// Set the periods of a type, or switch the automatic rotation of generated values on or off.
+    /// Set the periods of a type.
     #[command(after_help = SET_EXAMPLES)]
     #[command(alias = "set")]
     Update {
-        /// Whether generated values are rotated before their type's date. If not, their owners get notices.
-        #[arg(long, value_enum)]
-        automatic: Option<Switch>,
         /// The type: generic, password, api-key, token, ssh-key, tls or database.
         #[arg(long = "type", value_name = "TYPE")]
         kind: Option<String>,
         /// The age at which a value of the type is due, or never.
         #[arg(long, value_name = "DURATION", value_parser = time::parse_ms_or_never, requires = "kind")]
         period: Option<u64>,
-        /// How long before that it is rotated or its owner is notified. At most half of the period takes effect.
+        /// How long before that its owner is notified. At most half of the period takes effect.
         #[arg(long, value_name = "DURATION", value_parser = time::parse_duration_ms, requires = "kind")]
         lead: Option<u64>,
     },
 }
 
-/// On or off.
-#[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Switch {
-    On,
-    Off,
-}
-
 impl Command {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
-        let Command::Update { automatic, kind, period, lead } = self else { return status(session).await };
-        let automatic = automatic.map(|switch| switch == Switch::On);
+        let Command::Update { kind, period, lead } = self else { return status(session).await };
         let kind = kind.unwrap_or_default();
-        let request = v1::SetExpiryRequest { automatic, r#type: kind, period_ms: period, lead_ms: lead };
+        let request = v1::SetExpiryRequest { r#type: kind, period_ms: period, lead_ms: lead };
         let settings = session.client().await?.expiry().set(request).await.context(|| "change the expiry settings".to_owned())?;
         session.out.show(&to_json(&settings), |out| write_settings(out, &settings))
     }
@@ -92,12 +80,10 @@ fn write_settings(out: &mut dyn Write, settings: &v1::ExpirySettings) -> io::Res
         0 => [periods.r#type.clone(), "never".to_owned(), "-".to_owned()],
         ms => [periods.r#type.clone(), time::span(ms), time::span(periods.lead_ms.min(ms / 2))],
     };
-    table::rows(out, &["TYPE", "DUE AFTER", "LEAD TIME"], settings.types.iter().map(row))?;
-    let automatic = if settings.automatic { "on" } else { "off; `holdfast expiry update --automatic on` switches it on" };
-    writeln!(out, "\nautomatic rotation of generated values: {automatic}")
+    table::rows(out, &["TYPE", "DUE AFTER", "LEAD TIME"], settings.types.iter().map(row))
 }
 
 fn to_json(settings: &v1::ExpirySettings) -> Value {
     let periods = |periods: &v1::ExpiryPeriods| json!({ "type": periods.r#type, "period_ms": Some(periods.period_ms).filter(|ms| *ms > 0), "lead_ms": periods.lead_ms });
-    json!({ "automatic": settings.automatic, "types": settings.types.iter().map(periods).collect::<Vec<_>>() })
+    json!({ "types": settings.types.iter().map(periods).collect::<Vec<_>>() })
 }

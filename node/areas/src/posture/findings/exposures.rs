@@ -5,7 +5,6 @@ use super::subject::{Fix, Subject};
 use super::{Inputs, Survey};
 use node_domain::areas::exposures::ExposureCause;
 use node_domain::areas::posture::Action;
-use node_domain::decide::Trigger;
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::Stamp;
 use node_domain::policy::Capability;
@@ -77,10 +76,6 @@ fn finding(subject: &Subject<'_>, open: &ExposedCredential<'_>, may_audit: bool,
     }
     let found = with_fix(subject.replace_command(flags));
     match open.cause {
-        // A pinned value may be an encryption key that must not change, so the usual resolution is a sign-off.
-        ExposureCause::Leaver(_) if found.needs.is_empty() && !subject.may_replace(Trigger::Schedule) => {
-            found.needs("a decision, because it is pinned: `holdfast exposure sign-off` keeps it")
-        }
         ExposureCause::Leak | ExposureCause::BreakGlass(_) if is_current => subject.with_rotation(found, Action::RotateExposed),
         _ => found,
     }

@@ -10,6 +10,7 @@ mod exposures;
 mod finding;
 mod health;
 mod kind;
+mod no_rotation;
 mod offboarding;
 mod people;
 mod policies;

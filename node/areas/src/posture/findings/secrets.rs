@@ -3,8 +3,8 @@
 use super::finding::{Kind, time_between};
 use super::subject::Subject;
 use super::values::{self, Reuses};
-use super::{Inputs, Survey};
-use crate::posture::timing::{Timing, Timings};
+use super::{Inputs, Survey, no_rotation};
+use crate::posture::timing::Timings;
 use node_domain::guard::Severity;
 use node_domain::ids::EnvironmentName;
 use node_domain::policy::Capability;
@@ -67,8 +67,11 @@ fn check_environment(inputs: &Inputs<'_>, env: &Environment, reuses: &Reuses<'_>
         let subject = Subject { state, environment, secret, version };
         let may = |capability| viewer.may(capability, Some(environment), secret.path.as_str());
         survey.secrets_checked += 1;
-        let timing = Some(timings.for_secret(secret)).filter(|timing| !matches!(timing, Timing::Undated) || wants_undated);
-        survey.findings.extend(subject.stuck_finding(now).or_else(|| subject.timing_finding(timing?, now)));
+        let timing = timings.for_secret(secret);
+        survey.findings.extend(subject.stuck_finding(now).or_else(|| subject.timing_finding(timing, now)));
+        if wants_undated {
+            survey.findings.extend(no_rotation::finding(&subject, timing, scope.kinds.len() == 1));
+        }
         let could_be_unused =
             wants_unused && secret.created < usage.since && !timings.internal.contains(&secret.path) && !subject.is_synced();
         if could_be_unused && may(Capability::Audit) {

@@ -7,8 +7,8 @@ use node_domain::areas::posture::{Action, Stage, Target};
 use node_domain::decide::Trigger;
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::{EnvironmentName, Stamp};
-use node_domain::rotation::{self, Alphabet, EnvironmentRotations, GeneratorKind, Phase, When};
-use node_domain::secret::{Secret, SecretType, Version};
+use node_domain::rotation::{self, Alphabet, EnvironmentRotations, GeneratorKind, Phase};
+use node_domain::secret::{Secret, Version};
 use node_domain::{State, limits};
 use proto_text::shell_word;
 use proto_time::duration::single_unit;
@@ -34,6 +34,8 @@ enum FixKind {
     Write,
     /// A write of a value that a person must provide.
     WriteProvidedValue,
+    /// A rotation that no schedule allows.
+    Decision,
     Other,
 }
 
@@ -47,13 +49,17 @@ impl Fix {
 impl Subject<'_> {
     pub(super) fn finding(&self, kind: Kind, severity: Severity, detail: String, fix: Fix) -> Finding {
         let needs_value = fix.kind == FixKind::WriteProvidedValue;
-        let is_write = fix.kind != FixKind::Other;
+        let is_write = matches!(fix.kind, FixKind::Write | FixKind::WriteProvidedValue);
+        let needs_decision = fix.kind == FixKind::Decision;
         let is_protected = is_write && !self.state.areas().changes.covering(self.environment, &self.secret.path).is_empty();
         let found = Finding::new(kind, severity, self.secret.path.as_str(), detail, fix.command);
         let found = match (needs_value, is_protected) {
             (true, true) => found.proposed().needs("the new value, an approval, and then `holdfast change apply`"),
             (true, false) => found.needs("the new value"),
             (false, true) => found.proposed(),
+            (false, false) if needs_decision => {
+                found.needs("a decision, because data may be encrypted with the value: `holdfast exposure sign-off` keeps it")
+            }
             (false, false) => found,
         };
         Finding { environment: Some(self.environment.clone()), owner: self.secret.about.owner.clone(), ..found }
@@ -82,7 +88,8 @@ impl Subject<'_> {
         Fix { kind: FixKind::WriteProvidedValue, ..self.command("put", &format!("{input}{flags}")) }
     }
 
-    /// The command that replaces the value. A random value would be useless for a secret that another system issues.
+    /// The command that replaces the value. A random value would be useless for a secret that another system issues,
+    /// and destructive for an encryption key. So without a schedule's consent, only an emergency, which asks first, is offered one.
     pub(super) fn replace_command(&self, rotate_flags: &str) -> Fix {
         if !self.state.custody(self.environment, self.secret).is_rotatable() {
             self.put_command("")
@@ -91,8 +98,12 @@ impl Subject<'_> {
                 Some(flag) if !self.is_pulled() => self.write_command("put", &flag),
                 _ => self.put_command(""),
             }
-        } else {
+        } else if self.may_replace(Trigger::Selection) || self.rotation().target_of(self.secret).is_some() {
             self.command("rotate now", rotate_flags)
+        } else if rotate_flags.is_empty() {
+            self.put_command("")
+        } else {
+            Fix { kind: FixKind::Decision, ..self.command("rotate now", rotate_flags) }
         }
     }
 
@@ -107,7 +118,7 @@ impl Subject<'_> {
             GeneratorKind::Password => "alnum",
             _ => return None,
         };
-        let is_free = self.state.custody(self.environment, self.secret).objection(Trigger::Schedule).is_none();
+        let is_free = self.state.objection(Trigger::Schedule, self.environment, self.secret).is_none();
         (is_free && generator.length > 0 && !self.version.seal.structured)
             .then(|| format!(" --generate {},{alphabet}", generator.length))
     }
@@ -127,7 +138,6 @@ impl Subject<'_> {
         if started.is_some_and(|since| now < since.plus_ms(limits::LATE_MS)) {
             return None;
         }
-        let is_automatic = self.state.expiry_rotation(self.environment, self.secret).is_some();
         let warning = |kind, date, detail| self.finding(kind, Severity::Warning, detail, self.replace_command("")).due(date);
         Some(match timing {
             Timing::Scheduled(date, true) => {
@@ -144,11 +154,10 @@ impl Subject<'_> {
                 let alert = (deadline.is_near() && !deadline.is_temporary()).then_some(AlertKind::Expiry);
                 Finding { alert, ..warning(Kind::Expiring, end, format!("it becomes unreadable in {}", time_between(end, now))) }
             }
-            Timing::Dated(date, Some(_)) if !is_automatic => {
+            Timing::Dated(date, Some(_)) => {
                 warning(Kind::Expiring, date, format!("it is due for rotation in {}", time_between(date, now)))
             }
-            Timing::Undated => return self.undated_finding(),
-            Timing::Scheduled(..) | Timing::Dated(..) | Timing::Expires(..) => return None,
+            Timing::Scheduled(..) | Timing::Dated(..) | Timing::Expires(..) | Timing::Undated => return None,
         })
     }
 
@@ -197,31 +206,6 @@ impl Subject<'_> {
         }
     }
 
-    /// Reports a secret without a due date. Any TTL or schedule, even `0s` or `--never`, is a deliberate choice and suppresses
-    /// the finding, unless the schedule skips this secret.
-    fn undated_finding(&self) -> Option<Finding> {
-        let metadata = &self.secret.about;
-        let schedule = self.rotation().schedule(self.secret);
-        let is_scheduled = schedule.is_some_and(|schedule| schedule.when == When::Never || self.may_replace(Trigger::Schedule));
-        if metadata.ttl_ms.is_some() || is_scheduled {
-            return None;
-        }
-        let can_retype =
-            metadata.kind == SecretType::Generic && self.state.areas().posture.expiry().period_ms(SecretType::Password).is_some();
-        let fix = match can_retype {
-            true => self.write_command("secret metadata", " --type password"),
-            false => Fix::new(format!("holdfast expiry set --type {} --period 90d", metadata.kind.word())),
-        };
-        let mut detail = match schedule.and(self.state.custody(self.environment, self.secret).objection(Trigger::Schedule)) {
-            Some(why) => format!("it has no date when it is due, and its schedule skips it: {why}"),
-            None => "it has neither a rotation schedule nor a date when it is due".to_owned(),
-        };
-        if self.state.areas().posture.expiry().is_automatic() && self.may_replace(Trigger::Expiry) {
-            detail.push_str("; with a date Holdfast rotates it, at once if it is old, so use `--ttl 0s` if it must not change");
-        }
-        Some(self.finding(Kind::NoRotation, Severity::Note, detail, fix))
-    }
-
     /// Adds the task that rotates the secret, if a cycle could start one now.
     pub(super) fn with_rotation(&self, finding: Finding, action: Action) -> Finding {
         let rotation = self.rotation();
@@ -240,7 +224,7 @@ impl Subject<'_> {
         self.state.areas().stores.of(self.environment).pulled(&self.secret.path).is_some()
     }
 
-    pub(super) fn may_replace(&self, trigger: Trigger) -> bool {
+    fn may_replace(&self, trigger: Trigger) -> bool {
         self.state.may_replace(trigger, self.environment, self.secret)
     }
 

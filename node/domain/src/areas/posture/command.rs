@@ -76,6 +76,7 @@ pub enum CycleStep {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[allow(missing_docs)]
 pub enum PostureSystemCommand {
+    // Only earlier releases issue it. Variants are stored by position.
     RotateExpiring { environment: EnvironmentName, secrets: BTreeSet<SecretId> },
     Notify { environment: EnvironmentName, owner: String, stage: Stage, secrets: BTreeSet<SecretId> },
     Cycle(CycleStep),

@@ -14,7 +14,7 @@ pub const EXPIRY_PATH: &str = "expiry";
 /// The configured expiry settings. Unset values use their defaults.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ExpirySettings {
-    /// Whether generated values are rotated.
+    /// Whether earlier releases rotate generated values by type. It is kept for their members and records, and never read.
     pub automatic: Option<bool>,
     /// The periods of each type.
     pub types: BTreeMap<SecretType, TypePeriods>,
@@ -25,7 +25,7 @@ pub struct ExpirySettings {
 pub struct TypePeriods {
     /// The age at which a value is due; 0 for never.
     pub period_ms: Option<u64>,
-    /// How long before that it is rotated or its owner is notified.
+    /// How long before that its owner is notified.
     pub lead_ms: Option<u64>,
 }
 
@@ -48,22 +48,7 @@ words! {
     }
 }
 
-/// What the leader has to do about a secret.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ExpiryStep {
-    /// Request its rotation.
-    Rotate,
-    /// Notify its owner.
-    Notify(Stage),
-}
-
 impl ExpirySettings {
-    /// Whether generated values are rotated.
-    #[must_use]
-    pub fn is_automatic(&self) -> bool {
-        self.automatic.unwrap_or(true)
-    }
-
     /// The age at which a value of this type is due; `None` for never.
     #[must_use]
     pub fn period_ms(&self, kind: SecretType) -> Option<u64> {
@@ -117,13 +102,6 @@ impl ExpirySettings {
         if now >= date { Some(Stage::Overdue) } else { (now >= self.lead_start(date, kind, created)).then_some(Stage::Expiring) }
     }
 
-    /// The start of the current value's lead time, when Holdfast rotates it if it may.
-    pub(crate) fn lead_start_of(&self, secret: &Secret) -> Option<Stamp> {
-        let version = secret.live()?;
-        let start = version.in_use_since();
-        Some(self.lead_start(self.due_from(start, secret, version)?, secret.about.kind, start))
-    }
-
     fn lead_start(&self, date: Stamp, kind: SecretType, created: Stamp) -> Stamp {
         // With a lead time as long as the period, each new value would be expiring at once.
         Stamp(date.0 - self.lead_ms(kind).saturating_mul(1000).min(date.0.saturating_sub(created.0) / 2))
@@ -135,10 +113,11 @@ impl ExpirySettings {
         match (change.kind.is_some(), period_ms.or(lead_ms).is_some()) {
             (false, true) => return Err(Rejection::invalid("a period or lead time needs the type that it applies to")),
             (true, false) => return Err(Rejection::invalid("give the period or the lead time to set for the type")),
-            (false, false) if change.automatic.is_none() => {
-                return Err(Rejection::invalid("name at least one setting to change"));
-            }
-            _ => {}
+            (false, false) => return Err(Rejection::invalid("name at least one setting to change")),
+            (true, true) => {}
+        }
+        if change.automatic.is_some() {
+            return Err(Rejection::invalid("a due date replaces no value: create a rotation schedule for the type"));
         }
         if period_ms.is_some_and(|ms| ms != 0 && !(PERIOD_MS_MIN..=PERIOD_MS_MAX).contains(&ms)) {
             return Err(Rejection::invalid("the period must be between one second and ten years, or 0 for never"));
@@ -146,7 +125,7 @@ impl ExpirySettings {
         if lead_ms.is_some_and(|ms| ms > PERIOD_MS_MAX) {
             return Err(Rejection::invalid("the lead time can be at most ten years"));
         }
-        let mut changed = ExpirySettings { automatic: change.automatic.or(self.automatic), types: self.types.clone() };
+        let mut changed = self.clone();
         if let Some(kind) = change.kind {
             let old = changed.types.entry(kind).or_default();
             *old = TypePeriods { period_ms: period_ms.or(old.period_ms), lead_ms: lead_ms.or(old.lead_ms) };

@@ -9,15 +9,10 @@ pub const DAY_MS: u64 = 24 * HOUR_MS;
 pub const PERIOD_MS_MIN: u64 = 1000;
 /// The longest of any period: ten years.
 pub const PERIOD_MS_MAX: u64 = 3653 * DAY_MS;
-/// The default lead time: how long before its due date a value is rotated or its owner is notified.
+/// The default lead time: how long before its due date a value's owner is notified.
 pub const LEAD_MS_DEFAULT: u64 = 30 * DAY_MS;
-/// The most pending rotations that expiry may queue in one environment, so that it never starves scheduled ones.
-pub const EXPIRY_ROTATIONS_MAX: usize = 256;
 /// The most secrets in one notice.
 pub const NOTICE_SECRETS_MAX: usize = 5_000;
-/// A cluster is considered new if it reaches this release's feature level within this time after its initialization, and upgraded
-/// otherwise.
-pub const NEW_CLUSTER_MS: u64 = HOUR_MS;
 
 /// The default for how long a secret or token may go unused.
 pub const UNUSED_AFTER_MS_DEFAULT: u64 = 90 * DAY_MS;

@@ -14,7 +14,7 @@ mod state;
 pub use command::{CycleStep, PostureCommand, PostureSystemCommand};
 pub use cycle::{Action, CYCLES_FOLDER, Cycle, Measurement, Phase, Target, Task, TaskState, cycle_path};
 pub use event::PostureEvent;
-pub use expiry::{EXPIRY_PATH, ExpiryChange, ExpirySettings, ExpiryStep, Stage, TypePeriods};
+pub use expiry::{EXPIRY_PATH, ExpiryChange, ExpirySettings, Stage, TypePeriods};
 pub use maintenance::{MAINTENANCE_FOLDER, MaintenanceWindow, maintenance_path};
 pub use pdca_settings::{PDCA_SETTINGS_PATH, PdcaChange, PdcaSettings};
 pub use state::{Posture, PostureRow};

@@ -1,9 +1,8 @@
-//! Decides whether Holdfast may replace a secret's value automatically. A secret's *custody* says who can replace its value.
+//! Decides whether Holdfast may replace a secret's value. A secret's *custody* says who can replace its value.
 //!
-//! A random value is useless where another system has issued the old one, and destructive where data is encrypted with it. So
-//! every automatic trigger checks [`State::may_replace`], as does every list or report that predicts a rotation. `rotate now`
-//! does not, because it is an explicit request. Custody blocks it only for a secret that is pulled from a store or has lost its
-//! connection.
+//! A random value is useless where another system has issued the old one, and destructive where data is encrypted with it. So only
+//! a schedule is consent, and it covers an entered value only if it has a connection or says what to generate. Every trigger asks
+//! [`State::objection`], as does every list or report that predicts a rotation.
 
 use crate::decide::SYSTEM_PRINCIPAL;
 use crate::ids::EnvironmentName;
@@ -17,18 +16,24 @@ use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
 words! {
-    /// What starts a rotation that no person has requested.
+    /// What starts a rotation.
     Trigger, "the trigger of a rotation" {
         /// The secret's own schedule, or that of its folder or type.
         Schedule "schedule",
-        /// The rotation due date for the secret's type.
-        Expiry "expiry",
         /// The clean-up after a break-glass grant.
         BreakGlass "break-glass",
         /// A protective measure.
         Detection "detection",
         /// A task of a PDCA cycle.
         Pdca "pdca",
+        /// The offboarding of a person who knows the value.
+        Offboarding "offboarding",
+        /// A request that selects secrets by their reader.
+        Reader "reader",
+        /// A request that selects secrets by folder, type or pipeline run.
+        Selection "selection",
+        /// A request that names the secret's path.
+        Named "named",
     }
 }
 
@@ -37,11 +42,11 @@ words! {
 pub enum Custody {
     /// Holdfast sets new values in a rotation target.
     Connected,
-    /// Holdfast generated the value, or a schedule explicitly asks it to generate the next one.
+    /// It has a schedule, and either Holdfast generated the value or the schedule says what to generate.
     Generated,
     /// Another system would not accept a generated value.
     External(Origin),
-    /// Holdfast could replace the value, but someone has chosen to keep it.
+    /// Holdfast could replace the value, but lacks consent to do so by itself.
     Pinned(Pin),
 }
 
@@ -50,6 +55,8 @@ pub enum Custody {
 pub enum Origin {
     /// A client wrote it, and no schedule explicitly requests a generated replacement.
     Entered,
+    /// It was generated for another secret, and may be meant to stay equal to that one.
+    Copied,
     /// It is used by a rotation target that its schedule no longer names.
     Disconnected,
     /// It is pulled from an external store.
@@ -58,12 +65,16 @@ pub enum Origin {
     Login,
 }
 
-/// How someone has chosen to keep a value.
+/// Why a value is kept.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Pin {
+    /// It was generated, but has no schedule. Data may be encrypted with it.
+    Unscheduled,
     /// By a `--never` schedule.
     Never,
-    /// By `--ttl 0s`. Only the secret's own schedule overrides that.
+    /// By a `--never` schedule that has a connection or says what to generate, and so is meant for requests.
+    OnRequest,
+    /// By a stored TTL of 0, with which earlier releases exempted a secret. Only the secret's own schedule overrides that.
     ZeroTtl,
     /// By cancelling its rotation. This lasts until its schedule is due again.
     Cancelled,
@@ -75,10 +86,19 @@ impl Custody {
     /// Why this trigger must leave the value alone; `None` if it may replace it. The text never reveals a canary.
     #[must_use]
     pub fn objection(self, trigger: Trigger) -> Option<&'static str> {
-        match self {
-            Custody::Pinned(Pin::Cancelled | Pin::Canary) if trigger == Trigger::Schedule => None,
-            _ => self.reason(),
-        }
+        use Trigger::{Named, Offboarding, Reader, Schedule, Selection};
+        let is_allowed = match self {
+            Custody::Connected | Custody::Generated => true,
+            Custody::External(Origin::Entered | Origin::Disconnected | Origin::Pulled) => false,
+            Custody::External(Origin::Copied | Origin::Login) | Custody::Pinned(Pin::Unscheduled | Pin::Never | Pin::ZeroTtl) => {
+                trigger == Named
+            }
+            Custody::Pinned(Pin::OnRequest) => matches!(trigger, Reader | Selection | Named),
+            Custody::Pinned(Pin::Cancelled) => matches!(trigger, Schedule | Offboarding | Reader | Selection | Named),
+            // Skipping a canary in a selection by folder would reveal it to every writer. Selecting by reader needs `audit`.
+            Custody::Pinned(Pin::Canary) => matches!(trigger, Schedule | Selection | Named),
+        };
+        self.reason().filter(|_| !is_allowed)
     }
 
     /// Whether `rotate now` is good advice, because a generated value would work.
@@ -91,11 +111,13 @@ impl Custody {
         Some(match self {
             Custody::Connected | Custody::Generated => return None,
             Custody::External(Origin::Entered) => "its value was not generated by Holdfast",
+            Custody::External(Origin::Copied) => "its value is a copy of another secret's",
             Custody::External(Origin::Disconnected) => "it was rotated through a connection that it no longer has",
             Custody::External(Origin::Pulled) => "it is pulled from a store, which is its only writer",
             Custody::External(Origin::Login) => "Holdfast logs in with it to a system that would not get the new value",
-            Custody::Pinned(Pin::Never) => "its schedule rotates it only on request",
-            Custody::Pinned(Pin::ZeroTtl) => "it is pinned by `--ttl 0s`",
+            Custody::Pinned(Pin::Unscheduled) => "it has no rotation schedule",
+            Custody::Pinned(Pin::Never | Pin::OnRequest) => "its schedule is `--never`",
+            Custody::Pinned(Pin::ZeroTtl) => "it has a TTL of 0 and no schedule for its own path",
             Custody::Pinned(Pin::Cancelled | Pin::Canary) => "someone has chosen to keep its value",
         })
     }
@@ -128,31 +150,24 @@ impl State {
         }
     }
 
-    /// Whether this trigger may replace the current value of a secret.
+    /// Why this trigger must leave the current value of a secret alone; `None` if it may replace it.
+    #[must_use]
+    pub fn objection(&self, trigger: Trigger, environment: &EnvironmentName, secret: &Secret) -> Option<&'static str> {
+        // A pin takes precedence over a canary in the custody.
+        let canary = self.areas.protection.is_canary(secret.id).then_some(Custody::Pinned(Pin::Canary));
+        self.custody(environment, secret).objection(trigger).or_else(|| canary?.objection(trigger))
+    }
+
+    /// Whether this trigger may replace the current value of a secret, without a proposal.
     #[must_use]
     pub fn may_replace(&self, trigger: Trigger, environment: &EnvironmentName, secret: &Secret) -> bool {
-        self.custody(environment, secret).objection(trigger).is_none() && !self.is_rotation_protected(environment, secret)
+        self.objection(trigger, environment, secret).is_none() && !self.is_rotation_protected(environment, secret)
     }
 
     /// Whether a protected folder refuses to rotate a secret, so that a new value must be proposed.
     #[must_use]
     pub fn is_rotation_protected(&self, environment: &EnvironmentName, secret: &Secret) -> bool {
         crate::decide::areas::changes::check_rotation(self, environment, secret).is_err()
-    }
-
-    /// Whether `rotate now` rotates this secret only if its path is given explicitly. Selecting secrets by folder, type or reader
-    /// skips those pinned by `--ttl 0s`, externally issued values with their own `--never` schedule, and copies of generated
-    /// values.
-    ///
-    /// Selecting by reader also skips canaries, which is safe because it needs `audit`. Skipping them in a selection by folder
-    /// would reveal them to every writer.
-    #[must_use]
-    pub fn is_rotated_only_by_name(&self, environment: &EnvironmentName, secret: &Secret, is_by_reader: bool) -> bool {
-        let Some(schedule) = self.rotation.environment(environment).schedule_on_request(secret) else { return false };
-        let custody = self.custody(environment, secret);
-        let is_permanent = secret.about.ttl_ms == Some(0) && custody.objection(Trigger::Schedule).is_some();
-        let is_manual = schedule.is_single_secret() && schedule.when == When::Never && !custody.is_rotatable();
-        is_permanent || is_manual || (is_by_reader && self.areas.protection.is_canary(secret.id))
     }
 
     /// The schedule that rotates a secret automatically.
@@ -172,11 +187,13 @@ impl State {
         secret: &Secret,
         request: Option<&RotationCause>,
     ) -> Option<&'static str> {
-        match (self.custody(environment, secret), request) {
-            (custody, None) => custody.objection(Trigger::Schedule),
-            (custody @ Custody::External(Origin::Pulled | Origin::Disconnected), _) => custody.reason(),
-            (custody, Some(request)) => custody.reason().filter(|_| request.by.as_str() == SYSTEM_PRINCIPAL),
-        }
+        // A request does not record its trigger. The cluster's own ones all follow the same rule.
+        let trigger = match request {
+            None => Trigger::Schedule,
+            Some(request) if request.by.as_str() == SYSTEM_PRINCIPAL => Trigger::Detection,
+            Some(_) => Trigger::Named,
+        };
+        self.objection(trigger, environment, secret)
     }
 
     /// Whether a version stays readable beyond its TTL, because the rotation that replaces it is in progress or still to come.
@@ -193,23 +210,45 @@ impl EnvironmentRotations {
     /// leader's rotation queue can omit the secrets that this one excludes.
     #[must_use]
     pub fn custody(&self, secret: &Secret) -> Custody {
-        let schedule = self.schedule(secret);
-        let is_never = schedule.is_some_and(|schedule| schedule.when == When::Never);
-        let has_own_interval = !is_never && schedule.is_some_and(|schedule| schedule.is_single_secret());
+        self.custody_under(self.schedule(secret).map(Arc::as_ref), secret)
+    }
+
+    /// The custody that a secret would have under this schedule.
+    pub(super) fn custody_under(&self, schedule: Option<&Schedule>, secret: &Secret) -> Custody {
         let inherited = secret.versions.last().map(Version::inherited_generator);
         let custody = match schedule {
             Some(schedule) if schedule.outside.is_some() => Custody::Connected,
             _ if self.belongs_to_target(secret) => return Custody::External(Origin::Disconnected),
-            _ if has_own_interval => Custody::Generated,
-            Some(schedule) if schedule.generator.has_options() => Custody::Generated,
+            Some(schedule) if schedule.generator.kind.is_some() => Custody::Generated,
             Some(_) if self.is_generated(secret) || inherited == Some(GeneratedFor::Here) => Custody::Generated,
-            _ if self.generator_of(secret).is_some() => Custody::Generated,
+            _ if self.generator_of(secret).is_some() => return Custody::Pinned(Pin::Unscheduled),
+            _ if self.stored_generator(secret).is_some() => return Custody::External(Origin::Copied),
             _ => return Custody::External(Origin::Entered),
         };
-        match secret.about.ttl_ms {
-            _ if is_never => Custody::Pinned(Pin::Never),
-            Some(0) if !has_own_interval => Custody::Pinned(Pin::ZeroTtl),
-            _ => custody,
+        let Some(schedule) = schedule else { return custody };
+        let is_never = schedule.when == When::Never;
+        if secret.about.ttl_ms == Some(0) && (is_never || !schedule.is_single_secret()) {
+            Custody::Pinned(Pin::ZeroTtl)
+        } else if !is_never {
+            custody
+        } else if schedule.outside.is_some() || schedule.generator.kind.is_some() {
+            Custody::Pinned(Pin::OnRequest)
+        } else {
+            Custody::Pinned(Pin::Never)
         }
+    }
+
+    /// Rejects a timed schedule for one secret that it would never rotate, because the value was entered.
+    pub(super) fn check_consent(&self, schedule: &Schedule, secret: &Secret) -> Result<(), Rejection> {
+        let is_entered =
+            matches!(self.custody_under(Some(schedule), secret), Custody::External(Origin::Entered | Origin::Copied));
+        if !is_entered || schedule.when == When::Never || secret.live().is_none() {
+            return Ok(());
+        }
+        Err(Rejection::invalid(format!(
+            "Holdfast did not generate the value of {}, and a random one would not work if another system issues it: add \
+             `--connection` to change it in that system too, or `--generate` if a random value will do",
+            secret.path
+        )))
     }
 }

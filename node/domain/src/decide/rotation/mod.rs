@@ -26,7 +26,7 @@ use crate::rejection::{ObjectKind, Rejection};
 use crate::rotation::{Connection, Phase, RotationCommand, RotationEvent, Run, RunStep, Schedule, Target, TargetBinding};
 use crate::secret::{Secret, SecretMetadata};
 use crate::state::{ExposureView, State};
-use custody::{Custody, Origin};
+use custody::{Custody, Origin, Trigger};
 use std::sync::Arc;
 
 impl RequestContext<'_> {
@@ -177,7 +177,9 @@ impl RequestContext<'_> {
             self.permit(Capability::Read, &environment, authority.clone())?;
         }
         self.state.check_detachment(&environment, &schedule)?;
-        let schedules = &self.state.rotation.environment(&environment).schedules;
+        let rotation = self.state.rotation.environment(&environment);
+        existing.map_or(Ok(()), |secret| rotation.check_consent(&schedule, secret))?;
+        let schedules = &rotation.schedules;
         let old = schedules.get(&schedule.target);
         if old.is_none() {
             quota::SCHEDULES.check_folder(schedules.len(), schedule.target.prefix(), schedules.keys().map(Target::prefix))?;
@@ -200,8 +202,8 @@ impl RequestContext<'_> {
         Ok(())
     }
 
-    /// Requires `update` for a metadata change that affects automatic rotation: a new type can change the schedule or due date,
-    /// and a TTL of 0 exempts a secret from a folder's or type's schedule.
+    /// Requires `update` for a metadata change that affects automatic rotation: a new type can change the schedule, and a stored
+    /// TTL of 0 exempts a secret from a folder's or type's schedule. Rejects a TTL of 0 whose only effect is that exemption.
     pub(in crate::decide) fn permit_rescheduling(
         &self,
         environment: &EnvironmentName,
@@ -212,14 +214,17 @@ impl RequestContext<'_> {
         let kind = after.kind;
         let target_of = |kind| rotation.schedule_for(&secret.path, kind).map(|schedule| &schedule.target);
         let is_rescheduled = target_of(kind).is_some() && target_of(kind) != target_of(secret.about.kind);
-        // Without a schedule, the type's date rotates a generated value.
-        let is_redated = kind != secret.about.kind && target_of(kind).is_none() && rotation.generator_of(secret).is_some();
         let is_repinned = (after.ttl_ms == Some(0)) != (secret.about.ttl_ms == Some(0))
             && rotation.schedule(secret).is_some_and(|schedule| !schedule.is_single_secret());
-        let why = match (is_rescheduled, is_redated, is_repinned) {
-            (true, ..) => "; a rotation schedule replaces values of that type",
-            (_, true, _) => "; the type decides when this generated value is rotated",
-            (.., true) => "; a TTL of 0 decides whether a rotation schedule replaces this value",
+        if is_repinned && secret.about.ttl_ms.is_none() {
+            return Err(Rejection::invalid(format!(
+                "{0} has no TTL to remove. To exempt it from rotation, run `holdfast rotate schedule create {0} --never`",
+                secret.path
+            )));
+        }
+        let why = match (is_rescheduled, is_repinned) {
+            (true, _) => "; a rotation schedule replaces values of that type",
+            (_, true) => "; a TTL of 0 decides whether a rotation schedule replaces this value",
             _ => return Ok(()),
         };
         let with_hint = |rejection: Rejection| rejection.with_detail(why);
@@ -418,9 +423,9 @@ impl State {
     /// Checks that a secret can be rotated now, regardless of the caller's permissions.
     ///
     /// # Errors
-    /// If it has no value or schedule, is pulled from a store or protected, or has lost its connection. For a normal rotation,
-    /// also during an emergency rotation or a grace period. A value that a leaver knows is accepted during a grace period, and
-    /// its rotation starts when that ends.
+    /// If it has no value or schedule, is pulled from a store or protected, has lost its connection, or was entered. For a
+    /// normal rotation, also during an emergency rotation or a grace period. A value that a leaver knows is accepted during a
+    /// grace period, and its rotation starts when that ends.
     pub fn may_rotate_now(
         &self,
         environment: &EnvironmentName,
@@ -437,6 +442,12 @@ impl State {
             return Err(Rejection::invalid(format!(
                 "{path} was rotated through a connection that it no longer has, and the rotation target would reject a new value: \
                  give its schedule a connection, or write a value with `holdfast put --generate` if the target no longer uses it"
+            )));
+        }
+        if let Some(why) = self.objection(Trigger::Named, environment, secret) {
+            return Err(Rejection::invalid(format!(
+                "{path} is not replaced with a random value, because {why}: replace it where it was issued and store it with \
+                 `holdfast put`, or give its schedule `--connection` or `--generate`"
             )));
         }
         let is_active_emergency = |run: &Arc<Run>| run.is_emergency() && !run.is_published() && !run.is_given_up;

@@ -73,5 +73,4 @@ fn a_new_cluster_has_its_feature_level_before_any_member_has_announced_one() {
         .by("holdfast")
         .then_is_done();
     assert_eq!(world.state.members().level(), level);
-    assert_eq!(world.state.areas().posture.expiry().automatic, None, "only an upgrade switches automatic rotation off");
 }

@@ -3,8 +3,10 @@
 pub(crate) mod connections;
 pub(crate) mod copies;
 mod emergencies;
+mod schedule_defaults;
 pub(crate) mod schedules;
 mod seen_by;
+mod selection;
 mod status;
 mod value_check;
 pub(crate) mod warnings;
@@ -17,7 +19,7 @@ use crate::request::{Call, Caller, Committed, Reply, ServiceContext, served};
 use crate::rotation::pending_readers;
 use copies::SeenValues;
 use node_core::status::Refused;
-use node_domain::decide::{Trigger, ValueAt};
+use node_domain::decide::ValueAt;
 use node_domain::ids::{EnvironmentName, SecretPath};
 use node_domain::operation::Operation;
 use node_domain::policy::{AccessContext, Capability};
@@ -40,10 +42,12 @@ fn rotation(command: RotationCommand) -> Command {
 
 impl RotationsService {
     /// Selects the secrets to rotate from this node's view. Returns the command, and the reads that `seen_by` selected.
+    /// Adds the secrets that it leaves out to `skipped`.
     async fn build_command(
         &self,
         caller: &Caller,
         message: &v1::RotateNowRequest,
+        skipped: &mut Vec<v1::RotationRefusal>,
     ) -> Result<(Result<Command, Rejection>, Option<SeenValues>), Refused> {
         let parse = async || {
             self.0.check_authenticated(caller).await?;
@@ -70,10 +74,23 @@ impl RotationsService {
         if let Some(reads) = &reads {
             paths.extend(seen_by::paths(reads, &environment, message)?);
         }
-        if paths.is_empty() || paths.len() > limits::ROTATE_NOW_MAX {
-            let found = paths.len();
-            let max = limits::ROTATE_NOW_MAX;
-            let why = format!("{found} secrets were named, but a request can rotate only 1 to {max}");
+        let found = paths.len();
+        let max = limits::ROTATE_NOW_MAX;
+        if (1..=max).contains(&found) {
+            match selection::exclude_kept(&self.0, caller, message, &environment, &mut paths).await {
+                Ok(refused) => skipped.extend(refused),
+                Err(rejection) => return Ok((Err(rejection), reads)),
+            }
+        }
+        if let Some(reads) = reads.as_ref().filter(|_| !message.offboarding) {
+            skipped.extend(seen_by::elsewhere(caller, reads, &environment));
+        }
+        if paths.is_empty() || found > max {
+            let why = if skipped.is_empty() || found > max {
+                format!("{found} secrets were named, but a request can rotate only 1 to {max}")
+            } else {
+                selection::nothing_to_rotate(skipped)
+            };
             let why = reads.iter().flat_map(|reads| &reads.gaps).fold(why, |why, gap| format!("{why}. {gap}"));
             return Ok((Err(Rejection::invalid(why)), reads));
         }
@@ -130,8 +147,8 @@ served! { rotations_server::Rotations for RotationsService }
 impl RotationsService {
     async fn now(&self, call: Call<v1::RotateNowRequest>) -> Reply<v1::RotateNowResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::RotationNow);
-        let (mut command, reads) = self.build_command(&caller, &message).await?;
-        let pinned = exclude_pinned(&self.0.view().state, &message, &mut command);
+        let mut skipped = Vec::new();
+        let (command, reads) = self.build_command(&caller, &message, &mut skipped).await?;
         let paths = match &command {
             Ok(Command::Rotation(command)) => match &**command {
                 RotationCommand::Now { paths, .. } => paths.clone(),
@@ -146,7 +163,7 @@ impl RotationsService {
         let environment = convert::environment(&message.environment)?;
         let mut response =
             build_response(&caller, &done, &environment, Capability::Update, message.emergency, paths, reads.as_ref());
-        response.refused.extend(pinned);
+        response.refused.extend(skipped);
         Ok(emergencies::with_pending(&caller, &done, &environment, response))
     }
 
@@ -223,38 +240,6 @@ impl RotationsService {
             status.waits_for = readers.iter().map(ToString::to_string).collect();
         }
     }
-}
-
-/// Removes the pinned secrets, which rotate only if their path is listed explicitly, from a bulk selection, and returns a refusal
-/// for each. With `replaceable_only`, also removes those that a schedule may not replace.
-fn exclude_pinned(
-    state: &State,
-    message: &v1::RotateNowRequest,
-    command: &mut Result<Command, Rejection>,
-) -> Vec<v1::RotationRefusal> {
-    let why = if message.replaceable_only {
-        "pinned, protected or issued elsewhere: replace it by hand"
-    } else {
-        "pinned: name its path to replace it with a random value"
-    };
-    let Ok(Command::Rotation(request)) = command else { return Vec::new() };
-    let RotationCommand::Now { environment, paths, .. } = &mut **request else { return Vec::new() };
-    let environment: &EnvironmentName = environment;
-    let named: BTreeSet<SecretPath> = message.paths.iter().filter_map(|path| convert::path(path).ok()).collect();
-    let (pinned, others): (Vec<SecretPath>, Vec<SecretPath>) = std::mem::take(paths).into_iter().partition(|path| {
-        let secret = state.environment(environment).and_then(|env| env.secret(path));
-        !named.contains(path)
-            && secret.is_ok_and(|secret| {
-                state.is_rotated_only_by_name(environment, secret, !message.seen_by.is_empty())
-                    || (message.replaceable_only && !state.may_replace(Trigger::Schedule, environment, secret))
-            })
-    });
-    if others.is_empty() {
-        *command = Err(Rejection::invalid(format!("each selected secret is {why}")));
-    } else {
-        *paths = others;
-    }
-    pinned.iter().map(|path| v1::RotationRefusal { path: path.to_string(), why: format!("it is {why}") }).collect()
 }
 
 /// Redacts the target system's user name unless the caller may see it. The target's error message is redacted too, because it may

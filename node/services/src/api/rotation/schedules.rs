@@ -1,6 +1,6 @@
 //! The gRPC service `Schedules`: manages rotation schedules.
 
-use super::{rotation, warnings};
+use super::{rotation, schedule_defaults, warnings};
 use crate::api::convert;
 use crate::request::{Call, Caller, Committed, Reply, RequestScope, ServiceContext, served};
 use crate::rotation::calendar::Calendar;
@@ -41,9 +41,11 @@ served! { schedules_server::Schedules for SchedulesService }
 impl SchedulesService {
     async fn put(&self, call: Call<v1::Schedule>) -> Reply<v1::Schedule> {
         let (caller, message) = self.0.receive_change(call, Operation::SchedulePut);
-        let level = self.0.view().state.members().level();
-        let parsed =
-            parse(&message).map(|(environment, schedule)| (environment, with_explicit_alphabet(schedule, &message, level)));
+        let view = if schedule_defaults::reads_state(&message) { self.0.catch_up(&caller).await } else { self.0.view() };
+        let level = view.state.members().level();
+        let parsed = schedule_defaults::resolve(&view, &caller, &message)
+            .and_then(|resolved| parse(&resolved))
+            .map(|(environment, schedule)| (environment, with_explicit_alphabet(schedule, &message, level)));
         let command = parsed
             .clone()
             .map(|(environment, schedule)| rotation(RotationCommand::PutSchedule { environment, schedule: Box::new(schedule) }));
@@ -270,7 +272,7 @@ fn window_to_proto(window: Window) -> v1::MaintenanceWindow {
     v1::MaintenanceWindow { days: days.collect(), from: time(window.from), to: time(window.to) }
 }
 
-fn generator_to_proto(schedule: &Schedule) -> v1::ValueGenerator {
+pub(super) fn generator_to_proto(schedule: &Schedule) -> v1::ValueGenerator {
     let generator = &schedule.generator;
     let has_alphabet = schedule.generator_kind().is_none_or(|kind| kind == GeneratorKind::Token);
     v1::ValueGenerator {

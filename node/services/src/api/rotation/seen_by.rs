@@ -12,6 +12,7 @@ use node_domain::areas::exposures::{Access, BATCH_SIZE, ExposureCause, Exposures
 use node_domain::decide::Trigger;
 use node_domain::ids::{EnvironmentName, PrincipalName, SecretId, SecretPath, Stamp};
 use node_domain::operation::Operation;
+use node_domain::policy::Capability;
 use node_domain::state::{ExposedCredential, ExposureView, ValueLocation};
 use node_domain::{Command, State, limits};
 use proto::v1;
@@ -50,7 +51,7 @@ pub(super) async fn select(services: &ServiceContext, caller: &Caller, message: 
             let open = exposures
                 .list(|cause| message.emergency && message.from_ms == 0 && *cause == ExposureCause::Leaver(login.clone()));
             let open = open.into_iter().filter(ExposedCredential::is_open).map(|exposed| exposed.location);
-            seen.extend(open.filter(|at| state.may_replace(Trigger::Schedule, at.environment, at.secret)).map(to_selected));
+            seen.extend(open.filter(|at| state.may_replace(Trigger::Reader, at.environment, at.secret)).map(to_selected));
         }
         // The rotation matters more than recording the exposure.
         if let Err(why) = record_exposures(services, &caller, message, login, &known).await {
@@ -74,11 +75,27 @@ pub(super) fn paths(reads: &SeenValues, environment: &EnvironmentName, message: 
     let mut secrets: Vec<_> = reads.seen.iter().filter_map(|(_, secret, _)| env.secret_by_id(*secret)).collect();
     if message.offboarding {
         secrets.sort_by_cached_key(|secret| {
-            rotation.queued.contains_key(&secret.id) || !state.may_replace(Trigger::Schedule, environment, secret)
+            rotation.queued.contains_key(&secret.id) || !state.may_replace(Trigger::Offboarding, environment, secret)
         });
         secrets.truncate(limits::ROTATE_NOW_MAX);
     }
     Ok(secrets.into_iter().map(|secret| secret.path.clone()).collect())
+}
+
+/// Refuses the selected values that are still in use in other environments, so that the answer does not look complete.
+pub(super) fn elsewhere(caller: &Caller, reads: &SeenValues, here: &EnvironmentName) -> Vec<v1::RotationRefusal> {
+    let view = &reads.query.view;
+    let Ok(token) = caller.token_for_reply(view) else { return Vec::new() };
+    let access = caller.access(view, token);
+    let refusal = |(environment, id, version): &SelectedVersion| {
+        let secret = view.state.still_exposed(environment, *id, *version).filter(|secret| secret.live().is_some())?;
+        let may = |capability| view.state.authorize(&access, capability, Some(environment), secret.path.as_str()).is_ok();
+        (environment != here && (may(Capability::Audit) || may(Capability::Update))).then(|| v1::RotationRefusal {
+            path: format!("{environment}:{}", secret.path),
+            why: format!("it is in another environment: repeat the command with `-e {environment}`"),
+        })
+    };
+    reads.seen.iter().filter_map(refusal).take(limits::ROTATE_NOW_MAX).collect()
 }
 
 /// Selects the secrets that still use a value to which the leaver (the offboarded person) had access, unless the exposure was

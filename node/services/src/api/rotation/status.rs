@@ -53,7 +53,7 @@ impl StatusQuery {
 /// One page, and the cursor of the next one.
 pub(super) fn page(view: &View, env: &Environment, query: &StatusQuery, filter: &ListFilter<'_>) -> (Vec<v1::Rotation>, String) {
     let rotation = view.state.rotation().environment(&env.metadata.name);
-    if rotation.is_idle() && rotation.generated.is_empty() {
+    if rotation.is_idle() {
         return (Vec::new(), String::new());
     }
     let mut calendars = Calendars::new();
@@ -67,7 +67,6 @@ pub(super) fn page(view: &View, env: &Environment, query: &StatusQuery, filter: 
         rotation.runs.contains_key(&secret.id)
             || rotation.queued.contains_key(&secret.id)
             || schedule(view, env, secret).is_some()
-            || view.state.expiry_rotation(&env.metadata.name, secret).is_some()
     });
     let visible = rotated.filter(|secret| filter.allows(secret.path.as_str()));
     let mut matching = visible
@@ -95,11 +94,11 @@ pub(super) fn secret_status(view: &View, env: &Environment, secret: &Secret, cal
     let run = rotation.runs.get(&secret.id);
     let newest = secret.versions.last();
     let timed = schedule.filter(|schedule| schedule.when != When::Never);
-    let skipped = timed.and_then(|_| view.state.custody(environment, secret).objection(Trigger::Schedule));
+    let skipped = timed.and_then(|_| view.state.objection(Trigger::Schedule, environment, secret));
     let due = match (run.filter(|run| !run.is_published()), timed.filter(|_| skipped.is_none())) {
         (Some(run), _) => Some(run.beginning.due),
         (None, Some(schedule)) => next_due(rotation, view.state.areas().posture.expiry(), schedule, secret, calendars),
-        (None, None) => view.state.expiry_rotation(environment, secret),
+        (None, None) => None,
     };
     let pending = rotation.queued.get(&secret.id);
     // A requested rotation is due since it was requested, whatever the schedule says.

@@ -102,7 +102,7 @@ fn for_skipped(state: &State, environment: &EnvironmentName, schedule: &Schedule
     let skip_reason = |secret: &Secret| {
         secret.live()?;
         state.rotation().environment(environment).schedule(secret).filter(|applied| applied.target == schedule.target)?;
-        state.custody(environment, secret).objection(Trigger::Schedule)
+        state.objection(Trigger::Schedule, environment, secret)
     };
     if let Target::Secret(path) = &schedule.target {
         return skip_reason(secrets.secrets.get(path)?).map(|why| format!("the schedule skips {path}: {why}"));
@@ -117,7 +117,7 @@ fn for_skipped(state: &State, environment: &EnvironmentName, schedule: &Schedule
     };
     Some(format!(
         "the schedule {skips} of its secrets, and `holdfast rotate status` shows why. A value that Holdfast did not generate is \
-         replaced only with a connection, with `--generate`, or by its own schedule"
+         replaced only with a connection or with `--generate`"
     ))
 }
 

@@ -125,7 +125,6 @@ impl Checklist {
             let request = v1::RotateNowRequest {
                 environment: environment.to_owned(),
                 seen_by: principal.to_owned(),
-                replaceable_only: true,
                 offboarding: true,
                 reason: format!("offboarding of {name}"),
                 ..Default::default()
@@ -151,7 +150,7 @@ impl Checklist {
                 ("", Some(why)) => why.clone(),
                 ("", None) => "it changed meanwhile, or the request was full: run this again".to_owned(),
                 (why, _) if entry.needs_proposal.unwrap_or_else(|| legacy_text::needs_proposal(why)) => why.to_owned(),
-                (why, _) => format!("it is pinned or issued elsewhere ({why}): replace it by hand, or use --sign-off"),
+                (why, _) => format!("no schedule allows replacing it ({why}): replace it by hand, or use --sign-off"),
             };
             Step::failed(Action::Rotate, item, why)
         }));

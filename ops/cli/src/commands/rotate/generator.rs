@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 #[derive(Args)]
 #[command(next_help_heading = "New values")]
 pub(super) struct GeneratorFlags {
-    /// What to generate: password, token (also for API keys), ssh-key or tls (default: by the secret's type).
-    #[arg(long, value_name = "KIND")]
+    /// Replace entered values too, with a random password, token (also for API keys), ssh-key or tls (default: by the secret's type).
+    #[arg(long, value_name = "KIND", num_args = 0..=1, default_missing_value = "auto")]
     generate: Option<String>,
     /// Length of a password or token, without its prefix (default: 32).
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]

@@ -27,9 +27,12 @@ Examples:
   holdfast rotate now rds/main -e production --by-store
   holdfast rotate now --seen-by ci/build --since 3d -e production --emergency --reason 'the build server was broken into'
 
+--prefix, --type, --seen-by and --run rotate only what a schedule allows, and list the rest. A generated value without a schedule is
+rotated only if you name its path. An entered value needs a schedule with --connection or --generate.
+
 In an emergency these secrets are rotated first, old values are revoked without a grace period, and an alert is raised.
 If the environment requires approvals for that (`holdfast env update production --emergency-approvals 1`), it waits for another person.
-The exit code is 9 if some secrets cannot be rotated, and 3 or 6 if none can.";
+The exit code is 9 if some secrets cannot be rotated, and 2, 3 or 6 if none can.";
 
 /// The arguments of `holdfast rotate now`.
 #[derive(Args)]
@@ -79,12 +82,6 @@ impl Now {
                  ones."
             );
             risk::confirm(session, &Risk::Disruption(question))?;
-        }
-        if !request.seen_by.is_empty() {
-            let reader = &request.seen_by;
-            session
-                .out
-                .note(&format!("this covers {environment} only; `holdfast audit seen {reader}` shows what else it has read"));
         }
         let response = client.rotations().now(request).await.context(|| format!("rotate secrets of {environment}"));
         let response = response.map_err(with_schedule_hint)?;
@@ -141,7 +138,7 @@ impl Now {
             from_ms: self.since.unwrap_or(0),
             emergency: self.emergency,
             reason: self.reason.unwrap_or_default(),
-            replaceable_only: false,
+            replaceable_only: self.run.is_some(),
             offboarding: false,
         })
     }
@@ -208,6 +205,6 @@ fn with_schedule_hint(failure: Failure) -> Failure {
     };
     failure.hint(format!(
         "if another system issues the value, replace it there and store it with `holdfast put {path}`. To have Holdfast generate \
-         one, run `holdfast rotate schedule create {path} --never` and repeat this command"
+         one, run `holdfast rotate schedule create {path} --never --generate` and repeat this command"
     ))
 }

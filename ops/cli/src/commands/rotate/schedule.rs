@@ -19,20 +19,20 @@ use crate::{
 
 const EXAMPLES: &str = "\
 Examples:
-  holdfast rotate schedule create db/orders -e production --every daily --connection orders-db --user app
+  holdfast rotate schedule create db/orders -e production --every daily --connection orders-db --user app --strategy immediate
   holdfast rotate schedule create db/orders -e production --every weekly --strategy two-users --connection orders-db
   holdfast rotate schedule create api/ -e production --cron '0 3 * * 1' --time-zone Europe/Berlin --generate token --value-prefix sk_live_
   holdfast rotate schedule create --type password -e production --every monthly --window 'sat,sun 22:00-04:00'
   holdfast rotate schedule create web/tls -e production --before-expiry 30d --generate tls --ca web/ca --name www.example.com
-  holdfast rotate schedule create ci/once -e production --after-read 5m --strategy immediate
+  holdfast rotate schedule create ci/once -e production --after-read 5m --strategy immediate --generate
   holdfast rotate schedule create rds/main -e production --every monthly --by-store
   holdfast rotate schedule create db/orders -e production --every weekly --unset window
 
 If several schedules match, the secret's own applies, then that of its longest folder, then that of its type.
 An existing schedule keeps the options that you omit. --unset removes them.
 
-Without --connection, the schedule of a folder or type rotates only values that Holdfast generated. Add --generate to have it
-replace all others with random values too.
+Without --connection, a schedule rotates only values that Holdfast generated. Add --generate to have it replace entered ones
+with random values too.
 
 Strategies:
   immediate   the old value is revoked at once
@@ -88,7 +88,7 @@ pub(crate) struct Put {
     /// Start rotations only in this window: days, hours or both.
     #[arg(long, value_name = "DAYS HOURS", value_parser = timing::parse_window)]
     window: Option<v1::MaintenanceWindow>,
-    /// What happens to the old value: immediate, graceful or two-users (default: graceful).
+    /// What happens to the old value: immediate, graceful or two-users (default: graceful; required for a database).
     #[arg(long)]
     strategy: Option<String>,
     /// Minimum grace period, during which the old value stays valid (default: an hour).

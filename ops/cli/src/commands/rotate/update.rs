@@ -44,6 +44,10 @@ pub(super) fn merge(given: v1::Schedule, mut old: v1::Schedule, unset: &[Setting
             Setting::Generate => old.generator = None,
         }
     }
+    // The server's default for a secret without a connection may not suit the new one.
+    if old.connection.is_empty() && !given.connection.is_empty() && old.strategy() == Some(v1::RotationStrategy::Graceful) {
+        old.strategy.clear();
+    }
     let strategy = given_or(given.strategy, old.strategy);
     let has_grace = v1::RotationStrategy::parse(&strategy) != Some(v1::RotationStrategy::Immediate);
     let keeps_min = has_grace && (given.grace_ms_max == 0 || old.grace_ms_min <= given.grace_ms_max);

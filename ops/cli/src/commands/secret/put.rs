@@ -30,9 +30,6 @@ Examples:
 
 --type sets when a rotation is due, and never makes a value unreadable. --ttl does: the version cannot be read after it expires.";
 
-const AUTOMATIC_ROTATION: &str = "Holdfast rotates this value itself before it is due, unless the secret has a schedule or \
-    `holdfast expiry status` shows that automatic rotation is off";
-
 /// Adds a version.
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
@@ -96,8 +93,6 @@ impl Put {
             // The value is already written, so a failure is only a note. For example, the cluster may be too old for this call.
             if let Err(error) = client.rotations().set_generator(request).await {
                 session.out.note(&format!("{path} needs a schedule before it can be rotated: {}", error.message));
-            } else if response.rotation_due_at_ms > 0 && response.expires_at_ms == 0 {
-                session.out.note(AUTOMATIC_ROTATION);
             }
         }
         if response.version == 1 || !path.contains('/') {

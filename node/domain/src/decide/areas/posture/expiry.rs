@@ -1,20 +1,17 @@
-//! Handles secrets that near the rotation due date for their type. A schedule takes precedence. Without one, a generated value is
-//! rotated, and the owner of any other value is notified once per version and stage.
+//! Notifies the owners of secrets that near the due date for their type, once per version and stage, unless a schedule rotates
+//! them. A due date itself never replaces a value.
 
 use super::to_event;
-use crate::areas::posture::limits::{EXPIRY_ROTATIONS_MAX, NOTICE_SECRETS_MAX};
-use crate::areas::posture::{ExpiryStep, PostureEvent, Stage};
+use crate::areas::posture::limits::NOTICE_SECRETS_MAX;
+use crate::areas::posture::{PostureEvent, Stage};
 use crate::decide::guard::alerts::printable;
-use crate::decide::{CommandReply, Context, DecideResult, Trigger, alert};
-use crate::event::Event;
+use crate::decide::{CommandReply, Context, DecideResult, alert};
 use crate::guard::{AlertKind, Severity, with_manual};
 use crate::ids::{EnvironmentName, SecretId, Stamp};
 use crate::limits;
-use crate::operation::Operation;
 use crate::policy::vault_settings::is_setting;
 use crate::redaction::mask_tokens;
 use crate::rejection::Rejection;
-use crate::rotation::RotationEvent;
 use crate::secret::Secret;
 use crate::state::State;
 use std::collections::BTreeSet;
@@ -25,16 +22,12 @@ const NAMES_BYTES_MAX: usize = 512;
 const OWNER_BYTES_MAX: usize = 100;
 
 impl State {
-    /// What the leader has to do about a secret at `now`, if anything.
+    /// The stage of which a secret's owner has yet to be notified at `now`, if any.
     #[must_use]
-    pub fn expiry_step(&self, environment: &EnvironmentName, secret: &Secret, now: Stamp) -> Option<ExpiryStep> {
+    pub fn due_notice(&self, environment: &EnvironmentName, secret: &Secret, now: Stamp) -> Option<Stage> {
         let posture = &self.areas.posture;
         let rotation = self.rotation.environment(environment);
         let (stage, _) = posture.expiry().stage_of(secret, now)?;
-        // During an upgrade, wait for the log entry that switches automatic rotation off (see `upgrade`).
-        if self.members.is_level_rising() {
-            return None;
-        }
         // A notice would ask the owner of a canary to replace it.
         let is_handled = self.areas.protection.is_canary(secret.id)
             || rotation.runs.contains_key(&secret.id)
@@ -46,19 +39,7 @@ impl State {
         {
             return None;
         }
-        if self.expiry_rotation(environment, secret).is_some() {
-            return Some(ExpiryStep::Rotate);
-        }
-        (!posture.was_notified(secret.id, secret.newest, stage)).then_some(ExpiryStep::Notify(stage))
-    }
-
-    /// When a secret without a schedule is rotated because of its type's date.
-    #[must_use]
-    pub fn expiry_rotation(&self, environment: &EnvironmentName, secret: &Secret) -> Option<Stamp> {
-        let expiry = self.areas.posture.expiry();
-        let start = expiry.lead_start_of(secret).filter(|_| expiry.is_automatic() && !is_setting(environment, &secret.path))?;
-        let is_unscheduled = self.rotation.environment(environment).schedule(secret).is_none();
-        (is_unscheduled && self.may_replace(Trigger::Expiry, environment, secret)).then_some(start)
+        (!posture.was_notified(secret.id, secret.newest, stage)).then_some(stage)
     }
 
     /// Whether a notice must wait, because it would only increment an earlier alert's count and reach no sink.
@@ -66,27 +47,6 @@ impl State {
     pub fn is_notice_too_soon(&self, environment: &EnvironmentName, owner: &str, stage: Stage, now: Stamp) -> bool {
         self.guard.outbox.find_duplicate(AlertKind::Expiry, &notice_subject(environment, owner, stage), now).is_some()
     }
-}
-
-pub(super) fn rotate(
-    state: &State,
-    context: &Context,
-    environment: &EnvironmentName,
-    secrets: &BTreeSet<SecretId>,
-) -> DecideResult {
-    let wanted = |secret: &Secret| {
-        Event::Rotation(RotationEvent::Wanted {
-            environment: environment.clone(),
-            path: secret.path.clone(),
-            secret: secret.id,
-            reason: format!("v{} is due by its type {}", secret.newest, secret.about.kind.word()),
-            is_emergency: false,
-        })
-    };
-    let due = still_due(state, context, environment, secrets, ExpiryStep::Rotate)?;
-    let environment = Some(environment.clone());
-    let first = Event::Observed { operation: Operation::ExpiryRotate, environment, subject: String::new() };
-    Ok((std::iter::once(first).chain(due.into_iter().take(EXPIRY_ROTATIONS_MAX).map(wanted)).collect(), CommandReply::Done))
 }
 
 pub(super) fn notify(
@@ -97,7 +57,7 @@ pub(super) fn notify(
     stage: Stage,
     secrets: &BTreeSet<SecretId>,
 ) -> DecideResult {
-    let mut due = still_due(state, context, environment, secrets, ExpiryStep::Notify(stage))?;
+    let mut due = still_due(state, context, environment, secrets, stage)?;
     due.retain(|secret| secret.about.owner == owner);
     due.truncate(NOTICE_SECRETS_MAX);
     if due.is_empty() || state.is_notice_too_soon(environment, owner, stage, context.stamp) {
@@ -105,7 +65,7 @@ pub(super) fn notify(
     }
     let versions = due.iter().map(|secret| (secret.id, secret.newest)).collect();
     let notified = to_event(PostureEvent::Notified { environment: environment.clone(), stage, versions });
-    let text = notice_text(state, environment, owner, stage, &due);
+    let text = notice_text(environment, owner, stage, &due);
     let raised = alert(state, AlertKind::Expiry, Severity::Warning, &notice_subject(environment, owner, stage), text);
     Ok((std::iter::once(notified).chain(raised).collect(), CommandReply::Done))
 }
@@ -116,11 +76,11 @@ fn still_due<'a>(
     context: &Context,
     environment: &EnvironmentName,
     secrets: &BTreeSet<SecretId>,
-    step: ExpiryStep,
+    stage: Stage,
 ) -> Result<Vec<&'a Secret>, Rejection> {
     let env = state.environment(environment)?;
     let existing = secrets.iter().filter_map(|id| env.secret_by_id(*id)).map(|secret| &**secret);
-    let due: Vec<_> = existing.filter(|secret| state.expiry_step(environment, secret, context.stamp) == Some(step)).collect();
+    let due: Vec<_> = existing.filter(|secret| state.due_notice(environment, secret, context.stamp) == Some(stage)).collect();
     if due.is_empty() { Err(Rejection::not_found("expiring secret in", environment)) } else { Ok(due) }
 }
 
@@ -137,16 +97,14 @@ fn owner_label(owner: &str) -> String {
     format!("owner {}", limits::truncate(label, OWNER_BYTES_MAX))
 }
 
-fn notice_text(state: &State, environment: &EnvironmentName, owner: &str, stage: Stage, due: &[&Secret]) -> String {
+fn notice_text(environment: &EnvironmentName, owner: &str, stage: Stage, due: &[&Secret]) -> String {
     let names: Vec<&str> = due.iter().take(NAMED_MAX).map(|secret| secret.path.as_str()).collect();
     let names = limits::truncate(names.join(", "), NAMES_BYTES_MAX);
     let more = if due.len() > NAMED_MAX { format!(" and {} more", due.len() - NAMED_MAX) } else { String::new() };
     let what = if stage == Stage::Overdue { "overdue for rotation" } else { "soon due for rotation" };
-    let is_opt_in = due.iter().any(|secret| state.may_replace(Trigger::Expiry, environment, secret));
-    let opt_in = if is_opt_in { "; `holdfast expiry set --automatic on` lets Holdfast rotate the generated ones" } else { "" };
     let text = format!(
         "{what} in {environment} ({}): {names}{more}. `holdfast posture -e {environment} --kind {}` shows the dates and \
-         fixes{opt_in}",
+         fixes",
         owner_label(owner),
         stage.word()
     );

@@ -2,7 +2,7 @@
 //!
 //! | file | decides |
 //! |---|---|
-//! | `expiry` | which secrets are rotated before their type's date, and whose owner is notified |
+//! | `expiry` | whose owner is notified of a due date |
 //! | `cycle` | the order of phases, and what the act phase keeps and escalates |
 //! | `tasks` | who may allow an action, and how a task is started, confirmed and undone |
 //! | `maintenance` | announcements |
@@ -14,8 +14,8 @@ mod maintenance;
 mod tasks;
 mod upgrade;
 
+pub(in crate::decide) use upgrade::next_level;
 pub use upgrade::start_at_level;
-pub(in crate::decide) use upgrade::{next_level, on_level_raised, pending_upgrade};
 
 use crate::areas::posture::{Action, CycleStep, PdcaChange, PostureCommand, PostureEvent, PostureSystemCommand};
 use crate::areas::{AreaEvent, Described};
@@ -61,7 +61,9 @@ pub(super) fn decide(ctx: &RequestContext<'_>, command: &PostureCommand) -> Deci
 pub(super) fn system_command(state: &State, context: &Context, system_command: &PostureSystemCommand) -> DecideResult {
     state.check_level(Operation::PostureReport)?;
     match system_command {
-        PostureSystemCommand::RotateExpiring { environment, secrets } => expiry::rotate(state, context, environment, secrets),
+        PostureSystemCommand::RotateExpiring { .. } => {
+            Err(Rejection::invalid("a due date replaces no value: only a schedule does"))
+        }
         PostureSystemCommand::Notify { environment, owner, stage, secrets } => {
             expiry::notify(state, context, environment, owner, *stage, secrets)
         }

@@ -41,7 +41,7 @@ pub(crate) enum Sample {
     Itself(Request),
     /// Recorded as a side effect of this request by `root`.
     SideEffectOf(Box<World>, Request),
-    /// Written offline, as the first record of a timeline.
+    /// Written offline, as the first record of a timeline, or only by earlier releases.
     Offline,
 }
 

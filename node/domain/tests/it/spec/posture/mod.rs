@@ -42,10 +42,8 @@ pub(super) fn matrix_sample(operation: Operation) -> Option<(Sample, Vec<Disclos
         O::PostureReport => Sample::Asked(ask(PostureCommand::Report { environment: None })),
         O::PolicyReview => Sample::Asked(ask(PostureCommand::ReviewAccess { policy: None })),
         O::ExpiryStatus => Sample::Asked(ask(PostureCommand::ExpiryStatus { environment: None })),
-        O::ExpirySet => Sample::Asked(set_automatic(true)),
-        O::ExpiryRotate => {
-            Sample::Itself(after([password_generated("key"), done(set_automatic(true)), days_later(61)], rotate_expiring("key")))
-        }
+        O::ExpirySet => Sample::Asked(set_periods(SecretType::Password, Some(60), None)),
+        O::ExpiryRotate => Sample::Offline,
         O::ExpiryNotice => Sample::Itself(after([password_written("key"), days_later(61)], notify("key", Stage::Expiring))),
         O::PdcaPlan => Sample::Asked(plan(false, &[], |_| Vec::new())),
         O::PdcaDo => Sample::Asked(after([dry_run()], pdca_do(&[]))),
@@ -99,10 +97,6 @@ fn password_generated(secret_path: &'static str) -> Fact {
     done(after([password_written(secret_path)], rotation::ask(set)))
 }
 
-fn set_automatic(automatic: bool) -> Request {
-    ask(PostureCommand::SetExpiry(ExpiryChange { automatic: Some(automatic), ..ExpiryChange::default() }))
-}
-
 fn set_periods(kind: SecretType, period_days: Option<u64>, lead_days: Option<u64>) -> Request {
     let periods = TypePeriods { period_ms: period_days.map(|days| days * DAY_MS), lead_ms: lead_days.map(|days| days * DAY_MS) };
     ask(PostureCommand::SetExpiry(ExpiryChange { automatic: None, kind: Some(kind), periods }))
@@ -115,11 +109,6 @@ fn rotate_expiring(secret_path: &'static str) -> Request {
             secrets: [world.secret(secret_path).id].into(),
         })
     })
-}
-
-/// Advances the clock until a password is about to expire, and lets the leader try to rotate it.
-pub(super) fn attempt_expiry_rotation(world: World, secret_path: &'static str) -> World {
-    world.and(done(set_automatic(true))).and(days_later(61)).when("root", rotate_expiring(secret_path)).world
 }
 
 /// Runs the plan and do phases of a cycle that rotates a secret.

@@ -1,11 +1,11 @@
-//! Every automatic trigger, crossed with every kind of secret.
+//! Every trigger, crossed with every kind of secret.
 //!
 //! A new trigger does not compile until `fires` and `expected` have it. A new kind does not compile until `kinds!` has examples of it.
 //!
 //! The kind of a secret is its `Custody`: who can replace its current value.
 
 use super::*;
-use node_domain::areas::posture::{ExpiryStep, Stage};
+use node_domain::areas::posture::Stage;
 use node_domain::decide::{Custody, Origin, Pin, Trigger};
 use node_domain::operation::NEWEST_LEVEL;
 
@@ -14,39 +14,40 @@ const DAILY: When = When::Every(DAY_MS);
 
 /// Each kind is used as a value and as a pattern, so the compiler checks that the table is complete.
 macro_rules! kinds {
-    ($($kind:ident $(($detail:path))? => [$($outcome:ident: [$($fact:expr),*],)+],)+) => {{
+    ($($kind:ident $(($detail:path))? => [$($outcome:ident: [$($fact:expr),*],)*],)+) => {{
         let _is_exhaustive = |custody: Custody| match custody { $(Custody::$kind $(($detail))?)|+ => () };
-        vec![$((Custody::$kind $(($detail))?, vec![$((stringify!($($fact),*), Replaced::$outcome, boxed([$($fact),*]))),+])),+]
+        vec![$((Custody::$kind $(($detail))?, vec![$((stringify!($($fact),*), Replaced::$outcome, boxed([$($fact),*]))),*])),+]
     }};
 }
 
 /// Which triggers replace a value.
 #[derive(Clone, Copy, PartialEq)]
 enum Replaced {
-    /// Every trigger except expiry, which the schedule supersedes.
-    Scheduled,
-    /// Every trigger except a schedule, because the secret has none.
-    Unscheduled,
-    OnlyBySchedule,
+    Always,
+    /// Every trigger except the cluster's own reactions to an incident or a finding.
+    NotByReaction,
+    /// A canary: only the triggers that would reveal it by skipping it.
+    LikeItsNeighbours,
+    OnRequest,
+    ByName,
     Never,
 }
 
 #[test]
-fn every_trigger_replaces_connected_and_generated_values_and_leaves_the_others() {
+fn only_a_schedule_or_a_named_path_is_consent_to_replace_a_value() {
     let table = kinds! {
         Connected => [
-            Scheduled: [connected(of(KEY), DAILY)],
-            Scheduled: [connected(folder(), DAILY)],
-            Scheduled: [connected(of(KEY), DAILY), administrator()],
+            Always: [connected(of(KEY), DAILY)],
+            Always: [connected(folder(), DAILY)],
+            Always: [connected(of(KEY), DAILY), administrator()],
         ],
         Generated => [
-            Unscheduled: [generated()],
-            Scheduled: [generated(), scheduled(folder(), DAILY)],
-            Scheduled: [daily(KEY)],
-            Scheduled: [daily(KEY), zero_ttl()],
-            Scheduled: [generating_folder()],
-            Scheduled: [connected(of(KEY), DAILY), rotated_in_target(), daily(KEY), done(put(KEY)), generated()],
-            Scheduled: [scheduled(folder(), DAILY), requested(), done(begin(KEY, "new")), done(step(KEY, RunStep::Ended))],
+            Always: [generated(), scheduled(folder(), DAILY)],
+            Always: [daily(KEY)],
+            Always: [zero_ttl(), daily(KEY)],
+            Always: [generating_folder()],
+            Always: [connected(of(KEY), DAILY), rotated_in_target(), daily(KEY), done(put(KEY)), generated()],
+            Always: [generating_folder(), done(begin(KEY, "new")), done(step(KEY, RunStep::Ended)), scheduled(folder(), DAILY)],
         ],
         External(Origin::Entered) => [
             Never: [],
@@ -54,7 +55,11 @@ fn every_trigger_replaces_connected_and_generated_values_and_leaves_the_others()
             Never: [scheduled(folder(), DAILY)],
             Never: [scheduled(Target::Kind(SecretType::Password), DAILY)],
             Never: [generated(), scheduled(folder(), DAILY), done(put(KEY))],
+            Never: [generated(), formless(of(KEY), 0), done(put(KEY))],
+            Never: [formless(folder(), 48)],
         ],
+        // The end-to-end tests cover copies, which need real fingerprints.
+        External(Origin::Copied) => [],
         External(Origin::Disconnected) => [
             Never: [connected(folder(), DAILY), rotated_in_target(), scheduled(folder(), DAILY)],
             Never: [connected(folder(), DAILY), rotated_in_target(), generating_folder()],
@@ -67,25 +72,30 @@ fn every_trigger_replaces_connected_and_generated_values_and_leaves_the_others()
             Never: [daily(KEY), stores::routes(), done(stores::pull(KEY))],
         ],
         External(Origin::Login) => [
-            Never: [generated(), administrator()],
-            Never: [generating_folder(), administrator()],
+            ByName: [generated(), administrator()],
+            ByName: [generating_folder(), administrator()],
+        ],
+        Pinned(Pin::Unscheduled) => [
+            ByName: [generated()],
+            ByName: [generated(), zero_ttl()],
+            ByName: [generated(), done(protection::add_canary(KEY))],
         ],
         Pinned(Pin::Never) => [
-            Never: [generated(), scheduled(of(KEY), When::Never)],
-            Never: [generated(), scheduled(folder(), When::Never)],
-            Never: [connected(of(KEY), When::Never)],
+            ByName: [generated(), scheduled(of(KEY), When::Never)],
+            ByName: [generated(), scheduled(folder(), When::Never)],
+        ],
+        Pinned(Pin::OnRequest) => [
+            OnRequest: [connected(of(KEY), When::Never)],
         ],
         Pinned(Pin::ZeroTtl) => [
-            Never: [generated(), zero_ttl()],
-            Never: [generating_folder(), zero_ttl()],
-            Never: [connected(folder(), DAILY), zero_ttl()],
+            ByName: [zero_ttl(), generating_folder()],
+            ByName: [zero_ttl(), connected(folder(), DAILY)],
         ],
         Pinned(Pin::Cancelled) => [
-            OnlyBySchedule: [connected(of(KEY), DAILY), cancelled()],
+            NotByReaction: [connected(of(KEY), DAILY), cancelled()],
         ],
         Pinned(Pin::Canary) => [
-            Never: [generated(), done(protection::add_canary(KEY))],
-            OnlyBySchedule: [daily(KEY), done(protection::add_canary(KEY))],
+            LikeItsNeighbours: [daily(KEY), done(protection::add_canary(KEY))],
         ],
     };
     for (kind, examples) in table {
@@ -103,6 +113,18 @@ fn a_value_written_after_a_trigger_has_fired_is_not_replaced() {
     let world = break_glass::expose_by_grant(with([generated(), scheduled(folder(), DAILY)]), KEY);
     assert!(is_requested(&world));
     world.and(done(put(KEY))).when("nobody", begin(KEY, "random")).then_fails_with("was not generated by Holdfast");
+}
+
+#[test]
+fn a_value_entered_after_a_request_is_not_replaced() {
+    let world = with([generated(), scheduled(folder(), DAILY), requested(), done(put(KEY))]);
+    world.when("nobody", begin(KEY, "random")).then_fails_with("was not generated by Holdfast");
+}
+
+#[test]
+fn a_schedule_for_an_entered_value_needs_a_connection_or_a_generator() {
+    let plain = Schedule { generator: Generator::default(), ..schedule(of(KEY), DAILY) };
+    with([]).when("root", ask(put_schedule(plain))).then_fails_with("or `--generate`");
 }
 
 #[test]
@@ -140,8 +162,7 @@ fn a_schedule_keeps_its_connection_while_nothing_else_shows_that_the_target_uses
 #[test]
 fn the_owner_of_a_skipped_value_gets_expiry_notices() {
     let world = with([scheduled(folder(), DAILY), later_ms(61 * DAY_MS)]);
-    let step = world.state.expiry_step(&environment(HOME), &world.secret(KEY), world.now);
-    assert_eq!(step, Some(ExpiryStep::Notify(Stage::Expiring)));
+    assert_eq!(world.state.due_notice(&environment(HOME), &world.secret(KEY), world.now), Some(Stage::Expiring));
 }
 
 #[test]
@@ -151,8 +172,13 @@ fn a_schedule_that_skips_a_value_does_not_extend_its_ttl() {
 }
 
 #[test]
-fn exempting_a_secret_from_a_schedule_needs_update() {
-    let world = with([generating_folder(), granted("eve", "metadata", "*")]);
+fn a_ttl_of_zero_is_refused_as_an_exemption_from_a_schedule() {
+    with([generating_folder()]).when("root", set_metadata(KEY, valid_for_ms(0))).then_fails_with("--never");
+}
+
+#[test]
+fn removing_a_ttl_under_a_schedule_needs_update() {
+    let world = with([done(set_metadata(KEY, valid_for_ms(DAY_MS))), generating_folder(), granted("eve", "metadata", "*")]);
     world.when("eve", set_metadata(KEY, valid_for_ms(0))).then_fails_with("a TTL of 0 decides");
 }
 
@@ -175,12 +201,14 @@ fn boxed<const N: usize>(facts: [Fact; N]) -> Box<World> {
 }
 
 fn expected(trigger: Trigger, outcome: Replaced) -> bool {
+    use Replaced::{Always, ByName, LikeItsNeighbours, Never, NotByReaction, OnRequest};
     match trigger {
-        Trigger::Schedule => matches!(outcome, Replaced::Scheduled | Replaced::OnlyBySchedule),
-        Trigger::Expiry => outcome == Replaced::Unscheduled,
-        Trigger::BreakGlass | Trigger::Detection | Trigger::Pdca => {
-            matches!(outcome, Replaced::Scheduled | Replaced::Unscheduled)
-        }
+        Trigger::Schedule => matches!(outcome, Always | NotByReaction | LikeItsNeighbours),
+        Trigger::BreakGlass | Trigger::Detection | Trigger::Pdca => outcome == Always,
+        Trigger::Offboarding => matches!(outcome, Always | NotByReaction),
+        Trigger::Reader => matches!(outcome, Always | NotByReaction | OnRequest),
+        Trigger::Selection => !matches!(outcome, ByName | Never),
+        Trigger::Named => outcome != Never,
     }
 }
 
@@ -193,7 +221,11 @@ fn fires(trigger: Trigger, world: World) -> bool {
             let world = world.when("nobody", begin(KEY, "random")).world;
             world.state.rotation().environment(&environment(HOME)).runs.contains_key(&secret.id)
         }
-        Trigger::Expiry => is_requested(&posture::attempt_expiry_rotation(world, KEY)),
+        // The handler of `rotate now` makes these selections.
+        Trigger::Offboarding | Trigger::Reader | Trigger::Selection => {
+            world.state.may_replace(trigger, &environment(HOME), &secret)
+        }
+        Trigger::Named => is_requested(&world.when("root", request(false)).world),
         Trigger::BreakGlass => is_requested(&break_glass::expose_by_grant(world, KEY)),
         Trigger::Detection => is_requested(&protection::attempt_protective_rotation(world, KEY)),
         Trigger::Pdca => is_requested(&posture::attempt_pdca_rotation(world, KEY)),
@@ -232,6 +264,11 @@ fn unscheduled(target: Target) -> Fact {
 
 fn scheduled(target: Target, when: When) -> Fact {
     done(ask(put_schedule(schedule(target, when))))
+}
+
+/// A schedule that does not say what to generate. A `length` of 0 is the default.
+fn formless(target: Target, length: u32) -> Fact {
+    done(ask(put_schedule(Schedule { generator: Generator { length, ..Generator::default() }, ..schedule(target, DAILY) })))
 }
 
 fn generating_folder() -> Fact {

@@ -75,7 +75,9 @@ pub(crate) fn check_connection(admin: Option<&str>) -> RotationCommand {
     RotationCommand::CheckConnection { environment: environment(HOME), name: connection_name(), admin: admin.map(path) }
 }
 
+/// A timed schedule for one secret also replaces an entered value.
 pub(crate) fn schedule(target: Target, when: When) -> Schedule {
+    let is_generating = matches!(target, Target::Secret(_)) && when != When::Never;
     Schedule {
         target,
         when,
@@ -85,7 +87,7 @@ pub(crate) fn schedule(target: Target, when: When) -> Schedule {
         grace_ms_min: 0,
         grace_ms_max: DAY_MS,
         outside: None,
-        generator: Generator::default(),
+        generator: Generator { kind: is_generating.then_some(GeneratorKind::Password), ..Generator::default() },
         version: 0,
         updated: Stamp(0),
         updated_by: principal("x"),
@@ -108,7 +110,7 @@ pub(crate) fn daily(at: &'static str) -> Fact {
 /// A daily schedule that sends new values to a rotation target.
 pub(crate) fn schedule_with_target(target: Target) -> Schedule {
     let outside = TargetBinding { connection: connection_name(), user: String::new(), second_user: String::new() };
-    Schedule { outside: Some(outside), ..schedule(target, When::Every(DAY_MS)) }
+    Schedule { outside: Some(outside), generator: Generator::default(), ..schedule(target, When::Every(DAY_MS)) }
 }
 
 /// Schedules a daily rotation of `at` that also updates a rotation target.
