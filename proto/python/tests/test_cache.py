@@ -86,7 +86,7 @@ def test_changes_deletions_and_moves_are_pushed(connect, root, token, case, monk
 @pytest.mark.parametrize("options", [{}, {"emergency": True, "reason": "leaked"}], ids=["ordinary", "emergency"])
 def test_a_rotation_is_pushed_to_a_client_with_a_long_ttl(connect, root, token, options):
     root.put("key", "first")
-    root.rotation.schedule("key", every="never")
+    root.rotation.schedule("key", every="never", generate=True)
     client = connect(token=token("read"), cache_ttl=3600)
     assert client.get("key").reveal() == "first"
     eventually(lambda: root.audit.query(operation="secret.watch"))

@@ -167,7 +167,7 @@ def test_a_seal_applies_to_each_client(readers):
 
 def test_what_each_client_has_read_is_rotated(readers):
     for reader in readers:
-        reader.root.rotation.schedule("open/a", every="monthly")
+        reader.root.rotation.schedule("open/a", every="monthly", generate=True)
     trigger(readers, "volume", "rotate")
     for reader in readers:
         eventually(lambda root=reader.root: root.get("open/a").version == 2)

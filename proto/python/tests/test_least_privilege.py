@@ -89,7 +89,7 @@ def test_a_fedzk_reader_gets_its_status(root, application):
     root.put("app/key", "value")
     secrets = FEDzkSecretsManager(application(root, *READER)[0])
     for every, is_active in ("never", False), ("daily", True):
-        root.rotation.schedule("app/key", every=every)
+        root.rotation.schedule("app/key", every=every, generate=True)
         assert secrets.get_status() == {"provider": "holdfast", "total_secrets": 1, "rotation_active": is_active}
 
 

@@ -2,7 +2,7 @@ from datetime import datetime, timedelta
 
 import pytest
 
-from holdfast import RotationFailedError
+from holdfast import RotationFailedError, SecretsManagementError
 
 
 def test_a_rotation_returns_when_readers_get_the_new_value(connect):
@@ -11,7 +11,9 @@ def test_a_rotation_returns_when_readers_get_the_new_value(connect):
     assert client.get("key").reveal() == "first"
     with pytest.raises(RotationFailedError, match="schedule"):
         client.rotation.rotate("key")
-    client.rotation.schedule("key", every=timedelta(days=2), grace=3600)
+    with pytest.raises(SecretsManagementError, match="did not generate"):
+        client.rotation.schedule("key", every="weekly")
+    client.rotation.schedule("key", every=timedelta(days=2), grace=3600, generate=True)
     status = client.rotation.rotate("key")
     assert (status.state, status.version) == ("grace", 2)
     assert client.get("key").reveal() != "first"
@@ -33,7 +35,7 @@ def test_schedules_of_folders_can_be_set_and_removed(root):
 def test_an_emergency_and_destroy_name_the_copies_of_a_value(root):
     for path in ("key", "duplicate", "third"):
         root.put(path, "a value in three places")
-    root.rotation.schedule("key", every="never")
+    root.rotation.schedule("key", every="never", generate=True)
     assert any(":duplicate v1 still has" in line for line in root.destroy("third", versions="all"))
     warnings = root.rotation.rotate("key", emergency=True, reason="leaked").warnings
     assert any(":duplicate v1 still has" in line for line in warnings)
@@ -41,7 +43,7 @@ def test_an_emergency_and_destroy_name_the_copies_of_a_value(root):
 
 def test_an_emergency_that_awaits_approval_is_not_reported_as_done(root):
     root.put("key", "x")
-    root.rotation.schedule("key", every="never")
+    root.rotation.schedule("key", every="never", generate=True)
     root.request("PATCH", f"/environments/{root.environment}", json={"emergency_approvals": 1})
     with pytest.raises(RotationFailedError) as raised:
         root.rotation.rotate("key", emergency=True, reason="leaked")

@@ -80,7 +80,7 @@ class AccessReview:
 
 @dataclass(frozen=True)
 class ExpiryStatus:
-    """Numbers of secrets. `automatic` is whether values that Holdfast generated rotate before their type's date."""
+    """Numbers of secrets."""
 
     secrets: int
     scheduled: int
@@ -88,7 +88,6 @@ class ExpiryStatus:
     overdue: int
     pending_rotations: int
     failing_rotations: int
-    automatic: bool
 
 
 @dataclass(frozen=True)

@@ -75,7 +75,7 @@ class AsyncPosture:
         """Counts the expiring secrets and pending rotations that the caller may list."""
         query = _wire.query({"environment": None if all_environments else self._transport.environment})
         answer = await self._transport.call("GET", f"/expiry{query}")
-        return parse(ExpiryStatus, answer, automatic=answer["settings"]["automatic"])
+        return parse(ExpiryStatus, answer)
 
     async def maintenance(self) -> list[PlannedMaintenance]:
         """The announced maintenance that has not ended, the earliest first."""

@@ -1,6 +1,5 @@
 """Rotation schedules, and rotation on demand."""
 
-import logging
 from dataclasses import replace
 from typing import Literal
 
@@ -10,8 +9,6 @@ from .._models import RotationStatus, parse
 from .._wire import Duration, Json
 from .polling import Poll
 from .secrets import Secrets
-
-_log = logging.getLogger("holdfast")
 
 
 class AsyncRotation:
@@ -33,14 +30,17 @@ class AsyncRotation:
         grace: Duration | None = None,
         connection: str | None = None,
         user: str | None = None,
-        generate: Literal["password", "token", "ssh-key"] | None = None,
+        generate: Literal["password", "token", "ssh-key"] | bool | None = None,
     ) -> None:
         """Creates or replaces the schedule of a secret, or of a folder if `path` ends in `/`.
 
         Pass one of `every`, `cron`, `after_read` and `before_expiry_days`. The old value stays valid for exactly `grace`.
         `connection` names the database or webhook that must accept the new value, or that issues it; `user` is whose password
-        or keys change there. Without a connection, a folder's schedule skips values that Holdfast did not generate, unless
-        `generate` says what to replace them with.
+        or keys change there. A database also needs a `strategy`.
+
+        A value that Holdfast did not generate is replaced only with a connection, or with `generate`: the kind of random value,
+        or for one secret `True`, which chooses by its type. Without either, a folder's schedule skips such a value, and a
+        schedule for its own path is refused.
         """
         if sum(when is not None for when in (every, cron, after_read, before_expiry_days)) != 1:
             raise ValueError("pass exactly one of every, cron, after_read and before_expiry_days")
@@ -57,19 +57,16 @@ class AsyncRotation:
             "grace_ms_max": _wire.milliseconds(grace),
             "connection": connection,
             "user": user,
-            "generator": {"kind": generate} if generate else None,
+            "generator": {"kind": "auto" if generate is True else generate} if generate else None,
         }
-        answer = await self._transport.call("PUT", self._transport.route("schedules"), body)
-        # Older servers do not repeat it in `warnings`, which the transport logs.
-        if (warning := answer.get("warning")) and "warnings" not in answer:
-            _log.warning("%s: %s", path, warning)
+        await self._transport.call("PUT", self._transport.route("schedules"), body)
 
     async def unschedule(self, path: str) -> None:
         """Removes the schedule of a secret or folder."""
         await self._transport.call("DELETE", self._transport.route("schedules") + _wire.query(_subject(path)))
 
     async def status(self, prefix: str = "") -> list[RotationStatus]:
-        """The state of one secret, or of all below a folder, that have a schedule or are rotated by their type."""
+        """The state of one secret, or of all below a folder, that have a schedule or are being rotated."""
         rotations = await self._transport.pages(self._transport.route("rotations"), {"folder": prefix}, "rotations")
         return [parse(RotationStatus, rotation, skipped=rotation.get("skipped", ""), warnings=()) for rotation in rotations]
 

@@ -31,6 +31,9 @@ def set_schedule(
     if grace is not None and not milliseconds(grace):
         raise ValueError("grace_period must be positive; for no grace period, use RotationStrategy.IMMEDIATE")
     body: Json = {"folder" if path.endswith("/") else "path": path, **_target(client, path, connection)}
+    # In both interfaces, a policy for one secret asks for random values, whoever wrote the current one.
+    if not body.get("connection") and "path" in body and every != "never":
+        body["generator"] = {"kind": "auto"}
     body["strategy"] = strategy = strategy or body.get("strategy")
     if strategy != "two-users":
         body.pop("second_user", None)
@@ -52,10 +55,7 @@ def set_schedule(
             _log.warning("%s: the grace period is longer than the interval, and delays each rotation", path)
     elif strategy != "immediate" and timedelta() < interval < _DEFAULT_GRACE_MAX:
         body["grace_ms_max"] = milliseconds(interval)
-    answer = client.request("PUT", f"/environments/{client.environment}/schedules", json=body)
-    # Older servers do not repeat it in `warnings`, which the transport logs.
-    if (warning := answer.get("warning")) and "warnings" not in answer:
-        _log.warning("%s: %s", path, warning)
+    client.request("PUT", f"/environments/{client.environment}/schedules", json=body)
 
 
 def schedules(client: holdfast.Client) -> list[Json]:
