@@ -34,6 +34,7 @@ async function rotatesInADatabase(admin, { address, owner, succeeds }) {
   await inspect(admin, "connection");
   await admin.submit("Test and save");
   await admin.click("Add schedule");
+  await admin.page.getByLabel("Strategy").selectOption("graceful");
   await admin.submit("Add", { "Secret or folder": "db/shop", Connection: "shop-db" });
   await admin.click("Rotate now db/shop");
   await admin.submit("Rotate");
@@ -107,6 +108,7 @@ async function offboards(admin, ben, login) {
   await admin.click("New secret");
   await admin.click("Generate");
   await admin.submit("Save", { Path: "db/shop-key" });
+  await cluster.api("PUT /environments/staging/schedules", { path: "db/shop-key", every: "monthly" });
   for (const path of ["db/shop-vendor", "db/shop-mail", "db/shop-maps", "db/shop-sms"]) {
     await cluster.put("staging", path, random());
     await ben.go(`secrets/staging/${path}`);

@@ -27,7 +27,7 @@ async function rotate(name: string, rotatable: ExposedValue[]): Promise<string> 
   const [started, failures] = [new Set<string>(), new Map<string, string>()];
   for (const { environment, cause } of new Map(rotatable.map((one) => [`${one.environment} ${one.cause}`, one])).values()) {
     const login = cause.slice(cause.indexOf(":") + 1);
-    const body = { seen_by: login, offboarding: true, replaceable_only: true, reason: `offboarding of ${name}` };
+    const body = { seen_by: login, offboarding: true, reason: `offboarding of ${name}` };
     try {
       const { paths, refused } = await call<{ paths: string[]; refused: { path: string; why: string }[] }>(
         "POST",

@@ -20,7 +20,7 @@ interface Status {
   expiring: number;
   overdue: number;
   pending_rotations: number;
-  settings: { automatic: boolean; types: Periods[] };
+  settings: { types: Periods[] };
 }
 
 const textOf = (ms: number) => (ms > 0 ? duration(ms) : "");
@@ -51,30 +51,13 @@ function PeriodsDialog(saved: Periods) {
   );
 }
 
-function AutomaticButton({ isOn }: { isOn: boolean }) {
-  const label = isOn ? "Turn off" : "Turn on";
-  const submit = () =>
-    change("PATCH", "/expiry", { automatic: !isOn }).then(() => `Automatic rotation is ${isOn ? "off" : "on"}.`);
-  return (
-    <DialogButton label={`${label} automatic rotation`}>
-      <FormDialog title={`${label} automatic rotation?`} submit={label} isDangerous={!isOn} onSubmit={submit}>
-        <p>
-          {isOn
-            ? "Owners only get notices."
-            : "Values that Holdfast generated and that are due are replaced now, in all environments."}
-        </p>
-      </FormDialog>
-    </DialogButton>
-  );
-}
-
 export function Expiry() {
   const query = useQuery<Status>("/expiry");
   const mayChange = useViewer().may("governance");
   return (
     <PosturePage tab="expiry" command="holdfast expiry status">
       <Loaded query={query}>
-        {({ secrets, scheduled, expiring, overdue, pending_rotations, settings: { automatic, types } }) => (
+        {({ secrets, scheduled, expiring, overdue, pending_rotations, settings: { types } }) => (
           <>
             <Tiles
               items={{
@@ -85,12 +68,10 @@ export function Expiry() {
                 "Pending rotations": pending_rotations,
               }}
             />
-            <Card title="When a secret is due" actions={mayChange && <AutomaticButton isOn={automatic} />}>
+            <Card title="When a secret is due">
               <p class="muted">
-                {automatic
-                  ? "Within the lead time, a value that Holdfast generated is rotated, and the owner of any other gets a notice."
-                  : "Within the lead time, the owner gets a notice. Nothing is rotated without a schedule."}{" "}
-                A value stays readable when it is overdue.
+                Within the lead time, the owner gets a notice. Nothing is rotated without a schedule. A value stays readable when
+                it is overdue.
               </p>
               <Table
                 label="Periods of each type"

@@ -20,6 +20,7 @@ export function RotateDialog({ environment, path }: Pick<Rotation, "environment"
   }
   return (
     <FormDialog title={`Rotate ${path}?`} submit="Rotate" environment={environment} onSubmit={submit}>
+      <p>Readers get a new value, which cannot decrypt data that is encrypted with the current one.</p>
       <Field label="Reason" name="reason" hint="Recorded in the audit log. Required in an emergency." />
       <Checkbox name="emergency">Emergency: revoke the old value without a grace period</Checkbox>
     </FormDialog>

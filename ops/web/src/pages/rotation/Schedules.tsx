@@ -21,6 +21,8 @@ interface Schedule {
   connection: string;
 }
 
+const DEFAULT_STRATEGY = "default";
+
 const targetOf = ({ path, folder, type }: Schedule) => path || folder || `type ${type}`;
 
 function when({ every, every_ms, cron, before_expiry_days, after_read_ms }: Schedule): string {
@@ -40,8 +42,8 @@ export function ScheduleDialog({ environment, target }: { environment: string; t
       [name.endsWith("/") ? "folder" : "path"]: name,
       every: form.text("every"),
       connection: form.text("connection"),
-      strategy: form.text("strategy"),
-      generator: form.has("generate") ? { kind: "password" } : undefined,
+      strategy: form.text("strategy") === DEFAULT_STRATEGY ? undefined : form.text("strategy"),
+      generator: form.has("generate") ? { kind: name.endsWith("/") ? "password" : "auto" } : undefined,
     };
     await change("PUT", url, body);
     return "Added the schedule.";
@@ -53,7 +55,7 @@ export function ScheduleDialog({ environment, target }: { environment: string; t
         name="target"
         initial={target}
         required
-        hint="End a folder with a slash. A secret that you name gets random values. In a folder, only generated values are replaced, unless a database or webhook accepts them."
+        hint="End a folder with a slash. Only generated values are replaced, unless a database or webhook accepts them."
       />
       <Field label="Interval" name="every" options={["hourly", "daily", "weekly", "monthly", "never"]} initial="monthly" />
       <Field
@@ -64,10 +66,10 @@ export function ScheduleDialog({ environment, target }: { environment: string; t
       <Field
         label="Strategy"
         name="strategy"
-        options={["graceful", "two-users", "immediate"]}
-        hint="A database keeps one password per user. With two-users, two of them alternate, so that no login fails."
+        options={[DEFAULT_STRATEGY, "graceful", "two-users", "immediate"]}
+        hint="The default is graceful. A database keeps one password per user, so it needs a choice. With two-users, two of them alternate, so that no login fails."
       />
-      <Checkbox name="generate">Also replace values that people entered, with random passwords</Checkbox>
+      <Checkbox name="generate">Also replace values that people entered, with random ones</Checkbox>
     </FormDialog>
   );
 }
