@@ -87,7 +87,7 @@ class Credentials(Case):
         writer, value = self.token("writer", "development:$APP/own:list,create,update", "*:*:audit"), fresh()
         self.store("key", value)
         self.store("own", value, f"--max-versions 1 {writer}")
-        self.sh("holdfast rotate schedule create $APP/own --never")
+        self.sh("holdfast rotate schedule create $APP/own --never --generate")
         self.sh(f"holdfast rotate now $APP/own --emergency --reason guess --yes {writer}")
         for _ in range(3):
             self.store("own", fresh())
@@ -127,6 +127,7 @@ class Credentials(Case):
         self.fails(3, "schedule", "holdfast rotate now $APP/key")
         self.sh("holdfast secret rollback $APP/key 1 --yes")
         self.store("key", first)
+        self.sh("holdfast rotate schedule create $APP/ --every monthly")
         self.assertEqual(
             json.loads(self.attempt("holdfast rotate now --prefix $APP -o json").stdout)["paths"], [f"{self.app}/key"]
         )

@@ -48,6 +48,7 @@ class Exposures(Case):
         self.user("ana", "--policy staff")
         self.sh("holdfast token create build --policy staff --out build.token")
         self.sh("holdfast put session --generate 32 && holdfast put cookie --generate 32")
+        self.sh("for name in session cookie; do holdfast rotate schedule create $name --every monthly; done")
         for path in ("vendor", "leaked", "unread"):
             self.store(path)
         self.store("entered", "--token-file ana.token")

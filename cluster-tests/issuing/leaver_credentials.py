@@ -279,7 +279,8 @@ class SecretReadByMachine(SecretId):
         self.account = DatabaseUser(self.targets, "plays")
         self.account.create()
         self.cluster.put(self.account.path, self.account.issue())
-        self.cluster.run("rotate", "schedule", self.account.path, "--every=monthly", "--connection=postgres", "--grace-max=1s")
+        flags = ["--every=monthly", "--connection=postgres", "--strategy=graceful", "--grace-max=1s"]
+        self.cluster.run("rotate", "schedule", self.account.path, *flags)
         self.value = json.loads(self.cluster.run("get", self.account.path, "-o", "json", self.log_in()))["value"]
         self.account.fail("login")
 

@@ -179,9 +179,11 @@ class History:
             flags = account.create()
             if isinstance(account, GeneratedValue):
                 self._run("put", account.place, "--generate=32")
+                self._run("rotate", "schedule", account.path, "--every=monthly")
             else:
                 self.overwrite(account)
             if account.connection:
+                flags += [] if any(flag.startswith("--strategy") for flag in flags) else ["--strategy=graceful"]
                 flags += ["--every=monthly", f"--connection={account.connection}", "--grace-max=1s"]
                 self._run("rotate", "schedule", account.path, *flags)
             place = account.place

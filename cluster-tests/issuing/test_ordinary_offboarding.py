@@ -17,6 +17,7 @@ SETTINGS = {"DB_HOST": "orders.db.internal.example.org", "DB_PORT": "5432", "RED
 def fill(cluster, environment, login):
     for path in GENERATED:
         cluster.run("put", f"{environment}:{path}", "--generate=32", login)
+        cluster.run("rotate", "schedule", "create", f"{environment}:{path}", "--every=monthly", login)
     shared = {"host": SETTINGS["DB_HOST"], "port": SETTINGS["DB_PORT"], "username": "shop_application"}
     values = {path: f"sk_{secrets.token_hex(16)}" for path in ENTERED}
     values |= {path: shared | {"password": secrets.token_hex(16)} for path in STRUCTURED}

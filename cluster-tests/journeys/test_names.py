@@ -50,7 +50,7 @@ def output(company, command, code, who=ADMIN):
 @pytest.fixture(scope="module", autouse=True)
 def orla(company):
     """Her principal, after she has read the secret."""
-    company.sh(ADMIN, f"holdfast put {SECRET} --generate 32")
+    company.sh(ADMIN, f"holdfast put {SECRET} --generate 32; holdfast rotate schedule create {SECRET} --every monthly")
     join(company, ORLA)
     company.sh(ORLA.name, f"holdfast get {SECRET}")
     return company.json(ORLA.name, "holdfast token lookup")["principal"]

@@ -93,7 +93,7 @@ class AuditCopy(Case):
 
         cluster.get("app/key", f"--token-file={self.home}/ana")
         self.assertEqual([reader["principal"] for reader in cluster.json("secret", "readers", "app/key")["readers"]], ["ana"])
-        cluster.run("rotate", "schedule", "create", "app/key", "--every=30d")
+        cluster.run("rotate", "schedule", "create", "app/key", "--every=30d", "--generate=password")
         cluster.run("user", "create", "bo", "--policy=app", "--password-file=/dev/stdin", stdin="correct horse battery staple")
         for command in (
             "secret readers app/key",

@@ -63,7 +63,7 @@ class TestCopy(Case):
         for command in [
             f"connection put db {self.database}",
             "creds role put reader --connection db --rights-of readers --ttl 8h",
-            "rotate schedule db/app --every weekly --connection db --user app",
+            "rotate schedule db/app --every weekly --connection db --user app --strategy graceful",
             f"store put bao {self.store}",
             "route put apps --prefix app/ --to bao",
             "route check apps",
@@ -90,7 +90,7 @@ class TestCopy(Case):
         for command in [
             f"connection put fresh {self.database} --unchecked",
             "creds role put fresh --connection fresh --rights-of readers",
-            "rotate schedule db/app --every weekly --connection fresh --user app",
+            "rotate schedule db/app --every weekly --connection fresh --user app --strategy graceful",
             "rotate now db/app",
             "snapshot restore --secret app/key",
             "secret destroy app/key --all",

@@ -9,6 +9,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, cast
 
+# Top-level fields that answers no longer have. The changelog names each.
+REMOVED_FIELDS = {"automatic"}
+
 
 def compare(expected: Path, answer: Path) -> list[str]:
     was, now = json.loads(expected.read_text()), json.loads(answer.read_text())
@@ -24,7 +27,8 @@ def compare(expected: Path, answer: Path) -> list[str]:
 def differing(was: Any, now: Any, at: str) -> Iterator[str]:
     if isinstance(was, dict) and isinstance(now, dict):
         for name, inner in cast(dict[str, Any], was).items():
-            yield from differing(inner, cast(dict[str, Any], now).get(name), f"{at}/{name}")
+            if at or name not in REMOVED_FIELDS:
+                yield from differing(inner, cast(dict[str, Any], now).get(name), f"{at}/{name}")
     elif isinstance(was, list) and isinstance(now, list) and len(cast(list[Any], was)) == len(cast(list[Any], now)):
         for place, inner in enumerate(cast(list[Any], was)):
             yield from differing(inner, now[place], f"{at}/{place}")

@@ -19,7 +19,7 @@ class Changing:
     def __init__(self, cluster: Cluster, path: str, value: dict[str, str], schedule: dict[str, Any]) -> None:
         self.cluster, self.path = cluster, path
         cluster.of("PUT", f"secrets/{path}", {"value": value})
-        waiting = {"path": path, "every": "never", "grace_ms_min": GRACE_MS, "grace_ms_max": GRACE_MS}
+        waiting = {"path": path, "every": "never", "strategy": "graceful", "grace_ms_min": GRACE_MS, "grace_ms_max": GRACE_MS}
         cluster.of("PUT", "schedules", waiting | schedule)
         # The version that it had at the last look.
         self.version: int = cluster.value(path)["version"]

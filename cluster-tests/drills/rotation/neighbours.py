@@ -18,7 +18,7 @@ def rotate(cluster: Cluster, systems: list[System]) -> list[str]:
     logins["wrong/administrator"] = (ADMINISTRATOR, PASSWORD)
     for path, (user, password) in logins.items():
         cluster.of("PUT", f"secrets/{path}", {"value": {"username": user, "password": password}})
-        cluster.of("PUT", "schedules", {"path": path, "every": "never", "connection": system.kind})
+        cluster.of("PUT", "schedules", {"path": path, "every": "never", "connection": system.kind, "strategy": "graceful"})
     right = Login(cluster, system, "right", (FIRST,), BY_HAND)
     cluster.of("POST", "rotations", {"paths": list(logins)})
 

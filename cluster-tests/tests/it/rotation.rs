@@ -32,6 +32,7 @@ async fn schedule(client: &Client, folder: &str, grace_ms: u64) {
         environment: ENVIRONMENT.into(),
         folder: folder.into(),
         when: Some(v1::schedule::When::Every("never".into())),
+        generator: Some(v1::ValueGenerator { kind: "password".into(), ..Default::default() }),
         grace_ms_min: grace_ms,
         grace_ms_max: grace_ms,
         ..Default::default()

@@ -140,7 +140,7 @@ SETTINGS = [
            {"enabled": True, "threshold": 500, "window_ms": 2 * MINUTE, "actions": ["suspend"], "duration_ms": HOUR},
            "set denials --off", "enabled", "enabled",
            "factor learning_ms reads_per_minute escalate_after_ms escalate_actions reset", method="PATCH"),
-    Sample("expiry", "/expiry", "/expiry", {"type": "tls"}, {"automatic": True, "period_ms": 50 * DAY, "lead_ms": 5 * DAY},
+    Sample("expiry", "/expiry", "/expiry", {"type": "tls"}, {"period_ms": 50 * DAY, "lead_ms": 5 * DAY},
            {"key": {"type": "tls"}, "updates": [{"field": "lead_ms", "values": [str(DAY)]}]}, "lead_ms", method="PATCH"),
     Sample("pdca", "/pdca/settings", "/pdca/settings", {}, {"every_ms": 9 * DAY, "apply": True, "unused_after_ms": 50 * DAY},
            {"updates": [{"field": "apply", "values": ["false"]}]}, "apply", alternatives="allow disallow", method="PATCH"),

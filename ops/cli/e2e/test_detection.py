@@ -122,6 +122,7 @@ class Detection(Case):
         self.put("bait", "decoy")
         self.put("manual", "issued elsewhere")
         self.sh("holdfast put $APP/password --generate 32; holdfast detect canary add $APP/bait")
+        self.sh("holdfast rotate schedule create $APP/password --every monthly")
         self.sh("holdfast put $APP/kept --generate 32; holdfast rotate schedule $APP/kept --never")
         self.assertIn(f"{self.app}/bait", self.sh("holdfast detect canary list"))
         self.tune("canary", "--action suspend,rotate --escalate-after 1s --escalate-action seal")

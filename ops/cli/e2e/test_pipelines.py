@@ -152,6 +152,8 @@ class Pipelines(PipelineCase):
     def test_what_a_run_has_read_can_be_rotated(self):
         self.sh("holdfast put $APP/read --generate 16; holdfast put $APP/unread --generate 16")
         self.output("holdfast pipeline run $APP --only READ -- true")
+        self.fails(2, "has no rotation schedule", f"holdfast rotate now --run {self.last_run()['id']}")
+        self.sh("holdfast rotate schedule create $APP/ --every monthly")
         self.assertEqual(self.json(f"holdfast rotate now --run {self.last_run()['id']}")["paths"], [f"{self.app}/read"])
 
     def test_the_identity_token_is_found_in_each_ci_system(self):

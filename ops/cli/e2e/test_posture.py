@@ -123,18 +123,20 @@ class PlantedCluster(AdviceCase):
     def plant(self):
         self.sh("""set -e
             export HOLDFAST_ENV=production
-            holdfast expiry set --automatic off --type tls --period 110d
+            holdfast expiry set --type tls --period 110d
             printf 'no schedule' | holdfast put plain -
             holdfast put overdue/generated --generate 32 --type password
+            holdfast rotate schedule create overdue/generated --after-read 300d
             printf 'issued elsewhere' | holdfast put overdue/issued - --type api-key --owner payments
             printf 'a certificate' | holdfast put expiring - --type tls
             holdfast put leaked --generate 40 --type ssh-key
+            holdfast rotate schedule create leaked --every 300d
             printf 'nobody reads it' | holdfast put idle - --ttl 0s
             printf 'in both places' | holdfast put shared - --ttl 0s
             printf 'in both places' | holdfast put shared-copy - --ttl 0s -e staging
             printf short | holdfast put weak - --ttl 0s
             printf xxxx | holdfast put stuck -
-            holdfast rotate schedule stuck --every 300d
+            holdfast rotate schedule stuck --every 300d --generate
             unset HOLDFAST_ENV
             holdfast rule put long --in production --path weak --min-length 12
             holdfast rule put only-x --in production --path stuck --regex 'x+'
@@ -197,10 +199,9 @@ class PlantedCluster(AdviceCase):
         status = self.json("holdfast expiry status")
         counts = [status[name] for name in ["secrets", "expiring", "overdue", "pending_rotations", "failing_rotations"]]
         self.assertEqual(counts, [10, 1, 2, 1, 1])
-        until("the owners are notified", lambda: len(self.alerts("expiry")) == 4)
+        until("the owners are notified", lambda: len(self.alerts("expiry")) == 3)
         texts = {alert["subject"]: alert["text"] for alert in self.alerts("expiry")}
         self.assertIn("overdue/issued", texts["overdue in production: owner payments"])
-        self.assertIn("--automatic on", texts["overdue in production: no owner"])
         words = "1 secret is expiring, 2 are overdue"
         until("health has counted", lambda: words in self.attempt("holdfast cluster health -o json").stdout)
 
@@ -393,13 +394,6 @@ class Features(PostureCase):
         self.assertIn("findings: ", self.sh("holdfast posture --format table --fail-on never"))
         self.fails(2, "cannot be used with", "holdfast pdca run --dry-run --apply")
         self.fails(0, "the type generic has no period", "holdfast expiry set --type generic --lead 3d")
-        self.fails(0, "Holdfast rotates this value itself", "holdfast put $APP/key --generate 32 --type password -e staging")
-
-    def test_a_fix_that_leads_to_a_rotation_says_so(self):
-        self.sh("holdfast put $APP/key --generate 32 -e staging; printf x | holdfast put $APP/typed - -e staging")
-        found = self.findings("-e staging --kind no-rotation")
-        warned = ["Holdfast rotates it" in found["no-rotation", f"{self.app}/{name}"]["detail"] for name in ["key", "typed"]]
-        self.assertEqual(warned, [True, False])
 
     def test_the_exit_code_follows_the_threshold_and_an_owners_text_stays_text_in_html(self):
         self.sh('for name in a b; do printf x | holdfast put $APP/$name - -e staging --owner "<b>$APP"; done')
@@ -463,19 +457,19 @@ class Features(PostureCase):
         counted_from = datetime.fromisoformat(self.json("holdfast policy review $APP")["counted_from"])
         self.assertLess(time.time() - counted_from.timestamp(), DAY_S)
 
-    def test_a_new_cluster_rotates_generated_values_by_the_periods_that_are_set(self):
+    def test_a_schedule_rotates_by_the_periods_that_are_set(self):
         self.sh("""set -e
             export HOLDFAST_ENV=production
             holdfast put $APP/generated --generate 32 --type database
             printf x | holdfast put $APP/issued - --type database --owner $APP
             printf x | holdfast put $APP/scheduled - --type database
-            holdfast rotate schedule $APP/scheduled --before-expiry 1d
+            holdfast rotate schedule $APP/scheduled --before-expiry 1d --generate
         """)
         self.assertEqual(self.version("$APP/generated"), 1)
         self.sh("holdfast expiry set --type database --period 2s")
-        until("both are rotated", lambda: [self.version(f"$APP/{name}") for name in ["generated", "scheduled"]] == [2, 2])
+        until("the scheduled secret is rotated", lambda: self.version("$APP/scheduled") >= 2)
         until("the owner is notified", lambda: any(self.app in alert["subject"] for alert in self.alerts("expiry")))
-        self.assertEqual(self.sh("holdfast get $APP/issued -e production"), "x")
+        self.assertEqual([self.version(f"$APP/{name}") for name in ["generated", "issued"]], [1, 1])
         secret = self.json("holdfast secret history $APP/issued -e production")["secret"]
         due, created = (datetime.fromisoformat(secret[name]) for name in ["rotation_due", "created"])
         self.assertEqual((due - created).total_seconds(), 2)

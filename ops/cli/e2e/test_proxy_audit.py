@@ -132,7 +132,7 @@ class ProxyAudit(CommandCase):
         self.assertEqual(self.json("holdfast posture --kind exposed --fail-on never")["findings"], [])
 
     def test_the_author_of_a_proxy_saw_the_key_which_is_rotated_only_after_the_proxy_is_paused(self):
-        self.sh("holdfast put ai/key --generate 32")
+        self.sh("holdfast put ai/key --generate 32 && holdfast rotate schedule create ai/key --every monthly")
         self.put_proxy("api")
         done = self.attempt("holdfast offboard $APP-author --revoke --rotate --yes -o json")
         (blocked,) = (step["error"] for step in json.loads(done.stdout)["steps"] if step["action"] == "rotate")

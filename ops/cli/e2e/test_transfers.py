@@ -50,7 +50,7 @@ class Transfers(CommandCase):
         self.sh(
             f"""set -e; holdfast env create {other}; holdfast env set {other} --approvals 0
             holdfast rm {deleted}; holdfast put {expired} --generate 20 --ttl 1ms; holdfast put {rotated}/key --generate 20
-            holdfast rotate schedule {scheduled} --every 30d; holdfast rotate schedule {rotated}/ --every 30d
+            holdfast rotate schedule {scheduled} --every 30d --generate; holdfast rotate schedule {rotated}/ --every 30d
             holdfast rotate schedule {pinned}/ --never; holdfast change require protected/
             holdfast rule put $APP --in $APP --path '{strict}/*' --min-length 200"""
         )
@@ -105,7 +105,7 @@ class Transfers(CommandCase):
 
     def test_one_refused_secret_stops_the_folder_and_its_dry_run(self):
         self.fill(["api/a", "api/key", "api/z"])
-        self.sh("holdfast rotate schedule api/key --every 30d && holdfast put api/old --generate 20 --ttl 1ms")
+        self.sh("holdfast rotate schedule api/key --every 30d --generate && holdfast put api/old --generate 20 --ttl 1ms")
         before = self.versions(self.app)
         for flag in ["--dry-run", ""]:
             self.fails(6, "schedule", f"holdfast mv api/ new/ {flag}")

@@ -2,7 +2,7 @@
 # Periods of types, the PDCA cycle and maintenance announcements.
 
 store_posture() {
-    holdfast expiry set --automatic off --type ssh-key --period 3000d --lead 7d
+    holdfast expiry set --type ssh-key --period 3000d --lead 7d
     holdfast pdca set --mode apply --allow save-snapshot --unused-after 3000d
     holdfast pdca run -o json > kept/cycle
     holdfast maintenance announce 'new disks' --in 360d --for 7d -o json > kept/maintenance

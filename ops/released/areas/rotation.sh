@@ -13,11 +13,11 @@ store_rotation() {
     holdfast rotate now web/login
     until [ "$(holdfast secret history web/login -o json | field secret/newest_version)" = 2 ]; do sleep 0.2; done
     # Its database is away.
-    holdfast rotate schedule db/orders --every 3650d --connection orders --user app
+    holdfast rotate schedule db/orders --every 3650d --connection orders --user app --strategy graceful
     holdfast rotate now db/orders
     holdfast rotate schedule db/slow --every monthly --strategy two-users --connection orders --user slow
     holdfast rotate schedule api/ --cron '0 3 1 1 *' --time-zone Europe/Berlin --window 'sat,sun 22:00-04:00' --generate token --prefix sk_live_
-    holdfast rotate schedule ci/once --after-read 300d --strategy immediate
+    holdfast rotate schedule ci/once --after-read 300d --strategy immediate --generate password
     holdfast rotate schedule --type tls --before-expiry 30d --generate tls --ca web/ca --name www.example.com
 
     holdfast creds role put readers --connection orders --rights-of readers --ttl 30d --max-ttl 32d

@@ -84,7 +84,7 @@ class Routes(StoreCase):
     def test_a_grace_period_lasts_until_the_store_has_the_new_value(self):
         for path in ("app/key", "alone/key"):
             self.api.put(path, "old", type="password")
-            self.sh(f"holdfast rotate schedule {path} --never --grace-min 1s --grace-max 1s")
+            self.sh(f"holdfast rotate schedule {path} --never --generate --grace-min 1s --grace-max 1s")
         self.route("apps", "--prefix app/ --to aws")
         self.sh("holdfast route pause apps; holdfast rotate now app/key")
         until("it is rotated", lambda: self.api.get("app/key") != "old")
