@@ -101,7 +101,7 @@ def read(node, name, source, paths):
             call(f"environments/production/secrets/{path}")
 
 
-def test_an_ordinary_week_raises_only_notes_and_misuse_raises_more(node):
+def test_an_ordinary_week_warns_only_of_blocked_attempts_and_misuse_raises_more(node):
     for day in range(7):
         if day < 5:
             develop(node)
@@ -114,8 +114,9 @@ def test_an_ordinary_week_raises_only_notes_and_misuse_raises_more(node):
             node.sh(node.token("worker"), "for pod in {1..30}; do holdfast run -e production --prefix shop/ -- true; done")
         node.next_day()
     assert json.loads(node.run("detect", "replay", "--since", "30d", "-o", "json"))["findings"] == []
-    assert node.alerts("warning", "critical") == set()
-    assert {"violation ana in production", "governance ana: rule long", "new-address ci"} <= node.alerts("note")
+    assert node.alerts("critical") == set()
+    assert node.alerts("warning") == {"violation ana in production", "governance ana: rule long"}
+    assert "new-address ci" in node.alerts("note")
 
     node.sh(node.token("web"), "holdfast get development:shop/KEY_1", DENIED)
     with node.client("127.0.0.1", node.log_in()) as call:

@@ -33,6 +33,32 @@ class Alerts(CommandCase):
         self.sh("holdfast alert sink delete $APP")
         self.assertIsNone(self.row("holdfast alert sinks", "NAME", self.app))
 
+    def test_blocked_attempts_and_refused_values_reach_a_default_sink_once_each(self):
+        received = []
+
+        def webhook(_method, _path, body):
+            received.append(str(body))
+            return 200, {}
+
+        self.sh(f"holdfast alert sink put $APP --webhook {self.serve(webhook)} --secret-stdin", "a-signing-key-for-the-tests")
+        self.addCleanup(self.attempt, "holdfast alert sink delete $APP")
+        self.write("password", "correct horse battery staple")
+        self.sh("""holdfast rule put $APP --in $APP --min-length 20
+            holdfast policy put $APP --allow "$APP:*:read,create,update" --allow "staging:*:list"
+            holdfast user create $APP --policy $APP --password-file password""")
+        self.addCleanup(self.attempt, "holdfast rule delete $APP --yes")
+        person = self.sh("holdfast login --user $APP --password-file password -o raw").strip()
+        for _ in range(3):
+            self.fails(4, "production", "holdfast get production:typo", HOLDFAST_TOKEN=person)
+            self.fails(4, "staging", "printf value | holdfast put staging:typo -", HOLDFAST_TOKEN=person)
+            self.fails(2, self.app, "printf too-short | holdfast put key -", HOLDFAST_TOKEN=person)
+        # A sink gets alerts of one severity in order, so this one comes last.
+        self.sh("holdfast alert test --severity warning --text last-of-$APP")
+        until("the alerts are delivered", lambda: f"last-of-{self.app}" in str(received))
+        for attempt in ("access typo in production", "write typo in staging", f"put a value at {self.app}:key"):
+            self.assertEqual(sum(f"{self.app} tried to {attempt}" in body for body in received), 1, received)
+        self.assertNotIn("too-short", str(received))
+
     def test_the_rules_show_their_defaults_and_changes(self):
         self.addCleanup(self.sh, "holdfast detect set violations --reset")
         changed = self.attempt("holdfast detect set violations --action suspend --duration 4h")

@@ -1,6 +1,6 @@
 //! Builds alert events, and detects violations, bursts of denials and new client addresses as requests are decided.
 
-use super::isolation::is_stray_read;
+use super::isolation::is_stray_access;
 use crate::decide::Context;
 use crate::decide::areas::{credentials, people};
 use crate::event::Event;
@@ -172,8 +172,8 @@ fn rejection_alert(
             let text = format!("{principal} tried to access {subject} in {environment}, an environment that it has no access to");
             let earlier = state.guard.outbox.find_duplicate(AlertKind::Violation, &topic, now);
             let is_persistent = earlier.is_some_and(|alert| alert.count + 1 >= u64::from(limits::BURST_DENIALS));
-            // Downgrade to a note only from this feature level on. Below it, a later critical alert would be merged into the note
-            // and never reach the sinks.
+            // Downgrade to a warning only from this feature level on. Below it, a later critical alert would be merged into the
+            // warning and never reach the sinks that accept only critical ones.
             let is_mistake = state.members().level() >= MAINTENANCE_LEVEL && is_likely_mistake(state, token, operation);
             let is_recent = earlier.is_some_and(|alert| now < alert.last.plus_ms(limits::BURST_WINDOW_MS / 2));
             if is_mistake && operation == Operation::SecretPut && is_recent {
@@ -181,14 +181,15 @@ fn rejection_alert(
                 // counted repeatedly.
                 return None;
             }
-            let is_note = is_mistake && !is_persistent;
-            alert(state, AlertKind::Violation, if is_note { Severity::Note } else { Severity::Critical }, &topic, text)
+            let severity = if is_mistake && !is_persistent { Severity::Warning } else { Severity::Critical };
+            alert(state, AlertKind::Violation, severity, &topic, text)
         }
-        _ if operation == Operation::SecretRead && token.is_some_and(|token| is_stray_read(state, token, rejection)) => {
-            let Access { principal, subject, environment, .. } = rejection.denied_access()?;
+        _ if uses_values(operation) && token.is_some_and(|token| is_stray_access(state, token, rejection)) => {
+            let Access { principal, capability, subject, environment, .. } = rejection.denied_access()?;
             // Use a separate subject, so that these denials do not add to the count that makes a violation alert critical.
-            let text = format!("{principal} tried to read {subject} in {environment}, where it may read no values");
-            alert(state, AlertKind::Violation, Severity::Note, &format!("{principal} reading in {environment}"), text)
+            let text =
+                format!("{principal} tried to {capability} {subject} in {environment}, where it may {capability} no values");
+            alert(state, AlertKind::Violation, Severity::Warning, &format!("{principal} on values in {environment}"), text)
         }
         (Some(Reason::RateLimit { detail, .. }), _) => throttled(&detail),
         (Some(Reason::PasswordOverload { .. }), _) => throttled("this node is checking too many passwords at once"),
@@ -196,10 +197,17 @@ fn rejection_alert(
         (_, Rejection::AgainstRule { path, environment, rule, .. }) => {
             let who = token.map_or("somebody", |token| token.principal.as_str());
             let text = format!("{who} tried to put a value at {environment}:{path} that rule {rule} refuses");
-            alert(state, AlertKind::Governance, Severity::Note, &format!("{who}: rule {rule}"), text)
+            alert(state, AlertKind::Governance, Severity::Warning, &format!("{who}: rule {rule}"), text)
         }
         _ => None,
     }
+}
+
+/// Whether the operation reads, writes or removes the value of a secret.
+fn uses_values(operation: Operation) -> bool {
+    use Operation as O;
+    let is_write = matches!(operation, O::SecretPut | O::SecretPatch | O::SecretRollback | O::SecretTransact);
+    is_write || matches!(operation, O::SecretRead | O::SecretCopy | O::SecretMove | O::SecretDelete | O::SecretDestroy)
 }
 
 /// Whether a violation is probably harmless: people mistype environments, and a listing reveals no value. Any other request by a

@@ -40,7 +40,8 @@ pub(crate) fn classify_denial(
     if !is_violation {
         let lacks_rule = matches!(rejection.reason(), Some(Reason::NoRule { detail, .. }) if detail.is_empty());
         if lacks_rule
-            && is_stray_read(state, access.token, &rejection)
+            && rejection.denied_access().is_some_and(|denied| denied.capability == Capability::Read.word())
+            && is_stray_access(state, access.token, &rejection)
             && let Some(own) = readable_in(state, access, environment, subject)
         {
             return rejection.with_detail(&format!(". Did you mean {own}:{subject}?"));
@@ -55,19 +56,24 @@ pub(crate) fn classify_denial(
     })
 }
 
-/// Whether this denies a read in an environment where the token may read nothing, although it may read in another.
+/// Whether this denies access to a value in an environment where the token may neither do that to any value nor read one, although
+/// it may do that in another environment.
 ///
 /// A developer who lists and approves in production is an example. That stays a denial, so no detection rule counts it as a violation.
-pub(super) fn is_stray_read(state: &State, token: &Token, rejection: &Rejection) -> bool {
+pub(super) fn is_stray_access(state: &State, token: &Token, rejection: &Rejection) -> bool {
     let Some(Access { capability, environment, .. }) = rejection.denied_access() else { return false };
     let Ok(requested) = EnvironmentName::parse(&environment) else { return false };
-    let reads = |name: &EnvironmentName| state.grants_of(token).estimate_in(name).has(Capability::Read);
-    capability == Capability::Read.word()
-        && state.members().level() >= APPROVALS_LEVEL
+    let on_values = [Capability::Read, Capability::Create, Capability::Update, Capability::Delete, Capability::Destroy];
+    // `write` stands for both `create` and `update`.
+    let word = if capability == "write" { Capability::Update.word() } else { capability.as_str() };
+    let Some(denied) = on_values.into_iter().find(|known| known.word() == word) else { return false };
+    let has = |name: &EnvironmentName, wanted: Capability| state.grants_of(token).estimate_in(name).has(wanted);
+    state.members().level() >= APPROVALS_LEVEL
         && state.environments.contains_key(&requested)
-        && !reads(&requested)
+        && !has(&requested, Capability::Read)
+        && !has(&requested, denied)
         && !state.acl_reaches(token, &requested)
-        && state.environments.keys().any(reads)
+        && state.environments.keys().any(|other| has(other, denied))
 }
 
 impl State {

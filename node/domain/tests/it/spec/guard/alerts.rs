@@ -378,7 +378,7 @@ fn a_warning_is_deduplicated_again_once_its_critical_alert_is_evicted_as_after_a
 }
 
 #[test]
-fn a_persons_import_into_a_forbidden_environment_is_a_note_and_minutes_of_writes_are_critical() {
+fn a_persons_import_into_a_forbidden_environment_is_a_warning_and_minutes_of_writes_are_critical() {
     use crate::spec::break_glass::{create_user, logged_in};
     let mut staging = rule("read", "*");
     staging.environment = Some(environment("staging"));
@@ -387,7 +387,7 @@ fn a_persons_import_into_a_forbidden_environment_is_a_note_and_minutes_of_writes
     for _ in 0..20 {
         world = world.when("ana", put("a")).world;
     }
-    assert_eq!((newest_alert(&world).kind, newest_alert(&world).severity), (AlertKind::Violation, Severity::Note));
+    assert_eq!((newest_alert(&world).kind, newest_alert(&world).severity), (AlertKind::Violation, Severity::Warning));
     for _ in 0..limits::BURST_DENIALS {
         world = world.and(later_ms(40_000)).when("ana", put("a")).world;
     }

@@ -90,7 +90,7 @@ fn a_caller_with_some_access_to_the_environment_is_denied_without_a_violation() 
 }
 
 #[test]
-fn a_read_with_only_list_permission_gets_a_hint_and_a_note_but_another_folder_is_only_denied() {
+fn a_read_with_only_list_permission_gets_a_hint_and_a_warning_but_another_folder_is_only_denied() {
     let attempt = |capability_names: &'static str| {
         given([
             crate::spec::members::at_feature_level(node_domain::operation::APPROVALS_LEVEL),
@@ -102,7 +102,7 @@ fn a_read_with_only_list_permission_gets_a_hint_and_a_note_but_another_folder_is
     };
     let outcome = attempt("list")
         .then_denies("ana may not read db/password in production: no rule allows it. Did you mean staging:db/password?");
-    assert_eq!(alerts(&outcome.world), ["violation note ana reading in production ×1"]);
+    assert_eq!(alerts(&outcome.world), ["violation warning ana on values in production ×1"]);
     let outcome = attempt("read").then_denies("ana may not read db/password in production: no rule allows it");
     assert!(alerts(&outcome.world).is_empty());
 }

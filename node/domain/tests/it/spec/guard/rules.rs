@@ -64,7 +64,7 @@ fn a_value_that_breaks_a_rule_is_refused_recorded_and_reported_without_revealing
         .when("root", put_checked("production", "db/password", 1, Some("strong")))
         .then_refuses("rule strong refuses the value of db/password in production: the value must contain a digit")
         .then_records(["secret.put production db/password refused", "alert.raise - root: rule strong done"]);
-    assert_eq!(alerts(&outcome.world), ["governance note root: rule strong ×1"]);
+    assert_eq!(alerts(&outcome.world), ["governance warning root: rule strong ×1"]);
     outcome.when("root", put_checked("production", "db/password", 1, None)).then_writes(1);
 }
 
@@ -147,7 +147,7 @@ fn a_value_of_another_environment_is_refused_reported_or_allowed_as_the_rule_say
     let outcome = outcome.when("root", put_checked("production", "b", 8, None)).then_writes(1);
     let world = outcome.world.and(done(put_rule(with(Reuse::Alert))));
     let outcome = world.when("root", put_checked("production", "b", 7, None)).then_writes(2);
-    assert_eq!(alerts(&outcome.world), ["governance note root: rule own ×1", "governance warning production:b ×1"]);
+    assert_eq!(alerts(&outcome.world), ["governance warning root: rule own ×1", "governance warning production:b ×1"]);
     let found = outcome.world.secret("b");
     let reused_in = outcome.world.state.reused_in(&environment("production"), found.versions.last().unwrap());
     assert_eq!(reused_in, Some(&environment("staging")));
