@@ -45,7 +45,7 @@ pub enum IdentityEvent {
     /// Revokes the user's tokens.
     UserPasswordSet {
         name: IdentityName,
-        /// `None` in a journal leaf.
+        /// `None` in a journal leaf, and where a restore revokes the password.
         password: Option<PasswordHash>,
         digest: [u8; 32],
     },

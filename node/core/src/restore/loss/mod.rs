@@ -14,6 +14,7 @@ pub(super) use records::Sources;
 pub use report::{ChangeList, Loss, LostChange};
 
 use node_domain::decide::after_restore::{AfterRestore, Restore};
+use node_domain::identity::IdentityEvent;
 use node_domain::ids::{ClockTime, PrincipalName, Stamp};
 use node_domain::{Decision, Event, State};
 use proto_record::codec::{self, Kind};
@@ -111,6 +112,9 @@ impl Replay<'_> {
         if is_applied {
             self.current = next;
             self.bytes = bytes;
+            if let [Event::Identity(IdentityEvent::UserPasswordSet { name, .. })] = decision.events.as_slice() {
+                self.loss.users_to_reset.push(name.to_string());
+            }
             self.events.extend(decision.events);
         }
         is_applied

@@ -24,6 +24,8 @@ pub struct Loss {
     pub to_review: ChangeList,
     /// Lost changes that belong in neither `reapplied` nor `to_review`.
     pub lost: ChangeList,
+    /// Users whose password or second factor had changed. They cannot log in until an administrator resets them.
+    pub users_to_reset: Vec<String>,
     /// The number of secrets and transit keys whose next version skips the numbers of lost versions.
     pub reserved: u64,
     /// The number of revocations and version reservations omitted because the first log entry had no room for them.

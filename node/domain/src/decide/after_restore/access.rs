@@ -6,7 +6,7 @@ use super::{Restore, Revocation};
 use crate::areas::entities::{Change, EntitiesEvent, Entity, EntityId, Entry, EntryBody, Group};
 use crate::event::Event;
 use crate::identity::{Grants, IdentityEvent};
-use crate::ids::{PolicyName, RoleName};
+use crate::ids::{IdentityName, PolicyName, RoleName};
 use crate::operation::Operation;
 use crate::policy::{PolicyView, Rule};
 use std::sync::Arc;
@@ -58,6 +58,14 @@ impl Restore<'_> {
             _ => false,
         };
         is_revocation.then(|| Revocation::complete(event.clone()))
+    }
+
+    /// Leaves the user without a password until an administrator resets it. The restored one may have been replaced because it
+    /// leaked, and the later one may be an intruder's.
+    pub(super) fn password_revocation(&self, name: &IdentityName) -> Option<Revocation<IdentityEvent>> {
+        self.current.identity().user(name)?.password.as_ref()?;
+        let event = IdentityEvent::UserPasswordSet { name: name.clone(), password: None, digest: [0; 32] };
+        Some(Revocation { event, is_complete: false })
     }
 
     pub(super) fn entity_revocation(&self, event: &EntitiesEvent) -> Option<Revocation<EntitiesEvent>> {

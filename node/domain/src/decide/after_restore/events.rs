@@ -111,11 +111,14 @@ impl Restore<'_> {
             E::SecretIdUsed { .. } => self.login_revocation(event).map_or(Ignore, Reapply),
             E::TokenRevokedAlone { accessor, .. } => reapply_if(self.keeps_token(accessor), event, Ignore),
             E::Unwrapped { .. } => self.review_after_promotion(Ignore),
+            E::UserPasswordSet { name, .. } => self.password_revocation(name).map_or(Review, Reapply),
+            // Removing a replaced second factor would weaken the login, so the password that goes with it is revoked.
+            E::TotpConfirmed { name, .. } | E::TotpRemoved { name } => {
+                let had_factor = self.restored.identity().user(name).is_some_and(|user| user.totp.is_some());
+                self.password_revocation(name).filter(|_| had_factor).map_or(Review, Reapply)
+            }
             E::UserCreated { .. }
-            | E::UserPasswordSet { .. }
             | E::TotpEnrolled { .. }
-            | E::TotpConfirmed { .. }
-            | E::TotpRemoved { .. }
             | E::UserUnlocked { .. }
             | E::MachineCreated { .. }
             | E::SecretIdIssued { .. }
