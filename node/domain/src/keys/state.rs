@@ -20,6 +20,8 @@ pub struct KeysState {
     pub(crate) system: Table<SystemRows>,
     pub(crate) sealed: Table<SealedRows>,
     pub(crate) seal: Single<SealRow>,
+    /// When the seal file last changed. Changes below `SAFE_DEFAULTS_LEVEL` are not recorded.
+    pub(crate) seal_changed: Single<SealChangedRow>,
     /// When a version of an environment's key was added, for all but the first.
     pub(crate) added: Table<AddedRows>,
     /// The newest key version of each deleted environment, and when it was deleted.
@@ -62,6 +64,7 @@ pub enum KeysRow {
     Seal(SealMetadata),
     Added(EnvironmentName, u32, Stamp),
     Deleted(EnvironmentName, u32, Stamp),
+    SealChanged(Stamp),
 }
 
 schemas! {
@@ -71,6 +74,7 @@ schemas! {
     pub(crate) SealRow(19) = |seal: &SealMetadata| variant(3, seal);
     pub(crate) AddedRows(20) = |key: &(EnvironmentName, u32), at: &Stamp| KeysRow::Added(key.0.clone(), key.1, *at);
     pub(crate) DeletedRows(21) = |name: &EnvironmentName, last: &(u32, Stamp)| KeysRow::Deleted(name.clone(), last.0, last.1);
+    pub(crate) SealChangedRow(22) = |at: &Stamp| KeysRow::SealChanged(*at);
 }
 
 impl KeysState {
@@ -95,6 +99,12 @@ impl KeysState {
     #[must_use]
     pub fn seal(&self) -> Option<&SealMetadata> {
         self.seal.as_ref()
+    }
+
+    /// When the seal file last changed, which outdates the copies that are kept for restores.
+    #[must_use]
+    pub fn seal_changed_at(&self) -> Option<Stamp> {
+        *self.seal_changed
     }
 
     /// How many values of an environment have data keys that this version of its key wraps.
@@ -133,7 +143,8 @@ impl KeysState {
         let sealed = self.sealed.iter().map(|(name, seal)| KeysRow::Sealed(name.clone(), seal.clone()));
         let added = self.added.iter().map(|((name, version), stamp)| KeysRow::Added(name.clone(), *version, *stamp));
         let deleted = self.deleted.iter().map(|(name, (version, stamp))| KeysRow::Deleted(name.clone(), *version, *stamp));
-        root.into_iter().chain(system).chain(sealed).chain(self.seal().cloned().map(KeysRow::Seal)).chain(added).chain(deleted)
+        let seal = self.seal().cloned().map(KeysRow::Seal).into_iter().chain(self.seal_changed_at().map(KeysRow::SealChanged));
+        root.into_iter().chain(system).chain(sealed).chain(seal).chain(added).chain(deleted)
     }
 
     /// Loads one snapshot row.
@@ -144,6 +155,7 @@ impl KeysState {
             KeysRow::Sealed(name, seal) => self.sealed.load(name, seal),
             KeysRow::Deleted(name, version, stamp) => self.deleted.load(name, (version, stamp)),
             KeysRow::Seal(seal) => self.seal.load(seal),
+            KeysRow::SealChanged(at) => self.seal_changed.load(at),
             KeysRow::Added(name, version, stamp) => self.added.load((name, version), stamp),
         }
     }
@@ -156,6 +168,7 @@ impl KeysState {
                 KeysRow::System(..) => SystemRows::KIND,
                 KeysRow::Sealed(..) => SealedRows::KIND,
                 KeysRow::Seal(_) => SealRow::KIND,
+                KeysRow::SealChanged(_) => SealChangedRow::KIND,
                 KeysRow::Added(..) => AddedRows::KIND,
                 KeysRow::Deleted(..) => DeletedRows::KIND,
             };

@@ -3,6 +3,7 @@
 use super::State;
 use crate::ids::EnvironmentName;
 use crate::keys::{EnvironmentSeal, FIRST_ROOT, KeysEvent, Rewrap, WrappedKeys};
+use crate::operation::SAFE_DEFAULTS_LEVEL;
 use crate::record::RecordContext;
 use crate::secret::VersionState;
 use bytes::Bytes;
@@ -33,6 +34,9 @@ impl State {
             KeysEvent::RootRotated { version, wrapped, .. } => self.fold_root(*version, wrapped),
             KeysEvent::SealChanged { seal } | KeysEvent::SealInitialized { seal } => {
                 self.keys.seal.put(seal.clone(), &mut self.digest);
+                if ctx.level >= SAFE_DEFAULTS_LEVEL && matches!(event, KeysEvent::SealChanged { .. }) {
+                    self.keys.seal_changed.put(ctx.stamp, &mut self.digest);
+                }
                 Ok(())
             }
             KeysEvent::NodeUnsealed { .. }

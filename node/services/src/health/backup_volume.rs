@@ -1,4 +1,5 @@
-//! Detects a backup directory whose volume is no longer mounted. Its mount point may still accept files, so no backup fails.
+//! Detects a backup directory on the data's disk, as when its volume is no longer mounted. The mount point may still accept files,
+//! so no backup fails.
 
 use node_core::config::Config;
 use parking_lot::Mutex;
@@ -14,11 +15,23 @@ use url::Url;
 const MARKER: &str = "backup-volume";
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 
+/// Where the package expects a backup volume to be mounted.
+const MOUNT_POINT: &str = "var/backups/holdfast";
+
+/// Why the backups are on the data's disk, with the text for the health indicator.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum SharedDisk {
+    /// A volume is missing.
+    Unintended(String),
+    /// The operator named a directory there.
+    Chosen(String),
+}
+
 pub(super) struct BackupVolume {
     data: PathBuf,
     /// `None` without backups, or with an object store.
     directory: Option<PathBuf>,
-    warning: Mutex<Option<String>>,
+    shared_disk: Mutex<Option<SharedDisk>>,
 }
 
 impl BackupVolume {
@@ -27,11 +40,11 @@ impl BackupVolume {
             Ok(url) => url.to_file_path().ok().filter(|_| url.scheme() == "file"),
             Err(_) => Some(PathBuf::from(to)),
         });
-        BackupVolume { data: config.node.data.clone(), directory, warning: Mutex::new(None) }
+        BackupVolume { data: config.node.data.clone(), directory, shared_disk: Mutex::new(None) }
     }
 
-    pub(super) fn warning(&self) -> Option<String> {
-        self.warning.lock().clone()
+    pub(super) fn shared_disk(&self) -> Option<SharedDisk> {
+        self.shared_disk.lock().clone()
     }
 
     /// Runs on every node, because any may become the leader. A file server that hangs blocks only this check.
@@ -41,15 +54,15 @@ impl BackupVolume {
             let disk = disk.clone();
             let data = self.data.clone();
             let directory = directory.clone();
-            if let Ok(warning) = raft::offload(move || check(&*disk, &data, &directory)).await {
-                *self.warning.lock() = warning;
+            if let Ok(found) = raft::offload(move || check(&*disk, &data, &directory)).await {
+                *self.shared_disk.lock() = found;
             }
             tokio::time::sleep(CHECK_EVERY).await;
         }
     }
 }
 
-fn check(disk: &dyn Disk, data: &Path, directory: &Path) -> Option<String> {
+fn check(disk: &dyn Disk, data: &Path, directory: &Path) -> Option<SharedDisk> {
     let is_separate = directory.metadata().ok()?.dev() != data.metadata().ok()?.dev();
     let marker = data.join(MARKER);
     let name = directory.as_os_str().as_bytes();
@@ -58,14 +71,23 @@ fn check(disk: &dyn Disk, data: &Path, directory: &Path) -> Option<String> {
         // The next check tries again, and other indicators report a data directory that cannot be written.
         let _ = storage::disk::replace(disk, &marker, name);
     }
-    (was_separate && !is_separate).then(|| {
-        format!(
-            "{} was on another volume, and is now on the same disk as the data: mount the volume and restart this node. If this \
+    let shown = directory.display();
+    if is_separate {
+        None
+    } else if was_separate {
+        Some(SharedDisk::Unintended(format!(
+            "{shown} was on another volume, and is now on the same disk as the data: mount the volume and restart this node. If this \
              is intended, delete {}",
-            directory.display(),
             marker.display()
-        )
-    })
+        )))
+    } else if directory.ends_with(MOUNT_POINT) {
+        Some(SharedDisk::Unintended(format!(
+            "{shown} is on the same disk as the data, so the backups would be lost with it: mount other storage there, or change \
+             backup.to"
+        )))
+    } else {
+        Some(SharedDisk::Chosen("the backups are on the same disk as the data".to_owned()))
+    }
 }
 
 #[cfg(test)]
@@ -81,10 +103,10 @@ mod tests {
         let warns_on = |volume: &Path| {
             let _ = std::fs::remove_file(&directory);
             std::os::unix::fs::symlink(volume, &directory).unwrap();
-            check(&storage::RealDisk, data, &directory).is_some()
+            matches!(check(&storage::RealDisk, data, &directory), Some(SharedDisk::Unintended(_)))
         };
         assert_eq!([data, other_volume, data, data, other_volume].map(warns_on), [false, false, true, true, false]);
-        assert_eq!(check(&storage::RealDisk, data, data), None, "backup.to was changed");
+        assert!(matches!(check(&storage::RealDisk, data, data), Some(SharedDisk::Chosen(_))), "backup.to was changed");
         std::fs::remove_file(data.join(MARKER)).unwrap();
         assert!(!warns_on(data));
     }

@@ -289,7 +289,7 @@ impl Health {
             members: sources.standbys.primary_members(),
             standbys: sources.standbys.ids(),
             recovery: RecoveryHealth::new(&view.state, &self.backup)
-                .with_progress(sources.engine.backup.progress(), self.backup_volume.warning()),
+                .with_progress(sources.engine.backup.progress(), self.backup_volume.shared_disk()),
             disk_sample: self.disk_monitor.newest(),
             certificates: sources.certificates.lifetimes(&*sources.clock),
             integrity: IntegrityHealth::new(&sources.repairs),

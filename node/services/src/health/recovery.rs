@@ -1,5 +1,6 @@
 //! Health indicators for disaster recovery: the age of the newest snapshot, and the result of the last restore drill.
 
+use super::backup_volume::SharedDisk;
 use super::indicators::{pass, warn};
 use super::{Grade, Indicator};
 use node_core::backups::{BackupProgress, TO_CALLER};
@@ -26,9 +27,12 @@ pub(super) struct RecoveryHealth {
     drill_every: Option<Duration>,
     /// The record that the last drill restored.
     drilled_revision: u64,
+    seal_changed_at: Option<Stamp>,
     is_test_copy: bool,
     is_restored: bool,
     progress: BackupProgress,
+    /// Says that the backups share the data's disk, in a place that the operator chose.
+    volume_note: Option<String>,
 }
 
 impl RecoveryHealth {
@@ -39,18 +43,25 @@ impl RecoveryHealth {
             saved_at: recorded.last_snapshot().map(|saved| saved.at),
             lacks_location: config.to.is_none() && recorded.last_snapshot().is_some_and(|saved| saved.snapshot.to != TO_CALLER),
             drilled_revision: recorded.drill().map_or(0, |drill| drill.drill.revision.0),
+            seal_changed_at: state.keys().seal_changed_at(),
             is_test_copy: recorded.is_test_copy(),
             is_restored: recorded.timelines().iter().any(|timeline| timeline.anew),
             progress: BackupProgress::default(),
+            volume_note: None,
             failing: recorded.failed_at().is_some(),
             drill: recorded.drill().map(|drill| (drill.at, drill.drill.passed)),
             drill_every: (config.to.is_some() && config.drill_every_ms > 0).then(|| Duration::from_millis(config.drill_every_ms)),
         }
     }
 
-    pub(super) fn with_progress(self, mut progress: BackupProgress, volume_warning: Option<String>) -> RecoveryHealth {
-        progress.location_warning = volume_warning.or(progress.location_warning);
-        RecoveryHealth { progress, ..self }
+    pub(super) fn with_progress(self, mut progress: BackupProgress, shared: Option<SharedDisk>) -> RecoveryHealth {
+        let mut volume_note = None;
+        match shared {
+            Some(SharedDisk::Unintended(warning)) => progress.location_warning = Some(warning),
+            Some(SharedDisk::Chosen(note)) => volume_note = Some(note),
+            None => {}
+        }
+        RecoveryHealth { progress, volume_note, ..self }
     }
 
     pub(super) fn indicators(&self, now: Stamp) -> [Indicator; 2] {
@@ -76,6 +87,9 @@ impl RecoveryHealth {
         };
         let found: Vec<String> =
             restorable.map(|restorable| format!("{when}{restorable}")).into_iter().chain(failure).chain(unconfirmed).collect();
+        if let Some(note) = &self.volume_note {
+            indicator.says = format!("{}; {note}", indicator.says);
+        }
         Indicator { why: (!found.is_empty()).then(|| found.join("; ")), ..indicator }
     }
 
@@ -118,10 +132,12 @@ impl RecoveryHealth {
         let age = since(at, now);
         let indicator = match self.drill_every {
             _ if !passed => warn("drill", format!("the last restore drill failed {} ago: read its report", approximate(age))),
-            Some(_) if self.progress.earlier_key_revision >= Some(self.drilled_revision) => warn(
-                "drill",
-                "no restore drill has tested the new root key: back up seal.json, and run one with that copy".to_owned(),
-            ),
+            Some(_) if self.progress.earlier_key_revision >= Some(self.drilled_revision) => {
+                warn("drill", "no restore drill has tested the new root key: run one with the kit from your safe".to_owned())
+            }
+            Some(_) if self.seal_changed_at > Some(at) => {
+                warn("drill", "the seal has changed since the last restore drill: run one with the kit from your safe".to_owned())
+            }
             Some(every) if age > every => warn(
                 "drill",
                 format!("the last restore drill passed {} ago; one is due every {}", approximate(age), approximate(every)),

@@ -16,7 +16,7 @@ use crate::rotation::{RotationEvent, RunStep};
 use crate::state::State;
 use crate::token::Token;
 
-const OLD_SEAL_HINT: &str = "; back up a node's seal.json again, because the copy kept for restores opens only with the old seal";
+const OLD_SEAL_HINT: &str = "; run a drill with the kit from your safe, because earlier copies open only with the old seal";
 const OLD_KMS_KEY_HINT: &str = "; back up a node's seal.json again before you disable an old version of its KMS key";
 const OLD_SEAL_SECTION: &str = "operate/alerts.md#the-copy-of-the-seal-is-old";
 
@@ -90,10 +90,8 @@ fn keys_alert(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option
             (AlertKind::Key, Severity::Note, format!("the key of the system v{version}"), text)
         }
         KeysEvent::RootRotated { version, .. } if *version > state.keys.root() => {
-            let text = format!(
-                "the root key was rotated to v{version}: back up a node's seal.json again, because the copy kept for restores \
-                 cannot decrypt newer snapshots"
-            );
+            let text =
+                format!("the root key was rotated to v{version}: snapshots outside backup.to need a new copy of seal.json");
             (AlertKind::Key, Severity::Warning, format!("the root key v{version}"), with_manual(&text, OLD_SEAL_SECTION))
         }
         // A repeated `RootRotated` with the same version only covers keys that were wrapped meanwhile.
