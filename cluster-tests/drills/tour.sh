@@ -96,7 +96,7 @@ operator() {
     printed "the result of the drill" '^ok +secrets of production: 1 of 1'
     printed "the outage" '^exit code 7$'
     printed "the restored value" 'still here'
-    has_no_warnings 'is on the same disk as the data'
+    has_no_warnings
 }
 
 auditor() {

@@ -21,8 +21,8 @@ class Server(Machine):
     first_findings: list[dict[str, str]]
 
     def guide(self, examples):
-        places = {URL: self.url, "/var/backups/holdfast": self.home / "var/backups/holdfast", "--host 10.0.0.1": self.host}
-        commands = {"apt-get install": ":", "holdfast install": self.install}
+        places = {URL: self.url, "/var/backups/holdfast": self.home / "var/backups/volume", "--host 10.0.0.1": self.host}
+        commands = {"apt-get install": ":", "holdfast install": f"{self.install} --backup-to var/backups/volume"}
         return Guide("operate/one-server.md", examples | places | commands)
 
     def follow(self, guide, *headings):
@@ -69,9 +69,9 @@ def test_the_released_commands_restore_a_lost_server_from_the_backups_and_the_ki
         shutil.copytree(server.home / folder, tmp_path / folder)
     server.sh("sh restart; holdfast env list")
     with Server(tmp_path) as restored:
-        backups = tmp_path / "var/backups/holdfast"
+        backups = tmp_path / "var/backups/volume"
         restored.sh(f"""holdfastd kit --out new --around kit/node1 --like kit --set backup.to={backups} {restored.plan(11)}
-            holdfastd restore --config new/node11/holdfast.toml --from {backups} --kit new --token-file new/root-token
+            holdfastd restore --config new/node11/holdfast.toml --from {backups} --take-over --kit new --token-file new/root-token
             {restored.install} --from new/node11""")
         restored.variables |= {"HOLDFAST_CONFIG": "new/client.toml"}
         assert restored.sh("holdfast get shop/key -e production -o raw") == "first"
@@ -104,7 +104,7 @@ def test_the_first_administrator_sets_up_a_team_without_a_root_token(server, com
         assert "development:shop/key" in server.run_as(developer, "holdfast get production:shop/key 2>&1", DENIED)
         server.run_as(developer, SESSION)
     alerts = [alert for alert in json.loads(server.sh("holdfast alert list -o json"))["alerts"] if alert["kind"] == "violation"]
-    assert [alert["severity"] for alert in alerts] == ["note", "note"]
+    assert [alert["severity"] for alert in alerts] == ["warning", "warning"]
     until("the sink has both", lambda: json.loads(server.sh("holdfast alert sink list -o json"))["sinks"][0]["delivered"] == 2)
     server.run_as("ana", "printf proposed | holdfast put production:shop/new - --propose")
     server.sh("""for env in staging production; do holdfast put $env:app/key --generate 32; done

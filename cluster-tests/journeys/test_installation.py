@@ -25,6 +25,10 @@ def test_no_procedure_of_the_manual_edits_a_file_with_sed():
 def test_a_refused_installation_leaves_nothing_behind(tmp_path):
     with Machine(tmp_path) as machine:
         install = f"{machine.install} {machine.host} --admin ada"
+        before = set(tmp_path.rglob("*"))
+        assert "same disk as the data" in machine.sh(install, USAGE)
+        assert set(tmp_path.rglob("*")) == before
+        install += " --backup-to backups"
         for mistake, message in {
             "--set backup.too=x": "no key backup.too",
             "--set node.data=/srv": "cannot change",
@@ -43,12 +47,31 @@ def test_a_refused_installation_leaves_nothing_behind(tmp_path):
             existing.unlink()
 
 
+def test_a_node_from_a_kit_needs_a_backup_location(tmp_path):
+    with Machine(tmp_path) as machine:
+        machine.sh(f"holdfastd kit --out kit {machine.plan(1)}")
+        assert "no backup location" in machine.sh(f"{machine.install} --from kit/node1", USAGE)
+        assert not files(machine.settings) and not machine.node
+
+
+def test_health_reports_backups_that_lack_their_volume(tmp_path):
+    with Machine(tmp_path) as machine:
+        machine.sh(f"{machine.install} {machine.host} --admin ada --backup-to var/backups/holdfast")
+        assert "warning" not in machine.transcript
+        machine.variables["HOLDFAST_CONFIG"] = "kit/client.toml"
+        machine.sh("holdfast operator root --out kit/root-token < kit/node1/seal.key")
+        until("posture reports it", lambda: "same disk" in machine.sh("holdfast posture --kind no-backup --fail-on never"))
+        machine.stop()
+        restore = f"{machine.install} {machine.host} --restore var/backups/holdfast --take-over"
+        assert "same disk as the data" in machine.sh(f"rm -r etc var/lib; {restore}", USAGE)
+
+
 def test_an_interrupted_installation_finishes_and_grows_to_three(tmp_path):
     with Machine(tmp_path / "1") as first, Machine(tmp_path / "2") as second, Machine(tmp_path / "3") as third:
         options = f"{first.host} --zone a --admin ada --public-url https://holdfast.example.org"
-        first.sh(f"holdfast install --root . --start-command false {options}", UNAVAILABLE)
+        first.sh(f"holdfast install --root . --start-command false {options} --backup-to mistaken", UNAVAILABLE)
         first.sh("cp kit/root-token old-token")
-        assert "finish the installation" in first.sh(f"{first.install} {second.host} --admin ada", CONFLICT)
+        assert "finish the installation" in first.sh(f"{first.install} {second.host} --admin ada --backup-to other", CONFLICT)
         install = f"{first.install} {options} --backup-to {tmp_path}/backups --set http.trusted_proxies=192.0.2.1"
         first.sh("""openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=site -keyout site.key \\
             -out site.pem -addext subjectAltName=DNS:holdfast.example.org -addext basicConstraints=CA:FALSE""")
@@ -92,7 +115,7 @@ def test_an_interrupted_installation_finishes_and_grows_to_three(tmp_path):
 def test_an_installation_survives_being_killed_again_and_again(tmp_path):
     for attempt in range(3):
         with Machine(tmp_path / str(attempt)) as machine:
-            command, delay, output = f"{machine.install} {machine.host} --admin ada", 0.02, ""
+            command, delay, output = f"{machine.install} {machine.host} --admin ada --backup-to backups", 0.02, ""
             while "Open the link" not in output:
                 arguments = ["timeout", "--signal=KILL", str(delay), "bash", "-c", command]
                 done = subprocess.run(arguments, cwd=machine.home, env=machine.variables, capture_output=True, text=True)

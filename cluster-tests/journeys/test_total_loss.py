@@ -121,7 +121,8 @@ def test_settings_and_values_survive_growth_and_two_total_losses(hosts, balancer
 
 
 def install(host):
-    examples = {"apt-get install": ":", "holdfast install": host.install, "--host 10.0.0.1": host.host}
+    examples = {"apt-get install": ":", "--host 10.0.0.1": host.host}
+    examples["holdfast install"] = f"{host.install} --backup-to var/backups/holdfast"
     guide = Guide("operate/one-server.md", examples | {"https://holdfast.example.org:7100": host.url})
     for output in killed_runs(host, guide.script("Install"), host.home, INSTALL_STEPS):
         if "Open the link" in output:
@@ -136,7 +137,7 @@ def change_seal(host):
     # The newest backup and the two Raft snapshots that a node keeps may still have needed the old root key.
     host.sh("holdfast snapshot save; holdfast cluster snapshot; holdfast cluster snapshot")
     until("the first root key is dropped", lambda: not host.json("holdfast operator rotate --drop-old")["kept"])
-    assert (host.settings / "seal.key").read_text() != (host.home / "kit/node1/seal.key").read_text()
+    assert (host.settings / "seal.key").read_text() == (host.home / "kit/node1/seal.key").read_text().strip()
 
 
 def grow(first, *others):

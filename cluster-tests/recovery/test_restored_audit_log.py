@@ -28,12 +28,13 @@ class RestoreCase(Case):
         self.live.put("app/key", "value")
         return self.live.json("snapshot", "save")["snapshot"]["revision"]
 
-    def install(self, install=None):
+    def install(self, install=None, code=0):
         """Restores the off-site copy after production and its backup location were lost."""
         self.live.stop()
         shutil.rmtree(self.backups)
         flags = f"--restore {self.offsite} --kit {self.live.kit} --out restored --take-over --backup-to {self.home}/new-backups"
-        return json.loads(self.machine.sh(f"{install or self.machine.install} {self.machine.host} {flags} -o json"))
+        self.machine.sh(f"{install or self.machine.install} {self.machine.host} {flags} -o json > result.json", code)
+        return json.loads((self.machine.home / "result.json").read_text())
 
     def health(self):
         (node,) = json.loads(self.machine.sh("holdfast cluster health -o json || true"))["nodes"]
@@ -49,9 +50,9 @@ class RestoreCase(Case):
         code, printed = self.drill("--seal", self.live.seal)
         self.assertEqual(code, 8, printed)
         self.assertIn(named, printed)
-        missing = self.install()["audit"]["missing"]
+        missing = self.install(code=9)["audit"]["missing"]
         self.assertEqual((missing["first"], missing["last"]), (1, last))
-        self.assertIn(f"warning: {named}", self.machine.transcript)
+        self.assertIn(named, self.machine.transcript)
         self.assertEqual(self.health()["status"], "warn")
         self.assertIn(f"records 1 to {last} are missing", self.health()["says"])
 
@@ -143,4 +144,4 @@ class ArchivedRecords(RestoreCase):
         code, printed = self.drill("--seal", self.live.seal)
         self.assertEqual(code, 8, printed)
         self.assertRegex(printed, r"audit records 1 to \d+ were not restored")
-        self.assertEqual(self.install()["audit"]["missing"]["first"], 1)
+        self.assertEqual(self.install(code=9)["audit"]["missing"]["first"], 1)

@@ -162,7 +162,8 @@ class Production:
             done = subprocess.run(
                 ["sh", "-c", command], cwd=machine.home, env=machine.variables, input="", capture_output=True, text=True
             )
-            if done.returncode != 0:
+            # With 9, the node serves, but lacks audit records.
+            if done.returncode not in (0, 9):
                 return Restore(failure=done.stderr.strip() or f"exit code {done.returncode}")
             return self._compare(machine, json.loads(done.stdout))
 

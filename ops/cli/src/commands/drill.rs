@@ -20,7 +20,6 @@ use std::{
 
 use clap::Args;
 use proto_client::v1;
-use storage_crypto::hex;
 use zeroize::Zeroizing;
 
 use super::install::{absolute, backups, restore_kit::RestoreInputs};
@@ -186,12 +185,7 @@ impl Drill {
             report: report::digest(signed).to_vec().into(),
         };
         let response = session.client().await?.snapshots().report_drill(request).await;
-        let response = response.context(|| "report the drill to the cluster".to_owned())?;
-        session.out.note(&format!(
-            "recorded in the cluster's journal as record {} (report {})",
-            response.index,
-            hex::encode(&report::digest(signed))
-        ));
+        response.context(|| "report the drill to the cluster".to_owned())?;
         Ok(())
     }
 }

@@ -68,6 +68,8 @@ Run it as root, after installing the package. If it fails or is interrupted, run
 
 /// How long a node may take to start and catch up, unless `--timeout` is given.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
+/// How long a step may take before a note explains the wait.
+const QUIET_WAIT: Duration = Duration::from_secs(15);
 const POLL_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Set up this machine as the first server, a further node or a restored one, and start its service.
@@ -94,6 +96,9 @@ pub(crate) struct Install {
 
 impl Install {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
+        if self.first_server.node.host.is_some() && self.restore.restore.is_none() && !self.first_server.names_backups() {
+            backups::check_default(&absolute(self.root.as_deref().unwrap_or(Path::new("/")))?)?;
+        }
         let machine = Machine::lock(self.root.as_deref(), self.start_command)?;
         match (self.ticket, self.from) {
             (Some(ticket), _) => from_ticket(&machine, &ticket, session).await?,
@@ -103,7 +108,14 @@ impl Install {
                 if self.restore.dry_run {
                     return run.preview();
                 }
-                run.install().await?;
+                let missing = run.install().await?;
+                machine.finish()?;
+                return missing.map_or(Ok(()), |missing| {
+                    let hint =
+                        "copy audit/ and journal/ from a complete backup into backup.to; the node then reads them by itself";
+                    Err(Failure::new(Exit::Partial, "the node serves requests, but its audit log is incomplete", missing)
+                        .hint(hint))
+                });
             }
             (None, None) => self.first_server.install(&machine, session).await?,
         }
@@ -134,7 +146,7 @@ async fn from_ticket(machine: &Machine, from: &str, session: &Session) -> Result
     if ticket.auto_promote {
         backups::check_shared(&node)?;
     }
-    machine.install(&node, session)?;
+    machine.install(&node)?;
     if !node.has_key_file() {
         let address = &node.member.client_address;
         let command = format!("holdfast operator adopt https://{address} --setup-code kit/setup-code");
@@ -158,11 +170,16 @@ fn from_directory(machine: &Machine, directory: &Path, session: &Session) -> Res
             Failure::new(Exit::Conflict, "nothing was installed", "the kit's only node is empty: its restore has not succeeded");
         return Err(failure.hint("run `holdfastd restore` again, or use `holdfast install --restore`"));
     }
+    let is_test_copy =
+        [&node.data(), &machine.data].iter().any(|data| RestoreMarker::read(data).is_some_and(|marker| marker.is_test_copy));
     if !resumes {
+        if !is_test_copy {
+            backups::check_configured(machine, &node)?;
+        }
         machine.begin(&source)?;
     }
-    machine.install(&node, session)?;
-    if RestoreMarker::read(&machine.data).is_some_and(|note| note.is_test_copy) {
+    machine.install(&node)?;
+    if is_test_copy {
         session.out.warn(
             "this is a test copy, which saves no backups. To replace it, run `holdfast install --restore` with --take-over",
         );
@@ -187,8 +204,19 @@ pub(super) async fn connect(node: &NodeDirectory, other_ca: &str, session: &Sess
 }
 
 async fn wait_until_ready(client: &Client, node: &NodeDirectory, must_vote: bool, session: &Session) -> Result<(), Failure> {
-    session.out.note(&format!("waiting for node {}", node.member.node_id));
-    poll_until_ready(client, node.member.node_id, must_vote, start_timeout(session)).await
+    let id = node.member.node_id;
+    note_if_slow(session, &format!("waiting for node {id}"), poll_until_ready(client, id, must_vote, start_timeout(session)))
+        .await
+}
+
+/// Says what the command is waiting for, if that takes long.
+async fn note_if_slow<T>(session: &Session, note: &str, work: impl Future<Output = T>) -> T {
+    let mut work = Box::pin(work);
+    if let Ok(done) = tokio::time::timeout(QUIET_WAIT, &mut work).await {
+        return done;
+    }
+    session.out.note(note);
+    work.await
 }
 
 pub(super) async fn poll_until_ready(client: &Client, id: u64, must_vote: bool, timeout: Duration) -> Result<(), Failure> {

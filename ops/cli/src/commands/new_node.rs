@@ -53,6 +53,11 @@ impl NewNode {
         self.set.iter().map(|pair| format!("--set={pair}")).collect()
     }
 
+    /// Whether `--set` gives this setting.
+    pub(super) fn sets(&self, name: &str) -> bool {
+        self.set.iter().any(|pair| pair.split_once('=').is_some_and(|(key, _)| key.trim() == name))
+    }
+
     fn address(&self, port: u16) -> String {
         let host = self.host.as_deref().unwrap_or_default();
         if host.parse::<Ipv6Addr>().is_ok() { format!("[{host}]:{port}") } else { format!("{host}:{port}") }

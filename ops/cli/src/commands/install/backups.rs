@@ -9,16 +9,47 @@ use std::{
 
 use proto_text::expand_home;
 
-use super::{absolute, io_error, is_empty, machine::Machine, node_directory::NodeDirectory};
+use super::{
+    absolute, io_error, is_empty,
+    machine::{self, Machine},
+    node_directory::NodeDirectory,
+};
 use crate::{
     exit::{Exit, Failure},
     server,
-    settings::Session,
 };
 
 /// Normalizes a backup location to a URL or an absolute path.
 pub(in crate::commands) fn location(given: &str) -> Result<String, Failure> {
     Ok(if given.contains("://") { given.to_owned() } else { absolute(&expand_home(Path::new(given)))?.display().to_string() })
+}
+
+/// Refuses the default backup directory below `root` if no other storage is mounted there. Creates nothing.
+pub(super) fn check_default(root: &Path) -> Result<(), Failure> {
+    let directory = root.join(machine::DEFAULT_BACKUPS);
+    let device = |path: &Path| path.ancestors().find_map(|path| path.metadata().ok()).map(|found| found.dev());
+    if device(&directory) != device(&root.join(machine::DATA)) {
+        return Ok(());
+    }
+    Err(Failure::usage(
+        "nothing was installed",
+        format!("{} is on the same disk as the data, so the backups would be lost with it", directory.display()),
+        "mount storage that outlives this machine there, or name the backup location with --backup-to",
+    ))
+}
+
+/// Refuses a node from a kit that would save no backups.
+pub(super) fn check_configured(machine: &Machine, node: &NodeDirectory) -> Result<(), Failure> {
+    const VARIABLE: &str = "HOLDFAST_BACKUP_TO";
+    if node.has_backups || std::env::var_os(VARIABLE).is_some() || machine.service_env()?.iter().any(|(name, _)| name == VARIABLE)
+    {
+        return Ok(());
+    }
+    Err(Failure::usage(
+        "nothing was installed",
+        "the node has no backup location",
+        format!("add `to = \"LOCATION\"` below [backup] in {}/holdfast.toml, and on the other nodes", node.path.display()),
+    ))
 }
 
 /// Changes the owner of the backups to the service user, whose id may differ from the lost machine's. Does nothing if another
@@ -54,7 +85,7 @@ pub(super) fn check_shared(node: &NodeDirectory) -> Result<(), Failure> {
 
 /// Creates the backup directory, and makes the service user its owner if needed. A non-empty one keeps its owner, which other
 /// nodes or programs may need.
-pub(super) fn prepare(machine: &Machine, node: &NodeDirectory, session: &Session) -> Result<(), Failure> {
+pub(super) fn prepare(machine: &Machine, node: &NodeDirectory) -> Result<(), Failure> {
     let Some(directory) = &node.backup_directory else { return Ok(()) };
     let (user, group) = machine.owner;
     let dir = directory.display();
@@ -69,11 +100,6 @@ pub(super) fn prepare(machine: &Machine, node: &NodeDirectory, session: &Session
             ));
         }
         chown(directory, Some(user), Some(group)).map_err(io_error("change the owner of", directory))?;
-    }
-    if machine.data.ancestors().find_map(|path| path.metadata().ok()).is_some_and(|data| data.dev() == found.dev()) {
-        session
-            .out
-            .warn(&format!("{dir} is on the same disk as the data: move the backups to storage that outlives this machine"));
     }
     Ok(())
 }

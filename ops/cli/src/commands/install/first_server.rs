@@ -33,7 +33,7 @@ pub(super) struct FirstServer {
     /// The user name of a first administrator. Repeat it for people who can approve each other's requests.
     #[arg(long, value_name = "NAME", required_unless_present_any = ["ticket", "from", "restore"])]
     admin: Vec<String>,
-    /// The backup location: a directory, or an s3://, gs:// or az:// URL (default: /var/backups/holdfast).
+    /// The backup location: a directory, or an s3://, gs:// or az:// URL (default: /var/backups/holdfast, if other storage is mounted there).
     #[arg(long, value_name = "LOCATION")]
     pub(super) backup_to: Option<String>,
     /// The URL that people use, such as a load balancer's (default: the node's own address).
@@ -55,12 +55,17 @@ impl FirstServer {
         let kit = self.kit_path()?;
         self.prepare_kit(machine, &kit, session)?;
         let node = NodeDirectory::read(&kit.join("node1"))?;
-        machine.install(&node, session)?;
+        machine.install(&node)?;
         let client = connect(&node, "", session).await?;
         wait_until_ready(&client, &node, true, session).await?;
         let saved = machine.progress_path("invitations");
         let invitations = administrators::bootstrap(&client, &kit.join("root-token"), &self.admin, &saved).await?;
         self.show(&kit, &invitations, session)
+    }
+
+    /// Whether the operator has said where the backups go.
+    pub(super) fn names_backups(&self) -> bool {
+        self.backup_to.is_some() || self.node.sets("backup.to")
     }
 
     pub(super) fn kit_path(&self) -> Result<PathBuf, Failure> {

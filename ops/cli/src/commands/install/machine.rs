@@ -20,15 +20,19 @@ use crate::{
     input,
     node_files::{SEAL, SETTINGS},
     secret_file::write_private,
-    settings::Session,
 };
 
+/// Relative to the root of the installation.
+pub(super) const DATA: &str = "var/lib/holdfast";
+pub(super) const DEFAULT_BACKUPS: &str = "var/backups/holdfast";
 const PROGRESS_DIR: &str = "installing";
 /// Any of these in the settings directory shows that a node is or was installed.
 const NODE_FILES: [&str; 4] = [SETTINGS, SEAL, "seal.key", "tls/peer.key"];
 const DROP_IN: &str = "/etc/systemd/system/holdfast.service.d/backup.conf";
 
 pub(super) struct Machine {
+    /// `/`, or the directory of `--root`.
+    pub(super) root: PathBuf,
     pub(super) settings: PathBuf,
     pub(super) data: PathBuf,
     pub(super) default_backups: PathBuf,
@@ -54,9 +58,9 @@ impl Machine {
             return Err(Failure::usage("nothing was installed", "systemd is not running", "give --start-command"));
         }
         let owner = lock.metadata().map(|found| (found.uid(), found.gid())).map_err(io_error("read", &settings))?;
-        let data = top.join("var/lib/holdfast");
-        let default_backups = top.join("var/backups/holdfast");
-        Ok(Machine { settings, data, default_backups, owner, start_command, _lock: lock })
+        let data = top.join(DATA);
+        let default_backups = top.join(DEFAULT_BACKUPS);
+        Ok(Machine { root: top, settings, data, default_backups, owner, start_command, _lock: lock })
     }
 
     /// Returns whether an unfinished installation from `source` can be resumed. Otherwise fails if the machine has any node files
@@ -126,12 +130,12 @@ impl Machine {
     }
 
     /// Puts the node's files in place, unless an earlier run has, and starts it.
-    pub(super) fn install(&self, node: &NodeDirectory, session: &Session) -> Result<(), Failure> {
+    pub(super) fn install(&self, node: &NodeDirectory) -> Result<(), Failure> {
         let is_new = !self.has_node();
         if is_new {
             node.check()?;
         }
-        backups::prepare(self, node, session)?;
+        backups::prepare(self, node)?;
         if is_new {
             // A restore writes its root token beside the settings by default.
             self.copy(&node.path, &self.settings, &["data", SETTINGS, "root-token"])

@@ -24,6 +24,8 @@ pub(in crate::commands) struct NodeDirectory {
     pub(super) member: v1::AddLearnerRequest,
     /// `backup.to`, unless that is an object store.
     pub(super) backup_directory: Option<PathBuf>,
+    /// Whether `backup.to` is set.
+    pub(super) has_backups: bool,
     settings: String,
     /// Where the value of `node.data` is in `settings`.
     data_span: Range<usize>,
@@ -57,7 +59,15 @@ impl NodeDirectory {
         if backup_directory.as_ref().is_some_and(|directory| directory.is_relative()) {
             return Err(unusable(format!("backup.to must be an absolute path or a URL, not {location:?}")));
         }
-        Ok(NodeDirectory { path: path.to_owned(), member, backup_directory, data_span: parsed.node.data.span(), settings })
+        let has_backups = !location.is_empty();
+        Ok(NodeDirectory {
+            path: path.to_owned(),
+            member,
+            backup_directory,
+            has_backups,
+            data_span: parsed.node.data.span(),
+            settings,
+        })
     }
 
     pub(super) fn data(&self) -> PathBuf {

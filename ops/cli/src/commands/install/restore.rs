@@ -23,7 +23,7 @@ use super::{
     io_error, is_empty,
     machine::Machine,
     node_directory::NodeDirectory,
-    remove_directory,
+    note_if_slow, remove_directory,
     restore_kit::{self, Receipt, RestoreInputs},
     restored_node::{self, RestoreMarker},
     wait_until_ready,
@@ -73,6 +73,8 @@ pub(super) struct RestoreRun<'a> {
     /// Shares or the passphrase, one on each line.
     keys: Zeroizing<String>,
     out: PathBuf,
+    /// Whether the operator has said where the new backups go.
+    names_backups: bool,
 }
 
 impl<'a> RestoreRun<'a> {
@@ -97,7 +99,8 @@ impl<'a> RestoreRun<'a> {
         arguments.extend(server.node.set_flags());
         let keys = options.inputs.read_keys()?;
         let default = Path::new(if options.take_over { "kit-restored" } else { "kit-test-copy" });
-        Ok(RestoreRun { options, machine, session, arguments, keys, out: absolute(options.out.as_deref().unwrap_or(default))? })
+        let out = absolute(options.out.as_deref().unwrap_or(default))?;
+        Ok(RestoreRun { options, machine, session, arguments, keys, out, names_backups: server.names_backups() })
     }
 
     pub(super) fn preview(&self) -> Result<(), Failure> {
@@ -108,7 +111,8 @@ impl<'a> RestoreRun<'a> {
             .show(&json!({ "role": report["role"], "report": report, "notes": notes }), |out| writeln!(out, "{summary}"))
     }
 
-    pub(super) async fn install(&self) -> Result<(), Failure> {
+    /// Returns which audit records are missing, if any are.
+    pub(super) async fn install(&self) -> Result<Option<String>, Failure> {
         let RestoreRun { machine, session, out, .. } = self;
         let receipt = match self.previous_receipt()? {
             Some(receipt) => receipt,
@@ -120,7 +124,7 @@ impl<'a> RestoreRun<'a> {
         let is_unfinished = machine.is_unfinished(&self.source());
         if is_unfinished {
             backups::take_ownership(machine, &node, receipt.report["cluster"].as_str().unwrap_or_default())?;
-            machine.install(&node, session)?;
+            machine.install(&node)?;
         } else {
             session.out.warn("this restore has finished before, so the backup was not read again");
         }
@@ -140,18 +144,19 @@ impl<'a> RestoreRun<'a> {
             }
             audit => audit?,
         };
-        self.show(&node, &receipt, audit.as_ref(), !is_unfinished)
+        self.show(&node, &receipt, audit.as_ref(), !is_unfinished)?;
+        Ok(audit.and_then(|log| log.missing).map(|missing| missing.to_string()))
     }
 
-    /// Waits for the audit log, and warns of records that are not back. The node serves without them, so that is no failure.
+    /// Waits for the audit log. The node already serves without it.
     async fn restore_audit_log(&self, client: &Client, receipt: &Receipt) -> Result<Option<AuditLog>, Failure> {
         let Some(expected) = &receipt.audit else { return Ok(None) };
         let session = self.session;
-        session.out.note("the node serves requests; waiting for its audit log");
         let root = restored_node::as_root(client, &self.out)?;
         let cluster = receipt.report["cluster"].as_str().unwrap_or_default();
-        let log = audit_files::restore_audit_log(&root, self.machine, cluster, expected, session).await?;
-        log.missing.iter().map(ToString::to_string).chain(log.earlier_gap()).for_each(|warning| session.out.warn(&warning));
+        let restored = audit_files::restore_audit_log(&root, self.machine, cluster, expected, session);
+        let log = note_if_slow(session, "the node serves requests; waiting for its audit log", restored).await?;
+        log.earlier_gap().iter().for_each(|warning| session.out.warn(warning));
         Ok(Some(log))
     }
 
@@ -213,7 +218,11 @@ impl<'a> RestoreRun<'a> {
                     conflict("the snapshot is from a test copy".into()).hint("name the backup location of the real cluster")
                 );
             }
-            NodeDirectory::read(&kit.join(format!("node{}", receipt.node_id)))?.check()?;
+            let node = NodeDirectory::read(&kit.join(format!("node{}", receipt.node_id)))?;
+            if self.options.take_over && !self.names_backups && node.backup_directory.as_ref() == Some(&machine.default_backups) {
+                backups::check_default(&machine.root)?;
+            }
+            node.check()?;
             write_private(&kit.join(RECEIPT), &serde_json::to_vec(&receipt).expect("strings always serialize"))?;
             if !machine.is_unfinished(&source) {
                 machine.begin(&source)?;
@@ -236,7 +245,6 @@ impl<'a> RestoreRun<'a> {
     }
 
     fn restore_into(&self, work: &Path) -> Result<Receipt, Failure> {
-        self.session.out.note("reading the backup");
         let program = server::program(None)?;
         let mut command = Command::new(&program);
         restore_kit::add_arguments(&mut command, work, &self.arguments);
