@@ -63,7 +63,7 @@ class Conformance:
     def test_only_a_takeover_stops_production(self):
         live = self.cluster()
         live.settled(saved=live.put("app/key", "first"))
-        trial = self.restore(live)
+        trial = self.restore(live, "--test-copy")
         trial.put("app/key", "trial")
         live.settled(saved=live.put("app/key", "second"))
         successor = self.restore(live, "--take-over")
@@ -158,7 +158,7 @@ class ObjectLock(Conformance, Bucket):
             if node != live.ids[-1]:
                 seen = subprocess.check_output([old / "holdfastd", *preview], env=spare.variables, timeout=60)
                 self.assertEqual(json.loads(seen)["role"], "test-copy")
-            copy = self.restore(live)
+            copy = self.restore(live, "--test-copy")
             self.assertEqual(copy.report["role"], "test-copy")
             self.assertEqual(copy.get("app/key"), f"upgraded {node}")
             copy.stop()

@@ -91,7 +91,7 @@ holdfast audit checkpoint --out discarded.checkpoint
 stop 2 4
 mv kit lost
 holdfastd kit --out kit --around lost/node1 "$(plan 5)" > /dev/null
-holdfastd restore --config kit/node5/holdfast.toml --from backups --name earlier --kit kit --token-file kit/root-token > /dev/null
+holdfastd restore --config kit/node5/holdfast.toml --from backups --take-over --name earlier --kit kit --token-file kit/root-token > /dev/null
 start_node 5 "${settings[@]}" checkpoints.every_ms=5000
 eventually holdfast audit prove 8193 --out restored.proof
 eventually holdfast audit prove --from middle.checkpoint --out middle-restored.proof

@@ -134,6 +134,7 @@ def test_a_restored_cluster_works_by_the_clock(node, tmp_path):
     restored = Node(1, *node.settings, home=tmp_path, first=11, flags=["--around", str(node.kit / "node1")])
     restored.sh(
         f"holdfastd restore --config kit/node11/holdfast.toml --from {node.home}/backups --kit kit --token-file kit/root-token"
+        " --take-over"
     )
     with restored:
         restored.sh("holdfast pki issue web server example.org --out new.pem --key-out new.key")

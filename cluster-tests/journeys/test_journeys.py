@@ -212,7 +212,8 @@ def test_lose_the_cluster(team, issuer):
 
     restored = Cluster(3, *lost.settings, home=team.home, first=11, flags=["--around", str(team.home / "seal")])
     team.sh(
-        "operator", "holdfastd restore --config kit/node11/holdfast.toml --from backups --kit kit --token-file kit/root-token"
+        "operator",
+        "holdfastd restore --config kit/node11/holdfast.toml --from backups --take-over --kit kit --token-file kit/root-token",
     )
     team.company.replace_cluster(restored)
     team.login(ADMIN)

@@ -186,19 +186,18 @@ def test_health_names_a_member_whose_settings_differ(old, new):
     until("the warning ends", lambda: not old.indicators("settings"))
 
 
-def test_the_released_restore_names_later_records_and_other_settings(old, new):
-    command = prepare_released_restore(new, "$FROM") + " --take-over --dry-run --json"
+def test_the_server_command_needs_a_role_and_the_newest_records_and_keeps_the_saved_settings(old, new):
+    command = prepare_released_restore(new, "$FROM")
+    before = files(new.home)
+    assert "--take-over" in new.sh(f"FROM={old.off_site}; {command}", USAGE)
+    assert f"{old.backups} has later records" in new.sh(f"FROM={old.off_site}; {command} --take-over", 1)
+    assert files(new.home) == before
+    assert not json.loads(new.sh(f"FROM={old.backups}; {command} --take-over --json"))["warnings"]
+    new.sh(f"{new.install} --from new/node11")
+    assert new.read_settings()[SETTING] == VALUE
 
-    def warnings(location):
-        return " ".join(json.loads(new.sh(f"FROM={location}; {command}"))["warnings"])
 
-    assert str(old.backups) in warnings(old.off_site)
-    assert SETTING in warnings(old.backups)
-    new.variables["HOLDFAST_HTTP_TRUSTED_PROXIES"] = VALUE[0]
-    assert not warnings(old.backups)
-
-
-def test_the_released_commands_take_a_sealed_server_for_alive(old, new):
+def test_a_recovery_takes_a_sealed_server_for_alive(old, new):
     old.restart()
     old.sh(f"holdfast cluster invite kit {new.host} --learner --out kit/ticket; {new.install} --ticket @kit/ticket")
     new.stop()
@@ -209,12 +208,12 @@ def test_the_released_commands_take_a_sealed_server_for_alive(old, new):
     command = prepare_released_restore(new, old.backups)
     assert "restore" in new.sh(f"! {new.install} --from new/node11 2>&1").replace(str(new.home), "")
     assert not new.config.exists()
-    assert json.loads(new.sh(f"{command} --json"))["role"] == "test-copy"
+    assert json.loads(new.sh(f"{command} --test-copy --json"))["role"] == "test-copy"
     assert "test copy" in new.sh(f"{new.install} --from new/node11 2>&1")
 
 
 def test_a_server_that_was_down_is_fenced_although_its_backups_are_mounted_late(old, new):
-    new.sh(prepare_released_restore(new, old.backups))
+    new.sh(prepare_released_restore(new, old.backups) + " --take-over")
     new.sh(f"{new.install} --from new/node11; holdfast snapshot save")
     until("the successor is recorded", lambda: list(old.backups.glob("timelines/*/*.succession")))
     new.stop()

@@ -101,7 +101,12 @@ class Case(unittest.TestCase):
         return cluster
 
     def restore(self, lost: Cluster, *flags: str, location: str | Path | None = None, fault: str = "") -> Cluster:
-        """One running node with the seal and the settings of `lost`. A refusal is a RuntimeError."""
+        """One running node with the seal and the settings of `lost`. It takes over, unless it is a test copy.
+
+        A refusal is a RuntimeError.
+        """
+        if not {"--test-copy", "--take-over"} & set(flags):
+            flags = ("--take-over", *flags)
         node = next(FIRST_IDS)
         new = self._create(1, *lost.settings, first=node, flags=["--around", str(lost.seal)])
         files = ["--config", new.config(node), "--kit", new.kit, "--token-file", new.kit / "root-token"]
@@ -130,6 +135,13 @@ class Case(unittest.TestCase):
         for kind, port in zip(("client", "peer"), testkit.free_ports(2), strict=True):
             for file in (clone.config(node), clone.profile):
                 file.write_text(file.read_text().replace(cluster.address(node, kind), f"127.0.0.1:{port}"))
+        return clone
+
+    def recover(self, clone: Cluster, location: str | Path) -> Cluster:
+        """Recovers a `clone` without naming its role, so it is live if `location` has no running owner. It is not started."""
+        clone.settings[:] = [f"backup.to={location}" if name.startswith("backup.to=") else name for name in clone.settings]
+        command = ["holdfastd", "recover", "--config", clone.config(clone.ids[0]), "--i-accept-loss"]
+        clone.report = json.loads(clone.run(f"HOLDFAST_BACKUP_TO={location}", *command, program="env"))
         return clone
 
     def revert(self, cluster: Cluster, snapshot: Cluster) -> None:

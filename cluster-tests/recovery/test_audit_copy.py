@@ -143,6 +143,6 @@ class AuditCopy(Case):
         lost.lose()
         copy = shutil.copytree(self.backups, self.home / "copy", ignore=shutil.ignore_patterns("audit"))
         lost.settings.clear()
-        self.restore(lost).run("audit", "verify")
-        done = self.restore(lost, location=copy).attempt("audit", "verify")
+        self.restore(lost, "--test-copy").run("audit", "verify")
+        done = self.restore(lost, "--test-copy", location=copy).attempt("audit", "verify")
         self.assertEqual(done.returncode, 8, done.stdout + done.stderr)

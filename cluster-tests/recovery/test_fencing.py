@@ -5,7 +5,6 @@ import shutil
 import ssl
 import subprocess
 from http.client import HTTPSConnection
-from unittest import mock
 
 from support import Case, Cluster, until
 
@@ -72,11 +71,11 @@ class Fencing(Case):
         until("the end of the fence is reported", lambda: "undid the fence" in live.alerts())
         self.assertEqual(self.restore(live, "--test-copy").get("app/key"), "production")
 
-    def test_a_restore_does_not_take_the_location_from_a_cluster_that_came_back_first(self):
+    def test_a_recovery_does_not_take_the_location_from_a_cluster_that_came_back_first(self):
         live = self.cluster()
+        late = self.clone(live)
         live.stop()
-        with mock.patch.object(Cluster, "start"):
-            late = self.restore(live)
+        self.recover(late, self.backups)
         live.start()
         live.settled(saved=live.put("app/key", "production"))
         late.start()
@@ -85,11 +84,11 @@ class Fencing(Case):
 
     def test_a_trial_does_not_fence_a_cluster_that_has_not_reached_its_location_since_it_started(self):
         live = self.cluster()
+        trial = self.clone(live)
         volume = self.break_location(live)
         live.stop()
         live.start()
-        with mock.patch.object(live, "settings", [f"backup.to={volume}"]):
-            trial = self.restore(live, location=volume)
+        self.recover(trial, volume).start()
         until("the trial has a succession record", lambda: list(volume.rglob("*.succession")))
         trial.stop()
         with live.suspended():

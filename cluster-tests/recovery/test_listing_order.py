@@ -19,5 +19,5 @@ class UnorderedBucket(Case):
             record = live.put("app/key", f"value {number}")
         live.settled(saved=record)
         until("owner records fill two pages", lambda: sum("/owners/" in name for name in list(store.objects)) > 3)
-        copy = self.restore(live)
+        copy = self.restore(live, "--test-copy")
         self.assertEqual((copy.report["role"], copy.get("app/key")), ("test-copy", "value 4"))

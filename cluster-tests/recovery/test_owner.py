@@ -89,7 +89,6 @@ class BucketWithoutDeletion(Case):
             self.store.objects = {name: found for name, found in self.store.objects.items() if "/continuous/" not in name}
         live.start()
         live.settled(saved=live.put("app/key", "value"))
-        self.assertEqual(self.restore(live).report["role"], "test-copy")
         live.stop()
         successor = self.restore(live)
         self.assertEqual((successor.report["role"], successor.get("app/key")), ("live", "value"))

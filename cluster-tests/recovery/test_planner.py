@@ -15,7 +15,7 @@ def recover(cluster, node, *flags):
 
 
 class Planner(Case):
-    def test_a_restore_beside_production_is_a_test_copy_until_it_takes_over(self):
+    def test_a_test_copy_beside_production_is_replaced_by_a_takeover(self):
         old = self._create(1, flags=["--name", "holdfast.example.org"])
         old.config(1).write_text(old.config(1).read_text().replace("[backup]", f'[backup]\nto = "{self.location}"'))
         old.start()
@@ -24,14 +24,14 @@ class Planner(Case):
         new.variables["HOLDFAST_CA_FILE"] = str(old.ca_file)
         new.profile.write_text(f'{new.profile.read_text()}server_name = "holdfast.example.org"\n')
         token = new.kit / "root-token"
-        restore = ["restore", "--config", new.config(11), "--from", self.location, "--token-file", token]
+        restore = ["restore", "--config", new.config(11), "--from", self.location, "--token-file", token, "--test-copy"]
 
         token.write_text("another token")
         self.assertRaisesRegex(RuntimeError, "the file exists", new.run, *restore, program="holdfastd")
         token.unlink()
         crashing = new.variables | {"HOLDFAST_FAULT": "restore: token written"}
         self.assertLess(subprocess.run(["holdfastd", *restore], env=crashing, capture_output=True).returncode, 0)
-        self.assertIn("again with --take-over", new.run(*restore, program="holdfastd"))
+        self.assertIn("this is a test copy", new.run(*restore, program="holdfastd"))
         with new:
             self.assertEqual(new.json("cluster", "status")["timeline_role"], "test-copy")
             new.put("app/key", "trial")
@@ -39,7 +39,7 @@ class Planner(Case):
 
         self.assertRaisesRegex(RuntimeError, "needs an empty data directory", new.run, *restore, program="holdfastd")
         self.assertRaisesRegex(RuntimeError, "only a test copy", recover, new, 11, ACCEPT, "--take-over")
-        restore.append("--take-over")
+        restore[-1] = "--take-over"
         report = json.loads(new.run(*restore, "--json", program="holdfastd"))
         self.assertEqual((report["role"], report["warnings"]), ("live", []))
         with new:
@@ -47,24 +47,19 @@ class Planner(Case):
             old.wait_fenced(1)
         self.assertRaisesRegex(RuntimeError, "needs an empty data directory", new.run, *restore, "--epoch=1", program="holdfastd")
 
-    def test_a_restore_from_a_copy_asks_the_original_location_but_does_not_depend_on_it(self):
+    def test_a_takeover_from_a_copy_does_not_depend_on_the_original_location(self):
         old = self.cluster()
-        copy = self.copy_backups(old, self.home / "off-site")
-        new = self._create(1, first=11, flags=["--around", str(old.seal)])
-
-        def role():
-            command = ["holdfastd", "restore", "--config", new.config(11), "--from", copy, "--dry-run", "--json"]
-            variables = new.variables | {"HOLDFAST_BACKUP_TO": self.location}
-            return json.loads(subprocess.run(command, env=variables, capture_output=True, check=True, timeout=60).stdout)["role"]
-
-        self.assertEqual(role(), "test-copy")
         old.stop()
-        self.assertEqual(role(), "live")
+        copy = shutil.copytree(self.backups, self.home / "off-site")
+        new = self._create(1, first=11, flags=["--around", str(old.seal)])
         # Opening it blocks, as on the mount of a lost file server.
         (owner,) = self.backups.glob("timelines/*/owner")
         owner.unlink()
         os.mkfifo(owner)
-        self.assertEqual(role(), "live")
+        command = ["holdfastd", "restore", "--config", new.config(11), "--from", copy, "--take-over", "--dry-run", "--json"]
+        variables = new.variables | {"HOLDFAST_BACKUP_TO": self.location}
+        done = subprocess.run(command, env=variables, capture_output=True, check=True, timeout=60)
+        self.assertEqual(json.loads(done.stdout)["role"], "live")
 
     def test_a_recovery_catches_up_from_the_backup_and_the_old_machine_rejoins_once(self):
         cluster = Cluster(1, f"backup.to={self.location}", "backup.continuous_every_ms=200", home=self.home)

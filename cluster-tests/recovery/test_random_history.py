@@ -7,7 +7,6 @@ import contextlib
 import os
 import random
 import shutil
-from unittest import mock
 
 from support import Case, damage, until
 from testkit import IS_DRILL
@@ -105,8 +104,7 @@ class RandomHistory(Case):
         clone.stop()
 
     def run_trial(self):
-        """Without --test-copy."""
-        trial = self.restore(self.live)
+        trial = self.restore(self.live, "--test-copy")
         self.assertEqual(trial.report["role"], "test-copy")
         self.write_elsewhere(trial)
         trial.stop()
@@ -114,8 +112,8 @@ class RandomHistory(Case):
     def run_trial_on_a_copied_location(self):
         """The copy has no running owner, so the trial is live. Its files are then replicated back."""
         copy = self.copy_backups(self.live, self.home / f"copy-{len(self.writes)}")
-        with mock.patch.object(self.live, "settings", [f"backup.to={copy}"]):
-            trial = self.restore(self.live, location=copy)
+        trial = self.recover(self.clone(self.live), copy)
+        trial.start()
         epoch = trial.report["epoch"]
         self.write_elsewhere(trial)
         trial.run("snapshot", "save")

@@ -38,10 +38,9 @@ class Restorable(Case):
         self.assertIn(found["problem"], str(report))
         self.assertEqual(self.live.json("snapshot", "prune", "--keep=1", "--from", self.offsite)["restorable"], found)
         with self.assertRaisesRegex(RuntimeError, f"there is a gap.*--at-revision {first['revision']}"):
-            self.restore(self.live, location=self.offsite)
-        self.assertEqual(
-            self.restore(self.live, f"--at-revision={first['revision']}", location=self.offsite).get("app/key"), "v1"
-        )
+            self.restore(self.live, "--test-copy", location=self.offsite)
+        earlier = self.restore(self.live, "--test-copy", f"--at-revision={first['revision']}", location=self.offsite)
+        self.assertEqual(earlier.get("app/key"), "v1")
 
     def test_a_stale_copy_fails_a_drill(self):
         self.copy_backups(self.live, self.offsite)

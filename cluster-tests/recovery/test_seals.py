@@ -143,6 +143,7 @@ class LostSeals(SealCase):
         self.cluster.stop()
         self.sh(f"holdfastd kit --out new --around seal {node_flags([11])[0]}")
         restore = "holdfastd restore --config new/node11/holdfast.toml --from $BACKUPS --kit new --token-file new/root-token"
+        restore += " --take-over"
         self.fails(1, "--unseal-stdin", restore)
         self.sh(f"{restore} --unseal-stdin < shares")
         self.spawn("holdfastd server --config new/node11/holdfast.toml")

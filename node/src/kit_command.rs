@@ -131,9 +131,9 @@ fn print_restore_steps(out: &Path, nodes: &[NodePlan]) {
     let node_dir = node_dir.display();
     let out = out.display();
     print_line(&format!("# Restore before you start a node. The node ids must be new to the old cluster.{unseal}"));
-    print_line("# BACKUPS is the location of the snapshots.");
+    print_line("# BACKUPS is the location of the snapshots. For a trial, write --test-copy instead of --take-over.");
     print_line(&format!(
-        "holdfastd restore --config {node_dir}/holdfast.toml --kit {out} --token-file {out}/root-token --from BACKUPS"
+        "holdfastd restore --config {node_dir}/holdfast.toml --kit {out} --token-file {out}/root-token --take-over --from BACKUPS"
     ));
 }
 

@@ -7,7 +7,7 @@ use node::restore::{
     self, Drill, Intent, MismatchPolicy, NewKit, NewKitError, NodeSummary, RecoverOptions, RestoreOptions, RestorePoint,
     RestoredKit, SealFailure,
 };
-use node::restore_summary::{activation_hint, describe};
+use node::restore_summary::describe;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use tokio::time::Instant;
@@ -129,10 +129,10 @@ pub(crate) struct Recover {
 
 #[derive(clap::Args)]
 struct Role {
-    /// Create a test copy even if the old cluster is gone: it changes no database, store or backup, and sends no alerts or audit streams
+    /// Create a test copy: it changes no database, store or backup, and sends no alerts or audit streams
     #[arg(long, visible_alias = "without-sinks")]
     test_copy: bool,
-    /// Go live even if the old cluster still runs, and fence it. A test copy in the data directory is discarded
+    /// Replace the old cluster, and fence it if it still runs. A test copy in the data directory is discarded
     #[arg(long, conflicts_with = "test_copy")]
     take_over: bool,
 }
@@ -162,15 +162,26 @@ impl Role {
 
 impl Source {
     fn to_options(&self, token_file: PathBuf) -> Result<RestoreOptions, Failure> {
+        let at = parse_point(self.at_revision, self.at_time.as_deref())?;
+        let intent = match self.role.intent() {
+            Intent::LiveIfAlone if self.dry_run => Intent::TakeOver,
+            // A backup cannot show that its cluster is gone: it may be a copy, or the cluster may be cut off from it.
+            Intent::LiveIfAlone => {
+                return Err(usage(
+                    "nothing was restored: add --take-over to replace the old cluster, or --test-copy for a trial",
+                ));
+            }
+            chosen => chosen,
+        };
         Ok(RestoreOptions {
             from: self.from.clone(),
-            at: parse_point(self.at_revision, self.at_time.as_deref())?,
+            at,
             name: self.name.clone(),
             others: Vec::new(),
             kit: None,
             token_file,
             dry_run: self.dry_run,
-            intent: self.role.intent(),
+            intent,
             epoch: self.epoch,
             reapply: !self.no_reapply,
             mismatch: self.mismatch.policy(),
@@ -254,7 +265,11 @@ fn block_on<T>(work: impl Future<Output = T>) -> Result<T, Failure> {
 /// Warns on standard error if the result became a test copy, since a script that reads the JSON may expect a live cluster.
 fn warn_of_test_copy(live_owner: Option<&str>) {
     if let Some(owner) = live_owner {
-        let _ = writeln!(std::io::stderr(), "warning: {}", activation_hint(owner));
+        let _ = writeln!(
+            std::io::stderr(),
+            "warning: the result is a test copy, because a running cluster owns the backup location: {owner}. To activate it and \
+             fence that cluster, run this command again with --take-over (see operate/region-loss.md#activate-a-test-copy)"
+        );
     }
 }
 
@@ -284,11 +299,10 @@ fn run_restore(path: &Path, options: &RestoreOptions, unseal_stdin: bool, json: 
         }
     };
     let platform = Platform::real();
-    let restored = restore::restore(&config, &platform, shares, options, &mut progress);
+    let restored = restore::restore(path, &config, &platform, shares, options, &mut progress);
     let report = block_on(restored)?.map_err(failed)?;
     if json {
         print_line(&serde_json::to_string_pretty(&report).map_err(failed)?);
-        warn_of_test_copy(report.live_owner.as_deref());
     } else {
         print_line(&describe(&report, started.elapsed().as_secs_f64()));
     }

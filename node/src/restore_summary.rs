@@ -55,26 +55,13 @@ pub fn describe(report: &RestoreReport, seconds: f64) -> String {
     text
 }
 
-/// Why the result is a test copy although none was asked for, and how to get a live cluster.
-pub fn activation_hint(live_owner: &str) -> String {
-    format!(
-        "the result is a test copy, because a running cluster owns the backup location: {live_owner}. To activate it and fence that \
-         cluster, run this command again with --take-over (see operate/region-loss.md#activate-a-test-copy)"
-    )
-}
-
 fn role_lines(report: &RestoreReport) -> Vec<String> {
     let warnings = report.warnings.iter().map(|warning| format!("warning: {warning}"));
     if report.role == TimelineRole::TestCopy.word() {
         let limits = "this is a test copy: it changes no database, store or backup, and sends no alerts or audit streams";
-        return std::iter::once(limits.to_owned())
-            .chain(report.live_owner.as_deref().map(activation_hint))
-            .chain(warnings)
-            .collect();
+        return std::iter::once(limits.to_owned()).chain(warnings).collect();
     }
-    let mut lines = vec![
-        "this cluster replaces the old one: keep the old nodes stopped. For a trial, restore with --test-copy instead".to_owned(),
-    ];
+    let mut lines = vec!["this cluster replaces the old one: keep the old nodes stopped".to_owned()];
     lines.extend(warnings);
     if report.paused > 0 {
         lines.push(format!("{} connections and stores are paused until `holdfast connection check` or `holdfast store check`; {} dynamic database \
@@ -99,6 +86,10 @@ fn loss_lines(later: &Loss) -> Vec<String> {
     lines.extend(list("revocations and destructions reapplied (unless --no-reapply)", &later.reapplied));
     lines.extend(list("changes NOT or only partly in effect, to review before clients connect", &later.to_review));
     lines.extend(list("other lost changes", &later.lost));
+    if !later.users_to_reset.is_empty() {
+        let users = later.users_to_reset.join(", ");
+        lines.push(format!("these users changed their password or second factor, and need `holdfast user reset NAME`: {users}"));
+    }
     if later.reserved > 0 {
         lines.push(format!("{} secrets and transit keys skip their lost version numbers", later.reserved));
     }

@@ -147,7 +147,7 @@ impl BackupDrill<'_> {
         let kit = self.path_of(KIT_DIRECTORY);
         let token = self.path_of("root-token");
         let config = self.path_of(&format!("{KIT_DIRECTORY}/node{RESTORED_NODE_ID}/holdfast.toml"));
-        let from = ["restore", "--json", "--from", &self.path_of(BACKUP_DIRECTORY)];
+        let from = ["restore", "--json", "--test-copy", "--from", &self.path_of(BACKUP_DIRECTORY)];
         let to = ["--config", &config, "--kit", &kit, "--token-file", &token];
         let output = self.holdfastd(&[&from[..], &to[..]].concat()).await?;
         parse_output("holdfastd restore", &output)

@@ -14,6 +14,7 @@ mod plan;
 mod public_certificate;
 mod read_nodes;
 mod restore;
+mod saved_settings;
 mod seal_copies;
 mod shared_settings;
 #[cfg(test)]
@@ -29,6 +30,7 @@ pub use public_certificate::certificate_notes;
 pub use read_nodes::add_read_nodes;
 pub use restore::create_from_seal;
 pub(crate) use restore::create_restored;
+pub(crate) use saved_settings::{complete_settings, missing_settings};
 pub(crate) use seal_copies::SealCopies;
 pub(crate) use shared_settings::first_settings;
 

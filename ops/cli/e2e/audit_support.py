@@ -31,10 +31,12 @@ class ConfiguredCluster(Cluster):
 
 
 class RestoredCluster(testkit.Cluster):
-    """New nodes, restored from another cluster's backups as the manual describes it. They have no `backup.to`."""
+    """New nodes, restored from another cluster's backups as the manual describes it. They replace it, unless they are a test copy."""
 
     def __init__(self, lost, seal, size, *flags):
         super().__init__(size, first=11, flags=["--around", seal])
+        if not {"--test-copy", "--without-sinks"} & set(flags):
+            flags = ("--take-over", *flags)
         restore = ["restore", "--config", self.config(11), "--from", lost.backups, "--kit", self.kit, *flags]
         self.summary = self.run(*restore, "--token-file", self.kit / "root-token", program="holdfastd")
         self.start()

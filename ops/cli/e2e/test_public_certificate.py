@@ -76,7 +76,8 @@ class PublicCertificate(Case):
         with self.cluster:
             self.sh("holdfast snapshot save")
         self.sh(f"holdfastd kit --out kit --around $KIT/node1 --like $KIT {node_flags([11])[0]}")
-        self.sh("holdfastd restore --config kit/node11/holdfast.toml --from backups --kit kit --token-file kit/root-token")
+        files = "--config kit/node11/holdfast.toml --kit kit --token-file kit/root-token"
+        self.sh(f"holdfastd restore {files} --from backups --take-over")
         with testkit.Cluster(1, home=self.home, first=11) as self.cluster:
             self.assertTrue(self.is_trusted("company.pem", "secrets.example") and self.is_trusted("$KIT/ca.pem", "localhost"))
 

@@ -48,7 +48,8 @@ class WitnessCase(Case):
         self.cluster.stop()
         restored = testkit.Cluster(1, *self.cluster.settings, first=11, flags=["--around", str(self.cluster.kit / "node1")])
         kit = restored.kit
-        self.sh(f"holdfastd restore --config {restored.config(11)} --from backups --kit {kit} --token-file {kit}/root-token")
+        files = f"--config {restored.config(11)} --kit {kit} --token-file {kit}/root-token"
+        self.sh(f"holdfastd restore {files} --from backups --take-over")
         self.variables.update(self.enterContext(restored).variables)
         self.register()
 

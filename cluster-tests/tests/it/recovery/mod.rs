@@ -82,7 +82,8 @@ impl Fixture {
         let config = self.cluster.home(node).join("holdfast.toml");
         let fixed = ["restore", "--json", "--config"].map(str::to_owned);
         let location = ["--from".to_owned(), location.to_owned()];
-        let extra = extra.iter().map(|&extra| extra.to_owned());
+        let role = (!extra.contains(&"--test-copy") && !extra.contains(&"--without-sinks")).then_some("--take-over");
+        let extra = extra.iter().copied().chain(role).map(str::to_owned);
         fixed.into_iter().chain([config.display().to_string()]).chain(location).chain(extra).collect()
     }
 

@@ -39,6 +39,17 @@ impl CommonSettings {
         self.files().filter(|(name, _)| PUBLIC_FILES.contains(name))
     }
 
+    /// Keeps the settings that would change `own` where it has the `default`. A file that this machine lacks is left out, because a
+    /// node would not start without it.
+    pub(crate) fn missing_in(&self, own: &CommonSettings, default: &CommonSettings) -> CommonSettings {
+        let mut missing = self.0.clone();
+        missing.retain(|name, value| {
+            let is_usable = !is_file(name) || value.as_str().is_some_and(|path| Path::new(path).exists());
+            is_usable && own.0.get(name).is_some_and(|own| own != value && Some(own) == default.0.get(name))
+        });
+        CommonSettings(missing)
+    }
+
     /// Omits URLs that may hold a credential, and also returns their names. A webhook's path is often its secret.
     pub(crate) fn without_credentials(&self) -> (CommonSettings, Vec<String>) {
         let (secret, plain): (BTreeMap<_, _>, _) = self.0.clone().into_iter().partition(|(name, value)| {

@@ -1,9 +1,8 @@
 //! Reads the saved settings in a backup location, and compares how recent locations are.
 
-use super::selection::{Selection, Trusted, list, open_store};
+use super::selection::{Trusted, list, open_store};
 use crate::backups::{RecordName, SavedSettings, SettingsRecord};
-use crate::config::Config;
-use crate::seal::Unsealed;
+use crate::seal::{Unsealed, unseal_key};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use storage_backup::{Restorable, Store, without_credentials};
@@ -54,6 +53,15 @@ impl Location {
             .ok_or_else(|| "the settings in the backup need a newer seal, or are damaged".to_owned())
     }
 
+    /// The newest saved seal that the key of `given` opens, if it is newer. After a rotation of the root key, only that one decrypts
+    /// the newest snapshots.
+    pub(super) fn newer_seal(&self, given: &Unsealed) -> Option<Unsealed> {
+        let files = self.records.iter().filter_map(|(_, record)| record.as_ref().ok()?.seal_file(given.key.key()));
+        let file = files.filter(|file| file.cluster() == given.file.cluster()).max_by_key(|file| file.generation())?;
+        let seal = unseal_key::open(&file, file.seal_key(given.key.key().duplicate())).ok()?;
+        (seal.file.generation() > given.file.generation()).then_some(seal)
+    }
+
     /// Returns the `backup.to` values in this location's saved settings. They lead from a copy to the original, or to where the
     /// backup has moved.
     pub(super) fn linked_locations(&self, seals: &[Unsealed]) -> BTreeSet<String> {
@@ -81,31 +89,4 @@ pub(super) fn later_records_warning(url: &str, history: &Restorable) -> String {
          lost, unless you restore from there",
         without_credentials(url)
     )
-}
-
-/// Warnings for a node whose settings the operator has prepared: they may be outdated, and so may the chosen location.
-pub(super) async fn compare_with_node(config: &Config, seal: &Unsealed, selection: &Selection) -> Vec<String> {
-    let mut warnings = Vec::new();
-    if let Some(url) = &config.backup.to {
-        let history = async { Location::open_optional(url).await?.newest(seal, None).await }.await.unwrap_or_default();
-        let redacted = without_credentials(url);
-        let from = &selection.location;
-        if recency(&history) > recency(&selection.restorable) && redacted != *from {
-            warnings.push(later_records_warning(url, &history));
-        } else if recency(&history) < recency(&selection.restorable) && redacted != *from {
-            warnings
-                .push(format!("this node saves its backups to {redacted}, not to {from}: check backup.to before you start it"));
-        }
-    }
-    let source = Location::read(&selection.location, selection.store.clone()).await;
-    let saved = source.and_then(|source| source.settings(std::slice::from_ref(seal), selection.restorable.epoch));
-    let mut differing = saved.map(|saved| saved.common.differences(&config.common())).unwrap_or_default();
-    // Timeouts and hashing costs decide neither access nor backups, and often come from flags that this command does not see.
-    differing.retain(|name| !name.starts_with("replication.") && !name.starts_with("login.password"));
-    if !differing.is_empty() {
-        let names = differing.join(", ");
-        warnings
-            .push(format!("this node differs from the old cluster in {names}; `holdfast install --restore` keeps the settings"));
-    }
-    warnings
 }

@@ -20,6 +20,7 @@ mod fold;
 mod locations;
 mod loss;
 mod new_kit;
+mod node_settings;
 mod options;
 mod planner;
 mod promotion;
@@ -68,6 +69,7 @@ use raft::timeline::{next_position, read_position};
 use selection::{Selection, Trusted, open_store};
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 use storage::{Disk, Identity};
 use storage_backup::Restorable;
@@ -128,17 +130,16 @@ pub struct RestoreReport {
     pub leases_ended: usize,
     /// What happened after the restore point.
     pub later: Loss,
-    /// The running owner of the backup location, if that is why this is a test copy.
-    pub live_owner: Option<String>,
     /// Files that were bypassed, alternatives that may lose less data, and settings that need attention.
     pub warnings: Vec<String>,
 }
 
-/// Restores one node. Nothing is written before everything has been checked.
+/// Restores one node, whose `config` was read from `settings_file`. Nothing is written before the backup has been checked.
 ///
 /// # Errors
 /// If the files do not reach the restore point, are damaged or another cluster's, or the data directory is not empty.
 pub async fn restore(
+    settings_file: &Path,
     config: &Config,
     platform: &Platform,
     inputs: Vec<zeroize::Zeroizing<String>>,
@@ -147,12 +148,25 @@ pub async fn restore(
 ) -> Result<RestoreReport, BootError> {
     let unsealed = crate::seal::unseal::unseal_offline(config, platform, inputs).await.map_err(boot_error("unseal"))?;
     let members = members(options, config).map_err(boot_error("the members of the new cluster"))?;
-    let backup = read_backup(&unsealed, platform, options, progress).await?;
-    let differences = match options.intent {
-        Intent::TestCopy => Vec::new(),
-        Intent::LiveIfAlone | Intent::TakeOver => locations::compare_with_node(config, &unsealed, &backup.selection).await,
-    };
-    let mut report = write_node(config, platform, unsealed, backup, members, options, progress).await?;
+    let source = locations::Location::open(&options.from).await.ok();
+    let given_generation = unsealed.file.generation();
+    let mut seals: Vec<Unsealed> = source.iter().filter_map(|source| source.newer_seal(&unsealed)).collect();
+    seals.push(unsealed);
+    let (used, backup) = search::read_with_any(&seals, platform, options, progress).await?;
+    let saved = source.and_then(|source| source.settings(&seals, backup.selection.restorable.epoch).ok());
+    let unsealed = seals.swap_remove(used);
+    let mut config = config.clone();
+    let mut differences = Vec::new();
+    if options.intent == Intent::TakeOver {
+        let node = node_settings::NodeSettings { file: settings_file, options, members: members.keys().copied().collect() };
+        let taken_over = node.take_over(&mut config, saved.map(|saved| saved.common), &unsealed, &backup.selection).await;
+        differences = taken_over.map_err(boot_error("the node's settings"))?;
+    }
+    if unsealed.file.generation() > given_generation && !options.dry_run {
+        let written = storage::disk::replace(&*platform.disk, &config.seal.file, &unsealed.file.to_json());
+        written.map_err(boot_error("write the seal file from the backup"))?;
+    }
+    let mut report = write_node(&config, platform, unsealed, backup, members, options, progress).await?;
     report.warnings.extend(differences);
     Ok(report)
 }
@@ -209,7 +223,7 @@ async fn write_node(
     let reapply = if options.reapply { loss::Reapply::Revocations } else { loss::Reapply::Nothing };
     let replaces = selection.known.epochs.iter().copied().collect();
     let planner = Planner { platform, applied: &folded.applied, replaces, intent: options.intent, reapply };
-    let plan = planner.plan(&sources, config.backup.to.as_deref(), &old).await.map_err(boot_error("read the backup location"))?;
+    let plan = planner.plan(&sources).await.map_err(boot_error("read the backup location"))?;
     let mut report = build_report(&selection, &folded, members.keys().copied().collect(), &plan);
     if plan.takeover.is_some() {
         let standbys = folded.applied.state.members().standbys().filter(|_| at == RestorePoint::Newest).collect();
@@ -376,7 +390,6 @@ fn build_report(selection: &Selection, folded: &FoldedState, members: Vec<u64>, 
         paused: count_external(state),
         leases_ended: state.areas().leases.count(),
         later: plan.later.clone(),
-        live_owner: plan.live_owner.clone(),
         warnings: Vec::new(),
         restorable: selection.restorable.clone(),
     }

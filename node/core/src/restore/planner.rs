@@ -22,27 +22,23 @@
 
 use super::loss::{self, Loss, Reapply, Sources};
 use super::options::epoch_after;
-use super::selection::open_store;
 use super::timeline_start::fork_at;
 use crate::engine::applied_state::AppliedState;
 use crate::fencing::Takeover;
 use crate::platform::Platform;
 use node_domain::Event;
 use node_domain::recovery::Fork;
-use std::collections::BTreeMap;
 use std::time::Duration;
-use storage_backup::{Liveness, Owner, StoreError};
+use storage_backup::{Liveness, StoreError};
 use storage_crypto::hex;
 
 /// How long an optional backup location may delay the plan.
 const TIMEOUT: Duration = Duration::from_secs(120);
-/// How long a restore from a copy waits for the first answer of `backup.to`, which may be lost.
-const DESTINATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The role that the operator asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Intent {
-    /// Live if the owner of the backup location is gone and no old member is sealed, and otherwise a test copy.
+    /// Only for a recovery: live if the owner of the backup location is gone, and otherwise a test copy.
     LiveIfAlone,
     /// A test copy.
     TestCopy,
@@ -73,24 +69,9 @@ pub(super) struct Plan {
 }
 
 impl Planner<'_> {
-    /// Plans the new timeline. Fails if the backup location cannot be read. `destination` is the new cluster's `backup.to`.
-    pub(super) async fn plan(
-        &self,
-        backup: &Sources<'_>,
-        destination: Option<&str>,
-        old_members: &BTreeMap<u64, raft::Member>,
-    ) -> Result<Plan, StoreError> {
+    /// Plans the timeline of a restore, whose role the operator has chosen. Fails if the backup location cannot be read.
+    pub(super) async fn plan(&self, backup: &Sources<'_>) -> Result<Plan, StoreError> {
         let mut plan = self.initial_plan();
-        if self.intent == Intent::LiveIfAlone
-            && let Some(sealed) = super::sealed_members::find(self.applied.state.cluster(), old_members).await
-        {
-            self.make_test_copy(&mut plan, &sealed);
-        }
-        if let Some(location) = destination.filter(|_| self.intent == Intent::LiveIfAlone)
-            && let Some(owner) = Box::pin(self.running_owner(backup, location)).await
-        {
-            self.make_test_copy(&mut plan, &owner);
-        }
         self.check_backup(backup, &mut plan).await?;
         Ok(plan)
     }
@@ -132,22 +113,6 @@ impl Planner<'_> {
         }
         (plan.later, plan.carried_over) = loss::assess(backup, state, self.reapply, self.platform.clock.now()).await?;
         Ok(())
-    }
-
-    /// Returns the running owner of `location`, if that differs from `backup`. An off-site copy never shows that production is
-    /// running.
-    async fn running_owner(&self, backup: &Sources<'_>, location: &str) -> Option<Owner> {
-        let (cluster, signer) = self.cluster_and_signer(backup);
-        let open = async {
-            let store = open_store(location).await.ok().filter(|store| store.location() != backup.store.location())?;
-            store.owner(&cluster, &signer).await.ok()?;
-            Some(store)
-        };
-        let store = tokio::time::timeout(DESTINATION_TIMEOUT, open).await.ok()??;
-        match tokio::time::timeout(TIMEOUT, store.liveness(&cluster, &signer)).await {
-            Ok(Ok(Liveness::Alive(owner))) => Some(owner),
-            _ => None,
-        }
     }
 
     fn cluster_and_signer(&self, backup: &Sources<'_>) -> (String, String) {

@@ -11,7 +11,7 @@ use std::collections::BTreeSet;
 use storage_backup::{Restorable, without_credentials};
 
 /// The last state of an abandoned history is below this folder of a location.
-const ABANDONED_FOLDER: &str = "/abandoned/";
+pub(super) const ABANDONED_FOLDER: &str = "/abandoned/";
 
 /// A location with later records than the named one.
 pub(super) struct NewerLocation {
@@ -105,7 +105,7 @@ pub(super) async fn read_newest(
 }
 
 /// Reads the backup with the first seal that works. If none does, returns the newest seal's error.
-async fn read_with_any(
+pub(super) async fn read_with_any(
     seals: &[Unsealed],
     platform: &Platform,
     options: &RestoreOptions,

@@ -152,7 +152,19 @@ impl Testbed {
         let backup_set = self.backup_set().display().to_string();
         let kit = self.new_kit().display().to_string();
         let token = self.new_kit().join("root-token").display().to_string();
-        let arguments = ["restore", "--json", "--config", &config, "--from", &backup_set, "--kit", &kit, "--token-file", &token];
+        let arguments = [
+            "restore",
+            "--take-over",
+            "--json",
+            "--config",
+            &config,
+            "--from",
+            &backup_set,
+            "--kit",
+            &kit,
+            "--token-file",
+            &token,
+        ];
         let (output, peak) = self.run(&self.server, &self.new_kit(), &arguments).await?;
         Ok((parse(&output, "holdfastd restore")?, peak))
     }
