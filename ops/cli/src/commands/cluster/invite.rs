@@ -129,8 +129,8 @@ impl Invite {
                 Failure::new(Exit::Conflict, "cannot invite the node", format!("node {id} has the address {peer}")).hint(hint)
             );
         }
-        let export = Export::fetch(&client, is_standby).await?.map(|export| export.to_json());
-        let added = KitNode::add(&self.directory, id, &self.node, export.as_deref(), session)?;
+        let export = Export::fetch(&client, is_standby).await?.to_json();
+        let added = KitNode::add(&self.directory, id, &self.node, &export, session)?;
         added.check_cluster(&status.cluster_id).inspect_err(|_| added.undo())?;
         self.invite(&added.directory, session, is_standby).await.inspect_err(|_| added.undo())?;
         added.remove_data()
@@ -152,10 +152,8 @@ impl Invite {
         if is_standby && !already_added {
             super::standby::check_can_add(&client, learner.node_id).await?;
         }
-        if self.node.host.is_none()
-            && let Some(export) = Export::fetch(&client, is_standby).await?
-        {
-            export.check(&files, &session.out)?;
+        if self.node.host.is_none() {
+            Export::fetch(&client, is_standby).await?.check(&files, &session.out)?;
         }
         super::certificate_check::warn_if_missing(&client, &files, &session.out).await;
         // Create the file first: the ticket is issued only once, and must not be lost to a bad path.

@@ -26,8 +26,8 @@ pub(super) struct KitNode {
 }
 
 impl KitNode {
-    /// `export` has the cluster's settings as JSON, unless it runs a release without them.
-    pub(super) fn add(kit: &Path, id: u64, node: &NewNode, export: Option<&str>, session: &Session) -> Result<KitNode, Failure> {
+    /// `export` has the cluster's settings as JSON.
+    pub(super) fn add(kit: &Path, id: u64, node: &NewNode, export: &str, session: &Session) -> Result<KitNode, Failure> {
         let directory = kit.join(format!("node{id}"));
         if directory.exists() {
             let failure =
@@ -38,15 +38,9 @@ impl KitNode {
         let plan = node.node_argument(id)?;
         let mut options = node.set_flags();
         let scratch = tempfile::tempdir().map_err(|error| Failure::io("cannot create a temporary directory", &error))?;
-        if let Some(export) = export {
-            let path = scratch.path().join("settings");
-            write_private(&path, export.as_bytes())?;
-            options.push(format!("--cluster-settings={}", path.display()));
-        } else {
-            session
-                .out
-                .warn("the cluster runs an older release, so the node gets the kit's settings: compare them with a member's");
-        }
+        let path = scratch.path().join("settings");
+        write_private(&path, export.as_bytes())?;
+        options.push(format!("--cluster-settings={}", path.display()));
         // If the kit cannot be written, the next step says why.
         let _ = fs::write(added.directory.with_extension(MARKER_EXTENSION), node.peer_address());
         run_kit(kit, &["--add", "--node", &plan], &options, session).inspect_err(|_| added.undo())?;

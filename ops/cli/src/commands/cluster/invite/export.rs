@@ -5,7 +5,6 @@ use std::net::IpAddr;
 use proto_client::{Client, v1};
 use serde_json::Value;
 use storage_crypto::{SealKind, seal_file::SealFile};
-use tonic::Code;
 
 use crate::{
     commands::cluster::certificate_check::only_kit_certificate,
@@ -22,19 +21,16 @@ const IP_ADDRESS_TAG: u8 = 0x87;
 pub(super) struct Export(serde_json::Map<String, Value>);
 
 impl Export {
-    /// `None` if the cluster runs a release without it.
-    pub(super) async fn fetch(client: &Client, is_standby: bool) -> Result<Option<Export>, Failure> {
-        let response = match client.cluster().export_settings(v1::ExportSettingsRequest {}).await {
-            Err(error) if error.code == Code::Unimplemented => return Ok(None),
-            response => response.context(|| "read the cluster's settings".to_owned())?,
-        };
+    pub(super) async fn fetch(client: &Client, is_standby: bool) -> Result<Export, Failure> {
+        let response = client.cluster().export_settings(v1::ExportSettingsRequest {}).await;
+        let response = response.context(|| "read the cluster's settings".to_owned())?;
         let mut export = serde_json::from_str(&response.settings)
             .map(Export)
             .map_err(|_| Failure::new(Exit::Unexpected, "cannot read the cluster's settings", "they are not a JSON object"))?;
         if is_standby {
             export.0.insert("group".into(), "standbys".into());
         }
-        Ok(Some(export))
+        Ok(export)
     }
 
     pub(super) fn to_json(&self) -> String {
