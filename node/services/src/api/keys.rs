@@ -171,7 +171,9 @@ impl KeysService {
         self.rotation.check_leader()?;
         self.authorize(&caller, &message, "seal").await?;
         let (generation, index) = self.rotation.confirm(message).await?;
-        Ok(v1::ConfirmRekeyResponse { generation, index })
+        // The caller has chosen this seal, and so can already generate a root token.
+        let seal_file = self.rotation.keys.seal_store.file().to_json().into();
+        Ok(v1::ConfirmRekeyResponse { generation, index, seal_file })
     }
 
     async fn seal_file(&self, call: Call<v1::SealFileRequest>) -> Reply<v1::SealFileResponse> {

@@ -41,6 +41,15 @@ impl Session {
         }
     }
 
+    /// The folder of the profile that a flag or a variable names, which may be a kit.
+    pub(crate) fn profile_folder(&self) -> Option<&Path> {
+        self.flags
+            .profile_file
+            .as_deref()?
+            .parent()
+            .map(|folder| if folder.as_os_str().is_empty() { Path::new(".") } else { folder })
+    }
+
     /// Whether both have a node in common.
     pub(crate) fn is_same_cluster(&self, connection: &Connection) -> bool {
         self.addresses.iter().any(|address| connection.addresses.contains(address))

@@ -1,18 +1,25 @@
 //! `holdfast operator rekey`: creates a new seal, and activates it once its keys are confirmed.
 
+mod kit;
+
+use std::path::{Path, PathBuf};
+
 use clap::Args;
-use proto_client::v1;
+use proto_client::{Client, v1};
 use serde_json::json;
 use zeroize::Zeroizing;
 
+use self::kit::Kit;
 use super::{Seal, seal_input};
 use crate::{
-    exit::{ErrorContext, Failure},
+    exit::{ErrorContext, Exit, Failure},
     output::to_stderr,
     risk::{self, Risk},
     secret_file::ReservedFile,
     settings::Session,
 };
+
+const COPY_HINT: &str = "Copy a node's seal.json, and its seal.key if it has one, into the kit";
 
 /// Changes the seal.
 #[derive(Args)]
@@ -25,6 +32,9 @@ pub(crate) struct Rekey {
     /// Skip confirming the new shares. If they are lost, the cluster cannot be unsealed after its next restart.
     #[arg(long)]
     no_verify: bool,
+    /// The kit to update with the new seal, or a directory for a copy of the seal (default: the profile's kit, or ./kit).
+    #[arg(long, value_name = "DIR")]
+    kit: Option<PathBuf>,
 }
 
 impl Rekey {
@@ -34,6 +44,7 @@ impl Rekey {
         if status.seals.len() > 1 || self.keep_others {
             self.confirm_removal(session, &status.seals)?;
         }
+        let kit = self.find_kit(session, &client).await?;
         let current = if status.seals.len() > 1 {
             // With several seals, at least one is a KMS key, so a root token is enough. The current shares are not required,
             // because they may be what was lost.
@@ -85,8 +96,33 @@ impl Rekey {
             without_proof: self.no_verify && proof.is_empty(),
         };
         let confirmed = client.keys().confirm_rekey(request).await.context(|| "activate the new seal".to_owned())?;
-        print_next_steps(&seal, self.keep_others, &status.seal_kind, &pending.seals, confirmed.generation);
-        Ok(())
+        let key = seal.key_file.is_some().then_some(pending.key_file.as_str());
+        let updated = kit.as_ref().map_or(Ok(()), |kit| update_kit(kit, &confirmed, key));
+        to_stderr(&match kit.filter(|_| updated.is_ok()) {
+            Some(kit) => format!(
+                "the new seal is active on every node (generation {}), and is in {}",
+                confirmed.generation,
+                kit.path.display()
+            ),
+            None => format!("the new seal is active on every node (generation {}). {COPY_HINT}", confirmed.generation),
+        });
+        print_next_steps(&seal, self.keep_others, &status.seal_kind, &pending.seals);
+        updated
+    }
+
+    /// Returns `None` only if the operator accepts that no kit is updated.
+    async fn find_kit(&self, session: &Session, client: &Client) -> Result<Option<Kit>, Failure> {
+        let status = client.seal().status(v1::SealStatusRequest {}).await.context(|| "get the seal status".to_owned())?;
+        if let Some(path) = &self.kit {
+            return Kit::open(path, &status.cluster_id).map(Some);
+        }
+        let found = Kit::find(session.profile_folder().into_iter().chain([Path::new("kit")]), &status.cluster_id)?;
+        if found.is_none() {
+            let risk = Risk::Loss("The kit was not found, and its old seal will not restore newer backups.".to_owned());
+            let next = "name the kit with --kit, or pass --yes and copy a node's seal.json and seal.key into it yourself";
+            risk::confirm(session, &risk).map_err(|failure| failure.hint(next))?;
+        }
+        Ok(found)
     }
 
     fn confirm_removal(&self, session: &Session, current: &[String]) -> Result<(), Failure> {
@@ -108,20 +144,29 @@ impl Rekey {
     }
 }
 
+fn update_kit(kit: &Kit, confirmed: &v1::ConfirmRekeyResponse, key: Option<&str>) -> Result<(), Failure> {
+    let stale = |why: String| {
+        Failure::new(Exit::Partial, format!("the seal was changed, but {} was not updated", kit.path.display()), why)
+    };
+    if confirmed.seal_file.is_empty() {
+        return Err(stale("the leader did not send the seal file".to_owned()));
+    }
+    kit.update(&confirmed.seal_file, confirmed.generation, key).map_err(|failure| stale(format!("{failure:#}")))
+}
+
 fn non_kms_kind(seal: &Seal) -> Option<&'static str> {
     let kinds = [(seal.shares.is_some(), "shamir"), (seal.passphrase, "passphrase"), (seal.key_file.is_some(), "key-file")];
     kinds.into_iter().find_map(|(is_named, kind)| is_named.then_some(kind))
 }
 
-fn print_next_steps(seal: &Seal, keep_others: bool, old_kind: &str, seals: &[String], generation: u64) {
+fn print_next_steps(seal: &Seal, keep_others: bool, old_kind: &str, seals: &[String]) {
     let is_addition = keep_others && non_kms_kind(seal).is_none();
-    let lock_out = ". Anyone who held the old seal and a copy of that file can still decrypt its keys: to lock them out, run \
-                    `holdfast operator rotate`, then `holdfast operator rotate --drop-old`";
-    to_stderr(&format!(
-        "the new seal is active on every node (generation {generation}). Back up a node's seal.json again: the copy that you keep \
-         for restores opens only with the old seal{}",
-        if is_addition { "" } else { lock_out }
-    ));
+    if !is_addition {
+        to_stderr(
+            "anyone who held the old seal and a copy of seal.json can still decrypt its keys: to lock them out, run `holdfast operator \
+             rotate`, then `holdfast operator rotate --drop-old`",
+        );
+    }
     if !seal.kms.is_empty() {
         to_stderr("only the leader has tested the KMS keys: check `holdfast cluster health` before you restart another node");
     }
