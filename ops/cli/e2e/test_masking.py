@@ -66,46 +66,40 @@ class Masking(PipelineCase):
         self.put("db", {"options": {"region": "north"}, "login": {"user": "shop", "word": "hidden"}, "user": "shop"})
         self.assertEqual(self.output(f"{PIPELINE} --unmasked DB_OPTIONS,DB_USER -- echo north shop hidden"), "north shop ***\n")
 
-    def test_redirected_data_changes_only_on_request_and_every_change_is_reported(self):
+    def test_no_value_gets_out_and_the_command_fails_if_that_changed_data(self):
         self.put("db", {"port": 5432})
         for command in [RUN, PIPELINE]:
-            for rest, content, is_reported in [
-                ("-- echo 154329 > file", "154329\n", False),
-                ("--mask -- echo 154329 > file", "1***9\n", True),
-                ("--quiet -- echo 154329 | cat > file", "1***9\n", True),
-                ("--no-mask -- echo 154329 | cat > file", "154329\n", False),
-                ("-- echo 154329 | gzip > file.gz && gunzip -f file.gz", "154329\n", False),
-                ("--mask -- echo 154329 | gzip > file.gz && gunzip -f file.gz", "1***9\n", True),
-                ("-- echo 1 | cat > file", "1\n", False),
-                ("-- sh -c 'echo 154329; echo 154329 >&2' > file", "154329\n", True),
+            for line, content, code in [
+                ("@ -- echo 154329 > file", "1***9\n", 1),
+                ("@ --quiet -- echo 154329 | cat > file", "1***9\n", 1),
+                ("@ -- echo 154329 | gzip | zcat > file", "1***9\n", 1),
+                ('value=$(@ -- echo 154329); code=$?; echo "$value" > file; exit $code', "1***9\n", 1),
+                ("@ --mask -- echo 154329 > file", "1***9\n", 0),
+                ("@ --no-mask -- echo 154329 | cat > file", "154329\n", 0),
+                ("@ -- echo 1 | cat > file", "1\n", 0),
+                ("@ -- sh -c 'echo 1; echo 154329 >&2' > file", "1\n", 0),
             ]:
-                with self.subTest(f"{command} {rest}"):
-                    said = self.job(f"{command} {rest}").stderr
-                    self.assertEqual((self.read("file"), "masking replaced" in said), (content, is_reported), said)
-                    self.assertNotIn("154329", said)
+                with self.subTest(f"{command} {line}"):
+                    done = self.job(f"set -o pipefail; {line.replace('@', command)}")
+                    self.assertEqual((self.read("file"), done.returncode), (content, code), done.stderr)
+                    self.assertNotIn("154329", done.stderr)
 
-    def test_a_secret_that_reaches_a_compressor_is_reported(self):
+    def test_the_log_of_a_job_is_masked_and_the_job_passes(self):
         self.put("db", {"port": 5432})
-        for text, is_reported in [("5432", True), ("543", False)]:
-            said = self.job(f"{RUN} --quiet -- printf {text} | gzip > file.gz && gunzip -f file.gz").stderr
-            self.assertEqual((self.read("file"), "archived unmasked" in said), (text, is_reported))
+        echo = f"{RUN} -- echo 154329"
+        for line in [echo, f"{echo} 2> /dev/null; exit $?", f"{echo} 2>&1 | cat", f"({echo} 2> said; exit $?) 2>&1 | cat"]:
+            done = self.job(f"set -o pipefail; {line}")
+            self.assertEqual((done.returncode, "1***9" in done.stdout), (0, True), line)
+
+    def test_the_command_fails_if_its_masked_output_is_lost(self):
+        self.put("db", {"port": 5432})
+        self.fails(1, "cannot write the program's standard output", f"{RUN} -- echo row > /dev/full")
+        self.fails(1, "left a process running", f"{RUN} -- sh -c 'sleep 3 2> /dev/null &' > file")
 
     def test_a_compressor_gets_what_a_background_process_writes_later(self):
         self.put("db", {"port": 5432})
         done = self.job(f"{RUN} -- sh -c '(sleep 2; echo late) 2> /dev/null & echo early' | gzip | zcat")
         self.assertEqual(done.stdout, "early\nlate\n")
-
-    def test_the_command_fails_if_default_masking_changed_what_a_program_loads(self):
-        self.put("db", {"port": 5432})
-        for command in [RUN, PIPELINE]:
-            for rest, code in [
-                ("-- echo 5432 | openssl sha256", 1),
-                ("--mask -- echo 5432 | openssl sha256", 0),
-                ("-- echo 1 | openssl sha256", 0),
-                ("-- echo 5432 | tee file", 0),
-            ]:
-                done = self.job(f"set -o pipefail; {command} {rest}")
-                self.assertEqual((done.returncode, "data that openssl received" in done.stderr), (code, bool(code)), rest)
 
     def test_a_file_that_gets_both_streams_is_a_log(self):
         self.put("key", "s3cr3t-value")

@@ -17,13 +17,12 @@ pub(crate) use proto_mask::{Masker, Patterns, VALUE_BYTES_MIN};
 pub(crate) use self::{line_masks::line_masks, values::values_to_mask};
 use crate::output::Output;
 
-/// Which output is masked.
+/// Which output the user expects masking to change. Both streams are always masked.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Scope {
-    /// Standard output and standard error, because the user explicitly requested masking.
+    /// Any, because the user explicitly requested masking.
     All,
-    /// Log output only, when masking is on by default. Standard output that is redirected to a separate file is treated as data,
-    /// and not masked.
+    /// Only logs, because masking is on by default. A change to the data of a file or a pipeline fails the command.
     Logs,
 }
 

@@ -46,17 +46,6 @@ pub(crate) fn page_kib() -> Option<usize> {
     mappings.lines().find_map(|line| line.strip_prefix("KernelPageSize:")?.split_whitespace().next()?.parse().ok())
 }
 
-/// The names of the programs whose standard input is the pipe on this process's standard output. Empty without `/proc`.
-pub(crate) fn stdout_readers() -> Vec<String> {
-    let pipe = fs::read_link("/proc/self/fd/1").ok().filter(|target| target.to_string_lossy().starts_with("pipe:"));
-    let (Some(pipe), Ok(processes)) = (pipe, fs::read_dir("/proc")) else { return Vec::new() };
-    let readers = processes
-        .flatten()
-        .map(|entry| entry.path())
-        .filter(|path| fs::read_link(path.join("fd/0")).is_ok_and(|input| input == pipe));
-    readers.filter_map(|path| Some(fs::read_to_string(path.join("comm")).ok()?.trim_end().to_owned())).collect()
-}
-
 /// The id of a `user` or `group`, from every source of accounts that the system has.
 pub(crate) fn account_id(kind: &str, name: &str) -> io::Result<Option<u32>> {
     let (database, label) = if kind == "user" { ("passwd", "uid: ") } else { ("group", "gid: ") };

@@ -1,6 +1,6 @@
 //! Supervises child processes: their output, signals and exit.
 
-mod data_pipe;
+mod destination;
 mod output;
 mod signals;
 mod tree;
@@ -127,7 +127,7 @@ impl Child {
         self.descendants.extend(current);
     }
 
-    /// Waits until the output of the exited program has been passed on. Returns `status`, or a failure if masking has corrupted data.
+    /// Waits until the output of the exited program has been passed on. Returns `status`, or a failure if data was changed or lost.
     pub(crate) async fn drain(&mut self, status: ExitStatus) -> ExitStatus {
         let Some(output) = self.output.take() else { return status };
         let is_corrupted = output.drain().await;
