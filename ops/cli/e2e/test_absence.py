@@ -14,7 +14,9 @@ class Templates(Case):
         self.sh(render)
         self.fails(3, f"no secrets below {self.app}/web/ in staging", f"{render} -e staging")
         self.assertEqual((self.read("out"), self.read("ran")), ("a=1;b=2;", "a=1;b=2;"))
-        self.fails(0, f"left their folder: {self.app}/web/b", f"holdfast rm $APP/web/b --yes && {render}")
+        self.fails(3, f"web/: {self.app}/web/b", f"holdfast rm $APP/web/b --yes && {render}")
+        self.assertEqual(self.read("out"), "a=1;b=2;")
+        self.assertEqual(self.sh(f"rm out && {render} && cat out"), "a=1;")
         self.write("t.j2", FOLDER.replace('")', '", optional=true)'))
         self.assertEqual(self.sh(f"{render} -q -e staging 2>&1 && cat out"), "warning: the new contents of out are empty\n")
 

@@ -1,4 +1,4 @@
-//! The result of a template, and the rule that an empty folder does not replace a working file.
+//! The result of a template, and the rule that a folder which is empty or has lost a secret does not replace a working file.
 
 use zeroize::Zeroizing;
 
@@ -27,11 +27,13 @@ impl Rendered {
                 return Err(Failure::new(Exit::NotFound, format!("{path} was not replaced"), describe_empty(folder))
                     .hint("check the folder and the environment; if it may be empty, write secrets(\"FOLDER\", optional=true)"));
             }
-            let removed: Vec<_> = before.into_iter().flat_map(|before| before.difference(paths)).collect();
+            let written = previous.and_then(|record| record.folders.get(folder));
+            let removed: Vec<_> = written.into_iter().flat_map(|written| written.difference(paths)).collect();
             if !removed.is_empty() {
-                out.warn(&format!(
-                    "{path} is rendered without secrets that have left their folder: {}",
-                    join_truncated(&removed)
+                let why = format!("it has secrets that have left {folder}: {}", join_truncated(&removed));
+                return Err(Failure::new(Exit::NotFound, format!("{path} was not replaced"), why).hint(
+                    "if that is intended, delete the file and render it again; if secrets may leave the folder, write \
+                     secrets(\"FOLDER\", optional=true)",
                 ));
             }
         }
