@@ -127,7 +127,7 @@ impl ProcessCluster {
     /// # Panics
     /// When the kit cannot be written to.
     pub fn save_root_token(&self, text: &str) {
-        std::fs::write(self.kit.join("root-token"), text).expect("the token file can be written");
+        write_private(self.kit.join("root-token"), text);
     }
 
     /// The setup code that initializing a cluster without keys requires.
@@ -467,4 +467,14 @@ pub fn add_learner_request(plan: &NodePlan) -> v1::AddLearnerRequest {
         client_address: plan.client.clone(),
         auto_promote: false,
     }
+}
+
+/// Writes a file that only this user can read, as the CLI demands of a token file.
+///
+/// # Panics
+/// When the file cannot be written.
+pub fn write_private(path: impl AsRef<std::path::Path>, contents: impl AsRef<[u8]>) {
+    std::fs::write(&path, contents).expect("the file can be written");
+    let private = std::os::unix::fs::PermissionsExt::from_mode(0o600);
+    std::fs::set_permissions(&path, private).expect("the file is ours");
 }

@@ -115,7 +115,7 @@ async fn exit_codes_identify_the_kind_of_failure() {
     let (code, output) = fixture.code_and_output(&["secret", "put", "db/password", "plain=value", "-e", "development"]);
     assert_eq!(code, Some(2), "a value on the command line is refused: {output}");
     let wrong = fixture.file("wrong-token");
-    std::fs::write(&wrong, "hf_wrong").unwrap();
+    cluster_tests::processes::write_private(&wrong, "hf_wrong");
     let wrong = wrong.display().to_string();
     assert_eq!(
         fixture.code_and_output(&["--token-file", &wrong, "secret", "get", "db/password", "-e", "development"]).0,

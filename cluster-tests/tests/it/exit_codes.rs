@@ -1,7 +1,7 @@
 //! Each class of error has its own exit code. Exit code 1 is reserved for unexpected errors.
 
 use crate::command_line::CliFixture;
-use cluster_tests::processes::ProcessCluster;
+use cluster_tests::processes::{ProcessCluster, write_private};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_class_of_error_has_its_own_exit_code() {
@@ -12,10 +12,10 @@ async fn each_class_of_error_has_its_own_exit_code() {
     let token = path("token");
     let list_only_token = path("list-only-token");
     std::fs::write(&file, "A=1\n").unwrap();
-    std::fs::write(&token, "hf_unknown").unwrap();
+    write_private(&token, "hf_unknown");
     fixture.stdout_of(&["import", &file, "-e", "development"]);
     fixture.stdout_of(&["policy", "put", "lists", "--allow", "development:*:list"]);
-    std::fs::write(&list_only_token, fixture.stdout_of(&["token", "create", "ana", "--policy", "lists", "-o", "raw"])).unwrap();
+    write_private(&list_only_token, fixture.stdout_of(&["token", "create", "ana", "--policy", "lists", "-o", "raw"]));
     let many: String = (0..200).map(|number| format!("K{number}=1\n")).collect();
     std::fs::write(path("many.env"), many).unwrap();
     let cases: [(&[&str], i32); 11] = [

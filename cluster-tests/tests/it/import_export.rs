@@ -11,7 +11,7 @@ const KEY: &str = "-----BEGIN EXAMPLE KEY-----\nQUJDREVGRw==\nSElKS0xNTg==\n----
 impl CliFixture {
     fn write_fixture(&self, name: &str, contents: impl AsRef<[u8]>) -> String {
         let path = self.file(name);
-        std::fs::write(&path, contents).unwrap();
+        cluster_tests::processes::write_private(&path, contents);
         path.display().to_string()
     }
 

@@ -22,7 +22,7 @@ fn succeeds(cli: &CliFixture, line: &str) -> String {
 }
 
 fn write(cli: &CliFixture, name: &str, text: &str) -> String {
-    std::fs::write(cli.file(name), text).unwrap();
+    cluster_tests::processes::write_private(cli.file(name), text);
     cli.file(name).display().to_string()
 }
 

@@ -225,7 +225,7 @@ async fn arbitrary_bytes_can_be_wrapped_are_unwrapped_once_and_are_audited() {
     let large = fixture.holdfast(&["wrap", &format!("@{}", fixture.path("large").display()), "--about", "too large"]);
     let printed = String::from_utf8_lossy(&large.stderr).into_owned();
     assert!(printed.contains("the data to wrap has 61441 bytes; the limit is 61440"), "{printed}");
-    std::fs::write(fixture.path("nobody"), "hf_nobody").unwrap();
+    cluster_tests::processes::write_private(fixture.path("nobody"), "hf_nobody");
     let invalid_token_file = fixture.path("nobody").display().to_string();
     let unauthenticated =
         fixture.holdfast(&["--token-file", &invalid_token_file, "wrap", &format!("@{}", fixture.path("bytes").display())]);

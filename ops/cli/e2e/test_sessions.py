@@ -34,7 +34,7 @@ class Sessions(Case):
         return self.sh(line, HOLDFAST_TOKEN="")
 
     def test_an_application_starts_offline_during_the_session_and_not_after_it(self):
-        self.fails(0, "git does not ignore", "git init -q && holdfast session start")
+        self.sh("git init -q && holdfast session start && git check-ignore config/app.conf")
         token = (self.folder / "token").read_text()
         self.assertEqual(self.read("config/app.conf"), "key=hunter2-dev")
         self.fails(4, f"development:{self.app}/key", "holdfast get $APP/key -e production", HOLDFAST_TOKEN=token)

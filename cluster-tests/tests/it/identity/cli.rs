@@ -28,7 +28,7 @@ impl Cli {
 
     fn write_file(&self, name: &str, text: &str) -> String {
         let path = self.fixture.directory.path().join(name);
-        std::fs::write(&path, text).unwrap();
+        cluster_tests::processes::write_private(&path, text);
         path.display().to_string()
     }
 }

@@ -85,7 +85,7 @@ async fn value_rules_leak_nothing_through_a_restore_to_a_caller_without_read_per
     root.policies().put(v1::PutPolicyRequest { policy: Some(policy), expect: None }).await.unwrap();
     let request = v1::CreateTokenRequest { principal: "rex".into(), policies: vec!["restorer".into()], ..Default::default() };
     let token = fixture.directory.path().join("rex");
-    std::fs::write(&token, root.tokens().create(request).await.unwrap().token).unwrap();
+    cluster_tests::processes::write_private(&token, root.tokens().create(request).await.unwrap().token);
     let token = token.to_str().unwrap();
     let restore = [
         "--token-file",
@@ -134,7 +134,7 @@ async fn restoring_a_moved_secret_requires_read_permission_at_its_new_path() {
     root.policies().put(v1::PutPolicyRequest { policy: Some(policy), expect: None }).await.unwrap();
     let request = v1::CreateTokenRequest { principal: "rex".into(), policies: vec!["restorer".into()], ..Default::default() };
     let token = fixture.directory.path().join("rex");
-    std::fs::write(&token, root.tokens().create(request).await.unwrap().token).unwrap();
+    cluster_tests::processes::write_private(&token, root.tokens().create(request).await.unwrap().token);
     let restore = ["snapshot", "restore", "-e", ENVIRONMENT, "--secret", "app/one", "--at-revision", &revision, "--yes"];
     let (code, output) =
         fixture.code_and_output("holdfast", &[&["--token-file", token.to_str().unwrap()], &restore[..]].concat());
