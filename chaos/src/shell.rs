@@ -14,12 +14,17 @@ pub(crate) async fn run<S: AsRef<OsStr>>(program: &str, arguments: impl IntoIter
 }
 
 /// Runs a prepared command. Dropping the future kills it.
-pub(crate) async fn output(mut command: Command) -> Result<String, RunError> {
+pub(crate) async fn output(command: Command) -> Result<String, RunError> {
+    output_accepting(command, &[0]).await
+}
+
+/// Like [`output`], for a command that may end with any of these exit codes.
+pub(crate) async fn output_accepting(mut command: Command, codes: &[i32]) -> Result<String, RunError> {
     command.kill_on_drop(true);
     let command_line = format_command(&command);
     let failed = |reason: String| RunError::Program { command: command_line.clone(), reason };
     let output = command.output().await.map_err(|error| failed(error.to_string()))?;
-    if output.status.success() {
+    if output.status.code().is_some_and(|code| codes.contains(&code)) {
         return Ok(String::from_utf8_lossy(&output.stdout).into_owned());
     }
     let stderr = String::from_utf8_lossy(&output.stderr).trim().to_owned();

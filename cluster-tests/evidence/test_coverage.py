@@ -15,12 +15,16 @@ from http_support import Session
 
 class CoverageCase(Case):
     def gaps(self, command):
-        coverage = self.json(f"holdfast {command}")["coverage"]
+        done = self.attempt(f"holdfast {command} -o json")
+        coverage = json.loads(done.stdout)["coverage"]
+        self.assertEqual(done.returncode, 9 if any(gap["kind"] != "limit" for gap in coverage["gaps"]) else 0, done.stderr)
         self.assertEqual(coverage["complete"], not coverage["gaps"])
         return [gap["kind"] for gap in coverage["gaps"]]
 
     def remarks(self, command):
-        return self.sh(f"holdfast {command} 2>&1 > /dev/null")
+        done = self.attempt(f"holdfast {command}")
+        self.assertEqual(done.returncode, 9 if "the answer is incomplete" in done.stderr else 0, done.stderr)
+        return done.stderr
 
 
 class Searches(CoverageCase):
@@ -64,10 +68,12 @@ class Searches(CoverageCase):
         self.assertNotRegex(self.remarks("secret readers $APP/old/key"), "nobody|new/key")
         self.assertNotIn("old/key", self.remarks("secret readers $APP/new/key"))
 
-    def test_posture_says_when_an_environment_hides_findings_about_the_cluster(self):
-        self.assertIn("findings about the cluster", self.remarks("posture --fail-on never"))
-        self.variables["HOLDFAST_ENV"] = ""
+    def test_only_the_flag_limits_an_answer_to_an_environment(self):
+        self.assertIn("findings about the cluster", self.remarks("posture --fail-on never -e development"))
         self.assertNotIn("findings about the cluster", self.remarks("posture --fail-on never"))
+        self.token("development:*:read")
+        query = "holdfast audit query --operation policy.put --subject $APP"
+        self.assertEqual([len(self.json(f"{query} {flag}")["records"]) for flag in ["", "-e development"]], [1, 0])
 
 
 class Restores(CoverageCase):
@@ -122,8 +128,10 @@ class Restores(CoverageCase):
 
     def check_report(self, period):
         """The period has lost records, and ends before the record of the restore."""
-        self.sh(f"holdfast audit report --framework gdpr {period} --out report && holdfast audit export {period} --out export")
-        report, verify = json.loads(self.read("report/report.json")), "holdfast audit verify --report report --bundle export"
+        self.fails(9, "the cluster was restored", f"holdfast audit report --framework gdpr {period} --out report")
+        self.sh(f"holdfast audit export {period} --out export && holdfast audit keys --out keys")
+        report = json.loads(self.read("report/report.json"))
+        verify = "holdfast audit verify --keys keys --report report --bundle export"
         self.assertEqual(report["questions"]["key_exports"]["verdict"], "not-covered")
         self.sh(verify)
         self.write("report/report.json", json.dumps({**report, "coverage": {"complete": True}, "layout_digest": "another"}))
@@ -135,7 +143,7 @@ class Restores(CoverageCase):
         simulate = "policy simulate $APP rules"
         self.assertEqual((self.gaps(f"{simulate} --last 10000"), self.gaps(f"{simulate} --last 2")), (["restore"], []))
         for command in [f"{simulate} --last 10000", "detect replay"]:
-            self.assertIn("incomplete: the cluster was restored", self.remarks(f"{command} --quiet"), command)
+            self.assertIn("why: the cluster was restored", self.remarks(f"{command} --quiet"), command)
         for period, count in [("", 1), (f"--since {after}", 0), (f"--until {before}", 0)]:
             self.assertEqual(len(self.json(f"holdfast detect replay {period}")["gaps"]), count, period)
 
@@ -197,7 +205,7 @@ class Archives(CoverageCase):
 
         def repeat(command):
             while not archiving.done():
-                self.sh(f"holdfast {command}")
+                self.remarks(command)
 
         self.write("rules", '{"rules": [{"environment": "staging", "path": "*", "capabilities": ["read"]}]}')
         replays = [

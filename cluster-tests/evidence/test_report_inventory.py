@@ -100,7 +100,8 @@ class Inventory(ReportCase):
         # As an actor of the question, in its record, and in the list of users.
         self.assertEqual(self.read("report/report.html").count(ANA), 3)
         controls = json.loads(self.read("report/report.json"))["controls_digest"]
-        self.sh(f"holdfast audit export --out all && holdfast audit verify --report report --controls {controls} --bundle all")
+        self.sh("holdfast audit export --out all && holdfast audit keys > trusted")
+        self.sh(f"holdfast audit verify --keys trusted --report report --controls {controls} --bundle all")
 
         self.expect_verdict("leavers", "pass")
         self.sh("holdfast machine create ci --policy staff")

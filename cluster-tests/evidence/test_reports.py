@@ -245,7 +245,8 @@ class Verdicts(ReportCase):
         elsewhere = {"change_approvals", "finished_reviews", "provider_notices", "proxies", "uses"}
         self.assertEqual(self.having("exception", self.report("")), set(QUESTIONS) - absent - lost - elsewhere)
         controls = json.loads(self.read("report/report.json"))["controls_digest"]
-        self.sh(f"holdfast audit export --out all && holdfast audit verify --report report --controls {controls} --bundle all")
+        self.sh("holdfast audit export --out all && holdfast audit keys > trusted")
+        self.sh(f"holdfast audit verify --keys trusted --report report --controls {controls} --bundle all")
 
         self.cluster.stop()
         restored = RestoredCluster(self.cluster, self.cluster.kit / "node1", 1, "--name", "good")

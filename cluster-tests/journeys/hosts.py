@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 import tomllib  # pyright: ignore[reportMissingTypeStubs]
-from testkit import Guide, Machine, until
+from testkit import Guide, Machine, is_answered, until
 
 
 class Host(Machine):
@@ -19,7 +19,9 @@ class Host(Machine):
         self.variables.update(HOLDFAST_ENV="production", HOLDFAST_YES="1")
 
     def json(self, command: str) -> Any:
-        return json.loads(self.sh(f"{command} -o json"))
+        done = self.attempt(f"{command} -o json")
+        assert is_answered(done), f"{command}\n{done.stdout}\n{done.stderr}"
+        return json.loads(done.stdout)
 
     def use_kit(self, kit: str):
         self.variables["HOLDFAST_CONFIG"] = f"{kit}/client.toml"

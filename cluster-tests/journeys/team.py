@@ -2,10 +2,11 @@
 
 import json
 import secrets
+import subprocess
 from collections import defaultdict
 from typing import Any
 
-from testkit import REPOSITORY, Company, OpenBao, Postgres
+from testkit import REPOSITORY, Company, OpenBao, Postgres, is_answered
 
 ADMIN = Company.administrator
 
@@ -25,18 +26,24 @@ class Team:
         self.company.login(*names)
         self.principals |= {name: self.json(name, "holdfast token lookup")["principal"] for name in names}
 
-    def sh(self, who: str, script: str, code: int = 0, **variables: str) -> str:
+    def attempt(self, who: str, script: str, **variables: str) -> subprocess.CompletedProcess[str]:
         """Runs commands with this principal's home directory and login. Printing a value counts as having received it."""
         python = {"PYTHONPATH": str(REPOSITORY / "proto/python/src"), "PYTHONDONTWRITEBYTECODE": "1"}
         done = self.company.attempt(who, script, HOLDFAST_ENV="production", **python, **variables)
         for value, path in self.paths.items():
             if value in done.stdout + done.stderr:
                 self.recipients[path].add(self.principals.get(who, who))
+        return done
+
+    def sh(self, who: str, script: str, code: int = 0, **variables: str) -> str:
+        done = self.attempt(who, script, **variables)
         assert done.returncode == code, f"{who}: {script}\nexit code {done.returncode}\n{done.stdout}\n{done.stderr}"
         return done.stdout
 
     def json(self, who: str, command: str) -> Any:
-        return json.loads(self.sh(who, f"{command} -o json"))
+        done = self.attempt(who, f"{command} -o json")
+        assert is_answered(done), f"{who}: {command}\nexit code {done.returncode}\n{done.stdout}\n{done.stderr}"
+        return json.loads(done.stdout)
 
     def put(self, who: str, path: str, username: str = "") -> str:
         """Enters a new value, as a person does with one that was issued elsewhere."""

@@ -6,6 +6,7 @@ After each journey, `Team.check` verifies that no value changed unasked, and tha
 import json
 import re
 import shutil
+import subprocess
 import sys
 import time
 from contextlib import ExitStack
@@ -92,7 +93,7 @@ def test_handle_a_leak(team):
     team.sh("ci/build", "holdfast get shop/orders -o raw", code=5, **leaked)
     had_access = team.json(ADMIN, "holdfast audit inventory --name ci/build --since 1d")
     assert had_access["entries"] and had_access["coverage"]["complete"]
-    seen = team.sh(ADMIN, "holdfast audit seen ci/build --since 1d")
+    seen = str(team.json(ADMIN, "holdfast audit seen ci/build --since 1d")["secrets"])
     found = team.sh(ADMIN, "holdfast scan --own dump.json", code=11)
     assert all(path in seen and path in found for path in SHOP), seen + found
     rotate = "holdfast rotate now --seen-by ci/build --since 1d --emergency --reason 'the token leaked' --yes"
@@ -219,7 +220,12 @@ def test_lose_the_cluster(team, issuer):
     team.login(ADMIN)
     for address in restored.addresses:
         query = f"--addr {address} audit query --subject admin/postgres --operation secret.put -o json".split()
-        until("the node has the earlier records", lambda query=query: json.loads(restored.run(*query))["records"], pause=0.5)
+
+        def records(query=query):
+            done = subprocess.run(["holdfast", *query], env=restored.variables, capture_output=True, text=True)
+            return done.stdout and json.loads(done.stdout)["records"]
+
+        until("the node has the earlier records", records, pause=0.5)
     for name in ["ana", "ben", "cleo"]:
         team.company.login(name)
         team.sh(name, "holdfast ls shop/")

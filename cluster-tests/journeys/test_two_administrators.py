@@ -74,7 +74,9 @@ def assert_approvals_work(firm, one="ines", other="omar"):
 def review_verdict(firm, folder):
     """Answers "Was a recorded access review finished?" as the auditor, with a report that verifies offline."""
     firm.sh("ines", f"holdfast audit report --framework soc2 --out {folder} --token-file auditor.token")
-    firm.sh("ines", f"holdfast audit verify --report {folder}; python3 {folder}/verify-audit.py --report {folder}")
+    firm.sh("ines", "holdfast audit keys --token-file auditor.token > keys")
+    given = f"--keys keys --report {folder}"
+    firm.sh("ines", f"holdfast audit verify {given}; python3 {folder}/verify-audit.py {given}")
     return json.loads((firm.home / folder / "report.json").read_text())["questions"]["finished_reviews"]["verdict"]
 
 

@@ -33,7 +33,11 @@ class Cluster(testkit.Cluster):
         return self.config(self.ids[0]).parent
 
     def json(self, *arguments: str | Path, stdin: str = "") -> Any:
-        return json.loads(self.run(*arguments, "-o", "json", stdin=stdin))
+        command = ["holdfast", *arguments, "-o", "json"]
+        done = subprocess.run(command, env=self.variables, input=stdin, capture_output=True, text=True)
+        if not testkit.is_answered(done):
+            raise RuntimeError(f"{' '.join(map(str, command))}: {done.stderr.strip()}")
+        return json.loads(done.stdout)
 
     def attempt(self, *arguments: str | Path) -> subprocess.CompletedProcess[str]:
         """Runs a command that may fail."""

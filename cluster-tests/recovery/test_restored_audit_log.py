@@ -76,7 +76,7 @@ class RestoredAuditLog(RestoreCase):
         self.machine.sh(f"holdfast drill --from {self.home}/new-backups --seal restored/node1")
         self.machine.sh("holdfast operator root --out token < restored/node1/seal.key; holdfastd kit --out restored --renew")
         # Only the copy can say what happened after the restore point.
-        self.machine.sh("holdfast audit query --unrestored")
+        self.machine.sh("holdfast audit query --unrestored || test $? = 9")
         shutil.rmtree(self.offsite)
         self.assertIn(str(self.offsite), self.machine.sh("! holdfast audit query --unrestored 2>&1"))
         self.assertEqual(self.health()["status"], "pass")
@@ -118,7 +118,7 @@ class RestoredAuditLog(RestoreCase):
         (machine.home / "start").write_text(f"{service} > service.log 2>&1 & echo $! > pid")
         self.addCleanup(subprocess.run, ["sh", "-c", "kill -KILL $(cat pid)"], cwd=machine.home)
         result = self.install(f"holdfast install --root {machine.home} --start-command 'sh start'")
-        self.assertIn("app/key", machine.sh("holdfast audit query --operation secret.put"))
+        self.assertIn("app/key", machine.sh("holdfast audit query --operation secret.put || test $? = 9"))
         self.assertEqual(result["audit"], {"first": 1, "held": 1, "last": last, "missing": None})
         self.assertEqual(self.health()["status"], "pass")
 

@@ -3,6 +3,7 @@
 Python imports this package, shell scripts source kit.sh, and the browser tests run `python3 -m testkit`.
 """
 
+from .answers import is_answered
 from .cluster import BUSY_MACHINE, Cluster, node_flags
 from .company import Company, Person
 from .fake_clock import FakeClock
@@ -37,6 +38,7 @@ __all__ = [
     "Terminal",
     "accept_invitation",
     "free_ports",
+    "is_answered",
     "node_flags",
     "totp_code",
     "until",

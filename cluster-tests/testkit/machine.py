@@ -50,12 +50,16 @@ class Machine:
         os.write(self._requests, b"\n")
         self._manager.join()
 
-    def sh(self, script: str, code: int = 0) -> str:
-        """Asserts the exit code. Returns standard output, or after a failure standard error."""
+    def attempt(self, script: str) -> subprocess.CompletedProcess[str]:
         done = subprocess.run(
             ["bash", "-ec", script], cwd=self.home, env=self.variables, input="", capture_output=True, text=True
         )
         self.transcript += done.stdout + done.stderr
+        return done
+
+    def sh(self, script: str, code: int = 0) -> str:
+        """Asserts the exit code. Returns standard output, or after a failure standard error."""
+        done = self.attempt(script)
         assert done.returncode == code, f"{script}: exit code {done.returncode}\n{done.stderr}"
         return done.stderr if code else done.stdout
 

@@ -10,9 +10,9 @@
 With --policy FILE, a quorum of the outside witnesses in that file must also have cosigned the checkpoints.
 The files must not contradict each other, and a report must be linked to each --checkpoint by a proof or an export.
 A report with custom controls needs --controls DIGEST. Only `holdfast audit verify` recomputes counts and pages.
-Without --keys, a proof or report is checked with the keys inside it. That finds damage, but does not show who signed.
+Without --keys, a proof or report is NOT VERIFIED: the keys inside it reveal damage, but not who signed.
 --bundle also needs verify-journal.py, which checks the hash chain.
-Exit codes: 0 valid, 1 invalid or newer than this verifier, 2 wrong usage.
+Exit codes: 0 valid, 1 invalid or newer than this verifier, 2 wrong usage, 9 not verified for lack of --keys.
 """
 
 from __future__ import annotations
@@ -821,12 +821,17 @@ def main() -> int:
     kept: list[Checkpoint] = []
     ends: dict[Path, Prefix] = {}
     reports: dict[Path, str | NewerReportError] = {}
+
+    def accept(path: Path, claim: str) -> None:
+        untrusted = "NOT VERIFIED: no damage was found, but no trusted key shows who signed it"
+        print(f"{path}: valid: {claim}" if given.keys else f"{path}: {untrusted}")
+
     try:
         keys = Keys(path) if path else None
         for path in given.checkpoint:
             kept.append(verify_checkpoint(path, keys or Keys(given.keys)))
             ends[path] = history.add(path)
-            print(f"{path}: valid: {kept[-1]} is signed by a quorum of the trusted keys")
+            accept(path, f"{kept[-1]} is signed by a quorum of the trusted keys")
         for path in given.report:
             try:
                 reports[path] = verify_report(path, keys, given.controls)
@@ -836,11 +841,11 @@ def main() -> int:
             kept += checkpoints_in(path / "checkpoint.txt") if kept else []
         for path in given.bundle:
             for checkpoint in kept or [checkpoints_in(folder / "checkpoint.txt")[0] for folder in given.report]:
-                print(f"{path}: valid: {verify_bundle(path, checkpoint)}")
+                accept(path, verify_bundle(path, checkpoint))
             history.add_export([*ends.values(), *history.unlinked_in(path)])
         for path in given.proof:
             proven, ends[path] = verify_proof(path, keys, kept), history.add(path)
-            print(f"{path}: valid: {json.dumps(proven)}")
+            accept(path, json.dumps(proven))
         for path, claim in reports.items():
             for other in given.checkpoint:
                 why = f"it is not linked to {other}: add --proof with a consistency proof between that and its checkpoint.txt"
@@ -850,18 +855,20 @@ def main() -> int:
                 print(f"{path}: NOT VERIFIED: the report is newer than this verifier: {claim}. {advice}", file=sys.stderr)
                 continue
             approvals = verify_approvals(path, given.bundle[0]) if given.bundle else ""
-            print(f"{path}: valid: {claim}{approvals}; its counts and its page were not recomputed")
+            accept(path, f"{claim}{approvals}; its counts and its page were not recomputed")
         for path in given.policy:
             of_reports = [folder / name for folder in given.report for name in ("checkpoint.txt", "report.tlog-proof")]
-            print(f"{path}: valid: {verify_witnesses(WitnessPolicy(path), given.checkpoint + given.proof + of_reports)}")
+            accept(path, verify_witnesses(WitnessPolicy(path), given.checkpoint + given.proof + of_reports))
     except INVALID as error:
         print(f"{path}: INVALID: {error}", file=sys.stderr)
         return 1
     if not history.are_linked(*ends.values(), *history.unlinked):
         print("warning: the files are not linked, so they could be of different histories", file=sys.stderr)
+    if any(isinstance(claim, NewerReportError) for claim in reports.values()):
+        return 1
     if not keys:
-        print("warning: the keys came from the same files, which anyone can create; give --keys", file=sys.stderr)
-    return 1 if any(isinstance(claim, NewerReportError) for claim in reports.values()) else 0
+        print("error: the keys came from the same files, which anyone can create; give --keys", file=sys.stderr)
+    return 0 if keys else 9
 
 
 if __name__ == "__main__":

@@ -133,7 +133,8 @@ impl BackupDrill<'_> {
         let file = key("seal.json");
         let key_file = key("seal.key");
         let verify = ["snapshot", "verify", &self.path_of(BACKUP_DIRECTORY), "--seal-file", &file, "--seal-key-file", &key_file];
-        self.holdfast(&verify).await.map(drop)
+        // Snapshots that were saved by hand have no audit log.
+        self.holdfast(&[&verify[..], &["--yes"]].concat()).await.map(drop)
     }
 
     /// Creates a one-node kit that uses the cluster's seal. The node is never started, so its addresses do not matter.

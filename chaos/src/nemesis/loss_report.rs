@@ -52,7 +52,8 @@ pub(super) async fn check(context: &FaultContext, epoch: u32, fork_record: u64) 
     let from_seq = fork_record.to_string();
     let mut query = context.cluster()?.cli().await?;
     query.args(["audit", "query", "--from-seq", &from_seq, "--oldest-first", "--limit", "100", "-o", "json"]);
-    let output = serde_json::from_str(&shell::output(query).await?);
+    // An answer with a gap exits with 9. `omissions` reports one without.
+    let output = serde_json::from_str(&shell::output_accepting(query, &[0, 9]).await?);
     let output =
         output.map_err(|error| RunError::invalid("holdfast audit query", format!("its output cannot be parsed: {error}")))?;
     let alerts = context.client.with_timeout(READY_TIMEOUT).alerts().list(v1::ListAlertsRequest::default()).await;

@@ -11,6 +11,7 @@ from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
+from ..answers import is_answered
 from ..cluster import Cluster
 from ..processes import free_ports
 from . import browser, set_up
@@ -99,7 +100,9 @@ class Company:
         return done.stdout
 
     def json(self, who: str, command: str) -> Any:
-        return json.loads(self.sh(who, f"{command} -o json"))
+        done = self.attempt(who, f"{command} -o json")
+        assert is_answered(done), f"{who}: {command}\nexit code {done.returncode}\n{done.stdout}\n{done.stderr}"
+        return json.loads(done.stdout)
 
     def login_command(self, name: str) -> str:
         """What this person types to log in."""

@@ -79,7 +79,9 @@ class Case(unittest.TestCase):
         return done
 
     def json(self, line: str) -> Any:
-        return json.loads(self.sh(f"{line} -o json"))
+        done = self.attempt(f"{line} -o json")
+        self.assertTrue(testkit.is_answered(done), f"{line}\n{done.stderr}")
+        return json.loads(done.stdout)
 
     def put(self, path: str, value: str | dict[str, Any], environment: str = "development") -> None:
         is_text = isinstance(value, str)

@@ -10,6 +10,7 @@ import termios
 
 from command_support import CommandCase
 from harness import Cluster, free_ports, until
+from testkit import Terminal
 
 
 def commands_in(text):
@@ -99,12 +100,19 @@ class Advice(CommandCase):
 
 
 class Output(CommandCase):
-    def test_only_a_limit_that_the_user_did_not_choose_is_a_warning(self):
-        self.put("a", "1")
-        self.sh("for round in 1 2 3 4 5 6 7 8 9 10; do holdfast get $(yes a | head -100) -o json; done")
-        for output in ["", "--quiet", "--format csv", "--format jsonl"]:
-            self.assertIn("warning: incomplete", self.attempt(f"holdfast audit query {output}").stderr)
-            self.assertNotRegex(self.sh(f"holdfast audit query --limit 5 {output} 2>&1"), "warning|with gaps")
+    def test_a_long_answer_is_written_whole_and_fails_where_a_terminal_cuts_it(self):
+        self.put("$APP/a", "1")
+        self.sh("for round in $(seq 21); do holdfast get $(yes $APP/a | head -100) -o json; done")
+        query = "holdfast audit query --subject $APP --operation secret.read"
+        for output, lines in [("", 2101), ("--format csv", 2101), ("--format jsonl", 2100)]:
+            self.assertEqual(len(self.sh(f"{query} {output}").splitlines()), lines, output)
+            self.assertNotRegex(self.sh(f"{query} --limit 5 {output} 2>&1"), "warning|with gaps")
+        answer = self.json(query)
+        self.assertEqual((len(answer["records"]), answer["coverage"]["complete"]), (2100, True))
+        yaml = self.sh(f"{query} -o yaml")
+        self.assertEqual((re.findall(r"(?m)^\w+", yaml), yaml.count(" seq: ")), (["schema", "records", "coverage"], 2100))
+        with Terminal(f'{query}; echo "exit code $?"', self.home, self.variables) as terminal:
+            terminal.expect("exit code 9")
 
     def test_a_table_fits_a_terminal_and_stays_one_line_per_row_in_a_pipe(self):
         self.put("a", "1")

@@ -204,16 +204,16 @@ class Disaster(Case):
         self.variables.update(restored.variables)
         for node in restored.ids:
             until("the node has the earlier records", lambda node=node: self.head(restored, node)["held_seq"] == 1, 180)
-        self.assertEqual(self.sh(query), reads)
+        self.assertEqual(self.fails(9, "restored", query).stdout, reads)
         self.assertEqual(self.json("holdfast secret readers $APP/db")["readers"][0]["count"], len(json_lines(reads)))
         self.sh("holdfast audit verify --all-nodes")
         self.sh(f"holdfast audit keys --out keys && holdfast audit prove {old} --out old.proof")
         self.sh("holdfast audit verify --proof old.proof --keys keys")
-        self.sh(
-            f"holdfast audit checkpoint && holdfast audit prove {old} --out new.proof && holdfast audit verify --proof new.proof"
-        )
+        self.sh(f"holdfast audit checkpoint && holdfast audit prove {old} --out new.proof && holdfast audit keys --out new.keys")
+        self.sh("holdfast audit verify --proof new.proof --keys new.keys")
         first_node = f"https://{restored.address(11)}"
-        self.assertEqual([record["seq"] for record in json_lines(self.sh(f"{query} --unrestored --addr {first_node}"))], [late])
+        unrestored = self.fails(9, "the answer is incomplete", f"{query} --unrestored --addr {first_node}").stdout
+        self.assertEqual([record["seq"] for record in json_lines(unrestored)], [late])
         self.assertEqual(self.json("holdfast audit stream list")["streams"], [])
         restored.kill(*restored.ids)
         if IS_DRILL:

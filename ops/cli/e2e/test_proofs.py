@@ -54,13 +54,24 @@ class Proofs(Case):
             "rejected all 200 mutations", self.sh(f"python3 -B {REPOSITORY}/cluster-tests/drills/proofs/mutations.py 200")
         )
 
+    def test_nothing_is_verified_by_its_own_keys_or_its_own_chain(self):
+        self.sh("holdfast audit report --framework soc2 --out report && holdfast audit prove 1 --out proof")
+        head = self.json("holdfast audit export --out all")
+        for verifier in VERIFIERS:
+            for files in ["--proof proof", "--report report", "--report report --bundle all"]:
+                printed = self.fails(9, "give --keys", f"{verifier} {files}").stdout
+                self.assertEqual(("NOT VERIFIED" in printed, "valid" in printed), (True, False), printed)
+        verify = "holdfast audit verify --bundle all"
+        self.sh(verify)
+        self.assertIn("NOT VERIFIED", self.fails(9, "--expect-head", verify, HOLDFAST_CONFIG="").stdout)
+        self.sh(f"{verify} --expect-head {head['chain']}", HOLDFAST_CONFIG="")
+
     def test_a_proof_verifies_offline_however_it_was_saved(self):
         self.put("password", "hunter2-value")
         record = self.records("--subject $APP/password --operation secret.put")[0]["seq"]
         self.sh(f"holdfast audit prove {record} --out proof; holdfast audit keys --out keys")
-        done = self.attempt("holdfast audit verify --proof proof", HOLDFAST_CONFIG="/missing")
-        self.assertIn(f"root secret.put development {self.app}/password done", done.stdout)
-        self.assertIn("give --keys", done.stderr)
+        claim = self.sh("holdfast audit verify --keys keys --proof proof", HOLDFAST_CONFIG="/missing")
+        self.assertIn(f"root secret.put development {self.app}/password done", claim)
         text = self.read("proof")
         saved = {"crlf": text.replace("\n", "\r\n").encode(), "bom": text.encode("utf-8-sig"), "utf16": text.encode("utf-16")}
         for name, data in saved.items():

@@ -48,7 +48,7 @@ class History(Team):
         self.assertEqual(self.changes("$APP/api/ --since 2999-01-01", self.ana), [])
         self.assertEqual(self.changes("$APP/api/c --since 1d", self.ana), ["ana put other/c", moves[1], "ben delete api/c"])
         done = self.attempt("holdfast history $APP/api/ --limit 2", **self.ana)
-        self.assertEqual((len(done.stdout.splitlines()), "only the newest 2" in done.stderr), (3, True), done)
+        self.assertEqual((len(done.stdout.splitlines()), "more changes match" in done.stderr), (3, True), done)
         self.assertIn(f"{self.app}-ben deleted v1", self.attempt("holdfast history $APP/api/c", **self.ana).stderr)
         self.fails(3, f"{self.app}-ben moved it to {self.app}/other/b", "holdfast history $APP/api/b", **self.ana)
         self.fails(3, f"`holdfast history {self.app}/api/`", "holdfast history $APP/api --since 1d", **self.ana)

@@ -46,7 +46,7 @@ What the exit code of every command means:
   6  conflict: the state is not what the command expected
   7  node sealed, no leader, unreachable, or too slow; a change may still have been made
   8  integrity failure: the journal or a bundle is damaged
-  9  partial: some items were done and some failed
+  9  partial: some items were done and some failed, or the answer is incomplete or not verified
   10  over a limit: too many requests, or too much data or too many items
   11  `holdfast scan` found secrets
   12  `holdfast posture` has findings of the severity of --fail-on

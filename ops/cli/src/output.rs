@@ -5,6 +5,7 @@ pub(crate) mod display_names;
 pub(crate) mod document;
 pub(crate) mod edits;
 pub(crate) mod entry;
+pub(crate) mod long_list;
 pub(crate) mod mask;
 pub(crate) mod missing_records;
 pub(crate) mod page;

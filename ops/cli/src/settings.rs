@@ -99,6 +99,11 @@ impl Session {
         self.token_origin.advice()
     }
 
+    /// The profile that `--profile-file` or `HOLDFAST_CONFIG` names.
+    pub(crate) fn profile_file(&self) -> Option<&Path> {
+        self.flags.profile_file.as_deref()
+    }
+
     /// The cluster's addresses as a file name.
     fn login_name(&self) -> String {
         login_name(&self.addresses)

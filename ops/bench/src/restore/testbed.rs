@@ -127,7 +127,7 @@ impl Testbed {
 
     pub(super) async fn verify(&self) -> Result<f64, BenchError> {
         let backup_set = self.backup_set().display().to_string();
-        Ok(self.run(&self.cli, &self.old_kit(), &["snapshot", "verify", &backup_set]).await?.1)
+        Ok(self.run(&self.cli, &self.old_kit(), &["snapshot", "verify", &backup_set, "--yes"]).await?.1)
     }
 
     /// Deletes the data of all nodes.

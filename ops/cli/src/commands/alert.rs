@@ -9,7 +9,10 @@ use serde_json::{Value, json};
 use crate::{
     exit::{ErrorContext, Failure},
     numbers,
-    output::{display_names, table, time},
+    output::{
+        coverage::{self, Limit},
+        display_names, table, time,
+    },
     settings::Session,
 };
 
@@ -22,9 +25,9 @@ pub(crate) enum Command {
         /// Show only unacknowledged alerts.
         #[arg(long)]
         open: bool,
-        /// Maximum number of alerts to show.
-        #[arg(long, default_value_t = 100)]
-        limit: u32,
+        /// Maximum number of alerts to show (default: 100 on a terminal, otherwise all).
+        #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+        limit: Option<u32>,
     },
     /// Show one alert.
     #[command(after_help = "Examples:\n  holdfast alert get 4711")]
@@ -68,9 +71,13 @@ impl Command {
     }
 }
 
-async fn list(session: &Session, open_only: bool, limit: u32) -> Result<(), Failure> {
-    let response = session.client().await?.alerts().list(v1::ListAlertsRequest { open_only, limit, id: 0 }).await;
-    let response = response.context(|| "list the alerts".to_owned())?;
+async fn list(session: &Session, open_only: bool, limit: Option<u32>) -> Result<(), Failure> {
+    let limit = Limit::new(&session.out, limit, 100);
+    // One more shows whether the limit cuts the list.
+    let request = v1::ListAlertsRequest { open_only, limit: limit.count.saturating_add(1), id: 0 };
+    let mut response = session.client().await?.alerts().list(request).await.context(|| "list the alerts".to_owned())?;
+    let is_cut = response.alerts.len() > limit.count as usize;
+    response.alerts.drain(..usize::from(is_cut));
     let alerts: Vec<_> = response.alerts.iter().map(to_json).collect();
     let body = json!({ "alerts": alerts, "dropped": response.dropped, "lost": response.lost, "index": response.index });
     if response.lost > 0 {
@@ -95,7 +102,8 @@ async fn list(session: &Session, open_only: bool, limit: u32) -> Result<(), Fail
             [alert.id.to_string(), last, alert.severity.clone(), alert.kind.clone(), count, subject, state]
         };
         table::rows(out, &["ID", "LAST", "SEVERITY", "KIND", "COUNT", "SUBJECT", "STATE"], response.alerts.iter().map(row))
-    })
+    })?;
+    coverage::require_complete(limit.gap(&session.out, is_cut, "alerts"))
 }
 
 async fn show(session: &Session, id: u64) -> Result<(), Failure> {

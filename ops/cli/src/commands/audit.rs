@@ -9,6 +9,7 @@ mod export;
 mod history;
 mod line_format;
 mod location;
+mod matches;
 mod prove;
 mod reader_list;
 mod readers;

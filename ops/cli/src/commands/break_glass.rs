@@ -16,7 +16,11 @@ use serde_json::json;
 use crate::{
     exit::{ErrorContext, Failure},
     numbers,
-    output::{self, display_names, table, time},
+    output::{
+        self,
+        coverage::{self, Limit},
+        display_names, table, time,
+    },
     settings::Session,
 };
 
@@ -61,9 +65,9 @@ pub(crate) enum Command {
         /// Show only the requests of this profile.
         #[arg(long, value_name = "NAME")]
         profile: Option<String>,
-        /// Maximum number of requests to show.
-        #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
-        limit: u32,
+        /// Maximum number of requests to show (default: 100 on a terminal, otherwise all).
+        #[arg(long, value_parser = clap::value_parser!(u32).range(1..))]
+        limit: Option<u32>,
     },
     /// Show a request and what you can do with it.
     #[command(
@@ -115,8 +119,11 @@ impl Command {
             Command::Profile(command) => return command.run(session, &client).await,
             Command::Get { id, text_to_sign } => return show(session, &client, id, text_to_sign).await,
             Command::List { open, profile, limit } => {
-                let filter = v1::ListBreakGlassRequest { open_only: open, profile: profile.unwrap_or_default(), limit };
-                return list(session, &client, filter).await;
+                let limit = Limit::new(&session.out, limit, 100);
+                let filter =
+                    v1::ListBreakGlassRequest { open_only: open, profile: profile.unwrap_or_default(), limit: limit.count };
+                let is_cut = list(session, &client, filter).await?;
+                return coverage::require_complete(limit.gap(&session.out, is_cut, "requests"));
             }
             Command::Reject(close) => ("deny", close.id, service.deny(close.to_proto()).await),
             Command::Cancel(close) => ("withdraw", close.id, service.withdraw(close.to_proto()).await),
@@ -150,11 +157,9 @@ async fn show(session: &Session, client: &Client, id: u64, text_to_sign: bool) -
     })
 }
 
-async fn list(session: &Session, client: &Client, filter: v1::ListBreakGlassRequest) -> Result<(), Failure> {
+/// Returns whether the limit has cut the list.
+async fn list(session: &Session, client: &Client, filter: v1::ListBreakGlassRequest) -> Result<bool, Failure> {
     let response = client.break_glass().list(filter).await.context(|| "list the break-glass requests".to_owned())?;
-    if response.more {
-        session.out.note("there are older requests; raise --limit to see them");
-    }
     let requests: Vec<_> = response.requests.iter().map(status::to_json).collect();
     session.out.show(&json!({ "requests": requests, "more": response.more, "index": response.index }), |out| {
         let row = |request: &v1::BreakGlassRequest| {
@@ -174,5 +179,6 @@ async fn list(session: &Session, client: &Client, filter: v1::ListBreakGlassRequ
             &["ID", "REQUESTED", "KIND", "PROFILE", "REQUESTER", "STATE", "REASON"],
             response.requests.iter().map(row),
         )
-    })
+    })?;
+    Ok(response.more)
 }

@@ -66,8 +66,7 @@ fn show(session: &Session, list: &v1::ListExposuresResponse) -> Result<(), Failu
     session.out.show(&body, |out| {
         if list.exposures.is_empty() { writeln!(out, "no exposed value is listed") } else { write_table(out, &list.exposures) }
     })?;
-    warn_of_gaps(session, list);
-    Ok(())
+    coverage::require_complete(list.coverage.iter().flat_map(|coverage| &coverage.gaps).map(|gap| &gap.text))
 }
 
 pub(super) fn warn_of_gaps(session: &Session, list: &v1::ListExposuresResponse) {

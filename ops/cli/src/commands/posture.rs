@@ -11,11 +11,11 @@ use serde_json::json;
 use crate::{
     exit::{ErrorContext, Exit, Failure},
     output::{
-        document, page,
+        coverage, document, page,
         report_file::{self, ReportFormat},
         time,
     },
-    settings::{Session, variable},
+    settings::Session,
 };
 
 const LIMIT_DEFAULT: u32 = 1_000;
@@ -110,20 +110,9 @@ impl Posture {
             limit: self.limit,
         };
         if !request.environment.is_empty() || !request.owner.is_empty() {
-            let cause = if request.environment.is_empty() {
-                "--owner".to_owned()
-            } else {
-                format!("the environment {} (-e or HOLDFAST_ENV)", request.environment)
-            };
-            let omitted = format!(
-                "findings about the cluster, such as root tokens and missing backups, are left out because of {cause}; \
-                 `HOLDFAST_ENV= holdfast posture` includes them"
-            );
-            // Warn only if the filter comes from the variable, which is easily forgotten. A flag is a deliberate choice, so a
-            // note is enough.
-            let is_by_variable =
-                variable("HOLDFAST_ENV").is_some_and(|name| !name.is_empty() && name.trim() == request.environment);
-            if is_by_variable { session.out.warn(&omitted) } else { session.out.note(&omitted) }
+            session
+                .out
+                .note("findings about the cluster, such as root tokens and missing backups, are left out by -e and --owner");
         }
         let report =
             session.client().await?.posture().report(request).await.context(|| "create the posture report".to_owned())?;
@@ -133,7 +122,6 @@ impl Posture {
             return Err(Failure::new(Exit::Denied, "cannot create the posture report", why));
         }
         write_report(session, &report, format, is_grouped, self.out)?;
-        report.not_checked.iter().for_each(|what| session.out.warn(&format!("not checked: {what}")));
         let v1::PostureCounts { critical, warning, note, .. } = report.counts.unwrap_or_default();
         let failing = match self.fail_on {
             Threshold::Note => critical + warning + note,
@@ -141,6 +129,14 @@ impl Posture {
             Threshold::Critical => critical,
             Threshold::Never => 0,
         };
+        let gaps = report.not_checked.iter().map(|what| format!("not checked: {what}"));
+        if failing == 0 && !matches!(self.fail_on, Threshold::Never) {
+            let is_cut = report.omitted > 0 && self.limit == LIMIT_DEFAULT;
+            return coverage::require_complete(
+                gaps.chain(is_cut.then(|| "not all findings are listed; raise --limit".to_owned())),
+            );
+        }
+        gaps.for_each(|gap| session.out.warn(&gap));
         if failing == 0 { Ok(()) } else { Err(Failure::silent(Exit::PostureFindings)) }
     }
 }

@@ -18,7 +18,7 @@ use crate::{
 };
 
 /// How to open the seal file.
-#[derive(Args)]
+#[derive(Args, Default)]
 pub(crate) struct UnsealOptions {
     /// Open the seal with shares, the passphrase or the key from standard input, one a line, even if it has a KMS key.
     #[arg(long)]

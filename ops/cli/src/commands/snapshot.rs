@@ -73,15 +73,14 @@ Back up the seal file (seal.json) and its unseal keys separately from the snapsh
         /// The snapshot file.
         file: PathBuf,
     },
-    /// Check that all snapshots in a location are intact, signed and without gaps; exits 8 if not.
+    /// Check that all snapshots in a location are intact, signed and without gaps; exits 8 if not, and 9 if something was not checked.
     #[command(after_help = "Examples:
-  holdfast snapshot verify ./backups
-  holdfast snapshot verify ./backups --signer 8d2f…
+  holdfast snapshot verify ./backups --seal-file seal.json
   holdfast snapshot verify s3://bucket/holdfast --seal-file seal.json --seal-key-file seal.key
 
-Without keys it checks that nothing changed since it was signed; with them it also decrypts the files, and has
-holdfastd load the newest state as a restore would.
-`holdfast snapshot list` prints the signer to compare with.")]
+It decrypts the files, follows the audit log, and has holdfastd load the newest state as a restore would. Without a seal it
+only checks that nothing changed since it was signed, and exits with 9. `holdfast snapshot list` prints the signer to compare with.
+A location without the audit log also exits with 9. For snapshots from `snapshot save --to`, which never have it, --yes accepts that.")]
     Verify {
         /// A directory, an s3://, gs:// or az:// URL, or a file saved by `vault operator raft snapshot save`.
         #[arg(value_name = "LOCATION")]
@@ -92,7 +91,7 @@ holdfastd load the newest state as a restore would.
         /// The signing key that every file must be signed with: 64 hexadecimal digits.
         #[arg(long, value_name = "KEY")]
         signer: Option<String>,
-        /// The cluster's seal file, to also decrypt and check the contents.
+        /// The cluster's seal file, to decrypt and check the contents (default: that of the kit whose client.toml is in use).
         #[arg(long, value_name = "FILE")]
         seal_file: Option<PathBuf>,
         /// The key file that unseals that seal file (default: seal.key beside it).

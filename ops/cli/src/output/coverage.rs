@@ -1,13 +1,40 @@
-//! Reports the time range and gaps of an audit query's result. The coverage is `None` if the node's release does not state it.
+//! Reports what an answer covers, and derives the exit code from that: an incomplete answer exits with 9.
 
 use proto_client::v1;
 use serde_json::{Value, json};
 
 use super::{Format, Output, time};
+use crate::exit::{Exit, Failure};
 
-/// Whether the result has no gaps, so that an empty result is conclusive.
-pub(crate) fn is_complete(coverage: Option<&v1::Coverage>) -> bool {
-    coverage.is_some_and(|coverage| coverage.complete)
+/// Fails if an answer that has been printed has gaps. Each gap says what is missing. `--quiet` hides none.
+pub(crate) fn require_complete(gaps: impl IntoIterator<Item: Into<String>>) -> Result<(), Failure> {
+    let gaps: Vec<String> = gaps.into_iter().map(|gap| super::mask::sanitize(&gap.into())).collect();
+    if gaps.is_empty() { Ok(()) } else { Err(Failure::new(Exit::Partial, "the answer is incomplete", gaps.join("\n       "))) }
+}
+
+/// The most entries that a list shows.
+#[derive(Clone, Copy)]
+pub(crate) struct Limit {
+    pub(crate) count: u32,
+    is_chosen: bool,
+}
+
+impl Limit {
+    /// `chosen` is the value of `--limit`. Without it, only a table on a terminal stops at `on_terminal`.
+    pub(crate) fn new(out: &Output, chosen: Option<u32>, on_terminal: u32) -> Limit {
+        let is_for_person = out.is_terminal && out.format() == Format::Table;
+        Limit { count: chosen.unwrap_or(if is_for_person { on_terminal } else { u32::MAX }), is_chosen: chosen.is_some() }
+    }
+
+    /// Returns the gap of a list that `is_cut` by the limit. Reaching a limit that the user chose is not a gap.
+    pub(crate) fn gap(self, out: &Output, is_cut: bool, entries: &str) -> Option<String> {
+        let text = is_cut.then(|| format!("more {entries} match; raise --limit to see them"));
+        if self.is_chosen {
+            text.iter().for_each(|text| out.note(text));
+            return None;
+        }
+        text
+    }
 }
 
 pub(crate) fn to_json(coverage: Option<&v1::Coverage>) -> Value {
@@ -22,31 +49,33 @@ pub(crate) fn to_json(coverage: Option<&v1::Coverage>) -> Value {
     })
 }
 
-/// Writes the coverage to standard error. `--quiet` does not hide a gap.
-pub(crate) fn note(out: &Output, coverage: Option<&v1::Coverage>) {
-    let Some(coverage) = coverage else {
-        return out.note("the server's release does not state whether this answer is complete");
-    };
+/// Writes the period and the notes of an answer to standard error, and returns its gaps.
+pub(crate) fn describe(out: &Output, coverage: Option<&v1::Coverage>) -> Vec<String> {
+    let Some(coverage) = coverage else { return vec!["the server did not state what its answer covers".to_owned()] };
     if out.format() == Format::Table {
         let from = if coverage.from_ms == 0 { "the creation of the cluster".to_owned() } else { time::local(coverage.from_ms) };
         let extent = if coverage.complete { "without gaps" } else { "with gaps" };
         out.note(&format!("covers the time from {from} to {}, {extent}", time::local(coverage.to_ms)));
     }
-    coverage.gaps.iter().for_each(|gap| out.warn(&format!("incomplete: {}", gap.text)));
     coverage.notes.iter().for_each(|note| out.note(note));
+    coverage.gaps.iter().map(|gap| gap.text.clone()).collect()
 }
 
-/// As [`note`], for a search that returned `count` records. Reaching a limit that the user chose is not a gap.
-pub(crate) fn note_search(out: &Output, coverage: Option<&v1::Coverage>, count: usize, chosen_limit: Option<u32>) {
-    let is_at_limit = chosen_limit.is_some_and(|limit| limit as usize == count);
-    let Some(coverage) = coverage.filter(|coverage| is_at_limit && !coverage.complete) else { return note(out, coverage) };
+/// Ends a command that has printed an answer with this coverage.
+pub(crate) fn finish(out: &Output, coverage: Option<&v1::Coverage>) -> Result<(), Failure> {
+    require_complete(describe(out, coverage))
+}
+
+/// As [`finish`], for a search of the audit log.
+pub(crate) fn finish_search(out: &Output, coverage: &v1::Coverage, limit: Limit) -> Result<(), Failure> {
     let (limits, gaps): (Vec<_>, Vec<_>) = coverage.gaps.iter().cloned().partition(|gap| gap.kind() == Some(v1::GapKind::Limit));
+    if limits.is_empty() || !limit.is_chosen {
+        return finish(out, Some(coverage));
+    }
+    limit.gap(out, true, "records");
     if gaps.is_empty() {
         coverage.notes.iter().for_each(|note| out.note(note));
-    } else {
-        note(out, Some(&v1::Coverage { gaps, ..coverage.clone() }));
+        return Ok(());
     }
-    if !limits.is_empty() {
-        out.note("more records match; raise --limit to see them");
-    }
+    finish(out, Some(&v1::Coverage { gaps, ..coverage.clone() }))
 }

@@ -129,8 +129,8 @@ async fn show(session: &Session, request: v1::ListAccessRequest) -> Result<(), F
     let documents = Vec::from_iter(entries.iter().map(entry_json));
     let document = json!({ "entries": documents, "coverage": coverage::to_json(coverage), "index": summary.index, "baseline_seq": summary.baseline_seq });
     session.out.show(&document, |out| write_table(out, &request, &entries))?;
-    coverage::note(&session.out, coverage);
-    if entries.is_empty() && coverage::is_complete(coverage) {
+    coverage::finish(&session.out, coverage)?;
+    if entries.is_empty() {
         let is_filtered = !request.kinds.is_empty() || !request.name.is_empty();
         session.out.note(if is_filtered { "no entry matches the filter" } else { "nobody had access at that time" });
     }

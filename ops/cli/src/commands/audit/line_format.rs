@@ -5,11 +5,10 @@ use std::io::{self, BufWriter, Write};
 use proto_client::v1;
 use serde_json::Value;
 
-use super::{records::to_json, search};
+use super::{matches, records::to_json};
 use crate::{
-    advice::environments,
     exit::Failure,
-    output::{coverage, mask::sanitize, spreadsheet::text_cell},
+    output::{mask::sanitize, spreadsheet::text_cell},
     settings::Session,
 };
 
@@ -50,14 +49,13 @@ pub(super) enum LineFormat {
     Csv,
 }
 
-/// Prints the records of a query in constant memory.
+/// Prints the records of a query in constant memory, and returns what they cover.
 pub(super) async fn print(
     session: &Session,
-    request: v1::QueryRequest,
+    request: &v1::QueryRequest,
     format: LineFormat,
     optional: Columns,
-    explicit_limit: Option<u32>,
-) -> Result<(), Failure> {
+) -> Result<v1::Coverage, Failure> {
     if !session.out.is_default_format() {
         return Err(Failure::usage("cannot use both --format and -o", "each of them chooses the output format", "omit -o"));
     }
@@ -66,11 +64,7 @@ pub(super) async fn print(
     let mut out = BufWriter::new(io::stdout());
     // A search that is refused prints no header.
     let mut header = if format == LineFormat::Csv { csv_line(&columns) } else { Vec::new() };
-    let mut count = 0;
-    let mut has_success = false;
     let print = |record: v1::AuditRecord| {
-        count += 1;
-        has_success |= search::is_success(&record);
         out.write_all(&std::mem::take(&mut header))?;
         let mut document = to_json(&record, optional.detail);
         document["epoch"] = record.epoch.into();
@@ -81,14 +75,10 @@ pub(super) async fn print(
         }
         Ok(())
     };
-    let coverage = search::for_each(session, request.clone(), print).await?;
-    if !has_success {
-        environments::warn_if_missing(session, &request.environment).await;
-    }
+    let coverage = matches::for_each(session, request, print).await?;
     out.write_all(&header)?;
     out.flush()?;
-    coverage::note_search(&session.out, coverage.as_ref(), count, explicit_limit);
-    Ok(())
+    Ok(coverage)
 }
 
 fn cell(value: &Value) -> String {

@@ -41,7 +41,7 @@ async fn was_deleted(session: &Session, name: &str, from_ms: u64) -> bool {
         is_found = true;
         Ok(())
     };
-    // Older servers do not know the operation.
+    // The caller's own search reports a failure.
     let _ = search::for_each(session, request, visit).await;
     is_found
 }

@@ -100,8 +100,8 @@ impl Readers {
         if !response.users.is_empty() {
             session.out.note(USED_NOTE);
         }
-        coverage::note(&session.out, response.coverage.as_ref());
-        if response.readers.is_empty() && coverage::is_complete(response.coverage.as_ref()) {
+        coverage::finish(&session.out, response.coverage.as_ref())?;
+        if response.readers.is_empty() {
             session.out.note(&format!("nobody has read {} in that time", self.path));
         }
         Ok(())
@@ -157,8 +157,8 @@ impl Seen {
         if !used.is_empty() {
             session.out.note(USED_NOTE);
         }
-        coverage::note(&session.out, coverage.as_ref());
-        if secrets.is_empty() && coverage::is_complete(coverage.as_ref()) {
+        coverage::finish(&session.out, coverage.as_ref())?;
+        if secrets.is_empty() {
             session.out.note(&format!("{} has read no secret in that time", self.principal));
         }
         Ok(())
@@ -223,7 +223,6 @@ impl Totals {
             };
             table::rows(out, titles, secrets.iter().map(row))
         })?;
-        coverage::note(&session.out, coverage.as_ref());
-        Ok(())
+        coverage::finish(&session.out, coverage.as_ref())
     }
 }

@@ -1,21 +1,26 @@
 //! `holdfast audit tail` and `audit query`: follow and search audit records.
 
+use std::io::{self, Write};
+
 use clap::Args;
 use proto_client::v1;
-use proto_record::leaf::Outcome;
 use serde_json::{Value, json};
 
 use super::detail::summary;
 use super::line_format::{self, Columns, LineFormat};
-use super::{location, search};
+use super::{location, matches, search};
 use crate::{
     accessor,
-    advice::environments,
     dev_session::offline_at_ms,
     exit::{ErrorContext, Failure},
     journal::{hex, unhex},
-    numbers::split_version,
-    output::{coverage, display_names, mask::sanitize, table, time},
+    output::{
+        coverage::{self, Limit},
+        display_names,
+        long_list::LongList,
+        mask::sanitize,
+        table, time,
+    },
     settings::Session,
     stream_resume::{read_until_closed, resume},
 };
@@ -49,9 +54,17 @@ impl Tail {
     pub(crate) async fn run(self, session: &Session) -> Result<(), Failure> {
         if !self.follow {
             let request = v1::QueryRequest { limit: self.last, ..Default::default() };
-            let (mut records, _) = query(session, request).await?;
+            let mut records = Vec::new();
+            let collect = |record| {
+                records.push(record);
+                Ok(())
+            };
+            search::for_each(session, request, collect).await?;
             records.reverse();
-            return show(session, json!({}), &records, self.detail);
+            let body = json!({ "records": documents(&records, self.detail) });
+            session.out.show(&body, |out| write_table(out, &records))?;
+            note_archived(session, records.iter().filter(|record| record.archived).count());
+            return Ok(());
         }
         let request = v1::TailRequest { last: self.last, from_seq: self.from_seq.unwrap_or(0), end_when_cut_off: true };
         let client = session.client().await?;
@@ -91,7 +104,7 @@ impl Tail {
   holdfast audit query --outcome denied --since 2026-11-01 --until 2026-11-08T12:00:00Z
   holdfast audit query -e production --subject db/ --operation secret.read --limit 100 -o json
   holdfast audit query --request 0198f2c1-7d1f-7000-8000-0123456789ab
-  holdfast audit query --since 30d --limit 1000000 --oldest-first --format csv > month.csv")]
+  holdfast audit query --since 30d --oldest-first --format csv > month.csv")]
 pub(crate) struct Query {
     /// Only requests made by this person or principal, or by the members of group:NAME.
     #[arg(long, default_value = "", hide_default_value = true)]
@@ -126,8 +139,8 @@ pub(crate) struct Query {
     /// Only the records of the secret with this id, even if it was moved.
     #[arg(long, value_name = "ID", default_value_t = 0, hide_default_value = true)]
     secret_id: u64,
-    /// Maximum number of records to show (default: 1000).
-    #[arg(long, value_name = "COUNT")]
+    /// Maximum number of records to show (default: 1000 in a table on a terminal, otherwise all).
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     limit: Option<u32>,
     /// Show the oldest records first.
     #[arg(long)]
@@ -158,22 +171,6 @@ fn normalize_operation(text: String) -> String {
     }
 }
 
-/// Returns other readings of a subject: the path without a version suffix or leading `/`, and that path as a prefix.
-fn alternative_subjects(subject: &str) -> Vec<String> {
-    let bare = subject.trim_start_matches('/');
-    let path = split_version(bare).map_or(bare, |(path, _)| path);
-    let prefix = if path.ends_with(['/', '*']) { path.to_owned() } else { format!("{path}/") };
-    let mut subjects = vec![path.to_owned(), prefix];
-    subjects.dedup();
-    subjects.retain(|other| other != subject && !path.is_empty());
-    subjects
-}
-
-/// Whether a record suggests that its subject exists. Audit operations and refused requests (such as "not found") do not.
-fn is_relevant(record: &v1::AuditRecord) -> bool {
-    Outcome::parse(&record.outcome) != Some(Outcome::Refused) && !record.operation.starts_with("audit.")
-}
-
 fn parse_request_id(text: &str) -> Result<uuid::Uuid, String> {
     text.parse().map_err(|_| "write the request id as error messages show it: 32 hexadecimal digits with dashes".to_owned())
 }
@@ -185,6 +182,7 @@ impl Query {
             text => accessor::resolve_token(&session.client().await?, text).await?,
         };
         let (environment, subject) = resolve_subject(session, self.subject, self.since.unwrap_or(0)).await?;
+        let limit = Limit::new(&session.out, self.limit, if self.format.is_some() { u32::MAX } else { BATCH_RECORDS });
         let request = v1::QueryRequest {
             accessor,
             secret_id: self.secret_id,
@@ -197,115 +195,85 @@ impl Query {
             to_ms: self.until.unwrap_or(0),
             from_seq: self.from_seq,
             to_seq: self.to_seq,
-            limit: self.limit.unwrap_or(LIMIT_DEFAULT),
+            limit: limit.count,
             oldest_first: self.oldest_first,
             request_id: self.request.map(|id| id.as_bytes().to_vec().into()).unwrap_or_default(),
             unrestored: self.unrestored,
         };
-        if let Some(format) = self.format {
-            return line_format::print(session, request, format, Columns { detail: self.detail, names: self.names }, self.limit)
-                .await;
-        }
-        let (records, coverage) = query_with_fallback(session, &request).await?;
-        if !records.iter().any(search::is_success) {
-            environments::warn_if_missing(session, &request.environment).await;
-        }
-        if records.is_empty() && coverage::is_complete(coverage.as_ref()) {
-            session.out.note("no record matches all filters, including the environment");
-        }
-        show(session, json!({ "coverage": coverage::to_json(coverage.as_ref()) }), &records, self.detail)?;
-        coverage::note_search(&session.out, coverage.as_ref(), records.len(), self.limit);
-        Ok(())
+        let coverage = match self.format {
+            Some(format) => {
+                line_format::print(session, &request, format, Columns { detail: self.detail, names: self.names }).await?
+            }
+            None => print(session, &request, self.detail).await?,
+        };
+        coverage::finish_search(&session.out, &coverage, limit)
     }
 }
 
-const LIMIT_DEFAULT: u32 = 1_000;
-
-type SearchResult = (Vec<v1::AuditRecord>, Option<v1::Coverage>);
+/// How many records a terminal shows, and how many are in memory at a time.
+const BATCH_RECORDS: u32 = 1_000;
 
 /// Returns the environment and subject to search for. The subject may name both, as errors and alerts do:
-/// `production:db/password`. Without an environment, the search covers all of them.
+/// `production:db/password`. Without an environment there or in `-e`, the search covers all of them.
 async fn resolve_subject(session: &Session, subject: String, from_ms: u64) -> Result<(String, String), Failure> {
-    // A repository's project file must not hide the records of other environments.
-    let environment = session.without_project().environment().unwrap_or_default();
-    if !subject.contains(':') {
-        return Ok((environment, subject));
+    if let Some((name, _)) = subject.split_once(':')
+        && let Ok((environment, path)) = location::resolve(session, &subject, from_ms).await
+        && environment == name
+    {
+        return Ok((environment, path));
     }
-    let resolved = location::resolve(session, &subject, from_ms).await;
-    Ok(resolved.unwrap_or((environment, subject)))
+    Ok((session.environment_filter()?, subject))
 }
 
-/// Runs the query. If no relevant record matches the subject as written, also tries [`alternative_subjects`].
-async fn query_with_fallback(session: &Session, request: &v1::QueryRequest) -> Result<SearchResult, Failure> {
-    let (mut records, mut coverage) = query(session, request.clone()).await?;
-    for subject in alternative_subjects(&request.subject) {
-        if records.iter().any(is_relevant) {
-            break;
+/// Prints the matches as a table or as one document.
+async fn print(session: &Session, request: &v1::QueryRequest, with_detail: bool) -> Result<v1::Coverage, Failure> {
+    let mut list = LongList::new(&session.out, "records");
+    let mut batch: Vec<v1::AuditRecord> = Vec::new();
+    let mut archived = 0;
+    let add = |record: v1::AuditRecord| {
+        if batch.len() == BATCH_RECORDS as usize {
+            list.push(documents(&batch, with_detail), |out| write_table(out, &batch))?;
+            batch.clear();
         }
-        let (more, more_coverage) = query(session, v1::QueryRequest { subject: subject.clone(), ..request.clone() }).await?;
-        if more.iter().any(is_relevant) {
-            session
-                .out
-                .note(&format!("no record is about {} itself, so the records of {subject} are shown too", request.subject));
-            records.extend(more);
-            records.sort_unstable_by_key(|record| record.seq);
-            if !request.oldest_first {
-                records.reverse();
-            }
-            let limit = if request.limit == 0 { usize::MAX } else { request.limit as usize };
-            coverage = coverage.zip(more_coverage).map(|(first, second)| merge_coverage(first, second, records.get(limit)));
-            records.truncate(limit);
-        }
-    }
-    Ok((records, coverage))
-}
-
-/// Merges the coverage of two searches. `omitted` is the first record that the limit cuts off.
-fn merge_coverage(mut first: v1::Coverage, mut second: v1::Coverage, omitted: Option<&v1::AuditRecord>) -> v1::Coverage {
-    second.gaps.retain(|gap| !first.gaps.contains(gap));
-    first.gaps.extend(second.gaps);
-    if let Some(&v1::AuditRecord { seq, .. }) = omitted {
-        let text = format!("more records match than the limit allows, starting with record {seq}; raise the limit");
-        first.gaps.retain(|gap| gap.kind() != Some(v1::GapKind::Limit));
-        first.gaps.push(v1::CoverageGap { kind: "limit".to_owned(), seq, text, ..Default::default() });
-    }
-    v1::Coverage { complete: first.gaps.is_empty(), ..first }
-}
-
-async fn query(session: &Session, request: v1::QueryRequest) -> Result<SearchResult, Failure> {
-    let mut records = Vec::new();
-    let collect = |record| {
-        records.push(record);
+        archived += usize::from(record.archived);
+        batch.push(record);
         Ok(())
     };
-    let coverage = search::for_each(session, request, collect).await?;
-    Ok((records, coverage))
+    let coverage = matches::for_each(session, request, add).await?;
+    if batch.is_empty() && coverage.complete {
+        session.out.note("no record matches all filters");
+    }
+    let fields = json!({ "coverage": coverage::to_json(Some(&coverage)) });
+    list.finish(documents(&batch, with_detail), fields, |out| write_table(out, &batch))?;
+    note_archived(session, archived);
+    Ok(coverage)
 }
 
-/// Prints the records. `body` has the other fields of the JSON output.
-fn show(session: &Session, mut body: Value, records: &[v1::AuditRecord], with_detail: bool) -> Result<(), Failure> {
-    body["records"] = records.iter().map(|record| to_json(record, with_detail)).collect();
-    session.out.show(&body, |out| {
-        let titles = [
-            "RECORD",
-            "TIME",
-            "ACTOR",
-            "OPERATION",
-            "OUTCOME",
-            "ENVIRONMENT",
-            "SUBJECT",
-            "ACCESSOR",
-            "RULES",
-            "SOURCE",
-            "REASON OR DETAIL",
-        ];
-        table::rows(out, &titles, records.iter().map(row))
-    })?;
-    let archived = records.iter().filter(|record| record.archived).count();
-    if archived > 0 {
-        session.out.note(&format!("{archived} of these records are archived in the backup store: searching them takes longer"));
+fn documents(records: &[v1::AuditRecord], with_detail: bool) -> Vec<Value> {
+    records.iter().map(|record| to_json(record, with_detail)).collect()
+}
+
+fn write_table(out: &mut dyn Write, records: &[v1::AuditRecord]) -> io::Result<()> {
+    let titles = [
+        "RECORD",
+        "TIME",
+        "ACTOR",
+        "OPERATION",
+        "OUTCOME",
+        "ENVIRONMENT",
+        "SUBJECT",
+        "ACCESSOR",
+        "RULES",
+        "SOURCE",
+        "REASON OR DETAIL",
+    ];
+    table::rows(out, &titles, records.iter().map(row))
+}
+
+fn note_archived(session: &Session, count: usize) {
+    if count > 0 {
+        session.out.note(&format!("{count} of these records are archived in the backup store: searching them takes longer"));
     }
-    Ok(())
 }
 
 fn row(record: &v1::AuditRecord) -> [String; 11] {
@@ -384,18 +352,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_subject_is_understood_as_tables_and_people_write_it() {
-        for (subject, meant) in [
-            ("app/a@v1", &["app/a", "app/a/"][..]),
-            ("/app/a", &["app/a", "app/a/"]),
-            ("app", &["app/"]),
-            ("/app/", &["app/"]),
-            ("app/", &[]),
-            ("app*", &[]),
-            ("", &[]),
-        ] {
-            assert_eq!(alternative_subjects(subject), meant, "{subject}");
-        }
+    fn a_secret_command_names_its_operation() {
         for (word, known) in [("get", "secret.read"), ("rm", "secret.delete"), ("policy.put", "policy.put"), ("", "")] {
             assert_eq!(normalize_operation(word.to_owned()), known);
         }

@@ -174,9 +174,6 @@ impl Report {
         if report["period"]["is_incomplete"] == true {
             session.out.warn("the cluster has no records for the beginning of this period; the report says so");
         }
-        for gap in report["coverage"]["gaps"].as_array().into_iter().flatten() {
-            session.out.warn(&format!("incomplete: {}", gap["text"].as_str().unwrap_or_default()));
-        }
         if let Some(controls) = report["controls_digest"].as_str().filter(|controls| !catalog::is_built_in(controls)) {
             session.out.warn(&format!("the controls are not the built-in ones, so verification needs --controls {controls}"));
         }
@@ -192,7 +189,9 @@ impl Report {
             verdicts["exception"],
             verdicts["not_covered"]
         );
-        session.out.done(&document, &message)
+        session.out.done(&document, &message)?;
+        let gaps = report["coverage"]["gaps"].as_array().into_iter().flatten().filter_map(|gap| gap["text"].as_str());
+        crate::output::coverage::require_complete(gaps)
     }
 }
 

@@ -26,7 +26,7 @@ use crate::{
         verify::{End, FINDINGS_MAX, Verdict, Verifier},
     },
     nodes::{self, Node},
-    output::missing_records,
+    output::{coverage, missing_records},
     settings::Session,
 };
 
@@ -35,7 +35,7 @@ Examples:
   holdfast audit verify
   holdfast audit verify --all-nodes
   holdfast audit verify --bundle journal.hfj
-  holdfast audit verify --bundle december.hfj --from-head 120000:9f2c…
+  holdfast audit verify --bundle december.hfj --from-head 120000:9f2c… --expect-head 150000:07d3…
   holdfast audit verify --expect-head 90:4be1…
   holdfast audit verify --proof 3072.tlog-proof --keys holdfast.keys
   holdfast audit verify --checkpoint 2026-12.checkpoint --bundle journal.hfj --keys holdfast.keys
@@ -48,7 +48,7 @@ The chain alone proves that no single record was changed. With a head hash saved
 #[derive(Args)]
 #[command(after_help = EXAMPLES)]
 pub(crate) struct Verify {
-    /// Verify an exported bundle offline, instead of the cluster.
+    /// Verify an exported bundle against --expect-head or signed files, or else against the cluster.
     #[arg(long, value_name = "FILE", conflicts_with = "all_nodes")]
     bundle: Option<PathBuf>,
     /// Verify every member, and check that their chains match.
@@ -106,12 +106,31 @@ struct Report {
     archived: u64,
     /// The older records that the node lacks.
     missing: Option<v1::MissingRecords>,
+    /// Why nothing outside a bundle confirms its chain, which anyone can recompute for altered records.
+    unconfirmed: Option<String>,
     verdict: Verdict,
 }
 
 async fn fetch_node_head(node: &Node) -> Result<Head, Failure> {
     let head = fetch_head(node.client()?).await?;
     node.check_answered_by(head.message.node_id).map(|()| head)
+}
+
+/// Compares the last record number and chain hash of a bundle with the cluster's. The error says why they are not confirmed.
+async fn confirm_with_cluster(session: &Session, last: Option<(u64, Link)>) -> Result<(), String> {
+    let (seq, link) = last.ok_or("it has no records")?;
+    session.token().ok_or("there is no saved chain hash or cluster to compare it with")?;
+    let fetch = async {
+        let mut records = stream_records(&session.client().await?, seq, seq).await?;
+        let record = records.next().await.transpose().context(|| format!("read record {seq}"))?;
+        record.as_ref().map(parse_link).transpose()
+    };
+    let found: Result<Option<Link>, Failure> = fetch.await;
+    if found.map_err(|failure| format!("it was not compared with the cluster: {failure:#}"))? == Some(link) {
+        Ok(())
+    } else {
+        Err(format!("the cluster does not have its record {seq}, so it was altered, or is of another cluster"))
+    }
 }
 
 impl Verify {
@@ -124,7 +143,10 @@ impl Verify {
             return self.signed.run(session, self.bundle.as_deref());
         }
         if let Some(path) = &self.bundle {
-            let report = self.verify_bundle(path)?;
+            let mut report = self.verify_bundle(path)?;
+            if self.expect_head.is_none() && report.verdict.findings_total == 0 {
+                report.unconfirmed = confirm_with_cluster(session, report.verdict.last).await.err();
+            }
             return print_results(session, &[report], None);
         }
         if self.all_nodes {
@@ -153,7 +175,16 @@ impl Verify {
             verifier
         });
         let verdict = self.check_anchors(verdict.map_err(failed)?, first_seq, None);
-        Ok(Report { source: name, unit: Unit::Byte, first_seq, unanchored, archived: 0, missing: None, verdict })
+        Ok(Report {
+            source: name,
+            unit: Unit::Byte,
+            first_seq,
+            unanchored,
+            archived: 0,
+            missing: None,
+            unconfirmed: None,
+            verdict,
+        })
     }
 
     async fn verify_all_nodes(&self, session: &Session) -> Result<(), Failure> {
@@ -225,7 +256,16 @@ impl Verify {
         let verdict = verifier.finish(End::Stream { position: position + 1 });
         let verdict = self.check_anchors(verdict, Some(first), Some((message.seq, head.chain)));
         let source = format!("node {} ({address})", message.node_id);
-        Ok(Report { source, unit: Unit::Position, first_seq: Some(first), unanchored, archived, missing, verdict })
+        Ok(Report {
+            source,
+            unit: Unit::Position,
+            first_seq: Some(first),
+            unanchored,
+            archived,
+            missing,
+            unconfirmed: None,
+            verdict,
+        })
     }
 
     /// Uses `--from-head` as the starting hash if it directly precedes the first record. Returns a finding if the journal
@@ -293,7 +333,11 @@ impl Report {
 
     fn write_text(&self, out: &mut dyn Write) -> std::io::Result<()> {
         let chain = self.verdict.last.map(|(seq, link)| format!("; the chain ends in {seq}:{}", hex(&link))).unwrap_or_default();
-        writeln!(out, "{}: {} records verified{chain}", self.source, self.verdict.records)?;
+        let Verdict { records, .. } = self.verdict;
+        match self.unconfirmed {
+            Some(_) => writeln!(out, "{}: NOT VERIFIED: its {records} records agree only with each other{chain}", self.source)?,
+            None => writeln!(out, "{}: {records} records verified{chain}", self.source)?,
+        }
         if self.archived > 0 {
             writeln!(out, "  {} of them were read from the backup store", self.archived)?;
         }
@@ -320,6 +364,12 @@ fn print_results(session: &Session, reports: &[Report], common: Option<u64>) -> 
     let documents: Vec<_> = reports.iter().map(Report::to_json).collect();
     let is_valid = reports.iter().all(|report| report.verdict.findings_total == 0) && agree != Some(false);
     let is_complete = completeness::check(&reports.iter().map(|report| report.missing.as_ref()).collect::<Vec<_>>());
+    let is_complete = is_complete.and_then(|()| {
+        let gaps = reports.iter().filter_map(|report| Some(format!("{}: {}", report.source, report.unconfirmed.as_ref()?)));
+        coverage::require_complete(gaps).map_err(|failure| {
+            failure.hint("give --expect-head with the hash that the export printed, or --checkpoint and --keys")
+        })
+    });
     let document =
         json!({ "sound": is_valid && is_complete.is_ok(), "reports": documents, "compared_at": common, "agree": agree });
     session.out.show(&document, |out| {

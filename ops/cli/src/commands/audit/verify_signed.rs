@@ -19,7 +19,7 @@ use super::{
 };
 use crate::{
     exit::{Exit, Failure},
-    output::mask::sanitize,
+    output::{coverage, mask::sanitize},
     settings::Session,
 };
 
@@ -44,7 +44,7 @@ pub(super) struct SignedArgs {
     /// Recompute saved outputs of `holdfast secret readers -o json` from --bundle.
     #[arg(long, value_name = "FILE", num_args = 1.., requires = "bundle", conflicts_with_all = CHAIN_FLAGS)]
     readers: Vec<PathBuf>,
-    /// The trusted keys, from `holdfast audit keys`. Without them, nothing shows who signed.
+    /// The trusted keys, from `holdfast audit keys`. Without them, files are only checked for damage, and not verified.
     #[arg(long, value_name = "FILE")]
     keys: Option<PathBuf>,
     /// A witness policy (C2SP tlog-policy): its quorum of outside witnesses must have cosigned the checkpoints.
@@ -242,7 +242,7 @@ fn print_results(session: &Session, findings: &Findings, keys: Option<&KeyFile>)
         let mut document =
             result.as_ref().map_or_else(|why| json!({ "error": why.to_string() }), |proven| proven.document.clone());
         document["file"] = path.display().to_string().into();
-        document["valid"] = result.is_ok().into();
+        document["valid"] = (result.is_ok() && keys.is_some()).into();
         if result.as_ref().is_err_and(VerifyError::is_too_new) {
             document["newer"] = true.into();
         }
@@ -253,7 +253,7 @@ fn print_results(session: &Session, findings: &Findings, keys: Option<&KeyFile>)
     let files: Vec<Value> = results.iter().map(to_json).collect();
     let fingerprint = keys.map(KeyFile::fingerprint);
     let document = json!({
-        "sound": failed.is_none(),
+        "sound": failed.is_none() && keys.is_some(),
         "trusted": keys.is_some(),
         "linked": is_linked,
         "keys_fingerprint": fingerprint,
@@ -262,6 +262,7 @@ fn print_results(session: &Session, findings: &Findings, keys: Option<&KeyFile>)
     session.out.show(&document, |out| {
         results.iter().try_for_each(|(path, result)| {
             let verdict = match result {
+                Ok(_) if keys.is_none() => "NOT VERIFIED: no damage was found, but no trusted key shows who signed it".to_owned(),
                 Ok(proven) => format!("valid: {}", proven.claim),
                 Err(why) if why.is_too_new() => format!("NOT VERIFIED: {why}"),
                 Err(why) => format!("INVALID: {why}"),
@@ -284,8 +285,7 @@ fn print_results(session: &Session, findings: &Findings, keys: Option<&KeyFile>)
             .out
             .warn("the files are not linked, so they could be of different histories; add consistency proofs or a full export");
     }
-    if keys.is_none() {
-        session.out.warn("the signatures were checked with keys from the same files, which anyone can create; give --keys with keys that you trust");
-    }
-    Ok(())
+    let gap = "the signatures were checked only with keys from the same files, which anyone can create";
+    coverage::require_complete(keys.is_none().then_some(gap))
+        .map_err(|failure| failure.hint("give --keys with a file of `holdfast audit keys` from a source that you trust"))
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::rules::{RULES, Thresholds};
 use crate::{
     exit::{ErrorContext, Exit, Failure},
-    output::{table, time},
+    output::{coverage, table, time},
     settings::Session,
 };
 
@@ -86,13 +86,8 @@ impl Replay {
             progress.records,
             time::local(progress.first_at_ms)
         ));
-        for gap in &gaps {
-            session.out.warn(&format!("incomplete: {gap}"));
-        }
-        if count > SHOWN_MAX {
-            session.out.warn(&format!("only the first {SHOWN_MAX} findings are shown: choose a shorter time or one --rule"));
-        }
-        Ok(())
+        let cut = format!("only the first {SHOWN_MAX} findings are shown: choose a shorter time or one --rule");
+        coverage::require_complete(gaps.into_iter().chain((count > SHOWN_MAX).then_some(cut)))
     }
 }
 

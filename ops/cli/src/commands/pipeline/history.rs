@@ -11,7 +11,10 @@ use serde_json::{Value, json};
 use crate::{
     commands::audit::record_document,
     exit::{ErrorContext, Failure},
-    output::{table, time},
+    output::{
+        coverage::{self, Limit},
+        table, time,
+    },
     settings::Session,
 };
 
@@ -34,16 +37,17 @@ pub(crate) struct Runs {
     /// Only runs that still have access: running or held.
     #[arg(long)]
     open: bool,
-    /// How many runs to list, the newest first.
-    #[arg(long, value_name = "COUNT", default_value_t = 100, value_parser = clap::value_parser!(u32).range(1..))]
-    limit: u32,
+    /// How many runs to list, the newest first (default: 100 on a terminal, otherwise all).
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
+    limit: Option<u32>,
 }
 
 impl Runs {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let client = session.client().await?;
         let mut runs = Vec::<v1::PipelineRun>::new();
-        let mut remaining = self.limit;
+        let limit = Limit::new(&session.out, self.limit, 100);
+        let mut remaining = limit.count;
         let more = loop {
             let pipeline = self.name.clone().unwrap_or_default();
             let before = runs.last().map_or(0, |run| run.id);
@@ -72,10 +76,7 @@ impl Runs {
         let titles = ["RUN", "PIPELINE", "STARTED", "OUTCOME", "REPOSITORY", "REF", "COMMIT", "ACTOR"];
         let documents: Vec<_> = runs.iter().map(to_json).collect();
         session.out.show(&json!({ "runs": documents, "more": more }), |out| table::rows(out, &titles, runs.iter().map(row)))?;
-        if more {
-            session.out.note("there are older runs: raise --limit");
-        }
-        Ok(())
+        coverage::require_complete(limit.gap(&session.out, more, "runs"))
     }
 }
 

@@ -80,9 +80,16 @@ impl Review {
                 client.policies().simulate(request).await.context(|| format!("simulate the policy {}", proposal.policy))?;
             results.push((proposal, simulated));
         }
-        coverage::note(&session.out, review.coverage.as_ref());
+        if !self.apply {
+            session.out.show(&to_json(&review, &results), |out| write_review(out, &review, &results))?;
+            let mut gaps = coverage::describe(&session.out, review.coverage.as_ref());
+            gaps.extend((review.omitted > 0).then(|| "not everyone is listed; name a policy or a principal".to_owned()));
+            return coverage::require_complete(gaps);
+        }
+        // A permission may have been used in a gap, so an incomplete review takes none away.
+        let covered = coverage::finish(&session.out, review.coverage.as_ref());
+        covered.map_err(|failure| failure.hint("nothing was changed; shorten --within, or edit the policy yourself"))?;
         match results.first() {
-            _ if !self.apply => session.out.show(&to_json(&review, &results), |out| write_review(out, &review, &results)),
             Some(results) => apply(session, &client, results).await,
             None => session.out.done(
                 &json!({ "name": policy, "changed": false }),

@@ -46,8 +46,7 @@ impl Simulate {
             }
             caveats(&response).iter().try_for_each(|caveat| writeln!(out, "{caveat}"))
         })?;
-        coverage::note(&session.out, response.coverage.as_ref());
-        Ok(())
+        coverage::finish(&session.out, response.coverage.as_ref())
     }
 }
 

@@ -12,13 +12,13 @@ use super::{state, summary_to_json, version_to_json};
 use crate::{
     exit::{ErrorContext, Exit, Failure},
     numbers::split_version,
-    output::{table, time},
+    output::{coverage::Limit, table, time},
     resolver::{as_argument, default_folder, resolve_prefix, resolve_readable},
     secret_path::folder,
     settings::Session,
 };
 
-/// Changes that are shown without `--limit`, and that are searched to explain a deleted or missing secret.
+/// Changes that are shown on a terminal without `--limit`, and that are searched to explain a deleted or missing secret.
 const CHANGES_DEFAULT: usize = 1000;
 
 /// Shows versions or changes.
@@ -34,7 +34,7 @@ pub(crate) struct History {
     /// Show the changes since this time, such as 1d or 2026-11-22, instead of versions.
     #[arg(long, value_name = "TIME", value_parser = time::parse_time)]
     since: Option<u64>,
-    /// Show at most this many changes, newest first, instead of versions (default: 1000).
+    /// Show at most this many changes, newest first, instead of versions (default: 1000 on a terminal, otherwise all).
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     limit: Option<u32>,
 }
@@ -77,9 +77,9 @@ impl History {
         }
         let environment = requests.last().map(|request| request.environment.clone()).unwrap_or_default();
         let places: Vec<_> = requests.iter().map(|at| format!("{}:{}{}", at.environment, at.prefix, at.path)).collect();
-        let limit = self.limit.map_or(CHANGES_DEFAULT, |limit| limit as usize);
-        let activity = Activity::fetch(client, requests, limit).await?;
-        activity.show(session, &environment)?;
+        let limit = Limit::new(&session.out, self.limit, CHANGES_DEFAULT as u32);
+        let activity = Activity::fetch(client, requests, limit.count as usize).await?;
+        activity.show(session, &environment, limit)?;
         if activity.changes.is_empty() {
             let since = self.since.map(|since| format!(" since {}", time::local(since))).unwrap_or_default();
             session.out.note(&format!("no changes were found in {}{since}", places.join(", ")));

@@ -13,6 +13,7 @@ use crate::{
         seal_copy::UnsealOptions,
     },
     exit::Failure,
+    settings::Session,
 };
 
 /// The keyring of an unsealed seal file.
@@ -101,8 +102,23 @@ pub(super) fn open(
     key_file: Option<&Path>,
     options: &UnsealOptions,
 ) -> Result<Option<SnapshotKeys>, Failure> {
-    let Some(seal_file) = seal_file else { return Ok(None) };
+    seal_file.map(|seal_file| unseal(seal_file, key_file, options)).transpose()
+}
+
+/// Opens the newest seal that has its key file beside it, if the profile in use is that of a kit.
+pub(super) fn open_kit(session: &Session) -> Option<SnapshotKeys> {
+    let profile = std::path::absolute(session.profile_file()?).ok()?;
+    let nodes = std::fs::read_dir(profile.parent()?).ok()?.flatten();
+    let nodes = nodes.filter(|entry| entry.file_name().to_string_lossy().starts_with("node")).map(|entry| entry.path());
+    let open = |node: std::path::PathBuf| {
+        let key_file = Some(node.join("seal.key")).filter(|file| file.is_file())?;
+        unseal(&node.join("seal.json"), Some(&key_file), &UnsealOptions::default()).ok()
+    };
+    nodes.filter_map(open).max_by_key(|keys| keys.generation)
+}
+
+fn unseal(seal_file: &Path, key_file: Option<&Path>, options: &UnsealOptions) -> Result<SnapshotKeys, Failure> {
     let (file, seal_key, keyring) = options.open(seal_file, key_file)?;
     let generation = file.generation();
-    Ok(Some(SnapshotKeys { cluster: file.cluster(), seal_file: file, seal_key, keyring, saved_keyrings: Vec::new(), generation }))
+    Ok(SnapshotKeys { cluster: file.cluster(), seal_file: file, seal_key, keyring, saved_keyrings: Vec::new(), generation })
 }

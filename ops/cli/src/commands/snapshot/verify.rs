@@ -10,12 +10,12 @@ use storage_backup::audit::AuditVerdict;
 use storage_backup::{BackupSet, Contents, Entry, Restorable, SnapshotHeader, Store, check_entry, check_file};
 use storage_crypto::{PublicKey, hex};
 
-use super::keys::{SavedSeals, SnapshotKeys};
+use super::keys::{self, SavedSeals, SnapshotKeys};
 use super::{open_for_reading, restorable, store_failure};
 use crate::{
     commands::drill::dry_run::DryRun,
     exit::{Exit, Failure},
-    output::{table, time},
+    output::{coverage, table, time},
     settings::Session,
 };
 
@@ -97,13 +97,15 @@ pub(super) async fn verify(
         || Failure::usage("cannot use the signer", "it is not 64 hexadecimal digits", "holdfast snapshot list prints it");
     let signer = signer.map(|text| PublicKey::parse(text).ok_or_else(invalid)).transpose()?;
     let store = open_for_reading(location)?;
+    let mut set = store.whole_set().await.map_err(store_failure)?;
+    let has_only_files_of = |keys: &SnapshotKeys| set.entries.iter().all(|entry| entry.cluster == keys.cluster());
+    keys = keys.or_else(|| keys::open_kit(session).filter(has_only_files_of));
     let seals = match &mut keys {
         Some(keys) => keys.add_saved_seals(&store).await?,
         None => SavedSeals::default(),
     };
     let keys = keys.as_ref();
     let signer = signer.or_else(|| keys.map(SnapshotKeys::signer));
-    let mut set = store.whole_set().await.map_err(store_failure)?;
     let others = keys.map_or(0, |keys| retain_cluster(&mut set, &keys.cluster()));
     let bar = session.out.progress(set.entries.iter().map(|entry| entry.bytes).sum(), "checking");
     let found = verify_files(&store, &mut set, signer, keys, &|done| bar.set_position(done)).await?;
@@ -112,8 +114,9 @@ pub(super) async fn verify(
     let error_count = found.iter().filter(|found| found.error.is_some()).count() + set.invalid.len() + set.orphans().len();
     let is_retired = seals.problem.is_some();
     restorable.problem = seals.problem.or(restorable.problem);
+    let mut gaps = unchecked(session, &set, audit.as_ref(), keys);
     if let Some(keys) = keys.filter(|_| restorable.problem.is_none()) {
-        restorable.problem = load_state(session, keys, location, epoch).await;
+        restorable.problem = load_state(session, keys, location, epoch, &mut gaps).await;
     }
     let advice = match &restorable.problem {
         _ if is_retired => USE_CURRENT_SEAL,
@@ -125,22 +128,17 @@ pub(super) async fn verify(
     let mut document = to_json(&set, &found, signer.is_some(), keys.is_some());
     document["restorable"] = json!(restorable);
     document["audit"] = json!(audit);
+    document["not_checked"] = json!(gaps);
     session
         .out
         .show(&document, |out| write_results(out, &set, &found, audit.as_ref()).and_then(|()| writeln!(out, "{restorable}")))?;
-    if audit.is_none() && restorable.revision > 0 {
-        session.out.note("this location has no audit backup, so a cluster restored from it has no earlier audit records");
-    }
-    if let Some(AuditVerdict { first, needs_key: true, .. }) = &audit {
-        session.out.warn(&format!("audit records before {first} were not checked: add --seal-file to look in the archive"));
-    }
     seals.warning.iter().for_each(|warning| session.out.warn(warning));
     if others > 0 {
         session.out.note(&format!("{others} files of other clusters were left out"));
     }
-    note_unchecked(session, &set, signer, keys);
+    note_signers(session, &set, signer);
     if error_count == 0 && restorable.problem.is_none() {
-        return Ok(());
+        return coverage::require_complete(gaps);
     }
     let why = failure_reason(if is_retired { 0 } else { error_count }, &set, &restorable);
     let what = if is_retired {
@@ -151,13 +149,29 @@ pub(super) async fn verify(
     Err(Failure::new(Exit::Integrity, what, why).hint(advice))
 }
 
-/// Says what could not be checked without a seal or a signer.
-fn note_unchecked(session: &Session, set: &BackupSet, signer: Option<PublicKey>, keys: Option<&SnapshotKeys>) {
+/// Lists what a verification that finds no damage still does not show.
+fn unchecked(session: &Session, set: &BackupSet, audit: Option<&AuditVerdict>, keys: Option<&SnapshotKeys>) -> Vec<String> {
+    let mut gaps = Vec::new();
     if keys.is_none() {
-        session
-            .out
-            .note("whether your seal decrypts these files, and whether their state loads, was not checked: add --seal-file");
+        gaps.push(
+            "whether your seal decrypts these files, and whether their state loads, was not checked: add --seal-file".into(),
+        );
     }
+    let no_audit = "this location has no audit backup, so a cluster restored from it has no earlier audit records";
+    match audit {
+        Some(AuditVerdict { first, needs_key: true, .. }) => {
+            gaps.push(format!("audit records before {first} were not checked: add --seal-file to look in the archive"));
+        }
+        Some(_) => {}
+        // A continuous backup always includes the audit log, so it has been lost.
+        None if set.entries.iter().any(|entry| entry.is_continuous) => gaps.push(format!("{no_audit}: {REPAIR_AUDIT}")),
+        None if session.yes => session.out.note(no_audit),
+        None => gaps.push(format!("{no_audit}: verify the cluster's backup.to, or pass --yes if you only need the secrets")),
+    }
+    gaps
+}
+
+fn note_signers(session: &Session, set: &BackupSet, signer: Option<PublicKey>) {
     if signer.is_none() && !set.entries.is_empty() {
         let signers: std::collections::BTreeSet<&str> = set.entries.iter().map(|entry| entry.signer.as_str()).collect();
         let signers = Vec::from_iter(signers).join(", ");
@@ -165,14 +179,18 @@ fn note_unchecked(session: &Session, set: &BackupSet, signer: Option<PublicKey>,
     }
 }
 
-/// Returns why a restore would fail although its files are intact.
-async fn load_state(session: &Session, keys: &SnapshotKeys, location: &str, epoch: Option<u32>) -> Option<String> {
+/// Returns why a restore would fail although its files are intact. Adds to `gaps` if that cannot be tried.
+async fn load_state(
+    session: &Session,
+    keys: &SnapshotKeys,
+    location: &str,
+    epoch: Option<u32>,
+    gaps: &mut Vec<String>,
+) -> Option<String> {
     match keys.dry_run(location, epoch).await {
         DryRun::Passed(warnings) => warnings.iter().for_each(|warning| session.out.warn(warning)),
         DryRun::Failed(why) => return Some(format!("a restore fails: {why}")),
-        DryRun::NotRun(why) => {
-            session.out.note(&format!("whether the state loads was not checked, which needs holdfastd: {why}"))
-        }
+        DryRun::NotRun(why) => gaps.push(format!("whether the state loads was not checked, which needs holdfastd: {why}")),
     }
     None
 }

@@ -8,6 +8,7 @@ use crate::{
     commands::secret::browse::page_size,
     exit::{ErrorContext, Failure},
     output::{
+        coverage::{self, Limit},
         display_names::{self, Names},
         table, time,
     },
@@ -72,7 +73,7 @@ impl Activity {
     }
 
     /// Prints the changes. A path outside `environment` is shown with its own.
-    pub(super) fn show(&self, session: &Session, environment: &str) -> Result<(), Failure> {
+    pub(super) fn show(&self, session: &Session, environment: &str, limit: Limit) -> Result<(), Failure> {
         let document = json!({
             "changes": self.to_json(),
             "truncated": self.is_truncated,
@@ -91,22 +92,23 @@ impl Activity {
         session.out.show(&display_names::with_names(document, &self.names), |out| {
             table::rows(out, &["TIME", "BY", "PATH", "CHANGE"], self.changes.iter().map(row))
         })?;
-        if self.is_truncated {
-            session.out.warn(&format!("only the newest {} changes are shown; --limit shows more", self.changes.len()));
-        } else {
-            self.warn_if_incomplete(session);
-        }
-        Ok(())
+        // A node's oldest records matter only if the list reaches back to them.
+        let gap = if self.is_truncated { limit.gap(&session.out, true, "changes") } else { self.missing_changes() };
+        coverage::require_complete(gap)
     }
 
     pub(super) fn warn_if_incomplete(&self, session: &Session) {
-        if self.incomplete_before_ms > 0 {
-            session.out.warn(&format!(
+        self.missing_changes().iter().for_each(|gap| session.out.warn(gap));
+    }
+
+    fn missing_changes(&self) -> Option<String> {
+        (self.incomplete_before_ms > 0).then(|| {
+            format!(
                 "changes before {} are missing, because the node does not hold older records; an auditor can search for them with \
                  `holdfast audit query`",
                 time::local(self.incomplete_before_ms)
-            ));
-        }
+            )
+        })
     }
 
     pub(super) fn to_json(&self) -> Vec<Value> {
