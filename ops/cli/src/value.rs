@@ -14,6 +14,15 @@ use crate::documents::{
 /// The key under which JSON and YAML store binary values.
 const BASE64_KEY: &str = "$base64";
 
+/// The warning for a pulled value that its store has not confirmed lately.
+pub(crate) fn stale_warning(path: &str, source: &proto_client::v1::StoreSource) -> String {
+    format!(
+        "{path} may be stale: store {} last confirmed it {}",
+        source.store,
+        crate::output::time::relative(source.confirmed_at_ms)
+    )
+}
+
 /// A plaintext secret value. Its `Debug` output is redacted.
 #[derive(Clone, PartialEq, Eq)]
 pub(crate) enum Plain {

@@ -18,7 +18,7 @@ use crate::{
     output::time,
     secret_path::{self, relative},
     settings::{OVERRIDE_FILE, Session},
-    value::Plain,
+    value::{Plain, stale_warning},
 };
 
 enum Origin {
@@ -221,6 +221,9 @@ impl Reader {
                 let v1::Version { version, expires_at_ms, .. } = found.version.unwrap_or_default();
                 if expires_at_ms > 0 {
                     self.read_set.first_expiry_ms = Some(expires_at_ms.min(self.read_set.first_expiry_ms.unwrap_or(u64::MAX)));
+                }
+                if let Some(source) = found.source.as_ref().filter(|source| source.stale) {
+                    self.settings.out.warn(&stale_warning(&id.path, source));
                 }
                 let entry = Entry { plain: Plain::from(found.value), version, read_at_ms: time::now_ms(), expires_at_ms };
                 self.snapshot.secrets.insert(id.clone(), entry);

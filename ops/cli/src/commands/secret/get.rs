@@ -22,7 +22,7 @@ use crate::{
     output::{Format, mask::MASK, table, time},
     settings::Session,
     transfer::join_truncated,
-    value::{Plain, field_text},
+    value::{Plain, field_text, stale_warning},
     variables::Variables,
 };
 
@@ -117,8 +117,7 @@ impl FetchedSecret {
 
     fn warn_if_stale(&self, session: &Session) {
         if let Some(source) = self.source.as_ref().filter(|source| source.stale) {
-            let confirmed = time::relative(source.confirmed_at_ms);
-            session.out.warn(&format!("{} may be stale: store {} last confirmed it {confirmed}", self.path, source.store));
+            session.out.warn(&stale_warning(&self.path, source));
         }
     }
 }
