@@ -27,10 +27,10 @@ impl Session {
         Err(Failure::usage("no environment is named", why, hint))
     }
 
-    /// Returns the filter for cluster-wide commands: the environment from `-e` or `HOLDFAST_ENV`, or an empty string. Files do
-    /// not set a filter.
+    /// Returns the filter for cluster-wide commands: the environment from `-e`, or an empty string. `HOLDFAST_ENV` and files are
+    /// easily forgotten, so they hide nothing.
     pub(crate) fn environment_filter(&self) -> Result<String, Failure> {
-        self.explicit_environment().map_or(Ok(String::new()), |_| self.environment())
+        self.environment_flag().map_or(Ok(String::new()), |_| self.environment())
     }
 
     /// The environment that `-e` or `HOLDFAST_ENV` names.

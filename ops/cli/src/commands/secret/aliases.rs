@@ -134,7 +134,7 @@ pub(crate) struct Audit {
     /// Up to this time. A date includes that whole day.
     #[arg(long = "until", alias = "to", value_name = "TIME", value_parser = parse_end_time)]
     until: Option<String>,
-    /// At most this many records [default: 1000].
+    /// At most this many records [default: 1000 on a terminal, otherwise all].
     #[arg(long, value_name = "COUNT")]
     limit: Option<u32>,
 }
