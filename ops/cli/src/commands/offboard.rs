@@ -11,7 +11,7 @@ use proto_client::{Client, v1};
 
 use crate::{
     exit::{ErrorContext, Exit, Failure},
-    output::{display_names, mask::sanitize},
+    output::{coverage, display_names, mask::sanitize},
     risk::{self, Risk},
     settings::Session,
 };
@@ -27,7 +27,7 @@ Examples:
   holdfast offboard ana --rotate
   holdfast offboard ana --sign-off production:shop/public-key --reason 'it is public'
 
-Without a flag, nothing is changed. All environments are covered. The exit code is 9 if something that was asked for was not done,
+Without a flag, nothing is changed. All environments are covered. The exit code is 9 if the list has a gap, if something that was asked for was not done,
 and 3 if nobody has the name.";
 
 /// Kinds of items through which a person could learn a new value.
@@ -120,8 +120,9 @@ impl Offboard {
         let checklist = Checklist::fetch(&client, &inventory.principals).await;
         let verdict = inventory.verdict.take().unwrap_or_else(|| verdict::from_lists(&inventory, &checklist));
         let has_failed = steps.iter().any(|step| step.error.is_some());
+        let covered = coverage::require_complete(&verdict.gaps);
         Report { inventory, verdict, reads, checklist, steps, other_readers }.show(session)?;
-        if has_failed { Err(Failure::silent(Exit::Partial)) } else { Ok(()) }
+        if has_failed { Err(Failure::silent(Exit::Partial)) } else { covered }
     }
 
     async fn inventory(&self, client: &Client, with_verdict: bool) -> Result<v1::OffboardingInventory, Failure> {
