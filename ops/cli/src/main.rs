@@ -17,7 +17,6 @@ mod documents;
 mod exit;
 mod expression;
 mod flag_rules;
-mod git;
 mod help;
 mod http_client;
 mod input;

@@ -172,6 +172,7 @@ async fn issue_secret_id(session: &Session, request: v1::IssueSecretIdRequest, o
         let message = format!("the secret id of {name} is in {} (accessor {})", path.display(), details.accessor);
         return session.out.done(&secret_id_to_json(&details), &message);
     }
+    session.out.for_secret()?;
     if session.out.format() == Format::Raw {
         return session.out.text(&text);
     }

@@ -183,6 +183,7 @@ async fn create(
         let message = format!("the token of {principal} is in {} (accessor {})", file.path().display(), details.accessor);
         return session.out.done(&to_json(&details), &message);
     }
+    session.out.for_secret()?;
     if session.out.format() == Format::Raw {
         return session.out.text(&text);
     }

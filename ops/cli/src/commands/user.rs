@@ -340,7 +340,7 @@ impl Totp {
 
 fn print_enrolment(session: &Session, name: &str, enrolment: &v1::EnrolTotpResponse) -> Result<(), Failure> {
     let body = json!({ "name": name, "uri": enrolment.uri, "recovery_codes": enrolment.recovery_codes });
-    session.out.show(&body, |out| {
+    session.out.for_secret()?.show(&body, |out| {
         writeln!(out, "{}\n\nRecovery codes, each good for one login:", with_qr_code(&enrolment.uri))?;
         enrolment.recovery_codes.iter().try_for_each(|code| writeln!(out, "  {code}"))
     })?;

@@ -5,7 +5,6 @@ use std::path::Path;
 use crate::{
     delivery::{Assignment, Selection, Source},
     exit::Failure,
-    git::could_be_committed,
     settings::{OVERRIDE_FILE, ProjectFile, has_trusted_owner},
 };
 
@@ -23,7 +22,7 @@ pub(super) fn add(selection: &mut Selection, root: &Path, file: &ProjectFile, en
         let hint = "remove it, or change its owner if you trust it";
         return Err(Failure::usage(format!("cannot use {}", path.display()), "it belongs to another user", hint));
     }
-    if could_be_committed(root, &path) {
+    if proto_file::could_be_committed(&path) {
         selection.warnings.push(format!(
             "git tracks or does not ignore {OVERRIDE_FILE}, so it could apply to your colleagues too; add it to .gitignore, and run \
              `git rm --cached {OVERRIDE_FILE}` if it is tracked"

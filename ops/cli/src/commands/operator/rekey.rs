@@ -55,6 +55,9 @@ impl Rekey {
         let seal = self.seal;
         let passphrase = if seal.passphrase { seal_input::prompt_new_passphrase()? } else { Default::default() };
         let key_file = seal.key_file.as_deref().map(ReservedFile::create).transpose()?;
+        if seal.shares.is_some() {
+            session.out.for_secret()?;
+        }
         let request = v1::RekeyRequest {
             current: current.iter().map(|text| String::clone(text)).collect(),
             shares: seal.shares.unwrap_or(0),
