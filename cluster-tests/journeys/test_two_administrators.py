@@ -153,7 +153,7 @@ def test_two_administrators_go_through_a_year(firm):
 
 def test_a_session_and_a_child_tokens_approval_end_with_the_groups_policy(firm, tmp_path):
     firm.sh("dina", "holdfast put development:shop/KEY --generate 32")
-    firm.sh("dina", f"cd {tmp_path}; holdfast init --prefix shop/ -e development; holdfast session start; holdfast run -- true")
+    firm.sh("dina", f"cd {tmp_path}; holdfast init shop/ -e development; holdfast session start; holdfast run -- true")
     name = firm.json("dina", "holdfast token lookup")["principal"]
     firm.sh("dina", f"holdfast token create {name} --policy developer --out {tmp_path}/child")
     firm.sh("ines", f"holdfast token create {name} --policy '(entity)' --policy auditor", 2)

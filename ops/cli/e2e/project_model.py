@@ -1,4 +1,4 @@
-"""Random version 3 projects, and the variables that each must give. It shares no code with the CLI or the SDK."""
+"""Random projects, and the variables that each must give. It shares no code with the CLI or the SDK."""
 
 import json
 import random
@@ -153,27 +153,23 @@ class Project:
         """The repository's files by name."""
         composed = [f"{name} = {json.dumps(as_template(parts))}" for name, parts in self.composed.items()]
         lines = [f"shared = {json.dumps(self.folders[:-1])}", f"required = {json.dumps(self.required)}", "[variables]", *composed]
-        return self._files(3, lines) | ({".holdfast.local.env": as_dotenv(self.override)} if self.override else {})
-
-    def version_2_files(self):
-        """The same folders and env file in the older form."""
-        return self._files(2, [f"prefixes = {json.dumps(self.folders)}"])
-
-    def _files(self, version, lines):
-        settings = {"version": version, "environment": HOME, "folder": self.folders[-1], "keep_case": self.keep_case}
+        settings = {"version": 3, "environment": HOME, "folder": self.folders[-1], "keep_case": self.keep_case}
         settings |= {"env_files": ["team.env"]} if self.env_file else {}
         text = "\n".join([*(f"{name} = {json.dumps(value)}" for name, value in settings.items()), *lines, ""])
-        return {".holdfast.toml": text} | ({"team.env": as_dotenv(self.env_file)} if self.env_file else {})
+        env_files = {"team.env": self.env_file, ".holdfast.local.env": self.override}
+        return {".holdfast.toml": text} | {name: as_dotenv(lines) for name, lines in env_files.items() if lines}
 
 
 def random_project(seed):
-    """A project below the folder `pSEED/`, in which nothing is missing."""
+    """A project below the folder `pSEED/`, in which nothing is missing or empty that must have a value."""
     rng = random.Random(seed)
     while True:
         # A later line can hide a secret whose field an earlier one uses.
         with suppress(KeyError):
             project = random_candidate(rng, f"p{seed}/")
-            if set(project.required) <= set(everywhere(project)):
+            values = [project.values(environment)[name] for environment in ENVIRONMENTS for name in project.required]
+            stored = project.secrets.values()
+            if all(values) and all(any(path.startswith(folder) for path in paths) for paths in stored for folder in project.folders):
                 return project
 
 

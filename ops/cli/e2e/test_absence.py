@@ -107,7 +107,7 @@ class Programs(Case):
         self.put("web/key", "development")
         self.put("other", "foreign")
         self.put("web/key", "production", "production")
-        self.write(".holdfast.toml", 'environment = "development"\nprefixes = ["$APP/web"]')
+        self.write(".holdfast.toml", 'version = 3\nenvironment = "development"\nfolder = "$APP/web"')
         self.write("client.toml", f'environment = "production"\nca_file = "{self.cluster.profile.parent}/ca.pem"')
         self.variables |= {
             "HOLDFAST_TOKEN": self.token("*:$APP/*:read,list", "vault:token/create:tokens"),

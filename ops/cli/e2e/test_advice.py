@@ -22,7 +22,7 @@ class Advice(CommandCase):
         self.write("a.env", "A=1\nB=2\nC=3\n")
         developer = {"HOLDFAST_TOKEN": self.token("development:*:read,list,create,update,delete")}
         lines = ["get a", "put a @a.env", "ls", "rm a", "import a.env", "import a.env --atomic", "import a.env --dry-run"]
-        for line in [*lines, "get a b --reveal", "run -- true"]:
+        for line in [*lines, "get a b --reveal", "run --prefix a -- true"]:
             is_write = "a.env" in line and "--dry-run" not in line
             for code, variables in [(3, {}), (3 if is_write else 4, developer)]:
                 done = self.fails(code, "next: did you mean development?", f"holdfast -e dev {line}", **variables)

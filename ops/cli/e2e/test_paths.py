@@ -125,14 +125,14 @@ class Paths(Case):
     def test_in_a_project_commands_mean_its_folder(self):
         self.write(".env", "A=1")
         self.write("local.env", "A=9")
-        self.fails(0, "run `holdfast init ", "holdfast init")
+        self.fails(0, "`holdfast init FOLDER`", "holdfast init")
         self.sh(
             """set -e; holdfast init $APP; holdfast import .env; printf 2 | holdfast put B --note why
             printf 3 | holdfast put ./db/c; printf 4 | holdfast put $APP/B; printf 5 | holdfast put staging:A
             holdfast rollback B 1; holdfast cp B C; holdfast mv C D; holdfast rm D; holdfast undelete D"""
         )
         self.fails(0, f"write a path below {self.app}/", "printf 6 | holdfast put $APP-other/E")
-        self.assertEqual(self.json("holdfast export"), {"A": "1", "B": "2", "D": "2", "db/c": "3"})
+        self.assertEqual(self.json("holdfast export"), {"A": "1", "B": "2", "D": "2", "DB_C": "3"})
         self.assertEqual(self.json("holdfast export --prefix $APP-other"), {"E": "6"})
         self.assertEqual(self.json("holdfast history B")["secret"]["description"], "why")
         self.assertEqual(self.sh("for p in A $APP-other/E staging:$APP/A; do holdfast get $p 2>&1; done"), "165")
@@ -148,12 +148,9 @@ class Paths(Case):
             self.write(".holdfast.toml", f'environment = "development"\n{text}\n')
             self.fails(2, ".holdfast.toml", "holdfast put KEY --generate 32")
 
-    def test_older_project_files_keep_their_meaning_and_say_so(self):
+    def test_in_a_project_without_a_folder_a_name_is_at_the_top_level(self):
         self.write("local.env", "A=9")
-        self.sh("holdfast init --prefix staging:$APP/")
-        self.fails(0, "not from production", "holdfast run -e production -- true")
-        self.sh("holdfast init --prefix $APP/ --overwrite")
-        for line in ["put $APP-top @local.env", "run --env-file local.env -- true"]:
-            self.fails(0, ".holdfast.toml", f"holdfast {line}")
+        self.sh("holdfast init --shared $APP/")
+        self.fails(0, "outside the folders of .holdfast.toml", "holdfast put $APP-top @local.env")
         self.assertEqual(self.sh("holdfast get /$APP-top"), "A=9")
         self.assertEqual(self.attempt("holdfast put $APP/a @local.env").stderr, "")

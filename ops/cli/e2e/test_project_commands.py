@@ -1,4 +1,4 @@
-"""With a project file of version 3, the everyday commands mean the project's variables. Older files get warnings."""
+"""In a project, the everyday commands mean its variables."""
 
 import json
 
@@ -24,7 +24,7 @@ class Init(ProjectCase):
         self.write(
             ".holdfast.toml", '# ours\nenvironment = "development"\nprefixes = [\n  "$APP/shared", # team\n  "$APP/api"\n]\n'
         )
-        self.fails(0, "0.5.0 cannot read", "holdfast init --upgrade")
+        self.assertIsNone(self.json("holdfast init --upgrade")["folder"])
         self.sh("cd below && holdfast init --require LEVEL,DB_PASSWORD && holdfast init --require LEVEL")
         found = self.json("holdfast init $APP/api --shared $APP/more")
         expected = [3, self.own, [self.shared, f"{self.app}/more/"], ["LEVEL", "DB_PASSWORD"]]
@@ -35,18 +35,18 @@ class Init(ProjectCase):
 
     def test_a_mistake_changes_nothing_and_names_the_command(self):
         self.fails(2, "`holdfast init b --shared a`", "holdfast init a b")
-        self.fails(2, "needs a folder", "holdfast init --shared a b")
+        self.fails(2, "needs a folder", "holdfast init --require A b")
         self.fails(2, "own folder", "holdfast init a --shared a/")
-        self.fails(2, "without an environment", "holdfast init a --shared staging:b")
+        self.fails(2, "not a folder", "holdfast init a --shared staging:")
         self.assertNotIn("hunter2", self.fails(2, "not a variable name", "holdfast init a --require A=hunter2").stderr)
         self.assertEqual(self.read(".holdfast.toml"), "")
         self.sh("holdfast init a")
         for other in ["b --shared c", "a --shared c -e staging"]:
             self.fails(6, "--overwrite", f"holdfast init {other}")
-        self.assertIn("version = 2", self.read(".holdfast.toml"))
+        self.assertNotIn("shared", self.read(".holdfast.toml"))
 
 
-class Version3(ProjectCase):
+class Variables(ProjectCase):
     def setUp(self):
         super().setUp()
         self.sh("holdfast init $APP/api --shared $APP/shared")
@@ -162,8 +162,8 @@ class Version3(ProjectCase):
             done = self.fails(6, "leaves out your .holdfast.local.env", f"holdfast diff {operands} --exit-code -o json")
             found = {row["name"]: row["status"] for row in json.loads(done.stdout)["differences"]}
             self.assertEqual((found["LEVEL"], found.get("MINE")), ("changed", None))
-        done = self.fails(0, "lack your .holdfast.local.env, PART is missing", "holdfast check")
-        self.assertIn("0 problems (2 more without .holdfast.local.env)", done.stdout)
+        done = self.fails(3, "2 problems", "holdfast check")
+        self.assertIn("without your .holdfast.local.env, MINE is missing", done.stdout)
 
     def test_check_and_run_agree_on_protected_variables(self):
         def assert_exit_code(code, options=""):
@@ -235,14 +235,12 @@ class Version3(ProjectCase):
 class Version2(ProjectCase):
     def setUp(self):
         super().setUp()
-        self.sh("holdfast init $APP/api --prefix $APP/shared")
+        self.write(".holdfast.toml", 'version = 2\nenvironment = "development"\nfolder = "$APP/api"\nprefixes = ["$APP/shared"]\n')
 
-    def test_commands_keep_their_meaning_and_say_what_they_leave_out(self):
-        self.put("api/LEVEL", "debug", "staging")
-        for command in ["ls", "diff development staging -q"]:
-            self.assertNotIn("password", self.fails(0, f"`run` also reads {self.shared}", f"holdfast {command}").stdout)
-        self.fails(3, f"from {self.shared}db/password", "holdfast get DB_PASSWORD")
-        self.fails(0, "would both be SESSION_KEY", "holdfast put -q SESSION_KEY <<< x")
+    def test_commands_mean_the_variables_as_with_a_current_file(self):
+        self.assertIn(f"{self.shared}db/password", self.sh("holdfast ls"))
+        self.assertEqual(self.sh("holdfast get DB_PASSWORD"), "pw")
+        self.fails(6, "comes from the shared secret", "holdfast put DB_PASSWORD <<< x")
 
     def test_a_denied_search_of_the_audit_log_points_to_history(self):
         self.fails(4, "`holdfast history --since 1d`", "holdfast audit query", HOLDFAST_TOKEN=self.token("development:*:list"))

@@ -10,7 +10,7 @@ class ProjectFile(Case):
         super().setUp()
         self.variables["HOLDFAST_ENV"] = ""
         self.put("key", "staging", "staging")
-        self.sh("holdfast init -e staging --prefix $APP")
+        self.sh("holdfast init -e staging --shared $APP")
 
     def test_a_flag_wins_over_a_variable_and_that_over_the_file(self):
         self.put("key", "development")
@@ -48,7 +48,7 @@ class ProjectFile(Case):
 
     def test_an_empty_list_of_folders_does_not_select_everything(self):
         self.write(".holdfast.toml", 'environment = "staging"\nprefixes = []\n')
-        self.assertNotIn("=staging", self.sh("holdfast run -- env"))
+        self.fails(2, "no folder is named", "holdfast run -- env")
 
     def test_a_file_that_another_user_left_is_refused(self):
         if os.geteuid():
@@ -56,54 +56,47 @@ class ProjectFile(Case):
         os.chown(self.home / ".holdfast.toml", 12345, -1)
         self.fails(2, "belongs to another user", "holdfast run -- true")
 
-    def test_the_file_overrides_the_saved_profile_but_not_one_that_is_named(self):
+    def test_a_saved_profile_that_disagrees_with_the_file_is_refused_and_a_named_one_wins(self):
         self.put("key", "production", "production")
         self.sh(
             """mkdir -p .config/holdfast && cd .config/holdfast && cp "${HOLDFAST_CONFIG%/*}"/{ca.pem,root-token} .
             { echo 'environment = "production"'; grep -v ^environment "$HOLDFAST_CONFIG"; } > client.toml"""
         )
-        self.fails(0, "instead of the profile's production", "unset HOLDFAST_CONFIG XDG_CONFIG_HOME; holdfast get $APP/key -q")
+        saved = "unset HOLDFAST_CONFIG XDG_CONFIG_HOME; holdfast"
+        for line in ["get $APP/key", "put $APP/key <<< x", "run --prefix $APP -- true", "export", "check"]:
+            self.fails(2, "the environment is ambiguous", f"{saved} {line}")
+        self.assertEqual(self.sh(f"{saved} run --no-project --prefix $APP -- printenv KEY"), "production\n")
         self.assertEqual(self.sh("HOLDFAST_CONFIG=.config/holdfast/client.toml holdfast get $APP/key"), "production")
-
-    def test_an_import_outside_its_folders_is_pointed_out(self):
-        self.write(".env", "$APP_NAME=value")
-        self.fails(0, f"--prefix {self.app}/", "holdfast import .env --dry-run")
-        self.assertNotIn(".holdfast.toml", self.sh("holdfast import .env --prefix $APP 2>&1"))
 
     def test_init_loses_no_file(self):
         written = self.read(".holdfast.toml")
-        self.sh("holdfast init -e staging --prefix $APP/")
-        self.fails(6, "--overwrite", "holdfast init")
-        self.fails(2, "not a folder", "holdfast init --overwrite --prefix ''")
+        self.sh("holdfast init -e staging --shared $APP/ && holdfast init")
+        self.fails(6, "--overwrite", "holdfast init -e production")
+        self.fails(2, "not a folder", "holdfast init --overwrite --shared ''")
         self.fails(2, "lower-case", "holdfast init --overwrite -e 'My Env'")
         self.sh("mv .holdfast.toml elsewhere && ln -s elsewhere .holdfast.toml && holdfast init --overwrite")
         self.assertEqual(self.read("elsewhere"), written)
         self.assertIn('environment = "development"', self.read(".holdfast.toml"))
 
-    def test_init_accepts_the_file_of_0_4_0_and_writes_no_setting_that_it_would_refuse(self):
-        earlier = self.read(".holdfast.toml").replace(" (version 1)", "")
-        self.assertNotIn("version", earlier)
-        self.write(".holdfast.toml", earlier)
-        self.sh("holdfast init -e staging --prefix $APP")
-        self.assertEqual(self.read(".holdfast.toml"), earlier)
+    def test_init_always_writes_the_current_version(self):
+        for folder in "", "shop":
+            self.sh(f"holdfast init --overwrite {folder}")
+            self.assertIn("\nversion = 3\n", self.read(".holdfast.toml"))
 
     def test_a_newer_version_is_named_before_its_unknown_settings(self):
         self.write(".holdfast.toml", 'later = "a"\nversion = 3\n')
         self.fails(2, "upgrade holdfast", "holdfast ls")
 
-    def test_in_another_environment_a_file_without_a_version_gives_the_names_of_both_releases(self):
-        self.put("shop/key", "wanted", "production")
-        self.put("payroll/key", "unrelated", "production")
-        self.write("dev.env", "APP_DEBUG=wanted\nNAMED=holdfast:///$APP/shop/key")
-        file = 'environment = "staging"\nprefixes = ["$APP/shop/"]\nenv_files = ["dev.env"]\n'
-        full = f"{self.app.upper().replace('-', '_')}_SHOP_KEY"
-        for version, names in [("", {"KEY", "NAMED", full}), ("version = 1\n", {"KEY", "NAMED", "APP_DEBUG"})]:
-            self.write(".holdfast.toml", version + file)
-            done = self.attempt("holdfast run -e production -- env")
-            self.assertEqual({line.split("=")[0] for line in done.stdout.split() if line.endswith("=wanted")}, names)
-            self.assertNotIn("unrelated", done.stdout)
-            self.assertEqual("warning" in done.stderr, not version)
+    def test_a_file_without_a_version_is_refused_where_a_program_may_expect_full_paths(self):
+        self.write(".holdfast.toml", 'environment = "staging"\nprefixes = ["$APP/"]\n')
+        self.assertEqual(self.sh("holdfast run -- printenv KEY"), "staging\n")
+        self.fails(2, "full paths", "holdfast run -e staging -- true")
+        self.assertEqual(self.sh("holdfast run -e staging --no-project --only ${APP^^}_KEY -- printenv ${APP^^}_KEY"), "staging\n")
+        self.assertEqual(self.sh("holdfast init --upgrade -q && holdfast run -e staging -- printenv KEY"), "staging\n")
 
-    def test_a_folder_of_another_environment_gets_no_further_names(self):
-        self.write(".holdfast.toml", 'environment = "staging"\nprefixes = ["staging:$APP/"]\n')
-        self.assertNotIn("_KEY=staging", self.sh("holdfast run -e production -- env"))
+    def test_a_folder_of_the_files_environment_never_reaches_another(self):
+        self.write(".holdfast.toml", 'version = 1\nenvironment = "staging"\nprefixes = ["staging:$APP/"]\n')
+        for before in "true", "holdfast init --upgrade -q":
+            self.assertEqual(self.sh(f"{before} && holdfast run -- printenv KEY"), "staging\n")
+            for line in ["run -e production -- env", "export -e production", "check -e production"]:
+                self.fails(2, f"it shares staging:{self.app}/", f"holdfast {line}")

@@ -1,4 +1,4 @@
-"""Version 3 of the project file in `run`, sessions, `export` and templates. Its rules have shared unit test vectors."""
+"""A project's variables in `run`, sessions, `export` and templates. Its rules have shared unit test vectors."""
 
 import json
 import os
@@ -42,7 +42,7 @@ class Values(ProjectCase):
         self.assertEqual(self.sh("holdfast run --only URL -- sh -c 'echo $URL ${DB_HOST-unset}'"), f"{URL} unset\n")
         self.write("t", "{{ variable('NONE') }}")
         self.fails(3, "no variable NONE", "holdfast template t")
-        self.fails(2, "version 3", "holdfast template t --no-project -e development")
+        self.fails(2, "holdfast init FOLDER", "holdfast template t --no-project -e development")
 
     def test_what_is_missing_is_named_before_anything_starts(self):
         self.write(".holdfast.toml", HEAD + 'required = ["KEY"]\n[variables]\nURL = "${NONE}"\n')
@@ -59,6 +59,7 @@ class Values(ProjectCase):
             self.assertEqual(self.attempt(line).stderr, "note: .holdfast.local.env sets DB_HOST\n")
         self.fails(0, "git tracks", "git add -f .holdfast.local.env && holdfast run -q -- true")
         self.put("api/DB_HOST", "staging-db", "staging")
+        self.put("shared/db-host", "shared-db", "staging")
         self.write("dev.env", "DB_HOST=file\n")
         self.write(".holdfast.toml", HEAD + 'env_files = ["dev.env"]\n')
         done = self.fails(0, "is skipped in staging", "holdfast run -e staging -- printenv DB_HOST HOLDFAST_ENV")
@@ -120,8 +121,7 @@ class Tokens(ProjectCase):
         self.assertEqual(self.sh("holdfast run --pass-token -- holdfast run --offline -- printenv URL"), f"{URL}\n")
         self.fails(4, "instead of the development session", "holdfast run -- true", HOLDFAST_TOKEN_FILE="names")
         self.write(".holdfast.toml", OLDER)
-        self.fails(0, "not HOLDFAST_TOKEN_FILE", "holdfast run -q -- true", HOLDFAST_TOKEN_FILE="names")
-        self.fails(0, "saved login or session", "holdfast run -q --token-file token -- true")
+        self.fails(4, "instead of the development session", "holdfast run -- true", HOLDFAST_TOKEN_FILE="names")
 
     def test_a_session_does_not_cache_what_the_override_hides_and_says_so(self):
         self.variables["HOLDFAST_TOKEN"] = self.token("development:$APP/*:read,list", SESSIONS)
@@ -149,9 +149,6 @@ class Tokens(ProjectCase):
         logins.mkdir(parents=True)
         shutil.copy(strong, logins / re.sub(r"[^\w.]", "_", address.removeprefix("https://")))
         self.assertIn("not the token of --profile-file", self.fails(5, "--pass-token", f"{run} -q -- {put}").stderr)
-        self.write(".holdfast.toml", OLDER)
-        done = self.fails(0, "set HOLDFAST_CONFIG instead", f"{run} -q -- printenv HOLDFAST_CONFIG")
-        self.assertEqual(done.stdout, f"{self.cluster.profile}\n")
 
     def test_the_callers_own_holdfast_project_reaches_the_program(self):
         for project in PROJECT, OLDER:
@@ -172,7 +169,7 @@ class Tokens(ProjectCase):
         done = self.fails(0, "--allow HOLDFAST_TOKEN_FILE", line, HOLDFAST_TOKEN=token)
         self.assertRegex(done.stdout, "^staging\n/dev/null/")
         self.write(".holdfast.toml", OLDER + 'env_files = ["dev.env"]\n')
-        self.assertEqual(self.sh("holdfast run -- printenv HOLDFAST_ENV HOLDFAST_TOKEN_FILE"), "staging\n\n")
+        self.fails(2, "--allow HOLDFAST_ENV", "holdfast run -- true")
 
 
 class Pipelines(ProjectCase, PipelineCase):
@@ -193,29 +190,25 @@ class Pipelines(ProjectCase, PipelineCase):
         self.write(".holdfast.toml", PROJECT.replace("$APP/shared/", "other/"))
         self.fails(1, "does not read other/", f"{run} -q -- printenv URL")
         self.write(".holdfast.toml", OLDER + 'env_files = ["ci.env"]\n')
-        self.assertEqual(self.fails(1, "", f"{run} -q -- printenv KEY").stderr, "")
+        self.assertEqual(self.output(f"{run} --no-mask -- printenv KEY"), "given\n")
         self.sh("holdfast pipeline end --outcome succeeded")
 
 
 class OlderFiles(ProjectCase):
-    def test_export_names_what_it_omits_and_takes_several_folders(self):
+    def test_export_has_the_shared_folders(self):
         self.write(".holdfast.toml", OLDER)
-        self.assertNotIn("p@ss", self.fails(0, f"omits {self.app}/shared/", "holdfast export -q").stdout)
+        self.assertEqual(self.json("holdfast export"), {"DB_HOST": "own-db", "DB_PASSWORD": "p@ss/word"})
         both = self.sh("holdfast export --variables --format json --prefix $APP/shared --prefix $APP/api")
         self.assertEqual(json.loads(both), {"DB_HOST": "own-db", "DB_PASSWORD": "p@ss/word"})
 
-    def test_run_keeps_their_meaning_and_warns_where_that_would_surprise(self):
+    def test_plain_values_of_their_env_files_are_refused_in_another_environment(self):
         self.put("api/DB_HOST", "staging-db", "staging")
+        self.put("shared/db-host", "shared-db", "staging")
         self.write(".holdfast.toml", OLDER + 'env_files = ["dev.env"]\n')
         self.write("dev.env", "DB_HOST=file\n")
         self.write(".holdfast.local.env", "DB_HOST=personal\n")
-        done = self.attempt("holdfast run -q -e staging -- printenv DB_HOST HOLDFAST_ENV")
-        self.assertEqual(done.stdout, "file\n\n")
-        for words in ["DB_HOST (from dev.env)", "HOLDFAST_ENV=staging", ".holdfast.local.env is not used"]:
-            self.assertIn(words, done.stderr)
-
-    def test_an_override_by_a_full_path_alone_is_a_warning(self):
-        self.write(".holdfast.toml", 'environment = "development"\nprefixes = ["$APP/api/"]\n')
-        name = f"{self.app.upper()}_API_DB_HOST"
-        self.fails(0, f"{name} is replaced", f"{name}=mine holdfast run -q -e development -- true")
-        self.assertEqual(self.attempt("DB_HOST=mine holdfast run -q -e development -- true").stderr, "")
+        self.assertEqual(self.sh("holdfast run -- printenv DB_HOST"), "personal\n")
+        for line in ["run -e staging -- echo started", "export -e staging", "check -e staging"]:
+            self.assertEqual(self.fails(2, "all of them: DB_HOST", f"holdfast {line}").stdout, "")
+        self.assertEqual(self.sh("holdfast run -e staging --env-file dev.env -- printenv DB_HOST"), "file\n")
+        self.assertEqual(self.sh("holdfast init --upgrade -q && holdfast run -e staging -- printenv DB_HOST"), "staging-db\n")

@@ -188,16 +188,17 @@ class GatewayErrors(Case):
         self.variables |= {"HOLDFAST_ADDR": balancer.url, "HOLDFAST_TOKEN": token}
         self.addCleanup(self.attempt, "holdfast session end --timeout 1s")
         self.sh("holdfast session start")
+        in_session = "HOLDFAST_TOKEN= holdfast run"
         for number, answer in enumerate(answers):
             self.attempt(f"{choose}{number}")
-            self.assertEqual(self.sh("holdfast run --timeout 300ms -- printenv KEY"), "cached\n", answer)
+            self.assertEqual(self.sh(f"{in_session} --timeout 300ms -- printenv KEY"), "cached\n", answer)
             if answer.startswith("404"):
                 assert_times_out_with(self, "instead of Holdfast .HTTP 404", "holdfast get $APP/key")
 
         self.sh(f"{choose}none")
         self.fails(4, "", "holdfast get $APP/key -e production")
         self.sh("holdfast token revoke --self")
-        self.fails(5, "cache are wiped", "holdfast run -- true")
+        self.fails(5, "cache are wiped", f"{in_session} -- true")
 
     def requests(self, balancer):
         return (balancer.home / "log").read_text().replace(balancer.url, "")

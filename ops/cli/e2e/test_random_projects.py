@@ -17,7 +17,7 @@ from testkit import IS_DRILL
 CHOSEN_SEED = os.environ.get("HOLDFAST_TEST_SEED")
 SEEDS = [int(CHOSEN_SEED)] if CHOSEN_SEED else range(100 if IS_DRILL else 8)
 # Each has its own token, so that the audit log tells their requests apart.
-READERS = ("run", "export", "ls", "check", "diff", "template", "sdk", "variable", "version-2")
+READERS = ("run", "export", "ls", "check", "diff", "template", "sdk", "variable")
 LOAD_ENV = """import holdfast, json, os
 loaded = holdfast.load_env()
 assert all(os.environ[name] == value for name, value in loaded.items())
@@ -51,10 +51,9 @@ class RandomProjects(Case):
         self.project, self.repository = project, self.home / project.root
         for environment, secrets in project.secrets.items():
             self.sh(f"holdfast import - --format json -e {environment}", json.dumps(secrets))
-        for folder, files in {"new": project.files(), "old": project.version_2_files()}.items():
-            (self.repository / folder).mkdir(parents=True)
-            for name, text in files.items():
-                (self.repository / folder / name).write_text(text)
+        self.repository.mkdir()
+        for name, text in project.files().items():
+            (self.repository / name).write_text(text)
         self.new_records()
 
     def check_environment(self, environment, rng):
@@ -79,24 +78,14 @@ class RandomProjects(Case):
         self.assertEqual(found, values[some[0]], f"variable {some[0]}")
         self.check_listing(environment, json.loads(read("ls", "ls", "-o", "json")))
         read("check", "check")
-        read("version-2", "run", *self.version_2_options(environment), "--", "true")
 
         records = self.new_records()
         wanted = {"run": None, "export": None, "sdk": None, "variable": some[:1], "template": some, "ls": [], "check": []}
         for reader, names in wanted.items():
             self.check_reads(reader, environment, names, records[reader])
-        calls = {reader: len({record["request_id"] for record in records[reader]}) for reader in ("run", "version-2")}
-        # Version 2 gets a folder inside a later one with that one's batch. Version 3 skips it there if it is hidden there.
-        folders = self.project.folders
-        nested = sum(any(folder.startswith(later) for later in folders[at + 1 :]) for at, folder in enumerate(folders))
-        # Version 2 may need a single call. After a hidden secret, version 3 may need another for each folder.
-        calls_max = max(calls["version-2"] + nested, 1 + len(folders))
-        self.assertLessEqual(calls["run"], calls_max, "the calls of run, with version 3 and 2")
-
-    def version_2_options(self, environment):
-        """Version 2 gets the override as it always could: as an env file on the command line."""
-        has_override = self.project.override and environment == HOME
-        return ["--env-file", "../new/.holdfast.local.env"] if has_override else []
+        # Each folder may need a call to list it and one to read it, and the references need one.
+        calls = len({record["request_id"] for record in records["run"]})
+        self.assertLessEqual(calls, 1 + 2 * len(self.project.folders), "the calls of run")
 
     def check_listing(self, environment, listing):
         rows = {row["name"]: [row["source"], *row["hides"]] for row in listing["variables"]}
@@ -129,9 +118,8 @@ class RandomProjects(Case):
         self.assertEqual(found["same"], len(left.keys() | right.keys()) - len(expected), "diff")
 
     def read_as(self, reader, *command, stdin="", **variables):
-        folder = self.repository / ("old" if reader == "version-2" else "new")
         variables = self.variables | variables | {"HOLDFAST_TOKEN_FILE": str(self.home / f"{reader}.token")}
-        done = subprocess.run(command, cwd=folder, env=variables, input=stdin.encode(), capture_output=True, timeout=120)
+        done = subprocess.run(command, cwd=self.repository, env=variables, input=stdin.encode(), capture_output=True, timeout=120)
         self.assertEqual(done.returncode, 0, f"{command}\n{done.stderr.decode()}\n{self.project.files()}")
         return done.stdout.decode()
 

@@ -31,7 +31,7 @@ class Variables(Case):
         kept = self.sh(f"D=1 LEVEL= {folders} --env-file a.env --preserve-env -- printenv D LEVEL A")
         self.assertEqual(kept, "1\n\nnew\n")
         self.assertNotIn("LEVEL", self.sh("holdfast run --env-file a.env -- env"))
-        self.fails(0, f"no secrets below {self.app}/typo", f"{folders} --prefix $APP/typo -- true")
+        self.fails(3, f"no secrets below {self.app}/typo", f"{folders} --prefix $APP/typo -- true")
         self.fails(2, "--keep-case", f"{folders} --only TF_VAR_pw -- true")
 
     def test_a_leading_slash_changes_nothing_and_a_slash_alone_is_not_the_whole_environment(self):

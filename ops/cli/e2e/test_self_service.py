@@ -75,7 +75,6 @@ class History(Team):
         self.write(".holdfast.toml", version_2)
         everything = ["root put shared/stripe-key", "root put shared/gone", "root put api/PORT", "ana delete shared/gone"]
         self.assertEqual(self.changes("--since 1d", self.ana), everything)
-        self.fails(3, f"`holdfast history {self.app}/shared/stripe-key`", "holdfast history STRIPE_KEY", **self.ana)
         version_3 = version_2.replace("version = 2", "version = 3").replace("prefixes", "shared")
         self.write(".holdfast.toml", version_3 + '[variables]\nURL = "http://localhost:${PORT}"\n')
         self.assertEqual(self.changes("--since 1d", self.ana), everything)
@@ -217,7 +216,7 @@ class ScopedTokens(Team):
             ("cannot be used with", "--names-only --orphan"),
             ("without --read-only or --names-only", "--prefix shop"),
             ("--prefix shop --bind-env staging", "--read-only --prefix staging:shop"),
-            ("folder is empty", "--read-only --prefix ''"),
+            ("--prefix is empty", "--read-only --prefix ''"),
             ("leave the * out", "--read-only --prefix 'shop/*'"),
             ("at most 16 folders", "--read-only" + " --prefix a" * 17),
         ]:

@@ -8,8 +8,9 @@ from pathlib import Path
 
 from harness import Case, until
 
-PROJECT = """environment = "development"
-prefixes = ["$APP"]
+PROJECT = """version = 3
+environment = "development"
+folder = "$APP"
 [[template]]
 contents = 'key={{ secret("$APP/key") }}'
 destination = "config/app.conf"
@@ -23,7 +24,10 @@ class Sessions(Case):
         self.put("key", "hunter2-dev")
         self.put("key", "hunter2-prod", "production")
         self.write(".holdfast.toml", PROJECT)
-        self.variables |= {"HOLDFAST_TOKEN": self.token("*:*:read,list", SESSIONS), "HOLDFAST_ENV": ""}
+        self.token("*:*:read,list", SESSIONS)
+        # A token in a variable would be used instead of the session.
+        self.write("own.toml", f'addr = {self.cluster.addresses}\nca_file = "{self.cluster.ca_file}"\ntoken_file = "token"\n')
+        self.variables |= {"HOLDFAST_CONFIG": str(self.home / "own.toml"), "HOLDFAST_ENV": ""}
         self.addCleanup(self.attempt, "holdfast session end")
         self.folder = self.home / ".local/state/holdfast/sessions" / hashlib.sha256(bytes(self.home)).hexdigest()[:32]
 
@@ -31,7 +35,7 @@ class Sessions(Case):
         return [path for folder in (".local", ".cache", "config") for path in (self.home / folder).rglob("*") if path.is_file()]
 
     def as_root(self, line: str) -> str:
-        return self.sh(line, HOLDFAST_TOKEN="")
+        return self.sh(line, HOLDFAST_CONFIG=str(self.cluster.profile))
 
     def test_an_application_starts_offline_during_the_session_and_not_after_it(self):
         self.sh("git init -q && holdfast session start && git check-ignore config/app.conf")
@@ -76,13 +80,12 @@ class Sessions(Case):
         self.fails(5, "the session has ended", "holdfast run -- true")
         self.assertEqual([path for path in self.stored() if ".local" not in path.parts], [])
 
-    def test_a_file_with_policies_and_no_version_needs_a_new_session(self):
+    def test_a_file_with_policies_needs_a_new_session(self):
         self.write(".holdfast.toml", 'policies = ["$APP"]\n' + PROJECT)
         self.sh("holdfast session start && holdfast session end")
-        self.fails(5, "session has ended", "holdfast run -- true")
+        for line in ["run -- true", "run --prefix $APP -- true", "template - <<< text"]:
+            self.fails(5, "session has ended", f"holdfast {line}")
         self.assertEqual(self.sh("holdfast run -e development -- printenv KEY"), "hunter2-dev\n")
-        self.write(".holdfast.toml", "version = 1\n" + self.read(".holdfast.toml"))
-        self.assertEqual(self.sh("holdfast run -- printenv KEY"), "hunter2-dev\n")
 
     def test_another_environment_is_never_asked_with_the_token_of_the_session(self):
         self.sh("holdfast session start")
@@ -110,7 +113,7 @@ class Sessions(Case):
         self.as_root(f'holdfast policy put $APP --allow "development:$APP/*:read,list" --allow {SESSIONS}')
         self.as_root("holdfast policy put $APP-never --deny '*:offline-cache:read'")
         self.as_root("holdfast token create $APP --policy $APP --policy $APP-never --ttl 1h --out both")
-        self.variables["HOLDFAST_TOKEN"] = self.read("both").strip()
+        self.sh("mv both token")
         self.write(".holdfast.toml", 'policies = ["$APP"]\n' + PROJECT)
         self.assertIn("a policy denies", self.sh("holdfast session start"))
         self.fails(7, "has no cache", "holdfast run --offline -- true")
@@ -138,17 +141,19 @@ class Sessions(Case):
         self.fails(7, "not in the session's cache", "holdfast session start && holdfast run --offline -- true")
 
     def test_a_start_that_fails_leaves_nothing_and_takes_nothing_over(self):
+        token = self.read("token")
         for code, words, text in [
             (2, "outside the working tree", PROJECT.replace("config/", "../")),
             (2, "not of a session", PROJECT + 'command = "true"'),
             (6, "move that file away", PROJECT.replace("config/app.conf", "token")),
             (3, "missing", PROJECT.replace("$APP/key", "$APP/missing")),
+            (3, "no secrets below typo/", 'shared = ["typo"]\n' + PROJECT),
             (4, "policies that .holdfast.toml lists", 'policies = ["root"]\n' + PROJECT),
         ]:
             self.write(".holdfast.toml", text)
             self.fails(code, words, "holdfast session start")
             self.assertEqual(self.stored(), [])
-        self.assertEqual(self.read("token").strip(), self.variables["HOLDFAST_TOKEN"])
+        self.assertEqual(self.read("token"), token)
 
     def test_root_gets_a_session_with_fewer_policies(self):
         self.write(".holdfast.toml", 'policies = ["$APP"]\n' + PROJECT)

@@ -148,6 +148,6 @@ class Transfers(CommandCase):
 
     def test_a_move_names_the_project_file_that_has_the_old_folder(self):
         self.fill(["shop/a"])
-        self.sh("holdfast init --prefix shop/")
+        self.sh("holdfast init shop/")
         self.assertEqual(self.attempt("holdfast mv shop/a shop/b").stderr, "")
         self.fails(0, ".holdfast.toml still names shop/", "holdfast mv shop/ store/")

@@ -27,18 +27,25 @@ class DeployedCheckout(Case):
         lines = self.sh(f"cd checkout && holdfast run {flags} -- env").splitlines()
         return [line for line in lines if line.startswith(("DB_URL=", "ORDERS_DB_URL=", "APP_DEBUG="))]
 
-    def test_a_server_of_0_3_0_keeps_the_environment_of_its_profile(self) -> None:
-        self.assertEqual(self.delivered("--prefix orders/"), ["DB_URL=production"])
+    def assert_refused(self, flags: str, words: str = "the environment is ambiguous") -> None:
+        self.assertEqual(self.fails(2, words, f"cd checkout && holdfast run {flags} -- env").stdout, "")
 
-    def test_a_server_of_either_release_keeps_its_variables_and_gets_no_values_of_developers(self) -> None:
-        self.assertEqual(self.delivered(""), ["ORDERS_DB_URL=production"])
-        self.assertEqual(sorted(self.delivered("-e production")), ["DB_URL=production", "ORDERS_DB_URL=production"])
+    def test_a_server_gets_no_values_of_developers(self) -> None:
+        self.assert_refused("")
+        self.assert_refused("--prefix orders/")
+        self.assert_refused("-e production", "full paths")
+
+    def test_the_upgrade_steps_give_a_server_its_variables(self) -> None:
+        self.assertEqual(self.delivered("--no-project --prefix orders/"), ["DB_URL=production"])
+        self.assertEqual(self.delivered("--no-project --all"), ["ORDERS_DB_URL=production"])
+        self.sh("cd checkout && holdfast init --upgrade")
+        self.assertEqual(self.delivered("-e production"), ["DB_URL=production"])
 
     def test_a_machine_that_logs_in_is_a_server_and_a_person_is_not(self) -> None:
         root = f"holdfast --token-file {self.cluster.kit}/root-token"
         role_id = self.json(f"{root} machine create $APP --policy $APP")["role_id"]
         self.sh(f"{root} machine secret-id create $APP --out id && holdfast login --machine {role_id} --secret-id-file id")
-        self.assertEqual(self.delivered("--prefix orders/"), ["DB_URL=production"])
+        self.assert_refused("--prefix orders/")
         self.write("password", "long enough for any rule 42")
         self.sh(f"{root} user create p$APP --policy $APP --password-file password")
         self.sh("holdfast login --user p$APP --password-file password")
@@ -46,7 +53,7 @@ class DeployedCheckout(Case):
 
     def test_a_file_that_0_4_0_wrote_still_applies(self) -> None:
         self.write("checkout/.holdfast.toml", (Path(__file__).parent / "fixtures/project-0.4.0.toml").read_text())
-        self.assertEqual(self.delivered(""), ["DB_URL=development"])
+        self.assertEqual(self.delivered("-e development"), ["DB_URL=development"])
         self.assertEqual(self.delivered("-e production"), ["DB_URL=production"])
 
 
