@@ -31,7 +31,7 @@ class Init(ProjectCase):
         self.assertEqual([found[key] for key in ("version", "folder", "shared", "required")], expected)
         self.assertRegex(self.read(".holdfast.toml"), r"(?s)^# ours\n.*# team\n")
         self.assertEqual(self.read(".gitignore"), "target\n.holdfast.local.env\n")
-        self.assertEqual(self.sh("holdfast run -- printenv LEVEL DB_PASSWORD"), "debug\npw\n")
+        self.assertEqual(self.sh("holdfast run --optional $APP/more -- printenv LEVEL DB_PASSWORD"), "debug\npw\n")
 
     def test_a_mistake_changes_nothing_and_names_the_command(self):
         self.fails(2, "`holdfast init b --shared a`", "holdfast init a b")

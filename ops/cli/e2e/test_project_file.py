@@ -89,7 +89,7 @@ class ProjectFile(Case):
 
     def test_a_file_without_a_version_is_refused_where_a_program_may_expect_full_paths(self):
         self.write(".holdfast.toml", 'environment = "staging"\nprefixes = ["$APP/"]\n')
-        self.assertEqual(self.sh("holdfast run -- printenv KEY"), "staging\n")
+        self.assertEqual(self.sh("holdfast run -- holdfast run -- printenv KEY"), "staging\n")
         self.fails(2, "full paths", "holdfast run -e staging -- true")
         self.assertEqual(self.sh("holdfast run -e staging --no-project --only ${APP^^}_KEY -- printenv ${APP^^}_KEY"), "staging\n")
         self.assertEqual(self.sh("holdfast init --upgrade -q && holdfast run -e staging -- printenv KEY"), "staging\n")

@@ -163,7 +163,7 @@ class Tokens(ProjectCase):
         self.write("dev.env", "HOLDFAST_ENV=staging\n")
         self.write(".holdfast.local.env", "HOLDFAST_TOKEN=\n")
         self.fails(2, "--allow HOLDFAST_ENV,HOLDFAST_TOKEN", "holdfast run -- true")
-        self.put("shared/holdfast", {"token_file": ""})
+        self.put("shared/holdfast", {"token_file": "other"})
         token = self.token("development:$APP/*:read,list")
         line = "holdfast run --allow HOLDFAST_ENV,HOLDFAST_TOKEN -- printenv HOLDFAST_ENV HOLDFAST_TOKEN_FILE"
         done = self.fails(0, "--allow HOLDFAST_TOKEN_FILE", line, HOLDFAST_TOKEN=token)

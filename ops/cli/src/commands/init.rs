@@ -122,7 +122,8 @@ impl Init {
         };
         let text = upgrade::rewrite(root, &old, &additions)?;
         let file = ProjectFile::parse(root, &text)?;
-        if text != old {
+        let is_changed = before.is_none() || text != old;
+        if is_changed {
             replace(&path, &text).map_err(|error| Failure::io(what, &error))?;
         }
         match gitignore::add_override(root) {
@@ -132,7 +133,7 @@ impl Init {
         }
         before.iter().filter_map(upgrade::consequence).for_each(|note| session.out.note(note));
         let name = if root == here { PROJECT_FILE.to_owned() } else { path.display().to_string() };
-        let verb = if text == old { "nothing to change in" } else { "wrote" };
+        let verb = if is_changed { "wrote" } else { "nothing to change in" };
         report(session, &path, &file, &format!("{verb} {name}"))
     }
 

@@ -12,7 +12,7 @@ use crate::{
     exit::{Exit, Failure},
     output::time,
     project_view::check_consent,
-    settings::{PROJECT_FILE, ProjectFile, ProxyName, Session, session_paths},
+    settings::{PROJECT_FILE, ProjectFile, ProxyName, Session, session_paths, variable},
 };
 
 /// How long the cluster is waited for while there is a cache to fall back on. An election takes about a second.
@@ -140,7 +140,10 @@ impl SecretAccess {
     pub(crate) fn project_selection(&self, allowed: &[String]) -> Result<Selection, Failure> {
         let Some(root) = self.settings.project_root() else { return Ok(Selection::default()) };
         let used = self.settings.environment()?;
+        // Inside another `run` of this project, HOLDFAST_ENV is only what that one chose.
+        let is_nested = variable("HOLDFAST_RUN_PROJECT").is_some_and(|marker| marker.ends_with(&format!(":{}", root.display())));
         if ProjectFile::read(root)?.lost_meaning.full_path_names
+            && !is_nested
             && !session_paths::was_started_in(root)
             && self.settings.without_project().environment().is_ok()
         {
