@@ -261,10 +261,11 @@ class PlantedAccess(AdviceCase):
         self.vault("auth/guests/users/twin", password=self.read("password"), token_policies="little")
         self.vault("auth/guests/login/twin", password=self.read("password"))
         self.vault("sys/auth/ldap", type="ldap")
-        self.vault("auth/ldap/config", url="ldaps://127.0.0.1:1", userdn="dc=example", token_policies="little")
+        self.vault("auth/ldap/config", url="ldaps://127.0.0.1:1", userdn="dc=example", token_policies="little", token_ttl="72h")
         self.vault("auth/jwt/config", bound_issuer="https://127.0.0.1:1", jwks_url="https://127.0.0.1:1/keys")
         role = {"role_type": "jwt", "bound_audiences": "holdfast", "bound_claims": {"team": "a"}, "token_policies": "little"}
-        self.vault("auth/jwt/role/by-email", user_claim="email", **role)
+        self.vault("auth/jwt/role/by-email", user_claim="email", token_max_ttl="768h", **role)
+        self.vault("auth/jwt/role/for-a-day", user_claim="email", **role)
         self.vault("auth/jwt/role/workload", user_claim="sub", **role)
         self.sh("""set -e
             export HOLDFAST_YES=true

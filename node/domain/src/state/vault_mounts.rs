@@ -29,6 +29,8 @@ pub struct AuthMount {
 impl AuthMount {
     /// Setting of a role: it has no TTL of its own, so the default of the mount applies.
     pub const NO_TTL: &str = "no_ttl";
+    /// Setting of a role: it asks for the longest lifetime that a login can have. Its grants are like those of a role that names none.
+    pub const LONGEST_TTL: &str = "longest_ttl";
     /// Setting of a role: the period in which its tokens must be renewed, in milliseconds.
     pub const PERIOD_MS: &str = "period_ms";
     /// Setting of a role: a maximum lifetime that also applies to periodic tokens, in milliseconds.

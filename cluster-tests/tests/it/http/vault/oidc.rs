@@ -126,7 +126,7 @@ async fn an_oidc_browser_login_checks_the_redirect_uri_nonces_and_pkce() {
     );
     let url = begin("http://localhost:49152/oidc/callback", client_nonce).await;
     assert!(url.starts_with(&format!("{}/authorize?client_id=holdfast&", issuer.url)), "{url}");
-    *issuer.claims.lock().unwrap() = json!({ "sub": "7", "nonce": parameter(&url, "nonce") });
+    *issuer.claims.lock().unwrap() = json!({ "sub": "7", "groups": ["ops"], "nonce": parameter(&url, "nonce") });
     assert_eq!(finish(&url, "another").await.code, 400, "the URL alone is not enough: the client nonce must match");
     let auth = finish(&url, client_nonce).await.json()["auth"].clone();
     assert_eq!((&auth["policies"], &auth["metadata"]), (&json!(["default", "reader"]), &json!({ "role": "people" })), "{auth}");

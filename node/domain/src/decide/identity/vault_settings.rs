@@ -13,6 +13,10 @@ use crate::token::{Login, Token};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, Ipv4Addr};
 
+/// How long a person's login lasts if neither its role nor its mount says. The identity provider is asked only at login, so this
+/// is also how long someone who is removed there keeps their access.
+const PERSON_LOGIN_MS_DEFAULT: u64 = 24 * 60 * 60 * 1000;
+
 impl State {
     /// How long a login through this issuer can last with all its renewals, in milliseconds.
     #[must_use]
@@ -53,7 +57,8 @@ pub(super) fn apply_mount_limits(
     mut attributes: Option<TokenAttributes>,
 ) -> Result<(Token, Option<TokenAttributes>), Rejection> {
     let limits = state.token_limits(&token);
-    cap_ttl(&mut token, &limits);
+    let default_max_ms = default_max_ms(state, &token, &limits);
+    cap_ttl(&mut token, &limits, default_max_ms);
     if limits.role_has(AuthMount::BIND_IP) {
         let unknown = || Rejection::invalid("the role binds tokens to the client's address, which is unknown");
         token.terms.networks = vec![address.ok_or_else(unknown)?.into()];
@@ -72,12 +77,30 @@ pub(super) fn apply_mount_limits(
     Ok((token, attributes))
 }
 
-fn cap_ttl(token: &mut Token, limits: &AuthMountLimits<'_>) {
+/// The longest lifetime of a person's login through a role that names no maximum, at a mount that names none either. A longer TTL
+/// of the role or the mount extends it.
+fn default_max_ms(state: &State, token: &Token, limits: &AuthMountLimits<'_>) -> Option<u64> {
+    let issuer =
+        state.issuer_of(&token.principal).filter(|issuer| token.login == Login::Jwt && state.identifies_people(issuer))?;
+    let grants = &issuer.grants;
+    let has_maximum = grants.ttl_ms.max(grants.ttl_ms_max) < LOGIN_TTL_MS_MAX
+        || limits.role_has(AuthMount::LONGEST_TTL)
+        || limits.role_has(AuthMount::EXPLICIT_MAX_MS)
+        || limits.max_ms().is_some();
+    if limits.role.is_none() || has_maximum || limits.is_periodic() {
+        return None;
+    }
+    let ttl_ms = Some(grants.ttl_ms).filter(|ms| *ms < LOGIN_TTL_MS_MAX).or(limits.default_ms());
+    Some(ttl_ms.unwrap_or(0).max(PERSON_LOGIN_MS_DEFAULT))
+}
+
+fn cap_ttl(token: &mut Token, limits: &AuthMountLimits<'_>, default_max_ms: Option<u64>) {
     let (created, Some(expires)) = (token.created, token.expires) else { return };
     let role_ttl_ms = expires.as_ms() - created.as_ms();
     let has_no_ttl = !limits.is_periodic() && (limits.role_has(AuthMount::NO_TTL) || role_ttl_ms == LOGIN_TTL_MS_MAX);
     let ttl_ms = limits.default_ms().filter(|_| has_no_ttl).into_iter().chain(limits.max_ms()).fold(role_ttl_ms, u64::min);
-    let latest = limits.deadline(created).into_iter().chain(token.terms.expires_latest).min();
+    let deadline = limits.deadline(created).or(default_max_ms.map(|ms| created.plus_ms(ms)));
+    let latest = deadline.into_iter().chain(token.terms.expires_latest).min();
     token.expires = latest.into_iter().chain([created.plus_ms(ttl_ms)]).min();
     let is_fixed = token.login == Login::Jwt && !limits.role_has(AuthMount::RENEWABLE);
     token.terms.expires_latest = if is_fixed { token.expires } else { latest };

@@ -56,8 +56,10 @@ pub(super) fn update_limits(call: &Call, settings: &mut Entry) -> Result<(), Ref
 /// Builds the token settings entry for a role of an external auth method. `role` must hold the role's complete settings.
 pub(super) fn role_entry(role: &Call) -> Result<Entry, Refusal> {
     let ttl_ms = role.duration_ms("token_ttl")?.or(role.duration_ms("ttl")?).unwrap_or(0);
+    let max_ms = role.duration_ms("token_max_ttl")?.or(role.duration_ms("max_ttl")?).unwrap_or(0);
     let mut settings = entry([
         (AuthMount::NO_TTL, encode_flag(ttl_ms == 0)),
+        (AuthMount::LONGEST_TTL, encode_flag(ttl_ms.max(max_ms) >= LEASE_SECONDS * 1000)),
         (AuthMount::PERIOD_MS, encode_number(period_ms(role)?.unwrap_or(0))),
     ]);
     update_limits(role, &mut settings)?;
