@@ -22,7 +22,7 @@ def test_two_administrators_onboard_a_service_and_a_colleague(company):
     company.sh("billing", f"holdfast login --machine {role_id} --secret-id-file billing.secret-id")
     assert company.sh("billing", "holdfast get staging:billing/key -o raw") == "value"
 
-    company.sh("ivy", "holdfast user invite nia --policy access-admins -o raw > nia.link")
+    company.sh("ivy", "holdfast user invite nia --policy access-admins --no-totp -o raw > nia.link")
     login = "holdfast login nia --password-file password"
     company.sh("nia", f"holdfast user accept @nia.link --password-file password; {login}")
     # So far, this login could be ivy's second one.

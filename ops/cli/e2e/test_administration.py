@@ -40,7 +40,7 @@ class Administration(Case):
         self.sh(f"rm -f {name}; holdfast login $APP-{name} --password-file password --out {name}")
 
     def invite(self, inviter, name):
-        self.sh(f"by {inviter} user invite $APP-{name} --policy access -o raw > link")
+        self.sh(f"by {inviter} user invite $APP-{name} --policy access --no-totp -o raw > link")
         self.accept(name)
 
     def accept(self, name):
@@ -189,7 +189,7 @@ class Administration(Case):
         self.administrators("abe")
 
         def invite(name):
-            self.sh(f"by ada user invite $APP-{name} --policy access,$APP -o raw > link")
+            self.sh(f"by ada user invite $APP-{name} --policy access,$APP --no-totp -o raw > link")
             self.accept(name)
 
         invite("ben")

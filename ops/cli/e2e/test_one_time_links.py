@@ -21,7 +21,7 @@ class Links(ProxyCase):
         super().setUp()
         self.sh("holdfast policy put $APP --allow $APP:*:read")
 
-    def invite(self, flags=""):
+    def invite(self, flags="--no-totp"):
         return self.json(f"holdfast user invite $APP --policy $APP {flags}")
 
     def reset(self, flags=""):
@@ -45,7 +45,7 @@ class Links(ProxyCase):
         self.assertEqual([secret for secret in secrets if secret in logs], [])
 
     def test_an_invitation_sets_a_password_and_a_second_factor_once(self):
-        link = self.invite("--require-totp")
+        link = self.invite("")
         self.assertEqual(link["url"], f"{PUBLIC_URL}/ui/#/invite?token={link['token']}")
         self.assertIn("invited until", self.sh("holdfast user get $APP"))
         self.log_in(self.app, link["token"], status=401)
@@ -66,6 +66,11 @@ class Links(ProxyCase):
         self.assert_includes(self.json("holdfast user get $APP"), {"invited": False, "has_totp": True})
         self.assertEqual(len(self.records("--operation user.password --actor $APP")), 1)
         self.assert_not_logged(link["token"], PASSWORD, factor["enrolment"], *recovery)
+
+    def test_an_invitation_through_the_api_requires_a_second_factor_unless_it_says_otherwise(self):
+        grants = {"policies": [self.app], "ttl_ms": 60_000}
+        self.assertIn("must enrol", self.accept(self.send("POST users/$APP/invitation", {"grants": grants}), 400)["detail"])
+        self.accept(self.send("POST users/$APP-2/invitation", {"grants": grants, "requires_totp": False}))
 
     def test_only_one_of_several_simultaneous_acceptances_succeeds(self):
         link, passwords = self.invite(), [f"{PASSWORD} {number}" for number in range(3)]
@@ -94,7 +99,7 @@ class Links(ProxyCase):
         self.log_in(self.app, code=factor["code"])
 
     def test_a_second_factor_can_be_required_later_and_a_reset_then_enrols_one(self):
-        self.accept(self.invite("--ttl 1h"))
+        self.accept(self.invite("--ttl 1h --no-totp"))
         grants, token = self.json("holdfast user get $APP")["grants"], self.log_in(self.app)["token"]
         self.fails(0, f"holdfast user reset {self.app} --totp", "holdfast user grant $APP --require-totp")
         self.assert_includes(self.json("holdfast user get $APP"), {"requires_totp": True, "grants": grants})
@@ -188,7 +193,7 @@ class Links(ProxyCase):
 
     def test_links_expire(self):
         shared = {"token": self.send("POST wrappings", {"contents": "a value", "ttl_ms": 1000})["token"]}
-        link = self.invite("--valid-for 1s")
+        link = self.invite("--valid-for 1s --no-totp")
         until("the invitation has expired", lambda: "invitation expired" in self.sh("holdfast user get $APP"))
         self.assertIn("expired", self.accept(link, 401)["detail"])
         self.assertIn("expired", self.send("POST wrappings/unwrap", shared, token="", status=401)["detail"])

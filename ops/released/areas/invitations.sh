@@ -3,7 +3,10 @@
 
 store_invitations() {
     holdfast policy put invited --allow 'development:invited/*:read'
-    holdfast user invite invited --policy invited --valid-for 7d -o json | field token > kept/invitation
+    # Releases without this option require no second factor.
+    local options=()
+    [[ $(holdfast user invite --help) != *--no-totp* ]] || options=(--no-totp)
+    holdfast user invite invited --policy invited "${options[@]}" --valid-for 7d -o json | field token > kept/invitation
     holdfast user lockout --period 45m
 }
 

@@ -112,10 +112,14 @@ impl InvitationsService {
         let is_own = caller.token(&self.0.view()).is_ok_and(|token| token.principal.as_str() == message.name);
         let invitee = match &message.grants {
             Some(_) if message.reset_totp => return Err(Rejection::invalid("reset_totp is for an existing user: omit grants")),
-            None if message.requires_totp => return Err(Rejection::invalid("requires_totp is for a new user: add grants")),
+            None if message.requires_totp == Some(true) => {
+                return Err(Rejection::invalid("requires_totp is for a new user: add grants"));
+            }
             // If the response to a self-reset were lost, the user would have no token, no password and no link.
             None if is_own => return Err(Rejection::invalid("you cannot reset yourself: change your password instead")),
-            Some(given) => Invitee::New { grants: parse_grants(Some(given))?, requires_totp: message.requires_totp },
+            Some(given) => {
+                Invitee::New { grants: parse_grants(Some(given))?, requires_totp: message.requires_totp.unwrap_or(true) }
+            }
             None => Invitee::Existing { reset_totp: message.reset_totp },
         };
         let ttl_ms = if message.ttl_ms == 0 { TTL_MS_DEFAULT } else { message.ttl_ms };

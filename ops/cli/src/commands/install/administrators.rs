@@ -65,7 +65,7 @@ async fn set_up(root: &Client, names: &[String]) -> Result<Vec<Invitation>, Fail
 async fn invite(root: &Client, name: &str) -> Result<Invitation, Failure> {
     let reset = v1::CreateInvitationRequest { name: name.to_owned(), ..Default::default() };
     let grants = v1::Grants { policies: vec![starters::ADMINISTRATOR.to_owned()], ..v1::Grants::from(GrantArgs::default()) };
-    let new = v1::CreateInvitationRequest { grants: Some(grants), requires_totp: true, ..reset.clone() };
+    let new = v1::CreateInvitationRequest { grants: Some(grants), requires_totp: Some(true), ..reset.clone() };
     let created = match root.invitations().create(new).await {
         Err(error) if error.code == Code::AlreadyExists => root.invitations().create(reset).await,
         created => created,

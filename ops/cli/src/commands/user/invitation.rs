@@ -13,21 +13,24 @@ use crate::{
     settings::Session,
 };
 
-/// Create a user, and print a one-time link with which they choose their own password.
+/// Create a user, and print a one-time link with which they choose their own password and enrol a second factor.
 #[derive(Args)]
 #[command(after_help = "Examples:
   holdfast policy put developer --allow 'development:*:read,list,create,update'
   holdfast user invite ana --policy developer
-  holdfast user invite ana --role developer --require-totp
+  holdfast user invite ana --role developer --no-totp
   holdfast user invite carl --policy developer --expires 90d")]
 pub(crate) struct Invite {
     /// The user name, as the audit log records it.
     name: String,
     #[command(flatten)]
     grants: grants::GrantArgs,
-    /// Make the user enrol a second factor.
-    #[arg(long)]
+    /// Make the user enrol a second factor (the default).
+    #[arg(long, conflicts_with = "no_totp")]
     require_totp: bool,
+    /// Let the user log in with a password alone.
+    #[arg(long)]
+    no_totp: bool,
     /// When the user's access ends: a time, a date (access lasts through that day), or a duration from now.
     #[arg(long, value_name = "WHEN", value_parser = time::parse_end)]
     expires: Option<u64>,
@@ -73,7 +76,7 @@ impl Invite {
         let request = v1::CreateInvitationRequest {
             name: self.name.clone(),
             grants: Some(self.grants.into()),
-            requires_totp: self.require_totp,
+            requires_totp: Some(self.require_totp || !self.no_totp),
             reset_totp: false,
             ttl_ms: self.valid_for.unwrap_or(0),
             ends_at_ms: self.expires.unwrap_or(0),
