@@ -6,6 +6,7 @@ import os
 from unittest import mock
 
 from harness import Case, Cluster, until
+from http_support import request
 from pipeline_support import PipelineCase
 from testkit.upstream import Upstream
 
@@ -200,7 +201,7 @@ class OlderMembers(Case):
 
 
 class Pipelines(ProxyCase, PipelineCase):
-    PUT = "holdfast pipeline put $APP --jwks-file jwks --issuer github --repository-id 4711"
+    PUT = "holdfast pipeline put $APP --jwks-file jwks --issuer github --repository-id 4711 --bound-claim 'ref=*'"
 
     def test_a_pipeline_may_have_only_proxies(self):
         self.assertEqual(self.json(f"{self.PUT} --proxy $APP --hold 1m")["proxies"], [self.app])
@@ -222,9 +223,18 @@ class Pipelines(ProxyCase, PipelineCase):
         self.sh("holdfast policy update $APP --add-allow development:proxy/$APP:use")
         self.sh(put, **author)
 
-    def test_put_warns_if_a_run_could_also_read_the_key(self):
-        self.assertNotIn("can also read", self.sh(f"{self.PUT} --proxy $APP --prefix $APP/ 2>&1"))
-        self.assertIn("can also read", self.sh(f"{self.PUT} --proxy $APP --prefix keys/ 2>&1"))
+    def test_a_run_cannot_read_the_key_of_its_proxy_in_its_folder(self):
+        self.put("key", KEY)
+        self.put("host", "example")
+        self.assertNotIn("warning", self.sh(f"{self.PUT} --proxy $APP --may-write $APP/ --prefix $APP/ 2>&1"))
+        self.sh("holdfast proxy update $APP --secret $APP/key --yes")
+        run = {"HOLDFAST_TOKEN": request(self.cluster, "POST", f"/api/v1/pipelines/{self.app}/runs", {"jwt": self.jwt()})["token"]}
+        for command in "get $APP/key", "cp $APP/key $APP/copy", "mv $APP/key $APP/moved":
+            self.fails(4, f"it is the key of proxy {self.app}", f"holdfast {command}", **run)
+        self.assertEqual(self.sh("holdfast get $APP/host -o raw", **run), "example")
+        readers = self.json("holdfast audit access $APP/key --capability read")["entries"]
+        self.assertNotIn(f"pipeline/{self.app}", [entry["name"] for entry in readers])
+        self.assert_called(self.output(f"holdfast pipeline run $APP -- {CALL}"))
 
     def test_an_export_withholds_the_key_and_says_how_to_use_the_proxy(self):
         self.put("key", KEY)

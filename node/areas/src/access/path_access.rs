@@ -121,7 +121,7 @@ impl CapabilityCheck<'_> {
             return None;
         }
         for policy in holder.state.grants_of(&holder.token).policies() {
-            let matching = policy.rules.iter().filter(|rule| rule.matches(capability, Some(environment), self.path.as_str()));
+            let matching = holder.state.matching_rules(policy, capability, environment, self.path.as_str());
             found.extend(matching.filter(|rule| self.can_hold(&rule.conditions)).map(|rule| rules::native(&policy.name, rule)));
         }
         Some(Access { conditions: if is_certain { Vec::new() } else { conditions_of(&found) }, rules: found })

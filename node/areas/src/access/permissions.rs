@@ -3,6 +3,7 @@
 use super::holders::Holder;
 use super::{rules, strings};
 use ipnet::IpNet;
+use node_domain::policy::{Capabilities, authorities};
 use std::collections::{BTreeMap, BTreeSet};
 
 const EVERYTHING: &str = "everything";
@@ -18,6 +19,8 @@ pub(super) struct Permission {
     condition: String,
     /// The holder's token is valid only from these networks. Empty means any.
     networks: Vec<IpNet>,
+    /// Its rule applies to certificate authorities.
+    reaches_authorities: bool,
 }
 
 impl Permission {
@@ -28,9 +31,14 @@ impl Permission {
             self.path == other.path || self.path.strip_suffix('*').is_some_and(|prefix| other.path.starts_with(prefix));
         self.deny == other.deny
             && has_path
+            && (self.reaches_authorities || !other.may_sign())
             && (self.capability == other.capability || self.capability == EVERYTHING)
             && (self.condition.is_empty() || self.condition == other.condition)
             && (self.networks.is_empty() || (!other.networks.is_empty() && other.networks.iter().all(is_within)))
+    }
+
+    fn may_sign(&self) -> bool {
+        authorities::is_in_folder(&self.path) && authorities::CAPABILITIES.iter().any(|capability| self.allows(capability.word()))
     }
 
     pub(super) fn allows(&self, capability: &str) -> bool {
@@ -53,6 +61,8 @@ impl Permissions {
                 "" => vec![String::new()],
                 own => reachable.iter().filter(|name| own == "*" || own == *name).cloned().collect(),
             };
+            let listed = Capabilities::parse(rule.capabilities.iter().map(String::as_str)).unwrap_or_default();
+            let reaches_authorities = authorities::is_in_folder(&rule.path) || listed.covers(Capabilities::EVERY);
             let capabilities = if rules::is_total(&rule) { strings([EVERYTHING]) } else { rule.capabilities };
             for environment in environments {
                 permissions.0.entry(environment.clone()).or_default().extend(capabilities.iter().map(|capability| Permission {
@@ -63,6 +73,7 @@ impl Permissions {
                     capability: capability.clone(),
                     condition: rule.condition.clone(),
                     networks: if rule.deny { Vec::new() } else { limits.networks.clone() },
+                    reaches_authorities,
                 }));
             }
         }
@@ -84,7 +95,7 @@ impl Permissions {
 pub(super) fn describe(permissions: &[Permission], environment_count: usize, may_read: &dyn Fn(&str) -> bool) -> Vec<String> {
     let mut lines = BTreeSet::new();
     let mut capabilities = BTreeMap::<_, BTreeSet<&str>>::new();
-    for Permission { deny, policy, environment, path, capability, condition, networks } in permissions {
+    for Permission { deny, policy, environment, path, capability, condition, networks, .. } in permissions {
         if may_read(policy) {
             capabilities.entry(((*deny, path, condition, networks), environment.as_str())).or_default().insert(capability);
         } else {

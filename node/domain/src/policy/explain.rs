@@ -1,10 +1,9 @@
 //! Why a request is allowed or denied, rule by rule.
 
-use super::capability::Capability;
 use super::condition::{ConditionContext, UnmetCondition};
-use super::rule::Policy;
+use super::rule::{Policy, Rule};
 use super::verdict::{RuleRef, Verdict};
-use crate::ids::{EnvironmentName, RoleName};
+use crate::ids::RoleName;
 use crate::limits;
 use std::sync::Arc;
 
@@ -36,13 +35,11 @@ impl Explanation {
         verdict: Verdict,
         policies: impl Iterator<Item = (Arc<Policy>, Vec<RoleName>)>,
         context: &ConditionContext,
-        capability: Capability,
-        environment: Option<&EnvironmentName>,
-        subject: &str,
+        is_match: impl Fn(&Policy, &Rule) -> bool,
     ) -> Explanation {
         let mut explanation = Explanation { verdict, considered: Vec::new(), omitted: 0 };
         for (policy, roles) in policies {
-            let matching = policy.rules.iter().enumerate().filter(|(_, rule)| rule.matches(capability, environment, subject));
+            let matching = policy.rules.iter().enumerate().filter(|(_, rule)| is_match(&policy, rule));
             for (index, rule) in matching {
                 if explanation.considered.len() == limits::EXPLAINED_RULES_MAX {
                     explanation.omitted += 1;

@@ -181,6 +181,15 @@ impl Grants {
         self.verdict(found)
     }
 
+    /// The verdict of the first allow rule that satisfies `predicate`. It ignores deny rules, and scans all others.
+    pub(crate) fn first_allowing(&self, predicate: impl Fn(&Policy, &Rule) -> bool) -> Verdict {
+        let found = self.policies.iter().find_map(|policy| {
+            let index = policy.rules.iter().position(|rule| !rule.deny && predicate(policy, rule))?;
+            Some(RuleRef { policy: policy.clone(), index })
+        });
+        found.map_or(Verdict::NoRule, Verdict::Allowed)
+    }
+
     /// Evaluates whether any possible path under `prefix` may be listed.
     #[must_use]
     pub fn evaluate_listing(&self, environment: &EnvironmentName, prefix: &str, context: &ConditionContext) -> Verdict {

@@ -15,6 +15,8 @@
 //! A rule for the environment `*` covers every environment and the system; a rule for one environment covers only that. Address
 //! conditions fail closed: for an unknown address, they hold in deny rules and not in allow rules.
 //!
+//! Signing, and changing a certificate authority, needs an allow rule that names its folder ([`authorities`]).
+//!
 //! Vault API settings for policies, roles and mounts are stored as secrets. Changing one requires a second permission
 //! ([`vault_settings`]).
 //!
@@ -27,6 +29,7 @@
 
 mod access_request;
 pub mod acl;
+pub mod authorities;
 mod cache;
 mod capability;
 mod condition;

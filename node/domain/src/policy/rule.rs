@@ -46,6 +46,7 @@ impl Rule {
             && (self.path == narrow.path || has_paths)
             && (self.environment.is_none() || self.environment == narrow.environment)
             && self.capabilities.covers(narrow.capabilities)
+            && (self.applies_to_authorities() || !narrow.may_allow_signing())
             && (self.conditions == narrow.conditions || self.conditions == Conditions::default())
     }
 

@@ -3,7 +3,7 @@
 use super::acl::AclRequest;
 use super::rule::{Policy, Rule};
 use super::token_scope::TokenScope;
-use crate::ids::{ClockTime, EnvironmentName, Stamp};
+use crate::ids::{ClockTime, EnvironmentName, IdentityName, Stamp};
 use crate::rejection::{Access, NO_RULE, Rejection};
 use crate::token::Token;
 use core::net::IpAddr;
@@ -70,6 +70,8 @@ pub enum Verdict {
     OutOfScope,
     /// The token has this scope, which does not include the request.
     Restricted(Box<TokenScope>),
+    /// The token is a pipeline's, and the secret is the key of this proxy of that pipeline.
+    ProxyKey(IdentityName),
 }
 
 impl Verdict {
@@ -84,7 +86,7 @@ impl Verdict {
     pub fn deciding_rule(&self) -> Option<&RuleRef> {
         match self {
             Verdict::Allowed(matched) | Verdict::Denied(matched) => Some(matched),
-            Verdict::NoRule | Verdict::OutOfScope | Verdict::Restricted(_) => None,
+            Verdict::NoRule | Verdict::OutOfScope | Verdict::Restricted(_) | Verdict::ProxyKey(_) => None,
         }
     }
 
@@ -96,6 +98,7 @@ impl Verdict {
             Verdict::Denied(matched) => format!("policy {} denies {}", matched.policy.name, matched.rule().path),
             Verdict::NoRule => NO_RULE.to_owned(),
             Verdict::Restricted(scope) => format!("the token is {scope}"),
+            Verdict::ProxyKey(proxy) => format!("it is the key of proxy {proxy}, which the pipeline may use but not see"),
             Verdict::OutOfScope => {
                 let names: Vec<_> = token.terms.environments.iter().map(EnvironmentName::as_str).collect();
                 format!("the token is valid in {} only", names.join(", "))

@@ -139,10 +139,7 @@ impl State {
         applies: impl Fn(bool, &Conditions) -> bool,
     ) -> Verdict {
         self.evaluate_required(target, |target| {
-            let (capability, environment, subject) = target;
-            self.evaluate_with(access, target, Extent::Possible, |grants| {
-                grants.evaluate_with(capability, environment, subject, &applies)
-            })
+            self.evaluate_with(access, target, Extent::Possible, |grants| self.evaluate_rules(grants, target, &applies))
         })
     }
 
@@ -203,8 +200,10 @@ impl State {
         environment: Option<&EnvironmentName>,
         subject: &str,
     ) -> Verdict {
-        self.evaluate_with(access, (capability, environment, subject), Extent::One, |grants| {
-            grants.evaluate(capability, environment, subject, &self.condition_context(access, grants))
+        let target = (capability, environment, subject);
+        self.evaluate_with(access, target, Extent::One, |grants| {
+            let context = self.condition_context(access, grants);
+            self.evaluate_rules(grants, target, |deny, conditions| conditions.unmet(deny, &context).is_none())
         })
     }
 
@@ -218,6 +217,9 @@ impl State {
     ) -> Verdict {
         if let Some(scope) = self.excluding_scope(access.token, target, extent) {
             return Verdict::Restricted(Box::new(scope));
+        }
+        if let Some(proxy) = self.own_proxy_with_key(access.token, target) {
+            return Verdict::ProxyKey(proxy);
         }
         let grants = self.grants_of(access.token);
         if grants.has_acl() {
@@ -283,7 +285,11 @@ impl State {
             let named = access.token.policies.contains(&policy.name);
             (policy.clone(), if named { Vec::new() } else { given.cloned().collect() })
         });
-        Explanation::new(verdict, with_roles, &self.condition_context(access, &grants), capability, environment, subject)
+        let context = self.condition_context(access, &grants);
+        Explanation::new(verdict, with_roles, &context, |policy, rule| {
+            rule.matches(capability, environment, subject)
+                && self.is_rule_considered(policy, rule, (capability, environment, subject))
+        })
     }
 
     /// Whether the role includes the policy.
@@ -319,7 +325,7 @@ impl State {
         )
     }
 
-    fn permit<T: AsRef<str>>(
+    pub(super) fn permit<T: AsRef<str>>(
         &self,
         verdict: &Verdict,
         access: &AccessContext<'_>,
@@ -351,7 +357,9 @@ impl State {
         } else {
             verdict.denial(denied, access.token)
         };
-        Err(denial.with_detail(&extra))
+        let target = (capability, environment, subject.as_ref());
+        let advice = self.authority_advice(access, target).filter(|_| *verdict == Verdict::NoRule);
+        Err(denial.with_detail(&advice.unwrap_or(extra)))
     }
 }
 
@@ -360,7 +368,7 @@ fn connection_verdict(name: &str, evaluate: impl Fn(&str) -> Verdict) -> Verdict
     let weight = |verdict: &Verdict| match verdict {
         Verdict::NoRule => 0,
         Verdict::Allowed(_) => 1,
-        Verdict::Denied(_) | Verdict::OutOfScope | Verdict::Restricted(_) => 2,
+        Verdict::Denied(_) | Verdict::OutOfScope | Verdict::Restricted(_) | Verdict::ProxyKey(_) => 2,
     };
     let by_name = evaluate(name);
     let by_path = evaluate(&format!("{CONNECTIONS}{name}"));

@@ -36,6 +36,7 @@ mod final_answers;
 mod held_items;
 mod holdings;
 mod inventory;
+mod key_access;
 mod keys;
 mod lifecycle;
 mod listing;

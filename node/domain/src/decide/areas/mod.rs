@@ -103,4 +103,15 @@ impl RequestContext<'_> {
         self.state.environment(environment)?;
         Ok(())
     }
+
+    /// Like `permit_operation`, for an operation of a certificate authority.
+    fn permit_authority_operation(
+        &self,
+        operation: Operation,
+        environment: &EnvironmentName,
+        subject: &SecretPath,
+    ) -> Result<(), Rejection> {
+        self.permit_operation(operation, environment, subject.clone())?;
+        self.state.authorize_for_authority(&self.access(), required_capability(operation)?, environment, subject.as_str())
+    }
 }

@@ -14,7 +14,6 @@ use crate::event::Event;
 use crate::ids::{ClockTime, EnvironmentName, PkiName, SerialNumber, Stamp};
 use crate::limits;
 use crate::operation::{ACL_LEVEL, Operation};
-use crate::policy::Capability;
 use crate::rejection::{ObjectKind, Rejection};
 use crate::state::State;
 use std::sync::Arc;
@@ -51,10 +50,10 @@ fn authorize(
     let ca = ca_or_default(ctx.state, environment, authority);
     let (operation, endpoint) = request.endpoint_in(&ca);
     let target = PkiTarget::new(environment, authority, operation, endpoint)?;
-    ctx.permit_operation(target.operation, environment, target.subject.clone())?;
+    ctx.permit_authority_operation(target.operation, environment, &target.subject)?;
     for path in request.extra_paths() {
         let other = PkiTarget::new(environment, authority, target.operation, ca.canonical_path(&path))?;
-        ctx.permit_operation(other.operation, environment, other.subject)?;
+        ctx.permit_authority_operation(other.operation, environment, &other.subject)?;
     }
     Ok((target, ca))
 }
@@ -364,7 +363,7 @@ fn delete(target: PkiTarget, ca: &Authority, deletion: &PkiDeletion, now: ClockT
 fn permit_signing(ctx: &RequestContext<'_>, target: &PkiTarget, ca: &Authority, issuer: &str) -> Result<(), Rejection> {
     let (operation, endpoint) = SignMode::Verbatim.endpoint_in(ca, None, issuer);
     let signing = PkiTarget::new(&target.environment, &target.authority, operation, endpoint)?;
-    ctx.permit(Capability::Update, &target.environment, signing.subject)?;
+    ctx.permit_authority_operation(operation, &target.environment, &signing.subject)?;
     issuer_names::check_signer(ctx, target, ca, SignMode::Verbatim, issuer)
 }
 

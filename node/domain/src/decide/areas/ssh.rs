@@ -223,7 +223,7 @@ fn authorize(
     kind: PathKind,
 ) -> Result<SshTarget, Rejection> {
     let target = SshTarget::new(environment, name, kind)?;
-    ctx.permit_operation(operation, environment, target.subject.clone())?;
+    ctx.permit_authority_operation(operation, environment, &target.subject)?;
     Ok(target)
 }
 
