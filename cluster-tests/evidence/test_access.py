@@ -43,7 +43,7 @@ class AccessCase(Case):
             holdfast cert-role put $APP --cn backup.example.org {grant}
             holdfast issuer put $APP --url https://idp.test --audience holdfast --jwks-file jwks \
                 --groups-claim groups --bound-claim team=db {grant}
-            holdfast pipeline put $APP --issuer github --repository-id 4711 --jwks-file jwks --prefix $APP/
+            holdfast pipeline put $APP --issuer github --repository-id 4711 --bound-claim 'ref=*' --jwks-file jwks --prefix $APP/
         """)
 
 

@@ -54,7 +54,8 @@ def measure(title: str, tokens: list[str], job: Callable[[str], object]) -> floa
 
 def measure_holdfast(issuer: str, tokens: list[str], address: str, home: Path) -> float:
     holdfast("import", "-", "--format", "json", "--prefix", "app/", given=json.dumps(SECRETS))
-    holdfast("pipeline", "put", "shop", "--issuer", "github", "--url", issuer, "--repository-id", "4711", "--prefix", "app/")
+    claims = ["--repository-id", "4711", "--bound-claim", "ref=*"]
+    holdfast("pipeline", "put", "shop", "--issuer", "github", "--url", issuer, *claims, "--prefix", "app/")
     env = {"PATH": os.environ["PATH"], "HOME": str(home), "HOLDFAST_ADDR": address, "HOLDFAST_CA_FILE": str(home / "kit/ca.pem")}
     median = measure(
         "Holdfast, three nodes with TLS and disks: process start, begin, reads, program, end",

@@ -102,7 +102,7 @@ def creates_a_user(she: Actor) -> None:
     elif through == "Vault's API":
         she.call("POST", f"/v1/auth/userpass/users/{name}", {"password": NEW_PASSWORD, "token_policies": policies})
     else:
-        accept_invitation(she, name, {"grants": grants(policies)})
+        accept_invitation(she, name, {"grants": grants(policies), "requires_totp": False})
     she.invitees.append(Invitee(name, she.acting.principal))
     log_in_as_user(she, name, "the new user", she.invitees[-1])
 
@@ -392,6 +392,7 @@ def creates_a_pipeline(she: Actor) -> None:
     name, ci = she.new_name("pipeline"), she.world.ci
     issuer = {"issuer": "github", "url": f"{ci.url}/github", "jwks": json.dumps(ci.key_set), "repository_id": "4711"}
     access = {"environment": she.choose("in", ["staging", "production"]), "read_folders": ["app/"]}
+    issuer |= {"bound_claims": {"ref": "*"}}
     she.call("PUT", f"pipelines/{name}", issuer | access | {"audiences": ["holdfast"], "policies": she.choose_policies()})
     run = she.world.call("", "POST", f"pipelines/{name}/runs", {"jwt": ci.token("github", "holdfast", {})})
     she.keep(f"a run of {name}", run["token"])

@@ -88,6 +88,7 @@ mod slow {
             issuer: "github".into(),
             jwks: key_set(&key),
             repository_id: "4711".into(),
+            bound_claims: [("ref".to_owned(), "*".to_owned())].into(),
             read_folders: vec!["app".into()],
             hold_ms: 1000,
             ..Default::default()

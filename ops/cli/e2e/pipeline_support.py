@@ -24,7 +24,9 @@ class PipelineCase(Case):
         self.define("--issuer github --repository-id 4711")
 
     def define(self, flags):
-        self.sh(f"holdfast pipeline put $APP --jwks-file jwks --prefix $APP/ --may-write $APP/ {flags}")
+        """Admits every branch, unless the flags bind a ref."""
+        branches = "" if "ref=" in flags else "--bound-claim 'ref=*'"
+        self.sh(f"holdfast pipeline put $APP --jwks-file jwks --prefix $APP/ --may-write $APP/ {branches} {flags}")
 
     def jwt(self, **changes):
         claims = {"iss": GITHUB, "aud": "holdfast", "sub": "job", "exp": int(time.time()) + 600, "jti": str(uuid.uuid4())}

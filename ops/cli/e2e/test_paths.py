@@ -17,7 +17,7 @@ REQUIRED = {
     "diff TO": "a",
     "exposure sign-off": "--reason r",
     "import": "a.env",
-    "pipeline put": "p --issuer github --repository-id 1",
+    "pipeline put": "p --issuer github --repository-id 1 --bound-claim ref=main",
     "policy explain": "read development",
     "policy test": "read development",
     "promote plan": "--from development --to staging",

@@ -12,7 +12,7 @@ class Definitions(CommandCase):
         public = openssl(self.home, "pkey -pubout -outform DER", openssl(self.home, "genpkey -algorithm ed25519"))[-32:]
         key = {"kty": "OKP", "crv": "Ed25519", "x": base64.urlsafe_b64encode(public).rstrip(b"=").decode()}
         self.write("jwks", json.dumps({"keys": [key]}))
-        grants = "--prefix app/ --may-write app/build/ --hold 30m"
+        grants = "--bound-claim 'ref=*' --prefix app/ --may-write app/build/ --hold 30m"
         self.sh(f"holdfast pipeline put $APP --issuer github --jwks-file jwks --repository-id 4711 {grants}")
         self.fails(4, "may not", "holdfast pipeline delete $APP", HOLDFAST_TOKEN=self.token("$APP:*:read"))
         [row] = parse_table(self.sh("holdfast pipeline list"))

@@ -59,11 +59,32 @@ class Pipelines(PipelineCase):
         self.define("--issuer gitlab --repository-id 815 --allow-pull-requests")
         self.output(run, **child, ref_protected="false")
 
-    def test_a_circleci_pipeline_warns_of_forks_until_it_binds_the_origin(self):
+    def test_a_circleci_pipeline_must_bind_the_origin_or_allow_forks(self):
         put = "holdfast pipeline put $APP --jwks-file jwks --prefix $APP/ --issuer circleci --repository-id p1"
-        put += " --url https://oidc.circleci.com/org/o1"
-        self.assertIn("forks", self.sh(f"{put} 2>&1"))
-        self.assertNotIn("forks", self.sh(f"{put} --bound-claim oidc.circleci.com/vcs-origin=github.com/acme/shop 2>&1"))
+        put += " --url https://oidc.circleci.com/org/o1 --bound-claim oidc.circleci.com/vcs-ref=refs/heads/main"
+        self.fails(2, "would admit jobs of forks", put)
+        for flag in "--bound-claim oidc.circleci.com/vcs-origin=github.com/acme/shop", "--allow-pull-requests":
+            self.assertNotIn("forks", self.sh(f"{put} {flag} --yes 2>&1"))
+
+    def test_a_pipeline_must_bind_a_ref_or_an_environment(self):
+        put = "holdfast pipeline put $APP-new --jwks-file jwks --prefix $APP/ --dry-run"
+        other = "other --url https://ci.example.org --bound-claim repository=shop"
+        for issuer, advice, unrelated, accepted in [
+            ("github --repository-id 1", "ref=refs/heads/main", "sub=repo:acme/shop:*", "sub=repo:acme/shop:environment:live"),
+            ("github --repository-id 1", "ref=refs/heads/main", "ref_type=tag", "environment=production"),
+            ("gitlab --repository-id 1", "ref=main", "pipeline_source=push", "ref_protected=true"),
+            ("buildkite --repository-id p", "build_branch=main", "step_key=deploy", "build_tag=v*"),
+            (other, "ref=refs/heads/main", "sub=job/shop/*", "sub=job/shop/main"),
+        ]:
+            self.fails(2, advice, f"{put} --issuer {issuer} --bound-claim '{unrelated}'")
+            for claim in accepted, advice, "ref=*":
+                self.sh(f"{put} --issuer {issuer} --bound-claim '{claim}'")
+        self.fails(2, "would admit jobs of every branch", "holdfast pipeline update $APP --remove-bound-claim ref --yes")
+
+    def test_admitting_every_branch_does_not_admit_the_preview_of_a_pull_request(self):
+        run = "holdfast pipeline run $APP -- true"
+        self.output(run, event_name="push", ref="refs/heads/anything")
+        self.fails(5, "does not allow pull requests", run, HOLDFAST_ID_TOKEN=self.jwt(event_name="deployment"))
 
     def test_begin_continues_only_a_valid_run_of_a_known_job_in_the_same_cluster(self):
         begin = "holdfast pipeline begin $APP"
@@ -182,7 +203,7 @@ class Pipelines(PipelineCase):
         self.sh("chmod +x buildkite-agent; PATH=$PWD:$PATH BUILDKITE=true holdfast pipeline run $APP -- true")
 
         url = "https://oidc.circleci.com/org/o1"
-        self.define(f"--issuer circleci --url {url} --repository-id p1")
+        self.define(f"--issuer circleci --url {url} --repository-id p1 --allow-pull-requests")
         self.sh(
             "holdfast pipeline run $APP -- true",
             CIRCLE_OIDC_TOKEN_V2=self.jwt(iss=url, aud="o1", **{"oidc.circleci.com/project-id": "p1"}),

@@ -114,6 +114,7 @@ class ProductionProxy(DeveloperCase):
         self.assertEqual(self.json("holdfast proxy get production:$APP")["secret"], f"{self.app}/db")
         self.fails(2, "leave out -e", "holdfast proxy delete production:$APP -e staging")
         pipeline = "holdfast pipeline put $APP --issuer github --repository-id 4711 --proxy production:$APP --dry-run"
+        pipeline += " --bound-claim ref=main"
         self.fails(2, "its own environment", pipeline)
         self.sh(f"{pipeline} -e production")
         self.fails(2, "its own environment", "holdfast pipeline update $APP --add-proxy production:$APP")

@@ -9,6 +9,7 @@
 mod characters;
 mod names;
 pub mod pem;
+pub mod pipelines;
 mod position;
 pub mod samples;
 mod shell;

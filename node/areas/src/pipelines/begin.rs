@@ -1,5 +1,6 @@
 //! Opening a run. The identity token is checked against this node's view, and the leader checks that the pipeline has not changed since.
 
+use super::bindings;
 use super::definitions::parse_name;
 use super::runs::to_proto;
 use super::service::PipelinesService;
@@ -87,7 +88,7 @@ impl PipelinesService {
         let mut lacks_keys = false;
         let verdict = match &stored {
             Some(pipeline) => match self.0.authn.verify_job(pipeline, message.jwt.trim(), caller.waiter()).await {
-                Ok(job) => Ok(job),
+                Ok(job) => bindings::check_stored(pipeline).map(|()| job),
                 Err(Refusal::Invalid(why)) => Err(why),
                 Err(Refusal::KeysUnavailable) => {
                     lacks_keys = true;

@@ -1,5 +1,6 @@
 //! Writing, listing and deleting pipelines, with the presets of each CI system.
 
+use super::bindings;
 use super::service::{PipelinesService, pipelines};
 use node_domain::areas::offboarding::{ItemId, ItemKind};
 use node_domain::areas::pipelines::{Pipeline, PipelinesCommand, Provider};
@@ -25,15 +26,7 @@ impl PipelinesService {
         let name = parse_name(&message.name)?;
         let state = &committed.view.state;
         let pipeline = state.areas().pipelines.get(&name).ok_or_else(|| Rejection::missing(ObjectKind::Pipeline, &name))?;
-        let put = to_proto(state, pipeline);
-        for proxy in readable_keys(state, pipeline) {
-            caller.warn(format!("a run can also read the key of proxy {proxy}: move that secret out of the pipeline's folders"));
-        }
-        if put.issuer == "circleci" && !put.allow_pull_requests && !put.bound_claims.contains_key("oidc.circleci.com/vcs-origin")
-        {
-            caller.warn("CircleCI can issue tokens to forks: bind the claim oidc.circleci.com/vcs-origin=HOST/OWNER/REPOSITORY");
-        }
-        Ok(put)
+        Ok(to_proto(state, pipeline))
     }
 
     pub(super) async fn list(&self, call: Call<v1::ListPipelinesRequest>) -> Reply<v1::ListPipelinesResponse> {
@@ -57,6 +50,7 @@ pub(super) fn parse_name(name: &str) -> Result<IdentityName, Rejection> {
 
 fn put_command(state: &State, message: &v1::PutPipelineRequest) -> Result<PipelinesCommand, Rejection> {
     let pipeline = Box::new(parse(message)?);
+    bindings::check_new(&pipeline)?;
     if message.proxies.is_empty() {
         return Ok(PipelinesCommand::Put { pipeline });
     }
@@ -64,17 +58,6 @@ fn put_command(state: &State, message: &v1::PutPipelineRequest) -> Result<Pipeli
     state.check_feature(PROXIES_LEVEL, "a pipeline with proxies")?;
     let proxies = message.proxies.iter().map(|name| parse_name(name)).collect::<Result<BTreeSet<_>, _>>()?;
     Ok(PipelinesCommand::PutWithProxies { pipeline, proxies: proxies.into_iter().collect() })
-}
-
-/// The pipeline's proxies whose secret is in one of its folders.
-fn readable_keys(state: &State, pipeline: &Pipeline) -> Vec<IdentityName> {
-    let mut names = state.pipeline_proxies(pipeline);
-    names.retain(|name| {
-        let path = state.areas().proxies.get(&pipeline.environment, name).map(|proxy| state.proxy_secret_path(proxy));
-        let mut folders = pipeline.read_folders.iter().chain(&pipeline.write_folders);
-        path.is_some_and(|path| folders.any(|folder| path.as_str().starts_with(folder.as_str())))
-    });
-    names
 }
 
 fn parse(message: &v1::PutPipelineRequest) -> Result<Pipeline, Rejection> {

@@ -1,6 +1,7 @@
 //! CI pipelines and their runs. The rules are in `node-domain`.
 
 mod begin;
+mod bindings;
 pub(crate) mod definitions;
 mod metrics;
 mod runs;

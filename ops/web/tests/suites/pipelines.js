@@ -29,7 +29,7 @@ scenario("a pipeline is created, edited and deleted, and its runs are listed, in
   await tab.click("Create");
   await tab.sees("could accept jobs of anyone's repository");
   await tab.isAccessibleText();
-  await tab.submit("Create", { "Repository id": "4711", "Bound claims": `actor=["ana","${MARKUP}"]` });
+  await tab.submit("Create", { "Repository id": "4711", "Bound claims": `actor=["ana","${MARKUP}"]\nref=*` });
   const { name: _name, updated_at: _updated, owner, owner_state, paused, ...created } = await saved("shop");
   assert.deepEqual([owner, owner_state, paused], ["root", "active", false]);
   assert.deepEqual([created.environment, created.read_folders, created.hold_ms], ["production", ["orders/"], 1_800_000]);

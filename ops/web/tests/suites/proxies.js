@@ -191,7 +191,7 @@ scenario(
     await inspect(ada, "proxy-blocked");
 
     const pipeline = { environment: "production", issuer: "github", repository_id: "4711", jwks, proxies: ["mail"] };
-    await cluster.api("PUT /pipelines/shop", pipeline);
+    await cluster.api("PUT /pipelines/shop", { ...pipeline, bound_claims: { ref: "*" } });
     await ada.go("pipelines");
     await ada.row(/proxies mail/);
     for (const [picks, expected] of [

@@ -96,7 +96,9 @@ impl Pipeline {
     /// # Errors
     /// If the job may not open a run. The message names the claim, but never the expected value.
     pub fn admit(&self, claims: Claims<'_>) -> Result<Job, String> {
-        for (name, patterns) in &self.bound_claims {
+        // `ref=*` says that every branch is meant, also for a CI system whose tokens have no such claim.
+        let is_any_ref = |name: &str, patterns: &[String]| name == "ref" && patterns.iter().any(|pattern| pattern == "*");
+        for (name, patterns) in self.bound_claims.iter().filter(|(name, patterns)| !is_any_ref(name, patterns)) {
             let values = claims(name);
             if values.is_empty() {
                 return Err(format!("pipeline {} binds the claim {name}, which the identity token does not have", self.name));
@@ -105,7 +107,7 @@ impl Pipeline {
                 return Err(format!("the claim {name} of the identity token does not match pipeline {}", self.name));
             }
         }
-        let binds = |claim: &str| self.bound_claims.contains_key(claim);
+        let binds = |claim: &str| self.bound_claims.get(claim).is_some_and(|patterns| !is_any_ref(claim, patterns));
         let doubtful = || self.provider.doubtful_event_claim(claims, binds("ref")).filter(|claim| !binds(claim));
         match Provider::pull_request_claim(claims).or_else(doubtful).filter(|_| !self.allow_pull_requests) {
             Some(claim) => Err(format!(
@@ -149,7 +151,11 @@ impl Pipeline {
         self.check_binding()
     }
 
-    fn check_binding(&self) -> Result<(), Rejection> {
+    /// Checks that the pipeline binds a repository or its owner.
+    ///
+    /// # Errors
+    /// If it could accept jobs of anyone's repository.
+    pub fn check_binding(&self) -> Result<(), Rejection> {
         if let Some(hosted) = Provider::from_url(&self.url).filter(|hosted| *hosted != self.provider) {
             return Err(Rejection::invalid(format!("{} belongs to the issuer {}: name that issuer", self.url, hosted.word())));
         }

@@ -18,9 +18,10 @@ Examples:
   holdfast pipeline put shop -e production --issuer github --repository-id 4711 --bound-claim environment=production --prefix app/
   holdfast pipeline put shop -e production --issuer gitlab --repository-id 815 --bound-claim 'ref=v*' --bound-claim ref_protected=true --prefix app/ --may-write app/ --hold 30m
   holdfast pipeline put shop -e staging --issuer other --url https://ci.example.org/oidc --jwks-url https://ci.example.org/oidc/jwks --bound-claim sub=https://ci.example.org/job/shop/ --prefix app/
-  holdfast pipeline put review -e staging --issuer github --repository-id 4711 --proxy openai
+  holdfast pipeline put review -e staging --issuer github --repository-id 4711 --bound-claim 'ref=*' --proxy openai
 
-The id of the repository, or of its owner, must be bound. On GitHub, `gh api repos/OWNER/NAME --jq .id` prints it.";
+The id of the repository, or of its owner, must be bound. On GitHub, `gh api repos/OWNER/NAME --jq .id` prints it.
+A ref or an environment must be bound too. --bound-claim 'ref=*' admits every branch.";
 
 /// The arguments of `holdfast pipeline put`.
 #[derive(Args)]

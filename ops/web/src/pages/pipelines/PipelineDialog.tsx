@@ -120,7 +120,7 @@ export function PipelineDialog({ saved }: { saved?: Pipeline }) {
         {...field("bound_claims")}
         rows={2}
         placeholder="e.g. ref=refs/heads/main"
-        hint='One NAME=VALUE on each line. * stands for any text, and ["a","b"] for either value.'
+        hint='One NAME=VALUE on each line, with at least a ref or an environment. * stands for any text, and ["a","b"] for either value.'
       />
       <div class="fields">
         <Field label="Folders to read" {...field("read_folders")} rows={2} hint="One on each line. / is the whole environment." />

@@ -42,7 +42,7 @@ function PipelineList() {
             <Empty
               icon="play"
               title="No pipelines yet"
-              command="holdfast pipeline put NAME --issuer github --repository-id ID --prefix app/"
+              command="holdfast pipeline put NAME --issuer github --repository-id ID --bound-claim ref=refs/heads/main --prefix app/"
             >
               A pipeline says which CI jobs may open a run, and what a run may read and write.
             </Empty>

@@ -58,7 +58,8 @@ class AsyncPipelines(Generic[ClientT]):
         Args:
             issuer: The CI system. It gives the defaults of `url` (the `iss` claim), `jwks_url` and `audiences`.
             repository_id: The id of the repository or project. It, or the id of its owner, must be bound.
-            bound_claims: Patterns in which `*` stands for any text. A list matches any one of its items.
+            bound_claims: Patterns in which `*` stands for any text. A list matches any one of its items. A ref or an
+                environment must be among the claims; `{"ref": "*"}` admits every branch.
             read_folders: Folders whose secrets a run gets. `/` is the whole environment.
             write_folders: Folders in which a run may read, create, update and delete secrets.
             policies: Further policies of a run, such as one for dynamic credentials.
