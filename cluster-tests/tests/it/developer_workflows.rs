@@ -165,7 +165,7 @@ async fn run_execs_the_program_with_secrets_as_environment_variables() {
     let (code, output) = run(&["--only", "NONE", "--", "true"]);
     assert!(code == Some(2) && output.contains("there is no variable NONE"), "{output}");
     let (code, output) = fixture.try_in_development(&["run", "--prefix", "nowhere", "--", "echo", "started"]);
-    assert!(code == Some(0) && output.contains("there are no secrets below nowhere") && output.contains("started"), "{output}");
+    assert!(code == Some(3) && output.contains("there are no secrets below nowhere") && !output.contains("started"), "{output}");
     fixture.put("app/db_api/key", "the same name", &[]);
     let (code, output) = run(&["--", "true"]);
     assert!(code == Some(2) && output.contains("app/db/api-key and app/db_api/key would both be DB_API_KEY"), "{output}");
@@ -231,7 +231,7 @@ async fn a_repeated_or_misspelt_command_destroys_nothing() {
     let file = fixture.file("good.env");
     std::fs::write(&file, "A=1\n").unwrap();
     let (code, output) = run(&["export", "--prefix", "typo", "--out", file.to_str().unwrap(), "--overwrite"]);
-    assert!(code == Some(3) && output.contains("there is no secret below typo/"), "{output}");
+    assert!(code == Some(3) && output.contains("there are no secrets below typo/"), "{output}");
     assert_eq!(std::fs::read_to_string(&file).unwrap(), "A=1\n");
     assert_eq!(run(&["get", "app", "--version", "0"]).0, Some(2));
 }

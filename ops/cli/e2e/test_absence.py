@@ -20,12 +20,11 @@ class Templates(Case):
         self.write("t.j2", FOLDER.replace('")', '", optional=true)'))
         self.assertEqual(self.sh(f"{render} -q -e staging 2>&1 && cat out"), "warning: the new contents of out are empty\n")
 
-    def test_a_folder_that_was_empty_from_the_start_warns_and_holds_nothing_up(self):
-        for text in ["one", "two"]:
-            self.write("t.j2", FOLDER + text)
-            self.fails(0, "no secrets below", "holdfast template t.j2 --out out")
-            self.assertEqual(self.read("out"), text)
-        self.fails(0, "no secrets below", "holdfast template t.j2")
+    def test_a_folder_that_is_empty_from_the_start_writes_nothing(self):
+        self.write("t.j2", FOLDER + "text")
+        self.write("agent.toml", '[[template]]\nsource = "t.j2"\ndestination = "out"\n')
+        for line in ["template t.j2 --out out", "template t.j2", "agent --config agent.toml --once"]:
+            self.assertEqual(self.fails(3, "no secrets below", f"holdfast {line}").stdout + self.read("out"), "")
 
     def test_no_filter_hides_a_missing_field(self):
         self.put("db", {"user": "ana", "none": None})

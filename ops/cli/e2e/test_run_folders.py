@@ -41,7 +41,7 @@ class Folders(Case):
         self.sh("holdfast init $APP/new")
         self.assertEqual(self.sh("holdfast run -- echo started 2>&1 && holdfast check > /dev/null"), "started\n")
         self.fails(3, "no secrets below", "holdfast run -e staging -- true")
-        self.fails(3, "no secrets below", "holdfast run -- true", HOLDFAST_TOKEN=self.token("development:other/*:read,list"))
+        self.fails(4, "may not list", "holdfast run -- true", HOLDFAST_TOKEN=self.token("development:other/*:read,list"))
 
     def test_a_required_variable_cannot_be_empty(self):
         self.sh("holdfast init $APP/shop --require KEY && holdfast check")

@@ -24,7 +24,7 @@ mod watch;
 pub(crate) use crate::secret_file::{Destination, FileId, FileRecord, FolderContents, StagedFile, write_private};
 pub(crate) use assignment::Assignment;
 pub(crate) use composition::Order;
-pub(crate) use empty_folders::{check_among, empty_folder, empty_folder_message};
+pub(crate) use empty_folders::{check_among, empty_folder};
 pub(crate) use leases::Leases;
 pub(crate) use listed_folder::{ListedFolder, owner_names};
 pub(crate) use problem::Problem;

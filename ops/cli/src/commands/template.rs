@@ -33,7 +33,7 @@ Templates are Jinja:
 
 Nothing is escaped unless a filter does it: tojson, urlencode, shellquote, b64encode, b64decode.
 The file is replaced atomically. If rendering fails, the old file stays.
-It also stays if a folder is empty, unless the template says secrets("app/", optional=true)."#;
+A folder without secrets is an error, unless the template says secrets("app/", optional=true)."#;
 
 /// Renders one template.
 #[derive(Args)]
@@ -101,7 +101,6 @@ impl Template {
         }
         let body = self.body()?;
         let rendered = render(&SecretAccess::open(session, &self.session).await?, &body).await?;
-        rendered.warn_of_empty_folders(&session.out);
         session.out.for_secret()?.raw(&rendered.contents)
     }
 

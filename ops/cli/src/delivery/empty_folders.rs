@@ -47,12 +47,8 @@ pub(crate) fn check_among(optional: &[String], prefixes: &[Option<String>]) -> R
 /// The error for a folder without secrets. `typed` is how the user named it.
 pub(crate) fn empty_folder(environment: &str, prefix: &str, typed: Option<&str>) -> Failure {
     let option = typed.map(|typed| format!(". If it may be empty, give --optional {typed}")).unwrap_or_default();
-    Failure::new(Exit::NotFound, "secrets are missing", empty_folder_message(environment, prefix))
-        .hint(format!("check the name and your permissions with `holdfast ls {environment}:{prefix}`{option}"))
-}
-
-/// Returns the message for an empty folder.
-pub(crate) fn empty_folder_message(environment: &str, prefix: &str) -> String {
     let below = if prefix.is_empty() { String::new() } else { format!(" below {prefix}") };
-    format!("there are no secrets{below} in {environment} that this token may list")
+    let why = format!("there are no secrets{below} in {environment} that this token may list");
+    Failure::new(Exit::NotFound, "secrets are missing", why)
+        .hint(format!("check the name and your permissions with `holdfast ls {environment}:{prefix}`{option}"))
 }

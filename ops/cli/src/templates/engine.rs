@@ -27,7 +27,7 @@ use super::{
     project::ProjectVariables,
 };
 use crate::{
-    delivery::{FolderContents, Leases, Reader, Reference},
+    delivery::{FolderContents, Leases, Reader, Reference, empty_folder},
     documents::node::{Kind, Node},
     exit::Failure,
     expression::URL_ESCAPED,
@@ -145,6 +145,10 @@ async fn fetch(
             reader.prefetch_folders(&[text.as_str()], None).await?;
             let (folder, paths) = reader.list(text).await?;
             let ids: Vec<_> = paths.iter().map(|path| folder.id(path)).collect();
+            if !is_optional && paths.is_empty() {
+                let hint = "check the folder and the environment; if it may be empty, write secrets(\"FOLDER\", optional=true)";
+                return Err(empty_folder(&folder.environment, &folder.prefix, None).hint(hint));
+            }
             if !is_optional {
                 folders.insert(format!("{}:{}", folder.environment, folder.prefix), paths.into_iter().collect());
             }

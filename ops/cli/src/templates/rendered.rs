@@ -1,9 +1,9 @@
-//! The result of a template, and the rule that a folder which is empty or has lost a secret does not replace a working file.
+//! The result of a template, and the rule that a folder which has lost a secret does not replace a working file.
 
 use zeroize::Zeroizing;
 
 use crate::{
-    delivery::{Destination, FileRecord, FolderContents, StagedFile, empty_folder_message},
+    delivery::{Destination, FileRecord, FolderContents, StagedFile},
     exit::{Exit, Failure},
     output::Output,
     transfer::join_truncated,
@@ -20,13 +20,7 @@ impl Rendered {
     pub(crate) fn stage(&self, to: &Destination, previous: Option<&FileRecord>, out: &Output) -> Result<StagedFile, Failure> {
         let path = to.path.display();
         let replaces = to.path.metadata().is_ok_and(|found| found.len() > 0) && !to.contains(&self.contents);
-        let intact = previous.filter(|record| record.matches(&to.path));
         for (folder, paths) in self.folders.iter().filter(|_| replaces) {
-            let before = intact.and_then(|record| record.folders.get(folder));
-            if paths.is_empty() && before != Some(paths) {
-                return Err(Failure::new(Exit::NotFound, format!("{path} was not replaced"), describe_empty(folder))
-                    .hint("check the folder and the environment; if it may be empty, write secrets(\"FOLDER\", optional=true)"));
-            }
             let written = previous.and_then(|record| record.folders.get(folder));
             let removed: Vec<_> = written.into_iter().flat_map(|written| written.difference(paths)).collect();
             if !removed.is_empty() {
@@ -40,19 +34,9 @@ impl Rendered {
         if replaces && self.contents.trim_ascii().is_empty() {
             out.warn(&format!("the new contents of {path} are empty"));
         }
-        self.warn_of_empty_folders(out);
         let mut staged = to.stage(&self.contents, previous)?;
         staged.warnings.iter().for_each(|warning| out.warn(warning));
         staged.record.folders.clone_from(&self.folders);
         Ok(staged)
     }
-
-    pub(crate) fn warn_of_empty_folders(&self, out: &Output) {
-        self.folders.iter().filter(|(_, paths)| paths.is_empty()).for_each(|(folder, _)| out.warn(&describe_empty(folder)));
-    }
-}
-
-fn describe_empty(folder: &str) -> String {
-    let (environment, prefix) = folder.split_once(':').unwrap_or((folder, ""));
-    empty_folder_message(environment, prefix)
 }
