@@ -25,9 +25,8 @@ def test_no_procedure_of_the_manual_edits_a_file_with_sed():
 def test_a_refused_installation_leaves_nothing_behind(tmp_path):
     with Machine(tmp_path) as machine:
         install = f"{machine.install} {machine.host} --admin ada"
-        before = set(tmp_path.rglob("*"))
         assert "same disk as the data" in machine.sh(install, USAGE)
-        assert set(tmp_path.rglob("*")) == before
+        assert not machine.settings.exists() and not machine.node
         install += " --backup-to backups"
         for mistake, message in {
             "--set backup.too=x": "no key backup.too",

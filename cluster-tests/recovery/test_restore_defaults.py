@@ -2,7 +2,7 @@
 
 import shutil
 
-from support import Case, until
+from support import Case, testkit, until
 
 FIRST, SECOND = "correct horse battery staple", "another horse and no battery"
 
@@ -45,7 +45,10 @@ class RestoreDefaults(Case):
         live.lose()
         new = self._create(3, first=11, flags=["--around", str(safe / "node1")])
         files = ["--config", new.config(11), "--kit", new.kit, "--token-file", new.kit / "root-token"]
-        new.run("restore", "--take-over", "--from", self.location, *files, program="holdfastd")
+        restore = ["restore", "--take-over", "--from", self.location]
+        outside_the_kit = [*restore, *files[:2], *testkit.node_flags([14])]
+        self.assertRaisesRegex(RuntimeError, "seal.json.from-backup", new.run, *outside_the_kit, program="holdfastd")
+        new.run(*restore, *files, program="holdfastd")
         new.start()
         for node in new.ids:
             self.assertEqual(new.get("app/key", "--addr", f"https://{new.address(node)}"), "value")

@@ -26,6 +26,7 @@ mod planner;
 mod promotion;
 mod recover;
 mod rejoin;
+mod saved_seal;
 mod sealed_members;
 mod search;
 mod selection;
@@ -149,12 +150,18 @@ pub async fn restore(
     let unsealed = crate::seal::unseal::unseal_offline(config, platform, inputs).await.map_err(boot_error("unseal"))?;
     let members = members(options, config).map_err(boot_error("the members of the new cluster"))?;
     let source = locations::Location::open(&options.from).await.ok();
-    let given_generation = unsealed.file.generation();
+    let given_roots: Vec<u32> = unsealed.keyring.versions().collect();
     let mut seals: Vec<Unsealed> = source.iter().filter_map(|source| source.newer_seal(&unsealed)).collect();
     seals.push(unsealed);
     let (used, backup) = search::read_with_any(&seals, platform, options, progress).await?;
     let saved = source.and_then(|source| source.settings(&seals, backup.selection.restorable.epoch).ok());
+    let is_saved_seal = used + 1 < seals.len();
     let unsealed = seals.swap_remove(used);
+    let others: Vec<u64> = members.keys().copied().filter(|id| *id != config.node.id).collect();
+    let saved_seal = saved_seal::SavedSeal { disk: &*platform.disk, file: &unsealed.file, own: &config.seal.file, options };
+    let needs_saved_seal = !given_roots.contains(&backup.folded.applied.state.keys().root());
+    let other_seals =
+        if needs_saved_seal { saved_seal.find_others(&others).map_err(boot_error("the seal file"))? } else { Vec::new() };
     let mut config = config.clone();
     let mut differences = Vec::new();
     if options.intent == Intent::TakeOver {
@@ -162,9 +169,8 @@ pub async fn restore(
         let taken_over = node.take_over(&mut config, saved.map(|saved| saved.common), &unsealed, &backup.selection).await;
         differences = taken_over.map_err(boot_error("the node's settings"))?;
     }
-    if unsealed.file.generation() > given_generation && !options.dry_run {
-        let written = storage::disk::replace(&*platform.disk, &config.seal.file, &unsealed.file.to_json());
-        written.map_err(boot_error("write the seal file from the backup"))?;
+    if is_saved_seal {
+        differences.extend(saved_seal.write(&other_seals).map_err(boot_error("write the seal file from the backup"))?);
     }
     let mut report = write_node(&config, platform, unsealed, backup, members, options, progress).await?;
     report.warnings.extend(differences);

@@ -90,8 +90,10 @@ fn keys_alert(state: &State, token: Option<&Token>, event: &KeysEvent) -> Option
             (AlertKind::Key, Severity::Note, format!("the key of the system v{version}"), text)
         }
         KeysEvent::RootRotated { version, .. } if *version > state.keys.root() => {
-            let text =
-                format!("the root key was rotated to v{version}: snapshots outside backup.to need a new copy of seal.json");
+            let text = format!(
+                "the root key was rotated to v{version}: copy a node's seal.json again for restores on Kubernetes, and for snapshots \
+                 outside backup.to"
+            );
             (AlertKind::Key, Severity::Warning, format!("the root key v{version}"), with_manual(&text, OLD_SEAL_SECTION))
         }
         // A repeated `RootRotated` with the same version only covers keys that were wrapped meanwhile.
