@@ -14,8 +14,7 @@ use node_domain::secret::SecretType;
 pub(super) fn finding(subject: &Subject<'_>, timing: Timing, is_requested: bool) -> Option<Finding> {
     let Subject { state, environment, secret, version } = *subject;
     let schedule = subject.rotation().schedule(secret);
-    let protection = || state.is_rotation_protected(environment, secret).then_some("its folder is protected");
-    let objection = state.objection(Trigger::Schedule, environment, secret).or_else(protection)?;
+    let objection = state.objection(Trigger::Schedule, environment, secret)?;
     if schedule.is_some_and(|schedule| schedule.when == When::Never) {
         return None;
     }

@@ -7,7 +7,7 @@ use node_domain::areas::posture::{Action, Stage, Target};
 use node_domain::decide::Trigger;
 use node_domain::guard::{AlertKind, Severity};
 use node_domain::ids::{EnvironmentName, Stamp};
-use node_domain::rotation::{self, Alphabet, EnvironmentRotations, GeneratorKind, Phase};
+use node_domain::rotation::{self, EnvironmentRotations, Phase};
 use node_domain::secret::{Secret, Version};
 use node_domain::{State, limits};
 use proto_text::shell_word;
@@ -91,13 +91,9 @@ impl Subject<'_> {
     /// The command that replaces the value. A random value would be useless for a secret that another system issues,
     /// and destructive for an encryption key. So without a schedule's consent, only an emergency, which asks first, is offered one.
     pub(super) fn replace_command(&self, rotate_flags: &str) -> Fix {
-        if !self.state.custody(self.environment, self.secret).is_rotatable() {
+        let is_protected = self.state.is_rotation_protected(self.environment, self.secret);
+        if is_protected || !self.state.custody(self.environment, self.secret).is_rotatable() {
             self.put_command("")
-        } else if self.state.is_rotation_protected(self.environment, self.secret) {
-            match self.generate_flag() {
-                Some(flag) if !self.is_pulled() => self.write_command("put", &flag),
-                _ => self.put_command(""),
-            }
         } else if self.may_replace(Trigger::Selection) || self.rotation().target_of(self.secret).is_some() {
             self.command("rotate now", rotate_flags)
         } else if rotate_flags.is_empty() {
@@ -105,22 +101,6 @@ impl Subject<'_> {
         } else {
             Fix { kind: FixKind::Decision, ..self.command("rotate now", rotate_flags) }
         }
-    }
-
-    /// Returns the `put` flag that generates a value like the current one. Returns `None` for a pinned value, which a person must
-    /// decide about.
-    fn generate_flag(&self) -> Option<String> {
-        let generator = &self.rotation().generator_of(self.secret)?.generator;
-        let alphabet = match generator.kind? {
-            GeneratorKind::Token if generator.alphabet == Alphabet::Hex && generator.prefix.is_empty() => "hex",
-            GeneratorKind::Password if generator.classes.symbol => "symbols",
-            GeneratorKind::Password if generator.classes.digit && !generator.classes.lower => "digits",
-            GeneratorKind::Password => "alnum",
-            _ => return None,
-        };
-        let is_free = self.state.objection(Trigger::Schedule, self.environment, self.secret).is_none();
-        (is_free && generator.length > 0 && !self.version.seal.structured)
-            .then(|| format!(" --generate {},{alphabet}", generator.length))
     }
 
     pub(super) fn stuck_finding(&self, now: Stamp) -> Option<Finding> {
