@@ -82,7 +82,7 @@ class BreakGlass(CommandCase):
         until("the generated value is rotated", lambda: self.json(report)["exposures"][0]["state"] == "rotated")
         session, pinned, vendor = self.json(report)["exposures"]
         self.assertIn("no confirmation from any other system", session["detail"])
-        self.assertIn("only on request", pinned["detail"])
+        self.assertIn("its schedule is `--never`", pinned["detail"])
         self.assertIn("where it was issued", vendor["detail"])
         self.sh(f"{self.ben} review {number} --notes justified")
 

@@ -126,7 +126,6 @@ class PlantedCluster(AdviceCase):
             holdfast expiry set --type tls --period 110d
             printf 'no schedule' | holdfast put plain -
             holdfast put overdue/generated --generate 32 --type password
-            holdfast rotate schedule create overdue/generated --after-read 300d
             printf 'issued elsewhere' | holdfast put overdue/issued - --type api-key --owner payments
             printf 'a certificate' | holdfast put expiring - --type tls
             holdfast put leaked --generate 40 --type ssh-key
@@ -169,6 +168,9 @@ class PlantedCluster(AdviceCase):
             holdfast scan repository --own || test $? = 11
             holdfast rotate now stuck
         """)
+        # A cycle needs a schedule's consent. This one waits for a further read, so the value stays overdue.
+        until("the owner is notified", lambda: "overdue/generated" in str(self.alerts("expiry")))
+        self.sh("holdfast rotate schedule create production:overdue/generated --after-read 300d")
         # Each failure doubles the wait, so that the leader's own retry comes long after the cycle's.
         for failures in range(1, 6):
             words = f"failed {failures} times"
@@ -199,7 +201,7 @@ class PlantedCluster(AdviceCase):
         status = self.json("holdfast expiry status")
         counts = [status[name] for name in ["secrets", "expiring", "overdue", "pending_rotations", "failing_rotations"]]
         self.assertEqual(counts, [10, 1, 2, 1, 1])
-        until("the owners are notified", lambda: len(self.alerts("expiry")) == 3)
+        until("the owners are notified", lambda: len(self.alerts("expiry")) == 4)
         texts = {alert["subject"]: alert["text"] for alert in self.alerts("expiry")}
         self.assertIn("overdue/issued", texts["overdue in production: owner payments"])
         words = "1 secret is expiring, 2 are overdue"
@@ -308,7 +310,7 @@ class PlantedAccess(AdviceCase):
                 self.fix(found)
                 self.assertEqual([one for one in self.listed(kind, subject) if one["fix"] == found["fix"]], [])
         self.assertEqual(self.findings("--kind outdated-policy,wide-policy,long-lived-login"), {})
-        self.assertRegex(self.sh("holdfast get production:locked/key"), "^[0-9a-f]{40}$")
+        self.assertEqual(self.sh("holdfast get production:locked/key"), "a new value")
         self.check_daily_work()
 
     def listed(self, kind, subject):

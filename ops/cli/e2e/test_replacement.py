@@ -132,7 +132,7 @@ class Copies(CommandCase):
         self.sh(f"holdfast store put cloud --kind vault --endpoint {self.serve(vault)} --credential stores/cloud")
         self.sh("holdfast route put jobs --prefix batch/ --to cloud && holdfast route check jobs")
         self.addCleanup(self.sh, "holdfast route delete jobs --yes && holdfast store delete cloud --yes")
-        self.sh("holdfast secret move batch/key old/key")
+        self.sh("holdfast secret move batch/key old/key --yes")
         self.put("web/key", self.value)
         copies = "\n".join(self.json("holdfast secret destroy web/key --versions 1 --yes")["copies"])
         for expected in ["web/key v2 still has", "old/key v1 still has", "old/key as batch/key (route jobs): Holdfast no longer"]:

@@ -25,7 +25,7 @@ class ScheduleUpdates(CommandCase):
         self.assertRegex(said, r"through connection crm\n  every: changed from \w+ to weekly\n$")
         (after,) = self.json("holdfast rotate schedules")["schedules"]
         self.assertEqual({name for name in after if after[name] != before[name]} - {"updated"}, {"when", "version"})
-        unset = self.json("holdfast rotate schedule db/app --every weekly --unset window,time-zone")
+        unset = self.json("holdfast rotate schedule db/app --every weekly --unset window,time-zone --yes")
         self.assert_includes(unset, {"window": None, "time_zone": "", "connection": "crm", "second_user": "green"})
 
     def test_the_spelling_of_0_3_0_names_the_options_that_it_no_longer_removes(self):
@@ -44,10 +44,10 @@ class ScheduleUpdates(CommandCase):
     def test_a_detached_secret_is_not_rotated_until_it_has_a_connection_again(self):
         schedule = "holdfast rotate schedule db/app --every daily"
         self.sh(f"{schedule} --connection crm --strategy immediate")
-        self.fails(2, "would lose its connection crm", f"{schedule} --unset connection")
+        self.fails(2, "would lose its connection crm", f"{schedule} --unset connection --yes")
         self.sh("holdfast rotate now db/app")
         until("the secret is rotated", lambda: self.json("holdfast get db/app")["version"]["version"] == 2)
-        self.fails(0, "the schedule skips db/app", f"{schedule} --unset connection")
+        self.fails(0, "the schedule skips db/app", f"{schedule} --unset connection --yes")
         self.fails(2, "no longer has", "holdfast rotate now db/app --emergency --reason leaked --yes")
         self.assertEqual(self.sh("holdfast get db/app --field password -o raw"), self.passwords["app"])
         self.assertNotIn("skips", self.attempt(f"{schedule} --connection crm").stderr)
