@@ -84,7 +84,7 @@ impl ClientApi {
         let replica = services.replica.clone();
         health_state.set(Some(health.clone()));
         ClientApi {
-            routes: edits::with_edits(features.grpc_routes(services.routes(promoter.clone())), &ctx, node_areas::OBJECT_CATALOG),
+            routes: edits::with_edits(features.grpc_routes(services.routes(promoter.clone())), &ctx),
             ctx,
             features,
             health,

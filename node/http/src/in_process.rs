@@ -9,6 +9,7 @@
 //! Most requests read one secret. [`Requester::read`] calls that handler directly, which saves encoding and decoding both
 //! messages.
 
+use crate::edits::DirectEdit;
 use axum::extract::{FromRef, FromRequestParts};
 use futures::future::BoxFuture;
 use node_domain::Rejection;
@@ -35,6 +36,7 @@ use tonic::service::Routes;
 use tonic::transport::server::{TcpConnectInfo, TlsConnectInfo};
 
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+const ACCEPT_RISKS: HeaderName = HeaderName::from_static(v1::ACCEPT_RISKS_METADATA);
 const TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
 
 /// Creates a generated client that calls this node's own service on behalf of a [`Requester`].
@@ -72,6 +74,7 @@ impl InProcess {
             request_id: header(&REQUEST_ID),
             trace: header(&TRACEPARENT),
             user_agent: header(&USER_AGENT),
+            accepted_risks: header(&ACCEPT_RISKS),
             oversized: None,
             edit: None,
             attempt: request.extensions.get().copied().unwrap_or_default(),
@@ -98,6 +101,7 @@ pub(crate) struct Requester {
     request_id: Option<HeaderValue>,
     trace: Option<HeaderValue>,
     user_agent: Option<HeaderValue>,
+    accepted_risks: Option<HeaderValue>,
     oversized: Option<Oversized>,
     edit: Option<Arc<Edit>>,
     attempt: Attempt,
@@ -191,6 +195,14 @@ impl Requester {
         Requester { edit: Some(edit), ..self }
     }
 
+    /// Has the service check the risks of `message`, if the method at `path` is an edit.
+    pub(crate) fn with_risk_check(self, path: &str, message: &impl prost::Message) -> Requester {
+        match DirectEdit::find(self.in_process.services.as_ref(), path) {
+            Some(edit) => self.with_edit(edit.with_payload(message.encode_to_vec().into())),
+            None => self,
+        }
+    }
+
     /// Adopts the time limits of the gRPC request that is being relayed.
     pub(crate) fn with_timeouts_of(self, request: &Parts) -> Requester {
         let has_one_address = request.extensions.get::<OneAddress>().is_some();
@@ -237,6 +249,7 @@ impl Requester {
             (TIMEOUT, &self.timeout),
             (TRACEPARENT, &self.trace),
             (USER_AGENT, &self.user_agent),
+            (ACCEPT_RISKS, &self.accepted_risks),
         ];
         for (name, value) in forwarded.into_iter().filter_map(|(name, value)| Some((name, value.clone()?))) {
             headers.insert(name, value);
@@ -299,7 +312,7 @@ impl Service<Request<Body>> for Requester {
         let pending_login = self.connection_auth.clone().filter(|_| admission::is_login_path(request.uri().path()));
         let uri = request.uri().clone();
         let last_refused = self.last_refused.clone();
-        let future = crate::limits::grpc::serve(self.in_process.routes.clone(), request);
+        let future = crate::limits::grpc::serve(self.in_process.routes.clone(), request, None);
         Box::pin(async move {
             let response = future.await;
             if !admission::is_success(&response) {

@@ -52,7 +52,10 @@ impl Service<Request<Body>> for ProtocolRouter {
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         match Protocol::detect(&request) {
-            Protocol::Grpc => Box::pin(limits::grpc::serve(self.grpc.clone(), request).map(Ok)),
+            Protocol::Grpc => {
+                let edit = edits::DirectEdit::find(self.http.services.as_ref(), request.uri().path());
+                Box::pin(limits::grpc::serve(self.grpc.clone(), request, edit).map(Ok))
+            }
             Protocol::Http(_) => Box::pin(self.http.clone().serve(request).map(Ok)),
         }
     }

@@ -38,7 +38,7 @@ type LazyRouter = LazyLock<Router, Box<dyn FnOnce() -> Router + Send>>;
 pub struct HttpService {
     routes: Arc<LazyRouter>,
     /// `None` on a node that is not unsealed.
-    services: Option<Arc<ServiceContext>>,
+    pub(crate) services: Option<Arc<ServiceContext>>,
 }
 
 /// Builds the HTTP service of a running node. `extra_routes` are those of other APIs.

@@ -161,7 +161,7 @@ pub(super) fn service_context(
         gate: gate.clone(),
         crls: CrlCache::default(),
         http: config.http.clone(),
-        report_access: node_areas::OBJECT_CATALOG.report_access,
+        catalog: node_areas::OBJECT_CATALOG,
     }))
 }
 

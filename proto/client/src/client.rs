@@ -11,6 +11,7 @@ use std::{
     time::Duration,
 };
 
+use proto::v1;
 use tokio::time::Instant;
 use tonic::{
     Code, Request, Response, Status,
@@ -163,7 +164,8 @@ impl Client {
     /// # Errors
     /// If the token is not a valid header value.
     pub fn with_token(&self, token: &Token) -> Result<Client, ConfigError> {
-        Ok(Client { credentials: Credentials::build(Some(token), self.credentials.timelines.clone())?, ..self.clone() })
+        let bearer = Credentials::build(Some(token), KnownTimelines::default())?.bearer;
+        Ok(Client { credentials: Credentials { bearer, ..self.credentials.clone() }, ..self.clone() })
     }
 
     /// The same client with another time limit for each call.
@@ -418,7 +420,7 @@ fn request(request_id: Uuid, scope: TimeoutScope, deadline: Instant) -> Request<
 }
 
 fn ascii(text: &str) -> MetadataValue<Ascii> {
-    text.parse().expect("a UUID is ASCII")
+    text.parse().expect("ids and kinds are ASCII")
 }
 
 /// Puts the token, the known timelines, and a request id where there is none yet, into each call.
@@ -427,6 +429,7 @@ pub struct Credentials {
     bearer: Option<MetadataValue<Ascii>>,
     timelines: KnownTimelines,
     target: Option<u64>,
+    accepted_risks: Arc<Vec<v1::RiskKind>>,
 }
 
 impl Credentials {
@@ -437,7 +440,7 @@ impl Credentials {
             value.set_sensitive(true);
             Ok(value)
         });
-        Ok(Credentials { bearer: bearer.transpose()?, timelines, target: None })
+        Ok(Credentials { bearer: bearer.transpose()?, timelines, target: None, accepted_risks: Arc::default() })
     }
 }
 
@@ -451,6 +454,10 @@ impl Interceptor for Credentials {
         }
         if let Some(id) = self.target {
             request.metadata_mut().insert(proto::NODE_METADATA, id.into());
+        }
+        if !self.accepted_risks.is_empty() {
+            let kinds = Vec::from_iter(self.accepted_risks.iter().map(|kind| kind.as_str())).join(",");
+            request.metadata_mut().insert(v1::ACCEPT_RISKS_METADATA, ascii(&kinds));
         }
         self.timelines.add_to(request.metadata_mut());
         Ok(request)

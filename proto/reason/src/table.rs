@@ -360,6 +360,14 @@ reasons! {
         /// The path of the secret that exists.
         name: String,
     } => ("{path} would have the same variable name as {name}");
+
+    /// The change has risks that the request does not accept. Nothing was changed.
+    UnacceptedRisk "unaccepted-risk" Invalid {
+        /// The kinds of those risks, separated by commas, as the header `holdfast-accept-risks` takes them.
+        kinds: String,
+        /// The risks, as text.
+        detail: String,
+    } => ("the change was not made, because it is risky: {detail}");
 }
 
 impl Reason {

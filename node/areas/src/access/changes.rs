@@ -61,10 +61,13 @@ pub(crate) fn report(transition: &Transition, report: &mut v1::EditReport) {
     }
     let others: Vec<_> = changes.flat_map(|(_, holders)| holders).collect();
     if !others.is_empty() {
-        report.risks.push(format!("the access of {} also changes, which is too much to list", names(transition, &others)));
+        transition.warn(format!("the access of {} also changes, which is too much to list", names(transition, &others)));
     }
     for (policy, holders) in denied_before {
-        report.risks.push(format!("a deny rule of the policy {policy} no longer applies to {}", names(transition, &holders)));
+        report.add_risk(
+            v1::RiskKind::DenyRule,
+            format!("a deny rule of the policy {policy} no longer applies to {}", names(transition, &holders)),
+        );
     }
     remaining_admins::report(transition, &before, &after, &all_lost, report);
 }

@@ -10,7 +10,7 @@ use node_domain::decide::Approvers;
 use node_domain::ids::PrincipalName;
 use node_domain::policy::{AccessContext, Capability, Conditions};
 use node_services::request::Transition;
-use proto::v1;
+use proto::v1::{self, RiskKind};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,19 +49,26 @@ pub(super) fn report(
     let had = |of_groups: bool| before.values().any(|holder| is_group(holder) == of_groups && is_administrator(holder));
     match (individuals.is_empty(), groups.is_empty()) {
         (false, _) if !lost.is_empty() => report.remaining.push(format!("administrators: {}", names(transition, &individuals))),
-        (true, true) if had(false) || had(true) => report.risks.push(NO_ADMINISTRATOR.to_owned()),
+        (true, true) if had(false) || had(true) => report.add_risk(RiskKind::Administrators, NO_ADMINISTRATOR),
         (true, false) if had(false) => {
             let groups = names(transition, &groups);
-            report.risks.push(format!("no known administrator remains: only {groups}, of which no enabled member has logged in"));
+            report.add_risk(
+                RiskKind::Administrators,
+                format!("no known administrator remains: only {groups}, of which no enabled member has logged in"),
+            );
         }
         _ => {}
     }
     let sides = [transition.before(), transition.after()].map(|state| ApprovalState { state, approvers: OnceCell::new() });
-    report.risks.extend(administration_risks(&sides, before, &individuals).into_iter().map(str::to_owned));
-    report.risks.extend(folder_risk(transition, &sides));
+    report_administration(&sides, before, &individuals, report);
+    if let Some(risk) = folder_risk(transition, &sides) {
+        report.add_risk(RiskKind::Approvers, risk);
+    }
     for ((are_too_few, who), paths) in path_approvers(transition, &sides, after, lost) {
         match are_too_few {
-            true => report.risks.push(format!("too few approvers remain for {}: {who}", paths.join(", "))),
+            // The edit requires more approvals, which is on purpose, and may come before their approvers are set up.
+            true if lost.is_empty() => transition.warn(format!("there are too few approvers for {}: {who}", paths.join(", "))),
+            true => report.add_risk(RiskKind::Approvers, format!("too few approvers remain for {}: {who}", paths.join(", "))),
             false => report.remaining.push(format!("approvers for {}: {who}", paths.join(", "))),
         }
     }
@@ -99,15 +106,16 @@ fn can_log_in(holder: &Holder<'_>) -> bool {
     }
 }
 
-/// What the remaining administrators can no longer do, alone or together.
-fn administration_risks(
+/// Reports what the remaining administrators can no longer do, alone or together.
+fn report_administration(
     [old, new]: &[ApprovalState<'_>; 2],
     before: &Holders<'_>,
     remaining: &[&Holder<'_>],
-) -> Vec<&'static str> {
+    report: &mut v1::EditReport,
+) {
     let is_unrestricted = |holder: &&Holder<'_>| holder.state.is_unrestricted(&holder.token);
     if remaining.is_empty() || remaining.iter().any(is_unrestricted) {
-        return Vec::new();
+        return;
     }
     // Ignore the root token: every setup revokes it, and that must not be reported as a risk.
     let is_root_token = |holder: &Holder<'_>| holder.is_root() && matches!(holder.source, Source::Token(_));
@@ -117,8 +125,12 @@ fn administration_risks(
     let are_restricted = former.iter().any(is_unrestricted) || (remaining.iter().all(is_denied) && !former.iter().all(is_denied));
     let count = |side: &ApprovalState<'_>| side.count_people(&side.approvers().of_administration(), 2);
     let left = count(new);
-    let are_too_few = left < 2 && (are_restricted || left < count(old));
-    are_restricted.then_some(ALL_RESTRICTED).into_iter().chain(are_too_few.then_some(NO_SECOND_ADMINISTRATOR)).collect()
+    if are_restricted {
+        report.add_risk(RiskKind::Administrators, ALL_RESTRICTED);
+    }
+    if left < 2 && (are_restricted || left < count(old)) {
+        report.add_risk(RiskKind::Approvers, NO_SECOND_ADMINISTRATOR);
+    }
 }
 
 /// Names the protected folders that lose an approver whom they need.
@@ -198,9 +210,11 @@ fn report_break_glass(transition: &Transition, report: &mut v1::EditReport) {
         let new: Vec<_> =
             after.break_glass_warnings(profile).into_iter().filter(|warning| !old_warnings.contains(warning)).collect();
         if transition.caller_may(Capability::Governance, &profile_path(name.as_str())) {
-            report.risks.extend(new.iter().map(|warning| format!("break-glass profile {name}: {warning}")));
+            for warning in &new {
+                report.add_risk(RiskKind::Approvers, format!("break-glass profile {name}: {warning}"));
+            }
         } else if !new.is_empty() {
-            report.risks.push("a break-glass profile loses an approver, a reviewer or a policy".to_owned());
+            report.add_risk(RiskKind::Approvers, "a break-glass profile loses an approver, a reviewer or a policy");
         }
     }
 }

@@ -31,13 +31,34 @@ impl DetectionService {
     pub(super) async fn set_rule(&self, call: Call<v1::SetDetectionRuleRequest>) -> Reply<v1::DetectionRule> {
         let (caller, message) = self.services.receive_change(call, Operation::DetectionSet);
         let command = parse_change(&message).map(|(rule, change)| protection(ProtectionCommand::SetRule { rule, change }));
+        let command = match command {
+            Ok(command) => self.check_enabled(&caller, &message, &command).await.map(|()| command),
+            invalid => invalid,
+        };
         let committed = self.services.submit(&caller, &message, command).await?;
+        Ok(rule_to_proto(committed.view.state.areas().protection.rule(RuleKind::parse(&message.name)?)))
+    }
+
+    /// Refuses settings for a rule that is off, unless the request says whether it is to be on.
+    async fn check_enabled(
+        &self,
+        caller: &Caller,
+        message: &v1::SetDetectionRuleRequest,
+        command: &node_domain::Command,
+    ) -> Result<(), Rejection> {
         let name = &message.name;
-        let rule = rule_to_proto(committed.view.state.areas().protection.rule(RuleKind::parse(name)?));
-        if !rule.enabled && message.enabled.is_none() && !message.reset {
-            caller.warn(format!("the rule {name} is off, so this has no effect yet: run `holdfast detect set {name} --on`"));
+        let kind = RuleKind::parse(name)?;
+        let is_on = |state: &State| state.areas().protection.rule(kind).enabled;
+        let is_settled = message.enabled.is_some() || message.reset || is_on(&self.services.view().state);
+        if is_settled || self.services.predict_rejection(caller, command).is_some() {
+            return Ok(());
         }
-        Ok(rule)
+        if is_on(&self.services.current_view(caller).await.state) {
+            return Ok(());
+        }
+        Err(Rejection::invalid(format!(
+            "the rule {name} is off, so this would have no effect: turn it on (--on), or keep it off (--off)"
+        )))
     }
 
     pub(super) async fn silence(&self, call: Call<v1::SilenceDetectionRequest>) -> Reply<v1::DetectionSilence> {

@@ -171,6 +171,11 @@ impl Rotation {
         submit(&self.engine, "keys", system_command).await
     }
 
+    /// Whether the seal holds any root key but the newest.
+    pub fn has_older_roots(&self) -> bool {
+        self.keys.seal_store.roots().len() > 1
+    }
+
     /// Drops old root key versions that are not needed by the state, by a snapshot on any member, or by the backups.
     pub async fn drop_old(&self, backups: &RootKeysInUse) -> Result<DropOutcome, Refused> {
         let _guard = self.staged.lock().await;

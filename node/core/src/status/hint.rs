@@ -25,6 +25,9 @@ pub(super) fn of(reason: &Reason) -> Option<String> {
         }
         // A detail has its own advice, and the rule alone may not help.
         Reason::NoRule { access, detail } if detail.is_empty() => Some(missing_rule(access)),
+        Reason::UnacceptedRisk { kinds, .. } => {
+            Some(format!("if this is intended, send the header `{}: {kinds}`", proto::v1::ACCEPT_RISKS_METADATA))
+        }
         _ => None,
     }
 }

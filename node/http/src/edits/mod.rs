@@ -13,28 +13,30 @@
 //! # Cost
 //!
 //! On a follower, an edit adds a `door.catch-up` record. Competing updates of one kind are merged again, and each lost round is
-//! recorded as a conflict.
+//! recorded as a conflict. A change of access compares all identities. A `direct` call skips that if it accepts all risks, or creates
+//! an object that takes nothing away, so that a program can provision thousands.
 //!
 //! # Rejected alternatives
 //!
 //! - A header or a request field for dry runs: a node of an older release would ignore it, and apply the edit.
 //! - Merge in each client: clients cannot read a sink's credentials, and most objects have no version for a conditional write.
-//! - A report in every response: a change of access compares all identities, which would slow down programs that provision
-//!   thousands.
-//! - Refuse to remove the last administrator: released scripts would fail, and a compromised account could not be disabled.
+//! - Never remove the last administrator: a compromised account could not be disabled.
 
+mod direct;
 mod fields;
 mod leases;
 mod merge;
 mod report;
 mod schema;
 
+pub(crate) use direct::DirectEdit;
+
 use crate::descriptors;
 use crate::in_process::{InProcess, Requester};
 use crate::rest::call::Rpc;
 use node_core::engine::View;
 use node_domain::Rejection;
-use node_services::api::objects::{ObjectCatalog, ObjectKey};
+use node_services::api::objects::ObjectKey;
 use node_services::request::{Edit, EditOutcome, Oversized, ServiceContext, gated};
 use prost::Message;
 use prost_reflect::DynamicMessage;
@@ -52,16 +54,14 @@ use tonic::{Request, Response, Status};
 const MERGES_MAX: usize = 32;
 
 /// Adds the `Edits` service to `routes`, which holds the services that it calls.
-pub fn with_edits(routes: Routes, services: &Arc<ServiceContext>, catalog: ObjectCatalog) -> Routes {
-    let service =
-        EditsService { in_process: InProcess::new(routes.clone(), Some(services.clone())), services: services.clone(), catalog };
+pub fn with_edits(routes: Routes, services: &Arc<ServiceContext>) -> Routes {
+    let service = EditsService { in_process: InProcess::new(routes.clone(), Some(services.clone())), services: services.clone() };
     routes.add_service(gated!(services.gate, EditsServer::new(service)))
 }
 
 struct EditsService {
     in_process: InProcess,
     services: Arc<ServiceContext>,
-    catalog: ObjectCatalog,
 }
 
 #[tonic::async_trait]
@@ -104,7 +104,7 @@ impl Edits for EditsService {
         for _ in 0..MERGES_MAX {
             let view = self.services.view();
             let mut message = schema.request(&write.method, &key);
-            let stored = (self.catalog.find)(&self.services, &view.state, object.kind, &key).and_then(fields::decode);
+            let stored = (self.services.catalog.find)(&self.services, &view.state, object.kind, &key).and_then(fields::decode);
             let stored = stored.ok_or_else(|| Rejection::not_found(object.word, schema.name(&key)));
             let merged = schema
                 .check_key(&key)
@@ -150,12 +150,13 @@ impl EditsService {
         updates: &[v1::FieldUpdate],
     ) -> Arc<Edit> {
         let services = self.services.clone();
-        let catalog = self.catalog;
+        let subject = report::Subject { object, key, is_update: merged_with.is_some(), is_direct: false };
         Arc::new(Edit {
             options: options.unwrap_or_default(),
+            is_direct: false,
             merged_with,
             only_adds_grants: !updates.is_empty() && updates.iter().all(adds_grant),
-            describe: Box::new(move |transition| report::describe(&services, catalog, object, &key, transition)),
+            describe: Box::new(move |transition| report::describe(&services, &subject, transition)),
             outcome: Default::default(),
         })
     }

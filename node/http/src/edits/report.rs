@@ -7,23 +7,30 @@ use node_domain::State;
 use node_domain::areas::proxies::AllowRule;
 use node_domain::glob;
 use node_domain::networks;
-use node_services::api::objects::{ObjectCatalog, ObjectKey};
+use node_services::api::objects::ObjectKey;
 use node_services::request::{ServiceContext, Transition};
 use prost_reflect::{DynamicMessage, ReflectMessage};
 use proto::edits::{ObjectKind, ObjectMethods};
-use proto::v1;
-use std::collections::BTreeSet;
+use proto::v1::{self, RiskKind};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Longer values, such as certificates and key sets, are cut.
 const VALUE_CHARS_MAX: usize = 200;
 
-pub(super) fn describe(
-    services: &ServiceContext,
-    catalog: ObjectCatalog,
-    object: &ObjectMethods,
-    key: &ObjectKey,
-    transition: &Transition,
-) -> v1::EditReport {
+/// The object of an edit, and how the caller has asked for it.
+pub(super) struct Subject {
+    pub(super) object: &'static ObjectMethods,
+    pub(super) key: ObjectKey,
+    /// Whether the caller has named each field that changes.
+    pub(super) is_update: bool,
+    /// Whether only the risks are needed.
+    pub(super) is_direct: bool,
+}
+
+pub(super) fn describe(services: &ServiceContext, subject: &Subject, transition: &Transition) -> v1::EditReport {
+    let object = subject.object;
+    let key = &subject.key;
+    let catalog = services.catalog;
     let schema = Schema::for_kind(object.kind);
     let states = [transition.before(), transition.after()];
     let [old, new] = states.map(|state| (catalog.find)(services, state, object.kind, key).and_then(fields::decode));
@@ -36,11 +43,15 @@ pub(super) fn describe(
     let mut report =
         v1::EditReport { kind: object.word.to_owned(), name: schema.name(key), action: action.to_string(), ..Default::default() };
     if let Some(old) = &old {
-        compare(object.kind, old, new.as_ref(), &mut report);
+        compare(subject, old, new.as_ref(), &mut report);
     } else if let Some(new) = &new {
-        compare(object.kind, &DynamicMessage::new(new.descriptor()), Some(new), &mut report);
+        if subject.is_direct && !may_restrict(object.kind, new) {
+            return report;
+        }
+        compare(subject, &DynamicMessage::new(new.descriptor()), Some(new), &mut report);
         // A new object had no restrictions to lose.
         report.risks.clear();
+        report.risk_kinds.clear();
     }
     if object.kind == ObjectKind::Proxy {
         report.changes.extend(proxy_resumption(states, key));
@@ -50,18 +61,32 @@ pub(super) fn describe(
         report.revoked_tokens = states[0].token_count().saturating_sub(states[1].token_count()) as u64;
     }
     // Revoking a token is meant to revoke its leases.
-    let lease_risk = if schema.changes_access && object.kind != ObjectKind::Token { leases::risk(transition) } else { None };
+    let mut lease_risk = if schema.changes_access && object.kind != ObjectKind::Token { leases::risk(transition) } else { None };
+    // So is disabling or offboarding someone, which must not wait for a confirmation.
+    let is_lockout = object.kind == ObjectKind::Person || report.changes.iter().any(|change| change.field == "disabled");
+    if let Some(text) = lease_risk.take_if(|_| is_lockout) {
+        transition.warn(text);
+    }
     if !report.risks.is_empty() || lease_risk.is_some() {
         // The confirmation hash excludes the affected identities and leases, because they may change while the user reviews the
         // report.
         let confirmed = format!("{:?}", (&report.kind, &report.name, &report.changes, &report.risks));
         report.confirmation = blake3::hash(confirmed.as_bytes()).to_hex()[..16].to_owned();
     }
-    report.risks.extend(lease_risk);
+    if let Some(text) = lease_risk {
+        report.add_risk(RiskKind::Consumers, text);
+    }
     report
 }
 
-fn compare(kind: ObjectKind, old: &DynamicMessage, new: Option<&DynamicMessage>, report: &mut v1::EditReport) {
+/// Whether a new object can take access away from identities that exist.
+fn may_restrict(kind: ObjectKind, new: &DynamicMessage) -> bool {
+    let denies = || new.transcode_to::<v1::Policy>().unwrap_or_default().rules.iter().any(|rule| rule.deny);
+    kind == ObjectKind::Group || (kind == ObjectKind::Policy && denies())
+}
+
+fn compare(subject: &Subject, old: &DynamicMessage, new: Option<&DynamicMessage>, report: &mut v1::EditReport) {
+    let kind = subject.object.kind;
     let schema = Schema::for_kind(kind);
     let empty = Field::default();
     let before = fields::flatten(old);
@@ -73,15 +98,25 @@ fn compare(kind: ObjectKind, old: &DynamicMessage, new: Option<&DynamicMessage>,
         let Some(change) = field_change(&schema, path, old_field, new_field) else { continue };
         let covers_path = |name: &&str| path.strip_prefix(*name).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'));
         let mut restrictions = schema::restrictions(kind).iter().filter(|(_, names)| names.iter().any(covers_path));
-        if new.is_some() && restrictions.any(|(how, _)| is_weakened(*how, old_field, new_field)) {
+        // A wider value that the caller has typed for this field is no mistake. In a replacement it may be a default.
+        let is_typed = (subject.is_update || schema.is_partial) && !new_field.items.is_empty();
+        let is_risk = |how: Weakened| !(is_typed && how.only_widens()) && is_weakened(how, old_field, new_field);
+        if new.is_some() && restrictions.any(|(how, _)| is_risk(*how)) {
             let verb = if new_field.items.is_empty() { "dropped" } else { "relaxed" };
-            report.risks.push(format!("a restriction is {verb}: {}", change.text));
+            report.add_risk(RiskKind::Restriction, format!("a restriction is {verb}: {}", change.text));
         }
         report.changes.push(change);
     }
     match new {
-        Some(new) if kind == ObjectKind::Policy => report.risks.extend(policy_risks(old, new)),
-        None if schema.is_safeguard => report.risks.push(format!("a safeguard is removed: {} {}", report.kind, report.name)),
+        Some(new) if kind == ObjectKind::Policy => {
+            for (text, kind) in policy_risks(old, new) {
+                report.add_risk(kind, text);
+            }
+        }
+        None if schema.is_safeguard => {
+            let text = format!("a safeguard is removed: {} {}", report.kind, report.name);
+            report.add_risk(RiskKind::Safeguard, text);
+        }
         _ => {}
     }
 }
@@ -161,23 +196,26 @@ fn allows_more(list: &[String], other: &[String]) -> bool {
 }
 
 /// Deny rules that are gone, and conditions that a new rule for the same paths relaxes.
-fn policy_risks(old: &DynamicMessage, new: &DynamicMessage) -> BTreeSet<String> {
+fn policy_risks(old: &DynamicMessage, new: &DynamicMessage) -> BTreeMap<String, RiskKind> {
     let [old, new] = [old, new].map(|policy| policy.transcode_to::<v1::Policy>().unwrap_or_default().rules);
     let added: Vec<&v1::Rule> = new.iter().filter(|rule| !rule.deny && !old.contains(rule)).collect();
-    let mut risks = BTreeSet::new();
+    let mut risks = BTreeMap::new();
     for rule in &old {
         let target = format!("{}:{}", rule.environment, rule.path);
         if rule.deny {
             let successors =
                 || new.iter().filter(|other| other.deny && covers(other, rule) && relaxed_conditions(other, rule).is_empty());
             let is_kept = rule.capabilities.iter().all(|word| successors().any(|other| other.capabilities.contains(word)));
-            risks.extend((!is_kept).then(|| format!("a restriction is dropped: the deny rule for {target}")));
+            risks.extend(
+                (!is_kept).then(|| (format!("a restriction is dropped: the deny rule for {target}"), RiskKind::DenyRule)),
+            );
             continue;
         }
         let overlapping = added.iter().filter(|other| covers(other, rule) || covers(rule, other));
         let overlapping = overlapping.filter(|other| rule.capabilities.iter().any(|word| other.capabilities.contains(word)));
         let names = overlapping.flat_map(|other| relaxed_conditions(rule, other));
-        risks.extend(names.map(|name| format!("a restriction is relaxed: the condition {name} of the rule for {target}")));
+        let texts = names.map(|name| format!("a restriction is relaxed: the condition {name} of the rule for {target}"));
+        risks.extend(texts.map(|text| (text, RiskKind::Restriction)));
     }
     risks
 }

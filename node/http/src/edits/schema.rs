@@ -26,6 +26,13 @@ pub(super) enum Weakened {
     Becomes(&'static str),
 }
 
+impl Weakened {
+    /// Whether the field grants something, such as a network or a lifetime. The others take away from a safeguard.
+    pub(super) fn only_widens(self) -> bool {
+        matches!(self, Set | Widened | Raised | Increased)
+    }
+}
+
 use Weakened::{Becomes, Cleared, Increased, Lowered, Narrowed, Raised, Set, Shrunk, Widened};
 
 type Fields = &'static [&'static str];
@@ -166,10 +173,10 @@ pub(super) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
         K::AuditStream => &[(Cleared, &["ca_pem"])],
         K::AuditRetention => &[(Lowered, &["keep_ms"])],
         K::Connection => &[(Cleared, &["ca_pem"]), (Set, &["tls_off", "verify_ca"])],
-        K::Schedule => &[(Cleared, &["window", "connection"])],
+        K::Schedule => &[(Cleared, &["connection"])],
         K::CredentialRole => &[(Raised, &["ttl_ms_max"])],
         K::Store => &[
-            (Cleared, &["options.kms-key", "options.external-id", "options.role", "options.ca-cert"]),
+            (Cleared, &["options.kms-key", "options.external-id", "options.role", "options.ca-cert", "options.keep-versions"]),
             (Set, &["options.allow-http"]),
         ],
         K::Route => &[(Cleared, &["prefix", "type", "field"]), (Shrunk, &["tags"]), (Raised, &["stale_max_ms"])],
@@ -191,7 +198,7 @@ pub(super) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
         K::TransitKey => {
             &[(Set, &["exportable", "plaintext_backup", "deletion_allowed"]), (Lowered, &["min_decryption_version"])]
         }
-        K::DetectionRule => &[(Cleared, &["enabled"]), (Shrunk, &["actions", "escalate_actions"])],
+        K::DetectionRule => &[(Cleared, &["enabled"])],
         K::Lockout => &[(Lowered, &["period_ms"])],
     }
 }

@@ -2,6 +2,7 @@
 
 use super::protobuf::Schema;
 use crate::descriptors::{Declarations, PACKAGE};
+use crate::edits::DirectEdit;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use node_core::status::Refused;
@@ -37,8 +38,8 @@ static SCHEMAS: LazyLock<HashMap<String, Schema>> = LazyLock::new(|| {
 
 /// Calls a service. A message that exceeds a limit is first reduced to its names (the fields that identify its target, such as
 /// `environment` and `path`), so that the service can record the refusal without decoding the rest.
-pub(crate) async fn serve(mut routes: Routes, request: Request<Body>) -> Response<Body> {
-    let request = match check_request(request).await {
+pub(crate) async fn serve(mut routes: Routes, request: Request<Body>, edit: Option<DirectEdit>) -> Response<Body> {
+    let request = match check_request(request, edit).await {
         Ok(request) => request,
         Err(status) => return status.into_http(),
     };
@@ -68,7 +69,7 @@ pub(crate) fn reduce(path: &str, message: &[u8]) -> Option<(Rejection, Vec<u8>)>
     Some((Rejection::invalid(format!("the request is too large: {excess}")), schema.names_only(message)))
 }
 
-async fn check_request(request: Request<Body>) -> Result<Request<Body>, Status> {
+async fn check_request(request: Request<Body>, edit: Option<DirectEdit>) -> Result<Request<Body>, Status> {
     if !SCHEMAS.contains_key(request.uri().path()) {
         return Ok(request);
     }
@@ -83,6 +84,9 @@ async fn check_request(request: Request<Body>) -> Result<Request<Body>, Status> 
         && UNRECORDED.contains(&parts.uri.path())
     {
         return Err(refusal(oversized.clone()));
+    }
+    if let Some(edit) = edit {
+        parts.extensions.insert(edit.with_payload(frame.slice(PREFIX_BYTES.min(frame.len())..)));
     }
     Ok(Request::from_parts(parts, Body::new(Full::new(frame))))
 }

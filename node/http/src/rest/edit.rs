@@ -16,7 +16,7 @@ use tonic::Status;
 const PARAMETERS: [(&str, &str, &str); 4] = [
     ("report", "boolean", "Add the member `edit`, an EditReport, to the response. The next three parameters imply it."),
     ("dry_run", "boolean", "Only report what would change."),
-    ("require_confirmation", "boolean", "Do not apply an edit that has risks, unless `confirmation` is that of its report."),
+    ("require_confirmation", "boolean", "If the edit has risks that are not accepted, return its report instead of an error."),
     ("confirmation", "string", "Confirms the risks of an earlier report."),
 ];
 
@@ -60,6 +60,7 @@ pub(super) async fn send(
     options: Option<v1::EditOptions>,
 ) -> Result<EditResponse, Status> {
     if options.is_none() {
+        let requester = requester.with_risk_check(call.path(), &message);
         return Ok((call.unary(requester, message).await?, None));
     }
     let internal = |error: prost::DecodeError| Status::internal(error.to_string());

@@ -1,6 +1,6 @@
 //! Converts administrative requests from and to their messages.
 
-use crate::api::{convert, people, policy_rules};
+use crate::api::{convert, deny_rules, people, policy_rules};
 use crate::request::{Caller, ServiceContext};
 use node_domain::areas::administration::{
     ADMISSIONS_LEVEL, AdminRequest, Grantee, PolicyEdit, PolicyGrant, PolicyRemoval, Workload,
@@ -68,6 +68,7 @@ pub(super) async fn prepare(
     if let Some(Kind::PutPolicy(policy)) = &message.kind {
         let rules = policy_rules::parse(&policy.rules)?;
         policy_rules::check_level(services, caller, &rules).await?;
+        deny_rules::check(services, caller, &PolicyName::parse(&policy.name)?, &rules).await?;
     }
     let mut message = message.clone();
     // A delegation may name an entity that is yet to be created.

@@ -3,7 +3,7 @@
 use crate::api::convert;
 use crate::api::seal::SealService;
 use crate::api::snapshots::restorable_to_proto;
-use crate::request::{Call, Caller, Committed, Reply, ServiceContext, served};
+use crate::request::{Call, Caller, Committed, Hold, Reply, ServiceContext, served};
 use node_core::backups::{BackupManager, RootKeysInUse};
 use node_core::seal::Rotation;
 use node_core::seal::rekey::to_zeroizing;
@@ -64,6 +64,22 @@ impl KeysService {
             drop(self.services.try_submit(&caller.follow_up(), message, Err(rejection)).await?);
         }
         proven
+    }
+
+    /// Refuses to drop root keys unless that risk is accepted, because no node knows all snapshots that need them.
+    async fn check_drop_accepted(&self, caller: &Caller, message: &v1::DropRootsRequest) -> Result<(), Refused> {
+        let ask = Command::Keys(Box::new(KeysCommand::Ask { operation: caller.operation, subject: "root".to_owned() }));
+        if !self.rotation.has_older_roots() || self.services.predict_rejection(caller, &ask).is_some() {
+            return Ok(());
+        }
+        let mut report = v1::EditReport::default();
+        let risk = "snapshots from before the last rotation of the root key will need an earlier copy of seal.json";
+        report.add_risk(v1::RiskKind::Snapshots, risk);
+        let Some(hold) = Hold::of(caller, &v1::EditOptions::default(), &report) else { return Ok(()) };
+        match hold.record(&self.services, caller, message).await? {
+            Some(Err(rejection)) => Err(self.services.refusal(caller, rejection)),
+            Some(Ok(_)) | None => Ok(()),
+        }
     }
 
     async fn rotate_key(&self, caller: &Caller, message: &v1::RotateKeyRequest) -> Result<Committed, Refused> {
@@ -135,6 +151,7 @@ impl KeysService {
     async fn drop_roots(&self, call: Call<v1::DropRootsRequest>) -> Reply<v1::DropRootsResponse> {
         let (caller, message) = self.services.receive_change(call, Operation::KeyDropRoots);
         self.rotation.check_leader()?;
+        self.check_drop_accepted(&caller, &message).await?;
         self.authorize(&caller, &message, "root").await?;
         let in_use = self.backups.release_root_keys().await;
         let dropped = self.rotation.drop_old(&in_use).await?;

@@ -9,6 +9,7 @@ mod changes;
 pub(crate) mod cluster;
 pub mod convert;
 pub mod cursor;
+mod deny_rules;
 pub(crate) mod environments;
 mod failover;
 mod feature_requests;

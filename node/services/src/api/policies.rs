@@ -1,7 +1,7 @@
 //! The gRPC services `Policies` and `Roles`.
 
 use crate::api::audit::coverage::SearchDepth;
-use crate::api::{convert, people, policy_rules, policy_simulation, warnings};
+use crate::api::{convert, deny_rules, people, policy_rules, policy_simulation, warnings};
 use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use crate::vault_policy;
 use node_core::status::Refused;
@@ -40,6 +40,7 @@ impl PoliciesService {
         let name = PolicyName::parse(&policy.name)?;
         policy_rules::check_level(&self.0, caller, &rules).await?;
         if policy.vault_text.is_empty() {
+            deny_rules::check(&self.0, caller, &name, &rules).await?;
             return Ok(Command::PutPolicy { name, rules });
         }
         self.0.authorize(caller, Capability::Policies, None, name.as_str()).await?;

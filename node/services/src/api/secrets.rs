@@ -317,6 +317,7 @@ impl SecretsService {
 
     async fn copy(&self, call: Call<v1::CopyRequest>) -> Reply<v1::PutResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::SecretCopy);
+        super::transfers::check_risks(&self.0, &caller, &message).await?;
         let parse = || self.0.parse_copy(&caller, &message);
         let done = self.0.submit_checked(&caller, &message, parse).await?;
         put_response(&caller, &done, &message.environment, &message.to)
@@ -324,6 +325,7 @@ impl SecretsService {
 
     async fn r#move(&self, call: Call<v1::CopyRequest>) -> Reply<v1::PutResponse> {
         let (caller, message) = self.0.receive_change(call, Operation::SecretMove);
+        super::transfers::check_risks(&self.0, &caller, &message).await?;
         let parse = || self.0.parse_move(&caller, &message);
         let done = self.0.submit_checked(&caller, &message, parse).await?;
         let version = versions(&done).first().copied().unwrap_or(0);

@@ -11,7 +11,8 @@ mod runner;
 
 use super::rotation::warnings;
 use super::secrets::{put_response, versions};
-use crate::request::{Call, Caller, Committed, Reply, RequestScope, ServiceContext, hold_reason, served};
+use crate::request::{Call, Caller, Committed, Hold, Reply, RequestScope, ServiceContext, served};
+use node_core::engine::View;
 use node_core::status::Refused;
 use node_domain::operation::Operation;
 use node_domain::{Rejection, limits};
@@ -49,6 +50,31 @@ impl TransfersService {
     }
 }
 
+/// Refuses a call of `Secrets.Copy` or `Secrets.Move` whose risks are not accepted. Any other fault is left to that method.
+pub(super) async fn check_risks(services: &ServiceContext, caller: &Caller, request: &v1::CopyRequest) -> Result<(), Refused> {
+    let v1::CopyRequest { environment, from, to, expect } = request.clone();
+    let is_move = caller.operation == Operation::SecretMove;
+    let message = v1::TransferRequest { environment, from, to, expect, is_move, ..Default::default() };
+    if !message.is_direct() || caller.accepts_all_risks() {
+        return Ok(());
+    }
+    let transfer = Transfer { services, caller, message: &message };
+    let Ok(plan) = transfer.plan().await.map(Arc::new) else { return Ok(()) };
+    let mut runner = Runner::simulated(transfer, &plan);
+    if runner.run().await.is_err() {
+        return Ok(());
+    }
+    let checked = match transfer.report(&plan, runner.view).await {
+        Ok(report) => transfer.hold(&plan, &report).await,
+        Err(failure) => Err(failure),
+    };
+    match checked {
+        Ok(_) => Ok(()),
+        Err(TransferError::Recorded(refused)) => Err(refused),
+        Err(TransferError::Unrecorded(rejection)) => services.submit(caller, request, Err(*rejection)).await.map(drop),
+    }
+}
+
 /// The reason why a transfer failed. An `Unrecorded` rejection must still be sent to the leader to be journaled; a `Recorded`
 /// one can be returned to the caller directly.
 enum TransferError {
@@ -78,27 +104,32 @@ struct Transfer<'a> {
 
 impl Transfer<'_> {
     async fn run(&self) -> Result<v1::TransferResponse, TransferError> {
-        let Transfer { services, caller, message } = *self;
         let plan = Arc::new(self.plan().await?);
         let mut report = self.preview(&plan).await?;
         let mut response = plan.response();
-        if let Some(why) = message.options.as_ref().and_then(|options| hold_reason(options, &report)) {
-            self.record_inspections(&plan).await?;
-            let recorded = services.try_submit(&self.with_new_deadline(), message, Err(Rejection::invalid(why))).await?;
-            return match recorded {
-                Err(rejection) if rejection != Rejection::invalid(why) => Err(services.refusal(caller, rejection).into()),
-                _ => Ok(v1::TransferResponse { report: Some(report), ..response }),
-            };
+        if self.hold(&plan, &report).await? {
+            return Ok(v1::TransferResponse { report: Some(report), ..response });
         }
         let mut runner = Runner::real(*self, &plan);
         response.awaiting_approval = runner.run().await?;
         report.applied = response.awaiting_approval.is_empty();
         for item in plan.items.iter().filter(|item| report.applied && item.to_version > 0) {
             if let Some(warning) = warnings::for_write(&runner.view.state, &plan.to, item.to.as_str()) {
-                caller.warn(warning);
+                self.caller.warn(warning);
             }
         }
         Ok(v1::TransferResponse { report: Some(report), written: self.direct_response(runner.last.as_ref())?, ..response })
+    }
+
+    /// Whether the transfer is held back, and the caller is to get its report. Fails if it is refused for its risks.
+    async fn hold(&self, plan: &Plan, report: &v1::EditReport) -> Result<bool, TransferError> {
+        let Transfer { services, caller, message } = *self;
+        let Some(hold) = Hold::of(caller, &message.options.clone().unwrap_or_default(), report) else { return Ok(false) };
+        self.record_inspections(plan).await?;
+        match hold.record(services, &self.with_new_deadline(), message).await? {
+            Some(Err(rejection)) => Err(services.refusal(caller, rejection).into()),
+            Some(Ok(_)) | None => Ok(true),
+        }
     }
 
     async fn preview(&self, plan: &Arc<Plan>) -> Result<v1::EditReport, TransferError> {
@@ -109,10 +140,13 @@ impl Transfer<'_> {
             }
             return Err(failure);
         }
+        self.report(plan, runner.view).await
+    }
+
+    async fn report(&self, plan: &Arc<Plan>, after: Arc<View>) -> Result<v1::EditReport, TransferError> {
         let caller = self.caller.clone();
         let message = self.message.clone();
         let plan = plan.clone();
-        let after = runner.view;
         let report = tokio::task::spawn_blocking(move || effects::report(&caller, &message, &plan, &after.state)).await;
         let report = report.map_err(|error| Refused::fault("describing a transfer", &error))?;
         report.map_err(TransferError::from)

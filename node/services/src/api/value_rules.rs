@@ -30,8 +30,17 @@ impl ValueRulesService {
     /// thread.
     async fn validate_rule(&self, caller: &Caller, requested: v1::ValueRule) -> Result<ValueRule, Rejection> {
         self.0.authorize(caller, Capability::Governance, None, &requested.name).await?;
+        let has_format = !requested.classes.is_empty() || !requested.regex.is_empty() || !requested.json_schema.is_empty();
         let parsed = tokio::task::spawn_blocking(move || parse(&requested)).await;
-        parsed.map_err(|error| Rejection::NodeFault(Refused::fault("test a value rule", &error).to_string()))?
+        let rule = parsed.map_err(|error| Rejection::NodeFault(Refused::fault("test a value rule", &error).to_string()))??;
+        let has_bounds = rule.length_min > 0 || rule.length_max > 0 || rule.ttl_ms_max.is_some();
+        if !has_bounds && !has_format && rule.reuse == Reuse::Allow {
+            let name = &rule.name;
+            return Err(Rejection::invalid(format!(
+                "the rule {name} has no constraints, so it would accept every value: add one, such as a minimum length"
+            )));
+        }
+        Ok(rule)
     }
 }
 
@@ -47,15 +56,7 @@ impl ValueRulesService {
         let name = RuleName::parse(&requested.name)?;
         let rule = done.view.state.guard().rules.rule(&name);
         let rule = rule.ok_or_else(|| Refused::not_found(format!("rule {name} was deleted meanwhile")))?;
-        let response = to_proto(rule);
-        let has_bounds = response.min_length > 0 || response.max_length > 0 || response.ttl_ms_max > 0;
-        let has_format = !response.classes.is_empty() || !response.regex.is_empty() || !response.json_schema.is_empty();
-        if !has_bounds && !has_format && response.reuse() == Some(v1::ReusePolicy::Allow) {
-            caller.warn(format!(
-                "the rule {name} has no constraints, so it accepts every value: add one, such as a minimum length"
-            ));
-        }
-        Ok(response)
+        Ok(to_proto(rule))
     }
 
     async fn delete(&self, call: Call<v1::DeleteValueRuleRequest>) -> Reply<v1::DeleteValueRuleResponse> {

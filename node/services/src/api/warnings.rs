@@ -55,18 +55,24 @@ pub(super) fn with_certificate(
     issued
 }
 
-/// Warns of an environment that does not exist: a deny rule for it denies nothing. The warning leaks nothing, because every token
-/// may list the environments.
+/// Warns that a rule names an environment that does not exist.
 pub(super) fn check_environment(caller: &Caller, state: &State, name: &str) {
+    if let Some(advice) = advice_for_unknown_environment(state, name) {
+        caller.warn(format!("there is no environment {name}, so this has no effect there: {advice}"));
+    }
+}
+
+/// Returns `None` if a rule can apply in the environment.
+pub(super) fn advice_for_unknown_environment(state: &State, name: &str) -> Option<String> {
     let known = || state.environments().map(|environment| environment.metadata.name.as_str());
     // Permissions in `vault`, such as the one for sessions, apply before that environment is created.
     if matches!(name, "" | "*" | "vault") || known().any(|known| known == name) {
-        return;
+        return None;
     }
-    caller.warn(match proto_text::nearest(name, known()) {
-        Some(suggestion) => format!("there is no environment {name}, so this has no effect there: did you mean {suggestion}?"),
-        None => format!("there is no environment {name}, so this has no effect until you run `holdfast env create {name}`"),
-    });
+    Some(match proto_text::nearest(name, known()) {
+        Some(suggestion) => format!("did you mean {suggestion}?"),
+        None => format!("create it with `holdfast env create {name}`"),
+    })
 }
 
 pub(super) fn check_grants(caller: &Caller, grants: Option<&v1::Grants>) {

@@ -68,6 +68,7 @@ pub struct Caller {
     pub(crate) vault: Option<Arc<AclRequest>>,
     /// Set if the caller wants a report of the command's effect.
     pub(crate) edit: Option<Arc<super::Edit>>,
+    pub(crate) accepted_risks: Vec<proto::v1::RiskKind>,
     pub(crate) attempt: Attempt,
     /// The newest record that this node had applied when the call arrived. `None` for a follow-up request, whose id the node
     /// generated.
@@ -251,6 +252,7 @@ mod tests {
             is_early: false,
             vault: None,
             edit: None,
+            accepted_risks: Vec::new(),
             attempt: Attempt::default(),
             revision_at_arrival: None,
             warnings: Warnings::default(),

@@ -9,7 +9,7 @@ use crate::request::operation_metrics::record_metrics;
 use crate::request::rate_limit::Throttle;
 use crate::request::refusals::RefusalLimiter;
 use crate::request::streams::Streams;
-use crate::request::{Call, Caller, RequestScope, TokenStatus, Transition, UnwrapLocks, Warnings};
+use crate::request::{Call, Caller, RequestScope, TokenStatus, UnwrapLocks, Warnings};
 use crate::rotation::Heartbeat;
 use crate::traces::{Outcome, Traces};
 use axum::http::HeaderMap;
@@ -78,8 +78,8 @@ pub struct ServiceParts {
     pub crls: CrlCache,
     /// The public URL and the trusted proxies.
     pub http: HttpConfig,
-    /// `ObjectCatalog::report_access`, for change requests.
-    pub report_access: fn(&Transition, &mut proto::v1::EditReport),
+    /// Looks up objects and compares access, for the reports of edits.
+    pub catalog: crate::api::objects::ObjectCatalog,
 }
 
 /// The committed outcome of a call.
@@ -168,6 +168,7 @@ impl ServiceContext {
             trace,
             vault,
             edit,
+            accepted_risks: super::risks::accepted_in(&headers),
             warnings,
             ..self.caller(auth, address, calling_program(&headers), id, operation)
         }
@@ -206,6 +207,7 @@ impl ServiceContext {
             revision_at_arrival: Some(view.state.revision().0),
             vault: None,
             edit: None,
+            accepted_risks: Vec::new(),
             warnings: Warnings::default(),
         }
     }

@@ -1,6 +1,6 @@
 //! Previews a configuration edit on a copy of the state, to report its effect. Dry runs and unconfirmed risky edits stop there.
 
-use super::{Caller, Committed, RequestScope, ServiceContext};
+use super::{Caller, Committed, Hold, RequestScope, ServiceContext, Warnings};
 use futures::future::BoxFuture;
 use node_core::engine::View;
 use node_core::status::Refused;
@@ -11,9 +11,6 @@ use node_domain::{Command, Event, Head, Rejection, RejectionKind, State};
 use parking_lot::Mutex;
 use proto::v1;
 use std::sync::Arc;
-
-const DRY_RUN: &str = "dry run: nothing was changed";
-const UNCONFIRMED: &str = "the edit needs confirmation: nothing was changed";
 
 /// The states before and after an edit.
 pub struct Transition {
@@ -53,6 +50,8 @@ pub type Describe = Box<dyn Fn(&Transition) -> v1::EditReport + Send + Sync>;
 /// Request extension: the command is an edit, and its effect must be reported. Only this process can set it.
 pub struct Edit {
     pub options: v1::EditOptions,
+    /// Whether the client has called the object's own method. It gets no report, so only the risks matter.
+    pub is_direct: bool,
     /// For a partial update: the view that supplied the fields which the request left unchanged.
     pub merged_with: Option<Arc<View>>,
     /// Whether this is an update that only adds policies or roles to a login.
@@ -87,13 +86,12 @@ impl Edit {
     }
 }
 
-/// Why an edit with this report is not applied.
-pub(crate) fn hold_reason(options: &v1::EditOptions, report: &v1::EditReport) -> Option<&'static str> {
-    let is_unconfirmed = options.require_confirmation && !report.risks.is_empty() && options.confirmation != report.confirmation;
-    options.dry_run.then_some(DRY_RUN).or(is_unconfirmed.then_some(UNCONFIRMED))
-}
-
 impl ServiceContext {
+    /// A view that has every change which was committed before the call. On a follower it costs an audit record.
+    pub async fn current_view(&self, caller: &Caller) -> Arc<View> {
+        if self.forwarder.leader_is_current().await { self.view() } else { self.catch_up(caller).await }
+    }
+
     /// The risks to access that an edit from `before` to `after` would report, such as leaving no administrator.
     pub(crate) async fn access_risks(
         &self,
@@ -101,7 +99,7 @@ impl ServiceContext {
         before: &Arc<View>,
         after: Arc<View>,
     ) -> Result<Vec<String>, Refused> {
-        let report_access = self.report_access;
+        let report_access = self.catalog.report_access;
         let transition = Transition { before: before.clone(), after, caller: caller.clone() };
         let risks = tokio::task::spawn_blocking(move || {
             let mut report = v1::EditReport::default();
@@ -122,29 +120,46 @@ impl ServiceContext {
     ) -> BoxFuture<'a, Result<Result<Committed, Rejection>, Refused>> {
         Box::pin(async move {
             let caller = &Caller { edit: None, ..caller.clone() };
+            if edit.is_direct && !self.may_need_acceptance(caller, &command) {
+                return self.try_submit(caller, request, Ok(command)).await;
+            }
             let before = match &edit.merged_with {
                 Some(view) => view.clone(),
-                None if self.forwarder.leader_is_current().await => self.view(),
-                None => self.catch_up(caller).await,
+                None => self.current_view(caller).await,
             };
             let command = if edit.only_adds_grants { command.preserve_tokens(&before.state) } else { command };
-            let preview = match self.preview(caller, &before, command.clone())? {
+            // The warnings of a preview are about its report.
+            let warnings = if edit.is_direct { Warnings::default() } else { caller.warnings.clone() };
+            let previewer = &Caller { warnings, ..caller.clone() };
+            let preview = match self.preview(previewer, &before, command.clone())? {
                 Ok(preview) => preview,
                 Err(rejection) if edit.options.dry_run => return self.try_submit(caller, request, Err(rejection)).await,
                 // The leader refuses it too, with the usual record, unless the state has just changed.
+                Err(_) if edit.is_direct => return self.try_submit(caller, request, Ok(command)).await,
                 Err(_) => return self.apply_edit(edit, caller, request, command, &before, None).await,
             };
-            let report = edit.report(caller, &before, &preview.view).await?;
-            let Some(why) = hold_reason(&edit.options, &report) else {
+            let report = edit.report(previewer, &before, &preview.view).await?;
+            let Some(hold) = Hold::of(caller, &edit.options, &report) else {
                 return self.apply_edit(edit, caller, request, command, &before, Some(report)).await;
             };
-            let recorded = self.try_submit(caller, request, Err(Rejection::invalid(why))).await?;
-            if recorded.as_ref().err() != Some(&Rejection::invalid(why)) {
-                return Ok(recorded);
+            if let Some(outcome) = hold.record(self, caller, request).await? {
+                return Ok(outcome);
             }
             edit.finish(report, false);
             Ok(Ok(preview))
         })
+    }
+
+    /// Whether a direct call is worth a preview, which may cost an audit record and a comparison of all identities.
+    fn may_need_acceptance(&self, caller: &Caller, command: &Command) -> bool {
+        // Every logout and the end of every job revokes a token that expires, which is never the last administrator.
+        let revokes_expiring = matches!(command, Command::RevokeToken { accessor }
+            if self.view().state.token_by_accessor(accessor).is_some_and(|token| token.expires.is_some()));
+        let is_denied = || {
+            let kind = self.predict_rejection(caller, command).map(|rejection| rejection.kind());
+            matches!(kind, Some(RejectionKind::Unauthenticated | RejectionKind::Denied | RejectionKind::Violation))
+        };
+        !(caller.accepts_all_risks() || revokes_expiring || is_denied())
     }
 
     async fn apply_edit(

@@ -44,7 +44,7 @@ impl ServiceContext {
         message.encode(&mut encoded).expect("a vector takes every byte");
         let encoded = SecretBytes::from(encoded);
         caller.meta.fingerprint = self.barrier.fingerprint(encoded.expose());
-        if caller.edit.is_some() {
+        if caller.edit.as_ref().is_some_and(|edit| !edit.is_direct) {
             self.set_request_hash(&mut caller, &[encoded.expose()]);
         }
         caller

@@ -82,7 +82,7 @@ pub(crate) fn mode(command: &Command, matches: &ArgMatches) -> Option<Mode> {
     match command.get_groups().any(|group| group.get_id() == EDIT_GROUP) {
         true if matches.get_flag(DRY_RUN) => Some(Mode::DryRun),
         true => (!update::is_proposal(matches)).then_some(Mode::Apply),
-        // `offboard` has its own preview and report.
-        false => (command.get_name() == "offboard").then_some(Mode::RisksOnly),
+        // These have their own output.
+        false => ["offboard", "review", "logout"].contains(&command.get_name()).then_some(Mode::RisksOnly),
     }
 }

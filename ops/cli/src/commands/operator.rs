@@ -11,7 +11,7 @@ use std::io::{self, Write};
 
 use clap::{ArgAction, Args, Subcommand};
 use futures::future::join_all;
-use proto_client::{Client, v1};
+use proto_client::{Client, Reason, v1};
 use serde_json::{Value, json};
 
 use crate::{
@@ -318,7 +318,12 @@ async fn rotate(session: &Session) -> Result<(), Failure> {
 }
 
 async fn drop_old(session: &Session) -> Result<(), Failure> {
-    let response = session.client().await?.keys().drop_roots(v1::DropRootsRequest {}).await;
+    let client = session.client().await?;
+    let mut response = client.keys().drop_roots(v1::DropRootsRequest {}).await;
+    if let Some(Reason::UnacceptedRisk { detail, .. }) = response.as_ref().err().and_then(|error| error.reason()) {
+        risk::confirm(session, &Risk::Edit(vec![detail]))?;
+        response = client.accepting_risks(&[v1::RiskKind::Snapshots]).keys().drop_roots(v1::DropRootsRequest {}).await;
+    }
     let response = response.context(|| "drop older root keys".to_owned())?;
     let dropped: Vec<String> = response.dropped.iter().map(|version| format!("v{version}")).collect();
     let message = match (dropped.is_empty(), response.kept.is_empty()) {

@@ -26,6 +26,8 @@ pub(crate) enum Cause {
     Unapproved(u64),
     /// The change needs a second person's approval: it is in a protected folder, or weakens that folder's approval rule.
     ApprovalRequired,
+    /// The server has found a risk, and the command could not ask.
+    UnacceptedRisk,
     /// A secret is not at the expected version.
     SecretVersion,
     PulledSecret,
@@ -124,6 +126,7 @@ impl Cause {
             Reason::UnapprovedPromotion { id, .. } => Cause::Unapproved(id),
             // A secret that does not exist has no history to look at.
             Reason::SecretVersion { found: 1.., .. } => Cause::SecretVersion,
+            Reason::UnacceptedRisk { .. } => Cause::UnacceptedRisk,
             Reason::PulledSecret { .. } => Cause::PulledSecret,
             Reason::PulledFolder { .. } => Cause::PulledFolder,
             Reason::StaleValue { .. } => Cause::StalePulledValue,
@@ -142,7 +145,14 @@ impl Cause {
     /// would mislead.
     pub(crate) fn overrides_command(&self) -> bool {
         self.affects_every_item()
-            || matches!(self, Cause::MissingPerson | Cause::PulledSecret | Cause::PulledFolder | Cause::ApprovalRequired)
+            || matches!(
+                self,
+                Cause::MissingPerson
+                    | Cause::PulledSecret
+                    | Cause::PulledFolder
+                    | Cause::ApprovalRequired
+                    | Cause::UnacceptedRisk
+            )
     }
 
     /// Whether the other items of a batch fail in the same way.
@@ -171,9 +181,10 @@ impl Cause {
             Cause::SamePerson(id) => format!("ask another approver to run `holdfast promote approve {id}`"),
             Cause::Unapproved(id) => format!(
                 "ask another person to run `holdfast promote approve {id}`. If the target needs no review, an administrator can run \
-                 `holdfast env update NAME --approvals 0`"
+                 `holdfast env update NAME --approvals 0 --yes`"
             ),
             Cause::ApprovalRequired => "`holdfast change rule list` shows the protected folders and their exceptions".into(),
+            Cause::UnacceptedRisk => "if this is intended, pass --yes".into(),
             Cause::SecretVersion => "`holdfast secret history PATH` shows its versions, and who wrote them".into(),
             Cause::PulledSecret => "change the secret in its store; `holdfast route list` shows which folders are pulled".into(),
             Cause::PulledFolder => "create the secret in the store, or choose a path outside the route's folder".into(),

@@ -135,5 +135,6 @@ pub(super) fn to_json(report: &v1::EditReport) -> Value {
         "revoked_tokens": report.revoked_tokens,
         "remaining": report.remaining,
         "risks": report.risks,
+        "risk_kinds": report.risk_kinds,
     })
 }

@@ -50,6 +50,7 @@ impl Session {
         let known = timelines::load_known(state_home().as_deref(), &cluster);
         let client = Client::connect(config).await?.with_timelines(known).with_warning_handler(move |warning| out.warn(warning));
         let client = client.with_rate_limit_timeout(if self.has_explicit_timeout() { self.timeout } else { RATE_LIMIT_TIMEOUT });
+        let client = if self.yes { client.accepting_risks(proto_client::v1::RiskKind::ALL) } else { client };
         Ok(self.out.edits.iter().fold(client, |client, log| client.with_edit_observer(log.clone())))
     }
 

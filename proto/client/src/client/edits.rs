@@ -9,7 +9,7 @@ use crate::{client::Client, error::ClientError};
 
 /// Receives the reports of a client's edits: see [`Client::with_edit_observer`].
 pub trait EditObserver: Send + Sync {
-    /// The options of each edit. By default it is applied without confirmation.
+    /// The options of each edit. By default an edit with risks is refused, and `confirm` is not called.
     fn options(&self) -> v1::EditOptions {
         v1::EditOptions::default()
     }
@@ -24,6 +24,15 @@ pub trait EditObserver: Send + Sync {
 }
 
 impl Client {
+    /// Returns a clone whose calls accept these risks too. The cluster refuses a change that has any other risk, with
+    /// [`Reason::UnacceptedRisk`](crate::Reason::UnacceptedRisk).
+    #[must_use]
+    pub fn accepting_risks(&self, kinds: &[v1::RiskKind]) -> Client {
+        let mut client = self.clone();
+        Arc::make_mut(&mut client.credentials.accepted_risks).extend(kinds);
+        client
+    }
+
     /// Returns a clone that sends writes and deletions of configuration objects through `Edits.Apply`. Other calls, such as
     /// writes of secrets, are not affected, even by a dry run. A node of an older release applies an edit without a report, and
     /// refuses a dry run.

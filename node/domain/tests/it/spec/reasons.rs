@@ -26,7 +26,8 @@ fn examples() -> Vec<Reason> {
             "environment": "production", "detail": "; the rate limit", "promotion": 7, "readable_in": "staging", "path": "db/a",
             "found": 3, "expected": 2, "object": "policy deploy", "id": 9, "approvals": 1, "needed": 4, "store": "aws", "route": "in",
             "dependents": "secrets (a, b)", "only_secrets": true, "version": 5, "expired_ms": 1797608577750, "age_s": 90,
-            "retry_ms": 250, "policies_max": 32, "bytes_max": 65536, "values_max": 100, "done": 6, "total": 8}"#,
+            "retry_ms": 250, "policies_max": 32, "bytes_max": 65536, "values_max": 100, "kinds": "deny-rule",
+            "done": 6, "total": 8}"#,
     );
     fields["policies_max"] = node_domain::limits::TOKEN_POLICIES_MAX.into();
     Reason::CODES

@@ -32,13 +32,16 @@ impl ChangesService {
         let authenticated = self.0.check_authenticated(&caller).await;
         let requested = authenticated.and(requested).map(|rule| rules::resolve_logins(&self.0.view().state, rule));
         let requested = requested.and_then(|rule| auto_apply::set_option(&self.0, rule, message.auto_apply));
+        let requested = match requested {
+            Ok(rule) => rules::check_folder(&self.0, &caller, &rule).await.map(|()| rule),
+            invalid => invalid,
+        };
         let done = self.0.submit(&caller, &message, requested.clone().map(|rule| command(ChangesCommand::SetRule(rule)))).await?;
         let state = &done.view.state;
         let requested = requested?;
         let rule = state.areas().changes.rule(&requested.environment, &requested.folder).unwrap_or(&requested);
         let access = caller.token_for_reply(&done.view).ok().map(|token| caller.access(&done.view, token));
-        let mut warnings = to_proto::rule_warnings(state, &requested, rule);
-        warnings.extend(access.as_ref().and_then(|access| rules::missed_secret_warning(state, access, rule)));
+        let warnings = to_proto::rule_warnings(state, &requested, rule);
         let rule = Some(to_proto::rule_with_coverage(state, access.as_ref(), rule));
         Ok(v1::SetChangeRuleResponse { rule, warnings, index: done.index })
     }

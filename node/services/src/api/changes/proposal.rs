@@ -31,6 +31,9 @@ pub(super) async fn parse(
         (Some(proposed), None) => (parse_rule_change(services, &message.environment, proposed)?, Vec::new()),
         (None, None) => items::parse(services, caller, message).await?,
     };
+    if let Change::Rule { after: Some(rule), .. } = &change {
+        rules::check_folder(services, caller, rule).await?;
+    }
     Ok(ChangesCommand::Propose { change, reason: message.reason.clone(), prepared })
 }
 

@@ -1,11 +1,12 @@
 //! Computes which secrets an approval rule covers, and resolves the principals that it exempts.
 
 use crate::api::people;
+use crate::request::{Caller, ServiceContext};
 use node_domain::areas::changes::{ChangeRule, Exception};
 use node_domain::areas::entities::group_name;
 use node_domain::folder::Folder;
 use node_domain::policy::{AccessContext, Capability};
-use node_domain::{State, limits};
+use node_domain::{Rejection, State, limits};
 use proto::v1;
 
 /// The maximum number of secrets examined per rule, because one listing can contain a thousand rules.
@@ -36,19 +37,29 @@ pub(super) fn coverage(state: &State, access: &AccessContext<'_>, rule: &ChangeR
     Some(covered)
 }
 
-/// A warning if the folder has the name of a secret that no rule protects: its author probably meant that secret.
-pub(super) fn missed_secret_warning(state: &State, access: &AccessContext<'_>, rule: &ChangeRule) -> Option<String> {
+/// Refuses a new rule whose folder is empty and has the name of a secret: its author means that secret, which it would not protect.
+pub(super) async fn check_folder(services: &ServiceContext, caller: &Caller, rule: &ChangeRule) -> Result<(), Rejection> {
     let environment = &rule.environment;
-    let path = rule.folder.strip_suffix('/')?;
-    let secret = state.environment(environment).ok()?.secrets.get(path)?;
-    let is_visible = is_auditor(state, access) || state.list_filter(access, environment).allows(path);
+    let Some(path) = rule.folder.strip_suffix('/') else { return Ok(()) };
+    let folder = Folder::parse(path)?;
+    let is_folder = |state: &State| {
+        state.areas().changes.rule(environment, &rule.folder).is_some()
+            || state.environment(environment).is_ok_and(|found| found.under(&folder, "").next().is_some())
+    };
+    if is_folder(&services.view().state) {
+        return Ok(());
+    }
+    let view = services.current_view(caller).await;
+    let state = &view.state;
+    let access = caller.access(&view, caller.token(&view)?);
+    let is_secret = state.environment(environment).is_ok_and(|found| found.secrets.contains_key(path));
+    if is_folder(state) || !is_secret || !(is_auditor(state, &access) || state.list_filter(&access, environment).allows(path)) {
+        return Ok(());
+    }
     let parent = path.rfind('/').map_or("", |at| &path[..=at]);
-    (is_visible && state.areas().changes.covering(environment, &secret.path).is_empty()).then(|| {
-        format!(
-            "the secret {path} is not protected, because this rule covers only what is below {path}/: run \
-             `holdfast change require {environment}:{parent}`"
-        )
-    })
+    Err(Rejection::invalid(format!(
+        "{path} is a secret, and a rule protects only the secrets below a folder: run `holdfast change require {environment}:{parent}`"
+    )))
 }
 
 /// Replaces new email addresses with the logins that they resolve to. Stored exceptions are left unchanged.

@@ -9,7 +9,7 @@ use node_domain::policy::{AccessContext, Capability, Policy, Rule};
 use node_domain::rotation::When;
 use node_domain::secret::Secret;
 use node_domain::{Rejection, State};
-use proto::v1;
+use proto::v1::{self, RiskKind};
 use std::collections::BTreeMap;
 
 /// The maximum number of comparisons of a policy rule with a secret in one report: about a second.
@@ -47,6 +47,15 @@ impl ControlKind {
             ControlKind::ValueRule => ("value_rules", "a value rule"),
             ControlKind::Versions => ("versions", "a reference that pins a version"),
             ControlKind::Proxy => ("proxies", "a proxy"),
+        }
+    }
+
+    fn risk(self) -> RiskKind {
+        match self {
+            ControlKind::Deny => RiskKind::DenyRule,
+            ControlKind::ConditionalAllow | ControlKind::Allow => RiskKind::Restriction,
+            ControlKind::Pin | ControlKind::Schedule | ControlKind::Protection(_) | ControlKind::ValueRule => RiskKind::Safeguard,
+            ControlKind::Route | ControlKind::StoreLogin | ControlKind::Versions | ControlKind::Proxy => RiskKind::Consumers,
         }
     }
 
@@ -119,7 +128,7 @@ pub(super) fn report(
         let text = comparison.describe(effect, items);
         let label_if = |change: Change| Vec::from_iter((effect.change == change).then(|| effect.label.clone()));
         if effect.is_risk {
-            report.risks.push(text);
+            report.add_risk(effect.kind.risk(), text);
         } else {
             let field = effect.kind.labels().0.to_owned();
             report.changes.push(v1::FieldChange {
@@ -133,7 +142,10 @@ pub(super) fn report(
     is_complete &= report.risks.len().max(report.changes.len()) <= LINES_MAX;
     report.changes.truncate(LINES_MAX);
     report.risks.truncate(LINES_MAX);
-    report.risks.extend((!is_complete).then(|| "too many rules are affected to list them all".to_owned()));
+    report.risk_kinds.truncate(LINES_MAX);
+    if !is_complete {
+        report.add_risk(RiskKind::Unlisted, "too many rules are affected to list them all");
+    }
     if !report.risks.is_empty() {
         let confirmed = format!("{:?}", (&report.action, &report.name, &plan.to, &message.to, &report.risks));
         report.confirmation = blake3::hash(confirmed.as_bytes()).to_hex()[..16].to_owned();

@@ -73,8 +73,7 @@ impl Transfer<'_> {
         let to = if message.is_promotion() { convert::environment(&message.to_environment)? } else { from.clone() };
         if message.is_direct() {
             let item = Item { from: convert::path(&message.from)?, to: convert::path(&message.to)?, to_version: 0, bytes: 0 };
-            let view =
-                if services.forwarder.leader_is_current().await { services.view() } else { services.catch_up(caller).await };
+            let view = services.current_view(caller).await;
             return Ok(Plan { view, from, to, items: vec![item], unchanged: 0 });
         }
         self.record_listing(&from, &message.from).await?;

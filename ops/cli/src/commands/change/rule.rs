@@ -69,6 +69,9 @@ impl Require {
             let why = format!("the rule of {location} has no such exception");
             return Err(Failure::usage(format!("cannot remove {unknown}"), why, "`holdfast change rule list` shows them"));
         }
+        if current.folder != folder && !self.folder.ends_with('/') {
+            check_is_folder(client, &location).await?;
+        }
         let approvals = self.approvals.unwrap_or(current.approvals.max(1));
         let mut exceptions = [current.exceptions, self.exclude].concat();
         exceptions.retain(|name| !self.remove_exclude.contains(name));
@@ -86,12 +89,6 @@ impl Require {
         let rule = response.rule.unwrap_or_default();
         if self.auto_apply && !rule.auto_apply {
             session.out.warn("this server is too old for --auto-apply, so the rule was set without it");
-        }
-        // The path may be a secret instead of a folder. The server points that out only to callers who may see the secret, so
-        // warn here too.
-        let covers_nothing = rule.coverage.as_ref().is_none_or(|coverage| coverage.secrets == 0);
-        if covers_nothing && !rule.folder.is_empty() && !self.folder.ends_with('/') {
-            session.out.warn(&format!("rules protect folders, not single secrets, and you can see no secret below {location}"));
         }
         let covers =
             rule.coverage.as_ref().map(|coverage| format!("; secrets covered: {}", coverage_text(coverage))).unwrap_or_default();
@@ -113,6 +110,17 @@ impl Command {
         let rule = Some(v1::ProposedRule { folder, remove: true, ..Default::default() });
         proposal.submit(session, client, v1::ProposeChangeRequest { environment, rule, ..Default::default() }).await
     }
+}
+
+/// Refuses a name without a final slash that may be a secret's. The server can say so only to callers who may see that secret.
+async fn check_is_folder(client: &Client, folder: &Location) -> Result<(), Failure> {
+    let typed = Location { environment: folder.environment.clone(), path: folder.path.trim_end_matches('/').to_owned() };
+    if typed.resolves_to_folder(client).await? {
+        return Ok(());
+    }
+    let why = "rules protect folders, not single secrets, and this is a secret or has none below it that you can see";
+    let next = format!("name the folder that contains the secret; if you mean a folder, write {folder}");
+    Err(Failure::usage(format!("cannot protect {typed}"), why, next))
 }
 
 /// Resolves a folder. A mistyped environment must not become part of the folder name: the intended folder would stay unprotected.

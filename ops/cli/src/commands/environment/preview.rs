@@ -81,5 +81,7 @@ async fn copy_secrets(session: &Session, client: &Client, from: &str, name: &str
 
 async fn set_approvals(client: &Client, name: &str, approvals: u32) -> Result<v1::Environment, Failure> {
     let request = v1::SetEnvironmentRequest { name: name.to_owned(), approvals: Some(approvals), emergency_approvals: None };
+    // The environment was just created, so nobody relies on its approvals yet.
+    let client = client.accepting_risks(&[v1::RiskKind::Restriction]);
     client.environments().set(request).await.context(|| format!("set the approvals of {name}"))
 }

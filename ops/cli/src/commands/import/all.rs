@@ -141,7 +141,9 @@ impl Importer<'_> {
         let approvals = Some(wanted.approvals);
         let emergency_approvals = Some(wanted.emergency_approvals);
         let request = v1::SetEnvironmentRequest { name: name.clone(), approvals, emergency_approvals };
-        self.client.environments().set(request).await.context(|| format!("set the approvals of {name}"))?;
+        // The approvals are still the default, or the user has chosen to overwrite them.
+        let client = self.client.accepting_risks(&[v1::RiskKind::Restriction]);
+        client.environments().set(request).await.context(|| format!("set the approvals of {name}"))?;
         Ok(Outcome::Written)
     }
 

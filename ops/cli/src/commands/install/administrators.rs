@@ -41,6 +41,8 @@ pub(super) async fn bootstrap(
         if !is_revoked {
             let invitations = set_up(&root, names).await?;
             write_private(saved, &serde_json::to_vec(&invitations).expect("strings always serialize"))?;
+            // The administrators count only once they have accepted their invitations.
+            let root = root.accepting_risks(v1::RiskKind::ALL);
             root.tokens().revoke(v1::RevokeTokenRequest::default()).await.context(|| "revoke the root token".to_owned())?;
         }
         std::fs::remove_file(token_file).map_err(io_error("remove", token_file))?;

@@ -1,6 +1,5 @@
 //! `holdfast copy` and `holdfast secret move`. The server plans and checks both.
 
-mod fallback;
 mod paths;
 
 use std::sync::Arc;
@@ -8,7 +7,6 @@ use std::sync::Arc;
 use clap::Args;
 use proto_client::{Client, EditObserver, ObjectKind, Reason, v1};
 use serde_json::json;
-use tonic::Code;
 
 use self::paths::Paths;
 use super::report_write;
@@ -231,9 +229,6 @@ async fn send(
     loop {
         request.options = Some(options.clone());
         let mut response = match call_client.transfers().apply(request.clone()).await {
-            Err(error) if error.code == Code::Unimplemented && !error.outcome_unknown => {
-                return fallback::transfer(session, client, &request).await;
-            }
             Err(error) if matches!(error.reason(), Some(Reason::PartialTransfer { .. })) => {
                 let mut failure = Failure::from_rpc(&format!("{verb} all secrets"), &error);
                 failure.exit = Exit::Partial;
