@@ -38,6 +38,7 @@ from ._models import (
     Version,
     Written,
 )
+from ._risks import accept_risks
 from ._secret import Secret
 
 if TYPE_CHECKING:
@@ -211,6 +212,7 @@ __all__ = [
     "Totals",
     "Version",
     "Written",
+    "accept_risks",
     "load_env",
     "variable",
 ]

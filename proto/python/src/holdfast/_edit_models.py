@@ -23,7 +23,7 @@ class AccessChange:
 
 @dataclass(frozen=True)
 class EditReport:
-    """The effect of an edit. `risks` names dropped restrictions, and administrators or approvers who would be missing."""
+    """The effect of an edit. `risks` are sentences, and `risk_kinds` has the kind of each, as `accept_risks` takes it."""
 
     applied: bool
     changes: list[FieldChange]
@@ -31,3 +31,4 @@ class EditReport:
     revoked_tokens: int
     remaining: list[str]
     risks: list[str]
+    risk_kinds: list[str]

@@ -91,7 +91,11 @@ def from_problem(problem: Mapping[str, Any], request_id: str | None, advice: str
     kind = EnvironmentViolationError if reason == "violation" else _BY_STATUS.get(status, SecretsManagementError)
     # A server that does not have a method gives no detail.
     unexplained = "the server does not support this call; upgrade it" if status == 501 else f"HTTP status {status} ({reason})"
-    message = "; ".join(part for part in (problem.get("detail") or unexplained, problem.get("hint"), advice) if part)
+    hint = problem.get("hint")
+    if problem.get("code") == "unaccepted-risk":
+        kinds = ", ".join(f'"{word}"' for word in problem["fields"]["kinds"].split(","))
+        hint = f"if this is intended, make the call inside `with holdfast.accept_risks({kinds}):`"
+    message = "; ".join(part for part in (problem.get("detail") or unexplained, hint, advice) if part)
     return kind(
         message,
         reason=reason,

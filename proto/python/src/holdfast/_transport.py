@@ -10,7 +10,7 @@ import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from typing import Any, cast
 
-from . import _legacy_text, _timelines, _wire
+from . import _legacy_text, _risks, _timelines, _wire
 from ._backoff import Backoff
 from ._circuit_breaker import CircuitBreaker
 from ._errors import BackendUnavailableError, SecretsManagementError, from_problem, misconfigured
@@ -286,7 +286,7 @@ def _attempt_timeout(target: str, nodes: int, timeout: float, remaining: float) 
 
 
 def _request(method: str, target: str, body: Mapping[str, Any] | None, token: str | None, timeout: float) -> Request:
-    headers = {"user-agent": _USER_AGENT, "idempotency-key": _request_id()}
+    headers = {"user-agent": _USER_AGENT, "idempotency-key": _request_id(), **_risks.headers()}
     if token:
         headers["authorization"] = f"Bearer {token}"
     if body is not None:
