@@ -4,8 +4,7 @@ import { learnNames, type Names } from "../lib/names";
 import { createStore } from "../lib/store";
 import type { Value } from "../lib/values";
 import { nodeUrl } from "./address";
-import { confirmedEdit, isEdit, type EditReport } from "./edits";
-import { isConfirmationUnsupported } from "./legacy-text";
+import { confirm, confirmedEdit, isEdit, type EditReport } from "./edits";
 import type { Version } from "./types";
 import { warn } from "./warnings";
 
@@ -99,6 +98,8 @@ interface Options {
   isPreview?: boolean;
   /** The member that must handle the request. It is not retried: the caller shows that the node does not answer. */
   node?: number;
+  /** The kinds of risks that the user has accepted, separated by commas. */
+  acceptedRisks?: string;
 }
 
 /** Sends a request to this node. It is retried with one idempotency key while the cluster is unavailable. */
@@ -109,6 +110,7 @@ export async function request(method: string, url: string, options: Options = {}
   const headers = new Headers(options.isLogin ? {} : granted ? GRANT_HEADER : UI_HEADER);
   if (options.token) headers.set("authorization", `Bearer ${options.token}`);
   if (options.node) headers.set("holdfast-node", String(options.node));
+  if (options.acceptedRisks) headers.set("holdfast-accept-risks", options.acceptedRisks);
   if (options.ifVersion === 0) headers.set("if-none-match", "*");
   if (options.ifVersion) headers.set("if-match", `"${options.ifVersion}"`);
   if (method !== "GET") headers.set("idempotency-key", crypto.randomUUID());
@@ -151,15 +153,18 @@ export async function exchange<T>(method: string, url: string, options?: Options
   return result;
 }
 
-export function call<T>(method: string, path: string, options?: Options): Promise<T> {
-  const send = (query: string) => exchange<T & { edit?: EditReport }>(method, `/api/v1${path}${query}`, options);
-  if (!isEdit(method, path)) return send("");
-  return confirmedEdit<T>((query) =>
-    send((path.includes("?") ? "&" : "?") + query).catch((error: unknown) => {
-      if (error instanceof ApiError && isConfirmationUnsupported(error)) return send("");
-      throw error;
-    }),
-  );
+/** Makes a request. If the cluster finds a risk in it, the user is asked first. */
+export async function call<T>(method: string, path: string, options?: Options): Promise<T> {
+  const url = `/api/v1${path}`;
+  if (isEdit(method, path))
+    return confirmedEdit<T>((query) => exchange(method, url + (path.includes("?") ? "&" : "?") + query, options));
+  try {
+    return await exchange<T>(method, url, options);
+  } catch (error) {
+    if (!(error instanceof ApiError) || error.code !== "unaccepted-risk") throw error;
+    await confirm({ changes: [], access: [], remaining: [], risks: [String(error.fields.detail)] });
+    return exchange<T>(method, url, { ...options, acceptedRisks: String(error.fields.kinds) });
+  }
 }
 
 export const get = <T>(path: string): Promise<T> => call<T>("GET", path);

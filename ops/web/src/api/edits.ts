@@ -11,6 +11,9 @@ export interface EditReport {
   confirmation: string;
 }
 
+/** What the user is shown of a change that waits for confirmation. */
+export type Effects = Pick<EditReport, "changes" | "access" | "remaining" | "risks">;
+
 /** The routes that take `require_confirmation`. test_edits.py compares them with the OpenAPI description. */
 const EDITS = [
   "(PUT|DELETE) /(policies|roles|cert-roles|issuers|entities|groups|pipelines|break-glass/profiles)/[^/]+",
@@ -29,9 +32,16 @@ const EDIT = new RegExp(`^(${EDITS.join("|")})$`);
 export const isEdit = (method: string, path: string): boolean => EDIT.test(`${method} ${path.split("?")[0]}`);
 
 /** The edit that waits for the user's answer. */
-export const question = createStore<{ report: EditReport; answer: (isConfirmed: boolean) => void } | null>(null);
+export const question = createStore<{ report: Effects; answer: (isConfirmed: boolean) => void } | null>(null);
 /** The last edit on this page. */
 export const lastEdit = createStore<EditReport | null>(null);
+
+/** Asks the user, and throws unless they accept the risks. */
+export async function confirm(report: Effects): Promise<void> {
+  const isConfirmed = await new Promise<boolean>((answer) => question.set({ report, answer }));
+  question.set(null);
+  if (!isConfirmed) throw new Error("The change was not applied.");
+}
 
 /** `send` makes the request with more query parameters. */
 export async function confirmedEdit<T>(send: (query: string) => Promise<T & { edit?: EditReport }>): Promise<T> {
@@ -41,9 +51,7 @@ export async function confirmedEdit<T>(send: (query: string) => Promise<T & { ed
       lastEdit.set(report ?? null);
       return result as T;
     }
-    const isConfirmed = await new Promise<boolean>((answer) => question.set({ report, answer }));
-    question.set(null);
-    if (!isConfirmed) throw new Error("The change was not applied.");
+    await confirm(report);
     query = `confirmation=${report.confirmation}`;
   }
 }

@@ -6,10 +6,6 @@ interface Failure {
   problem: { code?: string };
 }
 
-/** Whether a node of an older release refused the query parameters that confirm an edit. */
-export const isConfirmationUnsupported = ({ status, message }: Failure): boolean =>
-  status === 400 && message.includes('confirmation"');
-
 /** Whether a node without error codes reports what is now `no-backup-location`. */
 export const isNoBackupLocation = ({ message, problem }: Failure): boolean => !problem.code && message.includes("backup.to");
 

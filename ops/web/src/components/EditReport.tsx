@@ -1,10 +1,10 @@
 import { useId, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { lastEdit, question, type EditReport } from "../api/edits";
+import { lastEdit, question, type Effects } from "../api/edits";
 import { sentence } from "../lib/format";
 import { WithNames } from "./Person";
 import { Message } from "./Text";
 
-function Changes({ report }: { report: EditReport }) {
+function Changes({ report }: { report: Effects }) {
   const access = report.access.flatMap(({ identities, gained, lost }) => [
     ...gained.map((permission) => `${identities}: gains ${permission}`),
     ...lost.map((permission) => `${identities}: loses ${permission}`),

@@ -92,7 +92,8 @@ export function RuleDialog({ rule }: { rule: DetectionRule }) {
   async function submit(form: FormValues) {
     const edits = editsOf(form, rule);
     if (Object.keys(edits).length === 0) return "Nothing was changed.";
-    await change("PATCH", api`/detection/rules/${rule.name}`, edits);
+    // The settings of a rule that is off are accepted only if the request says that it stays off.
+    await change("PATCH", api`/detection/rules/${rule.name}`, form.has("enabled") ? edits : { ...edits, enabled: false });
     return `Saved the rule ${rule.name}.`;
   }
   const hasMeasures = rule.allowed_actions.length > 0;
