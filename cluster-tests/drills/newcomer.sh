@@ -81,7 +81,7 @@ printf x | dd of="$home/journal.hfj" bs=1 seek=1000 conv=notrunc status=none
 say "the root token has done its work"
 for _ in $(seq 60); do holdfast operator status > "$home/status" 2>&1; grep -q 'a root token that never expires' "$home/status" && break; sleep 0.2; done
 grep 'a root token that never expires' "$home/status" || fail "operator status does not say that the root token is left over"
-holdfast token revoke --self
+holdfast token revoke --self --yes
 unset HOLDFAST_TOKEN_FILE
 rm "$home/root-token"
 [ "$(holdfast secret get app/db -e development --reveal -o raw)" = hunter2 ] || fail "ana needs the root token"

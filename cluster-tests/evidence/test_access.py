@@ -240,7 +240,7 @@ class Backups(AccessCase):
         self.sh("holdfast policy put $APP --allow '*:*:audit,update'; holdfast snapshot save")
         auditor = self.user(self.app, "--policy $APP")
         until("only the root token is a finding", lambda: kinds() == ["root-token"])
-        self.http("DELETE", "/api/v1/tokens/self")
+        self.sh("holdfast token revoke --self --yes")
         self.variables["HOLDFAST_TOKEN"] = auditor
         until("nothing is a finding", lambda: kinds() == [])
         self.sh(f"until mv {self.cluster.backups} lost-$RANDOM && ln -sT /dev/null {self.cluster.backups}; do :; done")

@@ -196,7 +196,7 @@ class OneNode(Protected):
         self.http("POST", "/v1/staging/data/pay/key", {"data": {"a": "staged"}})
         self.http("POST", "/v1/sys/mounts/old", {"type": "kv"})
         self.http("POST", "/v1/old/key", {"a": "1"})
-        self.sh("holdfast put pay/generated --generate 32 && holdfast env update production --approvals 0")
+        self.sh("holdfast put pay/generated --generate 32 && holdfast env update production --approvals 0 --yes")
         plan = self.json("HOLDFAST_ENV=staging holdfast promote plan --from staging --to production pay/key")["id"]
         self.protect()
         unattended = self.http("POST", "/api/v1/environments/vault/change-rules", {"approvals": 1})

@@ -56,12 +56,12 @@ class Inventory(ReportCase):
 
         contractor = self.json("holdfast token create contractor --policy root --orphan")
         self.user("ben", "--policy $APP")
-        self.sh("holdfast token revoke --self")
+        self.sh("holdfast token revoke --self --yes")
         during = now()
         self.expect_verdict("privileges", "exception", "contractor (token ", "never expires")
         rows = [(row["kind"], row["name"], row["expires"] == "never") for row in self.rows("users.csv")]
         self.assertEqual(rows, [("user", "ben", False), ("token", "contractor", True), ("token", self.app, False)])
-        self.sh("holdfast token revoke --self", HOLDFAST_TOKEN=contractor["token"])
+        self.sh("holdfast token revoke --self --yes", HOLDFAST_TOKEN=contractor["token"])
         self.expect_verdict("privileges", "pass")
         self.expect_verdict("privileges", "exception", "contractor", period=f"--until {during}")
 

@@ -32,8 +32,10 @@ def test_a_terminal_asks_only_before_a_restriction_is_dropped(company, contracto
         assert contractor()["environments"] == environments
 
 
-def test_a_script_is_warned_even_when_quiet(company, contractor):
-    done = company.attempt(ADMIN, "holdfast user grant contractor --policy release --quiet")
+def test_a_script_needs_yes_and_is_then_warned_even_when_quiet(company, contractor):
+    grant = "holdfast user grant contractor --policy release --quiet"
+    assert (company.attempt(ADMIN, grant).returncode, contractor()["networks"]) == (2, ["10.0.0.0/8"])
+    done = company.attempt(ADMIN, f"{grant} --yes")
     assert (done.returncode, done.stdout, contractor()["networks"]) == (0, "", [])
     assert "10.0.0.0/8" in done.stderr
 

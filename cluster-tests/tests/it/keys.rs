@@ -254,7 +254,7 @@ async fn snapshots_stay_readable_after_a_root_key_rotation_and_retain_the_old_ke
         cluster.client(Some(node)).await.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
     }
     assert_eq!(client.keys().rotate_root(v1::RotateRootRequest {}).await.unwrap().version, 2);
-    let dropped = client.keys().drop_roots(v1::DropRootsRequest {}).await.unwrap();
+    let dropped = client.accepting_risks(&[v1::RiskKind::Snapshots]).keys().drop_roots(v1::DropRootsRequest {}).await.unwrap();
     assert!(dropped.dropped.is_empty() && dropped.kept[0].contains("a snapshot on node"), "{dropped:?}");
     cluster.kill_all();
     cluster.start_all();
@@ -267,7 +267,7 @@ async fn snapshots_stay_readable_after_a_root_key_rotation_and_retain_the_old_ke
             cluster.client(Some(node)).await.cluster().trigger_snapshot(v1::TriggerSnapshotRequest {}).await.unwrap();
         }
     }
-    let dropped = client.keys().drop_roots(v1::DropRootsRequest {}).await.unwrap();
+    let dropped = client.accepting_risks(&[v1::RiskKind::Snapshots]).keys().drop_roots(v1::DropRootsRequest {}).await.unwrap();
     assert_eq!((dropped.dropped, dropped.kept), (vec![1], Vec::new()));
     cluster.kill_all();
     cluster.start_all();

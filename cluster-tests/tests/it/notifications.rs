@@ -134,7 +134,7 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_user_input_is_escaped
     assert!(email.body.contains("Content-Type: text/plain") && !email.body.contains("\r\nBcc:"), "{}", email.body);
 
     // Sinks get the most severe alert first, then the oldest. A later note therefore cannot overtake the governance warning.
-    cli.stdout_of(&["env", "set", "staging", "--approvals", "0"]);
+    cli.stdout_of(&["env", "set", "staging", "--approvals", "0", "--yes"]);
     cli.stdout_of(&["alert", "test", "--severity", "note", "--text", "after the warning"]);
     let to_chat = chat.next().await.body;
     let to_pager = pager.next().await.body;

@@ -129,7 +129,7 @@ async fn a_stolen_certificate_grants_no_access_without_the_current_keyring() {
     cluster.start(1);
     cluster.ready().await;
     until("the root key rotates", async || client.keys().rotate_root(v1::RotateRootRequest {}).await.is_ok()).await;
-    let dropped = client.keys().drop_roots(v1::DropRootsRequest {}).await.unwrap();
+    let dropped = client.accepting_risks(&[v1::RiskKind::Snapshots]).keys().drop_roots(v1::DropRootsRequest {}).await.unwrap();
     assert!(dropped.dropped.contains(&1) && dropped.kept.is_empty(), "{dropped:?}");
     assert_all_rejected(connect_as(&cluster, 2, Some(old_keyring())), 2, "a keyring whose root key was dropped").await;
     // The old keyring also cannot unwrap the seal key that members now receive.

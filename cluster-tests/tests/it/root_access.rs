@@ -118,7 +118,7 @@ async fn the_keys_capability_cannot_be_escalated_to_root_under_a_kms_seal() {
         assert_eq!(root.keys().rekey(shares()).await.unwrap().shares.len(), 1);
 
         // Without a root token, a new one can be created by presenting the seal key that the KMS decrypts.
-        root.tokens().revoke(v1::RevokeTokenRequest::default()).await.unwrap();
+        root.accepting_risks(&[v1::RiskKind::Administrators]).tokens().revoke(v1::RevokeTokenRequest::default()).await.unwrap();
         let root_token_request = |text: String| v1::RootTokenRequest { current: vec![text], ttl_ms: 60_000 };
         assert!(node.seal().root_token(root_token_request("0".repeat(64))).await.is_err());
         let seal_key = export_seal_key(&config, &platform).await.unwrap();

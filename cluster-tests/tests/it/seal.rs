@@ -349,7 +349,7 @@ async fn unseal_shares_create_a_root_token_after_the_last_one_is_revoked() {
     unseal_all(&cluster, &shares[..2]).await;
     let revoked = cluster.client(None).await;
     put(&revoked, "a", b"kept").await;
-    revoked.tokens().revoke(v1::RevokeTokenRequest::default()).await.unwrap();
+    revoked.accepting_risks(&[v1::RiskKind::Administrators]).tokens().revoke(v1::RevokeTokenRequest::default()).await.unwrap();
     let anonymous = unauthenticated_client(&cluster, 1).await;
     for wrong in [vec![shares[0].clone()], vec![shares[0].clone(), shares[0].clone()], vec!["hfs1-none".to_owned()]] {
         let request = v1::RootTokenRequest { current: wrong, ttl_ms: 60_000 };

@@ -81,7 +81,7 @@ SAMPLES = [
             "approvers": [{"name": name, "ssh_keys": [f"@{name}.pub"]} for name in ("ben", "cat", "dan")], "reviewers": ["ben"],
             "review_within_ms": DAY, "allow_permission_changes": True, "allow_lasting_credentials": True},
            "update x --approver ben,cat,dan --description e", "description", "approvals require_mfa require_signature"),
-    Sample("rule", "/value-rules/x", "/value-rules", {"environment": "staging"},
+    Sample("rule", "/value-rules/x", "/value-rules", {"environment": "staging", "min_length": 1},
            {"type": "password", "path": "a/*", "min_length": 8, "max_length": 80, "classes": ["digit"], "regex": "a",
             "json_schema": '{"type":"object"}', "reuse": "refuse", "ttl_ms_max": DAY},
            "update x --min-length 9", "min_length", "min_length max_length classes regex json_schema reuse ttl_ms_max"),

@@ -18,7 +18,7 @@ class Alerts(CommandCase):
 
         url = self.serve(webhook)
         self.sh(f"holdfast alert sink put $APP --webhook {url} --secret-stdin --least critical", "a-signing-key-for-the-tests")
-        self.addCleanup(self.attempt, "holdfast alert sink delete $APP")
+        self.addCleanup(self.attempt, "holdfast alert sink delete $APP --yes")
         number = self.json("holdfast alert test --severity critical --text $APP")["id"]
         until("the alert is delivered", lambda: self.row("holdfast alert list --open", "ID", number)["STATE"] == "delivered")
         self.assertIn(self.app, str(received))
@@ -30,7 +30,7 @@ class Alerts(CommandCase):
         shown = parse_facts(self.sh(f"holdfast alert show {number}"))
         self.assert_includes(shown, {"alert": str(number), "severity": "critical", "pending for": None})
         self.assertRegex(shown["acknowledged by"], "^root, ")
-        self.sh("holdfast alert sink delete $APP")
+        self.sh("holdfast alert sink delete $APP --yes")
         self.assertIsNone(self.row("holdfast alert sinks", "NAME", self.app))
 
     def test_blocked_attempts_and_refused_values_reach_a_default_sink_once_each(self):

@@ -83,7 +83,7 @@ class AuditStreams(Case):
         self.assertEqual(collector.lines(hec)[0]["sourcetype"], "holdfast:audit")
         shown = self.sh("holdfast audit stream list -o json") + json.dumps(collector.lines("/planted-b"))
         self.assertNotIn("planted", shown + (self.cluster.home / "node1.log").read_text())
-        self.sh("holdfast audit stream delete web; holdfast audit stream delete hec")
+        self.sh("holdfast audit stream delete web --yes; holdfast audit stream delete hec --yes")
 
     def test_a_vault_file_device_is_a_stream_that_survives_log_rotation(self):
         log = self.cluster.stream_directory / "vault.log"

@@ -36,7 +36,7 @@ class Detection(Case):
 
     def tune(self, rule, flags):
         self.sh(f"holdfast detect set {rule} {flags}")
-        self.addCleanup(self.sh, f"holdfast detect set {rule} --reset")
+        self.addCleanup(self.sh, f"holdfast detect set {rule} --reset --yes")
 
     def reader(self, name):
         """The token of a new principal that may read this test's secrets."""

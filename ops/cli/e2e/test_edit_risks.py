@@ -43,8 +43,9 @@ class Risks(Case):
         self.check(
             "too few approvers remain for production",
             *("user disable ben", "group remove approvers Ben", "group delete approvers", "entity unlink Ben ben"),
-            *("policy delete approver", "env set production --approvals 2"),
+            "policy delete approver",
         )
+        self.fails(0, "too few approvers for production", "holdfast env set production --approvals 2 --dry-run")
         self.check("break-glass profile db", "user disable cat", "user delete dan")
         self.check("deny rule of the policy fence no longer applies", "user grant cat --policy staff", "policy delete fence")
         self.check(None, "user update cat --add-policy approver", "policy update staff --add-allow '*:*:list'")
@@ -57,11 +58,12 @@ class Risks(Case):
         new_condition = "policy update office --remove-allow 'staging:a/*:read' --add-allow 'staging:a/*:read' --when"
         self.check(
             "a restriction is relaxed",
-            *(f"machine update ci --{flag}" for flag in ("bind-cidr 0.0.0.0/0", "add-bind-env production", "max-ttl 9h")),
+            "machine grant ci --policy staff --bind-cidr 0.0.0.0/0 --bind-env staging --ttl 1h --max-ttl 2h",
             *(f"{new_condition} address=0.0.0.0/0,token-age=1h", "policy update office --add-allow 'staging:a/b:read'"),
             *("rule update long --path a/b", "alert sink update log --min-severity critical"),
         )
         self.check("a safeguard is removed", "rule delete long", "alert sink delete log")
+        self.check(None, *(f"machine update ci --{flag}" for flag in ("add-bind-env production", "max-ttl 9h")))
         self.check(None, "machine update ci --bind-cidr 10.1.0.0/16", f"{new_condition} address=10.1.0.0/16,token-age=5m")
 
         # Without `identities`, the caller learns no names.

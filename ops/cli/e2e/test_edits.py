@@ -42,7 +42,7 @@ class Edits(Case):
 
     def api(self, method, path, body=None):
         text = re.sub(r'"@([\w.]+)"', lambda file: json.dumps(self.read(file[1]).strip()), json.dumps(body))
-        return request(self.cluster, method, f"/api/v1{path}", json.loads(text))
+        return request(self.cluster, method, f"/api/v1{path}", json.loads(text), risks="all")
 
     def operations(self):
         """Method, path, operation and the fields of its body."""

@@ -44,7 +44,7 @@ class Folders(CommandCase):
 
     def test_an_environment_without_approvals_takes_more_than_one_promotion_at_once(self):
         self.fill({f"key-{number}": f"{self.app}{number}" for number in range(70)})
-        self.sh("holdfast env create $APP-qa && holdfast env set $APP-qa --approvals 0 && holdfast copy -r $APP $APP-qa")
+        self.sh("holdfast env create $APP-qa && holdfast env set $APP-qa --approvals 0 --yes && holdfast copy -r $APP $APP-qa")
         self.assertEqual(self.sh("holdfast diff $APP $APP-qa"), "0 different, 70 equal\n")
 
     def test_a_diff_does_not_call_a_hidden_secret_missing_nor_a_typo_empty(self):

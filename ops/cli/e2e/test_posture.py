@@ -214,7 +214,7 @@ class PlantedCluster(AdviceCase):
         self.assertEqual(self.json("holdfast pdca run --apply")["task_counts"], {"not-allowed": 5})
         self.assertLessEqual(set(BY_CYCLE), set(self.findings()))
 
-        self.sh("rm backups; holdfast rule delete only-x")
+        self.sh("rm backups; holdfast rule delete only-x --yes")
         cycle = self.json(f"holdfast pdca run --apply --allow {actions}")
         # The leader's own retry of the snapshot may come first.
         fixed = {task["action"] for task in cycle["tasks"] if task["state"] == "fixed"} | {"save-snapshot"}
@@ -343,7 +343,7 @@ class PlantedAccess(AdviceCase):
         elif "two commands" in needs:
             self.administer(re.search('holdfast entity distinct [^"]+', printed)[0])
         elif "what to remove" in needs:
-            self.administer("for number in $(seq 10); do holdfast alert sink delete log$number; done")
+            self.administer("for number in $(seq 10); do holdfast alert sink delete log$number --yes; done")
 
 
 @functools.cache

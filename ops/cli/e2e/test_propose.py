@@ -36,7 +36,6 @@ class Propose(CommandCase):
         self.assertEqual([(one["principal"], one["version"]) for one in readers], [("sre", 1)])
         self.assertIn("shop/key", self.sh("holdfast audit seen sre"))
 
-        self.assertIn("shop/key is not protected", self.sh("holdfast change require shop/key 2>&1"))
         self.assertIn("matches no login", self.sh("holdfast change require shop/ --exclude nobody@example.org 2>&1"))
         self.assertEqual(self.json(f"{dev} change rule list")["rules"][0]["coverage"]["paths"], ["shop/key"])
         self.assertNotIn("coverage", self.json(f"{sre} change rule list")["rules"][0])
@@ -48,7 +47,7 @@ class Propose(CommandCase):
         self.write("value", "planted-one")
         self.write("new.env", "A=planted-a\nlogin=skipped\n")
         self.fails(3, "did you mean production:pay/?", f"{ANA} change require prodution:pay/")
-        self.sh(f"{ANA} change require pay")
+        self.sh(f"{ANA} change require pay/")
         for command, expected in [
             ("put pay/login user=@value old=@value", "put pay/login"),
             ("put pay/login new=@value --patch --remove old", "patch pay/login"),

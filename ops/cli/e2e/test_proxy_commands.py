@@ -79,7 +79,7 @@ class Definitions(ProxyCase):
         for loss in "dropped: rate_limit", "dropped: upstream_ca", "removed VENDOR_URL", "removed POST,PUT /v2/*":
             self.assertIn(loss, said)
         self.assertEqual(self.json("holdfast proxy get $APP")["rate_limit"], 60)
-        self.sh("holdfast proxy update $APP --unset rate-limit --header x-api-key --remove-allow 'GET /v1/*'")
+        self.sh("holdfast proxy update $APP --unset rate-limit --header x-api-key --remove-allow 'GET /v1/*' --yes")
         proxy = self.json("holdfast proxy get $APP")
         self.assertEqual([proxy[name] for name in ("allow", "rate_limit", "basic_user")], [["POST,PUT /v2/*"], 0, ""])
 

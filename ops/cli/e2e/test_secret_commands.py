@@ -88,7 +88,7 @@ class Secrets(CommandCase):
     def test_a_rule_refuses_new_values_and_its_check_finds_old_ones(self):
         self.put("old", "short")
         self.put("good", "long-enough-for-the-rule")
-        self.assertIn("has no constraints", self.attempt("holdfast rule put $APP --in $APP").stderr)
+        self.fails(2, "has no constraints", "holdfast rule put $APP --in $APP")
         self.sh("holdfast rule put $APP --in $APP --min-length 16 --ttl-max 1h")
         self.assertIn(
             (self.app, "v2", self.app, "*", "at least 16 characters; valid for at most 1h"),
@@ -98,7 +98,7 @@ class Secrets(CommandCase):
         self.assertIn(("old", self.app), [(one["path"], one["rule"]) for one in found["findings"]])
         self.assertRegex(self.sh("holdfast rule check --in $APP"), r"(?s)old +v1 .*\n2 secrets checked")
         self.fails(2, "16", "printf tiny | holdfast put new - --ttl 1h")
-        self.sh("holdfast rule delete $APP")
+        self.sh("holdfast rule delete $APP --yes")
         self.assertEqual(self.json("holdfast rule check --in $APP")["findings"], [])
 
 

@@ -48,7 +48,7 @@ class Transfers(CommandCase):
         self.add_token(f'--deny "$APP:{denied}:read"')
         pinned, rotated, strict = rng.sample(folders, 3)
         self.sh(
-            f"""set -e; holdfast env create {other}; holdfast env set {other} --approvals 0
+            f"""set -e; holdfast env create {other}; holdfast env set {other} --approvals 0 --yes
             holdfast rm {deleted}; holdfast put {expired} --generate 20 --ttl 1ms; holdfast put {rotated}/key --generate 20
             holdfast rotate schedule {scheduled} --every 30d --generate; holdfast rotate schedule {rotated}/ --every 30d
             holdfast rotate schedule {pinned}/ --never; holdfast change require protected/
@@ -88,8 +88,8 @@ class Transfers(CommandCase):
             ("pin of pay/data/", "a rotation pin"),
         ]:
             self.assertEqual((name in shown, name in hidden, kind in hidden), (True, False, True), shown + hidden)
-        self.fails(0, "deletes the old copies", "holdfast mv pay/key pay/other")
-        self.fails(0, "policy support", "holdfast cp pay/other public")
+        self.fails(0, "deletes the old copies", "holdfast mv pay/key pay/other --yes")
+        self.fails(0, "policy support", "holdfast cp pay/other public --yes")
         with Terminal("CI= exec holdfast mv pay/ new/", self.home, self.variables) as terminal:
             terminal.answer("Type yes", "yes")
             terminal.finish()
@@ -125,7 +125,7 @@ class Transfers(CommandCase):
     def test_a_copy_that_stops_between_batches_is_partial(self):
         self.fill([f"one/{number}" for number in range(65)])
         self.add_token()
-        self.sh("holdfast env create $APP-qa && holdfast env set $APP-qa --approvals 0")
+        self.sh("holdfast env create $APP-qa && holdfast env set $APP-qa --approvals 0 --yes")
         self.sh("holdfast detect canary add one/0 && holdfast detect set canary --action suspend")
         self.addCleanup(self.sh, "holdfast detect set canary --reset")
         self.fails(9, "64 of 65", "holdfast cp one/ --to $APP-qa --token-file token")
@@ -137,7 +137,7 @@ class Transfers(CommandCase):
 
     def test_the_target_environment_is_never_guessed(self):
         self.fill(["shop/a"])
-        self.sh("holdfast env create $APP-qa && holdfast env set $APP-qa --approvals 0")
+        self.sh("holdfast env create $APP-qa && holdfast env set $APP-qa --approvals 0 --yes")
         self.sh("holdfast cp shop/a --to $APP-qa && holdfast cp -r shop/ web/ --to-env $APP-qa")
         self.assertEqual({path for _, path in self.versions(f"{self.app}-qa")}, {"shop/a", "web/a"})
         self.fails(3, "--to production", "holdfast cp shop/ prod")

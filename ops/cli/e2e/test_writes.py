@@ -4,7 +4,7 @@ from proxy_support import PASSWORD, ProxyCase
 
 
 def policy(*environments):
-    return {"rules": [{"environment": name, "path": "*", "capabilities": ["read"], "deny": True} for name in environments]}
+    return {"rules": [{"environment": name, "path": "*", "capabilities": ["read"]} for name in environments]}
 
 
 class Warnings(ProxyCase):
@@ -13,7 +13,7 @@ class Warnings(ProxyCase):
         saved = self.send("PUT policies/$APP", policy("prod", "prod"))
         (warning,) = saved["warnings"]
         self.assertIn("did you mean production?", warning)
-        self.assertEqual(self.attempt("holdfast policy put $APP --deny prod:*:read").stderr, f"warning: {warning}\n")
+        self.assertEqual(self.attempt("holdfast policy put $APP --allow prod:*:read").stderr, f"warning: {warning}\n")
         self.assertEqual(self.send("PUT policies/$APP", saved)["warnings"], [warning])
         many = self.send("PUT policies/$APP", policy(*(f"qa{number}" for number in range(40))))["warnings"]
         self.assertEqual(many[-1], f"further warnings that are not shown: {41 - len(many)}")
@@ -28,7 +28,6 @@ class Warnings(ProxyCase):
             ("PUT users/$APP/grants", grants, "a login lasts 1m"),
             ("POST machines", {"name": self.app, "grants": grants}, "a login lasts 1m"),
             ("PUT issuers/$APP", {**issuer, "bound_claims": {"sub": "repo/*"}}, "matches only a *"),
-            ("PUT value-rules/$APP", {"environment": self.app, "path": "*"}, "has no constraints"),
             ("PUT environments/$APP/schedules", {"path": "db", "every": "never"}, "write db/"),
             ("PUT environments/$APP/audit-retention", {"keep_ms": 86_400_000}, "no effect at present"),
             ("PATCH expiry", {"type": "generic", "lead_ms": 86_400_000}, "has no period"),

@@ -1,9 +1,8 @@
-"""Servers and CI jobs that were set up for an earlier `holdfast`, and now run today's."""
+"""Servers that were set up for an earlier `holdfast`, and now run today's."""
 
 from pathlib import Path
 
 from harness import Case, free_ports
-from testkit import Terminal
 from testkit.proxies import REMOTE_HOST, ForwardProxy, remote_profile
 
 
@@ -55,18 +54,6 @@ class DeployedCheckout(Case):
         self.write("checkout/.holdfast.toml", (Path(__file__).parent / "fixtures/project-0.4.0.toml").read_text())
         self.assertEqual(self.delivered("-e development"), ["DB_URL=development"])
         self.assertEqual(self.delivered("-e production"), ["DB_URL=production"])
-
-
-class CiJob(Case):
-    def test_a_risky_edit_on_a_terminal_warns_and_proceeds(self) -> None:
-        put = "holdfast policy put $APP --allow 'staging:*:read'"
-        self.sh(f"{put} --deny 'staging:fenced/*:read' && holdfast machine create $APP --policy $APP")
-        with Terminal(put, self.home, {**self.variables, "CI": "true"}) as terminal:
-            # A prompt then fails the test at once.
-            terminal.type("n\r")
-            screen = terminal.finish()
-        self.assertNotIn("fenced", self.sh("holdfast policy get $APP -o json"))
-        self.assertRegex(screen, "warning.*deny")
 
 
 class HostWithProxy(Case):
