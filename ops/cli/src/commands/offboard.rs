@@ -120,7 +120,9 @@ impl Offboard {
         let checklist = Checklist::fetch(&client, &inventory.principals).await;
         let verdict = inventory.verdict.take().unwrap_or_else(|| verdict::from_lists(&inventory, &checklist));
         let has_failed = steps.iter().any(|step| step.error.is_some());
-        let covered = coverage::require_complete(&verdict.gaps);
+        // A user who selects items has chosen a partial result.
+        let is_whole = self.only.is_empty() && self.except.is_empty();
+        let covered = coverage::require_complete(verdict.gaps.iter().filter(|_| is_whole));
         Report { inventory, verdict, reads, checklist, steps, other_readers }.show(session)?;
         if has_failed { Err(Failure::silent(Exit::Partial)) } else { covered }
     }
