@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::{
     exit::{ErrorContext, Failure},
-    output::table,
+    output::{coverage, table},
     settings::Session,
 };
 
@@ -34,14 +34,12 @@ pub(super) async fn check(session: &Session) -> Result<(), Failure> {
             table::rows(out, &["POLICIES", "CHANGE", "CAPABILITIES", "PATH", "API"], found.differences.iter().map(cells))?;
             writeln!(out)?;
         }
-        if found.truncated {
-            writeln!(out, "There are more differences. Confirm some policies, then check again.")?;
-        }
         for note in &found.notes {
             writeln!(out, "{note}")?;
         }
         writeln!(out, "Nothing has changed yet. To accept this, run `holdfast policy confirm-upgrade --all`.")
-    })
+    })?;
+    coverage::require_complete(found.truncated.then_some("there are more differences: confirm some policies, then check again"))
 }
 
 pub(super) async fn confirm(session: &Session, names: Vec<String>, all: bool) -> Result<(), Failure> {
