@@ -132,7 +132,7 @@ impl FirstServer {
         let address = self.address();
         let ca_file = kit.join("ca.pem").display().to_string();
         let document = json!({ "node_id": 1, "address": address, "kit": kit, "ca_file": ca_file, "invitations": invitations });
-        session.out.show(&document, |out| {
+        session.out.for_secret()?.show(&document, |out| {
             writeln!(out, "Holdfast is running at {address}. The first snapshot is saved, and the root token is revoked.")?;
             for Invitation { name, url, expires } in invitations {
                 writeln!(out, "\nOne-time invitation for {name}, valid until {expires}:\n{url}")?;
