@@ -134,7 +134,7 @@ class Inventory(AccessCase):
         then = self.now()
         self.sh("holdfast secret move $APP/db $APP/new")
         for moment, words in [(then, f"was at {self.app}/db"), ("2020-01-01", "do not reach back")]:
-            said = self.sh(f"holdfast audit access $APP/new --at {moment} 2>&1")
+            said = self.fails(9, "", f"holdfast audit access $APP/new --at {moment}").stderr
             self.assertTrue("incomplete" in said and words in said and "nobody" not in said, said)
         self.assertIn("today's policies", self.sh(f"holdfast policy explain read development $APP/db --at {then} 2>&1"))
 

@@ -148,7 +148,7 @@ class Exposures(Case):
         self.sh("holdfast exposure sign-off key --reason 'the vendor revoked it' && holdfast posture --kind exposed")
         self.assertIn("the vendor revoked it", str(self.records("--operation exposure.sign-off --detail")))
         self.sh("holdfast user disable ana")
-        until("the read that was not restored is listed", lambda: "read-later" in self.attempt("holdfast exposure list").stdout, 180)
+        until("the unrestored read is listed", lambda: "read-later" in self.attempt("holdfast exposure list").stdout, 180)
 
 
 class StoredCredentials(Case):

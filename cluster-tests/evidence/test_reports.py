@@ -68,11 +68,11 @@ class ReportCase(Case):
         control = f'id = "1", title = "", questions = {json.dumps(names or list(QUESTIONS))}, not_covered = []'
         framework = f'[frameworks.pci]\ntitle = ""\nscope = ""\ncontrols = [{{ {control} }}]\n'
         self.write("controls.toml", CONTROLS.partition("[frameworks.")[0] + framework)
-        self.sh(
-            f"rm -rf report; holdfast audit report --framework pci --template . {period} --out report",
-            HOLDFAST_TOKEN=self.auditor,
-        )
-        return json.loads(self.read("report/report.json"))["questions"]
+        line = f"rm -rf report; holdfast audit report --framework pci --template . {period} --out report"
+        done = self.attempt(line, HOLDFAST_TOKEN=self.auditor)
+        report = json.loads(self.read("report/report.json") or self.fail(done.stderr))
+        self.assertEqual(done.returncode, 9 if report["coverage"]["gaps"] else 0, done.stderr)
+        return report["questions"]
 
     def rows(self, table):
         with (self.home / "report" / table).open(encoding="utf-8-sig", newline="") as file:

@@ -246,14 +246,15 @@ def test_pass_an_audit(team):
         assert (replayed["entries"], replayed["coverage"]["gaps"]) == (today["entries"], [])
     team.sh(
         ADMIN,
-        """unset HOLDFAST_ENV
-        holdfast audit verify --all-nodes
+        """holdfast audit verify --all-nodes
         holdfast audit checkpoint --out last.checkpoint
         holdfast audit keys --out holdfast.keys
-        holdfast audit prove --from first.checkpoint --out since.proof
-        holdfast audit report --framework soc2 --out soc2
-        holdfast audit export --out journal.hfj""",
+        holdfast audit prove --from first.checkpoint --out since.proof""",
     )
+    # The period has a gap if an earlier journey has restored the cluster.
+    reported = team.attempt(ADMIN, "holdfast audit report --framework soc2 --out soc2")
+    assert reported.returncode == (9 if "was restored" in reported.stderr else 0), reported.stderr
+    team.sh(ADMIN, "holdfast audit export --out journal.hfj")
     team.sh(
         "auditor", "holdfast audit verify --keys holdfast.keys --report soc2 --bundle journal.hfj --checkpoint first.checkpoint"
     )

@@ -176,7 +176,7 @@ class ProxyAudit(CommandCase):
 
         def unused():
             self.call()
-            findings = self.json("holdfast posture --kind unused --unused-after 2s --fail-on never")["findings"]
+            findings = self.json("holdfast posture -e $APP --kind unused --unused-after 2s --fail-on never")["findings"]
             return [finding["subject"] for finding in findings]
 
         until("only the idle secret is unused", lambda: unused() == ["ai/idle"])

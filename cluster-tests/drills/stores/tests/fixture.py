@@ -228,4 +228,4 @@ class StoreCase(Case):
         return [text for text in texts if self.api.environment in text and words in text]
 
     def audit(self, filters):
-        return self.json(f"holdfast audit query {filters}")["records"]
+        return self.json(f"holdfast audit query -e {self.api.environment} {filters}")["records"]
