@@ -11,6 +11,7 @@ from .._models import parse
 from .._secret import Secret, Value, decode, encode
 from .._transport import Transport
 from .._wire import Duration, Json
+from .secrets import allow_empty_field
 
 
 class AsyncChanges:
@@ -32,14 +33,16 @@ class AsyncChanges:
         move: Mapping[str, str] | None = None,
         if_versions: Mapping[str, int] | None = None,
         reason: str = "",
+        allow_empty: bool = False,
     ) -> ChangeRequest:
         """Creates one request for all these changes, by path, and notifies its approvers.
 
         For example, `propose({"payments/key": value}, rollback={"payments/url": 3}, reason="OPS-7")`.
-        `if_versions` names the versions that the changes are based on.
+        `if_versions` names the versions that the changes are based on. An empty value or field needs `allow_empty`.
         """
-        items: list[Json] = [{"path": path, "put": {"value": encode(value)}} for path, value in (put or {}).items()]
-        items += [{"path": path, "patch": {"set": dict(fields)}} for path, fields in (patch or {}).items()]
+        empty = allow_empty_field(allow_empty)
+        items: list[Json] = [{"path": path, "put": {"value": encode(value), **empty}} for path, value in (put or {}).items()]
+        items += [{"path": path, "patch": {"set": dict(fields), **empty}} for path, fields in (patch or {}).items()]
         items += [{"path": path, "delete": {}} for path in _wire.strings(delete, "delete")]
         items += [{"path": path, "undelete": {}} for path in _wire.strings(undelete, "undelete")]
         items += [{"path": path, "rollback_to": version} for path, version in (rollback or {}).items()]

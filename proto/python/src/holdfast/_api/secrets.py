@@ -103,22 +103,31 @@ class Secrets:
         tags: Iterable[str] | None = None,
         custom: Mapping[str, str] | None = None,
         ttl: Duration | None = None,
+        allow_empty: bool = False,
     ) -> Written:
         """Writes a new version: text, bytes, or a mapping of fields. Metadata that is left out stays as it is.
 
         `if_version` and `if_absent` make the write conditional; it then fails with the reason `conflict`.
         After `ttl` (seconds or a timedelta), this version and later ones can no longer be read.
+        An empty value or field usually comes from an unset variable, and is refused without `allow_empty`.
         """
         metadata = _metadata(description, owner, type, tags, custom, ttl)
-        body = {"value": encode(value), "expect": _expect(if_version, if_absent), "metadata": metadata or None}
+        body: Json = {"value": encode(value), "expect": _expect(if_version, if_absent), "metadata": metadata or None}
+        body |= allow_empty_field(allow_empty)
         return parse(Written, await self._change("PUT", "secrets", path, body))
 
     async def patch(
-        self, path: str, fields: Mapping[str, Any] | None = None, *, remove: Iterable[str] = (), if_version: int | None = None
+        self,
+        path: str,
+        fields: Mapping[str, Any] | None = None,
+        *,
+        remove: Iterable[str] = (),
+        if_version: int | None = None,
+        allow_empty: bool = False,
     ) -> Written:
-        """Sets and removes fields of a structured secret, as a new version."""
+        """Sets and removes fields of a structured secret, as a new version. An empty field needs `allow_empty`."""
         body = {"set": dict(fields or {}), "remove": _wire.strings(remove, "remove"), "expect": _expect(if_version, False)}
-        return parse(Written, await self._change("PATCH", "secrets", path, body))
+        return parse(Written, await self._change("PATCH", "secrets", path, {**body, **allow_empty_field(allow_empty)}))
 
     async def rollback(self, path: str, version: int) -> Written:
         """Writes the value of an older version as a new version."""
@@ -265,6 +274,11 @@ class Secrets:
             if failure is None:
                 self.cache.invalidate(path)
                 self.transport.breaker.close()
+
+
+def allow_empty_field(allow_empty: bool) -> Json:
+    """The member of a request that accepts an empty value."""
+    return {"allow_empty": True} if allow_empty else {}
 
 
 def _secret(path: str, answer: Json) -> Secret:

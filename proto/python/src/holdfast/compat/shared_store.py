@@ -376,7 +376,7 @@ class SharedStore:
         if known and encode(self.client.get(path)) == encode(theirs):
             version = known.newest_version
         else:
-            version = self.client.put(path, theirs, tags=None if known else []).version
+            version = self.client.put(path, theirs, tags=None if known else [], allow_empty=True).version
         self._copied[path] = (copy.remote_name, theirs.version, version)
 
     def _drift(self, path: str) -> str:
