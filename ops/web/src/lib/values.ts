@@ -13,6 +13,19 @@ export function fieldsOf(value: Value): Map<string, string> {
   return new Map(typeof value === "string" ? [["", value]] : Object.entries(value).map(([name, field]) => [name, asText(field)]));
 }
 
+const isEmptyText = (value: unknown): boolean => typeof value === "string" && /^[\r\n]*$/.test(value);
+const isEmpty = (value: Value): boolean => isEmptyText(value) || (isObject(value) && Object.keys(value).length === 0);
+
+/** Whether the value or one of its fields is empty, and was not so `before`. The cluster accepts that only with `allow_empty`. */
+export function isEmptied(value: Value, before?: Value): boolean {
+  if (isEmpty(value)) return before === undefined || !isEmpty(before);
+  const hadValue = (name: string) => !isObject(before) || (name in before && !isEmptyText(before[name]));
+  return isObject(value) && Object.entries(value).some(([name, field]) => isEmptyText(field) && hadValue(name));
+}
+
+/** The part of a request that writes a value. The user must have accepted what `isEmptied`. */
+export const putOf = (value: Value) => ({ value, allow_empty: isEmptied(value) || undefined });
+
 /** 32 letters and digits: 190 bits. */
 export function generate(): string {
   const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789";

@@ -1,7 +1,12 @@
 // The checks of ops/cli/src/transfer/values.rs. Each note completes "The value of NAME …".
 import type { Value } from "../values";
 
-export const REFERENCE = "has a reference, which is kept: variables are not expanded.";
+export const REFERENCE = "has a reference, but variables are not expanded.";
+export const SPANS_ENTRIES = "spans other entries. Is its closing quote missing?";
+const MASKED = "looks like a placeholder or a masked secret.";
+const DOTENVX = "looks encrypted by dotenvx, and is not decrypted.";
+/** The notes by which a value is not the secret itself. */
+export const PLACEHOLDERS = [REFERENCE, SPANS_ENTRIES, MASKED, DOTENVX];
 
 const ENCRYPTED = /^(ENC\[(AES256_GCM|PKCS7),|\$ANSIBLE_VAULT;)/;
 const NOTES: [RegExp, string][] = [
@@ -13,10 +18,8 @@ const NOTES: [RegExp, string][] = [
     /(?![\n\t]|\r\n)[\p{Cc}\xA0\xAD\u2000-\u200B\u200E\u200F\u2028-\u202F\u2060\u2066-\u2069\uFEFF]|^([ \t].*|.*[ \t])$/u,
     "contains an invisible character, such as a trailing space.",
   ],
-  [
-    /^(([*•●])\2{2,}|[<([](sensitive( value)?|redacted|masked|hidden|secret)[>)\]])$/i,
-    "looks like a placeholder or a masked secret.",
-  ],
+  [/^(([*•●])\2{2,}|[<([](sensitive( value)?|redacted|masked|hidden|secret)[>)\]])$/i, MASKED],
+  [/^encrypted:/, DOTENVX],
   [/^[\r\n]*(.+[\r\n]*)?(?<=\n)$/, "ends with a newline, which is kept."],
   [/^-----BEGIN [^]*-----\\n/, "has a literal \\n instead of line breaks."],
 ];

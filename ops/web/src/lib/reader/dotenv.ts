@@ -1,5 +1,5 @@
 // The grammar of ops/cli/src/documents/dotenv.rs.
-import { hasReference, REFERENCE } from "./checks";
+import { hasReference, REFERENCE, SPANS_ENTRIES } from "./checks";
 
 interface Entry {
   name: string;
@@ -37,7 +37,7 @@ export function parseDotenv(source: string): Entry[] {
     const value = quoted
       ? (single ?? backticked ?? unescaped(double ?? "", notes, refuse))
       : unquoted(take(/[^\n]*/y)[0] ?? "", notes, refuse);
-    if (quoted && /\n[A-Za-z_]\w*=+[^=\r\n]/.test(value)) notes.push("spans other entries. Is its closing quote missing?");
+    if (quoted && /\n[A-Za-z_]\w*=+[^=\r\n]/.test(value)) notes.push(SPANS_ENTRIES);
     if (!quoted && exported && /[ \t][A-Za-z_]\w*=/.test(value))
       refuse("put each variable on a line of its own, or quote the value.");
     if (!quoted && value.endsWith("\\") && take(/\n[ \t]+\S/y)[0]) refuse("write the value on one line, or in quotes.");

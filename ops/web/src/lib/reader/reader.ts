@@ -2,7 +2,7 @@
 // This folder is loaded on demand. It imports no code from outside, because app.js may come from a node of another release.
 import type * as Json from "../json";
 import type { Value } from "../values";
-import { checkValue, hasReference, REFERENCE, refuseEncrypted } from "./checks";
+import { checkValue, hasReference, PLACEHOLDERS, REFERENCE, refuseEncrypted } from "./checks";
 import { parseDotenv } from "./dotenv";
 import { isEnvelope } from "./envelopes";
 
@@ -12,6 +12,8 @@ type Entry = { name: string; value: Value; notes: string[] };
 export interface Contents {
   secrets: Map<string, Value>;
   notes: string[];
+  /** The names whose values are not the secret itself, such as references. */
+  placeholders: string[];
 }
 
 /** One transaction holds this many secrets. */
@@ -27,12 +29,14 @@ export async function read(file: Blob, json: JsonReader): Promise<Contents> {
   if (entries.length === 0) throw new Error("There is nothing to import. Write one NAME=value on each line.");
   if (entries.length > SECRETS_MAX)
     throw new Error(`These are ${entries.length} secrets, and this page imports ${SECRETS_MAX} at a time. Use holdfast import.`);
-  const contents: Contents = { secrets: new Map(), notes: [] };
+  const contents: Contents = { secrets: new Map(), notes: [], placeholders: [] };
   for (const { name: written, value, notes } of entries) {
     const name = written.replace(/^\/(?=.)/, "");
     if (contents.secrets.has(name)) throw new Error(`${name} and /${name} are the same secret. Remove one of them.`);
     contents.secrets.set(name, value);
-    for (const note of new Set([...notes, ...checkValue(name, value)])) contents.notes.push(`The value of ${name} ${note}`);
+    const found = new Set([...notes, ...checkValue(name, value)]);
+    for (const note of found) contents.notes.push(`The value of ${name} ${note}`);
+    if (PLACEHOLDERS.some((note) => found.has(note))) contents.placeholders.push(name);
   }
   return contents;
 }

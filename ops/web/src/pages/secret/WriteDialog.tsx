@@ -4,6 +4,7 @@ import { api, change, get, isConflict, readSecret } from "../../api/client";
 import { useViewer } from "../../api/session";
 import type { History, Version } from "../../api/types";
 import { warn } from "../../api/warnings";
+import { useAllowEmpty } from "../../components/AllowEmpty";
 import { ChangeDialog, type Propose } from "../../components/ChangeDialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Notice } from "../../components/Layout";
@@ -13,7 +14,7 @@ import { asError } from "../../lib/hooks";
 import { parseObject } from "../../lib/json";
 import { newPath } from "../../lib/paths";
 import { href, navigate } from "../../lib/router";
-import { fileValue, isBinary } from "../../lib/values";
+import { fileValue, isBinary, isEmptied, type Value } from "../../lib/values";
 import { fieldRow, fromRows, isBlank, patchOf, toRows, type Fields } from "./fields";
 import { ValueInput, type Draft } from "./ValueInput";
 
@@ -49,6 +50,7 @@ export function WriteDialog({ environment, path, isNew, mustPropose, listed }: P
   const [revealed, setRevealed] = useState<{ version: Version; fields: Fields } | undefined>(undefined);
   const [newer, setNewer] = useState<Version | undefined>(undefined);
   const [typedPath, setTypedPath] = useState(path);
+  const empty = useAllowEmpty();
   const base = newer ?? revealed?.version ?? listed;
   const isLive = !isNew && (base?.state ?? "live") === "live";
   const mayHaveFields = !mustPropose && isLive && (base?.structured ?? true);
@@ -62,7 +64,7 @@ export function WriteDialog({ environment, path, isNew, mustPropose, listed }: P
     else setDraft({ ...draft, form: "Fields", rows: toRows({ ...value, ...fromRows(draft.rows) }) });
   }
 
-  async function contents(form: FormValues): Promise<object> {
+  async function contents(form: FormValues): Promise<{ value: Value } | { set: Fields }> {
     const file = form.file("file");
     if (file) return { value: await fileValue(file) };
     if (draft.form !== "Fields") return { value: draft.form === "JSON" ? parseObject(draft.json) : draft.text };
@@ -86,8 +88,13 @@ export function WriteDialog({ environment, path, isNew, mustPropose, listed }: P
       description: form.text("description"),
       type: form.text("type").replace("generic", ""),
     }).filter(([, text]) => text);
+    const entered = await contents(form);
+    const hasEmpty =
+      "value" in entered ? isEmptied(entered.value) : Object.keys(entered.set).length > 0 && isEmptied(entered.set);
+    empty.confirm(form, hasEmpty ? [target] : []);
     const body = {
-      ...(await contents(form)),
+      ...entered,
+      allow_empty: hasEmpty || undefined,
       expect: mustPropose ? undefined : isNew ? { absent: true } : base && { version: base.version },
       metadata: given.length > 0 ? Object.fromEntries(given) : undefined,
     };
@@ -128,6 +135,7 @@ export function WriteDialog({ environment, path, isNew, mustPropose, listed }: P
         onChange={setDraft}
         onReveal={isLive && !revealed && may("read", environment, path) ? reveal : undefined}
       />
+      {empty.checkbox}
       {isPatch && !revealed && <p class="muted">Enter the fields to change or add. All others are kept.</p>}
       {mayHaveFields && !isPatch && (
         <Notice tone="warn" title="This replaces the whole value">

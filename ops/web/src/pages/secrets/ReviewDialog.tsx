@@ -3,6 +3,7 @@ import { useEffect, useRef, useState } from "preact/hooks";
 import { needsApproval, type ChangeRule } from "../../api/change-requests";
 import { grant, isConflict, refresh } from "../../api/client";
 import { useViewer } from "../../api/session";
+import { useAllowEmpty } from "../../components/AllowEmpty";
 import { ReasonField } from "../../components/ChangeDialog";
 import { closeDialog, FormDialog } from "../../components/Dialog";
 import type { FormValues } from "../../components/Form";
@@ -13,6 +14,7 @@ import { toast } from "../../components/Toast";
 import { count, isProduction } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href, navigate } from "../../lib/router";
+import { isEmptied } from "../../lib/values";
 import { mayWriteTo } from "./cells";
 import { DraftReview } from "./DraftReview";
 import { drafts, type Draft } from "./drafts";
@@ -35,6 +37,7 @@ export function ReviewDialog() {
   const isGranted = grant.use() !== null;
   const [wasRefused, setRefused] = useState(false);
   const isSaving = useRef(false);
+  const empty = useAllowEmpty();
   useEffect(() => {
     if (all.length === 0 && !isSaving.current) closeDialog();
   }, [all.length]);
@@ -64,6 +67,8 @@ export function ReviewDialog() {
   }
   async function submit(form: FormValues) {
     if (all.some(({ conflict }) => conflict)) throw new Error("Someone else has changed a secret. Choose which change to keep.");
+    const emptied = all.filter(({ value, before }) => value !== undefined && isEmptied(value, before)).map(({ path }) => path);
+    empty.confirm(form, emptied);
     isSaving.current = true;
     try {
       return await save(form.text("reason"));
@@ -97,6 +102,7 @@ export function ReviewDialog() {
           </ul>
         </section>
       ))}
+      {empty.checkbox}
       {sizeOf(direct) > 1 && <p class="muted">The changes in {namesOf(direct)} are saved together, or not at all.</p>}
       {proposed.length > 0 && (
         <>

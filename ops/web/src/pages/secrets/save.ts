@@ -3,7 +3,7 @@ import { createRequest } from "../../api/change-requests";
 import { api, change, get, readValue } from "../../api/client";
 import type { History } from "../../api/types";
 import { isObject } from "../../lib/json";
-import { isBinary } from "../../lib/values";
+import { isBinary, putOf } from "../../lib/values";
 import { patchOf } from "../secret/fields";
 import { dropDrafts, putDrafts, type Draft } from "./drafts";
 import { versionOf } from "./matrix";
@@ -24,7 +24,7 @@ export function batchesOf(drafts: Draft[]): Batch[] {
 
 function itemOf({ path, version, value }: Draft) {
   const expect = version ? { version } : { absent: true };
-  return value === undefined ? { path, expect, delete: true } : { path, expect, put: { value } };
+  return value === undefined ? { path, expect, delete: true } : { path, expect, put: putOf(value) };
 }
 
 /** Saves all batches in one transaction. */
