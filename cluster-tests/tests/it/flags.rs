@@ -78,7 +78,6 @@ async fn a_result_that_differs_from_the_flags_is_reported() {
         (format!("token create job --policy admin --ttl 30d --token-file {} --wrap-ttl 1m", file("ana")), "requested 30d"),
         ("machine secret-id ci --for 2h".to_owned(), "expires in 1h, not in the requested 2h"),
         ("machine secret-id ci --uses 5".to_owned(), "is 2, not the requested 5"),
-        ("token create job --policy admin -e staging".to_owned(), "--env had no effect"),
         ("machine grant ci --policy admin --max-ttl 1h".to_owned(), "a login lasts 1h"),
     ] {
         let (code, output) = run(&line);

@@ -46,9 +46,6 @@ pub(crate) struct Cli {
     pub(crate) globals: Globals,
     #[command(subcommand)]
     pub(crate) command: Command,
-    /// Whether `--env` is on the command line, rather than in a variable or the profile.
-    #[arg(skip)]
-    has_environment_flag: bool,
     /// What `get` shows of a list.
     #[arg(skip)]
     entry: Option<EntrySelector>,
@@ -109,8 +106,8 @@ fn ignore_empty_env(argument: Arg, is_empty: impl FnOnce(&OsStr) -> bool) -> Arg
     if argument.get_env().is_some_and(is_empty) { argument.env(None::<&'static str>) } else { argument }
 }
 
-/// Parses the arguments, and also returns the name of the top-level subcommand.
-pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cli, String), clap::Error> {
+/// Parses the arguments.
+pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<Cli, clap::Error> {
     let mut arguments = commands::import::disambiguate_vault_file(arguments.into_iter().collect());
     suggestions::single_dash_error(&arguments, command).map_or(Ok(()), Err)?;
     let mut tree = partial_command(&arguments);
@@ -134,7 +131,6 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
     }
     let invocation = Invocation::new(&tree, &matches);
     invocation.check(&arguments, || partial_command(&arguments))?;
-    let noun = matches.subcommand_name().unwrap_or_default().to_owned();
     let mut command = match edits::Update::from_matches(&invocation.path, invocation.command, invocation.matches) {
         Some(update) => Command::Update(Box::new(update)),
         None => Command::from_arg_matches(&matches)?,
@@ -142,9 +138,13 @@ pub(crate) fn parse(arguments: impl IntoIterator<Item = OsString>) -> Result<(Cl
     if let Command::Rotate(rotate::Command::Schedule(rotate::ScheduleCommand::Create(put))) = &mut command {
         put.has_no_verb = has_no_verb;
     }
-    let globals = Globals::from_arg_matches(&matches)?;
+    let globals = Globals {
+        has_environment_flag: invocation.has_global("env"),
+        has_one_environment: invocation.has_one_environment(),
+        ..Globals::from_arg_matches(&matches)?
+    };
     let edit_mode = edits::mode(invocation.command, invocation.matches);
-    Ok((Cli { globals, command, has_environment_flag: invocation.has_global("env"), entry, edit_mode }, noun))
+    Ok(Cli { globals, command, entry, edit_mode })
 }
 
 /// Rewrites a command line that [`command`] has rejected to the standard spelling, or returns its help or usage error. Also
@@ -204,24 +204,19 @@ fn reword_errors(text: String) -> String {
     .fold(text, |text, (from, to)| text.replace(from, to))
 }
 
-/// Runs the parsed command. `noun` is the name of the top-level subcommand.
-pub(crate) async fn run(cli: Cli, noun: &str) -> Result<(), Failure> {
+/// Runs the parsed command.
+pub(crate) async fn run(cli: Cli) -> Result<(), Failure> {
     let mut session = session(&cli)?;
     let consent = crate::risk::Consent::of(&session);
     session.out.edits = cli.edit_mode.map(|mode| output::edits::EditLog::new(mode, consent).into());
     let result = commands::dispatch(cli.command, &session, manual_command).await;
     let result = result.map_err(|failure| session.out.edits.as_ref().and_then(|log| log.take_refusal()).unwrap_or(failure));
-    if result.is_ok() && cli.has_environment_flag && !session.has_used_environment() {
-        let can_bind = ["cert-role", "issuer", "machine", "token", "user"].contains(&noun);
-        let advice = if can_bind { ". To limit tokens to an environment, use --bind-env" } else { "" };
-        session.out.warn(&format!("--env had no effect on this command{advice}"));
-    }
     let Err(failure) = result else { return Ok(()) };
     Err(advice::complete(failure, &session).await)
 }
 
 fn session(cli: &Cli) -> Result<Session, Failure> {
-    let globals = Globals { has_environment_flag: cli.has_environment_flag, ..cli.globals.clone() };
+    let globals = cli.globals.clone();
     let mut session = match &cli.command {
         // These need no settings, and must work with a broken profile: a ticket contains its cluster's address, and after `sudo`
         // the owner of a node's data may be unable to read the invoking user's profile.
@@ -237,6 +232,7 @@ fn session(cli: &Cli) -> Result<Session, Failure> {
     };
     session.out.entry.clone_from(&cli.entry);
     if let Some(environment) = session.out.entry.as_mut().and_then(EntrySelector::take_environment) {
+        session.check_named_environment(&environment)?;
         session = session.with_environment(&environment);
     }
     Ok(session)

@@ -148,7 +148,7 @@ fn every_command_that_does_something_shows_an_example() {
 
 #[test]
 fn a_document_is_imported_whatever_it_is_called() {
-    let parsed = |line: &str| parse(words(line).into_iter().map(Into::into)).map(|(cli, _)| cli.command);
+    let parsed = |line: &str| parse(words(line).into_iter().map(Into::into)).map(|cli| cli.command);
     let is_import = |line: &str| matches!(parsed(line), Ok(Command::Import(_)));
     assert!(is_import("holdfast import .env") && is_import("holdfast import vault --format json --skip-existing"));
     assert!(is_import("holdfast import vault --dry-run") && is_import("holdfast import --format json vault"));
@@ -252,8 +252,8 @@ fn a_variable_that_is_set_to_nothing_counts_as_not_set() {
 fn quotes_passed_through_by_docker_are_stripped_from_settings() {
     let settings =
         ["--addr=\"https://a:1,https://b:1\"", "--ca-file='/ca.pem'", "--env=\"qa\"", "--timeout=\"30s\"", "--output=\"json\""];
-    let arguments = ["holdfast"].into_iter().chain(settings).chain(["version"]);
-    let (Cli { globals, .. }, _) = parse(arguments.map(Into::into)).unwrap();
+    let arguments = ["holdfast"].into_iter().chain(settings).chain(["ls"]);
+    let Cli { globals, .. } = parse(arguments.map(Into::into)).unwrap();
     assert_eq!(globals.addr, ["https://a:1", "https://b:1"]);
     assert_eq!(globals.ca_file, Some(PathBuf::from("/ca.pem")));
     assert_eq!((globals.environment.as_deref(), globals.output), (Some("qa"), Some(crate::output::Format::Json)));
@@ -264,7 +264,7 @@ fn quotes_passed_through_by_docker_are_stripped_from_settings() {
 fn a_survivor_is_recovered_whatever_profile_the_variables_name() {
     let with_profile = |line: &str| {
         let line = format!("holdfast --profile-file /nowhere/client.toml {line}");
-        session(&parse(words(&line).into_iter().map(Into::into)).unwrap().0)
+        session(&parse(words(&line).into_iter().map(Into::into)).unwrap())
     };
     assert!(with_profile("operator recover --server-config /etc/holdfast/holdfast.toml").is_ok());
     assert!(with_profile("operator status").is_err());

@@ -8,6 +8,7 @@ use std::ffi::{OsStr, OsString};
 
 use clap::{Arg, ArgMatches, Command, error::ErrorKind, parser::ValueSource};
 
+mod environment;
 #[cfg(test)]
 mod tests;
 
@@ -180,6 +181,7 @@ impl<'a> Invocation<'a> {
     pub(crate) fn check(&self, arguments: &[OsString], tree: impl Fn() -> Command) -> Result<(), clap::Error> {
         let found = self.unmet_dependency().or_else(|| self.repeated_key()).or_else(|| self.repeated_global(arguments, tree));
         let found = found.or_else(|| self.empty_prefix());
+        let found = found.or_else(|| self.unused_environment());
         found.map_or(Ok(()), |message| Err(self.command.clone().error(ErrorKind::ArgumentConflict, message)))
     }
 

@@ -62,15 +62,19 @@ fn main() -> ExitCode {
     }
     completion::complete_if_requested();
     storage_backup::use_disk_temp_dir();
-    let (cli, noun) = match cli::parse(arguments) {
+    let cli = match cli::parse(arguments) {
         Ok(parsed) => parsed,
         Err(error) => return cli::print_error(&error),
     };
     // Audit commands print while they receive. A second thread answers the server's pings while a pager blocks the output.
-    let mut builder = if noun == "audit" { Builder::new_multi_thread() } else { Builder::new_current_thread() };
+    let mut builder = if matches!(cli.command, commands::Command::Audit(_)) {
+        Builder::new_multi_thread()
+    } else {
+        Builder::new_current_thread()
+    };
     let runtime = builder.worker_threads(1).enable_all().build();
     let result = match runtime {
-        Ok(runtime) => runtime.block_on(cli::run(cli, &noun)),
+        Ok(runtime) => runtime.block_on(cli::run(cli)),
         Err(error) => Err(exit::Failure::io("cannot start", &error)),
     };
     match result {

@@ -21,7 +21,7 @@ mod unquoted;
 
 use std::{
     path::{Path, PathBuf},
-    sync::{Arc, OnceLock, atomic::AtomicBool},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
@@ -60,7 +60,6 @@ pub(crate) struct Session {
     project_environment: Arc<OnceLock<String>>,
     project_folder: Arc<OnceLock<Option<String>>>,
     profile_environment: Option<String>,
-    has_used_environment: Arc<AtomicBool>,
     ca_file: Option<PathBuf>,
     certificate: Option<(PathBuf, PathBuf)>,
     /// The name in the nodes' certificates, where it is not the host of the address.

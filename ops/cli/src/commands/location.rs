@@ -54,6 +54,7 @@ impl Location {
             _ => Location::find_project(session, client, text).await?,
         };
         if let Some(whole) = whole {
+            session.check_named_environment(&whole.environment)?;
             return Ok(whole);
         }
         let (environment, path) = resolver::resolve(session, client, text, purpose).await?;
@@ -63,6 +64,7 @@ impl Location {
     /// Returns the project's folder in the environment named `text`, if that exists. Outside a project, it is the root.
     async fn find_project(session: &Session, client: &Client, text: &str) -> Result<Option<Location>, Failure> {
         let Some(whole) = Location::find_environment(client, text).await? else { return Ok(None) };
+        session.check_named_environment(&whole.environment)?;
         Ok(Some(Location { path: session.project_folder()?.unwrap_or_default(), ..whole }))
     }
 

@@ -173,7 +173,7 @@ fn a_global_flag_is_not_overridden_after_the_command() {
         for line in [format!("holdfast {one} token list {other}{more}"), format!("holdfast token {one} list {other}{more}")] {
             assert!(parse(&line).is_err(), "{line}");
         }
-        let same = format!("holdfast {one}{more} token list {one}{more}");
+        let same = format!("holdfast {one}{more} secret list {one}{more}");
         assert!(parse(&same).is_ok(), "{same}");
     }
     assert!(parse("holdfast -e staging run grep -e production").is_ok(), "the second belongs to the program");

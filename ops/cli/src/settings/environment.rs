@@ -1,6 +1,6 @@
 //! Resolves a command's environment from `-e`, `HOLDFAST_ENV`, the project file, or the profile.
 
-use std::{path::Path, sync::atomic::Ordering};
+use std::path::Path;
 
 use super::{PROJECT_FILE, ProjectFile, Session, credentials::TokenOrigin, session_paths};
 use crate::exit::Failure;
@@ -8,7 +8,6 @@ use crate::exit::Failure;
 impl Session {
     /// Returns the environment that the command operates on.
     pub(crate) fn environment(&self) -> Result<String, Failure> {
-        self.has_used_environment.store(true, Ordering::Relaxed);
         // An explicitly selected profile overrides the project file: a deployed checkout must not switch to its developers'
         // environment.
         let is_in_named_profile = self.flags.profile_file.is_some() && self.profile_environment.is_some();
@@ -35,7 +34,6 @@ impl Session {
 
     /// The environment that `-e` or `HOLDFAST_ENV` names.
     pub(crate) fn explicit_environment(&self) -> Option<&str> {
-        self.has_used_environment.store(true, Ordering::Relaxed);
         self.flags.environment.as_deref().map(str::trim)
     }
 
@@ -44,9 +42,13 @@ impl Session {
         self.explicit_environment().filter(|_| self.flags.has_environment_flag)
     }
 
-    /// Whether the command has asked for its environment.
-    pub(crate) fn has_used_environment(&self) -> bool {
-        self.has_used_environment.load(Ordering::Relaxed)
+    /// Refuses an argument that names another environment than `-e` does, unless the command works in several.
+    pub(crate) fn check_named_environment(&self, named: &str) -> Result<(), Failure> {
+        let Some(flag) = self.environment_flag().filter(|flag| self.flags.has_one_environment && *flag != named) else {
+            return Ok(());
+        };
+        let why = format!("an argument names {named}, but -e names {flag}");
+        Err(Failure::usage("the environment is ambiguous", why, "name the environment only once"))
     }
 
     /// The folder of the project file that applies.

@@ -98,6 +98,10 @@ pub(crate) struct Globals {
     #[arg(skip)]
     pub(crate) has_environment_flag: bool,
 
+    /// Whether the command works in one environment, so that a path must not name another one than `-e`.
+    #[arg(skip)]
+    pub(crate) has_one_environment: bool,
+
     /// Output format (default: a table on a terminal).
     #[arg(
         short,

@@ -17,6 +17,7 @@ pub(super) async fn resolve(session: &Session, text: &str, from_ms: u64) -> Resu
     if let Some((name, path)) = text.split_once(':').filter(|(name, _)| may_be_environment(name)) {
         let existing = resolver::environments(&session.client().await?).await?;
         if existing.iter().any(|environment| environment.name == name) || was_deleted(session, name, from_ms).await {
+            session.check_named_environment(name)?;
             return Ok((name.to_owned(), resolver::full_path(session, path, Purpose::Lookup)?));
         }
         // Only warn about a likely typo, because the audit log also covers paths that no longer exist.
