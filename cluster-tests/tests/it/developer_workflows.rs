@@ -90,17 +90,13 @@ async fn put_reports_expiry_rotation_and_likely_mistakes() {
     assert!(fixture.put("db/short", "value", &[]).contains("the value is the same as before"));
     assert!(!fixture.put("db/short", "another", &[]).contains("same"));
     for (value, warning) in [
-        ("value\n", "ends with a newline, which is kept"),
+        ("value\n\n", "ends with a newline, which is kept"),
         ("\u{feff}value", "begins with a byte-order mark, which is kept"),
         ("va\u{200b}lue", "contains an invisible character (U+200B), which is kept"),
     ] {
-        let output = fixture.put("db/noted", value, &[]);
+        let output = fixture.put("db/noted", value, &["--yes"]);
         assert!(output.contains(warning), "{output}");
     }
-    let (code, output) = fixture.try_in_development(&["put", "db/login", "user=@/dev/null", "password=@/dev/null"]);
-    assert_eq!(code, Some(0), "{output}");
-    let (_, output) = fixture.try_in_development(&["put", "db/login", "user=@/dev/null"]);
-    assert!(output.contains("--patch changes some"), "{output}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

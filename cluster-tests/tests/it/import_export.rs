@@ -116,7 +116,7 @@ async fn exported_secrets_are_the_same_in_a_shell_and_after_an_import() {
     assert_eq!(cli.run_with_stdin(login, &["secret", "put", "app/login", "-", "--json"]).0, Some(0));
     assert_eq!(cli.run_with_stdin("--import=data:,", &["secret", "put", "app/node-options", "-"]).0, Some(0));
     let env_file = cli.file("app.env").display().to_string();
-    let printed = cli.run_in_development(&["export", "--prefix", "app", "--variables", "--out", &env_file]);
+    let printed = cli.run_in_development(&["export", "--prefix", "app", "--variables", "--format=dotenv", "--out", &env_file]);
     assert!(
         printed.contains("NODE_OPTIONS") && !std::fs::read_to_string(&env_file).unwrap().contains("NODE_OPTIONS"),
         "{printed}"
@@ -151,9 +151,9 @@ async fn exported_secrets_are_the_same_in_a_shell_and_after_an_import() {
     let (code, printed) = cli.run_with_stdin("", &["export", "--prefix", "app", "--format", "docker"]);
     assert!(code == Some(2) && printed.contains("tls-key") && printed.contains("--format json"), "{printed}");
     // An existing file is overwritten only with `--overwrite`.
-    let (code, printed) = cli.run_with_stdin("", &["export", "--prefix", "app", "--out", &env_file]);
+    let (code, printed) = cli.run_with_stdin("", &["export", "--prefix", "app", "--format=dotenv", "--out", &env_file]);
     assert!(code == Some(2) && printed.contains("--overwrite"), "{printed}");
-    cli.run_in_development(&["export", "--prefix", "app", "--out", &env_file, "--overwrite"]);
+    cli.run_in_development(&["export", "--prefix", "app", "--format=dotenv", "--out", &env_file, "--overwrite"]);
 
     // More data than fits in one response.
     let large = cli.write_fixture("large", vec![7; 1 << 20]);
@@ -176,12 +176,12 @@ async fn an_import_writes_only_changes_and_a_dry_run_lists_them() {
     assert!(code == Some(6) && printed.contains("--overwrite") && printed.contains("--skip-existing"), "{printed}");
 
     let changed = cli.write_fixture("changed.env", "A=\nB=2\nC=3\n");
-    let printed = cli.run_in_development(&["import", &changed, "--prefix", "app", "--overwrite", "--dry-run"]);
-    for line in ["add version", "leave unchanged", "create", "an empty value replaces the current value of app/A"] {
+    let printed = cli.run_in_development(&["import", &changed, "--prefix", "app", "--overwrite", "--allow-empty", "--dry-run"]);
+    for line in ["add version", "leave unchanged", "create"] {
         assert!(printed.contains(line), "{line}: {printed}");
     }
     assert!(
-        cli.run_in_development(&["import", &changed, "--prefix", "app", "--overwrite", "--atomic"])
+        cli.run_in_development(&["import", &changed, "--prefix", "app", "--overwrite", "--allow-empty", "--atomic"])
             .contains("2 written, 1 unchanged")
     );
     assert_eq!((cli.versions("app/A"), cli.versions("app/B"), cli.versions("app/C")), (2, 1, 1));
@@ -192,9 +192,8 @@ async fn an_import_writes_only_changes_and_a_dry_run_lists_them() {
     assert!(code == Some(6) && printed.contains("nothing was written"), "{printed}");
     assert_eq!(cli.run_with_stdin("", &["get", "app/D"]).0, Some(3));
 
-    // An empty value is pointed out when it is written and when it is shown.
-    let (code, printed) = cli.run_with_stdin("", &["secret", "put", "app/B", "-"]);
-    assert!(code == Some(0) && printed.contains("is empty"), "{printed}");
+    // An empty value is pointed out when it is shown.
+    cli.run_in_development(&["secret", "put", "app/B", "-", "--allow-empty"]);
     assert!(cli.run_in_development(&["secret", "get", "app/B", "--reveal", "-o", "table"]).contains("(empty)"));
 
     // The dry run accepts exactly the names that the server accepts.

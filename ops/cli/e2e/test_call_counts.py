@@ -76,6 +76,6 @@ class CallCounts(CommandCase):
     def test_an_import_looks_up_only_its_own_names(self):
         self.put("a/db/api-key", "old")
         calls, _ = self.observe("import - --format dotenv --prefix a/", "NEW=1\n")
-        self.assertEqual(calls, {"policy.test": 1, "secret.search": 1, "secret.put": 1})
+        self.assertEqual(calls, {"policy.test": 2, "secret.search": 2, "secret.put": 1})
         calls, read = self.observe("import - --format dotenv --prefix a/ --overwrite", "DB_API_KEY=new\n")
         self.assertEqual((calls["secret.list"], read, self.sh("holdfast get a/db/api-key")), (0, ["a/db/api-key"], "new"))

@@ -13,6 +13,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use proto_client::is_empty_value;
 use proto_text::{describe_invisible, expand_home, find_invisible, has_bom};
 use zeroize::Zeroizing;
 
@@ -24,7 +25,9 @@ use crate::{
         text,
     },
     exit::{Cause, Failure},
-    output::{Output, mask::sanitize},
+    output::mask::sanitize,
+    risk::{self, Risk},
+    settings::Session,
     value::Plain,
 };
 
@@ -81,6 +84,23 @@ impl Source {
             Source::File(path) => read_file(path, VALUE_BYTES_MAX),
         }
     }
+
+    /// Reads a value to store. A single line on standard input loses the line ending that `echo` and most programs add.
+    fn read_value(&self, prompt: &str) -> Result<Zeroizing<Vec<u8>>, Failure> {
+        let mut bytes = self.read(prompt)?;
+        if *self == Source::Stdin
+            && let Some(length) = str::from_utf8(&bytes).ok().and_then(single_line).map(str::len)
+        {
+            bytes.truncate(length);
+        }
+        Ok(bytes)
+    }
+}
+
+/// The text without its line ending, unless it has several lines or is binary data.
+fn single_line(text: &str) -> Option<&str> {
+    let line = text.strip_suffix("\r\n").or_else(|| text.strip_suffix('\n')).unwrap_or(text);
+    (!line.contains(|ch: char| ch.is_ascii_control() && ch != '\t')).then_some(line)
 }
 
 fn inline_value_error() -> Failure {
@@ -199,7 +219,7 @@ fn prompt_value(prompt: &str) -> Result<Zeroizing<Vec<u8>>, Failure> {
     let first = prompt_hidden(prompt, Accept::Paste)?;
     let answer = if first.contains('\n') { first } else { confirm_input(first, prompt, Accept::Paste)? };
     if answer.is_empty() {
-        let hint = "to store an empty value on purpose: printf '' | holdfast … -";
+        let hint = "to store an empty value on purpose: printf '' | holdfast put PATH - --allow-empty";
         return Err(Failure::usage("no value was given", "nothing was typed, and nothing was sent", hint));
     }
     Ok(Zeroizing::new(answer.as_bytes().to_vec()))
@@ -239,25 +259,25 @@ fn prompt_hidden(prompt: &str, accept: Accept) -> Result<Zeroizing<String>, Fail
 }
 
 /// Reads the value of `secret put` from the sources in its arguments.
-pub(crate) fn read_value(arguments: &[String], as_json: bool, out: &Output) -> Result<Plain, Failure> {
+pub(crate) fn read_value(session: &Session, arguments: &[String], as_json: bool) -> Result<Plain, Failure> {
     let args: Vec<ValueArg> = arguments.iter().map(|argument| ValueArg::parse(argument)).collect::<Result<_, _>>()?;
     let bytes = match args.as_slice() {
         [] if io::stdin().is_terminal() => prompt_value("value")?,
         [] => read_piped()?,
-        [ValueArg { field: None, source }] => source.read("value")?,
-        field_args => return read_fields(field_args, out),
+        [ValueArg { field: None, source }] => source.read_value("value")?,
+        field_args => return read_fields(session, field_args),
     };
     if as_json {
         return parse_json_fields(&bytes);
     }
-    warn_if_suspicious(&bytes, "the value", out);
+    check_hidden_characters(session, &bytes, "the value")?;
     Ok(Plain::Bytes(bytes))
 }
 
 /// Reads standard input when no source was given. If it is empty, the value was probably forgotten.
 fn read_piped() -> Result<Zeroizing<Vec<u8>>, Failure> {
-    Some(Source::Stdin.read("value")?).filter(|bytes| !bytes.is_empty()).ok_or_else(|| {
-        let hint = "pipe the value in, or give @FILE; to store an empty value, give -";
+    Some(Source::Stdin.read_value("value")?).filter(|bytes| !bytes.is_empty()).ok_or_else(|| {
+        let hint = "pipe the value in, or give @FILE; to store an empty value, give --allow-empty";
         Failure::usage("no value was given", "there is no terminal, and standard input is empty", hint)
             .caused_by(Cause::EmptyPipe)
     })
@@ -272,25 +292,32 @@ fn parse_json_fields(bytes: &[u8]) -> Result<Plain, Failure> {
     }
 }
 
-/// Warns about likely mistakes in a value that is stored verbatim.
-fn warn_if_suspicious(bytes: &[u8], name: &str, out: &Output) {
-    if bytes.is_empty() {
-        out.warn(&format!("{name} is empty: check for an unset variable or an empty file"));
+/// A single line, such as a password, must not contain a character that nobody sees. Longer text is a document, and gets a note.
+fn check_hidden_characters(session: &Session, bytes: &[u8], name: &str) -> Result<(), Failure> {
+    let text = str::from_utf8(bytes).unwrap_or_default();
+    let invisible = find_invisible(text);
+    let found = match invisible {
+        _ if has_bom(bytes) => {
+            Some("begins with a byte-order mark, which is kept: save the file as UTF-8 without one".to_owned())
+        }
+        Some(ch) => Some(format!("contains an invisible character ({}), which is kept", describe_invisible(ch))),
+        None => None,
+    };
+    if let Some(found) = found {
+        let is_unseen = has_bom(bytes) || invisible.is_some_and(|ch| !ch.is_ascii());
+        if is_unseen && text::decode(bytes).is_ok_and(|text| single_line(&text).is_some()) {
+            return risk::confirm(session, &Risk::Unverified(format!("Programs may reject this secret: {name} {found}.")));
+        }
+        session.out.note(&format!("{name} {found}"));
     }
-    let text = std::str::from_utf8(bytes).unwrap_or_default();
-    if has_stray_newline(text) {
-        out.note(&format!("{name} ends with a newline, which is kept; `printf %s` leaves it out"));
+    if has_stray_newline(text) && !is_empty_value(bytes) {
+        session.out.note(&format!("{name} ends with a newline, which is kept; a single line on standard input loses it"));
     }
-    if let Some(ch) = find_invisible(text).filter(|_| !has_bom(bytes)) {
-        out.note(&format!("{name} contains an invisible character ({}), which is kept", describe_invisible(ch)));
-    }
-    if has_bom(bytes) {
-        out.note(&format!("{name} begins with a byte-order mark, which is kept: save the file as UTF-8 without one"));
-    }
+    Ok(())
 }
 
 /// Reads the fields of a structured value, each from its own source.
-fn read_fields(args: &[ValueArg], out: &Output) -> Result<Plain, Failure> {
+fn read_fields(session: &Session, args: &[ValueArg]) -> Result<Plain, Failure> {
     let refuse = |why: String| Failure::usage("cannot build the value", why, "name each field once, and use - for at most one");
     if args.iter().filter(|arg| arg.source == Source::Stdin).count() > 1 {
         return Err(refuse("standard input can be read only once".to_owned()));
@@ -298,8 +325,9 @@ fn read_fields(args: &[ValueArg], out: &Output) -> Result<Plain, Failure> {
     let mut fields = BTreeMap::new();
     for ValueArg { field, source } in args {
         let name = field.as_ref().ok_or_else(|| refuse("a whole value and fields cannot be mixed".to_owned()))?;
-        let text = text::decode(&source.read(name)?).map_err(|error| refuse(format!("field {name} is not text: {error}")))?;
-        warn_if_suspicious(text.as_bytes(), &format!("field {name}"), out);
+        let text =
+            text::decode(&source.read_value(name)?).map_err(|error| refuse(format!("field {name} is not text: {error}")))?;
+        check_hidden_characters(session, text.as_bytes(), &format!("field {name}"))?;
         let json = Zeroizing::new(Node::from(text.as_str()).json());
         if fields.insert(name.clone(), json).is_some() {
             return Err(refuse(format!("field {name} is named twice")));
@@ -312,6 +340,12 @@ fn read_fields(args: &[ValueArg], out: &Output) -> Result<Plain, Failure> {
 mod tests {
     use super::*;
     use proto_text::samples::encodings;
+
+    fn session() -> Session {
+        let mut session = Session::offline(&crate::settings::Globals::default());
+        session.yes = true;
+        session
+    }
 
     fn file(folder: &tempfile::TempDir, bytes: &[u8]) -> String {
         let path = folder.path().join("file");
@@ -344,14 +378,14 @@ mod tests {
     #[test]
     fn standard_input_is_read_for_one_field_alone() {
         let given = [ValueArg::parse("a=-").unwrap(), ValueArg::parse("b=-").unwrap()];
-        assert!(read_fields(&given, &Output::new(None, true)).err().unwrap().to_string().contains("once"));
+        assert!(read_fields(&session(), &given).err().unwrap().to_string().contains("once"));
     }
 
     #[test]
     fn fields_come_from_files_exactly_as_they_are() {
         let folder = tempfile::tempdir().unwrap();
         let given = [ValueArg::parse(&format!("user=@{}", file(&folder, b"a\"na\n"))).unwrap()];
-        let plain = read_fields(&given, &Output::new(None, true)).unwrap_or_else(|failure| panic!("{failure}"));
+        let plain = read_fields(&session(), &given).unwrap_or_else(|failure| panic!("{failure}"));
         assert_eq!(plain.field("user").unwrap().as_slice(), b"a\"na\n");
     }
 
@@ -362,8 +396,7 @@ mod tests {
             let path = file(&folder, &bytes);
             assert_eq!(*read_secret_line(&path).unwrap_or_else(|failure| panic!("{failure}")), "pässword");
             assert_eq!(*read_text(&format!("@{path}")).unwrap_or_else(|failure| panic!("{failure}")), "pässword\r\n");
-            let value =
-                read_value(&[format!("@{path}")], false, &Output::new(None, true)).unwrap_or_else(|failure| panic!("{failure}"));
+            let value = read_value(&session(), &[format!("@{path}")], false).unwrap_or_else(|failure| panic!("{failure}"));
             assert!(value == Plain::bytes(bytes), "a value is kept byte for byte");
         }
         for bytes in encodings(r#"{"account":12345678901234567890123}"#) {

@@ -2,9 +2,7 @@
 //!
 //! Call these functions only if the response lacks the typed field. `proto_client` recovers the reasons of gRPC errors.
 
-use proto_client::{Client, Reason, v1};
-
-use crate::value::Plain;
+use proto_client::v1;
 
 /// Whether the errors of a Vault API response report overload during a login.
 pub(crate) fn is_overload(errors: &str) -> bool {
@@ -24,20 +22,6 @@ pub(crate) fn needs_proposal(manual_reason: &str) -> bool {
 /// Whether the node presents a certificate that the kit did not issue.
 pub(crate) fn has_external_certificate(indicators: &[v1::Indicator]) -> bool {
     indicators.iter().any(|indicator| indicator.says.contains("is from another CA"))
-}
-
-/// Whether a secret exists that the caller may overwrite. Those servers tell that only in the error of a check-and-set write, so
-/// this sends one with an impossible version. It always fails, and the audit log records it.
-pub(crate) async fn may_overwrite(client: &Client, environment: &str, path: &str) -> bool {
-    let request = v1::PutRequest {
-        environment: environment.to_owned(),
-        path: path.to_owned(),
-        value: Some(v1::Value::from(&Plain::bytes(String::new()))),
-        expect: Some(v1::Expectation { kind: Some(v1::expectation::Kind::Version(u64::MAX)) }),
-        ..Default::default()
-    };
-    let result = client.secrets().put(request).await;
-    result.is_err_and(|error| matches!(error.reason(), Some(Reason::SecretVersion { found: 1.., .. })))
 }
 
 #[cfg(test)]

@@ -31,6 +31,7 @@ pub(crate) use self::{
     lookup::{ambiguous, check_not_supplied},
     mistakes::{check_text, suggest_environment, value_as_path},
     names::{ProjectNames, has_variables},
+    other_folder::{confirm_collisions, is_in_project},
 };
 use crate::{
     exit::{ErrorContext, Failure},
@@ -84,6 +85,7 @@ pub(crate) async fn resolve(
 pub(crate) async fn parse(session: &Session, client: &Client, text: &str, purpose: Purpose) -> Result<Typed, Failure> {
     check_text(text)?;
     let named = split(client, text).await?;
+    named.map_or(Ok(()), |(name, _)| session.check_named_environment(name))?;
     let (environment, typed) = match named {
         Some((name, typed)) => (name.to_owned(), typed),
         None => (session.environment()?, text),

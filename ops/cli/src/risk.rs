@@ -20,6 +20,8 @@ pub(crate) enum Risk {
     Disruption(String),
     /// Holdfast relies on something that only the user can verify.
     Unverified(String),
+    /// These values or fields are empty.
+    EmptyValue(String),
     /// The risks that the server has found in an edit.
     Edit(Vec<String>),
 }
@@ -28,6 +30,9 @@ impl Risk {
     fn text(&self) -> String {
         match self {
             Risk::Loss(text) | Risk::Disruption(text) | Risk::Unverified(text) => text.clone(),
+            Risk::EmptyValue(what) => {
+                format!("This would store an empty value in {what}, which may come from an unset variable.")
+            }
             Risk::Edit(risks) => format!("This change is risky: {}.", sanitize(&risks.join("; "))),
         }
     }
@@ -36,6 +41,7 @@ impl Risk {
     /// call [`confirm`].
     fn option(&self) -> &'static str {
         match self {
+            Risk::EmptyValue(_) => "--allow-empty",
             Risk::Loss(_) | Risk::Disruption(_) | Risk::Unverified(_) | Risk::Edit(_) => YES,
         }
     }

@@ -52,6 +52,8 @@ pub(crate) struct Contents {
     pub(crate) entries: Vec<(String, Plain)>,
     /// Warnings about results that the document's author may not expect.
     pub(crate) warnings: Vec<String>,
+    /// The findings by which a value is not the secret itself, such as a reference or ciphertext. `warnings` has the others.
+    pub(crate) placeholders: Vec<String>,
 }
 
 /// A serialized document.
@@ -59,6 +61,8 @@ pub(crate) struct ExportedDocument {
     pub(crate) text: Zeroizing<String>,
     /// Warnings about programs that would misread it.
     pub(crate) warnings: Vec<String>,
+    /// The entries that the dotenv libraries of Node.js and Python misread.
+    pub(crate) misread: Vec<String>,
 }
 
 impl FileFormat {
@@ -94,7 +98,11 @@ impl FileFormat {
             let hint = "fix that line, or give the correct format with --format";
             Failure::usage("cannot read the document", error.to_string(), hint)
         })?;
-        Ok(Contents { entries, warnings: format_warnings(warnings) })
+        let is_placeholder = |(warning, _): &(Warning, usize)| {
+            matches!(warning, Warning::Reference | Warning::Dotenvx | Warning::Masked | Warning::Rounded | Warning::SpansEntries)
+        };
+        let (placeholders, warnings): (Warnings, Warnings) = warnings.into_iter().partition(is_placeholder);
+        Ok(Contents { entries, warnings: format_warnings(warnings), placeholders: format_warnings(placeholders) })
     }
 
     /// Writes a document.
@@ -126,7 +134,8 @@ impl FileFormat {
                  exact"
             )
         };
-        Ok(ExportedDocument { text: Zeroizing::new(text), warnings: (!rounded.is_empty()).then(warning).into_iter().collect() })
+        let warnings = (!rounded.is_empty()).then(warning).into_iter().collect();
+        Ok(ExportedDocument { text: Zeroizing::new(text), warnings, misread: Vec::new() })
     }
 
     fn format_lines(self, entries: &[(String, Plain)]) -> Result<ExportedDocument, Failure> {
@@ -160,7 +169,7 @@ impl FileFormat {
             unquoted.extend((self == FileFormat::Docker && is_misread()).then_some(name.as_str()));
             expanded.extend((self == FileFormat::Docker && (value.contains('$') || is_misread())).then_some(name.as_str()));
             text.push_str(&line.text);
-            misread.extend((!line.is_portable).then_some(name.as_str()));
+            misread.extend((!line.is_portable).then(|| name.clone()));
             invalid_names.extend((!env_lines::is_variable(name)).then_some(name.as_str()));
         }
         let mut warnings = Vec::new();
@@ -179,14 +188,7 @@ impl FileFormat {
         if !expanded.is_empty() {
             warnings.push(format!("Compose would change {}: for its env_file, use --format compose", join_truncated(&expanded)));
         }
-        if !misread.is_empty() {
-            let names = join_truncated(&misread);
-            warnings.push(format!(
-                "shells read this file correctly, but Node and Python libraries misread {names} and perhaps nearby lines: give \
-                 them JSON instead"
-            ));
-        }
-        Ok(ExportedDocument { text, warnings })
+        Ok(ExportedDocument { text, warnings, misread })
     }
 }
 
@@ -335,7 +337,7 @@ fn format_warning(warning: Warning, preposition: &str, location: &str) -> String
                  both"
             )
         }
-        Warning::Reference => format!("the reference {at} is kept as it is: variables are not expanded"),
+        Warning::Reference => format!("the value {at} has a reference, but variables are not expanded"),
         Warning::ShellSyntax => {
             format!("the value {at} is kept with its shell or list syntax: `;` `,` `\\` at its end, or `$'…'`")
         }

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 use base64::{Engine, engine::general_purpose::STANDARD};
-use proto_client::v1;
+use proto_client::{is_empty_field, is_empty_value, v1};
 use zeroize::Zeroizing;
 
 use crate::documents::{
@@ -128,9 +128,27 @@ impl Plain {
         }
     }
 
-    /// Whether the value is an empty byte string.
+    /// Whether the value has no fields and nothing but line breaks.
     pub(crate) fn is_empty(&self) -> bool {
-        matches!(self, Plain::Bytes(bytes) if bytes.is_empty())
+        match self {
+            Plain::Bytes(bytes) => is_empty_value(bytes),
+            Plain::Fields(fields) => fields.is_empty(),
+        }
+    }
+
+    /// Names what is empty in this value of `path`, but not in the `old` one: the secret, or its first such field. Without an old
+    /// value, everything that is empty counts.
+    pub(crate) fn emptied(&self, path: &str, old: Option<&Plain>) -> Option<String> {
+        if self.is_empty() {
+            return old.is_none_or(|old| !old.is_empty()).then(|| path.to_owned());
+        }
+        let Plain::Fields(fields) = self else { return None };
+        let had_value = |name: &str| match old {
+            Some(Plain::Fields(old)) => old.get(name).is_some_and(|json| !is_empty_field(json)),
+            _ => true,
+        };
+        let (name, _) = fields.iter().find(|(name, json)| is_empty_field(json) && had_value(name))?;
+        Some(format!("the field {name} of {path}"))
     }
 
     /// Formats the value for display. Binary data is shown as base64.

@@ -46,7 +46,8 @@ def test_a_reference_means_the_same(root, cli, monkeypatch):
     for path, value in ("key", "old"), ("key", "new"), ("deleted", "x"):
         root.put(path, value)
     root.delete("deleted")
-    root.put("db", {"user": "app", "a#b": "hash", "grün": "green", "rate": 0.25, "tls": True, "empty": "", "none": None})
+    fields = {"user": "app", "a#b": "hash", "grün": "green", "rate": 0.25, "tls": True, "empty": "", "none": None}
+    root.put("db", fields, allow_empty=True)
 
     def by_cli(text):
         Path("app.env").write_text(f"VALUE='{text}'\n")

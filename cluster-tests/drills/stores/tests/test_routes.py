@@ -28,7 +28,7 @@ class Routes(StoreCase):
 
     def test_a_route_for_the_whole_environment_sends_no_credential(self):
         self.api.put("key", "one")
-        self.route("all", "--to aws")
+        self.route("all", "--all --to aws")
         self.assertEqual(list(self.api.copies()), ["key"])
 
     def test_a_route_needs_read_on_all_that_it_covers(self):

@@ -7,7 +7,7 @@ mod show;
 use clap::{Args, Subcommand};
 use proto_client::v1;
 
-pub(crate) use self::proposal::{Proposal, item, put_item};
+pub(crate) use self::proposal::{Proposal, confirmed_put, item, put_item};
 use crate::{
     commands::approvals::explain_wrong_kind,
     exit::{ErrorContext, Failure},

@@ -188,6 +188,12 @@ impl Export {
 
     fn write_entries(&self, session: &Session, entries: &[(String, Plain)]) -> Result<(), Failure> {
         let rendered = self.output_format(session)?.format(entries)?;
+        if self.format.is_none() && !rendered.misread.is_empty() {
+            let names = join_truncated(&rendered.misread);
+            let why = format!("the dotenv libraries of Node.js and Python would misread {names}, and perhaps nearby lines");
+            let hint = "use `holdfast run`, or --format json or compose. For a shell or `holdfast import`, give --format dotenv";
+            return Err(Failure::usage("nothing was exported", why, hint));
+        }
         self.write(session, &rendered.text)?;
         rendered.warnings.iter().for_each(|remark| session.out.note(remark));
         Ok(())

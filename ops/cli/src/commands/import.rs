@@ -7,7 +7,7 @@ mod variables;
 mod vault;
 mod writer;
 
-use std::ffi::OsString;
+use std::{collections::HashSet, ffi::OsString};
 
 use clap::{Args, Subcommand};
 use proto_client::{Client, v1};
@@ -17,16 +17,16 @@ use self::preflight::{DryRun, Existing};
 use crate::{
     commands::{
         archive::Archive,
-        change::{Proposal, put_item},
+        change::{Proposal, confirmed_put, put_item},
         location::Location,
         resolve_prefix,
-        secret::{batch_result, note_references},
+        secret::{AllowEmpty, batch_result, note_references},
     },
     exit::{Cause, ErrorContext, Exit, Failure},
     input,
     resolver::{Write, Writes},
     settings::Session,
-    transfer::{FileFormat, join_truncated, make_relative},
+    transfer::{FileFormat, make_relative},
     value::Plain,
 };
 
@@ -45,7 +45,8 @@ Examples:
 NAME becomes the path PREFIX + NAME, unless it is the variable of a secret there, as API_KEY is of api-key.
 In JSON and YAML a nested object becomes one structured secret, and of a Kubernetes
 Secret the data entries are imported. A CSV table has the columns `name` and `value`, or one column for each field. Values are kept
-as typed: 1.10, 0x1F, no and ${HOME} stay strings. Anything that cannot be kept exactly is refused, with its line number.";
+as typed: 1.10, 0x1F and no stay strings. Anything that cannot be kept exactly is refused, with its line number. So is a value
+that is not the secret itself, such as ${HOST}, unless you give --literal. A file that is named after another environment needs -e.";
 
 /// The hint for conflicts with existing secrets.
 const CONFLICT_HINT: &str =
@@ -99,7 +100,7 @@ struct FileImport {
     file: String,
     /// Import a file of `export --all` into the environments that it names, with its policies and roles. If it is interrupted,
     /// run it again. --dry-run then does not check write permissions.
-    #[arg(long, conflicts_with_all = ["format", "prefix", "atomic", "propose", "reason"])]
+    #[arg(long, conflicts_with_all = ["format", "prefix", "atomic", "propose", "reason", "literal"])]
     all: bool,
     /// Format of the file (default: from its extension).
     #[arg(long, value_enum)]
@@ -120,6 +121,12 @@ struct FileImport {
     /// Import all or nothing, in one transaction of at most 128 secrets.
     #[arg(long, conflicts_with_all = ["skip_existing", "dry_run"])]
     atomic: bool,
+    /// Store references, placeholders and text that looks encrypted as they are.
+    #[arg(long)]
+    literal: bool,
+    /// Let an empty value or field replace one that is not empty. A new secret may always be empty.
+    #[arg(long)]
+    allow_empty: bool,
     // Not a flattened `Proposal`: clap never finds an optional group of arguments that contains another one.
     /// Request approval instead.
     #[arg(long)]
@@ -127,6 +134,9 @@ struct FileImport {
     /// Why, for the approvers.
     #[arg(long, value_name = "TEXT", requires = "propose")]
     reason: Option<String>,
+    /// Paths with something empty that were not found. The caller may be unable to list them, so they are only created.
+    #[arg(skip)]
+    create_only: HashSet<String>,
 }
 
 type Entry = (String, Plain);
@@ -140,7 +150,7 @@ enum EntryOutcome {
 }
 
 impl FileImport {
-    async fn run(self, session: &Session) -> Result<(), Failure> {
+    async fn run(mut self, session: &Session) -> Result<(), Failure> {
         if self.all {
             return all::run(session, &self).await;
         }
@@ -149,17 +159,17 @@ impl FileImport {
         let (environment, prefix) = resolve_prefix(session, &client, self.prefix.as_deref()).await?;
         let folder = Location { environment: environment.clone(), path: prefix.clone() };
         if session.environment_flag().is_none() && self.prefix.as_ref().is_none_or(|prefix| !prefix.contains(':')) {
-            file_name::warn_of_other_environment(session, &client, &self.file, &environment).await;
+            file_name::check(&client, &self.file, &environment).await?;
         }
         let project = variables::load_project(session, &client, &folder).await?;
         variables::rename_to_existing(session, &client, &folder, project.as_ref(), &mut entries).await?;
         let supplied =
             project.as_ref().map(|project| variables::remove_supplied(&self, session, project, &mut entries)).transpose()?;
         let entries: Vec<Entry> = entries.into_iter().map(|(name, plain)| (format!("{prefix}{name}"), plain)).collect();
-        Writes::new(&environment, entries.iter().map(|(path, plain)| Write::new(path, plain)))
-            .check(session, &client, project)
-            .await?;
-        if session.project_root().is_some() {
+        let writes = Writes::new(&environment, entries.iter().map(|(path, plain)| Write::new(path, plain)));
+        writes.check(session, &client, project).await?;
+        writes.check_outside_project(session, &client).await?;
+        if session.project_root().is_some() && !self.literal {
             note_references(session, entries.iter().map(|(_, plain)| plain));
         }
         if self.dry_run {
@@ -170,16 +180,17 @@ impl FileImport {
         let mut changed = entries;
         if self.overwrite || (self.propose && self.skip_existing) {
             let existing = preflight::find_existing(session, &client, &environment, &prefix, &changed, self.overwrite).await?;
-            let emptied =
-                changed.iter().zip(&existing).filter(|((_, plain), existing)| plain.is_empty() && existing.is_different());
-            warn_of_empty(session, &emptied.map(|((path, _), _)| path.as_str()).collect::<Vec<_>>());
+            self.confirm_emptied(session, &changed, &existing)?;
+            let new = changed.iter().zip(&existing).filter(|(_, existing)| **existing == Existing::Absent);
+            let empty = new.filter(|((path, plain), _)| !self.allow_empty && plain.emptied(path, None).is_some());
+            self.create_only = empty.map(|((path, _), _)| path.clone()).collect();
             let mut existing = existing.into_iter();
             changed.retain(|(path, _)| match existing.next() {
                 Some(Existing::Same(version)) => {
                     outcomes.push((path.clone(), EntryOutcome::Unchanged(version)));
                     false
                 }
-                Some(Existing::Present(_)) if self.skip_existing => {
+                Some(Existing::Present(_) | Existing::Emptied(_)) if self.skip_existing => {
                     outcomes.push((path.clone(), EntryOutcome::Skipped));
                     false
                 }
@@ -190,7 +201,7 @@ impl FileImport {
             return self.report(session, &environment, outcomes);
         }
         if self.propose {
-            let items = changed.iter().map(|(path, plain)| put_item(path, self.precondition(), plain, None)).collect();
+            let items = changed.iter().map(|(path, plain)| put_item(path, self.precondition(path), plain, None)).collect();
             let proposal = Proposal { propose: true, reason: self.reason };
             let result = proposal.submit_items(session, &client, &environment, items).await;
             return result.map_err(|failure| failure.hint_for(&Cause::SecretVersion, CONFLICT_HINT));
@@ -199,8 +210,6 @@ impl FileImport {
             true => self.transact(session, &client, &environment, changed).await?,
             false => writer::write(&self, session, &client, &environment, changed).await,
         });
-        let created = outcomes.iter().filter(|(_, outcome)| matches!(outcome, EntryOutcome::Written(1)));
-        Writes::new(&environment, created.map(|(path, _)| Write::at(path))).warn_if_unchecked(session, &client).await;
         self.report(session, &environment, outcomes)
     }
 
@@ -221,9 +230,15 @@ impl FileImport {
             ));
         }
         let contents = format.parse(&text)?;
+        if !self.literal && !contents.placeholders.is_empty() {
+            let hint = "write the real values, and compose values below [variables] in the project file. To store the text as it \
+                        is, give --literal";
+            return Err(Failure::usage(format!("cannot import {}", self.file), contents.placeholders.join("; "), hint));
+        }
         contents.warnings.iter().for_each(|remark| session.out.note(remark));
         if contents.entries.is_empty() {
-            session.out.warn(&format!("there are no names with values in {}", self.file));
+            let hint = "check the file, or the command that wrote it";
+            return Err(Failure::usage(format!("cannot import {}", self.file), "there are no names with values in it", hint));
         }
         let mut entries = contents.entries;
         make_relative(&mut entries)
@@ -231,17 +246,24 @@ impl FileImport {
         Ok(entries)
     }
 
-    fn precondition(&self) -> Option<v1::Expectation> {
+    /// `KEY=` is ordinary for a new secret, but must not replace a value unnoticed.
+    fn confirm_emptied(&self, session: &Session, entries: &[Entry], existing: &[Existing]) -> Result<(), Failure> {
+        let emptied =
+            entries.iter().zip(existing).filter(|(_, existing)| self.overwrite && matches!(existing, Existing::Emptied(_)));
+        AllowEmpty { allow_empty: self.allow_empty }.confirm(session, emptied.map(|((path, _), _)| path.clone()))
+    }
+
+    fn precondition(&self, path: &str) -> Option<v1::Expectation> {
         let absent = v1::Expectation { kind: Some(v1::expectation::Kind::Absent(true)) };
-        (!self.overwrite).then_some(absent)
+        (!self.overwrite || self.create_only.contains(path)).then_some(absent)
     }
 
     fn transaction(&self, environment: &str, entries: &[Entry]) -> v1::TransactRequest {
         let item = |(path, plain): &Entry| {
-            let put = v1::TransactPut { value: Some(v1::Value::from(plain)), ..Default::default() };
+            let put = confirmed_put(plain, None);
             v1::TransactItem {
                 path: path.clone(),
-                expect: self.precondition(),
+                expect: self.precondition(path),
                 change: Some(v1::transact_item::Change::Put(put)),
             }
         };
@@ -322,15 +344,6 @@ fn exit_result(verb: &str, done: usize, total: usize, failed: Vec<Failure>) -> R
         (false, 0) => failure,
         (false, _) => failure.hint("fix what failed, and import again: --skip-existing leaves existing secrets unchanged"),
     })
-}
-
-fn warn_of_empty(session: &Session, paths: &[&str]) {
-    if !paths.is_empty() {
-        session.out.warn(&format!(
-            "an empty value replaces the current value of {}; `holdfast secret rollback` restores it",
-            join_truncated(paths)
-        ));
-    }
 }
 
 fn to_json(path: &str, outcome: &EntryOutcome) -> Value {

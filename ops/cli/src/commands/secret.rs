@@ -3,6 +3,7 @@
 mod aliases;
 mod browse;
 mod bulk_delete;
+mod checked_write;
 mod compare;
 mod copy;
 mod delete;
@@ -18,6 +19,7 @@ mod search;
 mod variable_list;
 
 pub(crate) use browse::List;
+pub(crate) use checked_write::AllowEmpty;
 pub(crate) use compare::Compare;
 pub(crate) use copy::{Copy, copy_environment};
 pub(crate) use delete::Delete;

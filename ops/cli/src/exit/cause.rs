@@ -30,6 +30,8 @@ pub(crate) enum Cause {
     UnacceptedRisk,
     /// A secret is not at the expected version.
     SecretVersion,
+    /// A new value lacks fields of the stored one.
+    DroppedFields,
     PulledSecret,
     PulledFolder,
     StalePulledValue,
@@ -127,6 +129,7 @@ impl Cause {
             // A secret that does not exist has no history to look at.
             Reason::SecretVersion { found: 1.., .. } => Cause::SecretVersion,
             Reason::UnacceptedRisk { .. } => Cause::UnacceptedRisk,
+            Reason::DroppedFields { .. } => Cause::DroppedFields,
             Reason::PulledSecret { .. } => Cause::PulledSecret,
             Reason::PulledFolder { .. } => Cause::PulledFolder,
             Reason::StaleValue { .. } => Cause::StalePulledValue,
@@ -186,6 +189,9 @@ impl Cause {
             Cause::ApprovalRequired => "`holdfast change rule list` shows the protected folders and their exceptions".into(),
             Cause::UnacceptedRisk => "if this is intended, pass --yes".into(),
             Cause::SecretVersion => "`holdfast secret history PATH` shows its versions, and who wrote them".into(),
+            Cause::DroppedFields => {
+                "`holdfast put --patch` changes some fields and keeps the others; --replace replaces the whole value".into()
+            }
             Cause::PulledSecret => "change the secret in its store; `holdfast route list` shows which folders are pulled".into(),
             Cause::PulledFolder => "create the secret in the store, or choose a path outside the route's folder".into(),
             Cause::StalePulledValue => {

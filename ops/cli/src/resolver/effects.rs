@@ -7,7 +7,7 @@ use std::{
 
 use proto_client::Client;
 
-use super::{ProjectNames, StoredValue, has_variables, other_folder};
+use super::{ProjectNames, StoredValue};
 use crate::{
     exit::{Exit, Failure},
     project_view::{Problem, Variable},
@@ -21,7 +21,7 @@ pub(crate) struct Write<'a> {
     pub(crate) path: &'a str,
     fields: Vec<&'a str>,
     /// Where the value is stored, if the command does not have it.
-    stored: Option<StoredValue<'a>>,
+    pub(super) stored: Option<StoredValue<'a>>,
 }
 
 impl<'a> Write<'a> {
@@ -92,14 +92,6 @@ impl<'a> Writes<'a> {
         let Some(names) = self.load(session, client).await else { return Ok(()) };
         let effects = self.effects(client, &names, &names.paths().collect()).await;
         effects.refuse_collisions("restore only one of them, after you move or remove the other")
-    }
-
-    /// Warns of what [`Writes::check`] does not cover: another project's folder. The secrets have just been created.
-    pub(crate) async fn warn_if_unchecked(&self, session: &Session, client: &Client) {
-        if has_variables(session) {
-            let paths = Vec::from_iter(self.written.iter().map(|write| write.path));
-            other_folder::warn_of_collisions(session, client, self.environment, &paths).await;
-        }
     }
 
     /// Reports the effects of secrets that have just been created or restored.

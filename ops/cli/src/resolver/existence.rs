@@ -5,7 +5,6 @@ use tonic::Code;
 
 use crate::{
     exit::{ErrorContext, Failure},
-    legacy_text,
     numbers::split_version,
 };
 
@@ -53,11 +52,7 @@ pub(super) async fn may_overwrite(client: &Client, environment: &str, path: &str
         check_overwrite: true,
         ..Default::default()
     };
-    match client.policies().test(request).await.map(|response| response.may_overwrite) {
-        Ok(Some(answer)) => answer,
-        Ok(None) => legacy_text::may_overwrite(client, environment, path).await,
-        Err(_) => false,
-    }
+    client.policies().test(request).await.is_ok_and(|response| response.may_overwrite == Some(true))
 }
 
 /// Whether the newest version of a secret has fields.

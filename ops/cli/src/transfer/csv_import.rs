@@ -250,9 +250,9 @@ mod tests {
             assert!(message.contains(named) && !message.contains("hunter2"), "{message}");
         }
         for number in ["1.23457E+11", "3E+11", "1234567890123450"] {
-            assert!(read(&format!("A,{number}\n")).warnings[0].contains("rounded"), "{number}");
+            assert!(read(&format!("A,{number}\n")).placeholders[0].contains("rounded"), "{number}");
         }
-        assert!(read("A,1234567890123456\nB,100\npassword,x\n").warnings.is_empty());
+        assert!(read("A,1234567890123456\nB,100\npassword,x\n").placeholders.is_empty());
         assert!(read("A,\"=\"\"007\"\"\"\n").warnings[0].contains("as a spreadsheet shows it"));
         assert!(FileFormat::Csv.format(&[]).err().unwrap().to_string().contains("007"));
     }

@@ -41,7 +41,7 @@ pub(crate) fn parse_folder(text: &str, stored: &BTreeMap<String, Plain>) -> Resu
     all.extend(unwrap_manifest(added, line, &mut warnings)?);
     let mut entries = all.into_iter().map(|member| convert_member(member, &mut warnings)).collect::<Result<Vec<_>, _>>()?;
     make_relative(&mut entries)?;
-    Ok(Contents { entries, warnings: format_warnings(warnings) })
+    Ok(Contents { entries, warnings: format_warnings(warnings), ..Contents::default() })
 }
 
 /// Checks a changed value, and returns notes on the likely mistakes that the old value did not have.
@@ -66,9 +66,7 @@ fn side_effect(old: Option<&Plain>, new: &Plain) -> Option<&'static str> {
     let new = new.raw();
     // A new key or certificate usually ends with one newline.
     let expected = old.as_ref().map_or(usize::from(new.ends_with(b"\n")), |old| trailing(old.as_slice()));
-    if new.is_empty() && old.is_some() {
-        Some("is now empty; `holdfast secret rollback` restores it")
-    } else if new.contains(&b'\r') && old.is_none_or(|old| !old.contains(&b'\r')) {
+    if new.contains(&b'\r') && old.is_none_or(|old| !old.contains(&b'\r')) {
         Some("has Windows line endings, which are kept")
     } else {
         (trailing(new.as_slice()) > expected).then_some("ends with blank lines or spaces, which are kept")

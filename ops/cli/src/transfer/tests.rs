@@ -121,10 +121,10 @@ fn nested_objects_become_structured_values() {
 
 #[test]
 fn surprising_interpretations_of_a_file_cause_warnings() {
-    let warnings = |form, text: &str| read(form, text).warnings.join("\n");
+    let warnings = |form, text: &str| [read(form, text).placeholders, read(form, text).warnings].concat().join("\n");
     assert!(warnings(FileFormat::Dotenv, "A=1 # x\nB=2 # y\n").contains("on lines 1 and 2 is a comment"));
     assert!(warnings(FileFormat::Yaml, "A: 1 # x\n").contains("on line 1 is a comment"));
-    assert!(warnings(FileFormat::Dotenv, "A=postgres://${USER}@db\n").contains("line 1 is kept as it is"));
+    assert!(warnings(FileFormat::Dotenv, "A=postgres://${USER}@db\n").contains("line 1 has a reference"));
     for (form, text) in [
         (FileFormat::Yaml, "A: ${X}\n"),
         (FileFormat::Yaml, "A: <%= ENV['X'] %>\n"),
@@ -132,7 +132,7 @@ fn surprising_interpretations_of_a_file_cause_warnings() {
         (FileFormat::Docker, "A=op://a/b/c\n"),
         (FileFormat::Csv, "A,${X}\n"),
     ] {
-        assert!(warnings(form, text).contains("line 1 is kept as it is"), "{text}");
+        assert!(warnings(form, text).contains("line 1 has a reference"), "{text}");
     }
     assert!(warnings(FileFormat::Yaml, "A: [a, b]\n").contains("list"));
     assert!(warnings(FileFormat::Dotenv, "A=\"x \\\ny\"\n").contains("line 1 ends with a backslash, which joins it"));
@@ -202,8 +202,9 @@ fn a_form_that_cannot_hold_a_value_names_it_and_the_way_on() {
     assert!(cases[4].0.format(&[("key".into(), cases[4].2.clone())]).is_ok());
     let fields = Plain::Fields([("$base64".to_owned(), "\"x\"".to_owned().into())].into());
     assert!(FileFormat::Json.format(&[("key".into(), fields)]).err().unwrap().to_string().contains("dotenv"));
-    let warnings = FileFormat::Dotenv.format(&[("db/key".into(), Plain::bytes("${X}"))]).ok().unwrap().warnings.join("\n");
-    assert!(warnings.contains("--variables") && warnings.contains("JSON"), "{warnings}");
+    let document = FileFormat::Dotenv.format(&[("db/key".into(), Plain::bytes("${X}"))]).ok().unwrap();
+    assert!(document.warnings.concat().contains("--variables"), "{:?}", document.warnings);
+    assert_eq!(document.misread, ["db/key"]);
 }
 
 #[test]
@@ -274,7 +275,8 @@ fn the_test_vectors_are_read_as_in_the_web_ui() {
             assert!(!form.parse(text).is_ok_and(|mut contents| make_relative(&mut contents.entries).is_ok()), "{text:?}");
             continue;
         };
-        let Contents { mut entries, warnings: remarks } = read(form, text);
+        let Contents { mut entries, warnings, placeholders } = read(form, text);
+        let remarks = [placeholders, warnings].concat();
         make_relative(&mut entries).unwrap();
         assert_eq!(entries, Vec::from_iter(secrets.iter().map(|(name, value)| (name.clone(), plain(value)))), "{text:?}");
         assert!(vector["note"].as_str().map_or(remarks.is_empty(), |note| remarks.concat().contains(note)), "{text:?}");

@@ -56,7 +56,7 @@ pub(super) fn collect_warnings(plain: &Plain, line: usize, warnings: &mut Warnin
             (Warning::LostBackslash, has_lost_backslash(text)),
             (Warning::Invisible, find_invisible(text).is_some()),
             (Warning::Masked, is_masked(text)),
-            // Unlike the prefixes of `ENCRYPTED`, this one is an ordinary word, so the value is not refused.
+            // Unlike the prefixes of `ENCRYPTED`, this one is an ordinary word, so `import --literal` accepts it.
             (Warning::Dotenvx, text.starts_with("encrypted:")),
             (Warning::TrailingNewline, has_stray_newline(text)),
             (Warning::EscapedNewline, text.starts_with("-----BEGIN ") && text.contains("-----\\n")),
@@ -122,10 +122,10 @@ mod tests {
     }
 
     #[test]
-    fn a_value_of_dotenvx_is_kept_with_a_warning() {
+    fn a_value_of_dotenvx_is_a_placeholder() {
         let contents = FileFormat::Dotenv.parse("A=1\nB=\"encrypted:BDqDBibm4wsYqMpCjTQ6\"\n").unwrap();
         assert_eq!(contents.entries.len(), 2);
-        assert!(contents.warnings.concat().contains("line 2 looks encrypted by dotenvx"), "{:?}", contents.warnings);
+        assert!(contents.placeholders.concat().contains("line 2 looks encrypted by dotenvx"), "{:?}", contents.placeholders);
     }
 
     #[test]
@@ -142,7 +142,8 @@ mod tests {
     #[test]
     fn invisible_characters_and_unexpanded_references_cause_warnings() {
         let warnings = |form: FileFormat, text: &str| {
-            form.parse(text).unwrap_or_else(|failure| panic!("{text}: {failure}")).warnings.join("\n")
+            let contents = form.parse(text).unwrap_or_else(|failure| panic!("{text}: {failure}"));
+            [contents.placeholders, contents.warnings].concat().join("\n")
         };
         for (form, text) in [
             (FileFormat::Dotenv, "B=1\nA=x\u{200b}\n"),

@@ -128,6 +128,24 @@ scenario("files are imported as people save them, or refused with the cause", as
   await assert.rejects(cluster.read("development", "utf8/NEW"), /404/);
 });
 
+scenario("an empty value and a reference are stored only on request", async (open) => {
+  await cluster.put("development", "unset/KEY", "working");
+  const tab = await open();
+  await tab.go("secrets/development");
+  await tab.click("Import");
+  await tab.fill({ "Or paste its text": "KEY=\nURL=db://${HOST}", Folder: "unset" });
+  await tab.page.getByLabel("Add a new version").check();
+  await tab.click("Import");
+  await tab.sees("URL may not hold the real value");
+  await tab.page.getByLabel("Store references").check();
+  await tab.click("Import");
+  await tab.sees("A value of unset/KEY is empty");
+  assert.equal(await cluster.read("development", "unset/KEY"), "working");
+  await tab.page.getByLabel("Store empty values").check();
+  await tab.submit("Import");
+  assert.equal(await cluster.read("development", "unset/KEY"), "");
+});
+
 scenario("quick: a folder is downloaded, edited, imported and compared by a user who has only that folder", async (open) => {
   const values = { "api-key": "old", "db/login": { port: 5432, user: "app" }, "ca.pem": "one\r\ntwo\r\n", odd: "it's $A \\n #" };
   for (const [name, value] of Object.entries(values)) await cluster.put("development", `trip/${name}`, value);

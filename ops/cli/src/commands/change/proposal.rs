@@ -58,5 +58,10 @@ pub(crate) fn put_item(
     value: &Plain,
     metadata: Option<v1::Metadata>,
 ) -> v1::ProposedItem {
-    item(path, expect, Change::Put(v1::TransactPut { value: Some(v1::Value::from(value)), metadata, ..Default::default() }))
+    item(path, expect, Change::Put(confirmed_put(value, metadata)))
+}
+
+/// A put whose value may be empty. The caller has checked that with `AllowEmpty::confirm`.
+pub(crate) fn confirmed_put(value: &Plain, metadata: Option<v1::Metadata>) -> v1::TransactPut {
+    v1::TransactPut { value: Some(v1::Value::from(value)), metadata, allow_empty: true, keep_fields: false }
 }

@@ -6,7 +6,7 @@ use proto_client::{Client, v1};
 use serde_json::json;
 use tonic::Code;
 
-use super::{Entry, FileImport, exit_result, warn_of_empty};
+use super::{Entry, FileImport, exit_result};
 use crate::{
     commands::{bulk, list_below, permissions::test_permissions},
     exit::{ErrorContext, Exit, Failure},
@@ -25,16 +25,10 @@ pub(super) enum Existing {
     Absent,
     /// The same value, in this version.
     Same(u64),
-    /// A different, non-empty value.
-    Different(u64),
-    /// A value that was not compared, cannot be read, or is different but empty.
+    /// A value that the imported one would empty, or one of whose fields. A value that was not compared counts as not empty.
+    Emptied(u64),
+    /// Any other value that differs, or was not compared.
     Present(u64),
-}
-
-impl Existing {
-    pub(super) fn is_different(self) -> bool {
-        matches!(self, Existing::Different(_))
-    }
 }
 
 /// Looks up each entry's path, in order. Values are compared if `compare` is set and the token may read them.
@@ -64,7 +58,7 @@ pub(super) async fn find_existing(
     let classify = |(path, plain): &Entry| match (versions.get(path), stored.get(path)) {
         (None, _) => Existing::Absent,
         (Some(version), Some(stored)) if stored.is_equivalent(plain) => Existing::Same(*version),
-        (Some(version), Some(stored)) if !stored.is_empty() => Existing::Different(*version),
+        (Some(version), stored) if plain.emptied(path, stored).is_some() => Existing::Emptied(*version),
         (Some(version), _) => Existing::Present(*version),
     };
     Ok(entries.iter().map(classify).collect())
@@ -100,7 +94,6 @@ struct PlannedItem {
     action: &'static str,
     /// Why it would fail.
     failure: Option<Failure>,
-    clears_value: bool,
 }
 
 impl DryRun {
@@ -113,6 +106,7 @@ impl DryRun {
         entries: Vec<Entry>,
     ) -> Result<DryRun, Failure> {
         let existing = find_existing(session, client, environment, folder, &entries, import.overwrite).await?;
+        import.confirm_emptied(session, &entries, &existing)?;
         let needed = |existing: &Existing| if *existing == Existing::Absent { "create" } else { "update" };
         let checks = entries.iter().zip(&existing).map(|((path, _), existing)| (path.as_str(), needed(existing))).collect();
         let allowed = test_permissions(client, environment, checks).await?;
@@ -122,7 +116,7 @@ impl DryRun {
                 Err(failure) => ("refuse", Some(failure)),
             };
             let kind = if plain.field_names().is_empty() { "value" } else { "fields" };
-            PlannedItem { path, kind, action, failure, clears_value: plain.is_empty() && existing.is_different() }
+            PlannedItem { path, kind, action, failure }
         };
         Ok(DryRun(entries.into_iter().zip(existing).zip(allowed).map(plan_item).collect()))
     }
@@ -146,10 +140,6 @@ impl DryRun {
             };
             table::rows(out, &["ACTION", "PATH", "KIND", "REASON"], items.iter().map(row))
         })?;
-        warn_of_empty(
-            session,
-            &items.iter().filter(|entry| entry.clears_value).map(|entry| entry.path.as_str()).collect::<Vec<_>>(),
-        );
         let total = items.len();
         let failed: Vec<_> = items.into_iter().filter_map(|item| item.failure).collect();
         exit_result("imported", total - failed.len(), total, failed)
@@ -167,9 +157,9 @@ impl FileImport {
             Existing::Same(_) => ("leave unchanged", None),
             _ if !may_write => ("refuse", failure(Exit::Denied, "no policy of the token allows it".to_owned())),
             Existing::Absent => ("create", None),
-            Existing::Different(_) | Existing::Present(_) if self.overwrite => ("add version", None),
-            Existing::Different(_) | Existing::Present(_) if self.skip_existing => ("skip", None),
-            Existing::Different(version) | Existing::Present(version) => {
+            Existing::Emptied(_) | Existing::Present(_) if self.overwrite => ("add version", None),
+            Existing::Emptied(_) | Existing::Present(_) if self.skip_existing => ("skip", None),
+            Existing::Emptied(version) | Existing::Present(version) => {
                 ("conflict", failure(Exit::Conflict, format!("{path} already exists (version {version})")))
             }
         }
@@ -218,6 +208,9 @@ mod tests {
             overwrite,
             skip_existing,
             atomic: false,
+            literal: false,
+            allow_empty: false,
+            create_only: Default::default(),
             propose: false,
             reason: None,
         }
@@ -228,7 +221,7 @@ mod tests {
         let cases = [
             (import(false, false), Existing::Absent, "create", None),
             (import(false, false), Existing::Present(2), "conflict", Some(Exit::Conflict)),
-            (import(true, false), Existing::Different(2), "add version", None),
+            (import(true, false), Existing::Emptied(2), "add version", None),
             (import(true, false), Existing::Same(2), "leave unchanged", None),
             (import(false, true), Existing::Present(2), "skip", None),
         ];

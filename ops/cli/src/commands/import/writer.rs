@@ -24,9 +24,10 @@ pub(super) async fn write(
     let bar = session.out.progress(entries.len() as u64, "importing");
     let request = |(path, plain): Entry| v1::PutRequest {
         environment: environment.to_owned(),
+        expect: import.precondition(&path),
         path,
         value: Some(v1::Value::from(&plain)),
-        expect: import.precondition(),
+        allow_empty: true,
         ..Default::default()
     };
     let requests: Vec<_> = entries.into_iter().map(request).collect();

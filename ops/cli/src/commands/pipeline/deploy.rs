@@ -12,7 +12,7 @@ use super::{
     step::{self, Purpose, StepExit, VariableFlags},
 };
 use crate::{
-    commands::{count_secrets, resolve_in},
+    commands::{change::confirmed_put, count_secrets, resolve_in, secret::AllowEmpty},
     delivery::Selection,
     exit::{self, ErrorContext, Exit, Failure},
     input,
@@ -44,6 +44,11 @@ pub(crate) struct Deploy {
     /// The values are JSON objects: store their members as fields.
     #[arg(long)]
     json: bool,
+    /// Replace whole values although that drops fields.
+    #[arg(long)]
+    replace: bool,
+    #[command(flatten)]
+    empty: AllowEmpty,
     /// The pipeline. If this job has not begun a run of it, one is opened for this command [default: that of `pipeline begin`].
     #[arg(long, value_name = "NAME")]
     pipeline: Option<String>,
@@ -95,7 +100,7 @@ impl Deploy {
             transact_item(
                 item,
                 item.old.as_ref().map_or(Kind::Absent(true), |(version, _)| Kind::Version(*version)),
-                Some(&item.new),
+                Some(v1::TransactPut { keep_fields: !self.replace && !self.json, ..confirmed_put(&item.new, None) }),
             )
         });
         let written = transact(run, changes.collect()).await.context(|| format!("write {}", count_secrets(items.len())))?;
@@ -141,7 +146,8 @@ impl Deploy {
             return Err(Failure::usage("cannot use the arguments", why, "write PATH @FILE for each secret"));
         }
         let item = |[path, value]: &[String; 2]| {
-            let new = input::read_value(std::slice::from_ref(value), self.json, &session.out)?;
+            let new = input::read_value(session, std::slice::from_ref(value), self.json)?;
+            self.empty.confirm(session, new.emptied(path, None))?;
             Ok(Item { path: path.clone(), new, old: None })
         };
         pairs.iter().map(item).collect()
@@ -186,8 +192,9 @@ async fn read_old_values(run: &OpenRun, items: &mut [Item]) -> Result<(), Failur
 /// to report.
 async fn roll_back(run: &OpenRun, items: &[Item], written: &v1::TransactResponse, why: String) -> Failure {
     let versions = items.iter().zip(&written.versions);
-    let changes =
-        versions.map(|(item, version)| transact_item(item, Kind::Version(*version), item.old.as_ref().map(|(_, old)| old)));
+    let changes = versions.map(|(item, version)| {
+        transact_item(item, Kind::Version(*version), item.old.as_ref().map(|(_, old)| confirmed_put(old, None)))
+    });
     let undone = transact(run, changes.collect()).await.context(|| "roll back".to_owned());
     record_result(run, written.index, if undone.is_ok() { "rolled-back" } else { "not-rolled-back" }).await;
     match undone {
@@ -204,11 +211,10 @@ async fn roll_back(run: &OpenRun, items: &[Item], written: &v1::TransactResponse
     }
 }
 
-/// Builds a conditional write, or a conditional delete if `value` is `None`.
-fn transact_item(item: &Item, expected: Kind, value: Option<&Plain>) -> v1::TransactItem {
-    let put = |value: &Plain| Change::Put(v1::TransactPut { value: Some(value.into()), ..Default::default() });
+/// Builds a conditional write, or a conditional delete if `put` is `None`.
+fn transact_item(item: &Item, expected: Kind, put: Option<v1::TransactPut>) -> v1::TransactItem {
     let expect = v1::Expectation { kind: Some(expected) };
-    let change = value.map_or(Change::Delete(true), put);
+    let change = put.map_or(Change::Delete(true), Change::Put);
     v1::TransactItem { path: item.path.clone(), expect: Some(expect), change: Some(change) }
 }
 

@@ -4,7 +4,7 @@ use clap::{Args, FromArgMatches, Subcommand};
 use proto_client::v1;
 
 use super::{
-    Expect,
+    AllowEmpty, Expect, checked_write,
     metadata::MetadataFlags,
     put::{note_references, purpose_of_write, read_value},
     report_write,
@@ -15,7 +15,7 @@ use crate::{
         change::{Proposal, put_item},
         rotate,
     },
-    exit::{Cause, ErrorContext, Exit, Failure},
+    exit::{Cause, Exit, Failure},
     output::time,
     resolver::{self, Purpose, Write, WriteTarget, Writes},
     settings::Session,
@@ -37,6 +37,8 @@ pub(crate) struct Create {
     #[arg(long, value_name = "TEXT", allow_hyphen_values = true)]
     value: Option<String>,
     #[command(flatten)]
+    empty: AllowEmpty,
+    #[command(flatten)]
     metadata: MetadataFlags,
     #[command(flatten)]
     proposal: Proposal,
@@ -49,23 +51,22 @@ impl Create {
         let WriteTarget { environment, path, names } =
             resolver::resolve_write(session, &client, &self.path, purpose, "put").await?;
         let plain = match self.value {
-            Some(text) if text.is_empty() => {
-                let next = "check the variable that it comes from; `holdfast put PATH -` stores an empty value";
-                return Err(Failure::usage("cannot create the secret", "--value is empty", next));
-            }
+            Some(text) if text.is_empty() => Plain::bytes(text),
             Some(text) if text != "-" => {
                 session.out.warn(
                     "other users can see --value in `ps`, and the shell's history keeps it; prefer --value - or the prompt",
                 );
                 Plain::bytes(text)
             }
-            source => read_value(session, &path, source.as_slice(), false)?,
+            source => read_value(session, &path, source.as_slice(), false, self.empty)?,
         };
+        self.empty.confirm(session, plain.emptied(&path, None))?;
         let writes = Writes::new(&environment, [Write::new(&path, &plain)]);
         writes.check(session, &client, names).await?;
         note_references(session, [&plain]);
         let expect = Expect { if_absent: true, if_version: None }.to_proto();
         if self.proposal.propose {
+            writes.check_outside_project(session, &client).await?;
             let item = put_item(&path, expect, &plain, self.metadata.to_proto());
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
@@ -75,13 +76,13 @@ impl Create {
             value: Some(v1::Value::from(&plain)),
             expect,
             metadata: self.metadata.to_proto(),
+            allow_empty: true,
             ..Default::default()
         };
-        let response = client.secrets().put(request).await.context(|| format!("create {path}")).map_err(|failure| {
+        let response = checked_write::send(session, &client, request, "create").await.map_err(|failure| {
             failure
                 .hint_for(&Cause::SecretVersion, format!("`holdfast put {}` adds a version to a secret that exists", self.path))
         })?;
-        writes.warn_if_unchecked(session, &client).await;
         resolver::note_if_outside_project(session, &path);
         report_write(session, &path, &environment, &response)
     }

@@ -131,9 +131,6 @@ impl Transfer {
         } else {
             send(session, &client, &log, request.clone()).await
         };
-        if request.is_direct() {
-            self.paths.warn_if_environment(session, &client, &from).await;
-        }
         let response = match outcome {
             Ok(response) => response,
             Err(failure) => return Err(with_hint(failure, &client, &request, &from).await),
@@ -148,14 +145,9 @@ impl Transfer {
         if request.is_move && from.is_folder() {
             warn_stale_prefixes(&session, &from, &to);
         }
-        if !self.dry_run {
-            Writes::new(&to.environment, response.items.iter().map(|item| Write::at(&item.to)))
-                .warn_if_unchecked(&session, &client)
-                .await;
-            if request.is_move {
-                let sources = response.items.iter().map(|item| Write::at(&item.from));
-                Writes::new(&from.environment, sources).report_deletion(&session, &client).await;
-            }
+        if !self.dry_run && request.is_move {
+            let sources = response.items.iter().map(|item| Write::at(&item.from));
+            Writes::new(&from.environment, sources).report_deletion(&session, &client).await;
         }
         match &response.written {
             Some(written) => report_write(&session, &to.path, &to.environment, written),

@@ -14,6 +14,7 @@ use proto_client::{Client, v1};
 use serde_json::json;
 
 use self::{draft::Draft, editor::Editor, stored::Versions};
+use super::AllowEmpty;
 use crate::{
     commands::{
         change::{self, Proposal},
@@ -46,6 +47,8 @@ After an error you can edit again. An empty file cancels.")]
 pub(crate) struct Edit {
     /// A secret, a variable of the project, a folder or an environment (default: the project's own folder, or the environment).
     path: Option<String>,
+    #[command(flatten)]
+    empty: AllowEmpty,
     #[command(flatten)]
     proposal: Proposal,
 }
@@ -91,7 +94,7 @@ impl Edit {
                 }
             }
             self.proposal.propose |= choice == Choice::Propose;
-            let saved = editor.unless_signalled(save(session, &client, &location, &draft, &versions, &self.proposal)).await;
+            let saved = editor.unless_signalled(save(session, &client, &location, &draft, &versions, &self)).await;
             let failure = match saved {
                 Ok(SaveOutcome::Written(written)) => return report(session, &location, &written),
                 Ok(SaveOutcome::Proposed) => return Ok(()),
@@ -157,12 +160,13 @@ async fn save(
     location: &Location,
     draft: &Draft,
     versions: &Versions,
-    proposal: &Proposal,
+    edit: &Edit,
 ) -> Result<SaveOutcome, Failure> {
     use v1::{expectation::Kind, transact_item::Change};
     let mut items = Vec::new();
     let mut actions = Vec::new();
     let changes = draft.changes()?;
+    edit.empty.confirm(session, changes.emptied)?;
     changes.notes.iter().for_each(|note| session.out.note(note));
     check_not_deleted(client, location, changes.values.keys().filter(|name| versions.contains_key(*name)).collect()).await?;
     let paths: Vec<String> = changes.values.keys().map(|name| location.join(name)).collect();
@@ -174,6 +178,9 @@ async fn save(
         }
     }
     writes.check(session, client, None).await?;
+    if changes.values.keys().any(|name| !versions.contains_key(name)) {
+        writes.check_outside_project(session, client).await?;
+    }
     for (name, value) in &changes.values {
         let version = versions.get(name).copied();
         let action = match (value, version) {
@@ -182,7 +189,7 @@ async fn save(
             (Some(_), None) => "created",
             (Some(_), Some(_)) => "changed",
         };
-        let put = |value: &Plain| Change::Put(v1::TransactPut { value: Some(v1::Value::from(value)), ..Default::default() });
+        let put = |value: &Plain| Change::Put(change::confirmed_put(value, None));
         let expect = Some(v1::Expectation { kind: Some(version.map_or(Kind::Absent(true), Kind::Version)) });
         items.push(v1::TransactItem {
             path: location.join(name),
@@ -194,17 +201,15 @@ async fn save(
     if items.is_empty() {
         return Ok(SaveOutcome::Written(Vec::new()));
     }
-    if proposal.propose {
+    if edit.proposal.propose {
         let items = items.into_iter().map(to_proposed_item).collect();
-        return proposal.submit_items(session, client, &location.environment, items).await.map(|()| SaveOutcome::Proposed);
+        return edit.proposal.submit_items(session, client, &location.environment, items).await.map(|()| SaveOutcome::Proposed);
     }
     let request = v1::TransactRequest { environment: location.environment.clone(), items };
     let response = client.secrets().transact(request).await.context(|| format!("save {location}"))?;
     response.warnings.iter().for_each(|warning| session.out.warn(warning));
-    let paths_with =
-        |wanted: &'static str| actions.iter().filter(move |(_, action)| *action == wanted).map(|(path, _)| Write::at(path));
-    Writes::new(&location.environment, paths_with("created")).warn_if_unchecked(session, client).await;
-    Writes::new(&location.environment, paths_with("deleted")).report_deletion(session, client).await;
+    let deleted = actions.iter().filter(|(_, action)| *action == "deleted").map(|(path, _)| Write::at(path));
+    Writes::new(&location.environment, deleted).report_deletion(session, client).await;
     Ok(SaveOutcome::Written(
         actions.into_iter().zip(response.versions).map(|((path, action), version)| (path, action, version)).collect(),
     ))

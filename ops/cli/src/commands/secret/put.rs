@@ -5,9 +5,9 @@ use std::io::{self, IsTerminal};
 use clap::Args;
 use proto_client::{Client, v1};
 
-use super::{Expect, metadata::MetadataFlags, report_write};
+use super::{AllowEmpty, Expect, checked_write, metadata::MetadataFlags, report_write};
 use crate::{
-    commands::change::{Proposal, item, put_item},
+    commands::change::{Proposal, confirmed_put, item},
     documents::env_lines::is_variable,
     exit::{Cause, ErrorContext, Failure},
     input::{self, GenerateSpec},
@@ -51,6 +51,11 @@ pub(crate) struct Put {
     /// With --patch: fields to remove.
     #[arg(long, value_name = "NAME", requires = "patch")]
     remove: Vec<String>,
+    /// Replace the whole value although that drops fields.
+    #[arg(long, conflicts_with_all = ["patch", "if_absent"])]
+    replace: bool,
+    #[command(flatten)]
+    empty: AllowEmpty,
     #[command(flatten)]
     expect: Expect,
     #[command(flatten)]
@@ -67,15 +72,19 @@ impl Put {
         let WriteTarget { environment, path, names } =
             resolver::resolve_write(session, &client, &self.path, purpose, "put").await?;
         let value = if self.patch { self.fields_to_set(session)? } else { self.value(session)? };
+        // A patch may only remove fields.
+        self.empty.confirm(session, value.emptied(&path, None).filter(|_| !self.patch || !self.sources.is_empty()))?;
         let writes = Writes::new(&environment, [Write::new(&path, &value)]);
         writes.check(session, &client, names).await?;
         note_references(session, [&value]);
         if self.proposal.propose {
+            writes.check_outside_project(session, &client).await?;
             let item = if self.patch {
-                let patch = v1::ProposedPatch { set: to_fields(&value), remove: self.remove.clone(), ..Default::default() };
+                let patch = v1::ProposedPatch { set: to_fields(&value), remove: self.remove.clone(), allow_empty: true };
                 item(&path, self.expect.to_proto(), v1::proposed_item::Change::Patch(patch))
             } else {
-                put_item(&path, self.expect.to_proto(), &value, self.metadata.to_proto())
+                let put = v1::TransactPut { keep_fields: self.keeps_fields(), ..confirmed_put(&value, self.metadata.to_proto()) };
+                item(&path, self.expect.to_proto(), v1::proposed_item::Change::Put(put))
             };
             return self.proposal.submit_items(session, &client, &environment, vec![item]).await;
         }
@@ -83,9 +92,6 @@ impl Put {
             true => self.patch(&client, environment.clone(), path.clone(), &value).await?,
             false => self.put(session, &client, environment.clone(), path.clone(), &value).await?,
         };
-        if response.version == 1 {
-            writes.warn_if_unchecked(session, &client).await;
-        }
         if let Some(generate) = self.generate {
             let environment = environment.clone();
             let generator = Some(generate.generator());
@@ -104,8 +110,13 @@ impl Put {
     fn value(&self, session: &Session) -> Result<Plain, Failure> {
         match self.generate {
             Some(generate) => Ok(generate.generate()),
-            None => read_value(session, &self.path, &self.sources, self.json),
+            None => read_value(session, &self.path, &self.sources, self.json, self.empty),
         }
+    }
+
+    /// A JSON object is always the whole value.
+    fn keeps_fields(&self) -> bool {
+        !self.replace && !self.json
     }
 
     async fn put(
@@ -122,13 +133,11 @@ impl Put {
             value: Some(v1::Value::from(plain)),
             expect: self.expect.to_proto(),
             metadata: self.metadata.to_proto(),
+            allow_empty: true,
+            keep_fields: self.keeps_fields(),
             ..Default::default()
         };
-        let response = client.secrets().put(request).await.context(|| format!("write {}", self.path))?;
-        if response.version > 1 && !self.json && !plain.field_names().is_empty() {
-            session.out.note("the secret now has only these fields; --patch changes some fields and keeps the others");
-        }
-        Ok(response)
+        checked_write::send(session, client, request, "write").await
     }
 
     async fn patch(
@@ -145,7 +154,7 @@ impl Put {
             set,
             remove: self.remove.clone(),
             expect: self.expect.to_proto(),
-            ..Default::default()
+            allow_empty: true,
         };
         client.secrets().patch(request).await.context(|| format!("patch {}", self.path))
     }
@@ -158,7 +167,7 @@ impl Put {
         }
         let fields = match self.sources.as_slice() {
             [] => Plain::Fields(Default::default()),
-            sources => input::read_value(sources, false, &session.out)?,
+            sources => input::read_value(session, sources, false)?,
         };
         if !matches!(fields, Plain::Fields(_)) {
             return Err(Failure::usage("cannot patch a whole value", only_fields, "without --patch the whole value is replaced"));
@@ -190,8 +199,17 @@ pub(super) fn purpose_of_write(has_source: bool) -> Purpose {
 }
 
 /// Reads the value. If the pipe is empty and the path contains `=`, reports that a value was given in place of the path.
-pub(super) fn read_value(session: &Session, path: &str, sources: &[String], as_json: bool) -> Result<Plain, Failure> {
-    input::read_value(sources, as_json, &session.out).map_err(|failure| {
-        if path.contains('=') && *failure.cause() == Cause::EmptyPipe { resolver::value_as_path() } else { failure }
-    })
+pub(super) fn read_value(
+    session: &Session,
+    path: &str,
+    sources: &[String],
+    as_json: bool,
+    empty: AllowEmpty,
+) -> Result<Plain, Failure> {
+    match input::read_value(session, sources, as_json) {
+        Err(failure) if *failure.cause() != Cause::EmptyPipe => Err(failure),
+        Err(_) if path.contains('=') => Err(resolver::value_as_path()),
+        Err(_) if empty.allow_empty && !as_json => Ok(Plain::bytes(Vec::new())),
+        result => result,
+    }
 }

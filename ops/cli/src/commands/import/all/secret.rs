@@ -8,7 +8,8 @@ use crate::{
     commands::{
         archive::{Metadata, Secret, Version},
         bulk, expectation,
-        import::{preflight, warn_of_empty},
+        import::preflight,
+        secret::AllowEmpty,
     },
     exit::{ErrorContext, Exit, Failure},
     value::Plain,
@@ -68,9 +69,8 @@ impl Importer<'_> {
         if let Some(result) = self.resolve_conflict(why) {
             return result;
         }
-        if newest.value.as_ref().is_some_and(Plain::is_empty) && value.as_ref().is_some_and(|value| !value.is_empty()) {
-            warn_of_empty(self.session, &[secret.path.as_str()]);
-        }
+        let emptied = newest.value.as_ref().and_then(|new| new.emptied(&secret.path, value.as_ref()));
+        AllowEmpty { allow_empty: self.options.allow_empty }.confirm(self.session, emptied)?;
         let outcome = self.write(environment, secret, missing.as_slice(), Some(&current), mapping).await?;
         mapping.has_other_history = missing.is_some() && newest.version > 1;
         Ok(outcome)
@@ -116,6 +116,8 @@ impl Importer<'_> {
                 value: version.value.as_ref().map(v1::Value::from),
                 expect: expectation(Some(newest)),
                 metadata: Some(v1::Metadata { ttl_ms, ..metadata.clone() }),
+                // An export is an exact copy.
+                allow_empty: true,
                 ..Default::default()
             };
             match self.client.secrets().put(request).await.context(|| format!("write {path}")) {

@@ -110,6 +110,6 @@ pub(super) fn read_file(
 /// Reads a file's values, keyed by their names in it.
 pub(super) fn parse_file(session: &Session, file: &str, form: FileFormat) -> Result<BTreeMap<String, Plain>, Failure> {
     let contents = form.parse(&input::read_text(file)?)?;
-    contents.warnings.iter().for_each(|remark| session.out.note(remark));
+    contents.placeholders.iter().chain(&contents.warnings).for_each(|remark| session.out.note(remark));
     Ok(contents.entries.into_iter().map(|(name, value)| (relative(&name).to_owned(), value)).collect())
 }

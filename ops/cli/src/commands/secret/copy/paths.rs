@@ -7,6 +7,7 @@ use crate::{
     commands::{location::Location, resolve_existing, split_environment},
     exit::{Exit, Failure},
     resolver::{self, ProjectNames, StoredValue, Write, Writes},
+    secret_path::may_be_environment,
     settings::Session,
 };
 
@@ -77,12 +78,8 @@ impl Paths {
         to: &Location,
         is_move: bool,
     ) -> Result<(), Failure> {
-        let overlaps = |prefix: &String| to.path.starts_with(prefix) || prefix.starts_with(&to.path);
-        if !resolver::has_variables(session) || !session.project_prefixes().iter().any(overlaps) {
-            return Ok(());
-        }
         let mut names = None;
-        if let Some(name) = self.target_name(to) {
+        if let Some(name) = self.target_name(to).filter(|_| resolver::is_in_project(session, &to.path)) {
             names = ProjectNames::for_lookup(session, client, &to.environment).await?;
             let is_moved = |names: &ProjectNames| {
                 is_move && names.variable(name).is_some_and(|(_, variable)| variable.source.folder_path() == Some(&from.path))
@@ -107,7 +104,8 @@ impl Paths {
                 .push(Write::of_stored(target, StoredValue { environment: &from.environment, path: source, version: 0 }));
             writes.removed.extend(is_move.then_some(source.as_str()));
         }
-        writes.check(session, client, names).await
+        writes.check(session, client, names).await?;
+        writes.check_outside_project(session, client).await
     }
 
     /// The target as it was typed, if that is a variable's name and not a path.
@@ -117,17 +115,21 @@ impl Paths {
         (!name.contains('/') && !to.is_folder() && to.path.ends_with(&format!("/{name}"))).then_some(name)
     }
 
-    /// Warns if the target looks like an environment name. When a single secret is transferred, a bare name is treated as a path,
-    /// as in earlier releases. Call this after the transfer, because its lookup could consume a single-use token.
-    pub(super) async fn warn_if_environment(&self, session: &Session, client: &Client, from: &Location) {
-        let Some(to) = self.to.as_ref().filter(|to| self.to_env.is_none() && !to.contains(['/', ':'])) else { return };
-        let known = resolver::environments(client).await.unwrap_or_default();
-        let exists = |name: &str| known.iter().any(|environment| environment.name == name);
-        let intended = if exists(to) { Some(to.as_str()) } else { resolver::suggest_environment(to, &known) };
-        if let Some(intended) = intended.filter(|_| !exists(&from.path)) {
-            let Location { environment, path } = from;
-            session.out.warn(&format!("{to} was used as a path in {environment}; for the environment, write {intended}:{path}"));
+    /// Refuses a bare name that is probably meant as an environment, as the target of a single secret.
+    async fn check_not_environment(client: &Client, from: &Location, text: &str) -> Result<(), Failure> {
+        if from.is_folder() || !may_be_environment(&text.to_ascii_lowercase()) {
+            return Ok(());
         }
+        let known = resolver::environments(client).await?;
+        let exists = |name: &str| known.iter().any(|environment| environment.name == name);
+        // A longer name, such as `staging-token`, is a secret's.
+        let similar = || resolver::suggest_environment(text, &known).filter(|name| text.len() <= name.len() + 1);
+        let intended = if exists(text) { Some(text) } else { similar() };
+        // If the source is an environment too, the transfer fails with the advice to add -r.
+        let Some(intended) = intended.filter(|_| !exists(&from.path)) else { return Ok(()) };
+        let why = format!("{text} looks like an environment, but would be a new secret in {}", from.environment);
+        let hint = format!("for the environment, copy to {intended}:{}; for a secret of that name, write ./{text}", from.path);
+        Err(Failure::usage("the target is ambiguous", why, hint))
     }
 
     async fn resolve_target(
@@ -149,6 +151,7 @@ impl Paths {
         if self.to_env.is_some() || split_environment(client, text).await?.is_some() {
             return Ok(to);
         }
+        Paths::check_not_environment(client, from, text).await?;
         // A move never leaves its environment.
         if let Some(flag) = session.environment_flag().filter(|flag| !is_move && *flag != from.environment) {
             let why = format!("the source is in {}, but -e names {flag}", from.environment);

@@ -28,6 +28,8 @@ pub(super) struct Changes {
     /// The new values by name, and `None` for each removed entry.
     pub(super) values: BTreeMap<String, Option<Plain>>,
     pub(super) notes: Vec<String>,
+    /// The values and fields that are newly empty.
+    pub(super) emptied: Vec<String>,
 }
 
 #[derive(Clone, Copy)]
@@ -71,21 +73,23 @@ impl Draft {
     pub(super) fn changes(&self) -> Result<Changes, Failure> {
         let unreadable =
             |error: ParseError| Failure::usage("cannot read the edited text", error.to_string(), "correct that line");
-        let Contents { entries, warnings: mut notes } = self.layout.parse(&self.text, &self.original).map_err(unreadable)?;
+        let Contents { entries, warnings: mut notes, .. } = self.layout.parse(&self.text, &self.original).map_err(unreadable)?;
         if entries.is_empty() {
             return Ok(Changes::default());
         }
         let mut values: BTreeMap<String, Option<Plain>> = self.original.keys().map(|name| (name.clone(), None)).collect();
+        let mut emptied = Vec::new();
         for (name, value) in entries {
             let old = self.original.get(&name);
             if old.is_some_and(|old| old.is_equivalent(&value)) {
                 values.remove(&name);
             } else {
                 notes.extend(edited::review(&self.location.join(&name), old, &value).map_err(unreadable)?);
+                emptied.extend(value.emptied(&self.location.join(&name), old));
                 values.insert(name, Some(value));
             }
         }
-        Ok(Changes { values, notes })
+        Ok(Changes { values, notes, emptied })
     }
 }
 
@@ -106,7 +110,7 @@ impl Layout {
                 (!unpadded.is_empty()).then(|| Plain::bytes(if is_padded { unpadded } else { bytes }))
             }
         };
-        Ok(Contents { entries: Vec::from_iter(value.map(|value| (String::new(), value))), warnings: Vec::new() })
+        Ok(Contents { entries: Vec::from_iter(value.map(|value| (String::new(), value))), ..Contents::default() })
     }
 }
 
