@@ -81,7 +81,7 @@ fn watched_paths(cli: &CliFixture, prefix: &str, start_index: u64) -> BTreeSet<S
 /// The paths that each command matches for a prefix.
 fn matched_by_commands(cli: &CliFixture, prefix: &str, start_index: u64) -> Vec<(&'static str, BTreeSet<String>)> {
     let run_json = |arguments: &[&str]| cli.stdout_of(&[arguments, &["-e", ENVIRONMENT, "-o", "json"]].concat());
-    let plan = run_json(&["promote", "plan", "--from", ENVIRONMENT, "--to", "production", "--prefix", prefix]);
+    let plan = cli.stdout_of(&["promote", "plan", "--from", ENVIRONMENT, "--to", "production", "--prefix", prefix, "-o", "json"]);
     let id = serde_json::from_str::<serde_json::Value>(&plan).unwrap()["id"].to_string();
     cli.stdout_of(&["promote", "cancel", &id]);
     let exported: serde_json::Value = serde_json::from_str(&run_json(&["export", "--prefix", prefix, "--reveal"])).unwrap();

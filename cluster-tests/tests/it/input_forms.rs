@@ -5,7 +5,10 @@ use crate::command_line::CliFixture;
 #[tokio::test(flavor = "multi_thread")]
 async fn forms_from_other_tools_work_or_are_explained() {
     let cli = CliFixture::start(1).await;
-    let run = |arguments: &[&str]| cli.code_and_output(&[arguments, &["-e", "development"]].concat());
+    let run = |arguments: &[&str]| match arguments {
+        ["policy" | "user", ..] => cli.code_and_output(arguments),
+        _ => cli.code_and_output(&[arguments, &["-e", "development"]].concat()),
+    };
     let succeeds = |arguments: &[&str]| {
         let (code, printed) = run(arguments);
         assert_eq!(code, Some(0), "{arguments:?}: {printed}");

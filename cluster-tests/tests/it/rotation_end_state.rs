@@ -100,7 +100,7 @@ async fn the_first_user_is_not_copied_from_the_second(fixture: &Fixture) {
 async fn restoring_an_old_value_prints_a_warning(fixture: &Fixture) {
     fixture.create_user("back");
     fixture.put("app/back", &json!({"username": "back", "password": "old-one"}));
-    fixture.succeeds("snapshot save");
+    fixture.cli.stdout_of(&["snapshot", "save"]);
     fixture.rotate("app/back").await;
     assert!(fixture.succeeds("snapshot restore --secret app/back --dry-run").contains("warning: app/back is being rotated"));
     assert!(fixture.succeeds("secret rollback app/back v1").contains("Holdfast will set the password"));

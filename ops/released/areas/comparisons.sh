@@ -5,7 +5,7 @@ store_comparisons() {
     holdfast env create compared
     printf value | holdfast secret put compared/key - -e staging
     printf other | holdfast secret put compared/key - -e compared
-    holdfast promote plan -e staging --from staging --to compared compared/key
+    holdfast promote plan --from staging --to compared compared/key
     refused holdfast secret put compared/key --generate 32 --if-absent -e compared
 }
 

@@ -184,7 +184,7 @@ def test_without_a_project_nothing_is_loaded(root):
 @pytest.mark.parametrize("name", ["KEY", "LOGIN_USER"])
 def test_a_required_variable_must_not_be_empty(project, root, run, name):
     project(f'required = ["{name}"]')
-    root.put("api/login", {"user": "", "port": 1})
+    root.put("api/login", {"user": "", "port": 1}, allow_empty=True)
     Path(".holdfast.local.env").write_text("KEY=\n")
     with pytest.raises(holdfast.SecretNotFoundError, match=f"{name} is empty"):
         holdfast.load_env()

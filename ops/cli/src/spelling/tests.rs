@@ -177,10 +177,10 @@ fn an_earlier_or_guessed_command_line_becomes_the_declared_one() {
     let standard = cli::command_with_aliases();
     for (typed, expected) in [
         ("whoami -o json", "token get -o json"),
-        ("-e status status", "-e status cluster status"),
+        ("--ca-file status status", "--ca-file status cluster status"),
         ("-qe mv mv mv status", "-qe mv secret move mv status"),
-        ("-estage alert --env=stage sink ls", "-estage alert --env=stage sink list"),
-        ("alert -e qa sinks -e qa", "alert -e qa sink list -e qa"),
+        ("-estage creds --env=stage role ls", "-estage creds --env=stage role list"),
+        ("alert -o json sinks -o json", "alert -o json sink list -o json"),
         ("pdca settings", "remediation settings get"),
         ("exec java -version -- set", "run java -version -- set"),
         ("rotate schedule a --never --prefix a", "rotate schedule create a --never --prefix a"),
