@@ -80,7 +80,7 @@ pub(crate) enum Command {
   holdfast operator rekey --passphrase
   holdfast operator rekey --kms aws:arn:aws:kms:eu-west-1:111122223333:key/1234abcd
   holdfast operator rekey --keep-others --kms azure:my-vault/holdfast
-  holdfast operator rekey --key-file ./new-seal.key")]
+  holdfast operator rekey --key-file ./new-seal.key --kit /media/safe/kit")]
     Rekey(rekey::Rekey),
     /// Generate a new root token with the unseal keys. This raises an alert and is recorded in the audit log.
     #[command(after_help = "Examples:\n  holdfast operator root --out ./root-token\n  holdfast operator root --ttl 10m
@@ -309,7 +309,6 @@ async fn rotate(session: &Session) -> Result<(), Failure> {
     let response = response.context(|| "rotate the root key".to_owned())?;
     let document = json!({ "version": response.version, "index": response.index });
     session.out.done(&document, &format!("the root key is at v{} on every node", response.version))?;
-    session.out.note("back up a node's seal.json again: the copy that you keep for restores cannot decrypt new snapshots");
     session.out.note(
         "anyone who held an older seal can still decrypt what the older root keys protect: remove those with `holdfast operator \
          rotate --drop-old`, then give each environment a new key with `holdfast key rotate ENVIRONMENT`",
