@@ -36,7 +36,7 @@ class StoredProjects(Case):
         for environment in ("development", "production"):
             for path in ("orders/db-url", "shared/db-url", "shared/region", "payroll/key"):
                 self.sh(f"holdfast put {environment}:{path} -", f"{path.partition('/')[0]} of {environment}")
-        self.token("*:*:read,list")
+        self.token("*:*:read,list", "vault:token/create:tokens")
         self.sh("mkdir -p .config/holdfast")
         self.save_profile()
         del self.variables["HOLDFAST_CONFIG"], self.variables["HOLDFAST_ENV"]
