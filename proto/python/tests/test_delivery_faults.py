@@ -119,7 +119,7 @@ class Deployment:
 
     def revoke(self):
         self.hours += 1
-        self.cluster.run("machine", "grant", self.policy, "--policy", self.policy, "--ttl", f"{self.hours}h")
+        self.cluster.run("machine", "grant", self.policy, "--policy", self.policy, "--ttl", f"{self.hours}h", "--yes")
 
     def cut(self):
         self.relay.cut()
