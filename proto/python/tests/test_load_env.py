@@ -218,11 +218,13 @@ def test_a_new_project_starts_in_development_unless_the_token_cannot_list_its_fo
     assert run() is None
 
 
-def test_a_file_without_a_version_can_be_loaded_twice(project, root):
+def test_a_file_without_a_version_can_be_loaded_twice_and_under_run(project, root, cli):
     project('prefixes = ["api/"]', version=0)
     root.put("api/key", "stored")
     del os.environ["HOLDFAST_ENV"]
     assert holdfast.load_env() == holdfast.load_env() == {"KEY": "stored"}
+    program = f"import sys; sys.path.insert(0, {SOURCES!r}); import holdfast; print(holdfast.Client().variable('KEY').reveal())"
+    assert cli("run", "--no-mask", "--", sys.executable, "-c", program).stdout == "stored\n"
 
 
 def test_a_named_profile_chooses_the_environment_as_it_does_for_run(project, cluster, root, run):

@@ -12,6 +12,8 @@ from ._files import read_text, state_directory
 from ._wire import Json
 
 PROJECT_FILE = ".holdfast.toml"
+# `holdfast run` sets it to `ENVIRONMENT:NAME,NAME:DIRECTORY`: what it gave the program, and from which project.
+RUN_MARKER = "HOLDFAST_RUN_PROJECT"
 
 
 class SessionCache(NamedTuple):
@@ -21,7 +23,7 @@ class SessionCache(NamedTuple):
 
 class Project(NamedTuple):
     root: Path
-    # Whether an argument, a variable or a profile names an environment, be it the project's own.
+    # Whether an argument, a variable or a profile names an environment, be it the project's own. What `run` chose does not count.
     has_named_environment: bool
 
 

@@ -14,6 +14,7 @@ from ._errors import AccessDeniedError, SecretsManagementError, misconfigured
 from ._files import config_directory, read_text, read_toml, state_directory, variable
 from ._session import (
     PROJECT_FILE,
+    RUN_MARKER,
     Project,
     SessionCache,
     find_project,
@@ -66,7 +67,8 @@ def discover(given: Settings, profile_file: File | None) -> Settings:
     # A profile that the caller names is an argument, so it wins over variables that may describe another cluster.
     layers = [given, _read_profile(profile_file), _from_variables()] if profile_file else [given, _from_variables(), _profile()]
     root = find_project()
-    project = root and Project(root, has_named_environment=bool(_first(layers, "environment")))
+    is_under_run = os.environ.get(RUN_MARKER, "").endswith(f":{root}")
+    project = root and Project(root, has_named_environment=bool(_first(layers, "environment")) and not is_under_run)
     names_profile = bool(profile_file or variable("HOLDFAST_CONFIG"))
     if root and not profile_file:
         layers = _with_choices_of_run(root, *layers)

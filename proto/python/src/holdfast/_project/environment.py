@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple
 from .._errors import SecretsManagementError, misconfigured
 from .._files import variable
 from .._secret import Secret
-from .._session import PROJECT_FILE, find_project
+from .._session import PROJECT_FILE, RUN_MARKER, find_project
 from .reader import Reader
 from .resolver import Resolver
 from .sources import Sources, load_sources
@@ -16,8 +16,6 @@ from .sources import Sources, load_sources
 if TYPE_CHECKING:
     from .._api.secrets import Secrets
 
-# `holdfast run` sets it to `ENVIRONMENT:NAME,NAME:DIRECTORY`: what it gave the program, and from which project.
-_RUN_MARKER = "HOLDFAST_RUN_PROJECT"
 # Linux limits one variable, with its name, to this many memory pages (execve(2)).
 _VARIABLE_PAGES_MAX = 32
 
@@ -72,7 +70,7 @@ async def load_env(
 
 def inherited_from_run(environment: str | None) -> Inherited | None:
     """What `holdfast run` gave this process or an ancestor, unless that was for another project or environment."""
-    used, _, rest = os.environ.get(_RUN_MARKER, "").partition(":")
+    used, _, rest = os.environ.get(RUN_MARKER, "").partition(":")
     listed, _, folder = rest.partition(":")
     if not folder or str(find_project() or folder) != folder or (environment is not None and environment != used):
         return None
