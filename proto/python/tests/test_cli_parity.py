@@ -118,9 +118,9 @@ def test_a_moved_or_ended_session_does_not_lead_to_the_environment_of_the_profil
 def test_rotating_a_secret_without_a_schedule_names_the_remedy(root, cli):
     root.put("api-key", "leaked")
     rotate = ("secrets", "rotate", "--name", "api-key", "--emergency", "--yes")
-    assert "`holdfast rotate schedule create api-key --never`" in cli(*rotate, check=False).stderr
+    assert "`holdfast rotate schedule create api-key --never --generate`" in cli(*rotate, check=False).stderr
     with pytest.raises(holdfast.RotationFailedError, match="every='never'"):
         root.rotation.rotate("api-key", emergency=True, reason="leaked")
-    cli("rotate", "schedule", "create", "api-key", "--never")
+    cli("rotate", "schedule", "create", "api-key", "--never", "--generate")
     cli(*rotate)
     eventually(lambda: root.get("api-key").reveal() != "leaked")

@@ -83,7 +83,7 @@ class AsyncRotation:
         except SecretNotFoundError as error:
             # Either the secret is missing, and this raises, or its schedule is.
             await self._secrets.info(path)
-            message = f"{path} has no rotation schedule; add one with rotation.schedule(), if need be with every='never'"
+            message = f"{path} has no rotation schedule; if a random value will do, add one with every='never', generate=True"
             raise RotationFailedError(message, reason="no-schedule", status=error.status, request_id=error.request_id) from None
         if pending := answer.get("emergency"):
             message = f"{path} is not rotated yet: emergency {pending['id']} needs {pending['approvals']} approval(s)"
