@@ -129,7 +129,7 @@ class PlantedCluster(AdviceCase):
             printf 'issued elsewhere' | holdfast put overdue/issued - --type api-key --owner payments
             printf 'a certificate' | holdfast put expiring - --type tls
             holdfast put leaked --generate 40 --type ssh-key
-            holdfast rotate schedule create leaked --every 300d
+            holdfast rotate schedule create leaked --every 300d --generate
             printf 'nobody reads it' | holdfast put idle - --ttl 0s
             printf 'in both places' | holdfast put shared - --ttl 0s
             printf 'in both places' | holdfast put shared-copy - --ttl 0s -e staging

@@ -34,7 +34,7 @@ fn newest(world: &World) -> u64 {
 
 /// `who` requests an emergency rotation of the secret `live`, which needs approval. Returns the id of the request.
 pub(crate) fn request_emergency_rotation(world: &mut World, who: &str) -> u64 {
-    world.establish_all([require_approvals(1), ask(put_schedule(schedule(of("live"), When::Never)))]);
+    world.establish_all([require_approvals(1), ask(put_schedule(on_request("live")))]);
     let asked = emergency("live")(world);
     world.establish_as(who, asked);
     newest(world)
@@ -152,7 +152,7 @@ fn a_change_of_a_secret_voids_the_approvals_of_its_emergency_rotation() {
 
 #[test]
 fn an_emergency_rotation_does_not_pass_to_the_next_secret_at_its_path() {
-    let folder = put_schedule(schedule(Target::Folder("db/".into()), When::Never));
+    let folder = put_schedule(Schedule { target: Target::Folder("db/".into()), ..on_request("db/a") });
     let world = given([members::at_feature_level(node_domain::operation::COMPARISONS_LEVEL), done(require_approvals(1))]);
     let world = world.and(added("db/a", 1)).and(done(ask(folder))).when("root", emergency("db/a")).then_is_done();
     let pending = |world: &World| world.state.rotation().environment(&environment(HOME)).emergencies.len();

@@ -56,7 +56,7 @@ fn a_folder_or_type_schedule_never_applies_to_a_database_admin_secret() {
     let folder = Target::Folder("~connections/".into());
     let asked = world.when("root", ask(put_schedule(schedule(folder, When::Never))));
     let asked = asked.then_refuses("each database administrator needs its own schedule: name one secret");
-    let asked = asked.when("root", ask(put_schedule(schedule(of(ADMIN), When::Never))));
+    let asked = asked.when("root", ask(put_schedule(on_request(ADMIN))));
     assert!(changes(&asked.then_is_done(), ADMIN), "it has one of its own");
 }
 

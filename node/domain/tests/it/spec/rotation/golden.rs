@@ -81,6 +81,11 @@ fn emergency() -> Emergency {
 }
 
 /// Schedules that together cover every variant.
+/// The golden bytes have the default generator.
+fn schedule(target: Target, when: When) -> Schedule {
+    Schedule { generator: Generator::default(), ..super::schedule(target, when) }
+}
+
 fn schedules() -> Vec<(&'static str, Schedule)> {
     let full = Schedule {
         time_zone: "Europe/Berlin".into(),

@@ -94,6 +94,11 @@ pub(crate) fn schedule(target: Target, when: When) -> Schedule {
     }
 }
 
+/// A schedule that replaces any value of `at`, but only on request.
+fn on_request(at: &str) -> Schedule {
+    Schedule { when: When::Never, ..schedule(of(at), When::Monthly) }
+}
+
 pub(crate) fn put_schedule(schedule: Schedule) -> RotationCommand {
     RotationCommand::PutSchedule { environment: environment(HOME), schedule: Box::new(schedule) }
 }
