@@ -98,6 +98,7 @@ def test_a_moved_or_ended_session_does_not_lead_to_the_environment_of_the_profil
     monkeypatch.setenv("HOLDFAST_CONFIG", str(Path("client.toml").absolute()))
     monkeypatch.delenv("HOLDFAST_ENV")
     monkeypatch.chdir("repository")
+    root.put("app/origin", "the project")
     cli("session", "start")
     try:
         Path.cwd().rename("../moved")
@@ -105,7 +106,6 @@ def test_a_moved_or_ended_session_does_not_lead_to_the_environment_of_the_profil
             assert client.environment == root.environment
     finally:
         cli("session", "end")
-    root.put("app/origin", "the project")
     assert cli("run", "--no-mask", "--", "printenv", "ORIGIN").stdout == "the project\n"
     with holdfast.Client() as client:
         assert client.environment == root.environment
