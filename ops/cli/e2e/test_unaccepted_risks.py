@@ -55,7 +55,7 @@ class Risks(RestCase):
         self.variables |= {**self.cluster.variables, "HOME": str(self.home)}
         self.sh(f"{UNFENCED} && HOLDFAST_ENV= holdfast export --all --out all.json && {FENCED}")
         restore = "HOLDFAST_ENV= holdfast import --all all.json --overwrite"
-        self.assertIn("the deny rule for", self.attempt(restore).stderr)
+        self.assertIn("the deny rule for", self.attempt(f"{restore} 2>&1").stdout)
         self.assertTrue(self.is_fenced())
         self.sh(f"{restore} --yes")
         self.assertFalse(self.is_fenced())
