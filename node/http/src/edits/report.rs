@@ -60,6 +60,9 @@ pub(super) fn describe(services: &ServiceContext, subject: &Subject, transition:
         (catalog.report_access)(transition, &mut report);
         report.revoked_tokens = states[0].token_count().saturating_sub(states[1].token_count()) as u64;
     }
+    if object.kind == ObjectKind::Token {
+        keep_only_lockouts(transition, &mut report);
+    }
     // Revoking a token is meant to revoke its leases.
     let mut lease_risk = if schema.changes_access && object.kind != ObjectKind::Token { leases::risk(transition) } else { None };
     // So is disabling or offboarding someone, which must not wait for a confirmation.
@@ -77,6 +80,17 @@ pub(super) fn describe(services: &ServiceContext, subject: &Subject, transition:
         report.add_risk(RiskKind::Consumers, text);
     }
     report
+}
+
+/// Turns into warnings the risks that an administrator can repair. Every setup revokes its root token, which counts as an approver.
+fn keep_only_lockouts(transition: &Transition, report: &mut v1::EditReport) {
+    let kinds = std::mem::take(&mut report.risk_kinds);
+    for (kind, text) in kinds.iter().zip(std::mem::take(&mut report.risks)) {
+        match RiskKind::parse(kind) {
+            Some(RiskKind::Administrators) => report.add_risk(RiskKind::Administrators, text),
+            _ => transition.warn(text),
+        }
+    }
 }
 
 /// Whether a new object can take access away from identities that exist.

@@ -22,14 +22,10 @@ impl StoresService {
     pub(super) async fn put(&self, call: Call<v1::PutStoreRequest>) -> Reply<v1::Store> {
         let (caller, message) = self.0.services.receive_change(call, Operation::StorePut);
         let put = self.validate(&caller, &message).await;
-        let before = self.0.services.view();
         let committed = self.0.services.submit(&caller, &message, put).await?;
         let (environment, name) = parse_names(&message.environment, &message.name)?;
         let env = committed.view.state.areas().stores.of(&environment);
         let store = env.stores.get(&name).ok_or_else(|| Rejection::missing(ObjectKind::Store, &name))?;
-        if let Some(old) = before.state.areas().stores.of(&environment).stores.get(&name) {
-            warn_of_dropped_options(&caller, old, store);
-        }
         Ok(views::store(&committed.view.state, &environment, env, store))
     }
 
@@ -151,18 +147,6 @@ fn required_access(env: &EnvironmentStores, store: &Store, prefix: &str) -> Vec<
         needs.push((String::new(), kind.existing_prefix(prefix), access));
     }
     needs
-}
-
-/// A put replaces all settings, which surprises a caller who meant to change one.
-fn warn_of_dropped_options(caller: &Caller, old: &Store, new: &Store) {
-    let dropped = old.options.iter().filter(|(option, value)| *value != "false" && !new.options.contains_key(*option));
-    for (option, _) in dropped.filter(|_| old.kind == new.kind) {
-        let effect = if option == "keep-versions" { ", so old versions in the store can now be destroyed" } else { "" };
-        caller.warn(format!(
-            "the store {} no longer has the option --{option}{effect}: to keep an option, repeat it in every put",
-            new.name
-        ));
-    }
 }
 
 fn parse(message: &v1::PutStoreRequest) -> Result<(EnvironmentName, Store), Rejection> {

@@ -43,7 +43,8 @@ impl SchedulesService {
         let (caller, message) = self.0.receive_change(call, Operation::SchedulePut);
         let view = if schedule_defaults::reads_state(&message) { self.0.catch_up(&caller).await } else { self.0.view() };
         let level = view.state.members().level();
-        let parsed = schedule_defaults::resolve(&view, &caller, &message)
+        let parsed = check_not_folder(&view, &caller, &message)
+            .and_then(|()| schedule_defaults::resolve(&view, &caller, &message))
             .and_then(|resolved| parse(&resolved))
             .map(|(environment, schedule)| (environment, with_explicit_alphabet(schedule, &message, level)));
         let command = parsed
@@ -98,6 +99,23 @@ pub(crate) fn parse_target(path: &str, folder: &str, kind: &str) -> Result<Targe
         ("", "", kind) if !kind.is_empty() => Ok(Target::Kind(SecretType::parse(kind)?)),
         _ => Err(Rejection::invalid("specify exactly one target for the schedule: a path, a folder or a type")),
     }
+}
+
+/// Refuses a folder that is written without its final slash, for which the schedule would rotate nothing.
+fn check_not_folder(view: &node_core::engine::View, caller: &Caller, message: &v1::Schedule) -> Result<(), Rejection> {
+    let path = message.path.as_str();
+    let is_folder = || {
+        let name = EnvironmentName::parse(&message.environment).ok()?;
+        let environment = view.state.environment(&name).ok().filter(|found| !found.secrets.contains_key(path))?;
+        let folder = Folder::parse(path).ok()?;
+        let first = environment.under(&folder, "").next()?;
+        let filter = view.state.list_filter(&caller.access(view, caller.token(view).ok()?), &name);
+        Some(filter.allows(path) && filter.allows(first.path.as_str()))
+    };
+    if path.is_empty() || path.ends_with('/') || is_folder() != Some(true) {
+        return Ok(());
+    }
+    Err(Rejection::invalid(format!("{path} is a folder, not a secret: to schedule everything below it, write {path}/")))
 }
 
 /// Warns if the scheduled secret does not exist, which often means that a folder was written without its trailing slash. Only a
