@@ -98,7 +98,7 @@ SAMPLES = [
            {"time_zone": "Europe/Berlin", "window": {"days": ["sat"], "from": "01:00", "to": "03:00"}, "strategy": "two-users",
             "grace_ms_min": MINUTE, "grace_ms_max": 2 * MINUTE, "connection": "db", "user": "a", "second_user": "b",
             "generator": {"length": 41}},
-           "schedule x --grace-max 3m", "grace_ms_max", "window connection",
+           "schedule x --grace-max 3m", "grace_ms_max", "connection",
            "folder type every_ms cron before_expiry_days after_read_ms", delete="unschedule x"),
     Sample("creds role", f"{STAGING}/creds-roles/x", f"{STAGING}/creds-roles", {"connection": "db", "rights_of": "a"},
            {"ttl_ms": 5 * MINUTE, "ttl_ms_max": 10 * MINUTE}, "update x --ttl 6m", "ttl_ms", "ttl_ms_max"),

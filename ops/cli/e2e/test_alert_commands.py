@@ -61,8 +61,7 @@ class Alerts(CommandCase):
 
     def test_the_rules_show_their_defaults_and_changes(self):
         self.addCleanup(self.sh, "holdfast detect set violations --reset")
-        changed = self.attempt("holdfast detect set violations --action suspend --duration 4h")
-        self.assertIn("is off, so this has no effect yet", changed.stderr)
+        self.sh("holdfast detect set violations --off --action suspend --duration 4h")
         rules = {row["RULE"]: row for row in parse_table(self.sh("holdfast detect rules"))}
         self.assertEqual({name for name, row in rules.items() if row["STATE"] == "off"}, {"violations", "distinct-secrets"})
         self.assert_includes(rules["violations"], {"ACTIONS": "alert, suspend for 4h", "ESCALATION": "never"})

@@ -28,7 +28,7 @@ class Folders(CommandCase):
             self.fails(2, "unset variable", f"holdfast secret move {paths}")
         self.sh("holdfast secret move api/ new/ --dry-run")
         self.assertEqual(self.json("holdfast export"), values)
-        self.sh("holdfast rm api/gone && holdfast secret move api/a new/ && holdfast secret move -r api new")
+        self.sh("holdfast rm api/gone && holdfast secret move api/a new/ && holdfast secret move -r api new --yes")
         self.sh("holdfast secret undelete new/gone")
         self.assertEqual(self.json("holdfast export"), {"new/a": "1", "new/b": "2", "new/gone": "3", "taken/b": "4"})
 

@@ -35,7 +35,7 @@ class PreviewEnvironments(CommandCase):
         self.assertNotIn(f"{self.app}-pr", self.sh("holdfast env list"))
 
     def test_a_failed_copy_is_finished_by_the_same_command(self):
-        self.fails(4, "same command again", f"{CREATE} {self.limited('$APP-pr:api/b:promote')}")
+        self.fails(4, "same command again", f"{CREATE} {self.limited('*:api/b:promote')}")
         self.fails(0, "needs approval", "holdfast cp api/a --to $APP-pr --dry-run")
         self.assert_includes(self.json(CREATE), {"secrets": 3, "approvals": 1})
         deleted = self.fails(0, "copies of 3 secrets", "holdfast env delete $APP-pr --destroy-secrets --yes")

@@ -67,7 +67,7 @@ class Definitions(ProxyCase):
 
     def test_put_names_what_it_drops_and_update_keeps_the_rest(self):
         widen = "holdfast proxy update $APP --rate-limit 60/1m --add-allow 'POST,PUT /v2/*' --basic bot 2>&1"
-        self.assertIn("a restriction is relaxed: allow", self.sh(widen))
+        self.assertNotIn("restriction", self.sh(widen))
         self.assertNotIn("restriction", self.sh("holdfast proxy update $APP --allow 'PUT /v2/files' --dry-run 2>&1"))
         proxy = self.json("holdfast proxy get $APP")
         self.assertEqual(
@@ -95,7 +95,7 @@ class Definitions(ProxyCase):
     def test_a_secret_is_named_relative_to_the_project(self):
         self.put("key", KEY)
         self.sh("holdfast init $APP")
-        proxy = self.json(f"holdfast proxy put $APP --secret key {self.target} --allow 'GET /*'")
+        proxy = self.json(f"holdfast proxy put $APP --secret key {self.target} --allow 'GET /*' --yes")
         self.assertEqual(proxy["secret"], f"{self.app}/key")
 
     def test_a_move_reports_the_proxy_that_follows_the_secret(self):
@@ -211,16 +211,16 @@ class Pipelines(ProxyCase, PipelineCase):
         self.assertIn(
             ("secret.use", f"keys/{self.app}"), [(one["operation"], one["subject"]) for one in self.last_run()["records"]]
         )
-        self.assertIn(f"proxies: removed {self.app}", self.sh(f"{self.PUT} --prefix $APP/"))
+        self.assertIn(f"proxies: removed {self.app}", self.sh(f"{self.PUT} --prefix $APP/ --yes"))
         self.fails(3, "does not exist", f"{self.PUT} --proxy $APP-typo")
 
     def test_the_author_needs_use_without_conditions(self):
         author = {"HOLDFAST_TOKEN": self.token("*:*:identities,policies,governance")}
         put = self.PUT.replace("$APP", "$APP-own") + " --proxy $APP"
         self.fails(4, f"may not use proxy/{self.app}", put, **author)
-        self.sh("holdfast policy update $APP --add-allow development:proxy/$APP:use --when address=127.0.0.0/8")
+        self.sh("holdfast policy update $APP --add-allow development:proxy/$APP:use --yes --when address=127.0.0.0/8")
         self.fails(4, "only under conditions", put, **author)
-        self.sh("holdfast policy update $APP --add-allow development:proxy/$APP:use")
+        self.sh("holdfast policy update $APP --add-allow development:proxy/$APP:use --yes")
         self.sh(put, **author)
 
     def test_a_run_cannot_read_the_key_of_its_proxy_in_its_folder(self):

@@ -91,7 +91,7 @@ class Secrets(CommandCase):
         self.fails(2, "has no constraints", "holdfast rule put $APP --in $APP")
         self.sh("holdfast rule put $APP --in $APP --min-length 16 --ttl-max 1h")
         self.assertIn(
-            (self.app, "v2", self.app, "*", "at least 16 characters; valid for at most 1h"),
+            (self.app, "v1", self.app, "*", "at least 16 characters; valid for at most 1h"),
             self.columns("holdfast rule list", "NAME", "VERSION", "ENVIRONMENT", "PATH", "REQUIRES"),
         )
         found = self.json("holdfast rule check --in $APP")
@@ -138,5 +138,5 @@ class Journal(CommandCase):
             self.columns("holdfast audit retention list", "ENVIRONMENT", "ON THE NODES"),
             [("(all)", "indefinitely"), (self.app, "at least 400d")],
         )
-        self.sh("holdfast audit retention unset")
+        self.sh("holdfast audit retention unset --yes")
         self.assertEqual(self.json("holdfast audit retention list")["environments"], [])

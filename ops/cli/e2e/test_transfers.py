@@ -62,7 +62,7 @@ class Transfers(CommandCase):
             place = other if verb != "mv" and rng.random() < 0.3 else self.app
             line = f"holdfast {verb} {source}/ {place}:{target}/ {rng.choice(['', '--token-file token'])}"
             code, items, *_ = planned = self.outcome(f"{line} --dry-run")
-            self.assertEqual(self.outcome(line), planned, f"seed {SEED}: {line}")
+            self.assertEqual(self.outcome(f"{line} --yes"), planned, f"seed {SEED}: {line}")
             found = self.versions(self.app) | self.versions(other)
             for item in items:
                 key = (place, item["to"])

@@ -115,3 +115,8 @@ class IneffectiveRestrictions(RestCase):
     def test_a_value_rule_needs_a_constraint_and_a_detection_rule_must_be_on(self):
         self.assertIn("no constraints", self.refusal("PUT", f"/value-rules/{self.app}", {"path": "*"})["detail"])
         self.fails(2, "is off", "holdfast detect rule update distinct-secrets --threshold 200")
+
+    def test_a_schedule_for_a_folder_needs_its_slash(self):
+        self.put("db/password", "hunter2-hunter2")
+        body = {"path": f"{self.app}/db", "every": "never"}
+        self.assertIn("is a folder", self.refusal("PUT", "/environments/development/schedules", body)["detail"])

@@ -42,7 +42,7 @@ class Warnings(ProxyCase):
         destroyed = self.send("POST environments/$APP/destroy/one", {"all": True})
         self.assertEqual(destroyed["warnings"], destroyed["copies"])
 
-    def test_a_store_that_loses_an_option_is_named(self):
+    def test_a_store_keeps_old_versions_unless_their_loss_is_accepted(self):
         url = self.serve(lambda *_: (404, {}))
         self.put("login", {"audience": "tests", "subject_token": "not-a-real-token"})
         put = (
@@ -50,7 +50,7 @@ class Warnings(ProxyCase):
         )
         for _ in range(2):
             self.assertNotIn("warning", self.fails(0, "", f"{put} --keep-versions").stderr)
-        self.fails(0, "no longer has the option --keep-versions", put)
+        self.fails(2, "options.keep-versions: removed", put)
 
 
 class Conflicts(ProxyCase):
