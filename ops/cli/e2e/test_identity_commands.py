@@ -206,4 +206,4 @@ class TokensAndPolicies(IdentityCase):
         self.assertIs(self.json("holdfast policy review $APP --apply --yes")["changed"], False)
 
     def test_no_policy_of_a_new_cluster_waits_for_an_upgrade(self):
-        self.assertEqual(self.table("holdfast policy check-upgrade"), "No policy waits for a confirmation.\n")
+        self.assertIn("No policy waits for a confirmation.\n", self.table("holdfast policy check-upgrade"))

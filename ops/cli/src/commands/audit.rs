@@ -16,7 +16,7 @@ mod readers;
 mod records;
 mod report;
 mod retention;
-mod search;
+pub(crate) mod search;
 mod signed_bundle;
 mod stream;
 mod verify;

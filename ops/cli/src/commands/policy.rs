@@ -91,8 +91,11 @@ pub(crate) enum Command {
     Simulate(simulate::Simulate),
     /// Review access: list unused permissions and propose smaller policies, or keep or remove each person and machine.
     Review(review::Review),
-    /// List what changes when stored Vault policies are evaluated as Vault does.
-    #[command(after_help = "Examples:\n  holdfast policy check-upgrade")]
+    /// List the policies and pipelines that lose access in an upgrade, who has used them, and how to fix each.
+    #[command(after_help = "Examples:
+  holdfast policy check-upgrade
+
+It changes nothing, and also works before the servers are upgraded. It needs the capabilities policies, identities and audit.")]
     CheckUpgrade,
     /// Evaluate stored Vault policies as Vault does from now on.
     #[command(after_help = "Examples:\n  holdfast policy confirm-upgrade app deploy\n  holdfast policy confirm-upgrade --all")]

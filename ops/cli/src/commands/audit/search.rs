@@ -10,7 +10,7 @@ use crate::{
 };
 
 /// Visits each record as it arrives. Returns the coverage, without which the stream was cut short.
-pub(super) async fn for_each(
+pub(crate) async fn for_each(
     session: &Session,
     request: v1::QueryRequest,
     mut visit: impl FnMut(v1::AuditRecord) -> Result<(), Failure>,

@@ -143,7 +143,7 @@ impl Conditions {
 }
 
 /// Formats conditions in the syntax of `--when`.
-fn format_conditions(conditions: &v1::Conditions) -> String {
+pub(super) fn format_conditions(conditions: &v1::Conditions) -> String {
     let mut parts = Vec::new();
     parts.extend(conditions.mfa.then(|| "mfa".to_owned()));
     parts.extend(conditions.addresses.iter().map(|network| format!("address={network}")));
