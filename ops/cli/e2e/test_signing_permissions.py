@@ -9,7 +9,7 @@ from http_support import request
 from pipeline_support import PipelineCase
 
 SECRETS = "read,list,create,update,metadata,delete,destroy,governance"
-ISSUE = "holdfast pki issue $APP server a.example.org -o json --reveal"
+ISSUE = "rm -f a.pem a.key; holdfast pki issue $APP server a.example.org --out a.pem --key-out a.key"
 SIGN = "holdfast ssh sign $APP/admins id.pub"
 PUBLIC_KEY = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIOMqqnkVzrm0SdG6UOoqKLsabgH5C9okWi0dh2l9GKJl"
 
