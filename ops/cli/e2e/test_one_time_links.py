@@ -174,7 +174,7 @@ class Links(ProxyCase):
         admin = self.log_in(f"{self.app}-admin")["token"]
         plan = self.send("POST promotions", {"from": self.app, "to": f"{self.app}-to", "prefixes": ["app"]}, token=admin)
         for name, body, tie in (
-            ("new", {"grants": {"policies": [self.app], "ttl_ms": 600_000}}, "created"),
+            ("new", {"grants": {"policies": [self.app], "ttl_ms": 600_000}, "requires_totp": False}, "created"),
             ("old", {}, "reset"),
         ):
             self.accept(self.send(f"POST users/$APP-{name}/invitation", body, token=admin))

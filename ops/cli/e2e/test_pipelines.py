@@ -82,6 +82,7 @@ class Pipelines(PipelineCase):
         self.fails(2, "would admit jobs of every branch", "holdfast pipeline update $APP --remove-bound-claim ref --yes")
 
     def test_admitting_every_branch_does_not_admit_the_preview_of_a_pull_request(self):
+        self.put("key", "value")
         run = "holdfast pipeline run $APP -- true"
         self.output(run, event_name="push", ref="refs/heads/anything")
         self.fails(5, "does not allow pull requests", run, HOLDFAST_ID_TOKEN=self.jwt(event_name="deployment"))

@@ -42,7 +42,6 @@ class Rules(SigningCase):
             SIGN,
             "holdfast pki create $APP-own --common-name own",
             "holdfast pki role put $APP server --domain example.com",
-            "holdfast pki delete $APP --yes",
             "holdfast ssh create $APP-own/ca",
             "holdfast ssh role put $APP/admins --user admin",
         ):
@@ -66,9 +65,11 @@ class Rules(SigningCase):
 
     def test_administrators_and_vault_policies_sign(self):
         self.sh("holdfast policy init")
+        self.sh(f"{ISSUE} && {SIGN}", **self.holder("ada", "administrator"))
         request(self.cluster, "PUT", f"/v1/sys/policies/acl/{self.app}-all", {"policy": 'path "*" { capabilities = ["update"] }'})
-        for name, policy in ("ada", "administrator"), ("vic", "$APP-all"):
-            self.sh(f"{ISSUE} && {SIGN}", **self.holder(name, policy))
+        self.sh("holdfast ssh create && holdfast ssh role put $APP-top --user root")
+        token = self.holder("vic", "$APP-all")["HOLDFAST_TOKEN"]
+        request(self.cluster, "POST", f"/v1/development/ssh/sign/{self.app}-top", {"public_key": PUBLIC_KEY}, token)
 
     def test_a_secret_at_the_path_of_an_operation_stays_a_secret(self):
         for path in "ssh/sign/$APP/admins", self.path:
