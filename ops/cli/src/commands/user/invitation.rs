@@ -144,6 +144,7 @@ async fn create(session: &Session, verb: &str, request: v1::CreateInvitationRequ
     let name = request.name.clone();
     let wants_end = request.ends_at_ms > 0;
     let has_ca_file = session.ca_pem()?.is_some();
+    session.out.for_secret()?;
     let created = session.client().await?.invitations().create(request).await.context(|| format!("{verb} user {name}"))?;
     let v1::Invitation { token, url, accessor, expires_at_ms, ends_at_ms } = created;
     if wants_end && ends_at_ms == 0 {
