@@ -116,7 +116,7 @@ class Output(CommandCase):
 
     def test_a_table_fits_a_terminal_and_stays_one_line_per_row_in_a_pipe(self):
         self.put("a", "1")
-        line = "holdfast audit query -e $APP --operation secret.put --quiet"
+        line = f"holdfast audit query -e {self.app} --operation secret.put --quiet"
         _, row = self.sh(line, COLUMNS="70").splitlines()
         reader, terminal = os.openpty()
         self.addCleanup(os.close, reader)
