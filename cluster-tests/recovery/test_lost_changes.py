@@ -224,7 +224,7 @@ class LostChanges(Case):
         run(old, "alert sink put chat --webhook URL --secret-stdin", "audit stream put siem --file audit.log")
         kinds = ["route", "store", "creds role", "connection"]
         run(old, "snapshot save --name before", *(f"{kind} delete doomed" for kind in kinds), "route pause kept")
-        run(old, "alert sink delete chat --yes", "audit stream delete siem --yes", "snapshot save")
+        run(old, "alert sink delete chat", "audit stream delete siem", "snapshot save")
         old.lose()
 
         new = self.restore(old, "--name", "before")

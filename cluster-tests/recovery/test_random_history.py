@@ -75,7 +75,7 @@ class RandomHistory(Case):
         # The node keeps two Raft snapshots, which must not need the old key either.
         for _ in range(2):
             self.live.run("cluster", "snapshot")
-        self.assertTrue(self.live.json("operator", "rotate", "--drop-old", "--yes")["dropped"])
+        self.assertTrue(self.live.json("operator", "rotate", "--drop-old")["dropped"])
 
     def rekey(self):
         key, new = self.live.seal / "seal.key", self.home / "new.key"

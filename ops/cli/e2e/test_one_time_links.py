@@ -114,7 +114,7 @@ class Links(ProxyCase):
         self.assertIn("yes, required", self.sh("holdfast user get $APP"))
 
         self.fails(2, "cannot be used with", "holdfast user grant $APP --require-totp --no-require-totp")
-        changed = self.json("holdfast user grant $APP --policy $APP --ttl 2h --no-require-totp")
+        changed = self.json("holdfast user grant $APP --policy $APP --ttl 2h --no-require-totp --yes")
         self.assertEqual((changed["requires_totp"], changed["grants"]["ttl_ms"]), (False, 7_200_000))
         records = self.records("--operation user.require-totp --subject $APP --outcome done --detail")
         self.assertCountEqual([record["detail"] for record in records], [{"required": True}, {"required": False}])

@@ -110,14 +110,16 @@ def test_a_stream_shows_its_lag_and_loses_nothing(connect, receiver):
         streams.put(name, kind="http", address=address, credential=lambda: "Bearer right")
         eventually(lambda: record in [one["seq"] for one in receiver.records])
     finally:
-        streams.delete(name)
+        with holdfast.accept_risks("safeguard"):
+            streams.delete(name)
     assert streams.list() == []
 
 
 def test_retention_is_set_for_the_environment(connect):
     client = connect()
     assert client.audit.set_retention(timedelta(days=400)).environments[client.environment] == 400 * 86_400_000
-    client.audit.set_retention(None)
+    with holdfast.accept_risks("restriction"):
+        client.audit.set_retention(None)
     assert client.environment not in client.audit.retention().environments
 
 

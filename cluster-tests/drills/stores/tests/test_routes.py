@@ -59,7 +59,7 @@ class Routes(StoreCase):
         self.sh("holdfast route put rds --prefix rds/ --from aws --every 1s --stale-max 2s")
         until("reads are refused", lambda: "is stale" in self.attempt("holdfast get rds/main").stderr)
         self.remote.clear()
-        self.sh("holdfast route put rds --prefix rds/ --from aws --every 1s --stale-max 1h")
+        self.sh("holdfast route put rds --prefix rds/ --from aws --every 1s --stale-max 1h --yes")
         until("the value is fresh", lambda: not self.json("holdfast get rds/main")["source"]["stale"])
 
     def test_a_migration_stops_at_a_conflict_and_ends_with_writable_secrets(self):
