@@ -37,7 +37,7 @@ def test_one_field_of_an_object_is_updated_after_a_dry_run(root):
 def test_a_risky_edit_is_refused_outside_a_block_that_accepts_its_risks(root):
     name = root.environment
     root.request("PUT", f"/policies/{name}", json={"rules": [{"environment": name, "path": "*", "capabilities": ["read"]}]})
-    grants = {"policies": [name], "networks": ["10.0.0.0/8"], "environments": [name]}
+    grants = {"policies": [name], "ttl_ms": 60_000, "networks": ["10.0.0.0/8"], "environments": [name]}
     root.request("POST", "/machines", json={"name": name, "grants": grants})
     with accept_risks("restriction"):
         assert root.objects.update("machine", name, unset=["grants.networks"]).risk_kinds == ["restriction"]
