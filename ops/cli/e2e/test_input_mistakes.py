@@ -114,7 +114,7 @@ class InputMistakes(CommandCase):
         self.put("db/pw", "one")
         for line in "copy db/pw staging", "mv db/pw staging", "copy $APP:db/pw prod":
             self.fails(2, "looks like an environment", f"holdfast {line}")
-        self.sh("holdfast copy db/pw ./staging && holdfast copy db/pw staging-token")
+        self.sh("holdfast copy db/pw $APP:staging && holdfast copy db/pw staging-token")
 
     def test_a_file_that_libraries_misread_is_exported_only_by_name(self):
         self.put("app/KEY", "it's \"quoted\"")
@@ -140,4 +140,5 @@ class InputMistakes(CommandCase):
         for line in "put $APP:key --generate 20", "rm $APP:key", "get $APP:key":
             self.fails(2, "ambiguous", f"holdfast {line} -e staging")
         self.put("staging:$APP/other", "two")
-        self.sh("holdfast get $APP:key -e $APP && holdfast get $APP:key $APP/other -e staging -o json")
+        self.put("app/key", "three")
+        self.sh("holdfast get $APP:key -e $APP && holdfast export --prefix $APP/ --prefix $APP:app/ -e staging")

@@ -52,7 +52,7 @@ const IN_ENVIRONMENT: &[&str] = &[
 /// Commands in which `-e` is the default for some arguments, while others name another environment.
 const MIXING: &[&str] = &["agent", "check", "copy", "diff", "run", "secret copy", "session start", "template"];
 /// The same, if they have several paths.
-const MIXING_PATHS: &[&str] = &["export", "get", "scan", "secret get", "watch"];
+const MIXING_PATHS: &[&str] = &["export", "scan"];
 /// Groups of commands that have `--bind-env`.
 const WITH_BIND_ENV: &[&str] = &["cert-role", "issuer", "machine", "token", "user"];
 

@@ -128,7 +128,10 @@ impl Paths {
         // If the source is an environment too, the transfer fails with the advice to add -r.
         let Some(intended) = intended.filter(|_| !exists(&from.path)) else { return Ok(()) };
         let why = format!("{text} looks like an environment, but would be a new secret in {}", from.environment);
-        let hint = format!("for the environment, copy to {intended}:{}; for a secret of that name, write ./{text}", from.path);
+        let hint = format!(
+            "for the environment, copy to {intended}:{}; for a secret of that name, write {}:{text}",
+            from.path, from.environment
+        );
         Err(Failure::usage("the target is ambiguous", why, hint))
     }
 
