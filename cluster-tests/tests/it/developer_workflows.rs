@@ -162,7 +162,7 @@ async fn run_execs_the_program_with_secrets_as_environment_variables() {
     assert!(code == Some(2) && output.contains("there is no variable NONE"), "{output}");
     let (code, output) = fixture.try_in_development(&["run", "--prefix", "nowhere", "--", "echo", "started"]);
     assert!(code == Some(3) && output.contains("there are no secrets below nowhere") && !output.contains("started"), "{output}");
-    fixture.put("app/db_api/key", "the same name", &[]);
+    fixture.put("app/db_api/key", "the same name", &["--yes"]);
     let (code, output) = run(&["--", "true"]);
     assert!(code == Some(2) && output.contains("app/db/api-key and app/db_api/key would both be DB_API_KEY"), "{output}");
 }

@@ -47,7 +47,7 @@ class CallCounts(CommandCase):
 
     def test_run_reads_nothing_after_what_makes_it_fail(self):
         for path in "low/key", "clash/a-b", "clash/a_b", "field/db-user", "denied/key":
-            self.put(path, "v")
+            self.put(path, "v", "--yes" if path == "clash/a_b" else "")
         self.put("field/db", {"user": "v"})
         self.sh('holdfast policy put $APP --allow "$APP:*:read,list" --deny "$APP:denied/*:read" --yes')
         self.write("references", "A=holdfast:///typo\n")

@@ -12,7 +12,7 @@ class Forms(Case):
         said = self.fails(0, "`ps`", f"{create} --value @secret-value --type api-key").stderr
         self.assertEqual((self.sh(get), "secret-value" in said), ("@secret-value", False))
         self.fails(6, "holdfast put", f"{create} --value other")
-        self.fails(2, "is empty", f"{create} --value ''")
+        self.fails(2, "--allow-empty", f"{create} --value ''")
         self.assertEqual(
             self.sh("holdfast secrets create --name $APP-2 --value - -q && holdfast get --name $APP-2", "piped"), "piped"
         )

@@ -59,13 +59,13 @@ class Folders(CommandCase):
         self.assertEqual(self.columns("holdfast secret search stripe/", "PATH"), [("stripe/hook",)])
 
     def test_a_variable_of_two_secrets_is_not_imported(self):
-        self.fill({"api-key": "1", "api/key": "2"})
+        self.sh("holdfast import - --format json --yes", json.dumps({"api-key": "1", "api/key": "2"}))
         self.fails(2, "api-key and api/key", "echo API_KEY=3 | holdfast import - --format dotenv --overwrite")
 
-    def test_a_new_name_that_is_also_an_environment_is_pointed_out(self):
+    def test_a_new_name_that_is_also_an_environment_is_refused(self):
         self.fill({"api/a": "1"})
-        self.fails(0, "write staging:api/a", "holdfast cp api/a staging")
-        self.fails(0, "write production:api/a", "holdfast mv api/a production")
+        self.fails(2, "copy to staging:api/a", "holdfast cp api/a staging")
+        self.fails(2, "copy to production:api/a", "holdfast mv api/a production")
 
     def test_skip_existing_keeps_the_approvals_of_an_empty_environment(self):
         self.fill({"a": "1"})

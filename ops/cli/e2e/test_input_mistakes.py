@@ -12,9 +12,9 @@ class InputMistakes(CommandCase):
     def rest(self, method, path, body):
         """The status and the body of a response."""
         token = self.token("$APP:*:read,list,create,update,governance")
-        curl = f"curl -s --cacert {self.cluster.kit}/ca.pem -w '\\n%{{http_code}}' -X {method} -H @headers -d @-"
+        curl = f"curl -s --noproxy '*' --cacert {self.cluster.kit}/ca.pem -w '\\n%{{http_code}}' -X {method} -H @headers -d @-"
         self.write("headers", f"authorization: Bearer {token}\ncontent-type: application/json\n")
-        text, status = self.sh(f"{curl} ${{HOLDFAST_ADDR%%,*}}{path}", json.dumps(body)).rsplit("\n", 1)
+        text, status = self.sh(f"{curl} {self.cluster.addresses[0]}{path}", json.dumps(body)).rsplit("\n", 1)
         return int(status), text
 
     def test_an_empty_value_needs_its_own_option(self):

@@ -120,7 +120,7 @@ class Pipelines(PipelineCase):
 
     def test_two_secrets_with_one_variable_name_are_refused(self):  # vault-action#577
         self.put("api-key", "first-value")
-        self.put("api_key", "second-value")
+        self.sh("holdfast put $APP/api_key - --yes", "second-value")
         self.assertIn("would both be API_KEY", self.job("holdfast pipeline run $APP -- true").stderr)
 
     def test_a_failed_run_is_held_for_reading_and_a_later_run_does_not_use_it(self):

@@ -122,7 +122,7 @@ class Variables(ProjectCase):
 
     def test_a_rollback_does_not_restore_a_field_that_collides(self):
         self.put("api/login", {"user": "ana"})
-        self.put("api/login", "text")
+        self.sh("holdfast put $APP/api/login - --replace", "text")
         self.put("api/LOGIN_USER", "ben")
         self.fails(6, "would both be LOGIN_USER", "holdfast rollback login")
 
@@ -131,10 +131,10 @@ class Variables(ProjectCase):
         self.fails(3, f"by its path: {self.shared}db/password", "holdfast cp DB_PASSWORD --to staging")
         self.fails(0, f"comes from {self.shared}db/password", "holdfast undelete DB_PASSWORD")
 
-    def test_a_write_to_another_project_warns_of_a_collision_there(self):
+    def test_a_write_to_another_project_needs_confirmation_of_a_collision_there(self):
         self.put("worker/DB_PASSWORD", "x")
-        done = self.fails(0, "would both be DB_PASSWORD", "holdfast put $APP/worker/db-password <<< x")
-        self.assertIn("outside the folders", done.stderr)
+        self.fails(2, "same variable name", "holdfast put $APP/worker/db-password <<< x")
+        done = self.fails(0, "outside the folders", "holdfast put $APP/worker/db-password --yes <<< x")
         self.assertNotIn(self.own + self.app, done.stderr)
 
     def test_only_commands_that_need_an_env_file_fail_without_it(self):
@@ -216,7 +216,8 @@ class Variables(ProjectCase):
         self.write(".holdfast.toml", 'env_files = ["app.env"]\n' + self.read(".holdfast.toml"))
         self.write("app.env", "REFERENCE=holdfast:///$APP/none\nFINE=holdfast:///$APP/api/LEVEL\n")
         self.put("api/login", {"user": "ana"})
-        self.sh("holdfast init --require LOGIN_USER LEVEL_MAX && cd / && holdfast put development:$APP/api/SESSION_KEY <<< x")
+        self.sh("holdfast init --require LOGIN_USER LEVEL_MAX")
+        self.sh("cd / && holdfast put development:$APP/api/SESSION_KEY --yes <<< x")
         done = self.fails(3, "cannot run in development", "holdfast check -o json", HOLDFAST_TOKEN=token)
         expected = dict.fromkeys(["GONE", "LEVEL_MAX", "REFERENCE"], "missing")
         expected |= {"SESSION_KEY": "collision", "A": "cycle", "LOGIN_USER": "unverified"}
@@ -249,7 +250,7 @@ class Version2(ProjectCase):
         self.fails(0, "[variables]", "printf 'db://${DB_PASSWORD}' | holdfast put URL")
         self.assertEqual(self.attempt("holdfast put OTHER", "a${%}$b").stderr, "")
 
-    def test_a_file_that_is_named_for_another_environment_is_pointed_out(self):
+    def test_a_file_that_is_named_for_another_environment_is_refused(self):
         self.write(".env.prod", "A=1")
-        self.fails(0, "give -e production", "holdfast import .env.prod --dry-run")
+        self.fails(2, "-e production", "holdfast import .env.prod --dry-run")
         self.assertEqual(self.attempt("holdfast import .env.prod --dry-run -e staging").stderr, "")

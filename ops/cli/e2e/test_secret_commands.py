@@ -25,7 +25,7 @@ class Secrets(CommandCase):
         self.assertIn("'a b'", fields.stdout)
         self.assertNotIn("LD_PRELOAD", fields.stdout)
         self.assertRegex(fields.stderr, "LD_PRELOAD.* left out")
-        self.sh(r"printf '\xff\xfe' | holdfast put binary -")
+        self.sh(r"printf '\xff\xfd' | holdfast put binary -")
         self.fails(2, "the value is not text", "holdfast get binary -o env")
 
     def test_a_missing_field_is_reported_with_the_names_of_the_others(self):

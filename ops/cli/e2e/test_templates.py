@@ -35,7 +35,7 @@ class Templates(Case):
 
     def test_a_failed_render_leaves_the_old_file_and_shows_no_value(self):
         self.put("login", {"password": "hunter2", "none": None})
-        self.sh(r"printf '\xff\xfe' | holdfast put $APP/binary -")
+        self.sh(r"printf '\xff\xfd' | holdfast put $APP/binary -")
         self.write("out", "old")
         for code, words, expression in [
             (3, "missing", 'secret("$APP/missing")'),

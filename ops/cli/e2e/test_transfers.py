@@ -101,7 +101,7 @@ class Transfers(CommandCase):
         self.sh("holdfast rotate schedule old/ --never && holdfast rotate schedule new/ --never")
         self.assertEqual(self.attempt("holdfast mv old/ new/ --token-file token").stderr, "")
         records = self.sh("holdfast audit query --actor $APP -o json")
-        self.assertEqual((records.count('"secret.move"'), records.count('"policy.test"')), (2, 0))
+        self.assertEqual((records.count('"secret.move"'), records.count('"policy.test"')), (2, 1))
 
     def test_one_refused_secret_stops_the_folder_and_its_dry_run(self):
         self.fill(["api/a", "api/key", "api/z"])
@@ -144,7 +144,8 @@ class Transfers(CommandCase):
         self.fails(2, "--to staging", "holdfast cp $APP:shop/a b -e staging")
         self.fails(2, "two environments", "holdfast cp shop/a production:b --to staging")
         self.sh("holdfast cp shop/ prod/ && holdfast cp shop/ prod && holdfast cp $APP-qa:shop/a b")
-        self.sh("holdfast mv $APP:shop/a b -e staging && holdfast get b")
+        self.fails(2, "ambiguous", "holdfast mv $APP:shop/a b -e staging")
+        self.sh("holdfast mv $APP:shop/a b && holdfast get b")
 
     def test_a_move_names_the_project_file_that_has_the_old_folder(self):
         self.fill(["shop/a"])
