@@ -310,7 +310,8 @@ fn schedule_options_without_effect_are_refused() {
         assert!(refused.contains(why), "{refused}");
     }
     let at_once = Schedule { strategy: Strategy::Immediate, grace_ms_max: 0, ..monthly(of("db/a")) };
-    for schedule in [at_once, generating(of("api/key"), prefix()), generating(Target::Folder("api/".into()), prefix())] {
+    let tokens = Generator { kind: Some(GeneratorKind::Token), ..prefix() };
+    for schedule in [at_once, generating(of("api/key"), tokens), generating(Target::Folder("api/".into()), prefix())] {
         world.clone().when("root", ask(put_schedule(schedule))).then_is_done();
     }
 }
