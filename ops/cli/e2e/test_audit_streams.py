@@ -158,5 +158,5 @@ class AuditStreams(Case):
         until("older records are archived", lambda: self.api.head()["held_seq"] > 1)
         fill_segment()
         self.assertLess(self.api.head()["held_seq"], kept)
-        self.sh("holdfast audit retention unset -e $APP")
+        self.sh("holdfast audit retention unset -e $APP --yes")
         until("the environment's records are archived", lambda: self.api.head()["held_seq"] > kept)

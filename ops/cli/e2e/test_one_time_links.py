@@ -161,7 +161,7 @@ class Links(ProxyCase):
         self.assertIn(
             "cannot reset yourself", self.send("POST users/$APP-admin/invitation", {}, token=admin, status=400)["detail"]
         )
-        self.fails(0, "anyone with that link", "holdfast user grant $APP-new --policy $APP")
+        self.fails(0, "anyone with that link", "holdfast user grant $APP-new --policy $APP --yes")
         self.sh("holdfast user disable $APP-admin")
         self.accept(link, 401)
 

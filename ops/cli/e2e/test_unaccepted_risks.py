@@ -80,6 +80,11 @@ class Risks(RestCase):
             self.assertEqual((done.returncode, done.stderr), (0, ""), flags)
         self.fails(2, "a restriction is dropped", "holdfast machine grant $APP --policy $APP")
 
+    def test_a_first_maximum_ttl_that_shortens_logins_is_no_risk(self):
+        self.sh(f"{UNFENCED} && holdfast machine create $APP --policy $APP --ttl 8h")
+        self.fails(2, "ttl_ms_max", "holdfast machine grant $APP --policy $APP --ttl 8h --max-ttl 9h")
+        self.sh("holdfast machine grant $APP --policy $APP --ttl 1h --max-ttl 2h")
+
     def test_old_root_keys_are_dropped_only_on_confirmation(self):
         self.cluster = Cluster(1)
         self.addCleanup(self.cluster.stop)

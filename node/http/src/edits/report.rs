@@ -114,7 +114,10 @@ fn compare(subject: &Subject, old: &DynamicMessage, new: Option<&DynamicMessage>
         let mut restrictions = schema::restrictions(kind).iter().filter(|(_, names)| names.iter().any(covers_path));
         // A wider value that the caller has typed for this field is no mistake. In a replacement it may be a default.
         let is_typed = (subject.is_update || schema.is_partial) && !new_field.items.is_empty();
-        let is_risk = |how: Weakened| !(is_typed && how.only_widens()) && is_weakened(how, old_field, new_field);
+        // Without a maximum, a login ends with its TTL.
+        let old_limit =
+            before.get(path).or(before.get("grants.ttl_ms").filter(|_| path == "grants.ttl_ms_max")).unwrap_or(&empty);
+        let is_risk = |how: Weakened| !(is_typed && how.only_widens()) && is_weakened(how, old_limit, new_field);
         if new.is_some() && restrictions.any(|(how, _)| is_risk(*how)) {
             let verb = if new_field.items.is_empty() { "dropped" } else { "relaxed" };
             report.add_risk(RiskKind::Restriction, format!("a restriction is {verb}: {}", change.text));
