@@ -50,7 +50,7 @@ class RandomProjects(Case):
     def create(self, project):
         self.project, self.repository = project, self.home / project.root
         for environment, secrets in project.secrets.items():
-            self.sh(f"holdfast import - --format json --literal --allow-empty -e {environment}", json.dumps(secrets))
+            self.sh(f"holdfast import - --format json --literal --allow-empty --yes -e {environment}", json.dumps(secrets))
         self.repository.mkdir()
         for name, text in project.files().items():
             (self.repository / name).write_text(text)

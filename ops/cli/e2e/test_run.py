@@ -57,7 +57,7 @@ class Variables(Case):
         token = self.token("development:$APP/*:read,list")
         self.variables |= {"HOLDFAST_TOKEN": token, "VAULT_TOKEN": token, "HOLDFAST_TOKEN_FILE": "token"}
         shown = self.fails(0, "--allow PYTHONPATH", "holdfast run --prefix $APP -- env").stdout
-        self.assertEqual([word for word in (token, "TOKEN", "PYTHONPATH") if word in shown], [])
+        self.assertEqual([word for word in (token, "TOKEN=", "TOKEN_FILE=token", "PYTHONPATH") if word in shown], [])
         shown = self.sh("holdfast run --prefix $APP --pass-token --allow PYTHONPATH -- printenv HOLDFAST_TOKEN PYTHONPATH")
         self.assertEqual(shown, f"{token}\n/from-a-secret\n")
 

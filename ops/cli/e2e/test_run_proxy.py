@@ -150,10 +150,10 @@ class Projects(ProxyCase):
 class Pipelines(ProxyCase, PipelineCase):
     def test_each_step_can_use_the_proxies_and_none_gets_their_keys(self):
         self.define("--issuer github --repository-id 4711 --prefix vendor/ --proxy api")
-        step = "holdfast pipeline run $APP -- sh -c 'curl -sSf $URL/$API_KEY/$REGION$KEY'"
+        step = "holdfast pipeline run $APP --optional $APP/ -- sh -c 'curl -sSf $URL/$API_KEY/$REGION$KEY'"
         self.sh(step, HOLDFAST_ID_TOKEN=self.jwt())
         self.write("env", "")
-        begin = "GITHUB_ACTIONS=true GITHUB_ENV=env holdfast pipeline begin $APP --export github"
+        begin = "GITHUB_ACTIONS=true GITHUB_ENV=env holdfast pipeline begin $APP --export github --optional $APP/"
         self.sh(f"{begin}; {step}; holdfast pipeline end --outcome succeeded", HOLDFAST_ID_TOKEN=self.jwt())
         self.assertEqual(self.arrived(), [f"GET /{PLACEHOLDER}/north"] * 2)
         self.assertEqual(self.paths_read(), {"vendor/region"})
