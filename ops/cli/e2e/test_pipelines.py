@@ -27,6 +27,7 @@ class Pipelines(PipelineCase):
         self.assertIn(("secret.read", f"{self.app}/key"), [(record["operation"], record["subject"]) for record in run["records"]])
 
     def test_a_refusal_names_the_bad_input_and_shows_the_jobs_claims(self):  # secrets-action#30, secrets-action#32
+        self.put("unused", "value")
         self.define("--issuer github --repository-id 4711 --bound-claim 'ref=refs/tags/*' --audience holdfast --audience shop")
         used = self.jwt(aud="shop")
         self.sh("holdfast pipeline run $APP -- true", HOLDFAST_ID_TOKEN=used)
@@ -47,6 +48,7 @@ class Pipelines(PipelineCase):
         self.fails(2, "anyone's repository", "holdfast pipeline put all --issuer github --bound-claim ref=main --prefix app/")
 
     def test_a_job_whose_trigger_could_be_a_pull_request_is_refused(self):
+        self.put("unused", "value")
         run, refusal = "holdfast pipeline run $APP -- true", "does not allow pull requests"
         self.fails(5, refusal, run, HOLDFAST_ID_TOKEN=self.jwt(event_name="new_event"))
         self.define("--issuer github --repository-id 4711 --bound-claim event_name=new_event")
@@ -67,6 +69,7 @@ class Pipelines(PipelineCase):
             self.assertNotIn("forks", self.sh(f"{put} {flag} --yes 2>&1"))
 
     def test_a_pipeline_must_bind_a_ref_or_an_environment(self):
+        self.put("unused", "value")
         put = "holdfast pipeline put $APP-new --jwks-file jwks --prefix $APP/ --dry-run"
         other = "other --url https://ci.example.org --bound-claim repository=shop"
         for issuer, advice, unrelated, accepted in [
@@ -88,6 +91,7 @@ class Pipelines(PipelineCase):
         self.fails(5, "does not allow pull requests", run, HOLDFAST_ID_TOKEN=self.jwt(event_name="deployment"))
 
     def test_begin_continues_only_a_valid_run_of_a_known_job_in_the_same_cluster(self):
+        self.put("unused", "value")
         begin = "holdfast pipeline begin $APP"
         self.output(begin)
         self.fails(6, "HOLDFAST_JOB_ID", begin)
@@ -137,6 +141,7 @@ class Pipelines(PipelineCase):
         self.assertEqual(self.json("holdfast pipeline runs $APP --open")["runs"], [])
 
     def test_a_cancelled_job_and_a_dead_runner_end_their_runs(self):
+        self.put("unused", "value")
         process = self.spawn("holdfast pipeline run $APP -- sh -c 'echo ready; exec sleep 100'", HOLDFAST_ID_TOKEN=self.jwt())
         self.expect("log", "ready")
         process.send_signal(signal.SIGTERM)
@@ -172,6 +177,7 @@ class Pipelines(PipelineCase):
         self.assertEqual(run["outcome"], "failed")
 
     def test_what_a_run_has_read_can_be_rotated(self):
+        self.put("unused", "value")
         self.sh("holdfast put $APP/read --generate 16; holdfast put $APP/unread --generate 16")
         self.output("holdfast pipeline run $APP --only READ -- true")
         self.fails(2, "has no rotation schedule", f"holdfast rotate now --run {self.last_run()['id']}")
@@ -179,6 +185,7 @@ class Pipelines(PipelineCase):
         self.assertEqual(self.json(f"holdfast rotate now --run {self.last_run()['id']}")["paths"], [f"{self.app}/read"])
 
     def test_the_identity_token_is_found_in_each_ci_system(self):
+        self.put("unused", "value")
         token, asked = self.jwt(aud="shop"), []
 
         class Runner(http.server.BaseHTTPRequestHandler):
