@@ -3,6 +3,7 @@ import "./suites/accessibility.js";
 import "./suites/session.js";
 import "./suites/logins.js";
 import "./suites/secrets.js";
+import "./suites/transfer.js";
 import "./suites/grid.js";
 import "./suites/grid-review.js";
 import "./suites/reader.js";
