@@ -106,7 +106,8 @@ def switch_features_on(team):
         echo '{json.dumps({"token": team.store.token})}' | holdfast put stores/bao - --json
         holdfast store put bao --kind vault --endpoint {team.store.url} --credential stores/bao
         holdfast route put apps --prefix shop/ --to bao
-        holdfast pipeline put shop --issuer github --repository-id 4711 --bound-claim 'ref=*' --jwks-file jwks.json --prefix shop/""",
+        holdfast pipeline put shop --issuer github --repository-id 4711 --bound-claim 'ref=*' \
+            --jwks-file jwks.json --prefix shop/""",
         DATABASE=f"127.0.0.1:{team.database.port}",
     )
     team.sh(

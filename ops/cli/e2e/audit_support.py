@@ -31,7 +31,7 @@ class ConfiguredCluster(Cluster):
 
 
 class RestoredCluster(testkit.Cluster):
-    """New nodes, restored from another cluster's backups as the manual describes it. They replace it, unless they are a test copy."""
+    """New nodes, restored from another cluster's backups as the manual describes. They take over, or are a test copy."""
 
     def __init__(self, lost, seal, size, *flags):
         super().__init__(size, first=11, flags=["--around", seal])

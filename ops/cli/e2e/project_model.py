@@ -169,7 +169,9 @@ def random_project(seed):
             project = random_candidate(rng, f"p{seed}/")
             values = [project.values(environment)[name] for environment in ENVIRONMENTS for name in project.required]
             stored = project.secrets.values()
-            if all(values) and all(any(path.startswith(folder) for path in paths) for paths in stored for folder in project.folders):
+            if all(values) and all(
+                any(path.startswith(folder) for path in paths) for paths in stored for folder in project.folders
+            ):
                 return project
 
 

@@ -117,7 +117,7 @@ class InputMistakes(CommandCase):
         self.sh("holdfast copy db/pw $APP:staging && holdfast copy db/pw staging-token")
 
     def test_a_file_that_libraries_misread_is_exported_only_by_name(self):
-        self.put("app/KEY", "it's \"quoted\"")
+        self.put("app/KEY", 'it\'s "quoted"')
         self.fails(2, "--format dotenv", "holdfast export --prefix app/ --out .env")
         self.assertEqual(self.read(".env"), "")
         self.sh("holdfast export --prefix app/ --format dotenv --out .env")

@@ -236,7 +236,9 @@ class Variables(ProjectCase):
 class Version2(ProjectCase):
     def setUp(self):
         super().setUp()
-        self.write(".holdfast.toml", 'version = 2\nenvironment = "development"\nfolder = "$APP/api"\nprefixes = ["$APP/shared"]\n')
+        self.write(
+            ".holdfast.toml", 'version = 2\nenvironment = "development"\nfolder = "$APP/api"\nprefixes = ["$APP/shared"]\n'
+        )
 
     def test_commands_mean_the_variables_as_with_a_current_file(self):
         self.assertIn(f"{self.shared}db/password", self.sh("holdfast ls"))

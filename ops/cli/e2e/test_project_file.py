@@ -91,7 +91,9 @@ class ProjectFile(Case):
         self.write(".holdfast.toml", 'environment = "staging"\nprefixes = ["$APP/"]\n')
         self.assertEqual(self.sh("holdfast run -- holdfast run -- printenv KEY"), "staging\n")
         self.fails(2, "full paths", "holdfast run -e staging -- true")
-        self.assertEqual(self.sh("holdfast run -e staging --no-project --only ${APP^^}_KEY -- printenv ${APP^^}_KEY"), "staging\n")
+        self.assertEqual(
+            self.sh("holdfast run -e staging --no-project --only ${APP^^}_KEY -- printenv ${APP^^}_KEY"), "staging\n"
+        )
         self.assertEqual(self.sh("holdfast init --upgrade -q && holdfast run -e staging -- printenv KEY"), "staging\n")
 
     def test_a_folder_of_the_files_environment_never_reaches_another(self):

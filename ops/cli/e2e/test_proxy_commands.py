@@ -228,7 +228,9 @@ class Pipelines(ProxyCase, PipelineCase):
         self.put("host", "example")
         self.assertNotIn("warning", self.sh(f"{self.PUT} --proxy $APP --may-write $APP/ --prefix $APP/ 2>&1"))
         self.sh("holdfast proxy update $APP --secret $APP/key --yes")
-        run = {"HOLDFAST_TOKEN": request(self.cluster, "POST", f"/api/v1/pipelines/{self.app}/runs", {"jwt": self.jwt()})["token"]}
+        run = {
+            "HOLDFAST_TOKEN": request(self.cluster, "POST", f"/api/v1/pipelines/{self.app}/runs", {"jwt": self.jwt()})["token"]
+        }
         for command in "get $APP/key", "cp $APP/key $APP/copy", "mv $APP/key $APP/moved":
             self.fails(4, f"it is the key of proxy {self.app}", f"holdfast {command}", **run)
         self.assertEqual(self.sh("holdfast get $APP/host -o raw", **run), "example")

@@ -19,7 +19,8 @@ class Spellings(Case):
             self.sh(f"holdfast {group} {create}")
             entry = self.json(f"holdfast {group} get {name}")
             self.assertEqual(entry.pop("schema"), "holdfast/v1")
-            [entries] = [value for value in self.json(f"HOLDFAST_ENV=staging holdfast {group} list").values() if isinstance(value, list)]
+            listing = self.json(f"HOLDFAST_ENV=staging holdfast {group} list")
+            [entries] = [value for value in listing.values() if isinstance(value, list)]
             self.assertIn(entry, entries)
             self.assertIn(self.app, self.sh(f"holdfast {group} show {name}"))
             self.fails(3, f"holdfast {group} list", f"holdfast {group} rm {name} --yes && holdfast {group} get {name}")

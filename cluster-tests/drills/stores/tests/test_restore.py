@@ -15,7 +15,8 @@ class Restore(StoreCase):
         home = self.cluster.home
         self.sh(f"""set -e; cd {home}; mv kit lost
             holdfastd kit --out kit --around lost/node1 {node_flags([2])[0]}
-            holdfastd restore --config kit/node2/holdfast.toml --from ~/backups --take-over --kit kit --token-file kit/root-token""")
+            holdfastd restore --config kit/node2/holdfast.toml --from ~/backups --take-over \
+                --kit kit --token-file kit/root-token""")
         self.cluster.ids = range(2, 3)
         self.cluster.start()
         self.api.close()

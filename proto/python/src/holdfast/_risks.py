@@ -25,6 +25,6 @@ def accept_risks(kind: str, *kinds: str) -> Generator[None, None, None]:
         _accepted.reset(token)
 
 
-def headers() -> dict[str, str]:
+def risk_headers() -> dict[str, str]:
     kinds = _accepted.get()
     return {"holdfast-accept-risks": ",".join(kinds)} if kinds else {}

@@ -10,11 +10,12 @@ import time
 from collections.abc import AsyncGenerator, Awaitable, Callable, Mapping
 from typing import Any, cast
 
-from . import _legacy_text, _risks, _timelines, _wire
+from . import _legacy_text, _timelines, _wire
 from ._backoff import Backoff
 from ._circuit_breaker import CircuitBreaker
 from ._errors import BackendUnavailableError, SecretsManagementError, from_problem, misconfigured
 from ._node_choice import NodeChoice
+from ._risks import risk_headers
 from ._runtime import NetworkError, Request, Response, Runtime, T
 from ._settings import Settings
 from ._tokens import Tokens
@@ -286,7 +287,7 @@ def _attempt_timeout(target: str, nodes: int, timeout: float, remaining: float) 
 
 
 def _request(method: str, target: str, body: Mapping[str, Any] | None, token: str | None, timeout: float) -> Request:
-    headers = {"user-agent": _USER_AGENT, "idempotency-key": _request_id(), **_risks.headers()}
+    headers = {"user-agent": _USER_AGENT, "idempotency-key": _request_id(), **risk_headers()}
     if token:
         headers["authorization"] = f"Bearer {token}"
     if body is not None:
