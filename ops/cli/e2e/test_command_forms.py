@@ -17,7 +17,7 @@ class Forms(Case):
             self.sh("holdfast secrets create --name $APP-2 --value - -q && holdfast get --name $APP-2", "piped"), "piped"
         )
 
-        self.sh("holdfast rotate schedule $APP --never")
+        self.sh("holdfast rotate schedule $APP --never --generate")
         self.fails(2, "--yes", "holdfast secrets rotate --name $APP --emergency")
         self.sh("holdfast secrets rotate --name $APP --emergency --yes")
         until("the value has changed", lambda: self.sh(get) != "@secret-value")
