@@ -54,11 +54,11 @@ class Pipelines(PipelineCase):
         self.define("--issuer github --repository-id 4711 --bound-claim event_name=new_event")
         self.output(run, event_name="new_event")
 
-        self.define("--issuer gitlab --repository-id 815")
+        self.define("--issuer gitlab --repository-id 815 --yes")
         child = {"iss": "https://gitlab.com", "project_id": "815", "pipeline_source": "parent_pipeline", "ref": "feature"}
         self.fails(5, refusal, run, HOLDFAST_ID_TOKEN=self.jwt(**child, ref_protected="false"))
         self.output(run, **child, ref_protected="true")
-        self.define("--issuer gitlab --repository-id 815 --allow-pull-requests")
+        self.define("--issuer gitlab --repository-id 815 --allow-pull-requests --yes")
         self.output(run, **child, ref_protected="false")
 
     def test_a_circleci_pipeline_must_bind_the_origin_or_allow_forks(self):
@@ -206,18 +206,18 @@ class Pipelines(PipelineCase):
             )
         self.assertEqual(asked, [("/token?api-version=2.0&audience=shop", "Bearer t")])
 
-        self.define("--issuer buildkite --bound-claim organization_id=o1")
+        self.define("--issuer buildkite --bound-claim organization_id=o1 --yes")
         self.write("buildkite-agent", f"#!/bin/sh\necho {self.jwt(iss='https://agent.buildkite.com', organization_id='o1')}\n")
         self.sh("chmod +x buildkite-agent; PATH=$PWD:$PATH BUILDKITE=true holdfast pipeline run $APP -- true")
 
         url = "https://oidc.circleci.com/org/o1"
-        self.define(f"--issuer circleci --url {url} --repository-id p1 --allow-pull-requests")
+        self.define(f"--issuer circleci --url {url} --repository-id p1 --allow-pull-requests --yes")
         self.sh(
             "holdfast pipeline run $APP -- true",
             CIRCLE_OIDC_TOKEN_V2=self.jwt(iss=url, aud="o1", **{"oidc.circleci.com/project-id": "p1"}),
         )
 
-        self.define("--issuer gitlab --repository-id 815")
+        self.define("--issuer gitlab --repository-id 815 --yes")
         self.write("jwt", self.jwt(iss="https://gitlab.com", project_id="815", project_path="acme/web") + "\r\n")
         self.sh("holdfast pipeline run $APP --jwt-file jwt -- true")
         self.assertEqual(self.last_run()["repository"], "acme/web")

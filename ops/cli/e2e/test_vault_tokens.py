@@ -46,7 +46,7 @@ class Tokens(PipelineCase):
         self.assertEqual(round(self.lookup(token)["ttl"] / HOUR), 1)
 
     def test_a_pipeline_run_cannot_stretch_its_heartbeat(self):
-        self.define("--issuer github --repository-id 4711 --ttl 9h")
+        self.define("--issuer github --repository-id 4711 --ttl 9h --yes")
         body = {"jwt": self.jwt(), "heartbeat_ms": HOUR * 1000}
         token = request(self.cluster, "POST", f"/api/v1/pipelines/{self.app}/runs", body)["token"]
         self.assertEqual(self.renewed_hours(token, "5h"), 1)
