@@ -74,7 +74,7 @@ def test_set_get_and_list(dev):
 
 def test_import_a_dotenv_file_and_run_an_application(dev):
     (dev.folder / ".env").write_text('\ufeff# local\r\nexport PORT=8080\r\nURL="db://${DB_USER}@host"\r\n')
-    dev.sh("holdfast import .env --prefix $APP")
+    dev.sh("holdfast import .env --prefix $APP --literal")
     assert dev.sh("holdfast run --prefix $APP -- printenv PORT URL", CI="") == "8080\ndb://${DB_USER}@host\n"
 
 
@@ -82,10 +82,12 @@ def test_import_a_dotenv_file_and_run_an_application(dev):
 def test_export_edit_and_import_changes_only_what_was_edited(dev, form):
     values = {"api-key": "before", "db/login": {"port": 5432}, **{name.lower(): value for name, value in AWKWARD.items()}}
     (dev.folder / "values.json").write_text(json.dumps(values))
+    # Only the quotes of an env file show that `${HOME}` is meant as text.
+    literal = "--literal" if form in ("json", "yaml") else ""
     dev.sh(
-        f"""holdfast import values.json --prefix $APP
+        f"""holdfast import values.json --prefix $APP --literal
         holdfast export --prefix $APP --variables --format {form} | sed s/before/after/ > edited
-        holdfast import edited --format {form} --prefix $APP --overwrite"""
+        holdfast import edited --format {form} --prefix $APP --overwrite {literal}"""
     )
     assert dev.values() == values | {"api-key": "after"}
     assert dev.versions() == dict.fromkeys(values, 1) | {"api-key": 2}
@@ -198,7 +200,8 @@ def test_rotate_and_see_who_has_read_it(dev):
     dev.sh("holdfast rotate now $APP/key")
     until("the leader has rotated it", lambda: dev.sh("holdfast get $APP/key") != before)
     # The audit log needs a permission of its own, which the team's lead has.
-    assert "devi@example.org" in dev.company.sh("lee", f"holdfast secret readers development:{dev.app}/key")
+    readers = f"holdfast secret readers development:{dev.app}/key --since {dev.company.unarchived_period()}"
+    assert "devi@example.org" in dev.company.sh("lee", readers)
 
 
 def test_a_full_export_names_what_she_may_not_read(dev):

@@ -140,7 +140,7 @@ def test_audit_seen_finds_a_person_by_each_of_their_names(company, people):
 def test_secret_readers_names_who_has_read_and_who_was_refused(company, people):
     read(company, people.reader, "ledger")
     read(company, people.keyholder, "ledger", DENIED)
-    command = "holdfast secret readers production:ledger/key"
+    command = f"holdfast secret readers production:ledger/key --since {company.unarchived_period()}"
     rows = company.sh(ADMIN, command).splitlines()
     assert {"refused" in row for row in rows if known_as(people.reader) in row} == {False}, rows
     assert {"refused" in row for row in rows if known_as(people.keyholder) in row} == {True}, rows
@@ -212,7 +212,7 @@ def test_policy_review_keeps_what_a_logged_out_person_has_used(company, people):
     ]
     assert unused == ["unused/*"], review
 
-    company.sh(administrator, f"holdfast policy review wide-{people.method} --apply --yes")
+    company.sh(administrator, f"holdfast policy review wide-{people.method} --within {company.unarchived_period()} --apply --yes")
     company.login(absentee.name)
     read(company, absentee, "used")
     read(company, absentee, "unused", DENIED)

@@ -6,6 +6,7 @@ import shutil
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack
 from pathlib import Path
@@ -104,6 +105,10 @@ class Company:
         assert is_answered(done), f"{who}: {command}\nexit code {done.returncode}\n{done.stdout}\n{done.stderr}"
         return json.loads(done.stdout)
 
+    def unarchived_period(self) -> str:
+        """A duration for `--since` or `--within` that excludes the archived records, which would be a gap in an answer."""
+        return f"{int(time.monotonic() - self._archived_at)}s"
+
     def login_command(self, name: str) -> str:
         """What this person types to log in."""
         password = f"--user {name} --password-file {shlex.quote(str(self.password_file))}"
@@ -173,6 +178,7 @@ class Company:
         if self._sso:
             set_up.configure_sso(self, root)
         set_up.archive_audit_log(self, root)
+        self._archived_at = time.monotonic()
         if self._prepare:
             self._prepare(self)
         set_up.revoke_root_token(self)
