@@ -124,7 +124,9 @@ def trigger(readers, rule, action, **settings):
             eventually(reader.measures)
             assert [(measure.rule, measure.action) for measure in reader.measures()] == [(rule, action)]
     finally:
-        protection.set_rule(rule, reset=True)
+        # Some rules are off by default.
+        with holdfast.accept_risks("restriction"):
+            protection.set_rule(rule, reset=True)
 
 
 def test_no_rule_is_left_out(node):

@@ -28,7 +28,7 @@ def test_both_clients_have_the_same_methods(cluster):
 def test_every_kind_of_value_comes_back_unchanged(connect):
     client = connect()
     for text in ("", "hunter2", " a\r\nb\u2028\0 é🔑\n", '{"looks": "like JSON"}', "007"):
-        client.put("text", text)
+        client.put("text", text, allow_empty=not text)
         assert client.get("text").reveal() == text
     for content in (random.Random(1).randbytes(1 << 20), b"plain"):
         client.put("bytes", content)
