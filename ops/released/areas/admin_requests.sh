@@ -40,5 +40,5 @@ ask_admin_requests() {
 
 # propose_as_lena NAME ARGUMENT…: keeps the request's id.
 propose_as_lena() { as lena "${@:2}" --propose --reason OPS-8 -o json | field id > "kept/$1-request"; }
-# ask_changes has applied the request by now. The read of version 1 comes first, unless it is archived.
-version_seen_by_ivan() { holdfast audit seen ivan -o json | field secrets/-1/version; }
+# ask_changes has applied the request by now. The read of version 1 comes first, unless it is archived: then the exit code is 9.
+version_seen_by_ivan() { { holdfast audit seen ivan -o json || [ $? = 9 ]; } | field secrets/-1/version; }
