@@ -4,10 +4,25 @@ import { eventually, random } from "../support/cluster.js";
 import { cluster } from "../support/harness.js";
 import { startProvider } from "../support/oidc.js";
 import { withPostgres } from "../support/postgres.js";
-import { assertNotLogged, createSecret, inspect, invite, newPassword, reveal, role, writePolicy } from "../support/team.js";
+import {
+  assertNotLogged,
+  createSecret,
+  inspect,
+  invite,
+  newPassword,
+  reveal,
+  role,
+  submitPolicy,
+  writePolicy,
+} from "../support/team.js";
 
 async function isWarnedOfATypo(admin) {
-  await writePolicy(admin, "contractor", "*:*:read,list", "!prod:*:read,list");
+  await submitPolicy(admin, "contractor", "*:*:read,list", "!prod:*:read,list");
+  await admin.sees(/would protect nothing: there is no environment prod;/);
+  // An allow rule with the same typo is harmless, so it is stored.
+  await admin.page.getByRole("group", { name: "Rule 2" }).getByText("Allow", { exact: true }).press("Enter");
+  await admin.click("Save policy");
+  await admin.sees(/^Version 1$/);
   await admin.page
     .getByRole("alert")
     .getByText(/\bprod\b/)

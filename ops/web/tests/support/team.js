@@ -5,8 +5,8 @@ import { join } from "node:path";
 import { cluster, scenario } from "./harness.js";
 import { startBehindNginx } from "./nginx.js";
 
-/** Fills in the policy editor. A rule is `ENVIRONMENT:PATH:CAPABILITY,…`, after `!` if it denies. */
-export async function writePolicy(tab, name, ...rules) {
+/** Fills in the policy editor, and saves. A rule is `ENVIRONMENT:PATH:CAPABILITY,…`, after `!` if it denies. */
+export async function submitPolicy(tab, name, ...rules) {
   await tab.go(`access/policies/${name}?new=true`);
   for (const [index, rule] of rules.entries()) {
     if (index > 0) await tab.click("Add rule");
@@ -20,6 +20,11 @@ export async function writePolicy(tab, name, ...rules) {
       await editor.getByText(word, { exact: true }).press("Enter");
   }
   await tab.click("Save policy");
+}
+
+/** As `submitPolicy`, and waits until the policy is stored. */
+export async function writePolicy(tab, name, ...rules) {
+  await submitPolicy(tab, name, ...rules);
   await tab.sees(/^Version 1$/);
 }
 
