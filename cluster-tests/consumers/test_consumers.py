@@ -49,7 +49,7 @@ class ProjectCase(Case):
     def setUp(self):
         super().setUp()
         for folder, secrets in {"shared": SHARED, "api": OWN}.items():
-            self.sh(f"holdfast import - --format json --prefix $APP/{folder}", json.dumps(secrets))
+            self.sh(f"holdfast import - --format json --prefix $APP/{folder} --literal", json.dumps(secrets))
         self.write(".holdfast.toml", PROJECT)
         self.write(".holdfast.local.env", "DB_HOST=localhost\n")
         del self.variables["HOLDFAST_ENV"]
@@ -75,7 +75,7 @@ class Runtimes(ProjectCase):
         self.assert_prints_the_variables(loads, PYTHONPATH=str(REPOSITORY / "proto/python/src"))
 
     def test_a_shell(self):
-        self.assert_prints_the_variables(f'set -a; eval "$(holdfast export)"; {PRINT_VARIABLES}')
+        self.assert_prints_the_variables(f'set -a; eval "$(holdfast export --format dotenv)"; {PRINT_VARIABLES}')
 
 
 class Tools(ProjectCase):
@@ -99,5 +99,5 @@ class Tools(ProjectCase):
         self.assert_prints_the_variables(f'direnv allow && eval "$(direnv export bash)" && {PRINT_VARIABLES}')
 
     def test_direnv_with_an_export(self):
-        self.write(".envrc", 'set -a; eval "$(holdfast export)"')
+        self.write(".envrc", 'set -a; eval "$(holdfast export --format dotenv)"')
         self.assert_prints_the_variables(f"direnv allow && direnv exec . {PRINT_VARIABLES}")
