@@ -38,5 +38,5 @@ class Gate(CommandCase):
         self.sh("holdfast get app/db --wrap-ttl 5m -o raw > wrapping", HOLDFAST_TOKEN=token)
         self.sh('holdfast policy put $APP --allow "$APP:*:read" --deny "$APP:app/db:read"')
         self.fails(4, "no longer have permission", "holdfast unwrap - < wrapping")
-        self.sh('holdfast policy put $APP --allow "$APP:*:read"')
+        self.sh('holdfast policy put $APP --allow "$APP:*:read" --yes')
         self.assertIn(self.value, self.sh("holdfast unwrap - -o json < wrapping"))

@@ -301,7 +301,7 @@ class NextCall(UpstreamCase):
 
     def test_a_key_that_was_pasted_with_whitespace(self):
         for stored in ("dummy-pasted ", "\ufeffdummy-pasted\r\n", "\n\tdummy-pasted\n\n"):
-            self.sh("holdfast put vendor/key -", stored)
+            self.sh("holdfast put vendor/key - --yes", stored)
             self.assert_sends("dummy-pasted")
         self.assertEqual(self.json("holdfast proxy get api")["blocked"], "")
 
@@ -355,7 +355,7 @@ class NextCall(UpstreamCase):
     def test_narrower_rules_or_another_origin(self):
         self.put_proxy("--allow 'GET /other'")
         self.assert_refused("--allow 'GET /notes'")
-        self.sh(f"holdfast proxy put api --secret vendor/key --url https://{OTHER_HOST} --upstream-ca $CA --allow '* /*'")
+        self.sh(f"holdfast proxy put api --secret vendor/key --url https://{OTHER_HOST} --upstream-ca $CA --allow '* /*' --yes")
         self.assert_refused(OTHER_HOST)
 
 
@@ -367,7 +367,7 @@ class Failures(UpstreamCase):
         rule = "--allow 'DELETE /v1/files/7'"
         self.assertEqual([done.returncode, rule in json.loads(done.stdout)["message"], rule in done.stderr], [22, True, True])
         self.assertEqual(self.arrived(), [])
-        self.put_proxy(rule)
+        self.put_proxy(f"{rule} --yes")
         self.output(line)
 
     def test_the_rate_limit_is_for_each_caller_and_a_new_token_or_run_does_not_reset_it(self):

@@ -73,7 +73,7 @@ class ReverseProxy(ProxyCase):
         url = self.serve(sink)
         for kind, more in (("webhook", {}), ("slack", {}), ("pagerduty", {"routing_key": "a" * 32})):
             self.send(f"PUT alert-sinks/{kind}", {kind: {"url": f"{url}/{kind}", **more}, "kinds": ["break-glass"]})
-            self.addCleanup(self.send, f"DELETE alert-sinks/{kind}")
+            self.addCleanup(self.send, f"DELETE alert-sinks/{kind}", headers={"holdfast-accept-risks": "safeguard"})
         self.put("key", "a")
         self.sh("holdfast policy put daily --allow $APP:*:list && holdfast policy put $APP --allow $APP:*:read")
         for name in ("ana", "ben", "cleo"):

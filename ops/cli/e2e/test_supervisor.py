@@ -99,7 +99,7 @@ class Supervisor(Case):
         self.spawn("holdfast template t.j2 --out out --watch --token-file sink")
         self.expect("log", f"up one {first}")
         self.expect("out", "one")
-        self.sh("holdfast machine grant $APP --policy $APP --ttl 9h")
+        self.sh("holdfast machine grant $APP --policy $APP --ttl 9h --yes")
         self.put("key", "two")
         self.expect("out", "two")
         self.assertNotEqual(self.read("sink"), first)
