@@ -225,12 +225,13 @@ class Pipelines(PipelineCase):
     def test_an_issuer_binds_patterns_and_several_audiences(self):
         self.token("development:$APP/*:read")
         flags = f"""--url {GITHUB} --audience '["a","b"]' --jwks-file jwks --policy $APP --bound-claim 'repository=acme/*'"""
+        flags += " --bound-claim ref=refs/tags/v1"
         for glob, claims, code in [
             ("", {"aud": "b"}, 5),
             ("--glob", {"aud": "b"}, 0),
             ("--glob", {"aud": "c"}, 5),
             ("--glob", {"aud": "a", "repository": "eve/acme/shop"}, 5),
         ]:
-            self.sh(f"holdfast issuer put $APP {flags} {glob}")
+            self.sh(f"holdfast issuer put $APP {flags} {glob} --yes")
             self.write("jwt", self.jwt(**claims))
             self.assertEqual(self.attempt("holdfast login --issuer $APP --jwt-file jwt -o raw").returncode, code, (glob, claims))
