@@ -54,6 +54,8 @@ class History(contextlib.ExitStack):
 
     def send(self, method, target, body=None, token=None, source=0):
         headers = {"authorization": f"Bearer {token or self.cluster.root_token}", "content-type": "application/json"}
+        # Random edits drop deny rules and other restrictions.
+        headers["holdfast-accept-risks"] = "all"
         self.connections[source].request(method, target, None if body is None else json.dumps(body), headers)
         response = self.connections[source].getresponse()
         return response.status, response.read()

@@ -19,7 +19,7 @@ TRANSACTION = {"items": [{"path": "free/new", "put": {"value": FIELDS}}, {"path"
 # For each operation, commands (which use gRPC) and HTTP requests. Version 1 of pay/key is deleted.
 WAYS = {
     "secret.put": [
-        "put pay/key --generate 32",
+        "put pay/key --generate 32 --replace",
         ("PUT", f"{REST}/secrets/pay/new", {"value": FIELDS}),
         ("POST", f"{VAULT}/data/pay/key", {"data": {"a": "x"}}),
         ("POST", f"{VAULT}/data/pay/key", {"data": {"a": "x"}, "options": {"cas": 3}}),
