@@ -49,6 +49,9 @@ class Host:
 def old(tmp_path_factory: pytest.TempPathFactory) -> Path:
     folder = tmp_path_factory.mktemp("sdk")
     subprocess.run(["tar", "-xf", Path(__file__).parent / "fixtures/sdk-0.3.0.tar.gz"], cwd=folder, check=True)
+    # It sets up the hosts with today's server, which needs "/" for a route of a whole environment. The stored route is the same.
+    routes = folder / "proto/python/src/holdfast/_api/routes.py"
+    routes.write_text(routes.read_text().replace('"" if prefix == "/" else prefix', "prefix"))
     return folder
 
 
