@@ -129,7 +129,7 @@ class AuditStreams(Case):
         self.api.call("GET", path, user_agent=self.api.token)
         self.api.call("GET", path, user_agent="-2+3")
         self.api.call("GET", "/v1/auth/token/lookup-self", user_agent="vault-client/1")
-        query = "holdfast audit query --subject $APP/db --oldest-first"
+        query = "holdfast audit query -e development --subject $APP/db --oldest-first"
         lines = json_lines(self.sh(f"{query} --format jsonl"))
         self.assertEqual([line["program"] for line in lines], ["holdfast", "billing/2.1", "", "-2+3"])
         self.assertEqual({line["source"] for line in lines}, {"1/127.0.0.1"})
