@@ -47,7 +47,7 @@ class Credentials(Case):
         self.leave()
         self.assertEqual(self.open(), {"db", "url", "HOST"})
         for name in ("db", "url", "HOST"):
-            self.store(name, fresh())
+            self.store(name, fresh(), "--replace")
         result = self.json("holdfast offboard $APP-ana")
         self.assertEqual((result["complete"], result["not_seen_revoked"]), (True, 3))
         self.store("imported", password + "\n")
