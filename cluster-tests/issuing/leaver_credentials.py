@@ -12,6 +12,7 @@ from support import Json, RotatingCluster
 from testkit import until
 from testkit.company.people import PASSWORD
 
+PARTIAL = 9
 POLICY = "leaver"
 
 
@@ -263,7 +264,9 @@ class Duplicate(Play):
         return self.logs_in(self.other, "--password-file=-")
 
     def end(self, verdict: Json) -> None:
-        self.cluster.run("offboard", self.other, "--revoke", "--yes")
+        done = self.cluster.attempt("offboard", self.other, "--revoke")
+        # Until the logins are linked, each is a gap in the other's answer.
+        assert done.returncode == PARTIAL and "is probably the same person" in done.stderr, done.stderr
         self.cluster.run("entity", "put", self.leaver)
         for login in self.leaver, self.other:
             self.cluster.run("entity", "link", self.leaver, login)

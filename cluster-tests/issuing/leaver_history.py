@@ -211,7 +211,7 @@ class History:
             elif account:
                 self.overwrite(account)
             elif self.random.random() < 0.5:
-                self._run("put", place, "--generate=32")
+                self._run("put", place, "--generate=32", "--replace")
             else:
                 self._run("rm", place, may_refuse=True)
             self._judge()

@@ -15,7 +15,7 @@ from random import Random
 
 import pytest
 from accounts import DatabaseUser, FailingWebhook, GeneratedValue, IamUser, Targets, TwoDatabaseUsers, UnmanagedKey, VendorKey
-from leaver_credentials import PLAYS, POLICY, set_up
+from leaver_credentials import PARTIAL, PLAYS, POLICY, set_up
 from leaver_history import HARMLESS_STEPS, STEPS, History
 from support import RotatingCluster
 from testkit import Postgres, until
@@ -46,7 +46,12 @@ def cluster(targets):
 
 
 def verdict_of(cluster, name):
-    return json.loads(cluster.run("offboard", name, "-o", "json"))
+    done = cluster.attempt("offboard", name, "-o", "json")
+    verdict = json.loads(done.stdout or "{}")
+    # A likely duplicate is a gap in the answer.
+    has_gap = any(entry["id"].startswith("duplicate:") for entry in verdict.get("open", []))
+    assert done.returncode == (PARTIAL if has_gap else 0), done.stderr
+    return verdict
 
 
 def is_reported(cluster, name):
