@@ -55,7 +55,7 @@ class Advice(CommandCase):
         self.sh("holdfast login $APP --password-file password --out lead")
         self.fails(2, "next: give --policy", "holdfast user invite $APP-ben")
         for name in ["ben", "cleo"]:
-            said = self.sh(f"holdfast user invite $APP-{name} --policy $APP --token-file lead 2>&1 > link")
+            said = self.sh(f"holdfast user invite $APP-{name} --policy $APP --no-totp --token-file lead 2>&1 > link")
             self.assertIn("cannot approve each other's requests", said)
             self.sh(f'env -i PATH="$PATH" {commands_in(said)[0]} @link --password-file password')
             self.sh(f"holdfast login $APP-{name} --password-file password --out {name}")

@@ -90,7 +90,7 @@ class BreakGlass(CommandCase):
         self.require(shutil.which("ssh-keygen"), "ssh-keygen is not installed")
         self.put("db/orders", "hidden-value")
         self.sh("for name in ben cleo; do ssh-keygen -q -t ed25519 -N '' -f $name; done")
-        self.sh(put_profile("$APP", "--policy $APP --require-signature --key ben=ben.pub --key cleo=cleo.pub"))
+        self.sh(put_profile("$APP", "--policy $APP --require-signature --key ben=ben.pub --key cleo=cleo.pub --yes"))
         number = self.request()
         self.fails(2, "no key in ~/.ssh is listed for ben", f"{self.ben} approve {number}")
         self.fails(2, "nothing was approved", f"{self.ben} approve {number} --sign absent")
