@@ -127,7 +127,7 @@ const DEPENDENCIES: &[Dependency] = &[
     ),
     needs("operator init", &["threshold"], &["shares"], "without --shares"),
     needs("operator rekey", &["threshold"], &["shares"], "without --shares"),
-    needs("pipeline begin", &["env-file", "only", "allow", "keep-case", "unmasked"], &["export"], "without --export"),
+    needs("pipeline begin", &["env-file", "only", "allow", "optional", "keep-case", "unmasked"], &["export"], "without --export"),
     needs("pipeline deploy", &["jwt-file", "audience"], &["pipeline"], "without --pipeline"),
     needs("snapshot verify", &["unseal-stdin", "server-config"], &["seal-file"], "without --seal-file"),
     needs("put", &["remove"], &["patch"], "without --patch"),
