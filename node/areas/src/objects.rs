@@ -5,8 +5,8 @@ use node_domain::State;
 use node_domain::areas::protection::RuleKind;
 use node_domain::areas::stores::Direction;
 use node_services::api::convert;
-use node_services::api::objects::{self, ObjectCatalog, ObjectKey, StoredObject};
-use node_services::request::ServiceContext;
+use node_services::api::objects;
+use node_services::request::{ObjectCatalog, ObjectKey, ServiceContext, StoredObject};
 use proto::edits::ObjectKind;
 use proto::v1;
 

@@ -9,7 +9,7 @@
 //! Most requests read one secret. [`Requester::read`] calls that handler directly, which saves encoding and decoding both
 //! messages.
 
-use crate::edits::DirectEdit;
+use crate::edit_reports::DirectEdit;
 use axum::extract::{FromRef, FromRequestParts};
 use futures::future::BoxFuture;
 use node_domain::Rejection;

@@ -10,6 +10,7 @@
 
 mod body;
 mod descriptors;
+mod edit_reports;
 pub mod edits;
 pub mod in_process;
 pub mod limits;
@@ -53,7 +54,7 @@ impl Service<Request<Body>> for ProtocolRouter {
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         match Protocol::detect(&request) {
             Protocol::Grpc => {
-                let edit = edits::DirectEdit::find(self.http.services.as_ref(), request.uri().path());
+                let edit = edit_reports::DirectEdit::find(self.http.services.as_ref(), request.uri().path());
                 Box::pin(limits::grpc::serve(self.grpc.clone(), request, edit).map(Ok))
             }
             Protocol::Http(_) => Box::pin(self.http.clone().serve(request).map(Ok)),

@@ -72,7 +72,8 @@ use proto_client::{Client, v1};
 
 use crate::{
     exit::{ErrorContext, Failure},
-    resolver::{permissions, resolve_existing, resolve_in, resolve_prefix, resolve_readable, split_environment},
+    permissions,
+    resolver::{resolve_existing, resolve_in, resolve_prefix, resolve_readable, split_environment},
     secret_path::folder,
     settings::Session,
 };

@@ -3,7 +3,6 @@
 //! All user-supplied text is decoded here, whatever its encoding ([`proto_text`]). Raw bytes are left unchanged.
 
 mod generate;
-pub(crate) mod terminal;
 
 pub(crate) use generate::GenerateSpec;
 
@@ -17,7 +16,6 @@ use proto_client::is_empty_value;
 use proto_text::{describe_invisible, expand_home, find_invisible, has_bom};
 use zeroize::Zeroizing;
 
-use self::terminal::Accept;
 use crate::{
     documents::{
         has_stray_newline, json,
@@ -25,9 +23,12 @@ use crate::{
         text,
     },
     exit::{Cause, Failure},
-    output::mask::sanitize,
-    risk::{self, Risk},
-    settings::Session,
+    output::{
+        Output,
+        consent::{Consent, Risk},
+        mask::sanitize,
+    },
+    terminal::{self, Accept},
     value::Plain,
 };
 
@@ -259,18 +260,18 @@ fn prompt_hidden(prompt: &str, accept: Accept) -> Result<Zeroizing<String>, Fail
 }
 
 /// Reads the value of `secret put` from the sources in its arguments.
-pub(crate) fn read_value(session: &Session, arguments: &[String], as_json: bool) -> Result<Plain, Failure> {
+pub(crate) fn read_value(out: &Output, consent: Consent, arguments: &[String], as_json: bool) -> Result<Plain, Failure> {
     let args: Vec<ValueArg> = arguments.iter().map(|argument| ValueArg::parse(argument)).collect::<Result<_, _>>()?;
     let bytes = match args.as_slice() {
         [] if io::stdin().is_terminal() => prompt_value("value")?,
         [] => read_piped()?,
         [ValueArg { field: None, source }] => source.read_value("value")?,
-        field_args => return read_fields(session, field_args),
+        field_args => return read_fields(out, consent, field_args),
     };
     if as_json {
         return parse_json_fields(&bytes);
     }
-    check_hidden_characters(session, &bytes, "the value")?;
+    check_hidden_characters(out, consent, &bytes, "the value")?;
     Ok(Plain::Bytes(bytes))
 }
 
@@ -293,7 +294,7 @@ fn parse_json_fields(bytes: &[u8]) -> Result<Plain, Failure> {
 }
 
 /// A single line, such as a password, must not contain a character that nobody sees. Longer text is a document, and gets a note.
-fn check_hidden_characters(session: &Session, bytes: &[u8], name: &str) -> Result<(), Failure> {
+fn check_hidden_characters(out: &Output, consent: Consent, bytes: &[u8], name: &str) -> Result<(), Failure> {
     let text = str::from_utf8(bytes).unwrap_or_default();
     let invisible = find_invisible(text);
     let found = match invisible {
@@ -306,18 +307,18 @@ fn check_hidden_characters(session: &Session, bytes: &[u8], name: &str) -> Resul
     if let Some(found) = found {
         let is_unseen = has_bom(bytes) || invisible.is_some_and(|ch| !ch.is_ascii());
         if is_unseen && text::decode(bytes).is_ok_and(|text| single_line(&text).is_some()) {
-            return risk::confirm(session, &Risk::Unverified(format!("Programs may reject this secret: {name} {found}.")));
+            return consent.confirm(&Risk::Unverified(format!("Programs may reject this secret: {name} {found}.")));
         }
-        session.out.note(&format!("{name} {found}"));
+        out.note(&format!("{name} {found}"));
     }
     if has_stray_newline(text) && !is_empty_value(bytes) {
-        session.out.note(&format!("{name} ends with a newline, which is kept; a single line on standard input loses it"));
+        out.note(&format!("{name} ends with a newline, which is kept; a single line on standard input loses it"));
     }
     Ok(())
 }
 
 /// Reads the fields of a structured value, each from its own source.
-fn read_fields(session: &Session, args: &[ValueArg]) -> Result<Plain, Failure> {
+fn read_fields(out: &Output, consent: Consent, args: &[ValueArg]) -> Result<Plain, Failure> {
     let refuse = |why: String| Failure::usage("cannot build the value", why, "name each field once, and use - for at most one");
     if args.iter().filter(|arg| arg.source == Source::Stdin).count() > 1 {
         return Err(refuse("standard input can be read only once".to_owned()));
@@ -327,7 +328,7 @@ fn read_fields(session: &Session, args: &[ValueArg]) -> Result<Plain, Failure> {
         let name = field.as_ref().ok_or_else(|| refuse("a whole value and fields cannot be mixed".to_owned()))?;
         let text =
             text::decode(&source.read_value(name)?).map_err(|error| refuse(format!("field {name} is not text: {error}")))?;
-        check_hidden_characters(session, text.as_bytes(), &format!("field {name}"))?;
+        check_hidden_characters(out, consent, text.as_bytes(), &format!("field {name}"))?;
         let json = Zeroizing::new(Node::from(text.as_str()).json());
         if fields.insert(name.clone(), json).is_some() {
             return Err(refuse(format!("field {name} is named twice")));
@@ -340,12 +341,6 @@ fn read_fields(session: &Session, args: &[ValueArg]) -> Result<Plain, Failure> {
 mod tests {
     use super::*;
     use proto_text::samples::encodings;
-
-    fn session() -> Session {
-        let mut session = Session::offline(&crate::settings::Globals::default());
-        session.yes = true;
-        session
-    }
 
     fn file(folder: &tempfile::TempDir, bytes: &[u8]) -> String {
         let path = folder.path().join("file");
@@ -378,14 +373,14 @@ mod tests {
     #[test]
     fn standard_input_is_read_for_one_field_alone() {
         let given = [ValueArg::parse("a=-").unwrap(), ValueArg::parse("b=-").unwrap()];
-        assert!(read_fields(&session(), &given).err().unwrap().to_string().contains("once"));
+        assert!(read_fields(&Output::new(None, true), Consent::Given, &given).err().unwrap().to_string().contains("once"));
     }
 
     #[test]
     fn fields_come_from_files_exactly_as_they_are() {
         let folder = tempfile::tempdir().unwrap();
         let given = [ValueArg::parse(&format!("user=@{}", file(&folder, b"a\"na\n"))).unwrap()];
-        let plain = read_fields(&session(), &given).unwrap_or_else(|failure| panic!("{failure}"));
+        let plain = read_fields(&Output::new(None, true), Consent::Given, &given).unwrap_or_else(|failure| panic!("{failure}"));
         assert_eq!(plain.field("user").unwrap().as_slice(), b"a\"na\n");
     }
 
@@ -396,7 +391,8 @@ mod tests {
             let path = file(&folder, &bytes);
             assert_eq!(*read_secret_line(&path).unwrap_or_else(|failure| panic!("{failure}")), "pässword");
             assert_eq!(*read_text(&format!("@{path}")).unwrap_or_else(|failure| panic!("{failure}")), "pässword\r\n");
-            let value = read_value(&session(), &[format!("@{path}")], false).unwrap_or_else(|failure| panic!("{failure}"));
+            let value = read_value(&Output::new(None, true), Consent::Given, &[format!("@{path}")], false)
+                .unwrap_or_else(|failure| panic!("{failure}"));
             assert!(value == Plain::bytes(bytes), "a value is kept byte for byte");
         }
         for bytes in encodings(r#"{"account":12345678901234567890123}"#) {

@@ -14,6 +14,7 @@ mod completion;
 mod delivery;
 mod dev_session;
 mod documents;
+mod environment_list;
 mod exit;
 mod expression;
 mod flag_rules;
@@ -27,6 +28,7 @@ mod node_files;
 mod nodes;
 mod numbers;
 mod output;
+mod permissions;
 mod platform;
 mod process;
 mod project_view;
@@ -41,10 +43,12 @@ mod spelling;
 mod stream_resume;
 mod suggestions;
 mod templates;
+mod terminal;
 mod ticket;
 mod transfer;
 mod value;
 mod variables;
+mod xdg;
 
 use std::process::ExitCode;
 

@@ -1,5 +1,6 @@
 //! All output goes through this module: tables for humans, JSON and YAML for programs, raw bytes for pipes.
 
+pub(crate) mod consent;
 pub(crate) mod coverage;
 pub(crate) mod display_names;
 pub(crate) mod document;

@@ -17,11 +17,9 @@ mod lookup;
 mod mistakes;
 mod names;
 mod other_folder;
-pub(crate) mod permissions;
 pub(crate) mod suppliers;
 
-use proto_client::{Client, v1};
-use tokio::sync::OnceCell;
+use proto_client::Client;
 
 pub(crate) use self::{
     effects::{Write, Writes},
@@ -33,8 +31,9 @@ pub(crate) use self::{
     names::{ProjectNames, has_variables},
     other_folder::{confirm_collisions, is_in_project},
 };
+pub(crate) use crate::environment_list::environments;
 use crate::{
-    exit::{ErrorContext, Failure},
+    exit::Failure,
     secret_path::{folder, is_path_character, may_be_environment, relative},
     settings::{PROJECT_FILE, Session},
 };
@@ -230,16 +229,6 @@ pub(crate) fn as_argument(session: &Session, path: &str) -> String {
 /// Splits off the environment, if the text names one. The rest is not resolved.
 pub(crate) async fn split_environment(client: &Client, text: &str) -> Result<Option<(String, String)>, Failure> {
     Ok(split(client, text).await?.map(|(name, rest)| (name.to_owned(), relative(rest).to_owned())))
-}
-
-/// Lists the cluster's environments. The result is cached for the life of the process.
-pub(crate) async fn environments(client: &Client) -> Result<Vec<v1::Environment>, Failure> {
-    static LISTED: OnceCell<Vec<v1::Environment>> = OnceCell::const_new();
-    let list = || async move {
-        let response = client.environments().list(v1::ListEnvironmentsRequest {}).await;
-        response.map(|response| response.environments).context(|| "list the environments".to_owned())
-    };
-    LISTED.get_or_try_init(list).await.cloned()
 }
 
 async fn split<'a>(client: &Client, text: &'a str) -> Result<Option<(&'a str, &'a str)>, Failure> {

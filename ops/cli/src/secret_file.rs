@@ -18,7 +18,7 @@ pub(crate) use self::reserved::ReservedFile;
 use crate::{
     exit::Failure,
     platform,
-    settings::{cache_home, state_home},
+    xdg::{cache_home, state_home},
 };
 
 /// Sticky, or writable by everyone.

@@ -30,7 +30,7 @@ use proto_client::Token;
 pub(crate) use self::client::LONG_TIMEOUT;
 use self::credentials::{TokenOrigin, login_name, read_token};
 pub(crate) use self::{
-    connection::{Connection, cache_home, state_home},
+    connection::Connection,
     credentials::{GRANTS_FOLDER, WITHHELD_TOKEN_FILE},
     globals::Globals,
     project_file::{
@@ -40,7 +40,8 @@ pub(crate) use self::{
     proxy_name::ProxyName,
     unquoted::Unquoted,
 };
-use crate::{exit::Failure, output::Output, secret_file};
+pub(crate) use crate::xdg::{EnvLookup, cache_home, state_home};
+use crate::{exit::Failure, output::Output, secret_file, xdg::xdg_dir};
 
 const ADDRESS_DEFAULT: &str = "https://127.0.0.1:7100";
 
@@ -78,9 +79,6 @@ pub(crate) struct Session {
     /// How long one call may take.
     pub(crate) timeout: Duration,
 }
-
-/// Looks up an environment variable. Tests inject their own.
-pub(crate) type EnvLookup<'a> = &'a dyn Fn(&str) -> Option<String>;
 
 /// A variable of this process's environment, without quotes around it.
 pub(crate) fn variable(name: &str) -> Option<String> {
@@ -127,12 +125,4 @@ impl Session {
         let token = read_token(&path)?;
         Ok((path, token))
     }
-}
-
-/// Returns `$XDG_…_HOME/holdfast`. If that variable is unset, uses `fallback` under the home directory.
-fn xdg_dir(variables: EnvLookup<'_>, name: &str, fallback: &str) -> Option<PathBuf> {
-    let configured = variables(name).filter(|path| !path.is_empty()).map(PathBuf::from);
-    let base =
-        configured.or_else(|| variables("HOME").filter(|home| !home.is_empty()).map(|home| Path::new(&home).join(fallback)))?;
-    Some(base.join("holdfast"))
 }

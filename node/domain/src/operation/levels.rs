@@ -71,7 +71,7 @@ pub const DEPARTURES_LEVEL: u32 = 19;
 pub const SCOPED_TOKENS_LEVEL: u32 = 19;
 /// From this feature level on, there are credential proxies.
 pub const PROXIES_LEVEL: u32 = 19;
-/// From this feature level on, the records that safe defaults need are written, such as the reasons of their refusals.
+/// From this feature level on, a rule for secrets signs no certificate, and the state records changes of the seal.
 pub const SAFE_DEFAULTS_LEVEL: u32 = 20;
 /// This build's feature level, which applies to the last range of operation numbers. A release that raises `LEVEL` in
 /// `node/core/src/feature_level.rs` closes that range in [`Operation::level`], and starts a new one at its own first operation. An empty

@@ -2,7 +2,6 @@
 
 use super::Rejection;
 use super::legacy_text::to_released;
-use crate::operation::SAFE_DEFAULTS_LEVEL;
 use proto_reason::Reason;
 use serde::{Deserialize, Serialize};
 
@@ -11,6 +10,8 @@ pub const REASONS_LEVEL: u32 = 19;
 
 /// The number of entries that the table of reasons has at [`REASONS_LEVEL`].
 const FIRST_REASONS: usize = 39;
+/// The feature level of the entries after those.
+const LATER_REASONS_LEVEL: u32 = 20;
 
 /// A rejection in an event, from [`REASONS_LEVEL`] on.
 ///
@@ -53,5 +54,5 @@ impl Rejection {
 
 /// The feature level from which every member can decode the reason.
 fn reason_level(reason: &Reason) -> u32 {
-    if Reason::CODES[..FIRST_REASONS].contains(&reason.code()) { REASONS_LEVEL } else { SAFE_DEFAULTS_LEVEL }
+    if Reason::CODES[..FIRST_REASONS].contains(&reason.code()) { REASONS_LEVEL } else { LATER_REASONS_LEVEL }
 }

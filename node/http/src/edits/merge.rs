@@ -1,7 +1,6 @@
 //! Builds the request that writes a stored object back with some fields changed.
 
-use super::fields;
-use super::schema::Schema;
+use crate::edit_reports::{fields, schema::Schema};
 use crate::rest::from_json;
 use node_domain::Rejection;
 use prost_reflect::{DynamicMessage, FieldDescriptor, Kind, MapKey, ReflectMessage, Value};

@@ -22,28 +22,20 @@
 //! - Merge in each client: clients cannot read a sink's credentials, and most objects have no version for a conditional write.
 //! - Never remove the last administrator: a compromised account could not be disabled.
 
-mod direct;
-mod fields;
-mod leases;
 mod merge;
-mod report;
-mod schema;
-
-pub(crate) use direct::DirectEdit;
 
 use crate::descriptors;
+use crate::edit_reports::{fields, report, schema::Schema};
 use crate::in_process::{InProcess, Requester};
 use crate::rest::call::Rpc;
 use node_core::engine::View;
 use node_domain::Rejection;
-use node_services::api::objects::ObjectKey;
-use node_services::request::{Edit, EditOutcome, Oversized, ServiceContext, gated};
+use node_services::request::{Edit, EditOutcome, ObjectKey, Oversized, ServiceContext, gated};
 use prost::Message;
 use prost_reflect::DynamicMessage;
 use proto::edits::{OBJECTS, ObjectMethods};
 use proto::v1;
 use proto::v1::edits_server::{Edits, EditsServer};
-use schema::Schema;
 use std::sync::Arc;
 use tonic::codegen::http;
 use tonic::metadata::MetadataValue;

@@ -2,7 +2,7 @@
 
 use super::protobuf::Schema;
 use crate::descriptors::{Declarations, PACKAGE};
-use crate::edits::DirectEdit;
+use crate::edit_reports::DirectEdit;
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full};
 use node_core::status::Refused;

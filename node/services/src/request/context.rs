@@ -79,7 +79,7 @@ pub struct ServiceParts {
     /// The public URL and the trusted proxies.
     pub http: HttpConfig,
     /// Looks up objects and compares access, for the reports of edits.
-    pub catalog: crate::api::objects::ObjectCatalog,
+    pub catalog: super::ObjectCatalog,
 }
 
 /// The committed outcome of a call.

@@ -4,6 +4,7 @@
 
 mod call;
 mod caller;
+mod catalog;
 pub(crate) mod change_feed;
 mod context;
 mod edit;
@@ -21,6 +22,7 @@ mod warnings;
 
 pub use call::{Call, Reply};
 pub use caller::{Caller, OneAddress, Oversized, RequestScope, TokenStatus};
+pub use catalog::{ObjectCatalog, ObjectKey, StoredObject};
 pub use context::{Committed, ServiceContext, ServiceParts};
 pub use edit::{Describe, Edit, EditOutcome, Transition};
 pub use grpc::{gated, served, sized};

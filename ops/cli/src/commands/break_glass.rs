@@ -143,7 +143,7 @@ fn ask_for_notes(id: u64) -> Result<String, Failure> {
         return Err(Failure::usage("nothing was signed off", "a review needs your findings", hint));
     }
     output::to_stderr(&format!("Read `holdfast break-glass report {id}` first. Your findings, in one line:"));
-    Ok(crate::input::terminal::read_visible()?.unwrap_or_default())
+    Ok(crate::terminal::read_visible()?.unwrap_or_default())
 }
 
 async fn show(session: &Session, client: &Client, id: u64, text_to_sign: bool) -> Result<(), Failure> {

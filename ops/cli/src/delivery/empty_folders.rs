@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     exit::{Exit, Failure},
-    resolver::permissions::may_list_below,
+    permissions::may_list_below,
 };
 
 impl Selection {

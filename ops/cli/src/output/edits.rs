@@ -8,11 +8,12 @@ use std::{
 use proto_client::{EditObserver, v1};
 use serde_json::{Value, json};
 
-use super::{mask::sanitize, to_stderr};
-use crate::{
-    exit::Failure,
-    risk::{Consent, Risk},
+use super::{
+    consent::{Consent, Risk},
+    mask::sanitize,
+    to_stderr,
 };
+use crate::exit::Failure;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Mode {

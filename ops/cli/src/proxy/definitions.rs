@@ -11,7 +11,7 @@ use crate::{
     exit::{ErrorContext, Exit, Failure},
     expression::is_valid_name,
     output::Output,
-    resolver::permissions::has_permission,
+    permissions::has_permission,
     settings::{PROJECT_FILE, PROXIES_MAX, ProxyName},
     variables::{Variables, variable_name},
 };

@@ -2,8 +2,9 @@
 
 use proto_client::{Client, v1};
 
-use super::{has_fields, permissions::has_permission};
+use super::has_fields;
 use crate::{
+    permissions::has_permission,
     project_view::{ProjectView, VariableList},
     value::Plain,
 };

@@ -3,10 +3,10 @@
 use futures::future::try_join_all;
 use proto_client::Client;
 
-use super::permissions::may_list_below;
 use crate::{
     delivery::{Folder, Listing, Reader},
     exit::Failure,
+    permissions::may_list_below,
     project_view::{ProjectView, Variable, VariableList},
     secret_path::folder,
     settings::Session,

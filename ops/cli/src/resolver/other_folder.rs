@@ -4,9 +4,10 @@ use std::collections::{BTreeMap, HashSet};
 
 use proto_client::{Client, v1};
 
-use super::{Write, Writes, permissions::may_list_below};
+use super::{Write, Writes};
 use crate::{
     exit::Failure,
+    permissions::may_list_below,
     risk::{self, Risk},
     settings::Session,
     transfer::join_truncated,

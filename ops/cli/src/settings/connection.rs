@@ -9,7 +9,7 @@ use proto_client::Token;
 use proto_text::shell_word;
 use serde::{Deserialize, Serialize};
 
-use super::{Session, credentials::TokenOrigin, xdg_dir};
+use super::{Session, credentials::TokenOrigin};
 
 const PROFILE_VARIABLE: &str = "HOLDFAST_CONFIG";
 
@@ -117,16 +117,6 @@ impl Session {
         let token_origin = TokenOrigin::File(file);
         Session { addresses, has_address: true, ca_file, server_name, certificate, token, token_origin, ..self.clone() }
     }
-}
-
-/// `$XDG_STATE_HOME/holdfast`.
-pub(crate) fn state_home() -> Option<PathBuf> {
-    xdg_dir(&|name| std::env::var(name).ok(), "XDG_STATE_HOME", ".local/state")
-}
-
-/// `$XDG_CACHE_HOME/holdfast`.
-pub(crate) fn cache_home() -> Option<PathBuf> {
-    xdg_dir(&|name| std::env::var(name).ok(), "XDG_CACHE_HOME", ".cache")
 }
 
 fn absolute(path: &Path) -> PathBuf {

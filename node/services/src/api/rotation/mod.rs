@@ -83,7 +83,7 @@ impl RotationsService {
             }
         }
         if let Some(reads) = reads.as_ref().filter(|_| !message.offboarding) {
-            skipped.extend(seen_by::elsewhere(caller, reads, &environment));
+            skipped.extend(seen_by::in_other_environments(caller, reads, &environment));
         }
         if paths.is_empty() || found > max {
             let why = if skipped.is_empty() || found > max {

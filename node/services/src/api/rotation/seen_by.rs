@@ -83,7 +83,7 @@ pub(super) fn paths(reads: &SeenValues, environment: &EnvironmentName, message: 
 }
 
 /// Refuses the selected values that are still in use in other environments, so that the answer does not look complete.
-pub(super) fn elsewhere(caller: &Caller, reads: &SeenValues, here: &EnvironmentName) -> Vec<v1::RotationRefusal> {
+pub(super) fn in_other_environments(caller: &Caller, reads: &SeenValues, here: &EnvironmentName) -> Vec<v1::RotationRefusal> {
     let view = &reads.query.view;
     let Ok(token) = caller.token_for_reply(view) else { return Vec::new() };
     let access = caller.access(view, token);

@@ -8,7 +8,7 @@ use proto_record::leaf::Outcome;
 use super::search;
 use crate::{advice::environments, exit::Failure, numbers::split_version, settings::Session};
 
-/// The most records that wait for those of another reading, and that are searched to judge a reading.
+/// The most records that wait for those of another reading, and that are searched to evaluate a reading.
 const RECORDS_HELD_MAX: usize = 1_000;
 
 /// Visits the matches in the requested order, and returns what they cover.
@@ -80,11 +80,11 @@ async fn first_with_records(
     for subject in subjects {
         let mut is_found = false;
         let probe = v1::QueryRequest { subject: subject.clone(), limit: RECORDS_HELD_MAX as u32, ..request.clone() };
-        let judge = |record: v1::AuditRecord| {
+        let evaluate = |record: v1::AuditRecord| {
             is_found |= is_relevant(&record);
             Ok(())
         };
-        search::for_each(session, probe, judge).await?;
+        search::for_each(session, probe, evaluate).await?;
         if is_found {
             return Ok(Some(subject));
         }

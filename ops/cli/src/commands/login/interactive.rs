@@ -55,7 +55,7 @@ fn prompt_user_name(why: &str) -> Result<String, Failure> {
     let mut line = String::new();
     if io::stdin().is_terminal() {
         to_stderr("user name:");
-        line = input::terminal::read_visible()
+        line = crate::terminal::read_visible()
             .map_err(|error| Failure::io("cannot ask for the user name", &error))?
             .unwrap_or_default();
     }

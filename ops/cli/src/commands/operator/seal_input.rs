@@ -9,11 +9,9 @@ use zeroize::Zeroizing;
 
 use crate::{
     exit::{ErrorContext, Exit, Failure},
-    input::{
-        self,
-        terminal::{self, Accept},
-    },
+    input,
     settings::Session,
+    terminal::{self, Accept},
 };
 
 /// Longest share, passphrase or key that is read.

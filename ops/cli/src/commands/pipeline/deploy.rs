@@ -19,6 +19,7 @@ use crate::{
     masking::values_to_mask,
     process::Signals,
     resolver,
+    risk::Consent,
     settings::Session,
     value::Plain,
 };
@@ -146,7 +147,7 @@ impl Deploy {
             return Err(Failure::usage("cannot use the arguments", why, "write PATH @FILE for each secret"));
         }
         let item = |[path, value]: &[String; 2]| {
-            let new = input::read_value(session, std::slice::from_ref(value), self.json)?;
+            let new = input::read_value(&session.out, Consent::of(session), std::slice::from_ref(value), self.json)?;
             self.empty.confirm(session, new.emptied(path, None))?;
             Ok(Item { path: path.clone(), new, old: None })
         };

@@ -21,11 +21,11 @@ use crate::{
         location::Location,
     },
     exit::{Cause, ErrorContext, Exit, Failure},
-    input::terminal,
     output::{self, mask::sanitize_lines},
     resolver::{Write, Writes},
     risk::{self, Consent, Risk},
     settings::Session,
+    terminal,
     transfer::join_truncated,
     value::Plain,
 };

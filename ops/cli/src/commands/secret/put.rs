@@ -12,6 +12,7 @@ use crate::{
     exit::{Cause, ErrorContext, Failure},
     input::{self, GenerateSpec},
     resolver::{self, Purpose, Write, WriteTarget, Writes},
+    risk::Consent,
     settings::{PROJECT_FILE, Session},
     value::Plain,
 };
@@ -167,7 +168,7 @@ impl Put {
         }
         let fields = match self.sources.as_slice() {
             [] => Plain::Fields(Default::default()),
-            sources => input::read_value(session, sources, false)?,
+            sources => input::read_value(&session.out, Consent::of(session), sources, false)?,
         };
         if !matches!(fields, Plain::Fields(_)) {
             return Err(Failure::usage("cannot patch a whole value", only_fields, "without --patch the whole value is replaced"));
@@ -206,7 +207,7 @@ pub(super) fn read_value(
     as_json: bool,
     empty: AllowEmpty,
 ) -> Result<Plain, Failure> {
-    match input::read_value(session, sources, as_json) {
+    match input::read_value(&session.out, Consent::of(session), sources, as_json) {
         Err(failure) if *failure.cause() != Cause::EmptyPipe => Err(failure),
         Err(_) if path.contains('=') => Err(resolver::value_as_path()),
         Err(_) if empty.allow_empty && !as_json => Ok(Plain::bytes(Vec::new())),

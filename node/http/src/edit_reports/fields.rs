@@ -1,7 +1,7 @@
 //! An object as a flat list of fields, such as `grants.networks`, each with its values as text.
 
 use crate::descriptors;
-use node_services::api::objects::StoredObject;
+use node_services::request::StoredObject;
 use prost_reflect::{DynamicMessage, FieldDescriptor, ReflectMessage, Value};
 use proto::v1;
 use std::collections::BTreeMap;
@@ -25,21 +25,21 @@ const NOT_SETTINGS: [&str; 13] = [
 
 /// A field that is not empty.
 #[derive(Default)]
-pub(super) struct Field {
-    pub(super) items: Vec<String>,
-    pub(super) is_list: bool,
-    pub(super) number: u64,
+pub(crate) struct Field {
+    pub(crate) items: Vec<String>,
+    pub(crate) is_list: bool,
+    pub(crate) number: u64,
 }
 
-pub(super) fn decode(stored: StoredObject) -> Option<DynamicMessage> {
+pub(crate) fn decode(stored: StoredObject) -> Option<DynamicMessage> {
     DynamicMessage::decode(descriptors::message(stored.message_name)?, stored.bytes.as_slice()).ok()
 }
 
-pub(super) fn is_setting(field: &FieldDescriptor) -> bool {
+pub(crate) fn is_setting(field: &FieldDescriptor) -> bool {
     !NOT_SETTINGS.contains(&field.name())
 }
 
-pub(super) fn flatten(message: &DynamicMessage) -> BTreeMap<String, Field> {
+pub(crate) fn flatten(message: &DynamicMessage) -> BTreeMap<String, Field> {
     let mut all = BTreeMap::new();
     for (field, value) in message.fields().filter(|(field, _)| is_setting(field)) {
         let name = field.name();
@@ -67,7 +67,7 @@ pub(super) fn flatten(message: &DynamicMessage) -> BTreeMap<String, Field> {
 }
 
 /// Formats one value of the field `name`. Equivalent values produce the same text.
-pub(super) fn text(name: &str, value: &Value) -> String {
+pub(crate) fn text(name: &str, value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Bool(flag) => flag.to_string(),

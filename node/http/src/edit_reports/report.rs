@@ -7,8 +7,7 @@ use node_domain::State;
 use node_domain::areas::proxies::AllowRule;
 use node_domain::glob;
 use node_domain::networks;
-use node_services::api::objects::ObjectKey;
-use node_services::request::{ServiceContext, Transition};
+use node_services::request::{ObjectKey, ServiceContext, Transition};
 use prost_reflect::{DynamicMessage, ReflectMessage};
 use proto::edits::{ObjectKind, ObjectMethods};
 use proto::v1::{self, RiskKind};
@@ -18,16 +17,16 @@ use std::collections::{BTreeMap, BTreeSet};
 const VALUE_CHARS_MAX: usize = 200;
 
 /// The object of an edit, and how the caller has asked for it.
-pub(super) struct Subject {
-    pub(super) object: &'static ObjectMethods,
-    pub(super) key: ObjectKey,
+pub(crate) struct Subject {
+    pub(crate) object: &'static ObjectMethods,
+    pub(crate) key: ObjectKey,
     /// Whether the caller has named each field that changes.
-    pub(super) is_update: bool,
+    pub(crate) is_update: bool,
     /// Whether only the risks are needed.
-    pub(super) is_direct: bool,
+    pub(crate) is_direct: bool,
 }
 
-pub(super) fn describe(services: &ServiceContext, subject: &Subject, transition: &Transition) -> v1::EditReport {
+pub(crate) fn describe(services: &ServiceContext, subject: &Subject, transition: &Transition) -> v1::EditReport {
     let object = subject.object;
     let key = &subject.key;
     let catalog = services.catalog;

@@ -6,7 +6,10 @@ use futures::{StreamExt, TryStreamExt, future::join_all, stream};
 use proto_client::{CALLS_IN_FLIGHT, Client, ClientError, v1};
 use tonic::Code;
 
-use crate::exit::{ErrorContext, Failure};
+use crate::{
+    environment_list::environments,
+    exit::{ErrorContext, Failure},
+};
 
 /// Keeps a usual request below the size for which the client opens a second connection.
 const PATHS_PER_CALL: usize = 256;
@@ -61,7 +64,7 @@ pub(crate) async fn listable_environments(client: &Client) -> Result<Vec<(v1::En
         rules.extend(none_if_refused(policy)?.unwrap_or_default().rules);
     }
     rules.retain(|rule| !rule.deny && rule.capabilities.iter().any(|capability| capability == "list"));
-    let listable = super::environments(client).await?.into_iter().map(|environment| {
+    let listable = environments(client).await?.into_iter().map(|environment| {
         let has_rule = is_root || rules.iter().any(|rule| rule.environment == "*" || rule.environment == environment.name);
         let is_in_scope = token.environments.is_empty() || token.environments.contains(&environment.name);
         (environment, has_rule && is_in_scope)

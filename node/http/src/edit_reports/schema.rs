@@ -1,13 +1,13 @@
 //! Field metadata that the protobuf schema lacks: which fields of each object kind are keys, restrictions or credentials.
 
 use node_domain::Rejection;
-use node_services::api::objects::ObjectKey;
+use node_services::request::ObjectKey;
 use prost_reflect::{DynamicMessage, MethodDescriptor, ReflectMessage, Value};
 use proto::edits::ObjectKind;
 
 /// The kind of change that makes a field less restrictive.
 #[derive(Clone, Copy)]
-pub(super) enum Weakened {
+pub(crate) enum Weakened {
     /// It becomes empty or false. For a map, it loses an entry.
     Cleared,
     /// It was empty or false.
@@ -28,7 +28,7 @@ pub(super) enum Weakened {
 
 impl Weakened {
     /// Whether the field grants something, such as a network or a lifetime. The others take away from a safeguard.
-    pub(super) fn only_widens(self) -> bool {
+    pub(crate) fn only_widens(self) -> bool {
         matches!(self, Set | Widened | Raised | Increased)
     }
 }
@@ -37,19 +37,19 @@ use Weakened::{Becomes, Cleared, Increased, Lowered, Narrowed, Raised, Set, Shru
 
 type Fields = &'static [&'static str];
 
-pub(super) struct Schema {
-    pub(super) key: Fields,
+pub(crate) struct Schema {
+    pub(crate) key: Fields,
     /// The field of the write request that contains the object, if it is not the request itself.
     body: &'static str,
     /// Whether fields that the write request omits keep their stored values.
-    pub(super) is_partial: bool,
-    pub(super) changes_access: bool,
+    pub(crate) is_partial: bool,
+    pub(crate) changes_access: bool,
     /// Whether deleting the object removes a protection.
-    pub(super) is_safeguard: bool,
+    pub(crate) is_safeguard: bool,
     /// Fields that hold credentials. Their values are never shown.
-    pub(super) credentials: Fields,
+    pub(crate) credentials: Fields,
     /// Where the credentials are sent. Only the origin of a URL is shown.
-    pub(super) destinations: Fields,
+    pub(crate) destinations: Fields,
 }
 
 const NAMED: Schema = Schema {
@@ -65,7 +65,7 @@ const ACCESS_CONTROL: Schema = Schema { changes_access: true, ..NAMED };
 const IN_ENVIRONMENT: Schema = Schema { key: &["environment", "name"], ..NAMED };
 
 impl Schema {
-    pub(super) fn for_kind(kind: ObjectKind) -> Schema {
+    pub(crate) fn for_kind(kind: ObjectKind) -> Schema {
         use ObjectKind as K;
         match kind {
             K::Policy => Schema { body: "policy", ..ACCESS_CONTROL },
@@ -99,14 +99,14 @@ impl Schema {
         }
     }
 
-    pub(super) fn body_mut<'a>(&self, request: &'a mut DynamicMessage) -> &'a mut DynamicMessage {
+    pub(crate) fn body_mut<'a>(&self, request: &'a mut DynamicMessage) -> &'a mut DynamicMessage {
         match request.descriptor().get_field_by_name(self.body) {
             Some(field) => request.get_field_mut(&field).as_message_mut().expect("the body of a request is a message"),
             None => request,
         }
     }
 
-    pub(super) fn extract_key(&self, request: &DynamicMessage) -> ObjectKey {
+    pub(crate) fn extract_key(&self, request: &DynamicMessage) -> ObjectKey {
         let body = request.get_field_by_name(self.body);
         let body = body.as_deref().and_then(Value::as_message).unwrap_or(request);
         let entry = |field: &&str| Some(((*field).to_owned(), body.get_field_by_name(field)?.as_str()?.to_owned()));
@@ -114,7 +114,7 @@ impl Schema {
     }
 
     /// A request that has only those fields of the key that the method takes.
-    pub(super) fn request(&self, method: &MethodDescriptor, key: &ObjectKey) -> DynamicMessage {
+    pub(crate) fn request(&self, method: &MethodDescriptor, key: &ObjectKey) -> DynamicMessage {
         let mut request = DynamicMessage::new(method.input());
         let body = self.body_mut(&mut request);
         for field in body.descriptor().fields().filter(|field| self.key.contains(&field.name())) {
@@ -123,7 +123,7 @@ impl Schema {
         request
     }
 
-    pub(super) fn check_key(&self, key: &ObjectKey) -> Result<(), Rejection> {
+    pub(crate) fn check_key(&self, key: &ObjectKey) -> Result<(), Rejection> {
         match key.0.keys().find(|field| !self.key.contains(&field.as_str())) {
             Some(unknown) => Err(Rejection::invalid(format!("unknown key field {unknown:?}; expected: {:?}", self.key))),
             None => Ok(()),
@@ -131,7 +131,7 @@ impl Schema {
     }
 
     /// Returns the object's display name, such as `production:orders-db`.
-    pub(super) fn name(&self, key: &ObjectKey) -> String {
+    pub(crate) fn name(&self, key: &ObjectKey) -> String {
         self.key.iter().map(|field| key.get(field)).filter(|part| !part.is_empty()).collect::<Vec<_>>().join(":")
     }
 }
@@ -140,7 +140,7 @@ const BINDINGS: (Weakened, Fields) = (Widened, &["grants.networks", "grants.envi
 const LIFETIME: (Weakened, Fields) = (Increased, &["grants.ttl_ms", "grants.ttl_ms_max"]);
 
 /// The fields of a kind that restrict something. Deny rules and the conditions of rules are compared in `report`.
-pub(super) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
+pub(crate) fn restrictions(kind: ObjectKind) -> &'static [(Weakened, Fields)] {
     use ObjectKind as K;
     match kind {
         K::Policy | K::Role | K::Entity | K::Group | K::Token | K::Person | K::Pdca | K::Expiry => &[],
