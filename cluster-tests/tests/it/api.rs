@@ -531,7 +531,7 @@ async fn a_conditional_patch_is_merged_only_into_the_expected_version() {
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_unconditional_patches_through_all_nodes_are_all_applied() {
     let fixture = start().await;
-    fixture.clients[0].secrets().put(put("app/config", structured(&[]))).await.unwrap();
+    fixture.clients[0].secrets().put(v1::PutRequest { allow_empty: true, ..put("app/config", structured(&[])) }).await.unwrap();
     for round in 0..10 {
         let patches = fixture.clients.iter().enumerate().map(|(node, client)| async move {
             client.secrets().patch(patch(None, &format!("{round}-{node}"), "1")).await.unwrap()

@@ -91,10 +91,11 @@ async fn put_reports_expiry_rotation_and_likely_mistakes() {
     assert!(!fixture.put("db/short", "another", &[]).contains("same"));
     for (value, warning) in [
         ("value\n\n", "ends with a newline, which is kept"),
-        ("\u{feff}value", "begins with a byte-order mark, which is kept"),
-        ("va\u{200b}lue", "contains an invisible character (U+200B), which is kept"),
+        ("\u{feff}value\nmore", "begins with a byte-order mark, which is kept"),
+        ("va\u{200b}lue\nmore", "contains an invisible character (U+200B), which is kept"),
     ] {
-        let output = fixture.put("db/noted", value, &["--yes"]);
+        // A document gets a note. A single line would need confirmation.
+        let output = fixture.put("db/noted", value, &[]);
         assert!(output.contains(warning), "{output}");
     }
 }

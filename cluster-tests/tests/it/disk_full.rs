@@ -83,7 +83,7 @@ async fn a_full_disk_pauses_the_leader_and_it_resumes_with_all_data_and_without_
     // First write more than the log has preallocated, then so little that only the databases lack space.
     for (count, bytes) in [(20_u8, 200 << 10), (1, 10)] {
         let filler = fill(&disk);
-        let value = |number: u8| vec![number; bytes];
+        let value = |number: u8| vec![b'a' + number; bytes];
         for number in 0..count {
             put(&client, &format!("app/{number}"), &value(number)).await;
         }

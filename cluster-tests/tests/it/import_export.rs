@@ -32,7 +32,8 @@ impl CliFixture {
 
     /// The secrets in a folder, as JSON.
     fn secrets(&self, folder: &str) -> Value {
-        let text = self.stdout_of(&["export", "-q", "-e", "development", "--format", "json", "--prefix", folder]);
+        let text =
+            self.stdout_of(&["export", "-q", "-e", "development", "--format", "json", "--prefix", folder, "--optional", folder]);
         serde_json::from_str(&text).unwrap()
     }
 

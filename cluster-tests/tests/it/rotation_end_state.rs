@@ -84,7 +84,8 @@ async fn the_password_changes_inside_urls_and_other_fields(fixture: &Fixture) {
 async fn the_first_user_is_not_copied_from_the_second(fixture: &Fixture) {
     fixture.create_user("pair");
     fixture.put("app/pair", &json!({"username": "pair", "password": "old-one"}));
-    let schedule = "rotate schedule app/pair --never --connection db --strategy two-users --grace-min 1s --grace-max 1s --second-user green --strategy graceful";
+    let schedule =
+        "rotate schedule app/pair --never --connection db --strategy two-users --grace-min 1s --grace-max 1s --second-user green";
     assert_eq!(fixture.run(schedule).0, Some(2), "without --user, the first user's name would be lost after one rotation");
     fixture.succeeds(&format!("{schedule} --user pair"));
     let limits =

@@ -26,7 +26,8 @@ fn verify(fixture: &Fixture, with_keys: bool) -> (Option<i32>, String) {
     let home = fixture.cluster.home(1);
     let seal = home.join("seal.json");
     let key = home.join("seal.key");
-    let mut arguments = vec!["snapshot", "verify", backups.to_str().unwrap()];
+    // These snapshots were saved by hand, so there is no audit backup.
+    let mut arguments = vec!["snapshot", "verify", backups.to_str().unwrap(), "--yes"];
     if with_keys {
         arguments.extend(["--seal-file", seal.to_str().unwrap(), "--seal-key-file", key.to_str().unwrap()]);
     }

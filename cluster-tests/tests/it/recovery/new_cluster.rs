@@ -199,7 +199,8 @@ async fn clusters_that_share_a_backup_location_are_restored_independently() {
         "it is based on this cluster's snapshot"
     );
     let seal = ["seal.json", "seal.key"].map(|name| fixture.cluster.home(0).join(name).display().to_string());
-    fixture.stdout_of("holdfast", &["snapshot", "verify", &location, "--seal-file", &seal[0], "--seal-key-file", &seal[1]]);
+    fixture
+        .stdout_of("holdfast", &["snapshot", "verify", &location, "--yes", "--seal-file", &seal[0], "--seal-key-file", &seal[1]]);
     fixture.destroy_all_nodes();
     fixture.cluster.prepare_node();
     let report: serde_json::Value =

@@ -18,8 +18,8 @@ fn rewrapped_keys(world: &World, name: &str) -> WrappedKeys {
 }
 
 /// Whether the newest alert says that backups of the seal are outdated. Without it, operators would find out only during a recovery.
-fn warns_of_outdated_backup(world: &World) -> bool {
-    world.state.guard().outbox.alerts().next_back().is_some_and(|alert| alert.text.contains("back up a node's seal.json again"))
+fn last_alert_says(world: &World, advice: &str) -> bool {
+    world.state.guard().outbox.alerts().next_back().is_some_and(|alert| alert.text.contains(advice))
 }
 
 fn rotate_root(version: u32, change: impl FnOnce(&mut WrappedKeys) + 'static) -> Request {
@@ -39,7 +39,7 @@ fn a_new_root_key_wraps_every_key_of_the_state() {
         .when("holdfast", rotate_root(2, |_| {}))
         .then_records(["key.rotate-root - - v2 done", "alert.raise - the root key v2 done"])
         .by("holdfast");
-    assert!(warns_of_outdated_backup(&outcome.world));
+    assert!(last_alert_says(&outcome.world, "copy a node's seal.json again"));
     let state = &outcome.world.state;
     assert_eq!(state.keys().root(), 2);
     assert_eq!(rewrapped_keys(&outcome.world, "by root v2"), {
@@ -119,9 +119,9 @@ fn seal_changes_are_ordered_by_generation() {
     assert_eq!(outcome.world.state.keys().seal().map(|seal| seal.generation), Some(4));
     let refused = outcome.when("holdfast", changed(3, "0011")).then_refuses("the seal is at generation 4, not generation 3");
     let same = refused.when("holdfast", changed(5, "0011")).then_is_done();
-    assert!(!warns_of_outdated_backup(&same));
+    assert!(!last_alert_says(&same, "earlier copies open only with the old seal"));
     let other = same.when("holdfast", changed(6, "2233")).then_is_done();
-    assert!(warns_of_outdated_backup(&other));
+    assert!(last_alert_says(&other, "earlier copies open only with the old seal"));
 }
 
 #[test]

@@ -87,10 +87,12 @@ fn an_event_for_any_commit_needs_a_protected_or_bound_ref() {
         pipeline
     };
     for event in ["deployment", "deployment_status", "registry_package"] {
-        let pipelines = [shop_pipeline(), binding("ref", "*"), binding("event_name", event)];
-        for (git_ref, protected, expected) in
-            [("", "false", [false; 3]), ("refs/heads/a", "false", [false, true, true]), ("refs/heads/a", "true", [true; 3])]
-        {
+        let pipelines = [shop_pipeline(), binding("ref", "*"), binding("ref", "refs/heads/a"), binding("event_name", event)];
+        for (git_ref, protected, expected) in [
+            ("", "false", [false; 4]),
+            ("refs/heads/a", "false", [false, false, true, true]),
+            ("refs/heads/a", "true", [true; 4]),
+        ] {
             let claims = [("repository_id", "4711"), ("event_name", event), ("ref", git_ref), ("ref_protected", protected)];
             assert_eq!(pipelines.each_ref().map(|pipeline| admit(pipeline, &claims).is_ok()), expected, "{claims:?}");
         }
