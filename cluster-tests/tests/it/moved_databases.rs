@@ -125,7 +125,7 @@ async fn large_databases_are_rebuilt_in_the_background() {
     let client = cluster.client(None).await;
     put_all(&client, 1).await;
     for number in 0..17_u8 {
-        let value = Some(v1::Value { kind: Some(v1::value::Kind::Bytes(vec![number; 1 << 20].into())) });
+        let value = Some(v1::Value { kind: Some(v1::value::Kind::Bytes(vec![b'a' + number; 1 << 20].into())) });
         let request =
             v1::PutRequest { environment: "staging".into(), path: format!("large/{number}"), value, ..Default::default() };
         client.secrets().put(request).await.unwrap();

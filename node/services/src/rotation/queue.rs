@@ -220,7 +220,7 @@ mod tests {
     use super::*;
     use crate::rotation::calendar::tests::schedule;
     use node_core::testing::fixture;
-    use node_domain::rotation::When;
+    use node_domain::rotation::{GeneratorKind, When};
 
     #[test]
     fn a_schedule_that_is_made_again_counts_although_it_has_the_version_of_the_old_one() {
@@ -229,7 +229,8 @@ mod tests {
         let home = world.state.environment(&EnvironmentName::parse("production").unwrap()).unwrap();
         let scheduled = |when| {
             let mut rotation = EnvironmentRotations::default();
-            let schedule = schedule(when, None);
+            let mut schedule = schedule(when, None);
+            schedule.generator.kind = Some(GeneratorKind::Password);
             rotation.schedules.insert(schedule.target.clone(), Arc::new(schedule));
             rotation
         };

@@ -64,8 +64,8 @@ impl Project {
     fn reader(&self, view: &ProjectView) -> Reader {
         let environment = self.environment().to_owned();
         let mut cache = Snapshot::default();
-        for prefix in view.file.folders() {
-            let prefix = crate::secret_path::folder(&prefix);
+        for entry in view.file.folders() {
+            let prefix = crate::secret_path::folder(entry.trim_prefix(&format!("{environment}:")));
             let paths = self.secrets.keys().filter(|path| path.starts_with(&prefix)).cloned().collect();
             cache.folders.insert(Folder { environment: environment.clone(), prefix }, Listing { paths, read_at_ms: 0 });
         }

@@ -99,7 +99,8 @@ fn help_uses_only_standard_words() {
     for (path, command) in &commands {
         let mut text = format!("{} {}", command.get_about().unwrap(), command.get_after_help().cloned().unwrap_or_default());
         for flag in command.get_arguments().filter(|flag| !flag.is_hide_set()) {
-            let _ = write!(text, " {:?} {}", flag.get_value_names(), flag.get_help().unwrap());
+            let value_names = flag.get_value_names().filter(|_| flag.get_action().takes_values());
+            let _ = write!(text, " {value_names:?} {}", flag.get_help().unwrap());
         }
         wrong.extend(INVENTED_WORDS.iter().filter(|word| text.contains(**word)).map(|word| format!("{path}: {word}")));
         let flags = text.split([' ', '\n', '`', ',', '.']).filter_map(|word| word.strip_prefix("--"));
