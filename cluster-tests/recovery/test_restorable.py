@@ -53,9 +53,13 @@ class Restorable(Case):
         self.assertEqual(shown.returncode, 8)
         self.assertIn("it is stale", shown.stdout)
         self.assertRegex(shown.stdout, r"\d+ bytes at record \d+;", "the time of the drill is not the time of the data")
-        self.assertEqual(self.live.drill(self.offsite, "--report-to-cluster", "--max-age=1h")[0], 0)
+        del self.live.variables["HOLDFAST_YES"]
+        code, report = self.live.drill(self.offsite, "--report-to-cluster", "--max-age=1h")
+        self.assertEqual((code, self.live.indicator("drill")["status"]), (9, "warn"))
+        self.assertIn("no audit backup", report["gap"])
+        self.assertEqual(self.live.drill(self.offsite, "--report-to-cluster", "--max-age=1h", "--yes")[0], 0)
         self.assertEqual(self.live.indicator("drill")["status"], "pass")
-        self.live.run("operator", "rotate")
+        self.live.run("operator", "rotate", "--yes")
         until("health asks for another drill", lambda: "new root key" in self.live.indicator("drill")["says"])
 
     def test_a_damaged_snapshot_is_reported_and_replaced(self):

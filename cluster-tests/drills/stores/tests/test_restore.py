@@ -53,4 +53,5 @@ class Restore(StoreCase):
         self.route("apps", "--prefix app/ --from aws --every 1s --stale-max 2s")
         self.sh("holdfast route pause apps && holdfast snapshot save --to backups")
         until("reads are refused", lambda: "is stale" in self.attempt("holdfast get app/key").stderr)
-        self.assertIn("a secret can be read", self.sh(f"holdfast drill --from backups --seal {self.cluster.home}/kit/node1 2>&1"))
+        drill = f"holdfast drill --from backups --seal {self.cluster.home}/kit/node1 --yes"
+        self.assertIn("a secret can be read", self.sh(f"{drill} 2>&1"))

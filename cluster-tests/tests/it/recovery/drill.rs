@@ -23,7 +23,8 @@ async fn a_drill_passes_with_good_snapshots_and_fails_with_a_wrong_canary() {
     std::fs::write(&canaries, format!("# known secrets\n{ENVIRONMENT}:canary {uppercase}\n")).unwrap();
     let report = fixture.directory.path().join("drill.json");
     let drill = |canaries: &Path| {
-        let fixed = ["drill", "--from", backups.to_str().unwrap(), "--seal", seal.to_str().unwrap()];
+        // `snapshot save --to` writes no audit backup.
+        let fixed = ["drill", "--yes", "--from", backups.to_str().unwrap(), "--seal", seal.to_str().unwrap()];
         let extra = ["--report", report.to_str().unwrap(), "--canaries", canaries.to_str().unwrap(), "--report-to-cluster"];
         fixture.code_and_output("holdfast", &[&fixed[..], &extra[..]].concat())
     };

@@ -25,7 +25,7 @@ use zeroize::Zeroizing;
 use super::install::{absolute, backups, restore_kit::RestoreInputs};
 use crate::{
     exit::{ErrorContext, Exit, Failure},
-    output::time::parse_duration,
+    output::{coverage, time::parse_duration},
     settings::Session,
 };
 use keys::KeySource;
@@ -106,11 +106,12 @@ impl Drill {
         let signed = report.sign(&scratch.keys()?.signer());
         std::fs::write(&path, &signed).map_err(|error| Failure::io(format!("cannot write {}", path.display()), &error))?;
         session.out.show(&report, |out| report.write_text(out, &path))?;
-        if self.report_to_cluster {
+        // The cluster knows only "passed" and "failed", so after an incomplete drill it keeps asking for one.
+        if self.report_to_cluster && (report.gap.is_none() || !report.passed()) {
             self.send_report(session, &report, &signed).await?;
         }
         if report.passed() {
-            return Ok(());
+            return coverage::require_complete(report.gap);
         }
         Err(Failure::new(Exit::Integrity, "the drill failed", format!("{} shows which step failed", path.display()))
             .hint("these snapshots could not restore the cluster: investigate now"))

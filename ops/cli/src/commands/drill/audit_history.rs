@@ -34,9 +34,12 @@ pub(super) async fn check(
     // A downloaded snapshot has no audit records, and a cluster may be set up to back up none.
     if !expected.has_files && !expected.is_copied {
         let last = expected.last;
-        session.out.warn(&format!(
-            "this location has no audit backup, so a restore lacks audit records 1 to {last}; the nodes write one to backup.to"
-        ));
+        let gap = format!("this location has no audit backup, so a restore lacks audit records 1 to {last}");
+        if session.yes {
+            session.out.note(&gap);
+        } else {
+            report.gap = Some(format!("{gap}: test the cluster's backup.to, or pass --yes if you only need the secrets"));
+        }
         return Ok(true);
     }
     let log = AuditLog::wait(client, expected, Duration::ZERO).await?;

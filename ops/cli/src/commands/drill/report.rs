@@ -56,6 +56,9 @@ pub(super) struct Report {
     warnings: Vec<String>,
     /// The restore's notes, such as on the seal that it used.
     notes: Vec<String>,
+    /// What the drill could not test, unless the user has accepted that.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) gap: Option<String>,
 }
 
 impl Report {
@@ -79,6 +82,7 @@ impl Report {
             steps: Vec::new(),
             warnings: Vec::new(),
             notes: Vec::new(),
+            gap: None,
         }
     }
 
