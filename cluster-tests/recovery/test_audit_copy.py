@@ -113,6 +113,8 @@ class AuditCopy(Case):
                 done = cluster.attempt(*command.split(), "-o=table")
                 self.assertIn(lost, done.stdout + done.stderr)
                 self.assertNotRegex(done.stdout + done.stderr, WAIT_ADVICE)
+        self.assertEqual(cluster.attempt("audit", "export", f"--out={self.home}/all").returncode, 9)
+        cluster.run("audit", "export", f"--from-seq={self.last_missing + 1}", f"--out={self.home}/remaining")
 
     def test_a_promotion_names_archived_records_that_are_gone_with_the_backup_location(self):
         small = ("journal.keep_ms=1", "storage.segment_bytes=262144", "replication.entries_kept=0")

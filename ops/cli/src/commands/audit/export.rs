@@ -20,7 +20,7 @@ use crate::{
         hex,
     },
     nodes,
-    output::time,
+    output::{coverage, time},
     settings::Session,
 };
 
@@ -112,9 +112,8 @@ impl Export {
             let why = format!("the journal holds records {} to {}", head.message.first_seq, head.message.seq);
             return Err(Failure::usage("there is nothing to export", why, "choose other records"));
         }
-        if first == head.message.first_seq {
-            completeness::missing_since(&head, self.from_seq).into_iter().for_each(|missing| session.out.warn(&missing.text));
-        }
+        let missing = completeness::missing_since(&head, self.from_seq).filter(|_| first == head.message.first_seq);
+        let gap = missing.map(|missing| format!("{}; --from-seq {first} exports only the remaining records", missing.text));
         let proofs = self.prove_boundaries(session, &node, [first, last]).await?;
         let archived = head.note_archived(first, session);
         let before = link_before(&node, &head, first).await?;
@@ -141,7 +140,8 @@ impl Export {
         }
         let document = json!({ "bundle": self.out, "first": first, "last": last, "chain": hex(&link), "archived": archived });
         let message = format!("records {first} to {last} are in {}; the chain ends in {last}:{}", self.out.display(), hex(&link));
-        session.out.done(&document, &message)
+        session.out.done(&document, &message)?;
+        coverage::require_complete(gap)
     }
 
     /// When a period is exported, returns the proof files for its first and last record. They show that none between is missing.
