@@ -19,6 +19,13 @@ class Folders(Case):
         self.fails(2, "-e NAME", "holdfast export", HOLDFAST_ENV="")
         self.assertEqual(list(self.json("holdfast export -e $APP")), ["payroll/KEY"])
 
+    def test_an_environment_is_exported_as_empty_only_if_the_token_could_see_all_its_secrets(self):
+        self.sh("holdfast env create $APP")
+        self.assertEqual(self.sh("holdfast export -q -e $APP --format json 2>&1").strip(), "{}")
+        self.sh("holdfast put $APP:payroll/KEY - <<< x")
+        token = self.token("$APP:other/*:read,list")
+        self.assertEqual(self.fails(3, "this token may list", "holdfast export -e $APP", HOLDFAST_TOKEN=token).stdout, "")
+
     def test_every_command_refuses_an_empty_prefix(self):
         self.write("a.env", "A=1")
         lines = ["run {} -- true", "export {}", "export --all {}", "import a.env {}", "rotate now {}", "snapshot restore {}"]

@@ -25,6 +25,7 @@ use crate::{
     output::Format,
     process::Signals,
     project_view::ProjectView,
+    permissions::has_permission,
     resolver::Purpose,
     secret_file::write_atomically,
     secret_path::folder,
@@ -118,8 +119,11 @@ impl Export {
         view.allow_empty(&self.optional)?;
         let environment = view.environment.clone();
         let entries = project::read(session, client, view, &self.allow).await?;
-        if entries.is_empty() {
-            self.report_empty(session, &format!("the project has no variables in {environment}"))?;
+        // A new project has no secrets yet, but that must not replace a working file.
+        if entries.is_empty() && self.overwrite {
+            let why = format!("the project has no variables in {environment}");
+            let hint = "run `holdfast ls` to see what exists; the file is unchanged";
+            return Err(Failure::new(Exit::NotFound, "nothing was exported", why).hint(hint));
         }
         self.write_entries(session, &entries)?;
         let noun = if entries.len() == 1 { "variable" } else { "variables" };
@@ -139,9 +143,7 @@ impl Export {
         for typed in prefixes.into_iter().rev() {
             let (environment, prefix) = resolve_prefix(session, client, typed).await?;
             let mut listed = list(client, &environment, &prefix, &taken).await?;
-            if listed.is_empty() && typed.is_none() {
-                self.report_empty(session, &format!("there is no secret in {environment}"))?;
-            } else if listed.is_empty() && !self.optional.iter().any(|name| is_same_folder(name, typed)) {
+            if listed.is_empty() && !self.may_be_empty(client, &environment, typed).await? {
                 return Err(empty_folder(&environment, &prefix, typed));
             }
             listed.retain(|secret| !taken.contains(&self.name(&secret.path, &prefix)));
@@ -154,6 +156,14 @@ impl Export {
             }
         }
         Ok(secrets)
+    }
+
+    /// A whole environment is known to be empty only if the caller may list any path in it. Even then it replaces no working file.
+    async fn may_be_empty(&self, client: &Client, environment: &str, typed: Option<&str>) -> Result<bool, Failure> {
+        if typed.is_some() {
+            return Ok(self.optional.iter().any(|name| is_same_folder(name, typed)));
+        }
+        Ok(!self.overwrite && has_permission(client, environment, "any", "list").await?)
     }
 
     async fn export_folders(&self, session: &Session, client: &Client) -> Result<(), Failure> {
@@ -174,16 +184,6 @@ impl Export {
         }
         session.out.note(&format!("exported {} of {}", count_secrets(entries.len()), join_truncated(&environments)));
         batch_result("exported", done, done + failed.len(), failed)
-    }
-
-    /// An empty source is a warning, but it must not replace a working file.
-    fn report_empty(&self, session: &Session, message: &str) -> Result<(), Failure> {
-        if self.overwrite {
-            let hint = "run `holdfast ls` to see what exists; the file is unchanged";
-            return Err(Failure::new(Exit::NotFound, "nothing was exported", message).hint(hint));
-        }
-        session.out.warn(message);
-        Ok(())
     }
 
     fn write_entries(&self, session: &Session, entries: &[(String, Plain)]) -> Result<(), Failure> {
