@@ -121,6 +121,18 @@ class FullExport(Case):
         context = ssl.create_default_context(cafile=self.cluster.kit / "ca.pem")
         urllib.request.urlopen(urllib.request.Request(url, json.dumps(body).encode(), headers), context=context).close()
 
+    def test_no_token_goes_to_vault_without_tls_unless_that_is_allowed(self):
+        # Nothing can listen on port 0.
+        line = "holdfast import vault --vault-addr 'http://[::ffff:127.0.0.1]:0' --yes"
+        self.fails(2, "--allow-http", line, VAULT_TOKEN="dummy")
+
+    def test_an_import_is_incomplete_until_protected_folders_have_their_rules(self):
+        self.sh("holdfast env create qa && holdfast put qa:pay/key --generate 16 && holdfast change require qa:pay/ --yes")
+        self.sh("holdfast export --all --prefix qa:pay/ | sed s/qa/qb/g > all.json")
+        done = self.fails(9, "holdfast change require qb:pay/", "holdfast import --all all.json")
+        self.assertIn("2 written", done.stdout)
+        self.sh("holdfast change require qb:pay/ --yes && holdfast import --all all.json")
+
     def test_another_cluster_exports_what_it_has_imported(self):
         other = {"HOLDFAST_CONFIG": self.start_cluster().variables["HOLDFAST_CONFIG"]}
         self.sh(

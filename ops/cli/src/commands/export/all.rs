@@ -143,7 +143,7 @@ impl FullExport {
         Ok(())
     }
 
-    /// Lists the approval rules that cover exported secrets, so that an import can warn that they are missing.
+    /// Lists the approval rules that cover exported secrets, so that an import can report that they are missing.
     async fn note_protected_folders(&mut self, client: &Client) -> Result<(), Failure> {
         let response = client.changes().list_rules(v1::ListChangeRulesRequest::default()).await;
         let rules = match response.context(|| "list the protected folders".to_owned()) {

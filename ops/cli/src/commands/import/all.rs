@@ -75,7 +75,27 @@ pub(super) async fn run(session: &Session, options: &FileImport) -> Result<(), F
         report.add(format!("role {}", role.name), importer.import_role(role).await)?;
     }
     report_omissions(session, &archive);
-    report.show(session, options.dry_run)
+    report.show(session, options.dry_run)?;
+    check_protected_folders(&importer.client, &archive).await
+}
+
+/// Fails if a folder that needed approvals at the source needs none here. A rule cannot be imported first: it would block the writes.
+async fn check_protected_folders(client: &Client, archive: &Archive) -> Result<(), Failure> {
+    let mut missing: Vec<&String> = archive.not_included.iter().filter(|text| text.starts_with(PROTECTED_FOLDER_NOTE)).collect();
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let response = client.changes().list_rules(v1::ListChangeRulesRequest::default()).await;
+    for rule in response.context(|| "check the protected folders".to_owned())?.rules {
+        let covered = format!("{PROTECTED_FOLDER_NOTE} {}:{}", rule.environment, rule.folder);
+        missing.retain(|text| !text.starts_with(&covered));
+    }
+    if missing.is_empty() {
+        return Ok(());
+    }
+    let lines: Vec<String> = missing.into_iter().map(|text| format!("not imported: {}", sanitize(text))).collect();
+    let failure = Failure::new(Exit::Partial, "the import leaves folders unprotected", lines.join("\n       "));
+    Err(failure.hint("set each rule once its secrets are imported; until then, changes there need no approval"))
 }
 
 /// Reports what was not imported, and values that look unusable. Other imports reject such values, but an export is an exact
@@ -93,9 +113,6 @@ fn report_omissions(session: &Session, archive: &Archive) {
         session.out.note(&format!("these values look encrypted, masked or damaged in the file: {}", join_truncated(&unusable)));
     }
     session.out.note(&format!("not imported: {NEVER_INCLUDED}"));
-    for omission in archive.not_included.iter().filter(|omission| omission.starts_with(PROTECTED_FOLDER_NOTE)) {
-        session.out.warn(&format!("not imported: {}", sanitize(omission)));
-    }
 }
 
 impl Importer<'_> {

@@ -64,6 +64,9 @@ pub(crate) struct Vault {
     /// Replace what differs here with what Vault has (a value becomes a new version), instead of skipping and reporting it.
     #[arg(long)]
     overwrite: bool,
+    /// Allow plain HTTP to an address other than loopback. The token and all values then travel unencrypted.
+    #[arg(long)]
+    allow_http: bool,
 }
 
 /// The source, target and shared state of one import.
@@ -79,10 +82,11 @@ struct Importer {
 impl Vault {
     pub(super) async fn run(self, session: &Session) -> Result<(), Failure> {
         let source = self.origin.into_source(&|name| std::env::var(name).ok())?;
-        if source.is_insecure {
-            session.out.warn(&format!(
-                "the connection to {} does not use TLS, so anyone on the network path can read the secrets",
-                source.address
+        if source.is_insecure && !self.allow_http {
+            return Err(Failure::usage(
+                format!("cannot import from {}", source.address),
+                "it does not use TLS, so anyone on the network path could read the token and the secrets",
+                "use an https:// address, or give --allow-http if you trust the network",
             ));
         }
         check_source(&source).await?;
