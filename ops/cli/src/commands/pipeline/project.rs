@@ -19,13 +19,20 @@ pub(super) fn read_file(session: &Session) -> Result<Option<(&Path, ProjectFile)
 
 /// Puts the project's sources above the folders of `step`, and below its env files.
 ///
-/// A pipeline that cannot read the project's folders has another purpose, such as publishing a package, so it only gets a warning.
+/// A pipeline that does not read the project's own folder has another purpose, such as publishing a package. It only gets a
+/// warning.
 pub(super) fn apply(step: Selection, run: &OpenRun) -> Result<Selection, Failure> {
     let Some((root, file)) = read_file(&run.session)? else { return Ok(step) };
     let folders = file.folders();
     let is_readable = |own: &&String| run.record.read_folders.iter().any(|granted| own.starts_with(&folder(granted)));
     let unreadable: Vec<_> = folders.iter().filter(|own| !is_readable(own)).collect();
     if !unreadable.is_empty() {
+        // With `--only`, a missing variable fails the job anyway.
+        if step.only.is_empty() && file.folder.iter().any(|own| is_readable(&own)) {
+            let why = format!("pipeline {} does not read {}", run.record.pipeline, join_truncated(&unreadable));
+            let hint = "add each as a --prefix of the pipeline, or give --no-project for only the secrets of its folders";
+            return Err(ProjectFile::invalid(root, why).hint(hint));
+        }
         run.session.out.warn(&format!(
             "{PROJECT_FILE} does not apply, so no variable is composed or required: pipeline {} does not read {}. To apply it, add \
              each as a --prefix of the pipeline",
