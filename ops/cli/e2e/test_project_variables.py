@@ -51,13 +51,24 @@ class Values(ProjectCase):
             self.assertEqual(self.fails(3, said, f"holdfast {command}").stdout, "")
         self.sh("holdfast run --optional KEY,URL -- true && holdfast run --only DB_HOST -- true")
 
+    def test_a_reference_that_would_arrive_as_text_is_refused(self):
+        self.write("a.env", "LINK=pg://${DB_HOST}/shop\n")
+        self.assertEqual(self.fails(2, "single quotes", "holdfast run --env-file a.env -- echo started").stdout, "")
+        self.write("a.env", "LINK='${DB_HOST}'\nFORMAT={{.Name}}\n")
+        done = self.attempt("holdfast run --env-file a.env -- printenv LINK FORMAT")
+        self.assertEqual((done.stdout, done.stderr), ("${DB_HOST}\n{{.Name}}\n", ""))
+        self.write(".holdfast.toml", PROJECT + 'KEY = "holdfast:///$APP/api/DB_HOST"\n')
+        for command in ["run -- echo started", "export", "check"]:
+            self.assertEqual(self.fails(2, "KEY in [variables]", f"holdfast {command}").stdout, "")
+        self.sh("holdfast put OTHER --generate 16")
+
     def test_the_override_applies_only_in_the_projects_own_environment(self):
         self.write(".holdfast.local.env", "DB_HOST=localhost\n")
         self.assertIn("@localhost/", self.fails(0, ".holdfast.local.env sets DB_HOST", "holdfast run -- printenv URL").stdout)
-        self.fails(0, "does not ignore", "git init -q && holdfast run -q -- true")
-        for line in ["echo .holdfast.local.env > .gitignore; holdfast run -q -- true", "CI=1 holdfast run -q -- true"]:
+        for line in ["git init -q && holdfast run -q -- true", "CI=1 holdfast run -q -- true"]:
             self.assertEqual(self.attempt(line).stderr, "note: .holdfast.local.env sets DB_HOST\n")
-        self.fails(0, "git tracks", "git add -f .holdfast.local.env && holdfast run -q -- true")
+        self.assertNotIn(".holdfast.local.env", self.sh("git add -A --dry-run"))
+        self.fails(2, "git rm --cached", "git add -f .holdfast.local.env && holdfast run -q -- true")
         self.put("api/DB_HOST", "staging-db", "staging")
         self.put("shared/db-host", "shared-db", "staging")
         self.write("dev.env", "DB_HOST=file\n")
@@ -188,7 +199,10 @@ class Pipelines(ProjectCase, PipelineCase):
         self.write(".holdfast.toml", PROJECT + 'HOLDFAST_ENV = "production"\n')
         self.fails(2, "--allow HOLDFAST_ENV", f"{run} -- true")
         self.write(".holdfast.toml", PROJECT.replace("$APP/shared/", "other/"))
-        self.fails(1, "does not read other/", f"{run} -q -- printenv URL")
+        self.assertEqual(self.fails(2, "does not read other/", f"{run} -- echo started").stdout, "")
+        self.sh(f"{run} --no-project -- true")
+        self.write(".holdfast.toml", PROJECT.replace("$APP/api/", "other/"))
+        self.fails(1, "does not apply", f"{run} -q -- printenv URL")
         self.write(".holdfast.toml", OLDER + 'env_files = ["ci.env"]\n')
         self.assertEqual(self.output(f"{run} --no-mask -- printenv KEY"), "given\n")
         self.sh("holdfast pipeline end --outcome succeeded")

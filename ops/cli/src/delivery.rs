@@ -22,7 +22,7 @@ mod token_source;
 mod watch;
 
 pub(crate) use crate::secret_file::{Destination, FileId, FileRecord, FolderContents, StagedFile, write_private};
-pub(crate) use assignment::Assignment;
+pub(crate) use assignment::{Assignment, PlainValues};
 pub(crate) use composition::Order;
 pub(crate) use empty_folders::{check_among, empty_folder};
 pub(crate) use leases::Leases;

@@ -135,7 +135,12 @@ const TYPOGRAPHIC_QUOTE: &str = "the value begins with a typographic quote: writ
 pub(crate) fn has_reference(text: &str) -> bool {
     let delimiters = [("${", "}"), ("$(", ")"), ("{{", "}}"), ("<%", "%>")];
     delimiters.iter().any(|(open, close)| text.split_once(open).is_some_and(|(_, rest)| rest.contains(close)))
-        || ["op://", "ref+", "vault:secret/", "@Microsoft.KeyVault("].iter().any(|start| text.starts_with(start))
+        || is_foreign_reference(text)
+}
+
+/// Whether the text refers to a secret in another product.
+pub(crate) fn is_foreign_reference(text: &str) -> bool {
+    ["op://", "ref+", "vault:secret/", "@Microsoft.KeyVault("].iter().any(|start| text.starts_with(start))
 }
 
 /// Whether single-line text ends with a line break, which is rarely intended. Multi-line text, such as a key, usually does and is

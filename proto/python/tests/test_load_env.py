@@ -332,12 +332,15 @@ def test_the_variables_of_another_run_are_not_taken(project, root):
         assert holdfast.load_env() == {"KEY": "stored"}, marker
 
 
-def test_an_override_is_reported_and_so_is_one_that_git_does_not_ignore(project, root, caplog):
+def test_an_override_is_reported_and_kept_out_of_git(project, root, caplog):
     project()
     root.put("api/key", "stored")
-    Path(".holdfast.local.env").write_text("HOST=localhost\nURL=${HOST}\n")
+    Path(".holdfast.local.env").write_text("HOST=localhost\n")
     subprocess.run(["git", "init", "--quiet"], check=True)
     holdfast.load_env()
-    for text in ".holdfast.local.env sets HOST, URL", "does not ignore", "line 2: URL is set as written":
-        assert text in caplog.text
+    assert ".holdfast.local.env sets HOST" in caplog.text
     assert "localhost" not in caplog.text
+    assert b".holdfast.local.env" not in subprocess.check_output(["git", "add", "--all", "--dry-run"])
+    subprocess.run(["git", "add", "--force", ".holdfast.local.env"], check=True)
+    with pytest.raises(holdfast.SecretsManagementError, match="git rm --cached"):
+        holdfast.load_env()

@@ -6,10 +6,11 @@ use zeroize::Zeroizing;
 
 use super::{reference::Reference, source::Source};
 use crate::{
-    documents::{Warning, dotenv},
+    documents::{Warning, dotenv, is_foreign_reference},
     exit::Failure,
     expression::Expression,
     input,
+    settings::PROJECT_FILE,
 };
 
 /// The assignment that applies, for each name.
@@ -27,6 +28,14 @@ pub(super) enum Value {
     Composed(Expression),
 }
 
+/// Whether a program gets the lines of an env file that are not references.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PlainValues {
+    Used,
+    /// The file is for another environment.
+    Skipped,
+}
+
 impl Assignment {
     pub(crate) fn composed(name: &str, expression: &Expression) -> Assignment {
         let mut names: Vec<_> = expression.names().map(str::to_owned).collect();
@@ -39,7 +48,7 @@ impl Assignment {
     pub(crate) fn read_file(
         path: &Path,
         source: impl Fn(Option<Reference>) -> Source,
-        warnings: &mut Vec<String>,
+        plain_values: PlainValues,
     ) -> Result<Vec<Assignment>, Failure> {
         let invalid = |why: String| {
             let hint = "write each line as NAME=holdfast://ENVIRONMENT/PATH#FIELD, or as NAME=text";
@@ -49,8 +58,15 @@ impl Assignment {
         let mut lines = Vec::new();
         for dotenv::Entry { name, value, line, .. } in entries {
             let reference = Reference::parse(&value).map_err(|why| invalid(format!("line {line}: {why}")))?;
-            if remarks.contains(&(Warning::Reference, line)) {
-                warnings.push(format!("{}, line {line}: {name} is passed on as written, without expansion", path.display()));
+            // No other reader of env files expands a template such as `{{.Name}}` either.
+            let expects_expansion =
+                remarks.contains(&(Warning::Reference, line)) && (value.contains('$') || is_foreign_reference(&value));
+            if expects_expansion && reference.is_none() && plain_values == PlainValues::Used {
+                let hint = format!(
+                    "compose the value below [variables] in {PROJECT_FILE}, or refer to a secret as holdfast:///PATH. To pass the \
+                     text as it is, put it in single quotes"
+                );
+                return Err(invalid(format!("line {line}: {name} has a reference that would not be expanded")).hint(hint));
             }
             let value = reference.clone().map_or_else(|| Value::Text(Zeroizing::new(value.into_bytes())), Value::Reference);
             lines.push(Assignment { name, source: source(reference), value });

@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::{
-    assignment::{Assignment, Assignments},
+    assignment::{Assignment, Assignments, PlainValues},
     empty_folders::check_among,
     listed_folder::ListedFolder,
     problem::Problem,
@@ -69,9 +69,9 @@ pub(crate) struct VariableValue {
 
 impl Selection {
     /// Adds the lines of a dotenv file, whose values are references or literal text. `name` is how messages call the file.
-    pub(crate) fn add_named_env_file(&mut self, path: &Path, name: &Path) -> Result<(), Failure> {
+    pub(crate) fn add_named_env_file(&mut self, path: &Path, name: &Path, plain_values: PlainValues) -> Result<(), Failure> {
         let source = |reference| Source::EnvFile { file: name.display().to_string(), reference };
-        let lines = Assignment::read_file(path, source, &mut self.warnings)?;
+        let lines = Assignment::read_file(path, source, plain_values)?;
         if lines.is_empty() {
             self.warnings.push(format!("{} sets no variables", path.display()));
         }
@@ -80,7 +80,7 @@ impl Selection {
     }
 
     pub(crate) fn add_env_file(&mut self, path: &Path) -> Result<(), Failure> {
-        self.add_named_env_file(path, path)
+        self.add_named_env_file(path, path, PlainValues::Used)
     }
 
     /// The assignments that no later one overrides.

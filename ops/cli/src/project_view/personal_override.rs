@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use crate::{
-    delivery::{Assignment, Selection, Source},
+    delivery::{Assignment, PlainValues, Selection, Source},
     exit::Failure,
     settings::{OVERRIDE_FILE, ProjectFile, has_trusted_owner},
 };
@@ -23,12 +23,13 @@ pub(super) fn add(selection: &mut Selection, root: &Path, file: &ProjectFile, en
         return Err(Failure::usage(format!("cannot use {}", path.display()), "it belongs to another user", hint));
     }
     if proto_file::could_be_committed(&path) {
-        selection.warnings.push(format!(
-            "git tracks or does not ignore {OVERRIDE_FILE}, so it could apply to your colleagues too; add it to .gitignore, and run \
-             `git rm --cached {OVERRIDE_FILE}` if it is tracked"
-        ));
+        // It often has personal keys, and once committed it would apply to every colleague.
+        proto_file::exclude_from_git(&path).map_err(|error| {
+            let hint = format!("add it to .gitignore, and run `git rm --cached {OVERRIDE_FILE}` if it is tracked");
+            Failure::io(format!("cannot use {}", path.display()), &error).hint(hint)
+        })?;
     }
-    let lines = Assignment::read_file(&path, |reference| Source::Override { reference }, &mut selection.warnings)?;
+    let lines = Assignment::read_file(&path, |reference| Source::Override { reference }, PlainValues::Used)?;
     selection.assignments.extend(lines);
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use super::personal_override;
 use crate::{
-    delivery::{Assignment, Selection, is_client_setting, is_protected},
+    delivery::{Assignment, PlainValues, Selection, is_client_setting, is_protected},
     exit::Failure,
     secret_path::may_be_environment,
     settings::{ENVIRONMENT_DEFAULT, OVERRIDE_FILE, PROJECT_FILE, ProjectFile, resolve_path},
@@ -19,6 +19,12 @@ pub(crate) fn project_selection(root: &Path, file: &ProjectFile, environment: &s
 
 /// Like [`project_selection`], without the personal override.
 pub(crate) fn team_selection(root: &Path, file: &ProjectFile, environment: &str) -> Result<Selection, Failure> {
+    if let Some(name) = file.names_with_references().next() {
+        let why = format!("{name} in [variables] has a holdfast:// reference, which is not resolved there");
+        return Err(
+            ProjectFile::invalid(root, why).hint("write ${NAME} for another variable, or put the reference in one of env_files")
+        );
+    }
     team_selection_with(root, file, environment, &mut Err)
 }
 
@@ -33,7 +39,7 @@ pub(super) fn team_selection_with(
     if environment == file.environment {
         for name in &file.env_files {
             let path = resolve_path(&root.join(PROJECT_FILE), name);
-            if let Err(failure) = selection.add_named_env_file(&path, name) {
+            if let Err(failure) = selection.add_named_env_file(&path, name, PlainValues::Used) {
                 on_unusable(if path.exists() { failure } else { failure.hint(missing_file_hint()) })?;
             }
         }
@@ -44,11 +50,6 @@ pub(super) fn team_selection_with(
         selection.foreign_folders = file.shared.iter().filter(is_foreign).cloned().collect();
     }
     selection.assignments.extend(file.composed.iter().map(|(name, expression)| Assignment::composed(name, expression)));
-    for name in file.names_with_references() {
-        selection.warnings.push(format!(
-            "{name} is passed on as written: [variables] resolves only ${{NAME}}, so put a holdfast:// reference in one of env_files"
-        ));
-    }
     Ok(selection)
 }
 
@@ -105,7 +106,7 @@ fn add_references(
         let path = resolve_path(&root.join(PROJECT_FILE), name);
         // Developers often do not commit their env files.
         if path.exists() {
-            selection.add_named_env_file(&path, name).or_else(&mut *on_unusable)?;
+            selection.add_named_env_file(&path, name, PlainValues::Skipped).or_else(&mut *on_unusable)?;
         } else {
             missing.push(path.display().to_string());
         }

@@ -1,6 +1,7 @@
 """Parses env files by the command line's rules. Nothing is substituted, and no error quotes a value."""
 
 import re
+from collections.abc import Container
 from typing import NamedTuple
 
 # Unicode's whitespace. Python's own also includes four control characters.
@@ -14,6 +15,10 @@ _ESCAPE = re.compile(r"\\(.)", re.DOTALL)
 _ESCAPES = {"n": "\n", "r": "\r", "t": "\t", "\\": "\\", '"': '"', "$": "$", "`": "`", "\n": ""}
 _WINDOWS_PATH = re.compile(r"[A-Za-z]:\\[^\\]")
 _HEREDOC = re.compile(r"<<[-~]*[A-Za-z][A-Za-z0-9_]*")
+_PLACEHOLDER_DELIMITERS = (("${", "}"), ("$(", ")"), ("{{", "}}"), ("<%", "%>"))
+# References to the secrets of other products.
+_FOREIGN_REFERENCES = ("op://", "ref+", "vault:secret/", "@Microsoft.KeyVault(")
+_BARE_NAME = re.compile(r"\$([A-Za-z_][A-Za-z0-9_]*)")
 _TYPOGRAPHIC_QUOTES = ("\u201c", "\u201d", "\u201e", "\u2018", "\u2019")
 
 
@@ -25,8 +30,18 @@ class Entry(NamedTuple):
     name: str
     value: str
     line: int
-    # Whether it has a `${…}` that a shell or a dotenv library would expand.
-    looks_expandable: bool
+    # The part of the value that a shell or a dotenv library would expand: without `\$`, and empty in single quotes.
+    expandable: str
+
+    def expects_expansion(self, names: Container[str]) -> bool:
+        """Passwords contain `$` too, so `$NAME` counts only if it is one of the file's `names`. A template alone does not count."""
+        text = self.expandable
+        has_reference = (
+            any(end in text.partition(start)[2] for start, end in _PLACEHOLDER_DELIMITERS)
+            or text.startswith(_FOREIGN_REFERENCES)
+            or any(name in names for name in _BARE_NAME.findall(text))
+        )
+        return has_reference and ("$" in self.value or self.value.startswith(_FOREIGN_REFERENCES))
 
     def __repr__(self) -> str:
         """Without the value: test runners and error trackers print the arguments of a traceback."""
@@ -70,13 +85,15 @@ class _Parser:
             raise self._error("invalid variable name before `=`; a name may contain only ASCII letters, digits and _ . / -")
         name = match[1]
         self._at += len(left) + 1 + len(right) - len(right.lstrip(" \t"))
+        start = self._at
         value = self._quoted()
+        expandable = self._text[start + 1 : self._at - 1].replace("\\$", "") if self._text.startswith('"', start) else ""
         if value is None:
             value = self._unquoted(name, right, is_export=left.lstrip().startswith("export"))
+            expandable = value
         elif not _BLANK.match(self._until_newline(self._at)):
             raise self._error("there is text after the closing quote; if the value contains quotes, enclose it in the other kind")
-        is_literal = right.lstrip(" \t").startswith(("'", "`"))
-        return Entry(name, value, self._line, not is_literal and "}" in right.replace("\\$", "").partition("${")[2])
+        return Entry(name, value, self._line, expandable)
 
     def _quoted(self) -> str | None:
         quote = self._text[self._at : self._at + 1]

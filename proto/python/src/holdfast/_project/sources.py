@@ -1,10 +1,8 @@
 """A project's sources of variables in one environment. Loading them reads only local files."""
 
-import contextlib
 import logging
 import os
 import re
-import subprocess
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -19,12 +17,12 @@ from .composition import Expression
 from .conversion import cannot_use, check_owner
 from .dotenv import DotenvError, parse_dotenv
 from .file import ProjectFile, check_no_proxies, read_project_file
+from .git import exclude_from_git
 from .names import is_client_setting, is_protected
 
 OVERRIDE_FILE = ".holdfast.local.env"
 
 _log = logging.getLogger("holdfast")
-_GIT_SECONDS = 10
 _NAMED_ENVIRONMENT = re.compile(r"([a-z][a-z0-9-]*):")
 # `resolve` takes it for the newest version, but `holdfast run` refuses it.
 _VERSION_ZERO = re.compile(r"\?version=[vV]?0+\b")
@@ -62,9 +60,11 @@ def load_sources(project: Project, environment: str, *, all_secrets: bool, is_on
         file = replace(file, folders=[""])
     elif why := _unclear_folders(project, file, environment):
         raise cannot_use(project.root / PROJECT_FILE, why)
+    if names := [name for name, expression in file.composed.items() if expression.has_reference]:
+        why = f"{min(names)} in [variables] has a holdfast:// reference, which is not resolved there"
+        advice = "write ${NAME} for another variable, or put the reference in one of env_files"
+        raise cannot_use(project.root / PROJECT_FILE, f"{why}; {advice}")
     lines = _env_files(project.root, file, environment)
-    for name in (name for name, expression in file.composed.items() if expression.has_reference):
-        _log.warning("%s is set as written: [variables] resolves only ${NAME}, so put the reference in one of env_files", name)
     personal = _personal_override(project.root / OVERRIDE_FILE, file, environment)
     return Sources(file, {**lines, **file.composed, **personal}, list(personal))
 
@@ -90,7 +90,7 @@ def _env_files(root: Path, file: ProjectFile, environment: str) -> dict[str, Lin
     if environment == file.environment:
         return {name: line for path in file.env_files for name, line in _read_env_file(path).items()}
     # Values must not cross environments. Developers often do not commit their env files.
-    lines = [item for path in file.env_files if path.exists() for item in _read_env_file(path).items()]
+    lines = [item for path in file.env_files if path.exists() for item in _read_env_file(path, uses_text=False).items()]
     skipped = [name for name, line in dict(lines).items() if not _refers_to(line, environment)]
     if skipped and file.may_expect_plain_values:
         why = f"it is for {file.environment}, and its env files would set {', '.join(skipped)} in {environment}"
@@ -114,28 +114,23 @@ def _personal_override(path: Path, file: ProjectFile, environment: str) -> dict[
         _log.warning("%s is not used in %s, because it applies only to %s", path, environment, file.environment)
         return {}
     check_owner(path)
-    if _could_be_committed(path):
-        _log.warning("git tracks or does not ignore %s, so it could apply to your colleagues too; add it to .gitignore", path)
+    exclude_from_git(path)
     return _read_env_file(path)
 
 
-def _could_be_committed(path: Path) -> bool:
-    """False outside a repository, and without Git."""
-    command = ["git", "-c", "core.fsmonitor=false", "check-ignore", "--quiet", "--", path.name]
-    with contextlib.suppress(OSError, subprocess.TimeoutExpired):
-        return subprocess.run(command, cwd=path.parent, capture_output=True, timeout=_GIT_SECONDS).returncode == 1
-    return False
-
-
-def _read_env_file(path: Path) -> dict[str, Line]:
+def _read_env_file(path: Path, *, uses_text: bool = True) -> dict[str, Line]:
+    """`uses_text` is false if the caller takes only the references."""
     try:
         entries = parse_dotenv(read_verbatim(path, "env file"))
     except DotenvError as error:
         raise cannot_use(path, str(error)) from None
     lines: dict[str, Line] = {}
+    names = {entry.name for entry in entries}
     for entry in entries:
-        if entry.looks_expandable:
-            _log.warning("%s, line %d: %s is set as written, without expansion", path, entry.line, entry.name)
+        if uses_text and not is_meant_as_reference(entry.value) and entry.expects_expansion(names):
+            why = f"line {entry.line}: {entry.name} has a reference that would not be expanded"
+            advice = f"compose the value below [variables] in {PROJECT_FILE}, or put it in single quotes to pass it as it is"
+            raise cannot_use(path, f"{why}; {advice}")
         if is_meant_as_reference(entry.value) and _VERSION_ZERO.search(entry.value):
             raise cannot_use(path, f"line {entry.line}: versions start at 1; omit the number for the newest")
         try:
