@@ -89,8 +89,8 @@ pub(crate) struct Run {
     /// Give the program the token in use, as HOLDFAST_TOKEN.
     #[arg(long)]
     pass_token: bool,
-    /// Replace secret values in the program's output with ***. This is the default when CI is set, except for standard output that is
-    /// redirected to a file or piped to a compressor.
+    /// Replace secret values in the program's output with ***. This is the default when CI is set; without this flag, the
+    /// command then fails if masking has changed what went to a file or to another command.
     #[arg(long, overrides_with = "no_mask")]
     mask: bool,
     /// Do not mask, even when CI is set.

@@ -57,7 +57,7 @@ pub(crate) struct Run {
     /// Give the program the run's token, as HOLDFAST_TOKEN. What it reads with that token is not masked.
     #[arg(long)]
     pass_token: bool,
-    /// Mask standard output even when it is redirected to a file.
+    /// Treat standard output as a log, so that masking does not fail the command if it goes to a file or to another command.
     #[arg(long, overrides_with = "no_mask")]
     mask: bool,
     /// Do not mask, for a program that writes data to a pipe.
