@@ -16,7 +16,7 @@ use crate::{
 
 const PUT_EXAMPLES: &str = "\
 Examples:
-  holdfast issuer put github --url https://token.actions.githubusercontent.com --audience holdfast --jwks-url https://token.actions.githubusercontent.com/.well-known/jwks --bound-claim repository=org/app --policy deploy --ttl 20m
+  holdfast issuer put github --url https://token.actions.githubusercontent.com --audience holdfast --jwks-url https://token.actions.githubusercontent.com/.well-known/jwks --bound-claim repository=org/app --bound-claim ref=refs/heads/main --policy deploy --ttl 20m
   holdfast issuer put k8s --url https://kubernetes.default.svc --audience holdfast --jwks-file keys.json --bound-claim /kubernetes.io/namespace=web --role reader
   holdfast issuer put web --cloud aws --url https://a1d2b0fd.tokens.sts.global.api.aws --identity arn:aws:iam::111122223333:role/web --policy web
   holdfast issuer put web --cloud gcp --identity 104729553016487735420 --policy web

@@ -1,5 +1,6 @@
 //! The identity services: login, users, machines (AppRole), response wrapping, certificate roles and issuers.
 
+mod ci_issuers;
 mod cubbyhole;
 mod invitations;
 mod legacy_claims;

@@ -1,17 +1,16 @@
 //! The gRPC services `CertRoles` and `Issuers`, which define the external identities that may log in.
 
-use super::{grants_to_proto, identity, parse_grants};
+use super::{ci_issuers, grants_to_proto, identity, parse_grants};
 use crate::api::{convert, warnings};
 use crate::authn::jwks;
-use crate::request::{Call, Reply, ServiceContext, served};
+use crate::request::{Call, Caller, Reply, ServiceContext, served};
 use node_core::status::Refused;
-use node_domain::Rejection;
 use node_domain::identity::{
     AWS_IAM_KEYS, CertRole, IdentityCommand, IdentityState, Issuer, IssuerKeys, NameGlob, OWN_KEYS, RoleUpdate,
 };
 use node_domain::ids::{IdentityName, Stamp};
-use node_domain::limits;
 use node_domain::operation::Operation;
+use node_domain::{Command, Rejection, limits};
 use proto::v1;
 use std::sync::Arc;
 
@@ -154,8 +153,8 @@ served! { issuers_server::Issuers for IssuersService }
 impl IssuersService {
     async fn put(&self, call: Call<v1::Issuer>) -> Reply<v1::Issuer> {
         let (caller, message) = self.0.receive_change(call, Operation::IssuerPut);
-        let parsed = self.0.issuer_update(parse_issuer(&message), &message.groups_claim).map(RoleUpdate::into_revoking_command);
-        let done = self.0.submit(&caller, &message, parsed.map(identity)).await?;
+        let command = self.put_command(&caller, &message);
+        let done = self.0.submit(&caller, &message, command).await?;
         for (name, _) in message.bound_claims.iter().filter(|(_, value)| value.contains('*') && !value.starts_with("glob:[")) {
             caller.warn(format!(
                 "the * in the claim {name} matches only a *; for a pattern, write glob:[\"PATTERN\"] or give --glob"
@@ -166,6 +165,18 @@ impl IssuersService {
         let name = IdentityName::parse(&message.name).ok();
         let issuer = name.and_then(|name| identities.issuer(&name).map(|issuer| issuer_to_proto(issuer, identities)));
         issuer.ok_or_else(|| Refused::not_found("the issuer was deleted meanwhile"))
+    }
+
+    fn put_command(&self, caller: &Caller, message: &v1::Issuer) -> Result<Command, Rejection> {
+        let issuer = parse_issuer(message)?;
+        let view = self.0.view();
+        let checked = ci_issuers::check_branches(&issuer, view.state.identity().issuer(&issuer.name));
+        let command = identity(self.0.issuer_update(Ok(issuer), &message.groups_claim)?.into_revoking_command());
+        match checked {
+            // The refusal depends on the stored issuer, so a caller who may not change that gets only the leader's denial.
+            Err(rejection) if self.0.predict_rejection(caller, &command).is_none() => Err(rejection),
+            _ => Ok(command),
+        }
     }
 
     async fn list(&self, call: Call<v1::ListIssuersRequest>) -> Reply<v1::ListIssuersResponse> {
