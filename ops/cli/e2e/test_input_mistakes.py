@@ -124,6 +124,8 @@ class InputMistakes(CommandCase):
 
     def test_a_route_needs_its_folder(self):
         self.fails(2, "--all", "holdfast route put out --to bao")
+        for line in "put out --to bao --prefix /", "put out --to bao --prefix $APP:/", "update out --prefix /":
+            self.fails(2, "--all", f"holdfast route {line}")
         self.fails(3, "bao", "holdfast route put out --to bao --all")
         status, text = self.rest("PUT", "/api/v1/environments/$APP/routes/out", {"to": "bao"})
         self.assertEqual((status, "needs a folder" in text), (400, True), text)

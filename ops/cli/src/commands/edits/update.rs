@@ -262,10 +262,7 @@ impl Update {
             FlagType::Pem => vec![set(field, &input::read_pem(&expand_home(Path::new(&first)))?)],
             FlagType::Credential => vec![set(field, &input::read_secret_line("-")?)],
             FlagType::Receiver => vec![set("kind", id), set(field, &first)],
-            FlagType::Path => {
-                let purpose = if field == "prefix" { Purpose::Folder } else { Purpose::Lookup };
-                vec![set(field, &resolve_in(session, client, &session.environment()?, &first, purpose).await?)]
-            }
+            FlagType::Path => vec![set(field, &self.resolve_path(session, client, field, &first).await?)],
             FlagType::Duration => {
                 vec![set(field, &time::parse_nonzero_ms(&first).map_err(|why| self.usage_error(why))?.to_string())]
             }
@@ -339,6 +336,19 @@ impl Update {
 
     fn subject(&self) -> String {
         format!("{} {}", self.kind.noun, self.values("name").concat())
+    }
+
+    /// Resolves the path for a field. To the API, the prefix `/` means the whole environment, but it is also what `"$APP/"` becomes
+    /// if the variable is unset.
+    async fn resolve_path(&self, session: &Session, client: &Client, field: &str, text: &str) -> Result<String, Failure> {
+        let is_folder = field == "prefix";
+        let purpose = if is_folder { Purpose::Folder } else { Purpose::Lookup };
+        let path = resolve_in(session, client, &session.environment()?, text, purpose).await?;
+        if is_folder && path.trim_matches('/').is_empty() {
+            let hint = "name a folder. For the whole environment, run `holdfast route put` with --all";
+            return Err(self.usage_error("--prefix names no folder").hint(hint));
+        }
+        Ok(path)
     }
 
     fn usage_error(&self, why: impl Into<String>) -> Failure {

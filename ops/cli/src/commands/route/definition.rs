@@ -84,7 +84,8 @@ impl Put {
         let client = session.client().await?;
         let (environment, prefix) =
             resolve(session, &client, self.prefix.as_deref().unwrap_or_default(), Purpose::Folder).await?;
-        if prefix.is_empty() && !self.all {
+        // `--prefix "$APP/"` with an unset variable is `/`, which is how the API names the whole environment.
+        if prefix.trim_matches('/').is_empty() && !self.all {
             let why = format!("no folder is named, so the route would cover all of {environment}");
             let hint = "give --prefix FOLDER, or --all for the whole environment";
             return Err(Failure::usage(format!("cannot write route {name}"), why, hint));
