@@ -19,6 +19,9 @@ use crate::{
 };
 
 const LIMIT_DEFAULT: u32 = 1_000;
+/// Nobody should let an auditor read values only to get the exit code 0.
+const EXCLUDE_HINT: &str =
+    "leave out the kinds that cannot be checked. For a token without `read`, that is --exclude reused,rule-violation";
 
 const EXAMPLES: &str = "\
 Examples:
@@ -32,7 +35,7 @@ Kinds for the cluster: root-token, root-login, no-backup, no-drill, wide-policy,
 long-lived-token, long-lived-secret-id, unused-token, role-id, offboarding, credential, ca-expiring, token-expiring,
 secret-id-expiring, too-few-approvers, outdated-policy, capacity, health, long-lived-login, dormant-person.
 With -e or --owner, the report covers only secrets. It shows only what your token may see, and says what it left out.
-The exit code is 12 if a finding is at least as severe as --fail-on.";
+The exit code is 12 if a finding is at least as severe as --fail-on, and otherwise 9 if something was not checked.";
 
 /// What to report, and how.
 #[derive(Args)]
@@ -132,9 +135,9 @@ impl Posture {
         let gaps = report.not_checked.iter().map(|what| format!("not checked: {what}"));
         if failing == 0 && !matches!(self.fail_on, Threshold::Never) {
             let is_cut = report.omitted > 0 && self.limit == LIMIT_DEFAULT;
-            return coverage::require_complete(
-                gaps.chain(is_cut.then(|| "not all findings are listed; raise --limit".to_owned())),
-            );
+            let cut = is_cut.then(|| "not all findings are listed; raise --limit".to_owned());
+            let hint = (!report.not_checked.is_empty()).then(|| EXCLUDE_HINT.to_owned());
+            return coverage::require_complete(gaps.chain(cut)).map_err(|failure| failure.or_hint(hint));
         }
         gaps.for_each(|gap| session.out.warn(&gap));
         if failing == 0 { Ok(()) } else { Err(Failure::silent(Exit::PostureFindings)) }

@@ -186,7 +186,7 @@ async fn check(session: &Session, environment: String) -> Result<(), Failure> {
         table::rows(out, &["ENVIRONMENT", "PATH", "VERSION", "RULE", "REASON"], response.findings.iter().map(row))?;
         writeln!(out, "{} secrets checked{}", response.checked, if response.more { "; there are more findings" } else { "" })
     })?;
-    coverage::require_complete(response.more.then_some("there are more findings: fix these, or check one environment with -e"))
+    coverage::require_complete(response.more.then_some("there are more findings: fix these, or check one environment with --in"))
 }
 
 fn to_json(rule: &v1::ValueRule) -> Value {
