@@ -83,6 +83,12 @@ class InputMistakes(CommandCase):
         self.fails(3, "", "holdfast get KEY")
         self.sh("holdfast import .env.prod -e $APP && mv prd.env .env.local && holdfast import .env.local --overwrite")
 
+    def test_an_export_to_a_file_of_another_environment_needs_e(self):
+        self.put("app/KEY", "local")
+        self.fails(2, "-e production", "holdfast export --prefix app/ --out .env.production")
+        self.sh("test ! -e .env.production && holdfast export --prefix app/ --out .env.local")
+        self.sh("holdfast export -e $APP --prefix app/ --out .env.production")
+
     def test_import_stores_a_placeholder_only_as_a_literal(self):
         for value in "db://${HOST}/shop", "encrypted:BDqDBibm4wsY", "********":
             self.write(".env", f"A=1\nB={value}\n")

@@ -21,6 +21,7 @@ pub(crate) mod environment;
 pub(crate) mod expiry;
 pub(crate) mod export;
 pub(crate) mod exposure;
+mod file_name;
 pub(crate) mod grants;
 pub(crate) mod group;
 pub(crate) mod import;

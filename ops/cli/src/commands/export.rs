@@ -23,9 +23,9 @@ use crate::{
     exit::{ErrorContext, Exit, Failure},
     input::DOCUMENT_BYTES_MAX,
     output::Format,
+    permissions::has_permission,
     process::Signals,
     project_view::ProjectView,
-    permissions::has_permission,
     resolver::Purpose,
     secret_file::write_atomically,
     secret_path::folder,
@@ -99,6 +99,12 @@ impl Export {
         if self.all {
             project::warn_of_proxies(session, "--all");
             return self.export_all(session, &client).await;
+        }
+        if let Some(out) = &self.out
+            && session.environment_flag().is_none()
+            && !self.prefix.iter().any(|prefix| prefix.contains(':'))
+        {
+            super::file_name::check(&client, &out.to_string_lossy(), &session.environment()?).await?;
         }
         if self.prefix.is_empty() {
             if let Some(view) = ProjectView::open(session)? {

@@ -1,7 +1,6 @@
 //! `holdfast import`: imports secrets from a file or from a running Vault.
 
 mod all;
-mod file_name;
 mod preflight;
 mod variables;
 mod vault;
@@ -159,7 +158,7 @@ impl FileImport {
         let (environment, prefix) = resolve_prefix(session, &client, self.prefix.as_deref()).await?;
         let folder = Location { environment: environment.clone(), path: prefix.clone() };
         if session.environment_flag().is_none() && self.prefix.as_ref().is_none_or(|prefix| !prefix.contains(':')) {
-            file_name::check(&client, &self.file, &environment).await?;
+            super::file_name::check(&client, &self.file, &environment).await?;
         }
         let project = variables::load_project(session, &client, &folder).await?;
         variables::rename_to_existing(session, &client, &folder, project.as_ref(), &mut entries).await?;

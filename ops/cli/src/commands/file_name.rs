@@ -32,8 +32,8 @@ pub(super) async fn check(client: &Client, file: &str, target: &str) -> Result<(
     let Some(other) = other.or_else(|| other_environment(&in_directory, target, &known).filter(|_| has_directory)) else {
         return Ok(());
     };
-    let why = format!("its name suggests {other}, but the import would write to {target}");
-    Err(Failure::usage(format!("cannot import {file}"), why, format!("name the environment: -e {other}, or -e {target}")))
+    let why = format!("its name suggests {other}, but this command would use {target}");
+    Err(Failure::usage(format!("cannot use {file}"), why, format!("name the environment: -e {other}, or -e {target}")))
 }
 
 /// The environment other than `target` that the words of a name suggest.
