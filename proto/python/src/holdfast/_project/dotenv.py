@@ -34,7 +34,10 @@ class Entry(NamedTuple):
     expandable: str
 
     def expects_expansion(self, names: Container[str]) -> bool:
-        """Passwords contain `$` too, so `$NAME` counts only if it is one of the file's `names`. A template alone does not count."""
+        """Passwords contain `$` too, so `$NAME` counts only if it is one of the file's `names`.
+
+        A template alone does not count.
+        """
         text = self.expandable
         has_reference = (
             any(end in text.partition(start)[2] for start, end in _PLACEHOLDER_DELIMITERS)

@@ -13,7 +13,10 @@ _REPOSITORY_VARIABLES = ("GIT_DIR", "GIT_WORK_TREE", "GIT_COMMON_DIR", "GIT_INDE
 
 
 def exclude_from_git(path: Path) -> None:
-    """Adds the file's name to `info/exclude`, and fails if Git would still commit it. Does nothing without Git or a repository."""
+    """Adds the file's name to `info/exclude`, and fails if Git would still commit it.
+
+    Does nothing without Git or a repository.
+    """
     if not _could_be_committed(path):
         return
     found = _git(path.parent, "rev-parse", "--git-path", "info/exclude")
