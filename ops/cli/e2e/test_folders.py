@@ -81,7 +81,7 @@ class Folders(CommandCase):
         self.sh("holdfast change require $APP:pay/")
         self.sh("holdfast export --all --prefix $APP | sed s/$APP/$APP-new/g > all.json")
         for flag in ["--dry-run", "", "--skip-existing"]:
-            done = self.fails(0, "?version=", f"holdfast import --all all.json {flag}")
+            done = self.fails(9, "?version=", f"holdfast import --all all.json {flag}")
             self.assertIn("pay/key: v2-v3 of the file are v1-v2 here", done.stdout)
             self.assertNotIn("pay/same", done.stderr)
             self.assertIn(f"holdfast change require {self.app}-new:pay/ --approvals 1", done.stderr)
