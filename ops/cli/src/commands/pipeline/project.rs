@@ -30,7 +30,7 @@ pub(super) fn apply(step: Selection, run: &OpenRun) -> Result<Selection, Failure
         // With `--only`, a missing variable fails the job anyway.
         if step.only.is_empty() && file.folder.iter().any(|own| is_readable(&own)) {
             let why = format!("pipeline {} does not read {}", run.record.pipeline, join_truncated(&unreadable));
-            let hint = "add each as a --prefix of the pipeline, or give --no-project for only the secrets of its folders";
+            let hint = "add each as a --prefix of the pipeline, or name the variables that the job needs with --only";
             return Err(ProjectFile::invalid(root, why).hint(hint));
         }
         run.session.out.warn(&format!(
