@@ -183,7 +183,8 @@ fn commands_that_affect_leases_print_a_warning(fixture: &Fixture) {
         format!("connection put db --kind postgres --address localhost:{} --no-tls --admin db/admin", fixture.database.port);
     assert!(fixture.succeeds(&moved).contains("leases were created at 127.0.0.1"));
     assert!(fixture.succeeds("creds role delete reports").contains("lease revoke --prefix reports/"));
-    assert!(fixture.succeeds(&format!("--token-file {token} token revoke --self")).contains("leases end with their token"));
+    let revoked = fixture.cli.code_and_output(&["--token-file", &token, "token", "revoke", "--self"]);
+    assert!(revoked.0 == Some(0) && revoked.1.contains("leases end with their token"), "{revoked:?}");
 }
 
 async fn an_emergency_stays_open_while_the_old_password_logs_in(fixture: &Fixture) {

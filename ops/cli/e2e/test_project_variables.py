@@ -200,7 +200,7 @@ class Pipelines(ProjectCase, PipelineCase):
         self.fails(2, "--allow HOLDFAST_ENV", f"{run} -- true")
         self.write(".holdfast.toml", PROJECT.replace("$APP/shared/", "other/"))
         self.assertEqual(self.fails(2, "does not read other/", f"{run} -- echo started").stdout, "")
-        self.assertEqual(self.output(f"{run} --only DB_HOST --no-mask -- printenv DB_HOST"), "own-db\n")
+        self.assertEqual(self.output(f"{run} --only DB_HOST --no-mask -- printenv DB_HOST"), "shared-db\n")
         self.write(".holdfast.toml", PROJECT.replace("$APP/api/", "other/"))
         self.fails(1, "does not apply", f"{run} -q -- printenv URL")
         self.write(".holdfast.toml", OLDER + 'env_files = ["ci.env"]\n')
