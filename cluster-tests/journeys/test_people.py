@@ -204,6 +204,7 @@ def test_past_access_includes_the_time_between_two_logins(company, people):
 
 def test_policy_review_keeps_what_a_logged_out_person_has_used(company, people):
     absentee, administrator = people.absentee, cast.SECOND_ADMINISTRATOR.name
+    began = time.monotonic()
     read(company, absentee, "used")
     company.sh(absentee.name, "holdfast logout")
     review = company.json(administrator, f"holdfast policy review --principal {known_as(absentee)}")
@@ -212,7 +213,9 @@ def test_policy_review_keeps_what_a_logged_out_person_has_used(company, people):
     ]
     assert unused == ["unused/*"], review
 
-    company.sh(administrator, f"holdfast policy review wide-{people.method} --within {company.unarchived_period()} --apply --yes")
+    # The first administrator holds the policy too, so the period leaves out what she has done in other tests.
+    seconds = int(time.monotonic() - began) + 10
+    company.sh(administrator, f"holdfast policy review wide-{people.method} --within {seconds}s --apply --yes")
     company.login(absentee.name)
     read(company, absentee, "used")
     read(company, absentee, "unused", DENIED)
