@@ -15,7 +15,8 @@
 //! 4. `command`, `event`, `batch`, `redaction`, `role_ids`: all commands and all events, one enum each; batches of decisions;
 //!    and the masking of sensitive data for the journal.
 //! 5. `state`: the state, and how events change it.
-//! 6. `decide`: the rules, one file or folder per area: which events a command leads to.
+//! 6. `decide`: the rules, one file or folder per area: which events a command leads to. `migration`: the events that bring the
+//!    state of an earlier release to this one's feature level.
 //! 7. `head`, `replay`, `review`, `detection`, `capacity`: a sequence of decisions; past requests evaluated under another policy;
 //!    the permissions that they did not use; the detector of abuse; the usage of limits that fill up over time.
 //! 8. `testing`: entry points for this crate's tests, which are all in `node/domain/tests`.
@@ -45,6 +46,7 @@ pub mod keys;
 mod legacy_text;
 pub mod limits;
 pub mod members;
+pub mod migration;
 pub mod mount_names;
 pub mod networks;
 pub mod operation;

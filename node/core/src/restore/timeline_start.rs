@@ -349,7 +349,7 @@ fn first_batch(
     let is_promotion = matches!(start.carried_over.first(), Some(Event::Recovery(RecoveryEvent::StandbyPromoted(_))));
     // The other standbys may run an older release.
     let level = if is_promotion { RECOVERY_LEVEL } else { start.platform.build.level.max(RECOVERY_LEVEL) };
-    events.extend(node_domain::decide::start_at_level(state, level));
+    events.extend(node_domain::migration::start_at_level(state, level));
     events.push(Event::Recovery(RecoveryEvent::Forked(Box::new(start.fork.clone()))));
     events.extend(start.carried_over.iter().cloned());
     events.extend(destroy_events(state, &not_destroyed_by(&start.carried_over, missing)));

@@ -1,10 +1,11 @@
 //! Initializes a new cluster: its keys, environments and root token.
 
-use super::{CommandReply, Context, start_at_level};
+use super::{CommandReply, Context};
 use crate::command::BootstrapSpec;
 use crate::event::Event;
 use crate::ids::{Accessor, PolicyName, PrincipalName, Stamp, TokenHash};
 use crate::limits;
+use crate::migration::start_at_level;
 use crate::policy::ROOT;
 use crate::rejection::Rejection;
 use crate::state::State;

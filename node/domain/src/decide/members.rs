@@ -1,10 +1,10 @@
 //! Decides reports about cluster members, and raises the feature level.
 
-use super::areas::posture;
 use super::{CommandReply, Context, DecideResult};
 use crate::event::Event;
 use crate::limits;
 use crate::members::{Build, MembersEvent, MembersSystemCommand, NodeName, Placement};
+use crate::migration::start_at_level;
 use crate::operation::Operation;
 use crate::record::RecordContext;
 use crate::rejection::Rejection;
@@ -14,7 +14,7 @@ use crate::state::State;
 pub(crate) fn system_command(state: &State, context: &Context, command: &MembersSystemCommand) -> DecideResult {
     let mut projected = state.members().clone();
     let record_ctx = RecordContext { seq: state.revision(), stamp: context.stamp, actor: None, level: state.members.level };
-    let mut events = match command {
+    let events = match command {
         MembersSystemCommand::See { members } => membership_changes(state, members)?,
         MembersSystemCommand::MarkStandbys { nodes, is_marked } => standby_marks(state, nodes, *is_marked)?,
         MembersSystemCommand::AutoPromote { node } => {
@@ -35,15 +35,13 @@ pub(crate) fn system_command(state: &State, context: &Context, command: &Members
         }
     };
     events.iter().try_for_each(|event| projected.fold(event, &record_ctx)).map_err(Rejection::invalid)?;
-    let common = projected.common_level().filter(|level| *level > state.members.level);
-    let raised = common.map(|common| posture::next_level(state, common));
-    events.extend(raised.map(|level| MembersEvent::LevelRaised { level }));
+    let raised = projected.common_level().into_iter().flat_map(|common| start_at_level(state, common));
+    let events: Vec<_> = events.into_iter().map(Event::Members).chain(raised).collect();
     if events.is_empty() {
         let event = Event::Observed { operation: Operation::MemberSeen, environment: None, subject: "members".to_owned() };
         return Ok((vec![event], CommandReply::Done));
     }
-    let admissions = raised.into_iter().flat_map(|level| state.admissions_at_upgrade(level));
-    Ok((events.into_iter().map(Event::Members).chain(admissions).collect(), CommandReply::Done))
+    Ok((events, CommandReply::Done))
 }
 
 /// The events for the differences between `members` and the stored membership.

@@ -40,7 +40,6 @@ mod vault_settings;
 
 pub use areas::ProxyCall;
 pub use areas::changes::AutoApply;
-pub use areas::posture::start_at_level;
 pub use bootstrap::SYSTEM_PRINCIPAL;
 pub use disclosure::{Clearance, Purpose, Readable};
 pub use eligibility::{Approvers, Headcount};

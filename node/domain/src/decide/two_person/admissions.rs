@@ -84,12 +84,8 @@ impl State {
         parts.join(", ")
     }
 
-    /// The records that admit every workload which can approve, if `level` is the first that needs admissions. They belong in the
-    /// decision that raises the level, so that no approval is refused in between.
-    pub(crate) fn admissions_at_upgrade(&self, level: u32) -> Vec<Event> {
-        if self.members().level() >= ADMISSIONS_LEVEL || level < ADMISSIONS_LEVEL {
-            return Vec::new();
-        }
+    /// The records that admit every workload which can approve now.
+    pub(crate) fn admit_current_approvers(&self) -> Vec<Event> {
         let mut found: BTreeMap<Workload, BTreeSet<[u8; 32]>> = self.workloads().map(|it| (it, BTreeSet::new())).collect();
         // A token keeps the policies of its login, which its role may have lost since.
         for token in self.tokens().filter(|token| token.is_valid_at(self.stamp())) {
@@ -97,14 +93,11 @@ impl State {
                 found.entry(workload).or_default().extend(self.token_permissions(token));
             }
         }
-        let mut events = within_limit(found.into_iter().filter_map(|(workload, of_tokens)| {
+        within_limit(found.into_iter().filter_map(|(workload, of_tokens)| {
             let mut admission = self.new_admission(&workload, &self.definition(&workload)?, AdmissionSource::Upgrade);
             admission.permissions.extend(of_tokens);
             (!admission.permissions.is_empty()).then(|| to_event(&workload, Some(admission), true))
-        }));
-        let upgraded = Event::Area(AreaEvent::Administration(AdministrationEvent::Upgraded));
-        events.extend(self.areas.changes.protected_since().map(|_| upgraded));
-        events
+        }))
     }
 
     fn new_admission(&self, workload: &Workload, definition: &Definition, source: AdmissionSource) -> Admission {

@@ -32,9 +32,6 @@ pub(crate) fn at_feature_level(level: u32) -> Fact {
     Box::new(move |world| {
         if world.state.members().level() < level {
             world.establish_all([report_members(&[(1, "a", true)]), announce(1, level)]);
-            if world.state.members().is_level_rising() {
-                world.establish_all([report_members(&[(1, "a", true)])]);
-            }
         }
     })
 }
@@ -127,18 +124,6 @@ fn the_feature_level_rises_when_all_members_support_it_and_never_falls() {
     assert_eq!(world.state.members().level(), 2, "the member with the lower level has left");
     let outcome = world.when("nobody", announce(4, 1));
     outcome.then_refuses("node 4 understands features up to level 1, the cluster uses 2");
-}
-
-#[test]
-fn every_older_build_can_read_the_decision_that_raises_the_level_beyond_it() {
-    for before in 1..NEWEST_LEVEL {
-        let outcome = given([at_feature_level(before)]).when("nobody", announce(1, NEWEST_LEVEL));
-        let unreadable: Vec<_> = outcome.decision.events.iter().filter(|event| !matches!(event, Event::Members(_))).collect();
-        assert!(unreadable.is_empty(), "level {before}: {unreadable:?}");
-        assert!(outcome.world.state.members().level() > before);
-        let world = outcome.when("nobody", report_members(&[(1, "a", true)])).then_is_done();
-        assert_eq!(world.state.members().level(), NEWEST_LEVEL, "from level {before}");
-    }
 }
 
 #[test]

@@ -6,16 +6,11 @@
 //! | `cycle` | the order of phases, and what the act phase keeps and escalates |
 //! | `tasks` | who may allow an action, and how a task is started, confirmed and undone |
 //! | `maintenance` | announcements |
-//! | `upgrade` | how an existing cluster reaches the feature level of expiry |
 
 mod cycle;
 mod expiry;
 mod maintenance;
 mod tasks;
-mod upgrade;
-
-pub(in crate::decide) use upgrade::next_level;
-pub use upgrade::start_at_level;
 
 use crate::areas::posture::{Action, CycleStep, PdcaChange, PostureCommand, PostureEvent, PostureSystemCommand};
 use crate::areas::{AreaEvent, Described};
