@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { launchBrowser, openTab } from "./support/browser.js";
 import { Cluster, ROOT } from "./support/cluster.js";
 import { addExamples } from "./support/examples.js";
-import { putTranslatedPolicies } from "./support/policies.js";
 import { show, views } from "./support/views.js";
 
 const MANUAL = ["secrets-light", "break-glass-dark", "policy-light", "stores-light"];
@@ -69,12 +68,6 @@ try {
   await capture("login");
   await tab.logIn({ Token: cluster.root });
   await captureViews([...(await views(cluster)), ...examples]);
-  // Last, because they change the list of policies.
-  await putTranslatedPolicies(cluster);
-  await captureViews([
-    ["policy-upgrade", "access/policies"],
-    ["policy-confirm", "access/policies", "Confirm shop-audit"],
-  ]);
   if (wanted.length === 0 || wanted.includes("secrets")) {
     await showShop(tab, cluster);
     await capture("secrets");

@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { cluster, scenario } from "../support/harness.js";
-import { putTranslatedPolicies, putTranslatedPolicy } from "../support/policies.js";
 
 scenario("a policy is written and tested, and a conflicting edit loses nothing", async (open) => {
   const tab = await open();
@@ -116,35 +115,6 @@ scenario("a user who has only a Vault policy browses, reveals and logs out, and 
   const admin = await open();
   await admin.go("secrets/production/orders/database?tab=access");
   await admin.page.getByRole("row", { name: /^migrated user.* allow .*orders-in-hcl/ }).waitFor();
-});
-
-scenario("a Vault policy of an earlier release shows what would change, and changes only when it is confirmed", async (open) => {
-  await cluster.put("production", "shop/ledger", { total: "1" });
-  const token = await putTranslatedPolicies(cluster);
-  await putTranslatedPolicy(cluster, "unreadable", 'path "a" { capabilities = ["<b class=injected>"] }', []);
-  const write = async () =>
-    (await cluster.send("POST /v1/secret/data/shop/ledger", { body: { data: { total: "2" } }, token })).status;
-  const tab = await open();
-  await tab.go("access/policies");
-  await tab.sees("2 Vault policies to confirm");
-  await tab.sees(/^unreadable: .*<b class=injected>/);
-  await tab.page.getByRole("row", { name: /shop-audit \+ shop-deploy lose .*update.* secret\/data\/shop\/ledger/ }).waitFor();
-  await tab.isAccessibleText();
-
-  await tab.click("Confirm shop-audit");
-  await tab.sees("Also for every holder");
-  await tab.isAccessibleText();
-  assert.equal(await write(), 200);
-  await tab.submit("Confirm");
-  await tab.sees("1 Vault policy to confirm");
-  assert.deepEqual((await cluster.api("GET /policy-upgrade")).policies, ["shop-deploy"]);
-
-  await tab.click("Confirm all");
-  await tab.submit("Confirm");
-  await tab.gone("to confirm");
-  assert.equal(await write(), 403);
-  await tab.click("shop-deploy");
-  await tab.sees('path "secret/data/shop/*"');
 });
 
 scenario("a second factor is required of an existing user, and made optional again", async (open) => {

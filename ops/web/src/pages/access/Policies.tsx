@@ -1,19 +1,17 @@
 import { api } from "../../api/client";
-import { useViewer } from "../../api/session";
 import type { Policy, Role } from "../../api/types";
 import { changedError, existsError, putIfVersion } from "../../api/unchanged";
 import { DialogButton, FormDialog } from "../../components/Dialog";
 import { Field, type FormValues } from "../../components/Form";
 import { Card, Empty } from "../../components/Layout";
 import { NamePicker } from "../../components/NamePicker";
-import { Loaded, Problem } from "../../components/Problem";
+import { Loaded } from "../../components/Problem";
 import { Table } from "../../components/Table";
-import { Badge, Time } from "../../components/Text";
+import { Time } from "../../components/Text";
 import { count } from "../../lib/format";
 import { useQuery } from "../../lib/hooks";
 import { href, navigate } from "../../lib/router";
 import { DeleteButton, GrantList } from "./Grants";
-import { ConfirmDialog, PolicyUpgrade, type Upgrade } from "./PolicyUpgrade";
 
 /** The name in a form for something new. The API would replace what has that name. */
 function unusedName(form: FormValues, existing: { name: string }[]): string {
@@ -95,7 +93,7 @@ export function Roles() {
   );
 }
 
-function PolicyList({ upgrade }: { upgrade?: Upgrade }) {
+export function Policies() {
   const query = useQuery<{ policies: Policy[] }>("/policies");
   async function start(form: FormValues) {
     navigate(href(`access/policies/${unusedName(form, query.data?.policies ?? [])}`, { new: true }));
@@ -130,10 +128,9 @@ function PolicyList({ upgrade }: { upgrade?: Upgrade }) {
                 ) : (
                   <a href={href(`access/policies/${name}`)}>{name}</a>
                 ),
-              Rules: ({ name, rules, vault_text }) => (
+              Rules: ({ rules, vault_text }) => (
                 <>
-                  {vault_text ? "Vault policy" : count(rules.length, "rule")}{" "}
-                  {upgrade?.policies.includes(name) && <Badge tone="warn">to confirm</Badge>}
+                  {vault_text ? "Vault policy" : count(rules.length, "rule")}
                   <small class="muted">
                     {[...new Set(rules.map(({ environment }) => (environment === "*" ? "everywhere" : environment)))].join(", ")}
                   </small>
@@ -143,37 +140,16 @@ function PolicyList({ upgrade }: { upgrade?: Upgrade }) {
               Changed: ({ updated_at }) => <Time at={updated_at} />,
               Actions: ({ name }) =>
                 name !== "root" && (
-                  <>
-                    {upgrade?.policies.includes(name) && (
-                      <DialogButton label="Confirm" about={name}>
-                        <ConfirmDialog upgrade={upgrade} names={[name]} />
-                      </DialogButton>
-                    )}
-                    <DeleteButton
-                      collection="policies"
-                      name={name}
-                      effect="Everyone who holds this policy loses its rules at once."
-                    />
-                  </>
+                  <DeleteButton
+                    collection="policies"
+                    name={name}
+                    effect="Everyone who holds this policy loses its rules at once."
+                  />
                 ),
             }}
           />
         )}
       </Loaded>
     </Card>
-  );
-}
-
-export function Policies() {
-  // The check reads the policies' texts, which are secrets in the environment `vault`.
-  const upgrade = useQuery<Upgrade>(useViewer().may("read", "vault") ? "/policy-upgrade" : null);
-  return (
-    <>
-      {upgrade.data && <PolicyUpgrade upgrade={upgrade.data} />}
-      <PolicyList upgrade={upgrade.data} />
-      <Problem error={upgrade.error}>
-        <p>Vault policies that wait for a confirmation cannot be shown.</p>
-      </Problem>
-    </>
   );
 }
