@@ -7,6 +7,5 @@ export interface Alert {
   last_at?: string;
   count: number;
   acknowledged_by: string;
-  /** Earlier releases omit it. */
-  acknowledged_by_name?: string;
+  acknowledged_by_name: string;
 }

@@ -8,8 +8,8 @@ export const waitingCount = createStore(0);
 
 export interface Inbox {
   items: ApprovalItem[];
-  /** What became of the user's own recent requests, the newest first. A node of an earlier release leaves it out. */
-  outcomes?: { kind: string; id: number; summary: string; state: string; rejection_reason: string }[];
+  /** What became of the user's own recent requests, the newest first. */
+  outcomes: { kind: string; id: number; summary: string; state: string; rejection_reason: string }[];
   display_names: Names;
 }
 

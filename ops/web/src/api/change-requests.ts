@@ -11,8 +11,7 @@ export interface ChangeRule {
   folder: string;
   approvals: number;
   exceptions: string[];
-  /** Earlier releases omit it. */
-  auto_apply?: boolean;
+  auto_apply: boolean;
 }
 
 export interface ChangeItem {
@@ -52,12 +51,11 @@ export interface ChangeRequest {
   items: ChangeItem[];
   rule_before?: ChangeRule;
   rule_after?: ChangeRule;
-  /** Earlier releases omit these three. */
-  consequences?: string[];
-  approvers?: string[];
-  can_reveal?: boolean;
-  /** Its last approval will apply it. Earlier releases omit it. */
-  auto_apply?: boolean;
+  consequences: string[];
+  approvers: string[];
+  can_reveal: boolean;
+  /** Its last approval will apply it. */
+  auto_apply: boolean;
   admin?: Partial<Record<"grant" | "delegate", { grantee: string; policies: string[]; ttl_ms: number }>> & {
     put_policy?: { rules: Rule[] };
   };

@@ -45,8 +45,8 @@ export interface Group extends Item {
   /** Empty in lists. */
   members: string[];
   member_count: number;
-  /** Who is behind the members with a generated name. Earlier releases omit it. */
-  display_names?: Names;
+  /** Who is behind the members with a generated name. */
+  display_names: Names;
   subgroups: string[];
   parents: string[];
   external: boolean;

@@ -87,3 +87,6 @@ export async function finishSso(response: URLSearchParams): Promise<string> {
   await logIn(auth.client_token, { isOwned: true });
   return page;
 }
+
+/** Removes the fixed words with which the Vault API begins a failed login, because Vault's clients look for them. */
+export const withoutVaultPrefix = (message: string): string => message.replace(/^\w+ login failed\. (.*? Cause: )?/, "");

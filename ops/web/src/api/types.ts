@@ -65,7 +65,7 @@ export interface User {
   requires_totp: boolean;
   recovery_codes_left: number;
   /** They have not set a password yet. */
-  invited?: boolean;
+  invited: boolean;
   invitation_expires_at?: string;
   locked_until?: string;
   last_used_at?: string;
@@ -130,8 +130,7 @@ export interface AuditRecord {
   version: number;
   outcome: string;
   reason: string;
-  /** Earlier releases omit it. */
-  reason_code?: string;
+  reason_code: string;
   request_id: string;
   accessor: string;
   detail: string;
@@ -228,8 +227,7 @@ export interface Promotion {
   state: string;
   reason: string;
   items: PromotionItem[];
-  /** A node of an earlier release leaves it out. */
-  actions?: string[];
+  actions: string[];
   display_names: Names;
 }
 export interface PromotionItem {

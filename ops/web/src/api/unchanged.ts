@@ -1,4 +1,4 @@
-import { change, get, ignoreStatus, refresh } from "./client";
+import { change, ignoreStatus, refresh } from "./client";
 
 interface Item {
   name: string;
@@ -26,12 +26,8 @@ export async function putIfVersion<T extends { version: number }>(
   version: number,
 ): Promise<T | undefined> {
   const saved = await change<T>("PUT", path, body, { ifVersion: version }).catch(ignoreStatus(412));
-  if (saved) return saved;
-  // During an upgrade the cluster refuses every condition, and only the browser can compare the versions.
-  const current = await get<T>(path).catch(ignoreStatus(404));
-  if ((current?.version ?? 0) === version) return change<T>("PUT", path, body);
-  refresh();
-  return undefined;
+  if (!saved) refresh();
+  return saved;
 }
 
 export const existsError = (noun: string, name: string) =>

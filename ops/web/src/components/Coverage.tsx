@@ -2,7 +2,7 @@ import { sentence } from "../lib/format";
 import { Notice } from "./Layout";
 import { Message } from "./Text";
 
-/** How much of the audit log an answer is based on. An older node does not say. */
+/** How much of the audit log an answer is based on. */
 export interface Coverage {
   complete: boolean;
   gaps: { kind?: string; text: string }[];

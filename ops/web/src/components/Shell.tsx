@@ -117,7 +117,7 @@ function useDirectory(): void {
   const listsEntities = may("identities") && mayUse("identities", "entity/");
   const isWanted = isNameMissing.use() && (listsEntities || mayListPeople(viewer));
   useEffect(() => {
-    learnNames({ [token.principal]: token.display_name ?? "" });
+    learnNames({ [token.principal]: token.display_name });
     return () => knownNames.set({});
   }, []);
   useEffect(() => {

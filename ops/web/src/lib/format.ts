@@ -71,7 +71,7 @@ export const splitLines = (text: string): string[] =>
 export const isProduction = (environment: string): boolean => /(^|[-_.])prod(uction)?($|[-_.\d])/i.test(environment);
 
 /** What revoking a token means for its leases; empty if it had none. */
-export function endedLeases(leases: number | undefined): string {
+export function endedLeases(leases: number): string {
   return leases ? `This also revokes ${count(leases, "lease and its database user", "leases and their database users")}.` : "";
 }
 

@@ -1,5 +1,4 @@
-import { api, change, get } from "../api/client";
-import { getFrom } from "../api/nodes";
+import { api, call, change, get } from "../api/client";
 import { reloadViewer, useViewer } from "../api/session";
 import { DialogButton, FormDialog } from "../components/Dialog";
 import { Field, type FormValues } from "../components/Form";
@@ -16,13 +15,13 @@ interface Member {
   zone: string;
   client_address: string;
   voter: boolean;
-  read_node?: boolean;
+  read_node: boolean;
   leader: boolean;
   lag?: number;
   silent_ms?: number;
-  standby?: boolean;
+  standby: boolean;
   lag_ms?: number;
-  in_sync?: boolean;
+  in_sync: boolean;
 }
 
 interface Status {
@@ -57,7 +56,7 @@ function Replication({ lag, lag_ms, silent_ms, standby, in_sync }: Member) {
 async function loadStatus(path: string): Promise<Status> {
   const status = await get<Status>(path);
   if ([0, status.node_id].includes(status.leader_id)) return status;
-  const { members } = await getFrom<Status>(status.leader_id, path).catch(() => status);
+  const { members } = await call<Status>("GET", path, { node: status.leader_id }).catch(() => status);
   return { ...status, members };
 }
 

@@ -1,5 +1,4 @@
 import { api, ApiError, change } from "../api/client";
-import { isNoBackupLocation } from "../api/legacy-text";
 import { ActionButton, DialogButton, FormDialog } from "../components/Dialog";
 import { Field, type FormValues } from "../components/Form";
 import { Card, Empty, Facts, Notice, Page } from "../components/Layout";
@@ -137,8 +136,7 @@ function SnapshotList(backups: Backups) {
   );
 }
 
-const lacksLocation = (error: unknown): boolean =>
-  error instanceof ApiError && (error.code === "no-backup-location" || isNoBackupLocation(error));
+const lacksLocation = (error: unknown): boolean => error instanceof ApiError && error.code === "no-backup-location";
 
 function Contents() {
   const query = useQuery<Backups>("/snapshots");

@@ -23,7 +23,7 @@ scenario(
     await (await logIn("ana", "developer")).context.close();
     const [ada, bob] = [await logIn("ada", "administrator"), await logIn("bob", "administrator")];
     const aud = await logIn("aud", "auditor");
-    for (const name of ["billing", "legacy"])
+    for (const name of ["billing", "retired"])
       await cluster.api("POST /machines", { name, grants: { policies: ["application-production"], ttl_ms: 60_000 } });
 
     await useSmallPages(aud, "access-reviews/1/entries");
@@ -37,7 +37,7 @@ scenario(
     await ada.row(/^ada@example.org.* administrator .*pending Needs another reviewer/);
     assert.equal(await buttons(ada, "Finish the review"), 0);
 
-    for (const name of [ANA, "machine/legacy"]) await ada.page.getByRole("checkbox", { name }).press("Space");
+    for (const name of [ANA, "machine/retired"]) await ada.page.getByRole("checkbox", { name }).press("Space");
     await ada.sees("2 selected");
     await inspect(ada, "review-open");
     await ada.page.getByRole("button", { name: "Remove the selected" }).press("Enter");
@@ -59,7 +59,7 @@ scenario(
       aud: kept,
       bob: kept,
       "machine/billing": pending,
-      "machine/legacy": removed,
+      "machine/retired": removed,
     });
     assert.deepEqual(
       (await cluster.api("GET /machines")).machines.map(({ name }) => name),

@@ -27,7 +27,7 @@ export function launchBrowser() {
 /** With WEB_DIST, the files in that directory replace those in the server, whose headers stay. This needs no Rust build. */
 async function useLocalBuild(context) {
   await context.route(/\/ui\/(\w+\.js|app\.css|icon\.svg)?(\?.*)?$/, async (route) => {
-    // All scripts have the same headers, and an older server may lack some of them.
+    // All scripts have the same headers, and the server may lack a script that the build has added.
     const url = route
       .request()
       .url()

@@ -31,7 +31,7 @@ export interface AccessEntry {
 
 interface Line {
   entry?: AccessEntry;
-  summary?: { coverage?: Coverage };
+  summary?: { coverage: Coverage };
 }
 
 const ENTRIES_MAX = 10_000;
@@ -49,7 +49,7 @@ export async function loadAccess(filters: Record<string, string>) {
   return { entries: lines.flatMap(({ entry }) => entry ?? []), coverage: summary.coverage };
 }
 
-function save(entries: AccessEntry[], time: string, isComplete?: boolean): void {
+function save(entries: AccessEntry[], time: string, isComplete: boolean): void {
   const columns = ["kind", "name", "accessor", "blocked", "second_factor", "root", "administrator"] as const;
   const rows = entries.map((entry) => [
     ...columns.map((column) => String(entry[column])),
@@ -87,7 +87,7 @@ export function AccessTable({ filters }: { filters: Record<string, string> }) {
           <Table
             label="Identities and their rules"
             rows={entries}
-            empty={<Empty icon="access" title={coverage?.complete ? "Nobody" : "Nobody was found"} />}
+            empty={<Empty icon="access" title={coverage.complete ? "Nobody" : "Nobody was found"} />}
             columns={{
               Identity: (entry) => <Identity {...entry} />,
               Rules: ({ rules, proxies }) => (
@@ -101,7 +101,7 @@ export function AccessTable({ filters }: { filters: Record<string, string> }) {
           />
           <CoverageNotice coverage={coverage} />
           <div class="actions">
-            <button type="button" onClick={() => save(entries, filters.at || new Date().toISOString(), coverage?.complete)}>
+            <button type="button" onClick={() => save(entries, filters.at || new Date().toISOString(), coverage.complete)}>
               Export as CSV
             </button>
           </div>

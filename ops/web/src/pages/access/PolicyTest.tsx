@@ -89,7 +89,7 @@ interface Simulation {
   same: number;
   display_names: Names;
   not_listed: number;
-  coverage?: Coverage;
+  coverage: Coverage;
 }
 
 const CHANGES_MAX = 10;

@@ -23,7 +23,7 @@ async function create(form: FormValues) {
 function RevokeButton({ accessor, principal, display_name }: Token) {
   const name = display_name || principal;
   const revoke = async () =>
-    `Revoked the token. ${endedLeases((await change<{ leases_ended?: number }>("DELETE", api`/tokens/${accessor}`)).leases_ended)}`;
+    `Revoked the token. ${endedLeases((await change<{ leases_ended: number }>("DELETE", api`/tokens/${accessor}`)).leases_ended)}`;
   return (
     <DialogButton label="Revoke" about={`token of ${name}`}>
       <FormDialog title={`Revoke this token of ${name}?`} submit="Revoke" isDangerous onSubmit={revoke}>

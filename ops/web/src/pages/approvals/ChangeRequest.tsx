@@ -123,7 +123,6 @@ function Summary(request: ChangeRequest) {
           "No longer valid": lapsed_approvals.length > 0 && <People principals={lapsed_approvals} names={names} />,
           "Can approve":
             request.state === "open" &&
-            approvers &&
             (approvers.length > 0 ? <People principals={approvers} names={names} /> : "nobody who has logged in"),
           "Request expires": request.actions.length > 0 && <Time at={request.expires_at} />,
           "Closed by": closed_by && <Person principal={closed_by} names={names} />,
@@ -215,7 +214,7 @@ export function ChangeRequestPage({ id }: { id: string }) {
           <>
             <NextStep {...request} />
             {request.items.length > 0 && <Differences {...request} />}
-            {request.consequences?.[0] && (
+            {request.consequences[0] && (
               <Notice tone="warn" title="If it is applied">
                 {request.consequences.map((text) => (
                   <p key={text}>

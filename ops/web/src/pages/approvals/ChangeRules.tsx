@@ -16,8 +16,7 @@ import { useQuery } from "../../lib/hooks";
 const nameOf = ({ environment, folder }: ChangeRule) => (folder ? `${environment}:${folder}` : environment);
 
 function RuleDialog({ saved, environments = [] }: { saved?: ChangeRule; environments?: string[] }) {
-  const wasAutomatic = saved?.auto_apply ?? false;
-  const [isAutomatic, setAutomatic] = useState(wasAutomatic);
+  const [isAutomatic, setAutomatic] = useState(saved?.auto_apply ?? false);
   async function submit(form: FormValues, request?: Propose) {
     const environment = saved?.environment ?? form.text("environment");
     if (!/^\d+$/.test(form.text("approvals"))) throw new Error("Enter the number of approvals, such as 2.");
@@ -28,8 +27,7 @@ function RuleDialog({ saved, environments = [] }: { saved?: ChangeRule; environm
         .text("exceptions")
         .split(/\s*\n\s*/)
         .filter(Boolean),
-      // Servers of earlier releases refuse the field.
-      auto_apply: isAutomatic === wasAutomatic ? undefined : isAutomatic,
+      auto_apply: isAutomatic,
     };
     if (request) return request({ environment, rule });
     await change("POST", api`/environments/${environment}/change-rules`, rule);

@@ -127,7 +127,7 @@ export function PromotionPage({ id }: { id: string }) {
             noun="promotion"
             url={api`/promotions/${id}`}
             environment={query.data.to}
-            allowed={query.data.actions ?? ["approve", "reject", "apply"]}
+            allowed={query.data.actions}
             canFinish={canFinish(viewer, query.data)}
             effect={`This writes ${count(query.data.items.length, "secret")} to ${query.data.to}.`}
           />

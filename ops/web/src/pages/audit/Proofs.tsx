@@ -18,8 +18,8 @@ interface Checkpoint {
   voters: number;
   signed_at?: string;
   published: string[];
-  witnesses?: string[];
-  missing_witnesses?: string[];
+  witnesses: string[];
+  missing_witnesses: string[];
 }
 
 function CheckpointFacts({
@@ -47,8 +47,8 @@ function CheckpointFacts({
           Signed: <Time at={signed_at} />,
           "Signed by": `node ${signers.join(", ")} (${signers.length} of ${voters})`,
           "Published to": <Tags items={published} />,
-          "Witnesses, as the cluster reports": witnesses?.join(", "),
-          "Witnesses that did not sign": missing_witnesses?.join(", "),
+          "Witnesses, as the cluster reports": witnesses.join(", "),
+          "Witnesses that did not sign": missing_witnesses.join(", "),
         }}
       />
       <div class="value-row">

@@ -37,7 +37,7 @@ export function ReportChecks({ checks, isComplete }: { checks: ControlCheck[]; i
     <Table
       label="Tests of the cluster's state"
       rows={checks}
-      empty={<p class="muted">This node runs no tests.</p>}
+      empty={null}
       columns={{
         Assertion: ({ name }) => ASSERTIONS[name] ?? name,
         Verdict: (check) => <Verdict check={check} isComplete={isComplete} />,

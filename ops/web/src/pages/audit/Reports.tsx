@@ -28,10 +28,10 @@ interface Period {
   to: string;
 }
 interface SummaryPage {
-  groups: { operation: string; operation_name?: string; outcome: string; count: number }[];
+  groups: { operation_name: string; outcome: string; count: number }[];
   next_seq: number;
-  coverage?: Coverage;
-  checks?: ControlCheck[];
+  coverage: Coverage;
+  checks: ControlCheck[];
 }
 
 const day = (ms: number) => new Date(ms).toISOString().slice(0, 10);
@@ -50,12 +50,12 @@ async function summarize(period: Period) {
   for (let from_seq = 0; ;) {
     const page = await get<SummaryPage>(`/audit/summary${queryString({ ...period, from_seq })}`);
     first ??= page;
-    for (const { operation, operation_name: name = operation, outcome, count } of page.groups)
+    for (const { operation_name: name, outcome, count } of page.groups)
       counts.set(name, { ...counts.get(name), [outcome]: (counts.get(name)?.[outcome] ?? 0) + count });
     from_seq = page.next_seq;
     if (from_seq > 0) continue;
     const approvals = approvalCheck((operation) => counts.get(operation)?.done ?? 0);
-    const checks = [...(first.checks ?? []), ...(await identityChecks(period.to)), approvals];
+    const checks = [...first.checks, ...(await identityChecks(period.to)), approvals];
     return { rows: [...counts].toSorted(byAttention), coverage: first.coverage, checks };
   }
 }
@@ -89,7 +89,7 @@ function Summary(period: Period) {
         {({ rows, coverage, checks }) => (
           <div class="stack">
             <CoverageNotice coverage={coverage} />
-            <ReportChecks checks={checks} isComplete={coverage?.complete === true} />
+            <ReportChecks checks={checks} isComplete={coverage.complete} />
             <Table
               label="Records by operation and outcome"
               isNarrow

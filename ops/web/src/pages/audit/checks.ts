@@ -6,7 +6,7 @@ import type { ControlCheck } from "./ReportChecks";
 /** Judges the access inventory at the end of the period. */
 export async function identityChecks(to: string): Promise<ControlCheck[]> {
   const { entries, gap } = await loadAccess({ at: Date.parse(to) < Date.now() ? to : "" }).then(
-    ({ entries, coverage }) => ({ entries, gap: coverage?.complete ? "" : "The inventory is incomplete." }),
+    ({ entries, coverage }) => ({ entries, gap: coverage.complete ? "" : "The inventory is incomplete." }),
     (error: unknown) => ({ entries: [], gap: asError(error).message }),
   );
   const enabled = entries.filter(({ blocked }) => blocked !== "disabled");

@@ -69,7 +69,7 @@ function RemoveButton({ group, name, label, field }: Member & { group: string })
   );
 }
 
-function Members({ name: group, members, subgroups, external, display_names = {} }: Group) {
+function Members({ name: group, members, subgroups, external, display_names }: Group) {
   const entities = useQuery(members.length > 0 ? "entities" : null, () => list("entities")).data?.items ?? [];
   const logins = new Map(entities.map((entity) => [entity.name, loginsOf(entity)]));
   const names = new Map(entities.map((entity) => [entity.name, labelOf(entity)]));

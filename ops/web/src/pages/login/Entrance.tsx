@@ -1,7 +1,6 @@
 // Everything before a session: the start, a node that cannot serve, and the login.
 import { useEffect } from "preact/hooks";
-import { withoutVaultPrefix } from "../../api/legacy-text";
-import { finishSso, withLink } from "../../api/logins";
+import { finishSso, withLink, withoutVaultPrefix } from "../../api/logins";
 import { resume, session } from "../../api/session";
 import { nodeStatus } from "../../api/status";
 import { NODE_PROBLEMS } from "../../components/Banners";

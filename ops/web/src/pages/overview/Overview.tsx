@@ -56,7 +56,7 @@ export function Overview() {
   // Approving a break-glass request needs no permission, and neither does making one.
   const showsWaiting = isApprover || inbox?.items.some(({ actionable }) => actionable);
   const showsOwn =
-    (isDeveloper && !isOperator) || inbox?.outcomes?.[0] || inbox?.items.some(({ requester }) => requester === token.principal);
+    (isDeveloper && !isOperator) || inbox?.outcomes[0] || inbox?.items.some(({ requester }) => requester === token.principal);
   return (
     <Page
       title="Overview"

@@ -46,7 +46,7 @@ function OwnSummary({ kind, id, summary }: { kind: string; id: number | string; 
   return <WithNames text={data ? summaryOf(data) : summary} />;
 }
 
-export function YourRequests({ items, outcomes = [] }: Inbox) {
+export function YourRequests({ items, outcomes }: Inbox) {
   const { principal } = useViewer().token;
   const open = items
     .filter((item) => item.requester === principal && !outcomes.some(({ kind, id }) => kind === item.kind && id === item.id))

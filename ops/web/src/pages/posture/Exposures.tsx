@@ -22,7 +22,7 @@ export interface ExposedValue {
   detail: string;
   state: string;
   /** Whether Holdfast recorded the revocation of the old value in the rotation target. */
-  revoked?: boolean;
+  revoked: boolean;
   manual_reason: string;
   signed_off_by: string;
   sign_off_reason: string;

@@ -31,7 +31,7 @@ interface Review {
   proposals: Proposal[];
   omitted: number;
   counted_from?: string;
-  coverage?: Coverage;
+  coverage: Coverage;
 }
 
 const PERIODS = ["7d", "30d", "90d", "365d"] as const;

@@ -24,7 +24,7 @@ interface ReaderLists {
   /** They used it through a proxy, and did not see it. */
   users: Reader[];
   newest_version: number;
-  coverage?: Coverage;
+  coverage: Coverage;
 }
 
 const principalOf: Columns<Reader>[string] = ({ principal, display_name }) => (
@@ -67,7 +67,7 @@ export function Readers({ environment, path }: { environment: string; path: stri
                 isNarrow
                 rows={[...readers, ...refused]}
                 empty={
-                  <Empty icon="eye" title={coverage?.complete ? "Nobody has read this secret" : "No read was found"}>
+                  <Empty icon="eye" title={coverage.complete ? "Nobody has read this secret" : "No read was found"}>
                     Every read is recorded before the value leaves the cluster.
                   </Empty>
                 }

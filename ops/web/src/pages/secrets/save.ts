@@ -30,11 +30,8 @@ function itemOf({ path, version, value }: Draft) {
 /** Saves all batches in one transaction. */
 export async function transact(batches: Batch[]): Promise<void> {
   const transactions = batches.map(({ environment, drafts }) => ({ environment, items: drafts.map(itemOf) }));
-  const [first, second] = transactions;
-  if (!first) return;
-  // A transaction in one environment also works during an upgrade.
-  if (second) await change("POST", "/transactions", { transactions });
-  else await change("POST", api`/environments/${first.environment}/transactions`, { items: first.items });
+  if (transactions.length === 0) return;
+  await change("POST", "/transactions", { transactions });
   const saved = batches.flatMap(({ drafts }) => drafts);
   hide(saved);
   dropDrafts(saved);

@@ -10,7 +10,7 @@ interface Access {
   route: string;
   remote_prefix: string;
   missing: string[];
-  reasons?: string[];
+  reasons: string[];
   unverified: string[];
   policy: string;
 }
@@ -21,7 +21,7 @@ interface Check {
   access: Access[];
 }
 
-function Permissions({ route, remote_prefix, missing, reasons = [], unverified, policy }: Access) {
+function Permissions({ route, remote_prefix, missing, reasons, unverified, policy }: Access) {
   const scope = route ? `route ${route}` : remote_prefix || "all names";
   return (
     <div class="stack tight">

@@ -49,7 +49,7 @@ export function RouteTable({ environment, routes, store }: { environment: string
             <small class="muted">{describeRoute(route)}</small>
           </>
         ),
-        State: ({ state, active_store, warnings = [] }) => (
+        State: ({ state, active_store, warnings }) => (
           <>
             <Badge>{state}</Badge>
             {state === "failed-over" && <small>uses {active_store}</small>}

@@ -51,7 +51,7 @@ export interface RouteStatus {
   active_store: string;
   stores: StoreProgress[];
   problems: StoreCopy[];
-  warnings?: string[];
+  warnings: string[];
 }
 export interface StoreCopy {
   path: string;
@@ -63,7 +63,7 @@ export interface StoreCopy {
   version: number;
   synced_at?: string;
   confirmed_at?: string;
-  stale?: boolean;
+  stale: boolean;
   drift: string;
   detail: string;
   resolving: string;
