@@ -73,7 +73,7 @@ scenario("a pipeline is created, edited and deleted, and its runs are listed, in
   await tab.sees(`#${later[0].run.id}, docs`);
   await tab.fill({ Pipeline: "shop" });
   await tab.click("Filter");
-  await tab.sees("holdfast pipeline runs shop");
+  await tab.sees("holdfast pipeline history list shop");
   await tab.sees(`#${failed.run.id}, shop`);
   const [listed, ...others] = await rows("Pipeline runs").allTextContents();
   assert.deepEqual(

@@ -82,7 +82,7 @@ function Credentials({ name }: { name: string }) {
 export function Account() {
   const { token } = useViewer();
   return (
-    <Page title="Your account" command="holdfast token lookup">
+    <Page title="Your account" command="holdfast token get">
       <Card title="This login">
         <Facts
           items={{

@@ -152,7 +152,7 @@ export function BreakGlass({ id }: { id: string }) {
         ["Break-glass", "#/approvals/break-glass"],
       ]}
       actions={request && <BreakGlassActions {...request} />}
-      command={shell`holdfast break-glass show ${id}`}
+      command={shell`holdfast break-glass get ${id}`}
     >
       <Loaded query={query}>
         {(data) => (

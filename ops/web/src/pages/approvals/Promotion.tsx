@@ -133,7 +133,7 @@ export function PromotionPage({ id }: { id: string }) {
           />
         )
       }
-      command={shell`holdfast promote show ${id}`}
+      command={shell`holdfast promote get ${id}`}
     >
       <Loaded query={query}>
         {(promotion) => (

@@ -95,7 +95,7 @@ export function Pipelines({ filters }: { filters: URLSearchParams }) {
       <PipelineDialog />
     </DialogButton>
   );
-  const runs = `holdfast pipeline runs${pipeline && shell` ${pipeline}`}${isOpenOnly ? " --open" : ""}`;
+  const runs = `holdfast pipeline history list${pipeline && shell` ${pipeline}`}${isOpenOnly ? " --open" : ""}`;
   return (
     <Page
       title="Pipelines"

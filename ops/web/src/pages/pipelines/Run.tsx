@@ -118,7 +118,7 @@ export function RunPage({ id, from }: { id: string; from: string }) {
       title={`Pipeline run ${id}`}
       environment={run?.environment}
       crumbs={[["Pipelines", "#/pipelines"]]}
-      command={shell`holdfast pipeline show ${id}`}
+      command={shell`holdfast pipeline history get ${id}`}
     >
       <Requires capability="audit">
         <Run id={id} from={from} onLoad={setRun} />

@@ -12,7 +12,7 @@ import { RecordButton } from "../audit/Records";
 
 const PAGE_SIZE = 100;
 const BATCH_SIZE = 500;
-/** Heartbeats, and what a node asks for its own sake. `holdfast pipeline show` omits them too. */
+/** Heartbeats, and what a node asks for its own sake. `holdfast pipeline history get` omits them too. */
 const HOUSEKEEPING = new Set(["token.renew", "door.catch-up"]);
 
 /** One page, the oldest record first, and the record with which the next page starts. */

@@ -166,7 +166,7 @@ export function CyclePage({ id }: { id: string }) {
         ["Posture", "#/posture"],
         ["PDCA cycles", "#/posture/pdca"],
       ]}
-      command={shell`holdfast pdca show ${id}`}
+      command={shell`holdfast remediation get ${id}`}
     >
       <Requires capability="governance">
         <Contents id={id} />

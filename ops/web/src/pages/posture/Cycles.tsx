@@ -129,7 +129,7 @@ function Contents() {
               rows={cycles}
               rowKey={({ id }) => id}
               empty={
-                <Empty icon="rotation" title="No cycle has run yet" command="holdfast pdca run">
+                <Empty icon="rotation" title="No cycle has run yet" command="holdfast remediation run">
                   A cycle finds what is wrong, fixes what you allow, measures again, and keeps what helped as a standing rule.
                 </Empty>
               }
@@ -160,7 +160,7 @@ function Contents() {
 
 export function Cycles() {
   return (
-    <PosturePage tab="pdca cycles" command="holdfast pdca list">
+    <PosturePage tab="pdca cycles" command="holdfast remediation list">
       <Requires capability="governance">
         <Contents />
       </Requires>

@@ -63,7 +63,7 @@ export function Canaries() {
             rows={canaries}
             rowKey={({ environment, path }) => `${environment} ${path}`}
             empty={
-              <Empty icon="eye" title="No canaries yet" command="holdfast detect canary add PATH">
+              <Empty icon="eye" title="No canaries yet" command="holdfast detect canary create PATH">
                 A canary is a secret that nobody has a reason to read. Every read of it raises an alert.
               </Empty>
             }

@@ -71,7 +71,7 @@ export function Measures() {
             rows={measures}
             rowKey={({ id }) => id}
             empty={
-              <Empty icon="check" title="No measures" command="holdfast detect set canary --action suspend">
+              <Empty icon="check" title="No measures" command="holdfast detect rule update canary --action suspend">
                 A rule can limit or suspend a principal, rotate what it has read, or seal an environment.
               </Empty>
             }

@@ -6,7 +6,7 @@ import { Rules } from "./Rules";
 
 const SECTIONS = [
   { name: "Measures", command: "protect list", capability: "alerts", Contents: Measures },
-  { name: "Rules", command: "detect rules", capability: "alerts", Contents: Rules },
+  { name: "Rules", command: "detect rule list", capability: "alerts", Contents: Rules },
   { name: "Canaries", command: "detect canary list", capability: "governance", Contents: Canaries },
 ] as const;
 

@@ -20,7 +20,7 @@ function Upcoming({ environment }: { environment: string }) {
     <Empty
       icon="rotation"
       title="No secret here is rotated"
-      command={shell`holdfast rotate schedule db/ -e ${environment} --every monthly`}
+      command={shell`holdfast rotate schedule create db/ -e ${environment} --every monthly`}
     >
       Add a schedule, and Holdfast replaces values before they get old.
     </Empty>

@@ -37,7 +37,7 @@ export function ScheduleDialog({ environment, target }: { environment: string; t
     // A put would replace the whole schedule, with the settings that this form does not have.
     const { schedules } = await call<{ schedules: Schedule[] }>("GET", url);
     if (schedules.some((schedule) => targetOf(schedule) === name))
-      throw new Error(`${name} has a schedule. Remove it first, or change it with holdfast rotate schedule.`);
+      throw new Error(`${name} has a schedule. Remove it first, or change it with holdfast rotate schedule update.`);
     const body = {
       [name.endsWith("/") ? "folder" : "path"]: name,
       every: form.text("every"),
