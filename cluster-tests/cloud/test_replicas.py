@@ -41,7 +41,7 @@ class MariadbServer(systems.Mariadb):
 class Postgres(managed.ReplicatedCase):
     def schedule(self, strategy):
         self.sh(f"{self.connect} --address $PRIMARY,$REPLICA --remote-ca ca.pem --verify-ca")
-        self.sh(f"holdfast rotate schedule $APP/db --every daily --connection $APP --strategy {strategy}")
+        self.sh(f"holdfast rotate schedule create $APP/db --every daily --connection $APP --strategy {strategy}")
 
     def status(self):
         return self.attempt("holdfast rotate status -o json").stdout
@@ -78,7 +78,7 @@ class Postgres(managed.ReplicatedCase):
         lease = self.lease()
         self.sh("holdfast lease revoke --prefix $APP/")
         until("the lease has ended", lambda: lease["username"] not in self.sh("holdfast lease list -o json"), pause=0.5)
-        self.sh("holdfast rotate schedule $APP/db --every daily --connection $APP --strategy immediate")
+        self.sh("holdfast rotate schedule create $APP/db --every daily --connection $APP --strategy immediate")
         self.sh("holdfast rotate now $APP/db")
         until("the old password is invalid", lambda: not self.primary.logs_in("app", managed.PASSWORD), pause=0.5)
         self.assertEqual(self.alerts(), [])

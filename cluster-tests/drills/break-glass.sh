@@ -16,7 +16,7 @@ refused() {
     expect "the exit code of ${*:2}" "$code" "$1"
 }
 report() { as ben break-glass report "$id" -o json | field "$1"; }
-has_state() { [ "$(as ben break-glass show "$id" -o json | field 'd["state"]')" = "$1" ]; }
+has_state() { [ "$(as ben break-glass get "$id" -o json | field 'd["state"]')" = "$1" ]; }
 exposures_are() {
     local found
     found=$(report '" ".join(sorted(e["path"] + "=" + e["state"] for e in d["exposures"]))')
@@ -38,7 +38,7 @@ echo '{"username": "holdfast", "password": "admin-password"}' | holdfast put adm
 echo '{"username": "orders", "password": "orders-password"}' | holdfast put db/orders - --json
 printf vendor-key-1 | holdfast put db/vendor-key -
 holdfast connection put orders-db --kind postgres --address "127.0.0.1:$database_port" --no-tls --admin admin/postgres
-holdfast rotate schedule db/orders --every monthly --connection orders-db --strategy immediate
+holdfast rotate schedule create db/orders --every monthly --connection orders-db --strategy immediate
 holdfast policy put engineer --allow 'production:*:list'
 holdfast role put on-call --policy engineer
 echo 'correct horse battery staple' > password
@@ -100,8 +100,8 @@ eval "$(report 'd["changes"][0]["undo_command"]')"
 refused 6 holdfast get db/maintenance
 printf vendor-key-2 | holdfast put db/vendor-key -
 await "every version is replaced" exposures_are 'db/orders=rotated db/vendor-key=replaced'
-refused 4 as ana break-glass review "$id" --notes 'all fine'
-as cleo break-glass review "$id" --notes 'justified; the password was rotated'
+refused 4 as ana break-glass review "$id" --comment 'all fine'
+as cleo break-glass review "$id" --comment 'justified; the password was rotated'
 has_state reviewed || fail "the review was not recorded"
 notified() { cat node?.log | grep -c "break-glass $id $1"; }
 for event in requested activated ended; do await "security is told: $event" notified "$event"; done

@@ -207,7 +207,7 @@ when_a_folder_was_deleted() {
     desk 'printf kept | holdfast put app/key - -e production
 record=$(holdfast snapshot save | grep -o "record [0-9]*" | cut -d " " -f 2)
 holdfast rm -r app -e production
-holdfast snapshot restore -e production --prefix app/ --at-revision "$record"
+holdfast snapshot restore -e production --prefix app/ --at-seq "$record"
 [ "$(holdfast get app/key -e production -o raw)" = kept ]'
 }
 when_a_token_was_stolen() {

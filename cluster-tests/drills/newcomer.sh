@@ -58,7 +58,7 @@ unset HOLDFAST_TOKEN_FILE
 
 say "ana logs in, and is refused what her role does not allow"
 holdfast login ana --password-file "$home/ana.password" --code "$(code 1)"
-holdfast token lookup
+holdfast token get
 [ "$(holdfast secret get app/db -e development --reveal -o raw)" = hunter2 ] || fail "ana does not read what she may"
 refused holdfast secret get app/db -e production --reveal
 refused holdfast policy list

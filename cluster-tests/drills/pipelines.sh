@@ -64,8 +64,8 @@ finish() {
 }
 job() { start "$1"; finish "$2"; }
 
-runs_of_job() { holdfast pipeline runs -o json | field "' '.join(str(r['id']) for r in d['runs'] if r['ci_job'] == '$number')"; }
-shown() { holdfast pipeline show "$run" -o json | field "$1"; }
+runs_of_job() { holdfast pipeline history list -o json | field "' '.join(str(r['id']) for r in d['runs'] if r['ci_job'] == '$number')"; }
+shown() { holdfast pipeline history get "$run" -o json | field "$1"; }
 # done_to OPERATION: the subjects of the run's successful operations of this kind.
 done_to() { shown "' '.join(sorted({r['subject'] for r in d['records'] if r['operation'] == '$1' and r['outcome'] == 'done'}))"; }
 # recorded STATE OUTCOME [DEPLOYMENT]: the job has opened exactly one run, which is in this state. Sets `run`.

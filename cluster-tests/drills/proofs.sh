@@ -70,7 +70,7 @@ else
 fi
 
 say "a node joins by snapshot, and its signature is needed"
-for node in 1 2 3; do holdfast --addr "${urls[node]}" cluster snapshot -q; done
+for node in 1 2 3; do holdfast --addr "${urls[node]}" cluster raft-snapshot -q; done
 holdfastd kit --out kit --add "$(plan 4)" > /dev/null
 start_node 4 "${settings[@]}" journal.keep_ms=1000
 holdfast cluster add-learner 4 --zone z4 --peer-address "127.0.0.1:$((port + 14))" --client-address "127.0.0.1:$((port + 4))"

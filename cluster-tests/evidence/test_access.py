@@ -40,7 +40,7 @@ class AccessCase(Case):
     def create_logins(self, grant):
         self.sh(f"""set -e
             holdfast machine create $APP {grant}
-            holdfast cert-role put $APP --cn backup.example.org {grant}
+            holdfast cert-role put $APP --common-name backup.example.org {grant}
             holdfast issuer put $APP --url https://idp.test --audience holdfast --jwks-file jwks \
                 --groups-claim groups --bound-claim team=db {grant}
             holdfast pipeline put $APP --issuer github --repository-id 4711 --bound-claim 'ref=*' --jwks-file jwks --prefix $APP/
@@ -96,7 +96,7 @@ class Inventory(AccessCase):
         number = self.http("POST", "/api/v1/break-glass/requests", {"profile": self.app, "reason": "orders fail"}, requester)[
             "id"
         ]
-        for command in ["approvals", f"break-glass show {number}", f"break-glass approve {number}"]:
+        for command in ["approvals", f"break-glass get {number}", f"break-glass approve {number}"]:
             shown = self.sh(f"holdfast {command} -o table 2>&1", HOLDFAST_TOKEN=approver)
             self.assertIn(f"allow read on development:{self.app}/*", shown)
         return f"/api/v1/break-glass/requests/{number}"
@@ -162,7 +162,7 @@ class Posture(AccessCase):
         self.create_logins("--role $APP")
         self.http("POST", f"/api/v1/machines/{self.app}/secret-ids", {"ttl_ms": 86_400_000})
         self.assertEqual(self.findings("root-login,long-lived-secret-id"), [])
-        self.sh("holdfast role put $APP --policy root; holdfast machine secret-id $APP")
+        self.sh("holdfast role put $APP --policy root; holdfast machine secret-id create $APP")
         for kind, count in [("long-lived-secret-id", 1), ("root-login", 3)]:
             found = self.findings(kind)
             self.assertEqual([one["severity"] for one in found], ["critical"] * count)
@@ -172,7 +172,7 @@ class Posture(AccessCase):
     def test_an_auditor_gets_the_report_of_root_except_for_values(self):
         self.user(self.app, "--policy root")
         self.assertEqual([one["severity"] for one in self.findings("root-login")], ["warning"])
-        auditor, command = self.auditor(), "HOLDFAST_ENV= holdfast posture --fail-on never --skip reused"
+        auditor, command = self.auditor(), "HOLDFAST_ENV= holdfast posture --fail-on never --exclude reused"
         of_root = self.json(command)
         self.variables["HOLDFAST_TOKEN"] = auditor
         report = self.json(command)

@@ -24,7 +24,7 @@ class Baselines(Case):
         for _ in range(10):
             custom = {f"key{number}": os.urandom(250).hex() for number in range(60)}
             self.http("POST", "/v1/development/metadata/filler", {"custom_metadata": custom})
-        self.sh("holdfast cluster snapshot")
+        self.sh("holdfast cluster raft-snapshot")
         until("the records are archived", lambda: self.http("GET", "/api/v1/audit/head")["held_seq"] > last)
         until(
             "a baseline covers them",

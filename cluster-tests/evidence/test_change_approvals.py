@@ -55,7 +55,7 @@ class Reports(Case):
             holdfast policy put staff --allow '*:*:read,create,update,delete,promote,approve'
             holdfast put loose --generate 32; holdfast put staging:pay/b --generate 32; holdfast audit keys --out keys""")
         ana, ben, cleo = (self.user(name, "--policy staff") for name in ("ana", "ben", "cleo"))
-        self.sh("holdfast change require development:pay/ --approvals 1 --except cleo")
+        self.sh("holdfast change require development:pay/ --approvals 1 --exclude cleo")
         change = self.json("holdfast --token-file ana.token put pay/a --generate 32 --propose")["id"]
         plan = self.json("holdfast --token-file ana.token promote plan --from staging --to development pay/b")["id"]
         self.sh(f"holdfast change approve {change} && holdfast promote approve {plan}", HOLDFAST_TOKEN=ben)

@@ -97,10 +97,10 @@ class Receivers(Case):
         (address, received), text = self.serve(Syslog), "Zürich 🔑"
         openssl(self.home, f"{NEW_CERTIFICATE} -subj /CN=receiver -keyout other.key -out other.pem")
         self.sh(f"holdfast put $APP/key - --description '{text}'", "x")
-        self.stream("other", f"--syslog {address} --receiver-ca other.pem")
+        self.stream("other", f"--syslog {address} --remote-ca other.pem")
         self.assertIn("certificate", self.error_of("other"))
         self.assertEqual(received, [])
-        self.stream("pinned", f"--syslog {address} --receiver-ca server.pem")
+        self.stream("pinned", f"--syslog {address} --remote-ca server.pem")
         until("the record arrives", lambda: json.dumps(text).encode() in b"".join(received))
         self.assertTrue(b"".join(received).isascii())
 
@@ -108,7 +108,9 @@ class Receivers(Case):
         ca = self.cluster.home / "client-ca"
         extensions = "-addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE"
         address, received = self.serve(Smtp, f"-CA {ca}.pem -CAkey {ca}.key {extensions}")
-        self.sh(f"holdfast alert sink put mail --smtp {address} --tls tls --from a@example.com --to b@example.com --least note")
+        self.sh(
+            f"holdfast alert sink put mail --smtp {address} --tls tls --from a@example.com --to b@example.com --min-severity note"
+        )
         self.addCleanup(self.sh, "holdfast alert sink delete mail --yes")
         self.sh("holdfast alert test")
         until("a mail arrives", lambda: b".\r\n" in received)

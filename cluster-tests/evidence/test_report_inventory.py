@@ -106,7 +106,7 @@ class Inventory(ReportCase):
         self.expect_verdict("leavers", "pass")
         self.sh("holdfast machine create ci --policy staff")
         self.sh("holdfast policy put staff --allow '*:*:read,tokens,identities'")
-        self.sh("holdfast machine secret-id ci", HOLDFAST_TOKEN=ana)
+        self.sh("holdfast machine secret-id create ci", HOLDFAST_TOKEN=ana)
         self.expect_verdict("leavers", "not-covered", "does not tell Holdfast who has left")
         self.sh("holdfast entity disable ana@example.org")
         self.expect_verdict("leavers", "exception", ANA, "secret-id")

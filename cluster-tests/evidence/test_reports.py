@@ -112,7 +112,7 @@ class Verdicts(ReportCase):
             holdfast user create {name} --policy {name} --require-totp --password-file - <<< '{PASSWORD}'
             holdfast user unlock {name}
             holdfast pipeline put {name} --issuer other --url $REFUSER --jwks-url $REFUSER --bound-claim sub=a --prefix app/
-            holdfast cert-role put {name} --cn {name} --policy {name}
+            holdfast cert-role put {name} --common-name {name} --policy {name}
             holdfast cluster resume 1
             holdfast put stores/{name} --generate 32 --ttl 0s
             holdfast store put {name} --kind vault --endpoint $REFUSER --credential stores/{name}
@@ -179,10 +179,10 @@ class Verdicts(ReportCase):
             holdfast audit stream put siem --http $REFUSER
             holdfast put app/key --generate 32; holdfast route put apps --prefix app/ --to bad
             holdfast put web/ca --generate 32; holdfast put web/tls --generate 32
-            holdfast rotate schedule web/tls --every daily --generate tls --ca web/ca --name web.example.org
+            holdfast rotate schedule create web/tls --every daily --generate tls --ca web/ca --name web.example.org
             holdfast rotate now web/tls
-            holdfast expiry set --type token --period 1s; holdfast put old --type token - <<< value
-            holdfast put decoy --generate 32; holdfast detect canary add decoy; holdfast get decoy
+            holdfast expiry update --type token --period 1s; holdfast put old --type token - <<< value
+            holdfast put decoy --generate 32; holdfast detect canary create decoy; holdfast get decoy
             holdfast get app/key -o raw > leaked.log; holdfast scan --own leaked.log || test $? = 11
             holdfast operator root < {self.cluster.kit}/node1/seal.key""")
         until("the review is overdue", lambda: self.http("GET", request)["review_overdue"])
@@ -193,7 +193,7 @@ class Verdicts(ReportCase):
         key_id = hashlib.sha256(b"witness\n" + WITNESS_KEY).hexdigest()[:8]
         key = f"witness+{key_id}+{base64.b64encode(WITNESS_KEY).decode()}"
         self.write("witnesses", f"witness one {key} {self.variables['REFUSER']}\nquorum one\n")
-        self.sh("holdfast cluster snapshot")
+        self.sh("holdfast cluster raft-snapshot")
         self.cluster.stop()
         max((self.cluster.kit / "node1/data/snapshots").iterdir()).write_text("damaged")
         self.cluster.settings = [setting for setting in self.cluster.settings if not setting.startswith("backup.")]

@@ -85,7 +85,7 @@ class Examples(unittest.TestCase):
     def start(self, command, folder, cluster, flowing):
         cluster.run("policy", "put", "example", "--allow", "development:example/*:read,list,create,update")
         cluster.run("machine", "create", "example", "--policy", "example", "--ttl", "15s", "--max-ttl", f"{MAX_TTL_SECONDS}s")
-        login = json.loads(cluster.run("machine", "secret-id", "example", "-o", "json"))
+        login = json.loads(cluster.run("machine", "secret-id", "create", "example", "-o", "json"))
         (self.home / "secret-id").write_text(login["secret_id"])
         relays = [self.enterContext(Relay(cluster.address(node), flowing)) for node in cluster.ids]
         for relay in relays:

@@ -283,7 +283,7 @@ class SecretReadByMachine(SecretId):
         self.account.create()
         self.cluster.put(self.account.path, self.account.issue())
         flags = ["--every=monthly", "--connection=postgres", "--strategy=graceful", "--grace-max=1s"]
-        self.cluster.run("rotate", "schedule", self.account.path, *flags)
+        self.cluster.run("rotate", "schedule", "create", self.account.path, *flags)
         self.value = json.loads(self.cluster.run("get", self.account.path, "-o", "json", self.log_in()))["value"]
         self.account.fail("login")
 

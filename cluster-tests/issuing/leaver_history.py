@@ -179,13 +179,13 @@ class History:
             flags = account.create()
             if isinstance(account, GeneratedValue):
                 self._run("put", account.place, "--generate=32")
-                self._run("rotate", "schedule", account.path, "--every=monthly")
+                self._run("rotate", "schedule", "create", account.path, "--every=monthly")
             else:
                 self.overwrite(account)
             if account.connection:
                 flags += [] if any(flag.startswith("--strategy") for flag in flags) else ["--strategy=graceful"]
                 flags += ["--every=monthly", f"--connection={account.connection}", "--grace-max=1s"]
-                self._run("rotate", "schedule", account.path, *flags)
+                self._run("rotate", "schedule", "create", account.path, *flags)
             place = account.place
             if self.random.random() < 0.3:
                 self.promote(account)

@@ -33,7 +33,9 @@ class IamTest(unittest.TestCase):
         self.cluster.run(
             "connection", "put", "iam", "--kind=aws-iam", "--address", self.iam.url, "--no-tls", "--admin=aws/rotator"
         )
-        self.cluster.run("rotate", "schedule", PATH, "--every=monthly", "--connection=iam", "--user=app", "--grace-max=1s")
+        self.cluster.run(
+            "rotate", "schedule", "create", PATH, "--every=monthly", "--connection=iam", "--user=app", "--grace-max=1s"
+        )
 
     def check(self):
         command = ["holdfast", "connection", "check", "iam"]

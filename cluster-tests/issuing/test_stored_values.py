@@ -34,7 +34,9 @@ class StoredValuesTest(unittest.TestCase):
         cluster.run("connection", "put", "crm", "--kind=webhook", "--address", url, "--no-tls", "--admin=hook")
         for path in "first", "second", "placeholder":
             cluster.run("put", path, "-", stdin=f"none for {path}")
-            cluster.run("rotate", "schedule", path, "--every=monthly", "--connection=crm", "--user", path, "--grace-max=1s")
+            cluster.run(
+                "rotate", "schedule", "create", path, "--every=monthly", "--connection=crm", "--user", path, "--grace-max=1s"
+            )
 
         def counts():
             alerts = json.loads(cluster.run("alert", "list", "-o", "json"))["alerts"]

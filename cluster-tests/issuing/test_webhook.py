@@ -38,7 +38,7 @@ class KeyWebhookTest(unittest.TestCase):
         cls.cluster = cls.enterClassContext(RotatingCluster(3))
         cls.cluster.run("put", "hook", "-", stdin=SIGNING_KEY)
         cls.cluster.run("connection", "put", "vendor", "--kind=key-webhook", "--address", cls.url, "--no-tls", "--admin=hook")
-        cls.cluster.run("rotate", "schedule", "keys/", "--every=monthly", "--connection=vendor", "--grace-max=1s")
+        cls.cluster.run("rotate", "schedule", "create", "keys/", "--every=monthly", "--connection=vendor", "--grace-max=1s")
 
     def tearDown(self):
         written = self.cluster.written()
@@ -94,7 +94,7 @@ class KeyWebhookTest(unittest.TestCase):
         self.assertEqual(len({value for value, _ in calls}), 11)
 
         leaked = self.value(path)
-        cluster.run("rotate", "schedule", path, "--every=monthly", "--connection=vendor")
+        cluster.run("rotate", "schedule", "create", path, "--every=monthly", "--connection=vendor")
         cluster.rotate(path, "--emergency", "--reason=it is in a public repository")
         cluster.wait_for_version(path, 12)
         self.assertEqual((self.works(leaked), self.keys(path)), (False, {self.value(path), foreign}))
@@ -111,7 +111,7 @@ class KeyWebhookTest(unittest.TestCase):
         self.cluster.run("rule", "put", "short", "--path=keys/spoiled/*", "--max-length=64")
         old = {path: self.enter(path) for path in paths.values()}
         self.webhook.spoil = {paths[cause]: spoil for cause, spoil in cases.items()}
-        self.cluster.rotate("--folder=keys/spoiled")
+        self.cluster.rotate("--prefix=keys/spoiled")
         for cause, path in paths.items():
             with self.subTest(cause):
                 self.assertIn(cause, self.cluster.wait_for_failure(path))
@@ -137,7 +137,9 @@ class KeyWebhookTest(unittest.TestCase):
         cluster.run(
             "connection", "put", "v", "--kind=key-webhook", "--address", self.url, "--no-tls", "--admin=hook", "--env=staging"
         )
-        cluster.run("rotate", "schedule", "us", "--every=monthly", "--connection=v", "--user=keys/copied", "--env=staging")
+        cluster.run(
+            "rotate", "schedule", "create", "us", "--every=monthly", "--connection=v", "--user=keys/copied", "--env=staging"
+        )
         cluster.rotate("us", "--env=staging")
         until("it stops", lambda: "holds the same key" in cluster.run("rotate", "status", "--env=staging", "-o", "json"))
 
@@ -212,7 +214,7 @@ class KeyWebhookTest(unittest.TestCase):
     def test_a_leavers_key_stays_listed_until_it_is_revoked_and_she_holds_no_grace_period(self):
         cluster, path = self.cluster, "keys/leaver"
         known, token = self.enter(path), cluster.home / "ana.token"
-        cluster.run("rotate", "schedule", path, "--every=monthly", "--connection=vendor", "--grace-min=1s")
+        cluster.run("rotate", "schedule", "create", path, "--every=monthly", "--connection=vendor", "--grace-min=1s")
         cluster.run("policy", "put", "reader", "--allow", f"production:{path}:read")
         cluster.run("user", "create", "ana", "--policy=reader", "--password-file=-", stdin="long enough for any rule 42")
         cluster.run("token", "create", "ana", "--policy=reader", "--out", token)

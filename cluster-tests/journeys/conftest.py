@@ -99,10 +99,10 @@ def switch_features_on(team):
     team.sh(
         "dana",
         f"""holdfast connection put orders-db --kind postgres --address $DATABASE --no-tls --admin admin/postgres
-        holdfast rotate schedule shop/orders --every monthly --connection orders-db --strategy immediate
-        holdfast rotate schedule shop/session-key --every monthly --strategy immediate
-        holdfast rotate schedule shop/bank-key --never
-        holdfast rotate schedule vital/payout-key --never
+        holdfast rotate schedule create shop/orders --every monthly --connection orders-db --strategy immediate
+        holdfast rotate schedule create shop/session-key --every monthly --strategy immediate
+        holdfast rotate schedule create shop/bank-key --never
+        holdfast rotate schedule create vital/payout-key --never
         echo '{json.dumps({"token": team.store.token})}' | holdfast put stores/bao - --json
         holdfast store put bao --kind vault --endpoint {team.store.url} --credential stores/bao
         holdfast route put apps --prefix shop/ --to bao
@@ -112,10 +112,10 @@ def switch_features_on(team):
     )
     team.sh(
         ADMIN,
-        """holdfast detect set secret-reads --threshold 200 --action suspend
-        holdfast detect set distinct-secrets --on --threshold 200
+        """holdfast detect rule update secret-reads --threshold 200 --action suspend
+        holdfast detect rule update distinct-secrets --on --threshold 200
         holdfast put legacy/aws-root-key --generate 40
-        holdfast detect canary add legacy/aws-root-key
+        holdfast detect canary create legacy/aws-root-key
         holdfast scan consent shop/
         holdfast break-glass profile put shop --requester ana@example.org --policy emergency --approver ben,cleo
         holdfast audit checkpoint --out first.checkpoint

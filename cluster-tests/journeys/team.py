@@ -24,7 +24,7 @@ class Team:
 
     def login(self, *names: str) -> None:
         self.company.login(*names)
-        self.principals |= {name: self.json(name, "holdfast token lookup")["principal"] for name in names}
+        self.principals |= {name: self.json(name, "holdfast token get")["principal"] for name in names}
 
     def attempt(self, who: str, script: str, **variables: str) -> subprocess.CompletedProcess[str]:
         """Runs commands with this principal's home directory and login. Printing a value counts as having received it."""

@@ -54,7 +54,7 @@ def assert_rotated(team, paths):
 
 
 def test_set_up_a_team(team):
-    team.sh("root", "holdfast token lookup", code=5)
+    team.sh("root", "holdfast token get", code=5)
     assert team.company.json(ADMIN, "holdfast audit query --operation journal.archived")["records"]
     assert "bank-key" in team.sh("ana", "holdfast ls shop/")
     team.sh("ana", "holdfast get shop/bank-key -o raw", code=4)
@@ -64,7 +64,7 @@ def test_set_up_a_team(team):
 
 def test_deploy(team, issuer):
     assert_deployment_works(team, issuer)
-    assert [run["outcome"] for run in team.json(ADMIN, "holdfast pipeline runs shop")["runs"]] == ["succeeded"]
+    assert [run["outcome"] for run in team.json(ADMIN, "holdfast pipeline history list shop")["runs"]] == ["succeeded"]
     python = 'import holdfast; print(holdfast.Client().get("shop/orders").reveal("password"))'
     applications = {
         "cli-app": "holdfast run --prefix shop/ -- sh -c 'printenv ORDERS_PASSWORD > received'; cat received",
@@ -124,7 +124,7 @@ def test_use_emergency_access(team):
     assert team.current("vital/payout-key") == team.values["vital/payout-key"]
     team.put(ADMIN, "vital/payout-key")
     until("the report notes the new key", lambda: exposures()["vital/payout-key"] == "replaced", pause=0.5)
-    team.sh("cleo", f"holdfast break-glass review {request} --notes justified")
+    team.sh("cleo", f"holdfast break-glass review {request} --comment justified")
 
 
 def test_offboard(team, issuer):

@@ -30,7 +30,7 @@ COMMANDS = [
     "lease list -e production --principal {}",
     "lease revoke -e production --yes --principal {}",
     "protect lift --principal {}",
-    "detect silence volume --reason test --principal {}",
+    "detect silence create volume --reason test --principal {}",
     "break-glass profile put names --policy ledger --approver ben,cleo --requester {}",
 ]
 
@@ -53,7 +53,7 @@ def orla(company):
     company.sh(ADMIN, f"holdfast put {SECRET} --generate 32; holdfast rotate schedule create {SECRET} --every monthly")
     join(company, ORLA)
     company.sh(ORLA.name, f"holdfast get {SECRET}")
-    return company.json(ORLA.name, "holdfast token lookup")["principal"]
+    return company.json(ORLA.name, "holdfast token get")["principal"]
 
 
 @pytest.fixture(scope="module")
@@ -98,7 +98,7 @@ def test_other_commands_find_her_by_her_address(company, orla):
     [judgement] = answer("policy test read production ledger/names --principal")["judgements"]
     assert (judgement["principal"], judgement["display_name"], judgement["allowed"]) == (orla, SHOWN, True)
     assert answer("lease list -e production --principal")["leases"] == []
-    assert answer("detect silence volume --reason test --for 1m --principal")["principal"] == orla
+    assert answer("detect silence create volume --reason test --duration 1m --principal")["principal"] == orla
     assert [profile["name"] for profile in answer("entity get")["profiles"]] == [ORLA.full_name]
     assert answer("rotate now -e production --seen-by")["paths"] == ["ledger/names"]
     assert SHOWN in company.sh(ADMIN, "holdfast entity list") and SHOWN in company.sh(ADMIN, "holdfast token list")
@@ -106,7 +106,7 @@ def test_other_commands_find_her_by_her_address(company, orla):
 
 def test_a_job_is_silenced_before_its_first_run_with_a_warning(company):
     assert "no login or token has the name nightly" in output(
-        company, "detect silence volume --principal nightly --reason new", 0
+        company, "detect silence create volume --principal nightly --reason new", 0
     )
 
 
@@ -135,7 +135,7 @@ def test_a_likely_duplicate_is_a_gap_until_someone_decides(company, decision):
     second = replace(first, name=f"p-{decision}", method="oidc")
     join(company, first, second)
     company.sh(second.name, f"holdfast get {SECRET}")
-    other = company.json(second.name, "holdfast token lookup")["principal"]
+    other = company.json(second.name, "holdfast token get")["principal"]
 
     def seen():
         answer = company.json(ADMIN, f"holdfast audit seen {first.name}")
@@ -148,7 +148,7 @@ def test_a_likely_duplicate_is_a_gap_until_someone_decides(company, decision):
     reads, [gap] = seen()
     assert reads == 0 and other in gap
     assert f"duplicate:{other}" in output(company, f"offboard {first.name} --revoke --only tokens --yes", PARTIAL)
-    company.sh(ADMIN, f"holdfast offboard {first.name} --revoke --except duplicate --except entity --except login --yes")
+    company.sh(ADMIN, f"holdfast offboard {first.name} --revoke --exclude duplicate --exclude entity --exclude login --yes")
 
     [pair] = pairs()
     company.sh(ADMIN, pair[f"{decision}_command"])
@@ -174,7 +174,7 @@ def test_a_profile_says_whether_it_survives_an_outage_of_the_provider(company, o
     company.login("ben")
     put = f"holdfast break-glass profile put names --policy ledger --approver ben,cleo --requester {ORLA.email}"
     assert "does not work while the identity provider at ldap or oidc is down" in company.sh(ADMIN, f"{put} 2>&1")
-    profile = company.json(ADMIN, "holdfast break-glass profile show names")
+    profile = company.json(ADMIN, "holdfast break-glass profile get names")
     assert (profile["requesters"], profile["display_names"][orla]) == ([orla], SHOWN)
     local = "--policy ledger --requester cleo --approver approver-password,reviewer-password"
     assert "It works while" in company.sh(ADMIN, f"holdfast break-glass profile put names {local} 2>&1")
@@ -217,8 +217,8 @@ def test_groups_break_glass_and_nobody_is_shown_as_a_raw_principal(company, orla
     for approver in ("ivy", "max"):
         company.sh(approver, f"holdfast break-glass approve {request}")
     company.sh(ORLA.name, f"holdfast break-glass activate {request} && holdfast break-glass end {request}")
-    output(company, f"break-glass review {request} --notes fine", DENIED, who="ivy")
-    company.sh("lee", f"holdfast break-glass review {request} --notes fine")
+    output(company, f"break-glass review {request} --comment fine", DENIED, who="ivy")
+    company.sh("lee", f"holdfast break-glass review {request} --comment fine")
     company.sh(ADMIN, "holdfast break-glass profile delete rota")
 
     sent = [notifications.get(timeout=30)]

@@ -18,7 +18,7 @@ def test_two_administrators_onboard_a_service_and_a_colleague(company):
     company.sh("ivy", "holdfast machine create billing --policy billing", DENIED)
     approved(company, "policy grant billing --to machine/billing --delegate")
     role_id = company.json("ivy", "holdfast machine create billing --policy billing")["role_id"]
-    company.sh("ivy", "holdfast machine secret-id billing --out billing.secret-id")
+    company.sh("ivy", "holdfast machine secret-id create billing --out billing.secret-id")
     company.sh("billing", f"holdfast login --machine {role_id} --secret-id-file billing.secret-id")
     assert company.sh("billing", "holdfast get staging:billing/key -o raw") == "value"
 

@@ -52,7 +52,7 @@ def known_as(person):
 
 
 def principal(company, person):
-    return company.json(person.name, "holdfast token lookup")["principal"]
+    return company.json(person.name, "holdfast token get")["principal"]
 
 
 def read(company, person, folder, code=0):
@@ -87,7 +87,7 @@ def test_break_glass_is_requested_approved_and_reviewed(company, people):
     requester, approvers = people.requester, [people.approver, people.reviewer]
     named = f"--requester {known_as(requester)} --approver {','.join(map(known_as, [*approvers, requester]))}"
     company.sh(ADMIN, f"holdfast break-glass profile put {people.method} --policy ledger {named}")
-    needed = company.json(requester.name, f"holdfast break-glass profile show {people.method}")["providers_needed"]
+    needed = company.json(requester.name, f"holdfast break-glass profile get {people.method}")["providers_needed"]
     assert needed == ([] if people.method == "password" else [people.method])
 
     ask = f"holdfast break-glass request {people.method} --reason 'INC-1: the ledger is stuck'"
@@ -106,7 +106,7 @@ def test_break_glass_is_requested_approved_and_reviewed(company, people):
     )
     assert len(value) == 32
 
-    review = f"holdfast break-glass review {request} --notes justified"
+    review = f"holdfast break-glass review {request} --comment justified"
     refusal(company, requester.name, review, DENIED)
     company.sh(people.reviewer.name, review)
     report = company.sh(ADMIN, f"holdfast break-glass report {request}")
@@ -268,7 +268,7 @@ def test_likely_duplicates_cannot_approve_for_each_other_until_someone_decides(c
     assert "the requester" in refusal(company, double.name, f"holdfast promote approve {plan(company, twin)}", DENIED)
     company.sh(ADMIN, f"holdfast offboard {twin.email} --revoke --yes")
     for person in [twin, double]:
-        company.sh(person.name, "holdfast token lookup", NOT_AUTHENTICATED)
+        company.sh(person.name, "holdfast token get", NOT_AUTHENTICATED)
 
 
 @pytest.fixture(scope="module")

@@ -135,7 +135,7 @@ def change_seal(host):
     guide = Guide("operate/seals.md", {"--shares 5 --threshold 3": rekey})
     host.sh(guide.script("Rotate keys after a seal compromise"))
     # The newest backup and the two Raft snapshots that a node keeps may still have needed the old root key.
-    host.sh("holdfast snapshot save; holdfast cluster snapshot; holdfast cluster snapshot")
+    host.sh("holdfast snapshot save; holdfast cluster raft-snapshot; holdfast cluster raft-snapshot")
     until("the first root key is dropped", lambda: not host.json("holdfast operator rotate --drop-old --yes")["kept"])
     assert (host.settings / "seal.key").read_text() == (host.home / "kit/node1/seal.key").read_text().strip()
 

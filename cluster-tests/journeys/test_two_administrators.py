@@ -88,7 +88,7 @@ def review_access(firm):
     firm.sh("ines", f"{review} --start; holdfast machine create billing --policy application-staging")
     firm.sh("ines", f"{review} --keep ines@example.org", DENIED)
     firm.sh("ines", f"{review} --keep nia@example.org --remove dina@example.org,machine/billing --reason '=left' --yes")
-    firm.sh("dina", "holdfast token lookup", NOT_AUTHENTICATED)
+    firm.sh("dina", "holdfast token get", NOT_AUTHENTICATED)
     pending = firm.json("nia", f"{review} --show --pending")["entries"]
     assert [(one["kind"], one["display_name"] or one["name"], one["policies"]) for one in pending] == [
         ("token", "audrey", ["auditor"]),
@@ -154,7 +154,7 @@ def test_two_administrators_go_through_a_year(firm):
 def test_a_session_and_a_child_tokens_approval_end_with_the_groups_policy(firm, tmp_path):
     firm.sh("dina", "holdfast put development:shop/KEY --generate 32")
     firm.sh("dina", f"cd {tmp_path}; holdfast init shop/ -e development; holdfast session start; holdfast run -- true")
-    name = firm.json("dina", "holdfast token lookup")["principal"]
+    name = firm.json("dina", "holdfast token get")["principal"]
     firm.sh("dina", f"holdfast token create {name} --policy developer --out {tmp_path}/child")
     firm.sh("ines", f"holdfast token create {name} --policy '(entity)' --policy auditor", 2)
     change = firm.json("ines", "holdfast put production:payments/other --generate 32 --propose")["id"]

@@ -16,7 +16,7 @@ class BackgroundFill(Case):
         values = {f"large/{number}": f"{number:04}" * 250_000 for number in range(17)}
         for path, value in values.items():
             record = old.put(path, value)
-        old.run("cluster", "snapshot")
+        old.run("cluster", "raft-snapshot")
         old.settled(saved=record)
         old.lose()
 
@@ -32,7 +32,7 @@ class BackgroundFill(Case):
         new.start()
         values["added-later"] = "written before the stop"
         new.put("added-later", values["added-later"])
-        self.assertIn("within 2s", new.attempt("cluster", "snapshot", "--timeout", "2s").stderr)
+        self.assertIn("within 2s", new.attempt("cluster", "raft-snapshot", "--timeout", "2s").stderr)
         node = new.nodes[new.ids[0]]
         node.terminate()
         self.assertEqual(node.wait(timeout=30), 0)

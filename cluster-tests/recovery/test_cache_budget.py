@@ -34,7 +34,7 @@ class CacheBudget(Case):
             for name in ENVIRONMENTS:
                 cluster.run("env", "create", name)
                 cluster.run("put", "-e", name, "app/key", "-", stdin=f"value of {name}")
-            cluster.run("cluster", "snapshot")
+            cluster.run("cluster", "raft-snapshot")
             # After a start, all databases are idle.
             cluster.stop()
             cluster.start()
@@ -43,14 +43,14 @@ class CacheBudget(Case):
             self.assertEqual(metric(port, "holdfast_cache_limit_bytes"), BUDGET)
             self.assertGreater(metric(port, "holdfast_database_evictions_total"), 0)
 
-            cluster.run("cluster", "snapshot")
+            cluster.run("cluster", "raft-snapshot")
             for name in [*ENVIRONMENTS, ENVIRONMENTS[0]]:
                 self.assertEqual(cluster.get("app/key", "-e", name), f"value of {name}")
             self.assertEqual(metric(port, "holdfast_value_cache_misses_total"), len(ENVIRONMENTS))
             self.assertEqual(metric(port, "holdfast_damage_found_total"), 0)
 
             # As on a full disk, where a closed database cannot be reopened.
-            cluster.run("cluster", "snapshot")
+            cluster.run("cluster", "raft-snapshot")
             cluster.stop()
             cluster.node_variables[1] = {"HOLDFAST_FAULT": "stores: no database reopens"}
             cluster.start()

@@ -33,7 +33,7 @@ class ContinuousBackup(Case):
         cluster.run(
             "connection", "put", "db", "--kind=postgres", f"--address=127.0.0.1:{database.port}", "--no-tls", "--admin=db/admin"
         )
-        cluster.run("rotate", "schedule", "db/admin", "--every=daily", "--connection=db")
+        cluster.run("rotate", "schedule", "create", "db/admin", "--every=daily", "--connection=db")
         return database
 
     def rotate(self, cluster, database):
@@ -121,7 +121,7 @@ class ContinuousBackup(Case):
         cluster.lose()
         restored = self.restore(cluster)
         self.assertEqual(restored.get("app/key"), "last")
-        restored.run("transit", "show", "cards")
+        restored.run("transit", "get", "cards")
 
     def test_small_files_are_merged_and_reads_write_none(self):
         cluster, seen = self.cluster("backup.continuous_every_ms=20"), set()

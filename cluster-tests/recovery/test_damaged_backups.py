@@ -215,7 +215,7 @@ def test_a_new_root_key_whose_seal_is_missing_from_the_backup(start):
     compare(live, "operator rotate, and the settings are missing")
 
 
-@pytest.mark.parametrize("command", ["snapshot save", pytest.param("cluster snapshot", marks=slow)])
+@pytest.mark.parametrize("command", ["snapshot save", pytest.param("cluster raft-snapshot", marks=slow)])
 def test_a_state_that_is_corrupted_before_a_snapshot(start, command):
     live = start()
     earlier = {name for name in live.location.names() if name.endswith(".full")}

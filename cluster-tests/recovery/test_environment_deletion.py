@@ -11,10 +11,10 @@ class EnvironmentDeletion(Case):
             cluster.run("env", "create", name)
         cluster.run("policy", "put", "testers", "--allow", "qa:*:read")
         cluster.run("machine", "create", "tester", "--policy", "testers")
-        cluster.run("audit", "retention", "set", "400d")
+        cluster.run("audit", "retention", "put", "400d")
         before = cluster.put("db", "old")
         cluster.run("key", "rotate", "qa")
-        cluster.run("rotate", "schedule", "app/", "--every", "30d")
+        cluster.run("rotate", "schedule", "create", "app/", "--every", "30d")
         self.snapshot(cluster)
         databases = [cluster.config(node).parent / "data/state/unused" for node in cluster.ids]
         until("every node has a database for it", lambda: all(path.exists() for path in databases))
@@ -22,7 +22,7 @@ class EnvironmentDeletion(Case):
 
         self.assertIn("in use by rotation schedules (app/), secrets (db)", cluster.attempt("env", "delete", "qa").stderr)
         cluster.run("secret", "destroy", "db", "--all")
-        cluster.run("rotate", "unschedule", "app/")
+        cluster.run("rotate", "schedule", "delete", "app/")
         self.assertIn("policies still grant access to qa", cluster.attempt("env", "delete", "qa").stderr)
         cluster.run("env", "delete", "unused")
         self.assertNotIn("qa", cluster.run("env", "list"))
@@ -30,7 +30,7 @@ class EnvironmentDeletion(Case):
         self.assertLessEqual({"secret.put", "environment.delete"}, operations)
         self.assertIn("machine/tester", cluster.run("audit", "access", "qa:db", "--since", "1h"))
         self.assertIn("qa", cluster.run("audit", "retention", "list"))
-        cluster.run("audit", "retention", "unset")
+        cluster.run("audit", "retention", "delete")
 
         created = cluster.json("env", "create", "qa")
         self.assertEqual((created["secrets"], created["key_version"]), (0, 3))
@@ -68,7 +68,7 @@ class EnvironmentDeletion(Case):
 
     def snapshot(self, cluster):
         for address in cluster.addresses:
-            cluster.run("--addr", address, "cluster", "snapshot")
+            cluster.run("--addr", address, "cluster", "raft-snapshot")
 
     def restart_and_read(self, cluster):
         cluster.stop()

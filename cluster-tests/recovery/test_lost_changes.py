@@ -20,7 +20,7 @@ DOOMED = [
         "issuer delete doomed",
         "issuer list",
     ),
-    ("cert-role put doomed --cn a --policy kept", "cert-role delete doomed", "cert-role list"),
+    ("cert-role put doomed --common-name a --policy kept", "cert-role delete doomed", "cert-role list"),
     ("policy put doomed --allow production:*:read", "policy delete doomed", "policy list"),
     ("role put doomed --policy kept", "role delete doomed", "role list"),
     ("machine create ci --policy kept,doomed", "machine grant ci --policy kept --bind-cidr 127.0.0.0/8", "machine list"),
@@ -219,8 +219,8 @@ class LostChanges(Case):
         for name in ("doomed", "kept"):
             run(old, f"store put {name} --kind vault --endpoint URL --credential stores/bao")
             run(old, f"route put {name} --prefix {name}/ --to {name}")
-        run(old, f"connection put doomed --kind postgres --address {old.address(1)} --admin db/admin --unchecked")
-        run(old, "creds role put doomed --connection doomed --rights-of readers")
+        run(old, f"connection put doomed --kind postgres --address {old.address(1)} --admin db/admin --force")
+        run(old, "creds role put doomed --connection doomed --privileges-of readers")
         run(old, "alert sink put chat --webhook URL --secret-stdin", "audit stream put siem --file audit.log")
         kinds = ["route", "store", "creds role", "connection"]
         run(old, "snapshot save --name before", *(f"{kind} delete doomed" for kind in kinds), "route pause kept")

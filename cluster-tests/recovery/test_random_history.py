@@ -74,7 +74,7 @@ class RandomHistory(Case):
         self.live.run("operator", "rotate")
         # The node keeps two Raft snapshots, which must not need the old key either.
         for _ in range(2):
-            self.live.run("cluster", "snapshot")
+            self.live.run("cluster", "raft-snapshot")
         self.assertTrue(self.live.json("operator", "rotate", "--drop-old")["dropped"])
 
     def rekey(self):

@@ -29,8 +29,8 @@ class RegionLoss(Case):
             self.holdfast.run("put", path, "-", "--json", stdin=json.dumps({"username": user, "password": password}))
         for command in [
             f"connection put db --kind postgres --address 127.0.0.1:{self.postgres.port} --no-tls --admin db/admin",
-            "creds role put reader --connection db --rights-of readers --ttl 8h",
-            "rotate schedule db/app --every weekly --strategy two-users --connection db --user app",
+            "creds role put reader --connection db --privileges-of readers --ttl 8h",
+            "rotate schedule create db/app --every weekly --strategy two-users --connection db --user app",
             "policy put app --allow production:db/app:read",
             f"token create app --policy app --out {self.home}/token",
         ]:

@@ -88,7 +88,7 @@ class Restorable(Case):
         )
         self.assertEqual(self.save("v2", "--incremental", "--to", self.offsite)["kind"], "full")
         self.assertIn("the named snapshot before needs it", str(self.live.json("operator", "rotate", "--drop-old")["kept"]))
-        self.live.run("snapshot", "unname", "before")
+        self.live.run("snapshot", "unpin", "before")
         answer = self.live.json("operator", "rotate", "--drop-old")
         self.assertEqual((answer["dropped"], answer["restorable"]["problem"]), ([version - 1], None))
         self.assertGreater(answer["snapshots_with_dropped_keys"], 0)

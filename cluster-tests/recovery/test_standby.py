@@ -153,7 +153,7 @@ class OneStandby(StandbyCase):
         self.restart(1, HOLDFAST_REPLICATION_ENTRIES_KEPT="0")
         self.wait_for_roles([1], [2])
         self.put("db", "missed")
-        self.sh(f"holdfast cluster snapshot --addr {self.regions.addresses([1])}")
+        self.sh(f"holdfast cluster raft-snapshot --addr {self.regions.addresses([1])}")
         self.regions.add_standbys(range(3, 4))
         self.wait_for_roles([1], [2, 3])
         status = self.json(f"holdfast cluster status --addr {self.regions.addresses([3])}")

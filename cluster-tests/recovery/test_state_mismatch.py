@@ -124,7 +124,7 @@ class StateMismatch(Case):
         (alert,) = critical_damage(cluster)
         self.assertIn("although it did not match its checksum", alert["text"])
         # This fails unless the state now matches.
-        cluster.run("cluster", "snapshot")
+        cluster.run("cluster", "raft-snapshot")
 
 
 def critical_damage(cluster: Cluster) -> list:

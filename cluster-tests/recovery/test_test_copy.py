@@ -62,8 +62,8 @@ class TestCopy(Case):
         live.put("app/key", "live")
         for command in [
             f"connection put db {self.database}",
-            "creds role put reader --connection db --rights-of readers --ttl 8h",
-            "rotate schedule db/app --every weekly --connection db --user app --strategy graceful",
+            "creds role put reader --connection db --privileges-of readers --ttl 8h",
+            "rotate schedule create db/app --every weekly --connection db --user app --strategy graceful",
             f"store put bao {self.store}",
             "route put apps --prefix app/ --to bao",
             "route check apps",
@@ -88,9 +88,9 @@ class TestCopy(Case):
         self.send_to_receiver(copy)
         copy.put("app/key", "copy")
         for command in [
-            f"connection put fresh {self.database} --unchecked",
-            "creds role put fresh --connection fresh --rights-of readers",
-            "rotate schedule db/app --every weekly --connection fresh --user app --strategy graceful",
+            f"connection put fresh {self.database} --force",
+            "creds role put fresh --connection fresh --privileges-of readers",
+            "rotate schedule create db/app --every weekly --connection fresh --user app --strategy graceful",
             "rotate now db/app",
             "snapshot restore --secret app/key",
             "secret destroy app/key --all",
@@ -107,8 +107,8 @@ class TestCopy(Case):
             "snapshot save",
             "snapshot save --incremental",
             f"snapshot save --to {self.backups}",
-            f"snapshot name other {saved}",
-            "snapshot unname kept",
+            f"snapshot pin other {saved}",
+            "snapshot unpin kept",
             "snapshot prune --keep 1",
         ]:
             done = copy.attempt(*command.split())

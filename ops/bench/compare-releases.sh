@@ -36,7 +36,7 @@ round() { # name, work, where its figures go
     rate=$(python3 -c 'import json, sys; print(json.load(sys.stdin)["rows"][0]["per_second"])' < "$home/round.json")
     echo "$ticks $records $rate" >> "$3"
     # Otherwise the nodes would take their idle snapshots during later rounds.
-    if [ "$2" = writes ]; then for node in 1 2 3; do ask "$1" cluster snapshot --node "$node" -q > /dev/null; done; fi
+    if [ "$2" = writes ]; then for node in 1 2 3; do ask "$1" cluster raft-snapshot --node "$node" -q > /dev/null; done; fi
 }
 
 mkdir "$home/old" "$home/new"

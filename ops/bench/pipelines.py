@@ -62,8 +62,8 @@ def measure_holdfast(issuer: str, tokens: list[str], address: str, home: Path) -
         tokens,
         lambda token: holdfast("pipeline", "run", "shop", "--", "true", env={**env, "HOLDFAST_ID_TOKEN": token}),
     )
-    runs = json.loads(holdfast("pipeline", "runs", "-o", "json"))["runs"]
-    records = json.loads(holdfast("pipeline", "show", str(runs[0]["id"]), "-o", "json"))["records"]
+    runs = json.loads(holdfast("pipeline", "history", "list", "-o", "json"))["runs"]
+    records = json.loads(holdfast("pipeline", "history", "get", str(runs[0]["id"]), "-o", "json"))["records"]
     reads = sum(record["operation"] == "secret.read" for record in records)
     if [run["outcome"] for run in runs] != ["succeeded"] * len(tokens) or reads != len(SECRETS):
         sys.exit(f"the runs did not do their work: there are {len(runs)}, and the last has read {reads} secrets")

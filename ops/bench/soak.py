@@ -146,9 +146,9 @@ class Day:
         self.root = cluster.root_token
         cluster.run("policy", "put", "soak", "--allow", "development:app/*:read,create,update,list,metadata")
         self.role_id = json.loads(cluster.run("machine", "create", "soak", "--policy", "soak", "--ttl", "2m", "-o", "json"))["role_id"]
-        self.secret_id = cluster.run("machine", "secret-id", "soak", "-o", "raw").strip()
+        self.secret_id = cluster.run("machine", "secret-id", "create", "soak", "-o", "raw").strip()
         cluster.run("user", "create", "ana", "--policy", "soak", "--ttl", "5m", "--password-file", "-", stdin=PASSWORD)
-        cluster.run("rotate", "schedule", "turning/", "-e", "development", "--every", "2m", "--strategy", "immediate", "--generate", "password")
+        cluster.run("rotate", "schedule", "create", "turning/", "-e", "development", "--every", "2m", "--strategy", "immediate", "--generate", "password")
         for number in range(3):
             self.callers.ask(self.root, "PUT", f"/api/v1/environments/development/secrets/turning/{number}", {"value": "first"})
         for number in range(SECRETS):

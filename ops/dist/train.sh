@@ -30,7 +30,7 @@ for _ in $(seq "$seconds"); do
     holdfast audit query --operation secret.put --limit 100 > /dev/null
 done
 holdfast audit verify -q > /dev/null
-holdfast cluster snapshot -q --node 3 > /dev/null
+holdfast cluster raft-snapshot -q --node 3 > /dev/null
 
 say "gRPC"
 # Not the benchmarks' numbers of callers and policies, so that those measure other work than the profile has seen.

@@ -65,7 +65,7 @@ def archive_audit_log(company: "Company", root: Api) -> None:
         root.call("PUT", "/api/v1/policies/filler", {"rules": rules})
     root.call("DELETE", "/api/v1/policies/filler")
     until("the first records are archived", lambda: root.call("GET", "/api/v1/audit/head")["held_seq"] > 1, pause=0.2)
-    company.cluster.run("audit", "retention", "set", "400d", "-e", "production")
+    company.cluster.run("audit", "retention", "put", "400d", "-e", "production")
 
 
 def revoke_root_token(company: "Company") -> None:

@@ -65,7 +65,7 @@ async fn printed_versions_paths_and_addresses_are_accepted_as_input() {
     let tokens: serde_json::Value = serde_json::from_str(&fixture.stdout_of(&["token", "list", "-o", "json"])).unwrap();
     let accessor = tokens["tokens"][0]["accessor"].as_str().unwrap().to_owned();
     for shown in [&accessor[..], &accessor[..8]] {
-        assert!(fixture.stdout_of(&["token", "lookup", shown]).contains(&accessor));
+        assert!(fixture.stdout_of(&["token", "get", shown]).contains(&accessor));
     }
     let created = tokens["tokens"][0]["created"].as_str().unwrap();
     fixture.stdout_of(&["audit", "query", "--since", created, "--limit", "1"]);

@@ -23,7 +23,7 @@ async fn a_file_is_encrypted_decrypted_signed_and_verified() {
     assert!(code == Some(2) && output.contains("a value was given on the command line"), "{output}");
 
     fixture.stdout_of(&["transit", "create", "letters", "--type", "ed25519", "-e", "production"]);
-    let shown = fixture.stdout_of(&["transit", "show", "letters", "-e", "production"]);
+    let shown = fixture.stdout_of(&["transit", "get", "letters", "-e", "production"]);
     assert!(shown.contains("ed25519") && shown.contains("v1"), "{shown}");
     assert_eq!(fixture.stdout_of(&["transit", "list", "-e", "production"]).lines().count(), 3);
     file_argument("signature", &fixture.stdout_of(&["transit", "sign", "letters", &order, "-e", "production"]));

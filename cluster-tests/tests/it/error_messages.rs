@@ -80,7 +80,7 @@ async fn each_error_says_why_and_what_to_do_next() {
             (&["policy", "put", "p", "--allow", "development:app/:read"], 2, &["as in app/*"]),
             (&["policy", "put", "p", "--allow", "development:app/*:write"], 2, &["write is create and update"]),
             (&["policy", "put", "p", &hcl], 2, &["HCL", "bao policy write"]),
-            (&["promote", "show", "7"], 3, &["promotion 7 does not exist", "holdfast promote list"]),
+            (&["promote", "get", "7"], 3, &["promotion 7 does not exist", "holdfast promote list"]),
             (&["token", "revoke", "0198f2c1"], 3, &["there is no accessor"]),
             (&["cluster", "remove", "two"], 2, &["write its number"]),
             (&["rm", "db/none"], 3, &["delete a folder, add -r"]),
@@ -120,7 +120,7 @@ async fn a_missing_permission_is_explained_with_the_rule_that_would_grant_it() {
 
     let expired: [ErrorCase<'_>; 2] = [
         (&["ls"], 5, &["the token is missing, unknown, expired or revoked", "holdfast login"]),
-        (&["token", "lookup"], 5, &["holdfast login"]),
+        (&["token", "get"], 5, &["holdfast login"]),
     ];
     cli.assert_error_messages(&[("HOLDFAST_TOKEN_FILE", expiring.to_str().unwrap()), ("HOLDFAST_ENV", "development")], &expired);
     cli.assert_error_messages(

@@ -76,8 +76,8 @@ async fn a_result_that_differs_from_the_flags_is_reported() {
             "requested 30d",
         ),
         (format!("token create job --policy admin --ttl 30d --token-file {} --wrap-ttl 1m", file("ana")), "requested 30d"),
-        ("machine secret-id ci --for 2h".to_owned(), "expires in 1h, not in the requested 2h"),
-        ("machine secret-id ci --uses 5".to_owned(), "is 2, not the requested 5"),
+        ("machine secret-id create ci --ttl 2h".to_owned(), "expires in 1h, not in the requested 2h"),
+        ("machine secret-id create ci --uses 5".to_owned(), "is 2, not the requested 5"),
         ("machine grant ci --policy admin --max-ttl 1h".to_owned(), "a login lasts 1h"),
     ] {
         let (code, output) = run(&line);
@@ -85,7 +85,7 @@ async fn a_result_that_differs_from_the_flags_is_reported() {
     }
     let json =
         |line: &str| serde_json::from_str::<serde_json::Value>(&cli.stdout_of(&line.split(' ').collect::<Vec<_>>())).unwrap();
-    let secret = json("machine secret-id ci -o json");
+    let secret = json("machine secret-id create ci -o json");
     std::fs::write(file("id"), secret["secret_id"].as_str().unwrap()).unwrap();
     let token = json(&format!("login --machine {} --secret-id-file {} -o json", secret["role_id"].as_str().unwrap(), file("id")));
     let accessor = token["accessor"].as_str().unwrap().to_owned();

@@ -66,7 +66,7 @@ fn string_fields(printed: &str, list: &str, member: &str) -> BTreeSet<String> {
 
 /// The paths that `watch` prints, up to `app/last`.
 fn watched_paths(cli: &CliFixture, prefix: &str, start_index: u64) -> BTreeSet<String> {
-    let mut watch = cli.command(&["watch", prefix, "-e", ENVIRONMENT, "--after", &start_index.to_string(), "-o", "json"]);
+    let mut watch = cli.command(&["watch", prefix, "-e", ENVIRONMENT, "--after-seq", &start_index.to_string(), "-o", "json"]);
     let mut watch = watch.stdout(Stdio::piped()).spawn().unwrap();
     let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
     let mut paths = BTreeSet::new();

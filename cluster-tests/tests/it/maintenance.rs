@@ -95,7 +95,7 @@ async fn a_drained_leader_transfers_leadership_and_rejects_requests_until_it_is_
 async fn a_watch_continues_after_its_node_is_drained_and_resumed() {
     let cli = CliFixture::start(1).await;
     let client = cli.cluster.client(None).await;
-    let mut watch = cli.command(&["watch", "watched", "-e", ENVIRONMENT, "--after", "1", "-o", "json"]);
+    let mut watch = cli.command(&["watch", "watched", "-e", ENVIRONMENT, "--after-seq", "1", "-o", "json"]);
     let mut watch = watch.stdout(Stdio::piped()).stderr(Stdio::null()).spawn().unwrap();
     let mut lines = BufReader::new(watch.stdout.take().unwrap()).lines();
     let mut next_changed_path =

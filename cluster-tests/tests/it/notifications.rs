@@ -112,12 +112,14 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_user_input_is_escaped
     let mail = Receiver::smtp().await;
     let webhook = format!("http://{}{WEBHOOK_PATH}", chat.address);
     let events = format!("http://{}/v2/enqueue", pager.address);
-    let (succeeded, printed) = put_sink(&cli, "chat --slack --least note --kind governance,test", &webhook);
+    let (succeeded, printed) = put_sink(&cli, "chat --slack --min-severity note --kind governance,test", &webhook);
     assert!(succeeded && printed.contains("governance, test alerts") && !printed.contains("Planted0"), "{printed}");
-    let paging = format!("pager --pagerduty --least note --kind violation --events-url {events}");
+    let paging = format!("pager --pagerduty --min-severity note --kind violation --events-url {events}");
     assert!(put_sink(&cli, &paging, routing_key()).0);
-    let smtp =
-        format!("alert sink put mail --smtp {} --tls none --from a@example.com --to b@example.com --least note", mail.address);
+    let smtp = format!(
+        "alert sink put mail --smtp {} --tls none --from a@example.com --to b@example.com --min-severity note",
+        mail.address
+    );
     cli.stdout_of(&smtp.split(' ').collect::<Vec<_>>());
 
     cli.stdout_of(&["alert", "test", "--severity", "note", "--text", MARKUP]);
@@ -134,7 +136,7 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_user_input_is_escaped
     assert!(email.body.contains("Content-Type: text/plain") && !email.body.contains("\r\nBcc:"), "{}", email.body);
 
     // Sinks get the most severe alert first, then the oldest. A later note therefore cannot overtake the governance warning.
-    cli.stdout_of(&["env", "set", "staging", "--approvals", "0", "--yes"]);
+    cli.stdout_of(&["env", "update", "staging", "--approvals", "0", "--yes"]);
     cli.stdout_of(&["alert", "test", "--severity", "note", "--text", "after the warning"]);
     let to_chat = chat.next().await.body;
     let to_pager = pager.next().await.body;
@@ -161,7 +163,7 @@ async fn alerts_reach_slack_pagerduty_and_mail_by_kind_and_user_input_is_escaped
     cli.stdout_of(&["alert", "test"]);
     let mut sinks = String::new();
     for _ in 0..300 {
-        sinks = cli.stdout_of(&["alert", "sinks", "-o", "json"]);
+        sinks = cli.stdout_of(&["alert", "sink", "list", "-o", "json"]);
         if sinks.contains("Slack answered") {
             break;
         }

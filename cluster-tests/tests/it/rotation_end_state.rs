@@ -36,7 +36,7 @@ async fn rotations_are_verified_and_commands_report_their_effect_on_the_database
     an_emergency_revokes_a_user_at_its_connection_limit(&fixture).await;
     commands_that_affect_leases_print_a_warning(&fixture);
     an_emergency_stays_open_while_the_old_password_logs_in(&fixture).await;
-    assert!(fixture.succeeds("rotate schedule old/key --before-expiry 30d").contains("is rotated now"));
+    assert!(fixture.succeeds("rotate schedule create old/key --before-expiry 30d").contains("is rotated now"));
 }
 
 fn missing_privileges_are_named_before_anything_fails(fixture: &Fixture) {
@@ -45,7 +45,7 @@ fn missing_privileges_are_named_before_anything_fails(fixture: &Fixture) {
     let put =
         format!("connection put db --kind postgres --address 127.0.0.1:{} --no-tls --admin db/admin", fixture.database.port);
     assert!(fixture.succeeds(&put).contains("CREATEROLE"));
-    fixture.succeeds("rotate schedule app/ --never --connection db --strategy graceful");
+    fixture.succeeds("rotate schedule create app/ --never --connection db --strategy graceful");
     let (code, printed) = fixture.run("connection check db");
     assert!(code == Some(6) && printed.contains("CREATEROLE"), "{printed}");
     fixture
@@ -55,7 +55,7 @@ fn missing_privileges_are_named_before_anything_fails(fixture: &Fixture) {
     let ca = fixture.cli.file("ca.pem");
     std::fs::write(&ca, std::fs::read_to_string(fixture.cli.cluster.kit().join("ca.pem")).unwrap() + "\0").unwrap();
     fixture.succeeds(&format!(
-        "connection put later --kind mysql --address 127.0.0.1:1 --admin db/admin --unchecked --ca {}",
+        "connection put later --kind mysql --address 127.0.0.1:1 --admin db/admin --force --remote-ca {}",
         ca.display()
     ));
 }
@@ -76,7 +76,7 @@ async fn the_password_changes_inside_urls_and_other_fields(fixture: &Fixture) {
     assert!(fixture.logs_in("url", url.strip_prefix("postgres://url:").unwrap().strip_suffix("@db/shop").unwrap()));
 
     fixture.put("app/other", &json!({"username": "env", "password": "old-one"}));
-    fixture.succeeds("rotate schedule app/other --never --connection db --user url --strategy graceful");
+    fixture.succeeds("rotate schedule create app/other --never --connection db --user url --strategy graceful");
     fixture.succeeds("rotate now app/other");
     assert!(fixture.wait_for_failure("app/other").await.contains("another user than url"));
 }
@@ -84,8 +84,7 @@ async fn the_password_changes_inside_urls_and_other_fields(fixture: &Fixture) {
 async fn the_first_user_is_not_copied_from_the_second(fixture: &Fixture) {
     fixture.create_user("pair");
     fixture.put("app/pair", &json!({"username": "pair", "password": "old-one"}));
-    let schedule =
-        "rotate schedule app/pair --never --connection db --strategy two-users --grace-min 1s --grace-max 1s --second-user green";
+    let schedule = "rotate schedule create app/pair --never --connection db --strategy two-users --grace-min 1s --grace-max 1s --second-user green";
     assert_eq!(fixture.run(schedule).0, Some(2), "without --user, the first user's name would be lost after one rotation");
     fixture.succeeds(&format!("{schedule} --user pair"));
     let limits =
@@ -119,8 +118,8 @@ async fn restoring_an_old_value_prints_a_warning(fixture: &Fixture) {
 async fn an_emergency_changes_the_leaked_field_or_fails(fixture: &Fixture) {
     fixture.put("api/oauth", &json!({"client_id": "shop", "client_secret": "leaked"}));
     fixture.put("api/both", &json!({"password": "leaked-one", "api_token": "leaked-two"}));
-    fixture.succeeds("rotate schedule api/ --every monthly --generate password");
-    fixture.succeeds("rotate now --folder api --emergency --reason leaked --yes");
+    fixture.succeeds("rotate schedule create api/ --every monthly --generate password");
+    fixture.succeeds("rotate now --prefix api --emergency --reason leaked --yes");
     until("the client secret changes", async || fixture.succeeds("get api/oauth --field client_secret -o raw") != "leaked").await;
     assert!(fixture.wait_for_failure("api/both").await.contains("api_token, password"));
 }
@@ -147,7 +146,7 @@ async fn a_schedule_keeps_the_form_of_a_value_unless_it_names_one(fixture: &Fixt
     ] {
         let path = format!("{folder}/key");
         fixture.succeeds(&format!("put {path} --generate {form}"));
-        fixture.succeeds(&format!("rotate schedule {folder}/ --every monthly{options}"));
+        fixture.succeeds(&format!("rotate schedule create {folder}/ --every monthly{options}"));
         fixture.succeeds(&format!("rotate schedule update {folder}/ --every weekly"));
         fixture.rotate(&path).await;
         let value = fixture.succeeds(&format!("get {path} -o raw"));
@@ -176,7 +175,7 @@ async fn an_emergency_revokes_a_user_at_its_connection_limit(fixture: &Fixture) 
 }
 
 fn commands_that_affect_leases_print_a_warning(fixture: &Fixture) {
-    fixture.succeeds("creds role put reports --connection db --rights-of readers");
+    fixture.succeeds("creds role put reports --connection db --privileges-of readers");
     let token = fixture.cli.token_of("ana", "production:creds/*:read");
     fixture.succeeds(&format!("--token-file {token} creds create reports"));
     let moved =
@@ -190,7 +189,7 @@ fn commands_that_affect_leases_print_a_warning(fixture: &Fixture) {
 async fn an_emergency_stays_open_while_the_old_password_logs_in(fixture: &Fixture) {
     fixture.create_user("trusted");
     fixture.put("app/trusted", &json!({"username": "trusted", "password": "old-one"}));
-    fixture.succeeds("rotate schedule app/trusted --never --connection db --user trusted --strategy graceful");
+    fixture.succeeds("rotate schedule create app/trusted --never --connection db --user trusted --strategy graceful");
     let file = fixture.sql("SHOW hba_file");
     let rules = "VALUES ('host all trusted all trust'), ('host all all all scram-sha-256')";
     fixture.sql(&format!("COPY ({rules}) TO '{file}'; SELECT pg_reload_conf()"));

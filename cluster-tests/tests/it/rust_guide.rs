@@ -31,7 +31,7 @@ async fn the_example_logs_in_reads_writes_and_watches() {
     let machine: serde_json::Value =
         serde_json::from_str(&cli.stdout_of(&["machine", "create", "guide", "--policy", "guide", "-o", "json"])).unwrap();
     let secret_id_file = cli.file("secret-id").display().to_string();
-    cli.stdout_of(&["machine", "secret-id", "guide", "--out", &secret_id_file]);
+    cli.stdout_of(&["machine", "secret-id", "create", "guide", "--out", &secret_id_file]);
     let address = format!("https://{}", cli.cluster.client_address(0).trim_start_matches("https://"));
     let ca_file = cli.cluster.kit().join("ca.pem").display().to_string();
 

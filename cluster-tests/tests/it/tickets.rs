@@ -200,7 +200,7 @@ async fn arbitrary_bytes_can_be_wrapped_are_unwrapped_once_and_are_audited() {
     let bytes: Vec<u8> = (0..=255).collect();
     std::fs::write(fixture.path("bytes"), &bytes).unwrap();
     let from = format!("@{}", fixture.path("bytes").display());
-    let wrapped = fixture.holdfast(&["wrap", &from, "--about", "all of them", "-o", "raw"]);
+    let wrapped = fixture.holdfast(&["wrap", &from, "--description", "all of them", "-o", "raw"]);
     assert!(wrapped.status.success(), "{wrapped:?}");
     std::fs::write(fixture.path("wrapped"), &wrapped.stdout).unwrap();
     let from = format!("@{}", fixture.path("wrapped").display());
@@ -222,7 +222,7 @@ async fn arbitrary_bytes_can_be_wrapped_are_unwrapped_once_and_are_audited() {
     assert!(other.message.contains("was used for another request"), "{other}");
 
     std::fs::write(fixture.path("large"), vec![0; 61_441]).unwrap();
-    let large = fixture.holdfast(&["wrap", &format!("@{}", fixture.path("large").display()), "--about", "too large"]);
+    let large = fixture.holdfast(&["wrap", &format!("@{}", fixture.path("large").display()), "--description", "too large"]);
     let printed = String::from_utf8_lossy(&large.stderr).into_owned();
     assert!(printed.contains("the data to wrap has 61441 bytes; the limit is 61440"), "{printed}");
     cluster_tests::processes::write_private(fixture.path("nobody"), "hf_nobody");

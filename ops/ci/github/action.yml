@@ -43,7 +43,7 @@ inputs:
 
 outputs:
   run-id:
-    description: The id of the run, for `holdfast pipeline show`.
+    description: The id of the run, for `holdfast pipeline history get`.
 
 runs:
   using: node24

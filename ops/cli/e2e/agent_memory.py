@@ -27,7 +27,7 @@ def measure(case: Case) -> dict[str, float]:
     case.put("key", "one")
     case.sh('holdfast policy put $APP --allow "development:$APP/*:read,list"')
     case.write("agent.toml", CONFIG.replace("ROLE_ID", case.json("holdfast machine create $APP --policy $APP")["role_id"]))
-    case.sh("holdfast machine secret-id $APP --out secret-id")
+    case.sh("holdfast machine secret-id create $APP --out secret-id")
     agent = case.spawn("holdfast agent --config agent.toml")
     case.expect("out", "one")
     case.put("key", "two")

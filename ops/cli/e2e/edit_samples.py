@@ -93,7 +93,7 @@ SAMPLES = [
            "client_certificate private_key from_seq"),
     Sample("connection", f"{STAGING}/connections/x", f"{STAGING}/connections",
            {"kind": "postgres", "address": NOWHERE, "admin": "admin", "unchecked": True}, {"database": "a", "ca_pem": "@ca.pem"},
-           "update x --database b --unchecked", "database", "ca_pem", "tls_off verify_ca"),
+           "update x --database b --force", "database", "ca_pem", "tls_off verify_ca"),
     Sample("rotate", f"{STAGING}/schedules", f"{STAGING}/schedules", {"path": "x", "every": "monthly"},
            {"time_zone": "Europe/Berlin", "window": {"days": ["sat"], "from": "01:00", "to": "03:00"}, "strategy": "two-users",
             "grace_ms_min": MINUTE, "grace_ms_max": 2 * MINUTE, "connection": "db", "user": "a", "second_user": "b",
@@ -170,7 +170,7 @@ echo '{{"username": "a", "password": "b"}}' | holdfast put admin - --json
 echo '{{"token": "a"}}' | holdfast put vault - --json
 echo dummy-key | holdfast put key -
 holdfast proxy put vendor --secret key --url https://{NOWHERE} --allow 'GET /*'
-holdfast connection put db --kind postgres --address {NOWHERE} --admin admin --unchecked
+holdfast connection put db --kind postgres --address {NOWHERE} --admin admin --force
 for name in first second; do
     holdfast store put $name --kind vault --endpoint https://{NOWHERE} --credential vault --mount $name
 done

@@ -87,7 +87,7 @@ class WorkstationCase(Case):
         self.profile = self.home / ".config/holdfast/client.toml"
 
     def principal(self, **variables):
-        return json.loads(self.sh("holdfast token lookup -o json", **variables))["principal"]
+        return json.loads(self.sh("holdfast token get -o json", **variables))["principal"]
 
     def add_user(self):
         self.write("password", "a long password for the tests")

@@ -42,7 +42,7 @@ class PipelineCase(Case):
         return self.sh(line, HOLDFAST_ID_TOKEN=self.jwt(**claims))
 
     def last_run(self):
-        return self.json(f"holdfast pipeline show {self.json('holdfast pipeline runs $APP')['runs'][0]['id']}")
+        return self.json(f"holdfast pipeline history get {self.json('holdfast pipeline history list $APP')['runs'][0]['id']}")
 
     def exported(self, flags=""):
         """What a GitHub runner would mask, and the variables that it would set."""

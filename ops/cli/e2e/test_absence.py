@@ -122,4 +122,4 @@ class Programs(Case):
             self.assertEqual((f"\nKEY={value}" in shown, "foreign" in shown), (True, False))
         self.assertEqual(self.sh("holdfast run --prefix $APP/web -- printenv KEY"), "development\n")
         self.assertEqual(self.sh("holdfast template -", f'{{{{ secret("{self.app}/web/key") }}}}'), "development")
-        self.assertEqual(self.sh("holdfast run --no-session --prefix $APP/web -- printenv KEY"), "production\n")
+        self.assertEqual(self.sh("holdfast run --no-project --prefix $APP/web -- printenv KEY"), "production\n")

@@ -63,13 +63,13 @@ class Administration(Case):
             "machine create $APP",
             "user invite $APP",
             "group put $APP",
-            "cert-role put $APP --cn a",
+            "cert-role put $APP --common-name a",
             "issuer put $APP --url https://127.0.0.1 --jwks-url https://127.0.0.1 --audience a --bound-claim sub=a",
             "user grant $APP-abe --policy access",
         ):
             self.approved(self.advice(f"by ada {command} --policy $APP"))
             self.sh(f"by ada {command} --policy $APP")
-        self.sh("by ada machine secret-id $APP")
+        self.sh("by ada machine secret-id create $APP")
         self.fails(DENIED, "--propose", "by ada machine create other --policy $APP")
         self.fails(DENIED, "--propose", "by ada token create other --policy $APP")
         self.fails(DENIED, "at your request", "by ada policy put $APP --allow '*:*:read'")

@@ -26,7 +26,7 @@ class AgentCase(Case):
 
     def machine(self, terms: str = "") -> str:
         role_id = self.json(f"holdfast machine create $APP --policy $APP {terms}")["role_id"]
-        self.sh("holdfast machine secret-id $APP --out secret-id")
+        self.sh("holdfast machine secret-id create $APP --out secret-id")
         return f'[auth]\nmethod = "machine"\nrole_id = "{role_id}"\nsecret_id_file = "secret-id"\n'
 
     def operations(self) -> list[str]:
@@ -89,7 +89,7 @@ class Agent(AgentCase):
         self.expect("log", "Ready to accept")
         self.put("admin", {"username": "default", "password": "admin-password"})
         self.sh(f"holdfast connection put $APP --kind redis --address 127.0.0.1:{port} --admin $APP/admin --no-tls")
-        self.sh("holdfast creds role put $APP --connection $APP --rights-of model --ttl 3s --max-ttl 5s")
+        self.sh("holdfast creds role put $APP --connection $APP --privileges-of model --ttl 3s --max-ttl 5s")
         contents = '{% set c = credentials("$APP") %}--user {{ c.username | shellquote }} --pass {{ c.password | shellquote }}'
         command = f"echo redis-cli -p {port} $(cat out) ping | sh >> answers"
         self.write(
@@ -103,7 +103,7 @@ class Agent(AgentCase):
         authority = f"-CA {self.cluster.home}/client-ca.pem -CAkey {self.cluster.home}/client-ca.key"
         usage = "-addext basicConstraints=CA:FALSE -addext extendedKeyUsage=clientAuth"
         openssl(self.home, f"req -x509 -newkey rsa:2048 -nodes -subj /CN={self.app} {usage} {authority} -keyout key -out cert")
-        self.sh("holdfast cert-role put $APP --cn $APP --policy $APP")
+        self.sh("holdfast cert-role put $APP --common-name $APP --policy $APP")
         modulus = bytes.fromhex(openssl(self.home, "rsa -in key -noout -modulus").decode().split("=")[1])
         self.write(
             "jwks", json.dumps({"keys": [{"kty": "RSA", "kid": "1", "alg": "RS256", "n": base64url(modulus), "e": "AQAB"}]})

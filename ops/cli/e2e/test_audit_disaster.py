@@ -110,7 +110,7 @@ class Disaster(Case):
         rsyslog, chance = Rsyslog(self.home), random.Random(SEED)
         self.addCleanup(lambda: rsyslog.kill())
         self.put("db", "x")
-        tls = "--receiver-ca ca.pem --client-cert client.pem --client-key client.key"
+        tls = "--remote-ca ca.pem --client-cert client.pem --client-key client.key"
         self.sh(f"holdfast audit stream put siem --syslog 127.0.0.1:{rsyslog.port} {tls} --from-seq 1")
         readers = Readers(self.cluster, f"{self.app}/db")
         readers.start()
@@ -230,7 +230,7 @@ class Disaster(Case):
         self.assertEqual(listed["names"], [{"name": "before-loss", "file": saved["file"]}])
         fulls = [entry["file"] for entry in listed["snapshots"] if entry["kind"] == "full"]
         self.assertEqual((len(fulls), fulls[0]), (2, saved["file"]))
-        self.sh(f"holdfast snapshot name other {fulls[1]} && holdfast snapshot unname other")
+        self.sh(f"holdfast snapshot pin other {fulls[1]} && holdfast snapshot unpin other")
         self.fails(3, "other", "holdfast snapshot restore --name other")
         written = self.json("holdfast snapshot restore --name before-loss --secret $APP/db --yes")["written"]
         self.assertEqual(written, 1)

@@ -150,7 +150,7 @@ class AuditStreams(Case):
                 self.api.call("PUT", "/api/v1/policies/filler", {"rules": rules})
 
         fill_segment()
-        self.sh("holdfast env create $APP; holdfast audit retention set 1h -e $APP")
+        self.sh("holdfast env create $APP; holdfast audit retention put 1h -e $APP")
         kept = self.records("--operation audit-retention.set --limit 1")[0]["seq"]
         listed = self.json("holdfast audit retention list")["environments"]
         self.assertEqual(listed, [{"environment": self.app, "keep_ms": 3_600_000}])
@@ -158,5 +158,5 @@ class AuditStreams(Case):
         until("older records are archived", lambda: self.api.head()["held_seq"] > 1)
         fill_segment()
         self.assertLess(self.api.head()["held_seq"], kept)
-        self.sh("holdfast audit retention unset -e $APP --yes")
+        self.sh("holdfast audit retention delete -e $APP --yes")
         until("the environment's records are archived", lambda: self.api.head()["held_seq"] > kept)

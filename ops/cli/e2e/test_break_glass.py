@@ -41,18 +41,18 @@ class BreakGlass(CommandCase):
         self.assertEqual(self.columns(f"{self.ana} profile list", "NAME", "MAX TTL"), [("second", "1h"), (self.app, "30m")])
         self.fails(2, f"several profiles: second, {self.app}", f"{self.ana} request --reason INC-4711")
         self.sh("holdfast break-glass profile delete second")
-        self.fails(3, "profile list", "holdfast break-glass profile show second")
+        self.fails(3, "profile list", "holdfast break-glass profile get second")
         self.fails(2, "no break-glass profile names you", "holdfast break-glass drill", HOLDFAST_TOKEN=self.token("$APP:a:read"))
 
     def test_a_denied_or_withdrawn_request_grants_nothing(self):
         self.fails(2, "no token to print", f"{self.ana} request --reason INC-4711 -o raw")
         denied = self.request()
         self.fails(6, "wait for the approvals", f"{self.ana} activate {denied}")
-        self.fails(4, "its approvers are ben, cleo", f"{self.ana} show {denied} --text-to-sign")
-        self.sh(f"{self.ben} deny {denied} --reason 'use the replica'")
+        self.fails(4, "its approvers are ben, cleo", f"{self.ana} get {denied} --text-to-sign")
+        self.sh(f"{self.ben} reject {denied} --reason 'use the replica'")
         self.fails(4, "denied by ben: use the replica", f"{self.ana} activate {denied} --wait")
         withdrawn = self.request()
-        self.sh(f"{self.ana} withdraw {withdrawn}")
+        self.sh(f"{self.ana} cancel {withdrawn}")
         self.fails(6, "withdrawn", f"{self.ana} activate {withdrawn} --wait")
         self.assertEqual(
             self.columns(f"{self.ana} list --profile $APP", "ID", "STATE"),
@@ -72,7 +72,8 @@ class BreakGlass(CommandCase):
     def test_the_report_claims_only_what_holdfast_did(self):
         self.put("db/vendor", "issued elsewhere")
         self.sh("holdfast put db/session --generate 32 && holdfast put db/pinned --generate 32")
-        self.sh("holdfast rotate schedule db/ --every monthly --strategy immediate && holdfast rotate schedule db/pinned --never")
+        self.sh("holdfast rotate schedule create db/ --every monthly --strategy immediate")
+        self.sh("holdfast rotate schedule create db/pinned --never")
         number = self.request()
         self.sh(f"{self.ben} approve {number} && {self.cleo} approve {number}")
         grant = self.sh(f"{self.ana} activate {number} -o raw")
@@ -84,7 +85,7 @@ class BreakGlass(CommandCase):
         self.assertIn("no confirmation from any other system", session["detail"])
         self.assertIn("its schedule is `--never`", pinned["detail"])
         self.assertIn("where it was issued", vendor["detail"])
-        self.sh(f"{self.ben} review {number} --notes justified")
+        self.sh(f"{self.ben} review {number} --comment justified")
 
     def test_an_incident_leaves_a_report_whose_signatures_verify_without_the_cluster(self):
         self.require(shutil.which("ssh-keygen"), "ssh-keygen is not installed")
@@ -96,7 +97,7 @@ class BreakGlass(CommandCase):
         self.fails(2, "nothing was approved", f"{self.ben} approve {number} --sign absent")
         self.fails(2, "not an SSH signature", f"{self.ben} approve {number} --signature ben.pub")
         self.sh(f"{self.ben} approve {number} --sign ben")
-        self.sh(f"{self.cleo} show {number} --text-to-sign > text && ssh-keygen -Y sign -n approval@holdfast -f cleo text")
+        self.sh(f"{self.cleo} get {number} --text-to-sign > text && ssh-keygen -Y sign -n approval@holdfast -f cleo text")
         self.sh(f"{self.cleo} approve {number} --signature text.sig")
 
         self.fails(2, "-o env is only for secrets", f"{self.ana} activate {number} --wait -o env")
@@ -119,6 +120,6 @@ class BreakGlass(CommandCase):
             self.sh(f"cd signed; ssh-keygen -Y verify -f allowed_signers -I {name} -n approval@holdfast -s {file}.sig < {file}")
 
         self.fails(2, "a review needs your findings", f"{self.ben} review {number}")
-        self.fails(4, "", f"{self.ana} review {number} --notes justified")
-        self.sh(f"{self.ben} review {number} --notes justified")
-        self.assertIn(f"request {number} was reviewed by ben", self.sh(f"{self.ana} show {number}"))
+        self.fails(4, "", f"{self.ana} review {number} --comment justified")
+        self.sh(f"{self.ben} review {number} --comment justified")
+        self.assertIn(f"request {number} was reviewed by ben", self.sh(f"{self.ana} get {number}"))

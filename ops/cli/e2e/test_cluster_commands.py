@@ -51,6 +51,6 @@ class Membership(Case):
         self.wait_for({1: True, 2: True, 3: True, 4: False})
         # Node 4 was never started.
         self.fails(6, "node 4", "holdfast cluster replace 3 --by 4 --yes")
-        self.sh("holdfast cluster remove 4 --yes --even-so")
+        self.sh("holdfast cluster remove 4 --yes --force")
         self.wait_for({1: True, 2: True, 3: True})
         self.fails(2, "node ids cannot be reused; 5 is free", add)

@@ -17,13 +17,13 @@ class Forms(Case):
             self.sh("holdfast secrets create --name $APP-2 --value - -q && holdfast get --name $APP-2", "piped"), "piped"
         )
 
-        self.sh("holdfast rotate schedule $APP --never --generate")
+        self.sh("holdfast rotate schedule create $APP --never --generate")
         self.fails(2, "--yes", "holdfast secrets rotate --name $APP --emergency")
         self.sh("holdfast secrets rotate --name $APP --emergency --yes")
         until("the value has changed", lambda: self.sh(get) != "@secret-value")
 
         [written] = self.records("--subject $APP-2 --operation secret.put")
         day = written["time"][:10]
-        found = self.json(f"TZ=UTC holdfast secrets audit --name $APP-2 --from {day} --to {day}")["records"]
+        found = self.json(f"TZ=UTC holdfast secrets audit --name $APP-2 --since {day} --until {day}")["records"]
         self.assertIn(written, found)
-        self.assertEqual(self.json("holdfast secrets audit --from 2024-01-01 --to 2024-01-31")["records"], [])
+        self.assertEqual(self.json("holdfast secrets audit --since 2024-01-01 --until 2024-01-31")["records"], [])

@@ -24,7 +24,7 @@ class Cursors(Case):
         paths = [f"{self.app}/a+{number}" for number in range(3)]
         for path in paths:
             self.sh(f"holdfast put {path} --generate 16")
-        self.sh("holdfast rotate schedule $APP/ --never")
+        self.sh("holdfast rotate schedule create $APP/ --never")
         for target, items in [("secrets?prefix", "entries"), ("search?prefix", "entries"), ("rotations?folder", "rotations")]:
             self.assert_pages(f"environments/development/{target}", items, "path", paths)
 

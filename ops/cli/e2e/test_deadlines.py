@@ -105,7 +105,7 @@ class AgedCluster(Case):
             {CERTIFICATE} | holdfast put certificate - --type tls
             printf x | holdfast put limited - --ttl 90d
             holdfast put hourly --generate 32
-            holdfast rotate schedule hourly --every 1h --grace-max 200d
+            holdfast rotate schedule create hourly --every 1h --grace-max 200d
             holdfast get hourly --token-file lasting
             holdfast rotate now hourly
         """)

@@ -35,8 +35,8 @@ class Detection(Case):
         self.root = (kit / "root-token").read_text().strip()
 
     def tune(self, rule, flags):
-        self.sh(f"holdfast detect set {rule} {flags}")
-        self.addCleanup(self.sh, f"holdfast detect set {rule} --reset --yes")
+        self.sh(f"holdfast detect rule update {rule} {flags}")
+        self.addCleanup(self.sh, f"holdfast detect rule update {rule} --reset --yes")
 
     def reader(self, name):
         """The token of a new principal that may read this test's secrets."""
@@ -121,9 +121,9 @@ class Detection(Case):
     def test_a_canary_suspends_rotates_ends_a_watch_and_is_escalated(self):
         self.put("bait", "decoy")
         self.put("manual", "issued elsewhere")
-        self.sh("holdfast put $APP/password --generate 32; holdfast detect canary add $APP/bait")
+        self.sh("holdfast put $APP/password --generate 32; holdfast detect canary create $APP/bait")
         self.sh("holdfast rotate schedule create $APP/password --every monthly")
-        self.sh("holdfast put $APP/kept --generate 32; holdfast rotate schedule $APP/kept --never")
+        self.sh("holdfast put $APP/kept --generate 32; holdfast rotate schedule create $APP/kept --never")
         self.assertIn(f"{self.app}/bait", self.sh("holdfast detect canary list"))
         self.tune("canary", "--action suspend,rotate --escalate-after 1s --escalate-action seal")
         token = self.reader("thief")
@@ -151,7 +151,7 @@ class Detection(Case):
     def test_a_finding_in_the_journal_imposes_its_measure_and_a_replay_shows_it(self):
         self.put("hot", "value")
         self.tune("secret-reads", "--threshold 8 --action rate-limit --reads-per-minute 1")
-        self.sh("holdfast detect silence secret-reads --principal $APP-backup --reason nightly")
+        self.sh("holdfast detect silence create secret-reads --principal $APP-backup --reason nightly")
         route = [f"/api/v1/environments/development/secrets/{self.app}/hot"]
         backup, busy = self.reader("backup"), self.reader("busy")
         self.assertEqual(self.statuses(1, backup, route * 9) + self.statuses(2, busy, route * 9), [200] * 18)

@@ -27,7 +27,7 @@ class Gate(CommandCase):
 
         token = self.token("$APP:*:read,list,update,governance")
         self.sh(f"holdfast connection put crm --kind webhook --address {self.serve(webhook)} --no-tls")
-        self.sh("holdfast rotate schedule app/ --never --connection crm --strategy immediate", HOLDFAST_TOKEN=token)
+        self.sh("holdfast rotate schedule create app/ --never --connection crm --strategy immediate", HOLDFAST_TOKEN=token)
         self.sh("holdfast rotate now app/db")
         until("the webhook has a new password", lambda: len(passwords) > 1)
         self.assertEqual(recorded, [{self.app, "connection/crm"}])

@@ -45,7 +45,7 @@ class Risks(Case):
             *("user disable ben", "group remove approvers Ben", "group delete approvers", "entity unlink Ben ben"),
             "policy delete approver",
         )
-        self.fails(0, "too few approvers for production", "holdfast env set production --approvals 2 --dry-run")
+        self.fails(0, "too few approvers for production", "holdfast env update production --approvals 2 --dry-run")
         self.check("break-glass profile db", "user disable cat", "user delete dan")
         self.check("deny rule of the policy fence no longer applies", "user grant cat --policy staff", "policy delete fence")
         self.check(None, "user update cat --add-policy approver", "policy update staff --add-allow '*:*:list'")

@@ -44,7 +44,7 @@ class Folders(CommandCase):
 
     def test_an_environment_without_approvals_takes_more_than_one_promotion_at_once(self):
         self.fill({f"key-{number}": f"{self.app}{number}" for number in range(70)})
-        self.sh("holdfast env create $APP-qa && holdfast env set $APP-qa --approvals 0 --yes && holdfast copy -r $APP $APP-qa")
+        self.sh("holdfast env create $APP-qa && holdfast env update $APP-qa --approvals 0 --yes && holdfast copy -r $APP $APP-qa")
         self.assertEqual(self.sh("holdfast diff $APP $APP-qa"), "0 different, 70 equal\n")
 
     def test_a_diff_does_not_call_a_hidden_secret_missing_nor_a_typo_empty(self):
@@ -70,7 +70,7 @@ class Folders(CommandCase):
     def test_skip_existing_keeps_the_approvals_of_an_empty_environment(self):
         self.fill({"a": "1"})
         self.sh("holdfast export --all --prefix $APP | sed s/$APP/$APP-new/ > all.json")
-        self.sh("holdfast env create $APP-new && holdfast env set $APP-new --approvals 2")
+        self.sh("holdfast env create $APP-new && holdfast env update $APP-new --approvals 2")
         self.assertIn("its required approvals differ", str(self.attempt("holdfast import --all all.json --dry-run")))
         self.assertIn("1 written, 0 unchanged, 1 skipped", self.sh("holdfast import --all all.json --skip-existing"))
 
@@ -137,7 +137,7 @@ class FullExport(Case):
         other = {"HOLDFAST_CONFIG": self.start_cluster().variables["HOLDFAST_CONFIG"]}
         self.sh(
             r"""set -e
-            holdfast env create qa --description Tests; holdfast env set qa --approvals 2
+            holdfast env create qa --description Tests; holdfast env update qa --approvals 2
             printf '\377\0' | holdfast put qa:key --type api-key --tag a,b --owner ana --description Köln --custom a=b
             echo '{"rate": 1.10, "id": 12345678901234567890123}' | holdfast put qa:key --json --max-versions 20
             printf 'ENC[AES256_GCM,' | holdfast put qa:lease --ttl 1h

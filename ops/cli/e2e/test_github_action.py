@@ -29,7 +29,7 @@ class Action(PipelineCase):
         self.assertEqual([self.main(only) for only in ["A", "MISSING", "B"]], [0, 1, 0])
         self.assertEqual(re.findall(r"(\w+)<<\w+\n(.*)", self.read("env")), [("A", "first-value"), ("B", "second-value")])
         self.assertEqual([self.step("post", "JOB-STATUS=success").returncode for _ in range(2)], [0, 0])
-        self.assertEqual([run["outcome"] for run in self.json("holdfast pipeline runs $APP")["runs"]], ["succeeded"])
+        self.assertEqual([run["outcome"] for run in self.json("holdfast pipeline history list $APP")["runs"]], ["succeeded"])
 
     def test_the_post_step_revokes_the_run_without_knowing_the_outcome(self):
         self.define("--issuer github --repository-id 4711 --hold 10m")
@@ -38,4 +38,4 @@ class Action(PipelineCase):
             done = self.step("post", inputs)
             self.assertEqual((done.returncode, "::warning::" in done.stdout), (0, True), done.stderr)
             self.assertEqual(self.last_run()["outcome"], "cancelled")
-            self.assertEqual(self.json("holdfast pipeline runs $APP --open")["runs"], [])
+            self.assertEqual(self.json("holdfast pipeline history list $APP --open")["runs"], [])

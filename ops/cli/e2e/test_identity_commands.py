@@ -111,8 +111,8 @@ class Users(IdentityCase):
         self.assert_reads(self.log_in(f"--password-file password --code {codes[0]}"))
         self.assertIn(f"totp yes\nrecovery codes {len(codes) - 1} left\n", self.table("holdfast user get $APP"))
 
-        self.fails(2, "--yes", "holdfast user totp remove $APP")
-        self.sh("holdfast user totp remove $APP --yes")
+        self.fails(2, "--yes", "holdfast user totp delete $APP")
+        self.sh("holdfast user totp delete $APP --yes")
         self.assert_reads(self.log_in())
 
 
@@ -123,18 +123,18 @@ class Machines(IdentityCase):
         self.login = f"holdfast login --machine {self.role_id} --secret-id-file id -o raw"
 
     def test_a_secret_id_is_listed_by_its_accessor_and_revoked_by_a_prefix_of_it(self):
-        issued = self.json("holdfast machine secret-id $APP --uses 3")
+        issued = self.json("holdfast machine secret-id create $APP --uses 3")
         self.write("id", issued["secret_id"])
         self.assert_reads(self.sh(self.login).strip())
-        listed = self.table("holdfast machine secret-ids $APP")
+        listed = self.table("holdfast machine secret-id list $APP")
         self.assertIn(f"\n{issued['accessor']} 2 ", listed)
         self.assertNotIn(issued["secret_id"], listed)
 
-        self.sh(f"holdfast machine revoke-secret-id $APP {issued['accessor'][:12]}")
+        self.sh(f"holdfast machine secret-id revoke $APP {issued['accessor'][:12]}")
         self.fails(5, "", self.login)
 
     def test_deleting_a_machine_revokes_its_tokens_and_secret_ids(self):
-        self.sh("holdfast machine secret-id $APP -o raw > id")
+        self.sh("holdfast machine secret-id create $APP -o raw > id")
         token = self.sh(self.login).strip()
         self.assertIn(f"\n{self.app} {self.role_id} ", self.table("holdfast machine list"))
         self.fails(2, "--yes", "holdfast machine delete $APP")
@@ -182,7 +182,7 @@ class EntitiesAndGroups(IdentityCase):
 class TokensAndPolicies(IdentityCase):
     def test_the_list_of_tokens_shows_accessors_but_no_token(self):
         token = self.token("development:$APP/*:read")
-        accessor = self.json(f"HOLDFAST_TOKEN={token} holdfast token lookup")["accessor"]
+        accessor = self.json(f"HOLDFAST_TOKEN={token} holdfast token get")["accessor"]
         listed = self.table("holdfast token list")
         self.assertIn(f"\n{accessor} {self.app} {self.app} ", listed)
         self.assertNotIn(token, listed)

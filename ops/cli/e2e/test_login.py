@@ -96,7 +96,7 @@ class RememberedServer(WorkstationCase):
         self.add_user()
 
     def test_the_next_command_and_the_next_login_need_no_settings(self):
-        self.fails(2, "holdfast login URL", "holdfast token lookup")
+        self.fails(2, "holdfast login URL", "holdfast token get")
         self.sh("cp $CA ca.pem && holdfast login $APP --addr $URL --ca-file ca.pem --password-file password")
         self.sh("cd / && holdfast logout && holdfast login --password-file ~/password")
         self.assertEqual(self.principal(), self.app)
@@ -108,7 +108,7 @@ class RememberedServer(WorkstationCase):
     def test_another_server_gets_neither_the_token_nor_the_ca_file(self):
         self.sh(LOGIN)
         other = self.variables["URL"].replace("127.0.0.1", "localhost")
-        self.fails(7, "system's trust store", f"holdfast --addr {other} --timeout 2s token lookup")
+        self.fails(7, "system's trust store", f"holdfast --addr {other} --timeout 2s token get")
         self.fails(5, "no token was given", f"holdfast --addr {other} --ca-file $CA token lookup")
         self.sh(LOGIN, URL=other)
         self.assertIn(other, self.profile.read_text())

@@ -94,7 +94,7 @@ class Replicas(ReplicatedCase):
         self.fails(
             0, "1 replica that the connection does not list", f"{self.connect} --address $PRIMARY --remote-ca ca.pem --verify-ca"
         )
-        self.sh("holdfast rotate schedule $APP/db --every daily --connection $APP --strategy immediate")
+        self.sh("holdfast rotate schedule create $APP/db --every daily --connection $APP --strategy immediate")
         thief, bystander = self.session("app"), self.session("bystander")
         self.rotate()
         self.assertEqual(until("an alert", self.alerts, pause=0.3)[0]["severity"], "critical")

@@ -63,7 +63,7 @@ class Offboarding(CommandCase):
 
     def test_an_entered_value_and_a_password_that_she_reset_are_named_and_left_alone(self):
         self.put("app/bank", "issued by the bank")
-        self.sh("holdfast rotate schedule app/ --every monthly")
+        self.sh("holdfast rotate schedule create app/ --every monthly")
         self.sh("holdfast user create $APP-ben --policy $APP --password-file password")
         for line in ("get app/bank", "get app/key", "user password $APP-ben --password-file password"):
             self.as_leaver(line)
@@ -84,14 +84,14 @@ class Offboarding(CommandCase):
 
     def test_credentials_that_she_issued_are_named_and_then_revoked(self):
         role_id = json.loads(self.as_leaver("machine create $APP --policy $APP -o json"))["role_id"]
-        self.as_leaver("machine secret-id $APP -o raw > id")
+        self.as_leaver("machine secret-id create $APP -o raw > id")
         self.as_leaver("token create service --policy $APP --orphan --out service")
         login = f"holdfast login --machine {role_id} --secret-id-file id"
         self.assertRegex(self.attempt("holdfast user delete $APP --yes").stderr, "orphan-token:.*secret-id:")
         self.sh(f"{login} --out machine")
         self.fails(2, "--yes", "holdfast offboard $APP --revoke")
-        self.fails(2, "has no item orphan", "holdfast offboard $APP --revoke --except orphan --yes")
-        self.sh("holdfast offboard $APP --revoke --except orphan-token --yes")
+        self.fails(2, "has no item orphan", "holdfast offboard $APP --revoke --exclude orphan --yes")
+        self.sh("holdfast offboard $APP --revoke --exclude orphan-token --yes")
         self.fails(5, "", f"{login} -o raw")
         self.fails(5, "", "holdfast --token-file machine get app/key")
         self.sh("holdfast --token-file service get app/key")
@@ -101,7 +101,7 @@ class Offboarding(CommandCase):
         self.fails(3, "has no login", "holdfast offboard $APP --revoke --yes")
 
     def test_a_caller_with_fewer_permissions_learns_only_that_more_remains(self):
-        self.as_leaver("rotate schedule app/key --every 30d")
+        self.as_leaver("rotate schedule create app/key --every 30d")
         self.sh('holdfast policy put desk --allow "*:*:identities"; holdfast token create desk --policy desk --out desk')
         done = self.fails(9, "cannot list what", "holdfast --token-file desk offboard $APP --revoke --yes -o json")
         self.assertEqual(json.loads(done.stdout)["omitted"], 1)
@@ -116,7 +116,7 @@ class Offboarding(CommandCase):
         self.assertTrue(self.json("holdfast entity get $APP-bot")["disabled"])
 
     def test_vault_clients_get_the_same_effects_and_warnings(self):
-        self.as_leaver("rotate schedule app/key --every 30d")
+        self.as_leaver("rotate schedule create app/key --every 30d")
         self.sh("holdfast entity put $APP; holdfast entity link $APP $APP; holdfast token create $APP --policy $APP --out issued")
         user = "/v1/auth/userpass/users/$APP"
         self.assertIn("schedule", self.http("POST", "/v1/identity/entity/name/$APP", {"disabled": True})["warnings"][0])

@@ -168,7 +168,7 @@ class Links(ProxyCase):
     def test_an_inviter_who_uses_the_link_is_not_a_second_person(self):
         self.put("app/key", "a")
         self.sh("holdfast policy put $APP --allow '*:*:identities,read,list,create,update,promote,approve'")
-        self.sh("holdfast env create $APP-to && holdfast env set $APP-to --approvals 1")
+        self.sh("holdfast env create $APP-to && holdfast env update $APP-to --approvals 1")
         for name in ("admin", "old"):
             self.sh(f"holdfast user create $APP-{name} --policy $APP --password-file -", PASSWORD)
         admin = self.log_in(f"{self.app}-admin")["token"]
@@ -193,7 +193,7 @@ class Links(ProxyCase):
 
     def test_links_expire(self):
         shared = {"token": self.send("POST wrappings", {"contents": "a value", "ttl_ms": 1000})["token"]}
-        link = self.invite("--valid-for 1s --no-totp")
+        link = self.invite("--link-ttl 1s --no-totp")
         until("the invitation has expired", lambda: "invitation expired" in self.sh("holdfast user get $APP"))
         self.assertIn("expired", self.accept(link, 401)["detail"])
         self.assertIn("expired", self.send("POST wrappings/unwrap", shared, token="", status=401)["detail"])

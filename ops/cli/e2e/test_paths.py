@@ -21,8 +21,8 @@ REQUIRED = {
     "policy explain": "read development",
     "policy test": "read development",
     "promote plan": "--from development --to staging",
-    "rotate schedule --ca": "a --every 9d --generate tls",
-    "rotate schedule": "--every 9d",
+    "rotate schedule create --ca": "a --every 9d --generate tls",
+    "rotate schedule create": "--every 9d",
     "proxy put": "p --url https://api.vendor.test --allow 'GET /*'",
     "route put": "r --to s",
     "route resolve": "--keep ours",
@@ -59,7 +59,7 @@ class Paths(Case):
         for page in self.home.glob("holdfast-*.1"):
             manual = page.read_text().replace("\\-", "-")
             command = re.search(r"SYNOPSIS\n\\fBholdfast ([^\\]+)", manual)[1]
-            command = re.sub(r"^secret (?=copy)|(?<=rotate schedule) (create|update)", "", command)
+            command = command.replace("secret copy", "copy").replace("schedule update", "schedule create")
             for flag, name in ARGUMENT.findall(re.sub(r"\\f.", "", manual)):
                 key = f"{command} {flag or name}"
                 if not EXEMPT.fullmatch(key):

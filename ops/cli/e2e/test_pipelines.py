@@ -138,7 +138,7 @@ class Pipelines(PipelineCase):
         self.output("holdfast pipeline run $APP -- true")
         self.assertNotEqual(self.last_run()["id"], held["id"])
         self.sh("holdfast pipeline end --outcome failed --no-hold")
-        self.assertEqual(self.json("holdfast pipeline runs $APP --open")["runs"], [])
+        self.assertEqual(self.json("holdfast pipeline history list $APP --open")["runs"], [])
 
     def test_a_cancelled_job_and_a_dead_runner_end_their_runs(self):
         self.put("unused", "value")

@@ -123,7 +123,7 @@ class PlantedCluster(AdviceCase):
     def plant(self):
         self.sh("""set -e
             export HOLDFAST_ENV=production
-            holdfast expiry set --type tls --period 110d
+            holdfast expiry update --type tls --period 110d
             printf 'no schedule' | holdfast put plain -
             holdfast put overdue/generated --generate 32 --type password
             printf 'issued elsewhere' | holdfast put overdue/issued - --type api-key --owner payments
@@ -135,7 +135,7 @@ class PlantedCluster(AdviceCase):
             printf 'in both places' | holdfast put shared-copy - --ttl 0s -e staging
             printf short | holdfast put weak - --ttl 0s
             printf xxxx | holdfast put stuck -
-            holdfast rotate schedule stuck --every 300d --generate
+            holdfast rotate schedule create stuck --every 300d --generate
             unset HOLDFAST_ENV
             holdfast rule put long --in production --path weak --min-length 12
             holdfast rule put only-x --in production --path stuck --regex 'x+'
@@ -209,22 +209,22 @@ class PlantedCluster(AdviceCase):
 
     def check_cycles(self):
         actions = ",".join(BY_CYCLE.values())
-        dry = self.json(f"holdfast pdca run --allow {actions}")
+        dry = self.json(f"holdfast remediation run --allow {actions}")
         self.assertEqual((dry["task_counts"], dry["before"]["health"]["expiry"]), ({"dry-run": 5}, "warn"))
-        self.assertEqual(self.json("holdfast pdca run --apply")["task_counts"], {"not-allowed": 5})
+        self.assertEqual(self.json("holdfast remediation run --apply")["task_counts"], {"not-allowed": 5})
         self.assertLessEqual(set(BY_CYCLE), set(self.findings()))
 
         self.sh("rm backups; holdfast rule delete only-x --yes")
-        cycle = self.json(f"holdfast pdca run --apply --allow {actions}")
+        cycle = self.json(f"holdfast remediation run --apply --allow {actions}")
         # The leader's own retry of the snapshot may come first.
         fixed = {task["action"] for task in cycle["tasks"] if task["state"] == "fixed"} | {"save-snapshot"}
         self.assertEqual((fixed, list(cycle["task_counts"])), (set(BY_CYCLE.values()), ["fixed"]), cycle)
-        rules = self.json("holdfast pdca settings")["standing_rules"]
+        rules = self.json("holdfast remediation settings get")["standing_rules"]
         self.assertEqual({rule["action"] for rule in rules}, {task["action"] for task in cycle["tasks"]})
         records = self.records(f"--subject pdca/cycles/{cycle['id']}")
         self.assertLessEqual({"pdca.plan", "pdca.do", "pdca.check", "pdca.act"}, {one["operation"] for one in records})
-        self.assertEqual(self.json("holdfast pdca run --apply")["tasks"], [])
-        self.assertIn("nothing to do", self.sh("holdfast pdca show"))
+        self.assertEqual(self.json("holdfast remediation run --apply")["tasks"], [])
+        self.assertIn("nothing to do", self.sh("holdfast remediation get"))
 
     def fix(self, finding):
         """Runs the command as it is printed. A value that it would prompt for comes from standard input."""
@@ -382,7 +382,7 @@ class Features(PostureCase):
         self.assertEqual(self.records("--actor $APP --operation posture.inspect"), [])
 
         reader = self.token("development:$APP/*:list,read")
-        self.assertEqual(set(self.findings("--skip no-rotation", HOLDFAST_TOKEN=reader)), {("rule-violation", mine)})
+        self.assertEqual(set(self.findings("--exclude no-rotation", HOLDFAST_TOKEN=reader)), {("rule-violation", mine)})
         self.assertEqual(len(self.records("--actor $APP --operation posture.inspect")), 1)
         self.assertIn(("reused", guess), self.findings("-e development"))
         self.fails(4, "nothing could be checked", "holdfast posture", HOLDFAST_TOKEN=self.token("development:$APP/*:create"))
@@ -395,8 +395,8 @@ class Features(PostureCase):
 
     def test_defaults_can_be_spelled_out_and_hidden_effects_are_stated(self):
         self.assertIn("findings: ", self.sh("holdfast posture --format table --fail-on never"))
-        self.fails(2, "cannot be used with", "holdfast pdca run --dry-run --apply")
-        self.fails(0, "the type generic has no period", "holdfast expiry set --type generic --lead 3d")
+        self.fails(2, "cannot be used with", "holdfast remediation run --dry-run --apply")
+        self.fails(0, "the type generic has no period", "holdfast expiry update --type generic --lead 3d")
 
     def test_the_exit_code_follows_the_threshold_and_an_owners_text_stays_text_in_html(self):
         self.sh('for name in a b; do printf x | holdfast put $APP/$name - -e staging --owner "<b>$APP"; done')
@@ -466,10 +466,10 @@ class Features(PostureCase):
             holdfast put $APP/generated --generate 32 --type database
             printf x | holdfast put $APP/issued - --type database --owner $APP
             printf x | holdfast put $APP/scheduled - --type database
-            holdfast rotate schedule $APP/scheduled --before-expiry 1d --generate
+            holdfast rotate schedule create $APP/scheduled --before-expiry 1d --generate
         """)
         self.assertEqual(self.version("$APP/generated"), 1)
-        self.sh("holdfast expiry set --type database --period 2s")
+        self.sh("holdfast expiry update --type database --period 2s")
         until("the scheduled secret is rotated", lambda: self.version("$APP/scheduled") >= 2)
         until("the owner is notified", lambda: any(self.app in alert["subject"] for alert in self.alerts("expiry")))
         self.assertEqual([self.version(f"$APP/{name}") for name in ["generated", "issued"]], [1, 1])
@@ -484,16 +484,16 @@ class Features(PostureCase):
         self.assertEqual(phases, ["do", "check", "act"])
         self.assertEqual(self.alerts("pdca"), [])
 
-        self.sh("holdfast pdca set --every 1d")
+        self.sh("holdfast remediation settings update --every 1d")
         until("the scheduled cycle has escalated", lambda: self.alerts("pdca"))
-        cycle = self.json("holdfast pdca show")
+        cycle = self.json("holdfast remediation get")
         self.assertEqual((cycle["scheduled"], cycle["dry_run"], cycle["phase"]), (True, True, "act"))
         self.assertIn("critical findings", cycle["escalation"])
         token = self.token("*:pdca/*:governance")
-        self.fails(4, "tokens", "holdfast pdca run --apply --allow revoke-unused-token", HOLDFAST_TOKEN=token)
+        self.fails(4, "tokens", "holdfast remediation run --apply --allow revoke-unused-token", HOLDFAST_TOKEN=token)
 
     def test_maintenance_reaches_sinks_and_watchers_that_connect_before_or_after(self):
-        first = self.json("holdfast maintenance announce 'new disks' --in 2h --for 30m")
+        first = self.json("holdfast maintenance announce 'new disks' --in 2h --duration 30m")
         self.spawn("holdfast watch $APP -e development", HOLDFAST_TOKEN=self.token("development:$APP/*:list"))
         self.expect("log", "is planned: new disks")
         self.sh(f"holdfast maintenance announce 'an upgrade'; holdfast maintenance cancel {first['id']}")

@@ -86,8 +86,8 @@ class Propose(CommandCase):
         self.fails(6, "propose the change again", f"{ANA} change apply {stale['id']}")
         self.sh(f"{ANA} change cancel {stale['id']}")
 
-        self.fails(6, "--propose", f"{ANA} change require pay/ --except ana")
-        weaker = self.json(f"{ANA} change require pay/ --except ana --propose")
+        self.fails(6, "--propose", f"{ANA} change require pay/ --exclude ana")
+        weaker = self.json(f"{ANA} change require pay/ --exclude ana --propose")
         self.sh(f"{BEN} change reject {weaker['id']} --reason no")
         self.sh("holdfast change require other/ --approvals 2 --exclude ana --exclude ben")
         kept = self.json("holdfast change require other/ --remove-exclude ana")

@@ -75,7 +75,7 @@ class AccessByAddress(Case):
         self.assertEqual(self.sh(self.get), "value")
         self.sh("holdfast policy put $APP --allow 'development:*:read'")
         role_id = self.json("holdfast machine create $APP --policy $APP --bind-cidr 127.0.0.2/32")["role_id"]
-        self.sh("holdfast machine secret-id $APP --out secret")
+        self.sh("holdfast machine secret-id create $APP --out secret")
         self.sh(f"{self.remote} login --machine {role_id} --secret-id-file secret -o raw")
         self.proxy.status = 403
         self.fails(5, "set HOLDFAST_PROXY", self.get)

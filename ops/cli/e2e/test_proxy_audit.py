@@ -210,7 +210,7 @@ class ProxyAudit(CommandCase):
         since = now()
         self.assertEqual([self.call() for _ in range(3)], [200] * 3)
         self.assertEqual(replayed("secret-reads --threshold 1"), [])
-        self.sh("holdfast detect canary add ai/key")
+        self.sh("holdfast detect canary create ai/key")
         self.assertEqual(set(replayed("canary")), {f"{self.app} used the canary {self.app}:ai/key through a proxy"})
 
     def test_a_report_counts_uses_apart_from_reads(self):

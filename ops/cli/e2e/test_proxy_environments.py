@@ -98,7 +98,7 @@ class ProductionProxy(DeveloperCase):
         self.write(".holdfast.toml", LISTED)
         self.sh("holdfast token create --use-only --proxy production:$APP --out agent.token")
         agent = {"HOLDFAST_TOKEN_FILE": "agent.token"}
-        self.assertEqual(self.json("holdfast token lookup --token-file agent.token")["environments"], ["production"])
+        self.assertEqual(self.json("holdfast token get --token-file agent.token")["environments"], ["production"])
         alone = f"--no-project --proxy production:{self.app}"
         self.fails(4, alone, "holdfast run -- true", **agent)
         self.sh(f"holdfast run {alone} -- {CALL}", **agent)

@@ -15,7 +15,7 @@ class Unattended(CommandCase):
         return {one["path"]: one for one in self.json(f"holdfast rotate status {flags}")["rotations"]}
 
     def test_a_folder_schedule_replaces_entered_values_only_if_asked_to(self):
-        schedule = "holdfast rotate schedule app/ --after-read 1s --strategy immediate"
+        schedule = "holdfast rotate schedule create app/ --after-read 1s --strategy immediate"
         self.put("app/DB_HOST", "db.example.com")
         self.sh("holdfast put app/data-key --generate 32 && holdfast rotate schedule create app/data-key --never")
         self.assertIn("skips 1 of its secrets", self.attempt(schedule).stderr)
@@ -66,7 +66,7 @@ class Unattended(CommandCase):
 
     def test_a_schedule_for_a_database_must_name_its_strategy(self):
         self.put("db/admin", {"username": "holdfast", "password": uuid.uuid4().hex})
-        self.sh("holdfast connection put db --kind postgres --address 127.0.0.1:1 --admin db/admin --unchecked")
+        self.sh("holdfast connection put db --kind postgres --address 127.0.0.1:1 --admin db/admin --force")
         schedule = "holdfast rotate schedule create db/app --every monthly --connection db"
         self.fails(2, "--strategy two-users", schedule)
         self.sh(f"{schedule} --strategy two-users")
@@ -81,11 +81,11 @@ class Unattended(CommandCase):
 
     def test_a_selection_by_reader_spares_canaries_and_entered_values_with_their_own_never_schedule(self):
         self.put("bank/key", uuid.uuid4().hex)
-        self.sh("holdfast rotate schedule bank/key --never && holdfast put bait --generate 32")
+        self.sh("holdfast rotate schedule create bank/key --never && holdfast put bait --generate 32")
         self.sh("holdfast rotate schedule create bait --every monthly")
         self.sh("holdfast get bank/key && holdfast get bait", HOLDFAST_TOKEN=self.token("$APP:*:read"))
-        self.sh("holdfast detect canary add bait")
-        self.addCleanup(self.sh, "holdfast detect canary remove bait")
+        self.sh("holdfast detect canary create bait")
+        self.addCleanup(self.sh, "holdfast detect canary delete bait")
         self.fails(2, "no selected secret may be replaced", "holdfast rotate now --seen-by $APP")
 
     def test_a_type_rotates_nothing_and_posture_says_so_with_a_fix_that_keeps_the_value(self):
@@ -102,7 +102,7 @@ class Copies(CommandCase):
         super().setUp()
         self.value = uuid.uuid4().hex
         self.put("web/key", self.value)
-        self.sh("holdfast secret copy web/key batch/key && holdfast rotate schedule web/key --never --generate password")
+        self.sh("holdfast secret copy web/key batch/key && holdfast rotate schedule create web/key --never --generate password")
 
     def test_an_emergency_names_copies_and_the_issuer(self):
         self.assertEqual(
@@ -114,7 +114,7 @@ class Copies(CommandCase):
         )
 
     def test_a_copy_is_named_only_to_a_caller_who_may_read_both(self):
-        self.sh("holdfast env set $APP --emergency-approvals 1")
+        self.sh("holdfast env update $APP --emergency-approvals 1")
         for readable, is_named in [("web/*", False), ("batch/*", False), ("*", True)]:
             token = self.token("$APP:*:list,update", f"$APP:{readable}:read")
             said = self.attempt(f"holdfast rotate now web/key {EMERGENCY}", HOLDFAST_TOKEN=token).stderr

@@ -9,18 +9,18 @@ class Rotation(CommandCase):
         return self.json(f"holdfast get {path}")["version"]["version"]
 
     def test_schedules_are_listed_and_removed_by_path_folder_and_type(self):
-        self.assertIn("there is no secret db yet", self.attempt("holdfast rotate schedule db --never").stderr)
-        self.sh("holdfast rotate schedule api/ --every weekly --strategy immediate")
-        self.sh("holdfast rotate schedule --type password --cron '0 3 * * 1' --time-zone Europe/Berlin")
-        rows = {row["PATH"]: row for row in parse_table(self.sh("holdfast rotate schedules"))}
+        self.assertIn("there is no secret db yet", self.attempt("holdfast rotate schedule create db --never").stderr)
+        self.sh("holdfast rotate schedule create api/ --every weekly --strategy immediate")
+        self.sh("holdfast rotate schedule create --type password --cron '0 3 * * 1' --time-zone Europe/Berlin")
+        rows = {row["PATH"]: row for row in parse_table(self.sh("holdfast rotate schedule list"))}
         self.assertEqual(
             {name: row["STRATEGY"] for name, row in rows.items()},
             {"db": "graceful", "api/": "immediate", "type password": "graceful"},
         )
         self.assertEqual(rows["type password"]["TIME ZONE"], "Europe/Berlin")
         for target in ["db", "api/", "--type password"]:
-            self.sh(f"holdfast rotate unschedule {target}")
-        self.assertEqual(self.json("holdfast rotate schedules")["schedules"], [])
+            self.sh(f"holdfast rotate schedule delete {target}")
+        self.assertEqual(self.json("holdfast rotate schedule list")["schedules"], [])
         self.assertIn("no matching secret has a rotation schedule", self.attempt("holdfast rotate status").stderr)
 
     def test_a_secret_that_cannot_be_rotated_does_not_stop_the_others(self):
@@ -37,7 +37,7 @@ class Rotation(CommandCase):
         self.assertEqual(self.version("manual"), 1)
 
     def test_an_emergency_rotation_waits_for_another_person(self):
-        self.sh("holdfast put key --generate 32 && holdfast env set $APP --emergency-approvals 1")
+        self.sh("holdfast put key --generate 32 && holdfast env update $APP --emergency-approvals 1")
         self.sh('holdfast policy put $APP --allow "$APP:*:approve"')
         self.write("password", "a long password for the tests")
         self.sh("holdfast user create $APP-ben --policy $APP --password-file password")
@@ -77,7 +77,7 @@ class Leases(CommandCase):
         self.fails(3, "crm", "holdfast connection check crm")
 
     def test_revoking_a_lease_removes_its_user_and_forgetting_it_does_not(self):
-        self.sh("holdfast creds role put crm --connection crm --rights-of readers --ttl 1h --max-ttl 24h")
+        self.sh("holdfast creds role put crm --connection crm --privileges-of readers --ttl 1h --max-ttl 24h")
         self.addCleanup(self.sh, "holdfast creds role delete crm")
         token = self.token("$APP:creds/crm:read")
         self.sh("holdfast creds create crm && holdfast creds create crm", HOLDFAST_TOKEN=token)
@@ -86,16 +86,16 @@ class Leases(CommandCase):
             self.columns("holdfast lease list crm/", "STATE", "HOLDER", "USER"),
             [("active", self.app, user) for user in self.passwords],
         )
-        self.assertGreater(self.json(f"holdfast lease renew {first['name']} --increment 2h")["expires"], first["expires"])
+        self.assertGreater(self.json(f"holdfast lease renew {first['name']} --ttl 2h")["expires"], first["expires"])
         self.assertIn("ended 1 lease", self.sh(f"holdfast lease revoke {first['name']}", HOLDFAST_TOKEN=token))
         until("the lease is gone", lambda: len(self.json("holdfast lease list")["leases"]) == 1)
-        self.fails(2, "--yes", "holdfast lease revoke --prefix crm/ --forget")
-        self.assertIn("forgot 1 lease", self.sh("holdfast lease revoke --prefix crm/ --forget --yes"))
+        self.fails(2, "--yes", "holdfast lease revoke --prefix crm/ --force")
+        self.assertIn("forgot 1 lease", self.sh("holdfast lease revoke --prefix crm/ --force --yes"))
         self.assertEqual((self.json("holdfast lease list")["leases"], list(self.passwords)), ([], [second["username"]]))
 
     def test_adding_a_policy_keeps_leases_and_replacing_the_policies_names_them(self):
-        self.sh("holdfast creds role put crm --connection crm --rights-of readers")
-        self.addCleanup(self.sh, "holdfast lease revoke --prefix crm/ --forget --yes; holdfast creds role delete crm")
+        self.sh("holdfast creds role put crm --connection crm --privileges-of readers")
+        self.addCleanup(self.sh, "holdfast lease revoke --prefix crm/ --force --yes; holdfast creds role delete crm")
         self.sh("holdfast policy put $APP --allow $APP:creds/crm:read && holdfast policy put $APP-more --allow $APP:a:read")
         self.sh("holdfast policy put $APP-deny --deny $APP:a:read")
         role = self.json("holdfast machine create $APP --policy $APP")["role_id"]
@@ -115,14 +115,14 @@ class SchedulesThatNeverRun(CommandCase):
     def test_a_date_that_does_not_exist_is_refused_and_a_rare_one_is_not(self):
         self.sh("holdfast put key --generate 16")
         for date in ["31 4 *", "30,31 feb *"]:
-            self.fails(2, "never matches", f"holdfast rotate schedule key --cron '0 3 {date}' --time-zone Europe/Berlin")
-        self.assertEqual(self.json("holdfast rotate schedules")["schedules"], [])
+            self.fails(2, "never matches", f"holdfast rotate schedule create key --cron '0 3 {date}' --time-zone Europe/Berlin")
+        self.assertEqual(self.json("holdfast rotate schedule list")["schedules"], [])
         for date in ["29 2 *", "31 4,5 *", "31 4 mon", "L 4 *"]:
-            self.sh(f"holdfast rotate schedule key --cron '0 3 {date}'")
+            self.sh(f"holdfast rotate schedule create key --cron '0 3 {date}'")
 
     def test_waiting_for_an_expiry_that_the_value_lacks_gives_a_warning(self):
         self.sh("holdfast put app/undated --generate 16; holdfast put app/dated --generate 16 --ttl 90d")
-        line = "holdfast rotate schedule --before-expiry 7d 2>&1"
+        line = "holdfast rotate schedule create --before-expiry 7d 2>&1"
         self.assertIn("never rotates at least 1 of", self.sh(f"{line} app/"))
         self.assertIn("never rotates app/undated", self.sh(f"{line} app/undated"))
         self.assertNotIn("never", self.sh(f"{line} app/dated"))

@@ -18,31 +18,26 @@ class ScheduleUpdates(CommandCase):
 
     def test_a_new_interval_changes_nothing_else(self):
         before = self.json(
-            "holdfast rotate schedule db/app --every monthly --connection crm --strategy two-users --user app --second-user green"
-            " --window sat --time-zone Europe/Berlin --grace-min 2h --grace-max 3h --generate token --prefix sk_ --length 40"
+            "holdfast rotate schedule create db/app --every monthly --connection crm --strategy two-users --user app"
+            " --second-user green --window sat --time-zone Europe/Berlin --grace-min 2h --grace-max 3h"
+            " --generate token --value-prefix sk_ --length 40"
         )
-        said = self.sh("holdfast rotate schedule db/app --every weekly")
+        said = self.sh("holdfast rotate schedule update db/app --every weekly")
         self.assertRegex(said, r"through connection crm\n  every: changed from \w+ to weekly\n$")
-        (after,) = self.json("holdfast rotate schedules")["schedules"]
+        (after,) = self.json("holdfast rotate schedule list")["schedules"]
         self.assertEqual({name for name in after if after[name] != before[name]} - {"updated"}, {"when", "version"})
-        unset = self.json("holdfast rotate schedule db/app --every weekly --unset window,time-zone --yes")
+        unset = self.json("holdfast rotate schedule update db/app --every weekly --unset window,time-zone --yes")
         self.assert_includes(unset, {"window": None, "time_zone": "", "connection": "crm", "second_user": "green"})
 
-    def test_the_spelling_of_0_3_0_names_the_options_that_it_no_longer_removes(self):
-        for flags in ("--every daily", "--every weekly", "--every weekly --window sat", "--every daily --window sat"):
-            self.assertNotIn("omitted", self.attempt(f"holdfast rotate schedule db/app --connection crm {flags}").stderr)
-        self.fails(0, "add --unset window;", "holdfast rotate schedule db/app --every weekly -q")
-        self.assertNotIn("omitted", self.sh("holdfast rotate schedule update db/app --every daily 2>&1"))
-
     def test_a_more_specific_schedule_has_to_decide_about_the_connection(self):
-        self.sh("holdfast rotate schedule db/ --every monthly --connection crm")
+        self.sh("holdfast rotate schedule create db/ --every monthly --connection crm")
         for _ in range(2):
-            self.fails(2, "add `--connection crm`", "holdfast rotate schedule db/app --every daily")
-            self.sh("holdfast rotate schedule db/app --never")
-        self.sh("holdfast rotate schedule db/other --every daily --unset connection")
+            self.fails(2, "add `--connection crm`", "holdfast rotate schedule create db/app --every daily")
+            self.sh("holdfast rotate schedule create db/app --never")
+        self.sh("holdfast rotate schedule create db/other --every daily --unset connection")
 
     def test_a_detached_secret_is_not_rotated_until_it_has_a_connection_again(self):
-        schedule = "holdfast rotate schedule db/app --every daily"
+        schedule = "holdfast rotate schedule create db/app --every daily"
         self.sh(f"{schedule} --connection crm --strategy immediate")
         self.fails(2, "would lose its connection crm", f"{schedule} --unset connection --yes")
         self.sh("holdfast rotate now db/app")

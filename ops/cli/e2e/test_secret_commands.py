@@ -89,7 +89,7 @@ class Secrets(CommandCase):
         self.put("old", "short")
         self.put("good", "long-enough-for-the-rule")
         self.fails(2, "has no constraints", "holdfast rule put $APP --in $APP")
-        self.sh("holdfast rule put $APP --in $APP --min-length 16 --ttl-max 1h")
+        self.sh("holdfast rule put $APP --in $APP --min-length 16 --max-ttl 1h")
         self.assertIn(
             (self.app, "v1", self.app, "*", "at least 16 characters; valid for at most 1h"),
             self.columns("holdfast rule list", "NAME", "VERSION", "ENVIRONMENT", "PATH", "REQUIRES"),
@@ -133,10 +133,10 @@ class Journal(CommandCase):
         self.assertEqual(self.read("log").split()[0], str(first))
 
     def test_a_retention_warns_while_all_records_are_kept_anyway(self):
-        self.assertIn("no effect at present", self.attempt("holdfast audit retention set 400d").stderr)
+        self.assertIn("no effect at present", self.attempt("holdfast audit retention put 400d").stderr)
         self.assertEqual(
             self.columns("holdfast audit retention list", "ENVIRONMENT", "ON THE NODES"),
             [("(all)", "indefinitely"), (self.app, "at least 400d")],
         )
-        self.sh("holdfast audit retention unset --yes")
+        self.sh("holdfast audit retention delete --yes")
         self.assertEqual(self.json("holdfast audit retention list")["environments"], [])

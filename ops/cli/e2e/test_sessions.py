@@ -58,7 +58,7 @@ class Sessions(Case):
 
         self.cluster.start()
         self.sh("holdfast session prune")
-        self.fails(5, "", "holdfast token lookup", HOLDFAST_TOKEN=token)
+        self.fails(5, "", "holdfast token get", HOLDFAST_TOKEN=token)
         self.assertEqual(self.stored(), [])
         self.assertEqual(self.offline_reads(), [(f"{self.app}/key", 1)])
 
@@ -121,7 +121,7 @@ class Sessions(Case):
     def test_expiry_wipes_everything_without_a_command(self):
         self.assertEqual(self.sh("holdfast session start --ttl 10m > /dev/null && cat config/app.conf"), "key=hunter2-dev")
         record = json.loads((self.folder / "session.json").read_text())
-        token = json.loads(self.sh("holdfast token lookup -o json", HOLDFAST_TOKEN=(self.folder / "token").read_text()))
+        token = json.loads(self.sh("holdfast token get -o json", HOLDFAST_TOKEN=(self.folder / "token").read_text()))
         expires_at_ms, created_at_ms = (datetime.fromisoformat(token[name]).timestamp() * 1000 for name in ("expires", "created"))
         # The token's record can be stamped in the millisecond after the one that its expiry is counted from.
         self.assertIn(round(expires_at_ms - created_at_ms), (599_999, 600_000))
@@ -157,5 +157,5 @@ class Sessions(Case):
 
     def test_root_gets_a_session_with_fewer_policies(self):
         self.write(".holdfast.toml", 'policies = ["$APP"]\n' + PROJECT)
-        shown = self.as_root("holdfast session start -q && holdfast run --pass-token -- holdfast token lookup -o json")
+        shown = self.as_root("holdfast session start -q && holdfast run --pass-token -- holdfast token get -o json")
         self.assertEqual((json.loads(shown)["policies"], json.loads(shown)["environments"]), ([self.app], ["development"]))

@@ -86,13 +86,13 @@ class Stores(CommandCase):
             self.columns("holdfast store list", "STORE", "KIND", "ADDRESS", "LOGIN", "STATE"),
             [("bao", "vault", vault.url, "stores/bao", "unused")],
         )
-        passed = self.sh("holdfast store check bao --prefix app/")
+        passed = self.sh("holdfast store check bao --remote-prefix app/")
         self.assertIn("no permission is missing", passed)
         self.assertIn('path "secret/data/app/*"', passed)
         vault.capabilities = ["read", "list"]
-        self.fails(4, "create on secret/data/app/*", "holdfast store check bao --prefix app/")
+        self.fails(4, "create on secret/data/app/*", "holdfast store check bao --remote-prefix app/")
         vault.accepts_token = False
-        self.fails(7, "refused the token", "holdfast store check bao --prefix app/")
+        self.fails(7, "refused the token", "holdfast store check bao --remote-prefix app/")
         self.fails(4, "may not", "holdfast store check bao", HOLDFAST_TOKEN=self.token("$APP:*:read"))
         put = f"holdfast store put other --kind vault --endpoint {vault.url}"
         self.fails(2, "--mount is empty", f"{put} --credential stores/bao --mount ''")
@@ -147,5 +147,5 @@ class Stores(CommandCase):
         self.assertIn("db/app may be stale", self.attempt("holdfast get db/app").stderr)
         for flags, hours in [("--every daily", 24), ("--every weekly", 7 * 24), ("--never", 0)]:
             self.assertEqual(
-                self.json(f"holdfast rotate schedule db/app --by-store {flags}")["rotate_every_ms"], hours * 3_600_000
+                self.json(f"holdfast rotate schedule create db/app --by-store {flags}")["rotate_every_ms"], hours * 3_600_000
             )

@@ -90,7 +90,7 @@ class Supervisor(Case):
     def test_a_revoked_token_is_replaced_in_the_sink_and_by_all_who_read_it(self):
         self.sh('holdfast policy put $APP --allow "development:$APP/*:read,list"')
         role_id = self.json("holdfast machine create $APP --policy $APP")["role_id"]
-        self.sh("holdfast machine secret-id $APP --out id")
+        self.sh("holdfast machine secret-id create $APP --out id")
         self.write("agent.toml", f'[auth]\nmethod = "machine"\nrole_id = "{role_id}"\nsecret_id_file = "id"\ntoken_sink = "sink"')
         self.write("t.j2", '{{ secret("$APP/key") }}')
         self.spawn("holdfast agent --config agent.toml")

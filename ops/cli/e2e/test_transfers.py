@@ -48,10 +48,11 @@ class Transfers(CommandCase):
         self.add_token(f'--deny "$APP:{denied}:read"')
         pinned, rotated, strict = rng.sample(folders, 3)
         self.sh(
-            f"""set -e; holdfast env create {other}; holdfast env set {other} --approvals 0 --yes
+            f"""set -e; holdfast env create {other}; holdfast env update {other} --approvals 0 --yes
             holdfast rm {deleted}; holdfast put {expired} --generate 20 --ttl 1ms; holdfast put {rotated}/key --generate 20
-            holdfast rotate schedule {scheduled} --every 30d --generate; holdfast rotate schedule {rotated}/ --every 30d
-            holdfast rotate schedule {pinned}/ --never; holdfast change require protected/
+            holdfast rotate schedule create {scheduled} --every 30d --generate
+            holdfast rotate schedule create {rotated}/ --every 30d
+            holdfast rotate schedule create {pinned}/ --never; holdfast change require protected/
             holdfast rule put $APP --in $APP --path '{strict}/*' --min-length 200"""
         )
         expected, codes = self.versions(self.app), set()
@@ -77,7 +78,7 @@ class Transfers(CommandCase):
         self.add_token()
         self.sh(
             """set -e; holdfast put pay/key --generate 20; holdfast put pay/data/key --generate 20
-            holdfast rotate schedule pay/ --every 30d; holdfast rotate schedule pay/data/ --never
+            holdfast rotate schedule create pay/ --every 30d; holdfast rotate schedule create pay/data/ --never
             holdfast policy put support --allow "$APP:*:read" --deny "$APP:pay/*:read" """
         )
         shown, hidden = (self.attempt(f"holdfast mv pay/ new/ --dry-run {flag}").stderr for flag in ["", "--token-file token"])
@@ -98,14 +99,14 @@ class Transfers(CommandCase):
     def test_a_prepared_move_is_quiet_and_has_one_record_per_secret(self):
         self.fill(["old/a", "old/b"])
         self.add_token('--deny "$APP:old/*:update" --deny "$APP:new/*:update"')
-        self.sh("holdfast rotate schedule old/ --never && holdfast rotate schedule new/ --never")
+        self.sh("holdfast rotate schedule create old/ --never && holdfast rotate schedule create new/ --never")
         self.assertEqual(self.attempt("holdfast mv old/ new/ --token-file token").stderr, "")
         records = self.sh("holdfast audit query --actor $APP -o json")
         self.assertEqual((records.count('"secret.move"'), records.count('"policy.test"')), (2, 1))
 
     def test_one_refused_secret_stops_the_folder_and_its_dry_run(self):
         self.fill(["api/a", "api/key", "api/z"])
-        self.sh("holdfast rotate schedule api/key --every 30d --generate && holdfast put api/old --generate 20 --ttl 1ms")
+        self.sh("holdfast rotate schedule create api/key --every 30d --generate && holdfast put api/old --generate 20 --ttl 1ms")
         before = self.versions(self.app)
         for flag in ["--dry-run", ""]:
             self.fails(6, "schedule", f"holdfast mv api/ new/ {flag}")
@@ -125,9 +126,9 @@ class Transfers(CommandCase):
     def test_a_copy_that_stops_between_batches_is_partial(self):
         self.fill([f"one/{number}" for number in range(65)])
         self.add_token()
-        self.sh("holdfast env create $APP-qa && holdfast env set $APP-qa --approvals 0 --yes")
-        self.sh("holdfast detect canary add one/0 && holdfast detect set canary --action suspend")
-        self.addCleanup(self.sh, "holdfast detect set canary --reset")
+        self.sh("holdfast env create $APP-qa && holdfast env update $APP-qa --approvals 0 --yes")
+        self.sh("holdfast detect canary create one/0 && holdfast detect rule update canary --action suspend")
+        self.addCleanup(self.sh, "holdfast detect rule update canary --reset")
         self.fails(9, "64 of 65", "holdfast cp one/ --to $APP-qa --token-file token")
 
     def test_a_large_copy_needs_few_promotions(self):
@@ -137,7 +138,7 @@ class Transfers(CommandCase):
 
     def test_the_target_environment_is_never_guessed(self):
         self.fill(["shop/a"])
-        self.sh("holdfast env create $APP-qa && holdfast env set $APP-qa --approvals 0 --yes")
+        self.sh("holdfast env create $APP-qa && holdfast env update $APP-qa --approvals 0 --yes")
         self.sh("holdfast cp shop/a --to $APP-qa && holdfast cp -r shop/ web/ --to-env $APP-qa")
         self.assertEqual({path for _, path in self.versions(f"{self.app}-qa")}, {"shop/a", "web/a"})
         self.fails(3, "--to production", "holdfast cp shop/ prod")

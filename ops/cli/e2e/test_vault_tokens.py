@@ -42,7 +42,7 @@ class Tokens(PipelineCase):
 
     def test_the_native_api_still_renews_by_one_period_at_most(self):
         token = self.create(ttl="1h")
-        self.sh("holdfast token renew --for 5h", HOLDFAST_TOKEN=token)
+        self.sh("holdfast token renew --ttl 5h", HOLDFAST_TOKEN=token)
         self.assertEqual(round(self.lookup(token)["ttl"] / HOUR), 1)
 
     def test_a_pipeline_run_cannot_stretch_its_heartbeat(self):

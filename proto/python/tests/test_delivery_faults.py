@@ -60,7 +60,7 @@ class Deployment:
             Path(f"{consumer}.held").touch()
         self.rotate()
         machine = json.loads(cluster.run("machine", "create", policy, "--policy", policy, "--ttl", "1h", "-o", "json"))
-        cluster.run("machine", "secret-id", policy, "--out", "secret-id")
+        cluster.run("machine", "secret-id", "create", policy, "--out", "secret-id")
         Path("agent.toml").write_text(AGENT.replace("ROLE_ID", machine["role_id"]))
         self.agent = self.spawn("agent", "--config", "agent.toml")
         until("the agent has logged in", Path("token").exists)

@@ -106,7 +106,7 @@ def test_the_agent_and_followed_streams_move_to_the_new_timeline(timelines, to_o
     with contextlib.ExitStack() as stack:
         for command in [
             f"agent --config agent.toml -e {ENVIRONMENT}",
-            f"watch --after {last - 1} -e {ENVIRONMENT}",
+            f"watch --after-seq {last - 1} -e {ENVIRONMENT}",
             f"audit tail --follow --from-seq {last}",
         ]:
             output = stack.enter_context((tmp_path / command.split()[0]).open("w"))

@@ -118,7 +118,7 @@ class Remote:
     def flags(self):
         more = {"vault": "--mount {mount}", "aws": "--region {region}"}.get(self.kind, "")
         more = {"azure": "--auth-endpoint {authority}", "gcp": "--auth-endpoint {endpoint}/token"}.get(self.kind, more)
-        trust = " --ca-cert {ca_file}" if self.facts["ca_file"] else ""
+        trust = " --remote-ca {ca_file}" if self.facts["ca_file"] else ""
         return f"--kind {self.kind} --endpoint {{endpoint}} {more}{trust}".format(**self.facts)
 
     def text(self, value):

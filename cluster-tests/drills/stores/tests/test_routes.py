@@ -76,7 +76,7 @@ class Routes(StoreCase):
 
     def test_a_folder_schedule_does_not_apply_to_a_pulled_secret(self):
         self.api.put("app/own", "one", type="password")
-        self.sh("holdfast rotate schedule app/ --every 30d")
+        self.sh("holdfast rotate schedule create app/ --every 30d")
         self.remote.put("app/rds/main", "two")
         self.route("rds", "--prefix app/rds/ --from aws")
         self.assertEqual([found["path"] for found in self.json("holdfast rotate status")["rotations"]], ["app/own"])
@@ -84,7 +84,7 @@ class Routes(StoreCase):
     def test_a_grace_period_lasts_until_the_store_has_the_new_value(self):
         for path in ("app/key", "alone/key"):
             self.api.put(path, "old", type="password")
-            self.sh(f"holdfast rotate schedule {path} --never --generate --grace-min 1s --grace-max 1s")
+            self.sh(f"holdfast rotate schedule create {path} --never --generate --grace-min 1s --grace-max 1s")
         self.route("apps", "--prefix app/ --to aws")
         self.sh("holdfast route pause apps; holdfast rotate now app/key")
         until("it is rotated", lambda: self.api.get("app/key") != "old")

@@ -316,8 +316,8 @@ async fn a_response_has_the_index_of_its_audit_record(root: &Client<'_>) {
 
 async fn a_reason_cannot_inject_escape_sequences_into_the_approvers_terminal(root: &Client<'_>) {
     rest(root, "PUT", "environments/staging/secrets/db", r#"{"value": "0123456789abcdef"}"#).await;
-    holdfast(root.cluster, &["rotate", "schedule", "db", "--never", "--generate", "password", "-e", "staging"]).await;
-    holdfast(root.cluster, &["env", "set", "staging", "--emergency-approvals", "1"]).await;
+    holdfast(root.cluster, &["rotate", "schedule", "create", "db", "--never", "--generate", "password", "-e", "staging"]).await;
+    holdfast(root.cluster, &["env", "update", "staging", "--emergency-approvals", "1"]).await;
     let requester = client_with_rule(root, "asker", "staging", "db", &["update"], json!({})).await;
     let emergency = json!({ "paths": ["db"], "emergency": true, "reason": "x\u{1b}]0;title\u{7}\r\nFORGED" });
     assert_eq!(rest(&requester, "POST", "environments/staging/rotations", &emergency.to_string()).await.code, 200);

@@ -66,7 +66,7 @@ async fn a_new_user_logs_in_is_limited_by_policy_and_logs_out() {
     let login_output = cli.stdout(&["login", "ana", "--password-file", &password, "--code", &totp(uri, 30)]);
     let token_file = login_output.trim().rsplit(' ').next().unwrap();
     assert_eq!(std::fs::metadata(Path::new(token_file)).unwrap().permissions().mode() & 0o777, 0o600, "{login_output}");
-    let lookup = cli.stdout(&["token", "lookup", "-o", "json"]);
+    let lookup = cli.stdout(&["token", "get", "-o", "json"]);
     assert!(lookup.contains("\"ana\"") && lookup.contains("\"mfa\": true"), "later commands use the login's token: {lookup}");
     let value = cli.write_file("value", "hello");
     cli.stdout(&["secret", "put", "app/greeting", &format!("@{value}"), "-e", "development"]);
@@ -76,7 +76,7 @@ async fn a_new_user_logs_in_is_limited_by_policy_and_logs_out() {
     let wrapped = cli.stdout(&["secret", "get", "app/greeting", "-e", "development", "--wrap-ttl", "5m", "-o", "raw"]);
     cli.stdout(&["logout"]);
     assert!(!Path::new(token_file).exists());
-    assert!(cli.stdout(&["token", "lookup", "-o", "json"]).contains("\"root\""), "the profile's token is used again");
+    assert!(cli.stdout(&["token", "get", "-o", "json"]).contains("\"root\""), "the profile's token is used again");
 
     let wrapped_file = cli.write_file("handed", &wrapped);
     assert!(cli.stdout(&["unwrap", "--lookup", &format!("@{wrapped_file}")]).contains("secret development:app/greeting"));
@@ -87,10 +87,6 @@ async fn a_new_user_logs_in_is_limited_by_policy_and_logs_out() {
     let created = cli.stdout(&["token", "create", "ci", "--policy", "developer", "--uses", "1", "--wrap-ttl", "5m", "-o", "raw"]);
     let text = cli.stdout(&["unwrap", &created, "-o", "raw"]);
     let token = cli.write_file("token", &text);
-    assert!(cli.stdout(&["--token-file", &token, "token", "lookup", "-o", "json"]).contains("\"uses_left\": 0"));
-    assert_eq!(
-        cli.holdfast(&["--token-file", &token, "token", "lookup"]).status.code(),
-        Some(5),
-        "the token's only use is spent"
-    );
+    assert!(cli.stdout(&["--token-file", &token, "token", "get", "-o", "json"]).contains("\"uses_left\": 0"));
+    assert_eq!(cli.holdfast(&["--token-file", &token, "token", "get"]).status.code(), Some(5), "the token's only use is spent");
 }

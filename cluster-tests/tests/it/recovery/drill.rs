@@ -11,7 +11,7 @@ async fn a_drill_passes_with_good_snapshots_and_fails_with_a_wrong_canary() {
     put(&client, "canary", "sings").await;
     let receiver = Receiver::http().await;
     let url = format!("http://{}", receiver.address);
-    fixture.stdout_of("holdfast", &["alert", "sink", "put", "ops", "--webhook", &url, "--least", "note"]);
+    fixture.stdout_of("holdfast", &["alert", "sink", "put", "ops", "--webhook", &url, "--min-severity", "note"]);
     fixture.save_snapshot(&[]);
     write_secrets(&client, "more", 5).await;
     fixture.save_snapshot(&["--incremental"]);

@@ -39,8 +39,7 @@ async fn a_restore_writes_old_values_as_new_versions_and_a_dry_run_previews_it()
     let rotate = v1::RotateKeyRequest { environment: ENVIRONMENT.into(), ..v1::RotateKeyRequest::default() };
     client.keys().rotate(rotate).await.unwrap();
 
-    let restore =
-        ["snapshot", "restore", "-e", ENVIRONMENT, "--prefix", "app/", "--at-revision", &revision, "-o", "json", "--yes"];
+    let restore = ["snapshot", "restore", "-e", ENVIRONMENT, "--prefix", "app/", "--at-seq", &revision, "-o", "json", "--yes"];
     let dry_run = [&restore[..], &["--dry-run"]].concat();
     let preview: serde_json::Value = serde_json::from_str(&fixture.stdout_of("holdfast", &dry_run)).unwrap();
     let expected = [("app/changed", "changes back"), ("app/fresh", "newer"), ("app/gone", "comes back")];
@@ -58,7 +57,7 @@ async fn a_restore_writes_old_values_as_new_versions_and_a_dry_run_previews_it()
 
     // Restoring the secret that was just changed writes one version. Repeating the restore writes nothing.
     let restore_one =
-        ["snapshot", "restore", "-e", ENVIRONMENT, "--secret", "app/changed", "--at-revision", &revision, "-o", "json", "--yes"];
+        ["snapshot", "restore", "-e", ENVIRONMENT, "--secret", "app/changed", "--at-seq", &revision, "-o", "json", "--yes"];
     let again: serde_json::Value = serde_json::from_str(&fixture.stdout_of("holdfast", &restore_one)).unwrap();
     assert_eq!((differences(&again).len(), &again["written"]), (1, &1.into()));
     let nothing: serde_json::Value = serde_json::from_str(&fixture.stdout_of("holdfast", &restore_one)).unwrap();
@@ -87,19 +86,8 @@ async fn value_rules_leak_nothing_through_a_restore_to_a_caller_without_read_per
     let token = fixture.directory.path().join("rex");
     cluster_tests::processes::write_private(&token, root.tokens().create(request).await.unwrap().token);
     let token = token.to_str().unwrap();
-    let restore = [
-        "--token-file",
-        token,
-        "snapshot",
-        "restore",
-        "-e",
-        ENVIRONMENT,
-        "--secret",
-        "app/one",
-        "--at-revision",
-        &revision,
-        "--yes",
-    ];
+    let restore =
+        ["--token-file", token, "snapshot", "restore", "-e", ENVIRONMENT, "--secret", "app/one", "--at-seq", &revision, "--yes"];
     // The caller gets the same error whether or not the rule matches the value.
     for regex in ["hun.*", "x.*"] {
         let rule = v1::ValueRule { name: "guess".into(), regex: regex.into(), ..Default::default() };
@@ -135,7 +123,7 @@ async fn restoring_a_moved_secret_requires_read_permission_at_its_new_path() {
     let request = v1::CreateTokenRequest { principal: "rex".into(), policies: vec!["restorer".into()], ..Default::default() };
     let token = fixture.directory.path().join("rex");
     cluster_tests::processes::write_private(&token, root.tokens().create(request).await.unwrap().token);
-    let restore = ["snapshot", "restore", "-e", ENVIRONMENT, "--secret", "app/one", "--at-revision", &revision, "--yes"];
+    let restore = ["snapshot", "restore", "-e", ENVIRONMENT, "--secret", "app/one", "--at-seq", &revision, "--yes"];
     let (code, output) =
         fixture.code_and_output("holdfast", &[&["--token-file", token.to_str().unwrap()], &restore[..]].concat());
     assert_eq!(code, Some(4), "{output}");

@@ -130,7 +130,7 @@ async fn throttled_calls_leave_no_catch_up_records_and_a_batch_is_charged_per_re
 async fn a_token_passed_instead_of_its_accessor_is_never_recorded() {
     let fixture = start(1, &[]).await;
     let pasted = format!("hf_{}", "0123456789abcdef".repeat(4));
-    for arguments in [["token", "revoke", &pasted], ["token", "lookup", &pasted]] {
+    for arguments in [["token", "revoke", &pasted], ["token", "get", &pasted]] {
         let mut command = Command::new(binary("holdfast"));
         command.args(arguments).env("HOLDFAST_CONFIG", fixture.cluster.kit().join("client.toml")).stdin(Stdio::null());
         let output = command.output().unwrap();
