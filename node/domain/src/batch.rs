@@ -30,7 +30,6 @@ pub struct Decision {
     /// The last record that changed a policy or role, which identifies the rules in force.
     pub policies: Revision,
     /// The caller's request id.
-    #[serde(with = "crate::byte_array")]
     pub request: RequestId,
     /// A keyed hash of the request's content, to tell a retry from a reused id. From `FINAL_ANSWERS_LEVEL` on, a decision without
     /// a receipt (the stored result of a change) has a different value here: the key under which retries find its outcome, or 0

@@ -28,7 +28,6 @@ pub struct RequestMeta {
     /// Keyed hash of the presented token.
     pub credential: Option<TokenHash>,
     /// The caller's request id.
-    #[serde(with = "crate::byte_array")]
     pub request: RequestId,
     /// Keyed hash of the request's content.
     pub fingerprint: u64,

@@ -9,7 +9,7 @@
 //!
 //! 1. `ids`, `limits`, `rejection`, `token`, `policy`, `operation`, `record`, `secret`, `folder`, `glob`, `prefix_map`, `cached`,
 //!    `retention`, `words`, `compact_tree`, `copy_on_write`, `mount_names`, `quantity`, `token_text`, `vault_paths`,
-//!    `byte_array`: what every area needs.
+//!    `stored`: what every area needs.
 //! 2. `keys`, `identity`, `guard`, `recovery`, `members`, `repair`: commands, events and state of the older areas.
 //! 3. `rotation`, `areas`: commands, events and state of rotation, and of features.
 //! 4. `command`, `event`, `batch`, `redaction`, `role_ids`: all commands and all events, one enum each; batches of decisions;
@@ -27,7 +27,6 @@
 pub mod areas;
 pub mod auth_type;
 pub mod batch;
-mod byte_array;
 mod cached;
 pub mod capacity;
 pub mod command;

@@ -23,7 +23,7 @@ pub enum Fingerprints {
     /// An earlier release wrote the value, and the leader has not looked for its credentials yet.
     Unparsed(Fingerprint),
     /// A value that is treated as a single credential and has no `Origin`. Unlike `Detailed`, this needs no allocation.
-    Whole(ValueKind, #[serde(with = "crate::byte_array")] Fingerprint),
+    Whole(ValueKind, Fingerprint),
     /// A parsed value that needs more than one hash: it has embedded credentials, an account or an `Origin`.
     Detailed(Arc<CredentialDetails>),
 }
@@ -45,7 +45,6 @@ pub struct CredentialDetails {
     /// Whether the value looks like a credential, ordinary text or a setting.
     pub kind: ValueKind,
     /// The fingerprint of the entire value.
-    #[serde(with = "crate::byte_array")]
     pub whole: Fingerprint,
     /// The fingerprints of the credentials in the value: at least one, without duplicates. A value without recognizable
     /// credentials is treated as one credential.

@@ -21,10 +21,8 @@ pub struct SealRef {
     /// Version of the environment's key that wraps the data key.
     pub key_version: u32,
     /// Random id to which the ciphertext and the wrapped key are bound.
-    #[serde(with = "crate::byte_array")]
     pub value_id: [u8; 16],
     /// BLAKE3 over key version, value id, wrapped key and ciphertext, which binds the version to these bytes.
-    #[serde(with = "crate::byte_array")]
     pub digest: [u8; 32],
     /// Size of the plaintext in bytes.
     pub size_bytes: u32,

@@ -5,13 +5,13 @@
 #![allow(clippy::unwrap_used, reason = "test helpers unwrap only fixed inputs")]
 
 mod areas;
-mod byte_array;
 mod capacity;
 mod compact_tree;
 mod corrupt_entries;
 mod detection;
 mod digest;
 mod golden;
+mod hash_encoding;
 mod invariants;
 mod model;
 mod names;
