@@ -35,7 +35,6 @@ mod derived_token;
 mod entities;
 mod exposures;
 mod feature;
-mod legacy_text;
 mod lifecycle;
 mod lockout;
 mod objects;
@@ -50,6 +49,7 @@ mod scan;
 mod scim;
 mod seals;
 mod ssh;
+mod stored;
 mod stores;
 pub mod web;
 

@@ -1,8 +1,8 @@
 //! Queries on the journal's index, such as who has read which secret. Used by audit requests, rotation and reports.
 
 use crate::engine::{BackfillState, Engine, MissingRecords, View};
-use crate::promotion_reads;
 use crate::repair::records::starts_timeline;
+use crate::stored::promotion_reads;
 use node_domain::areas::exposures::{Access, VersionId};
 use node_domain::ids::{Accessor, BadName, EnvironmentName, PrincipalName, Revision, SecretId, SecretPath, Stamp};
 use node_domain::operation::{Effect, Operation};

@@ -3,8 +3,8 @@
 use crate::event::Event;
 use crate::ids::{Accessor, ClusterId, PrincipalName, RequestId, Revision, Stamp};
 use crate::operation::Operation;
-use crate::rejection::audit_text;
 use crate::role_ids;
+use crate::stored::rejections::audit_text;
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
 use serde::{Deserialize, Serialize};

@@ -42,7 +42,6 @@ pub mod head;
 pub mod identity;
 pub mod ids;
 pub mod keys;
-mod legacy_text;
 pub mod limits;
 pub mod members;
 pub mod migration;
@@ -64,6 +63,7 @@ pub mod role_ids;
 pub mod rotation;
 pub mod secret;
 pub mod state;
+pub mod stored;
 #[doc(hidden)]
 pub mod testing;
 pub mod token;

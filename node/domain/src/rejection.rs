@@ -4,17 +4,14 @@
 //! variants, whose texts are only for people. So ask for a rejection's [`kind`](Rejection::kind) or its
 //! [`reason`](Rejection::reason), rather than matching a variant: `Conflict` is only one of the conflicts.
 
-mod legacy_text;
 mod message;
 mod recording;
 
 pub use proto_reason::{Access, Kind as RejectionKind, NO_RULE, ObjectKind, Reason, SYSTEM};
 pub use recording::{REASONS_LEVEL, RecordedRejection};
 
-pub(crate) use legacy_text::{audit_text, mask_second_permission};
-
 use crate::ids::{BadName, Revision, SecretPath};
-use legacy_text::{recognize, released_noun};
+use crate::stored::rejections::{audit_text, recognize, released_noun};
 use serde::{Deserialize, Serialize};
 
 /// Why a request was refused. Its `Display` is the message for the caller.

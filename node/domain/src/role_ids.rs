@@ -13,8 +13,8 @@ use crate::guard::GuardEvent;
 use crate::identity::IdentityEvent;
 use crate::ids::{EnvironmentName, SecretPath};
 use crate::policy::vault_settings::{MACHINES, ROLE_ID, ROLE_IDS, VAULT_ENV};
-use crate::rejection::mask_second_permission;
 use crate::secret::MetadataPatch;
+use crate::stored::rejections::mask_second_permission;
 use std::sync::Arc;
 
 /// Prefixes a decision's `source` if its events are masked in the journal. The stored format cannot gain a field for this.

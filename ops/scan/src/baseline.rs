@@ -7,9 +7,8 @@ use std::{
 };
 
 use crate::{
-    cp437,
     error::Error,
-    limits, project,
+    project,
     report::{Finding, Report},
     scanner::Source,
     utf16,
@@ -137,15 +136,8 @@ impl Baseline {
         if self.entries.contains(&entry) { entry } else { self.misdecoded_entry(&entry).unwrap_or(entry) }
     }
 
-    /// Releases up to 0.5.0 read a zip member's UTF-8 name as code page 437 if the archive did not flag it, and stored that path.
     fn misdecoded_entry(&self, entry: &Entry) -> Option<Entry> {
-        if entry.path.is_ascii() {
-            return None;
-        }
-        let spellings = entry.path.rmatch_indices('!').take(limits::MEMBER_STARTS).map(|(at, _)| {
-            let (archive, member) = entry.path.split_at(at);
-            format!("{archive}{}", cp437::decode(member.as_bytes()))
-        });
+        let spellings = crate::stored::misdecoded_paths(&entry.path);
         spellings.map(|path| Entry { path, ..entry.clone() }).find(|stored| self.entries.contains(stored))
     }
 

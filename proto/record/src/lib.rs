@@ -10,6 +10,6 @@ pub mod chain;
 pub mod codec;
 pub mod hex;
 pub mod leaf;
-pub mod promotion_reads;
 pub mod signature;
 pub mod source;
+pub mod stored;

@@ -1,7 +1,5 @@
 //! Exposed values: their list, sign-offs, and the leader's searches of the audit log. The rules are in `node-domain`.
 
-mod backfill;
-mod comparisons;
 mod listing;
 mod service;
 mod summary;
@@ -11,6 +9,7 @@ mod unrestored;
 pub(crate) use task::settled_view;
 
 use crate::feature::{BackgroundTask, Feature, FeatureContext};
+use crate::stored::backfill;
 use node_services::request::gated;
 use node_services::request::grpc::Routes;
 use proto::v1::exposures_server::ExposuresServer;

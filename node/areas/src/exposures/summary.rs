@@ -7,8 +7,9 @@
 
 use super::task::submit;
 use node_core::archive::{ArchiveError, ArchiveSearch};
+use node_core::journal_index;
 use node_core::status::Refused;
-use node_core::{journal_index, promotion_reads};
+use node_core::stored::promotion_reads;
 use node_domain::areas::archive::ArchivedSegment;
 use node_domain::areas::exposures::{Access, BATCH_SIZE, ExposuresSystemCommand, Fact, Progress, VersionId};
 use node_domain::ids::{PrincipalName, Revision, SecretId};
@@ -18,7 +19,7 @@ use node_services::api::audit::offload_read;
 use node_services::request::{Reply, ServiceContext};
 use proto_record::codec::{self, Kind};
 use proto_record::leaf::{Leaf, Outcome};
-use proto_record::promotion_reads::PromotionReads;
+use proto_record::stored::promotion_reads::PromotionReads;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use storage::journal_index::{RecordFilter, Search};

@@ -1,8 +1,9 @@
 //! The leader's task: records the values that leavers (offboarded people) know, summarizes records before they are archived, and
 //! prunes old rows.
 
-use super::{comparisons, summary, unrestored};
+use super::{summary, unrestored};
 use crate::feature::FeatureContext;
+use crate::stored::comparisons;
 use node_core::engine::View;
 use node_core::journal_index;
 use node_core::status::Refused;

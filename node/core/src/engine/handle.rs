@@ -4,7 +4,7 @@ use super::backup_tracker::BackupTracker;
 use super::proposer::Decided;
 use super::{Backfill, Barrier, Forwarder, JournalPins, SubmitError, Values, View};
 use crate::opaque::Opaque;
-use crate::promotion_reads::PromotionReadCache;
+use crate::stored::promotion_reads::PromotionReadCache;
 use node_domain::{Command, RequestMeta};
 use std::ops::Deref;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The files that record that a node is fenced, and which fences were lifted.
 
-use crate::legacy_text::{BEFORE_SUCCESSOR, successor_epoch};
+use crate::stored::fence_marker::{BEFORE_SUCCESSOR, successor_epoch};
 use std::io;
 use std::path::Path;
 use storage::Disk;

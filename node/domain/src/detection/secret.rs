@@ -7,7 +7,7 @@ use super::alarm::{Alarm, Evaluation};
 use super::counter::Counter;
 use super::replicas::Repetition;
 use crate::areas::protection::RuleKind;
-use crate::legacy_text::stored::WITH_REPLICAS;
+use crate::stored::alert_texts::WITH_REPLICAS;
 
 /// The recent accesses to one path.
 #[derive(Default)]

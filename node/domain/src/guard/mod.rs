@@ -12,7 +12,7 @@ mod settings;
 mod sink;
 mod state;
 
-pub use crate::legacy_text::stored::{manual_section, with_manual};
+pub use crate::stored::alert_texts::{manual_section, with_manual};
 pub use alert::{Alert, AlertKind, Severity};
 pub use command::{GuardCommand, GuardReply, GuardSystemCommand};
 pub use event::GuardEvent;

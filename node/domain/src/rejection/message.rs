@@ -1,7 +1,7 @@
 //! The messages of rejections that have no entry in the table of reasons. Their wording may change.
 
 use super::Rejection;
-use super::legacy_text::{recognize, with_readable_ttl};
+use crate::stored::rejections::{recognize, with_readable_ttl};
 use proto_reason::format_time;
 use std::fmt;
 

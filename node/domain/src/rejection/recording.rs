@@ -1,7 +1,7 @@
 //! The form in which a rejection is recorded and sent to other members, which depends on the cluster's feature level.
 
 use super::Rejection;
-use super::legacy_text::to_released;
+use crate::stored::rejections::to_released;
 use proto_reason::Reason;
 use serde::{Deserialize, Serialize};
 

@@ -5,7 +5,7 @@
 
 use super::Rotator;
 use super::stored_value::{StoredValue, TESTED_MAX};
-use crate::legacy_text::alert_names_secret;
+use crate::stored::alert_texts::alert_names_secret;
 use node_core::alert::NodeAlert;
 use node_core::engine::View;
 use node_core::fault;

@@ -57,7 +57,7 @@ fn check_with(workspace: &Workspace, exemptions: &[Exemption]) -> Vec<Finding> {
     for source in workspace.product_sources().filter(|source| is_product(&source.path)) {
         let found = searches_in(source);
         written.extend(product_phrases(source, &found).flat_map(|text| [text, "\n"]));
-        if !source.path.ends_with("/legacy_text.rs") && !source.path.contains("/legacy_text/") {
+        if !source.path.ends_with("/legacy_text.rs") && !source.path.contains("/stored/") {
             searches.extend(found);
         }
     }
@@ -260,7 +260,7 @@ mod tests {
 
     #[test]
     fn legacy_files_tests_and_tools_may_search_messages() {
-        for path in ["node/src/legacy_text.rs", "node/src/legacy_text/stored.rs", "node/tests/a.rs", "chaos/src/a.rs"] {
+        for path in ["node/src/legacy_text.rs", "node/src/stored/alerts.rs", "node/tests/a.rs", "chaos/src/a.rs"] {
             assert!(findings(path, r#"why.contains("sealed")"#, &[]).is_empty(), "{path}");
         }
         let tested = source(FILE, "#[cfg(test)]\nmod tests {\n    fn a() { why.contains(\"sealed\") }\n}\n");

@@ -1,7 +1,7 @@
 //! The status of a route. A store is `in-sync` only after it has confirmed at least one secret.
 
 use super::views;
-use crate::legacy_text::scan_gaps;
+use crate::stored::store_errors::scan_gaps;
 use crate::stores::client::{credential_written, kind_of};
 use crate::stores::metrics::lag_ms;
 use crate::stores::names::remote_prefix;

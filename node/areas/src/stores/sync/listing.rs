@@ -1,7 +1,7 @@
 //! Lists the names of a pull route in a store, and maps them to paths.
 
 use super::link::{Link, error};
-use crate::legacy_text::{NAMES_SKIPPED, quote, quote_unlisted};
+use crate::stored::store_errors::{NAMES_SKIPPED, quote, quote_unlisted};
 use crate::stores::client::primary_kind;
 use crate::stores::names::{counterpart, pulled_path};
 use node_adapters::stores::{DeniedFolder, ErrorKind, StoreError, StoreKind};

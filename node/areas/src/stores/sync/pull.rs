@@ -3,7 +3,7 @@
 use super::job::{Job, Outcome, inconsistent, invalid};
 use super::link::is_outage;
 use super::value::Plaintext;
-use crate::legacy_text::{NOT_USED, is_backup_value_rejected};
+use crate::stored::store_errors::{NOT_USED, is_backup_value_rejected};
 use crate::stores::client::primary_kind;
 use crate::stores::names::counterpart;
 use node_adapters::stores::{ErrorKind, Secret, StoreError, Version};

@@ -2,7 +2,7 @@
 
 use super::{Rule, RuleKind};
 use crate::ids::{EnvironmentName, PrincipalName, Stamp};
-use crate::legacy_text::stored::counts_replicas;
+use crate::stored::alert_texts::counts_replicas;
 use proto_time::duration::single_unit;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;

@@ -9,6 +9,7 @@ mod ldap;
 mod oidc;
 mod settings;
 mod statement;
+mod stored_claims;
 
 pub use aws_iam::AwsIamLogin;
 pub use ldap::LdapRequest;
@@ -162,7 +163,7 @@ impl LoginService {
                 client_error,
             )
         };
-        let verified = match self.0.with_legacy_claims(&view, issuer).await {
+        let verified = match self.0.with_stored_claims(&view, issuer).await {
             Ok(issuer) => match self.0.kubernetes_cluster(&view, &issuer).await? {
                 Some(cluster) if !issuer.is_oidc_only() => {
                     match cluster.verify(&self.0.authn.key_sets, &issuer, &message.jwt, self.0.authn.clock.now(), waiter).await {

@@ -3,7 +3,6 @@
 mod ci_issuers;
 mod cubbyhole;
 mod invitations;
-mod legacy_claims;
 mod login;
 mod machines;
 pub(crate) mod roles;

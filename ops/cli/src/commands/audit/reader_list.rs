@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, ops::RangeInclusive};
 use proto_record::{
     codec::{self, Kind},
     leaf::{Leaf, Outcome},
-    promotion_reads::PromotionReads,
+    stored::promotion_reads::PromotionReads,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};

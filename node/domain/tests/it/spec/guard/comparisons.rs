@@ -15,7 +15,7 @@ use node_domain::sealed::Sealed;
 use node_domain::secret::fingerprints::{Fingerprints, Origin, ValueKind};
 use node_domain::secret::{Expectation, MetadataPatch, SecretType};
 use proto_record::leaf::Leaf;
-use proto_record::promotion_reads::PromotionReads;
+use proto_record::stored::promotion_reads::PromotionReads;
 
 /// The fingerprint of production's value.
 const SECRET: u8 = 1;

@@ -1,8 +1,8 @@
 //! Withdraws the exposures that an earlier release opened because it had recorded a leaver's promotions as reads.
 
-use super::task::submit;
+use super::submit;
 use node_core::journal_index;
-use node_core::promotion_reads::{self, PromotionRead};
+use node_core::stored::promotion_reads::{self, PromotionRead};
 use node_domain::areas::exposures::{BATCH_SIZE, ExposuresSystemCommand, VersionId};
 use node_domain::ids::{PrincipalName, SecretId, Stamp};
 use node_domain::operation::COMPARISONS_LEVEL;
@@ -12,7 +12,7 @@ use node_services::request::{Reply, ServiceContext};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Withdraws those that no other record justifies. Returns `false` if it must be called again later.
-pub(super) async fn withdraw_exposures(services: &ServiceContext) -> Reply<bool> {
+pub(crate) async fn withdraw_exposures(services: &ServiceContext) -> Reply<bool> {
     let view = services.view();
     let exposures = &view.state.areas().exposures;
     // Only a complete audit log shows that a leaver never read a value. A restore has discarded records.

@@ -9,7 +9,7 @@ pub use cache::PromotionReadCache;
 use node_domain::limits::LARGE_PROMOTION_ITEMS_MAX;
 use node_domain::operation::Operation;
 use proto_record::leaf::{Leaf, Outcome};
-use proto_record::promotion_reads::PromotionReads;
+use proto_record::stored::promotion_reads::PromotionReads;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;

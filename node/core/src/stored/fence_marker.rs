@@ -1,4 +1,4 @@
-//! Recognizes text that released versions stored. It must never change.
+//! Reads the marker file of a fenced node that has only a line of text.
 
 /// Precedes the successor's epoch in the marker file of a fenced node.
 pub(crate) const BEFORE_SUCCESSOR: &str = "superseded by epoch ";

@@ -1,4 +1,4 @@
-//! Recognizes text that released versions stored. It must never change.
+//! Reads the facts in the errors of scans and copies.
 
 use node_domain::areas::stores::StoreCopy;
 

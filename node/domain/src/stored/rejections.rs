@@ -1,11 +1,11 @@
 //! Rejections as releases up to 0.5.0 know them: a few variants whose texts say which reason it is.
 //!
 //! They are in old logs and audit records. They are also what members exchange and record below
-//! [`REASONS_LEVEL`](super::REASONS_LEVEL), where an older member may read the texts. Only this module reads them, and they never
+//! [`REASONS_LEVEL`](crate::rejection::REASONS_LEVEL), where an older member may read the texts. Only this module reads them, and they never
 //! change.
 
-use super::Rejection;
 use crate::limits::TOKEN_POLICIES_MAX;
+use crate::rejection::Rejection;
 use proto_reason::{Access, Kind, ObjectKind, Reason};
 
 const NO_RULE: &str = "no rule allows it";
@@ -197,7 +197,7 @@ pub(crate) fn recognize(rejection: &Rejection) -> Option<Reason> {
 }
 
 /// What identifies a kind of object in [`Rejection::NotFound`] and [`Rejection::Exists`].
-pub(super) fn released_noun(kind: ObjectKind) -> String {
+pub(crate) fn released_noun(kind: ObjectKind) -> String {
     let irregular = IRREGULAR_NOUNS.iter().find(|(known, _)| *known == kind);
     irregular.map_or_else(|| kind.word().replace('-', " "), |(_, noun)| (*noun).to_owned())
 }
@@ -208,7 +208,7 @@ fn object_kind(noun: &str) -> Option<ObjectKind> {
 }
 
 /// Rewrites the duration in an older leader's refusal of a TTL, which is in milliseconds.
-pub(super) fn with_readable_ttl(why: &str) -> String {
+pub(crate) fn with_readable_ttl(why: &str) -> String {
     let ms = between(why, "a version may be valid for ", " ms at most").and_then(|(ms, _)| ms.parse().ok());
     ms.map_or_else(|| why.to_owned(), |ms| format!("a version may be valid for {} at most", proto_time::duration::exact(ms)))
 }

@@ -1,7 +1,7 @@
 //! The leader's task that backfills credential fingerprints for values written by an earlier release. Each value is decrypted
 //! once.
 
-use super::task::submit;
+use super::submit;
 use crate::feature::FeatureContext;
 use node_domain::areas::exposures::{ExposuresSystemCommand, ParsedSecret};
 use node_domain::decide::Purpose;
@@ -18,7 +18,7 @@ const PAUSE_MAX: Duration = Duration::from_secs(60);
 /// Soft size limit of one batch, which becomes one record. The secret that crosses the limit is still included.
 const RECORD_BYTES: usize = 32 << 10;
 
-pub(super) async fn run(FeatureContext { services, replica, .. }: FeatureContext) {
+pub(crate) async fn run(FeatureContext { services, replica, .. }: FeatureContext) {
     loop {
         let started = Instant::now();
         if replica.is_leader()

@@ -4,52 +4,34 @@
 //! Such an issuer accepts only tokens that match the stored claims, and none if they cannot be read.
 
 use crate::authn::claims;
-use crate::request::ServiceContext;
 use node_core::engine::View;
-use node_domain::decide::Purpose;
 use node_domain::identity::Issuer;
-use node_domain::ids::EnvironmentName;
-use node_domain::policy::vault_settings::VAULT_ENV;
 use node_domain::secret::Secret;
 use prost::Message as _;
 use proto::v1;
 use serde_json::{Map, Value};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 /// The claim that a role could also bind through a separate field, which earlier releases did enforce.
 const SUBJECT: &str = "sub";
 
-impl ServiceContext {
-    /// Returns the issuer with the bound claims of its stored role added.
-    ///
-    /// # Errors
-    /// If those claims cannot be read, or conflict.
-    pub(super) async fn with_legacy_claims(&self, view: &Arc<View>, issuer: &Issuer) -> Result<Issuer, String> {
-        let mut merged = issuer.clone();
-        for role in stored_roles(view, issuer) {
-            let Some(version) = role.live() else { continue };
-            let plaintext =
-                self.decrypt_version(view, &settings_env()?, role.id, version, Purpose::Setting.clearance(&version.seal)).await;
-            let (_, plaintext) = plaintext.map_err(|why| format!("the bound claims of {} cannot be read: {why}", role.path))?;
-            let fields = v1::Fields::decode(plaintext.expose()).map_err(|_| format!("{} does not contain a role", role.path))?;
-            for (claim, wanted) in parse_string_claims(&fields)? {
-                let before = merged.bound_claims.insert(claim, wanted.clone());
-                if before.is_some_and(|before| before != wanted) {
-                    return Err(format!("{} is bound to two subjects", role.path));
-                }
-            }
+/// Adds the claims of `role`, whose decrypted value is `plaintext`.
+///
+/// # Errors
+/// If those claims cannot be read, or conflict.
+pub(crate) fn add_claims(issuer: &mut Issuer, role: &Secret, plaintext: &[u8]) -> Result<(), String> {
+    let fields = v1::Fields::decode(plaintext).map_err(|_| format!("{} does not contain a role", role.path))?;
+    for (claim, wanted) in parse_string_claims(&fields)? {
+        let before = issuer.bound_claims.insert(claim, wanted.clone());
+        if before.is_some_and(|before| before != wanted) {
+            return Err(format!("{} is bound to two subjects", role.path));
         }
-        Ok(merged)
     }
-}
-
-fn settings_env() -> Result<EnvironmentName, String> {
-    EnvironmentName::parse(VAULT_ENV).map_err(|error| error.to_string())
+    Ok(())
 }
 
 /// Returns the stored Vault roles of this issuer, if they may contain claims that the issuer lacks.
-fn stored_roles<'a>(view: &'a View, issuer: &Issuer) -> Vec<&'a Secret> {
+pub(crate) fn stored_roles<'a>(view: &'a View, issuer: &Issuer) -> Vec<&'a Secret> {
     if issuer.bound_claims.keys().any(|claim| claim != SUBJECT) {
         return Vec::new();
     }

@@ -1,4 +1,4 @@
-//! Recognizes text that released versions stored. It must never change.
+//! Reads the facts in the texts of alerts.
 
 use node_domain::guard::Alert;
 

@@ -1,3 +1,0 @@
-//! Recognizes text that released versions stored. It must never change.
-
-pub(crate) mod stored;
