@@ -5,6 +5,7 @@ use crate::ids::Stamp;
 use crate::limits;
 use crate::operation::{ACL_LEVEL, Operation};
 use crate::record::{AuditTarget, RecordContext, Rows};
+use crate::stored::levels;
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
@@ -314,7 +315,7 @@ impl MembersState {
                 self.auto_promoted.remove(&node);
                 self.announced.remove(&node);
                 // Read nodes are not added to `removed`, because autoscaling would make it grow without bound.
-                if ctx.level < READ_NODES_LEVEL || !READ_NODE_IDS.contains(&node) {
+                if !levels::forgets_read_nodes(ctx.level) || !READ_NODE_IDS.contains(&node) {
                     self.removed.insert(node);
                 }
             }

@@ -14,8 +14,8 @@ pub use version::{OptionalStamp, Version, VersionState};
 use crate::compact_tree::{CompactTree, Keyed};
 use crate::ids::{SecretId, SecretPath, Stamp};
 use crate::limits;
-use crate::operation::LIFECYCLE_LEVEL;
 use crate::rejection::{ObjectKind, Reason, Rejection};
+use crate::stored::levels;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -301,7 +301,7 @@ impl Secret {
 
     /// Changes the metadata, at the cluster's feature level. A new TTL does not turn the due dates of existing versions into expiry dates.
     pub(crate) fn change_metadata(&mut self, change: &MetadataPatch, level: u32) {
-        let is_ambiguous = |ms: &u64| level >= LIFECYCLE_LEVEL && is_type_period(*ms) && self.about.ttl_ms != Some(*ms);
+        let is_ambiguous = |ms: &u64| levels::keeps_due_dates(level) && is_type_period(*ms) && self.about.ttl_ms != Some(*ms);
         if let Some(ttl_ms) = change.ttl_ms.filter(is_ambiguous) {
             for version in &mut self.versions {
                 let end = version.created.plus_ms(ttl_ms);

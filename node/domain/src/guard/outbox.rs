@@ -4,9 +4,9 @@ use super::alert::{Alert, AlertKind, Severity};
 use super::sink::{Sink, SinkKind};
 use crate::ids::{PrincipalName, SinkName, Stamp};
 use crate::limits;
-use crate::operation::{APPROVALS_LEVEL, CONTROLS_LEVEL, EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
 use crate::record::{Digest, DigestBuilder, RecordContext, Single, Table};
 use crate::schemas;
+use crate::stored::levels;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -39,8 +39,7 @@ pub struct Outbox {
     routes: Table<RouteRows>,
     /// It has no row until an alert is evicted.
     counts: Single<CountsRow>,
-    /// The latest time at which an evicted warning or critical alert may have occurred. `None` until an alert is evicted at
-    /// `EVIDENCE_LEVEL` or above.
+    /// The latest time at which an evicted warning or critical alert may have occurred. `None` until an eviction is dated.
     pub(super) dropped_until: Single<DroppedUntilRow>,
 }
 
@@ -114,8 +113,8 @@ impl Outbox {
     pub fn incomplete_until(&self) -> Option<Stamp> {
         // Earlier releases stored only the number of evicted alerts. Each was evicted for a new alert, so all are older than the
         // newest alert.
-        let legacy_bound = || self.alerts.values().next_back().map(|newest| newest.first).filter(|_| self.counts().dropped > 0);
-        self.dropped_until.or_else(legacy_bound).filter(|until| *until > Stamp::default())
+        let undated_bound = || self.alerts.values().next_back().map(|newest| newest.first).filter(|_| self.counts().dropped > 0);
+        self.dropped_until.or_else(undated_bound).filter(|until| *until > Stamp::default())
     }
 
     /// The eviction counters.
@@ -144,7 +143,7 @@ impl Outbox {
     pub(super) fn raise(&mut self, raised: (AlertKind, Severity, &str, &str), ctx: &RecordContext<'_>, digest: &mut Digest) {
         let (kind, severity, subject, text) = raised;
         // A higher severity is a new alert: it has other sinks and another text, and receivers discard an id that they have seen.
-        let is_repetition = |alert: &&Arc<Alert>| severity <= alert.severity || ctx.level < MAINTENANCE_LEVEL;
+        let is_repetition = |alert: &&Arc<Alert>| severity <= alert.severity || !levels::escalates_alerts(ctx.level);
         if let Some(id) = self.find_duplicate(kind, subject, ctx.stamp).filter(is_repetition).map(|alert| alert.id) {
             self.change(id, digest, |alert| {
                 alert.count += 1;
@@ -156,11 +155,11 @@ impl Outbox {
         if self.alerts.len() >= limits::ALERTS_MAX {
             self.evict_one(ctx, digest);
         }
-        // Earlier releases route violations by severity alone, and all nodes must compute the same state.
-        let is_recipient =
-            |sink: &&Arc<Sink>| ctx.level >= APPROVALS_LEVEL || kind != AlertKind::Violation || sink.least <= severity;
+        let is_recipient = |sink: &&Arc<Sink>| {
+            levels::routes_all_violations(ctx.level) || kind != AlertKind::Violation || sink.least <= severity
+        };
         let owed: Vec<SinkName> = self.sinks_for(kind, severity).filter(is_recipient).map(|sink| sink.name.clone()).collect();
-        if ctx.level >= MAINTENANCE_LEVEL && severity > Severity::Note {
+        if levels::escalates_alerts(ctx.level) && severity > Severity::Note {
             // A sink may have recovered during its back-off.
             for name in &owed {
                 self.change_sink(name, digest, |sink| sink.resumes = sink.resumes.min(ctx.stamp));
@@ -200,13 +199,13 @@ impl Outbox {
         self.alerts.values().for_each(|alert| *per_kind.entry(alert.kind).or_default() += 1);
         let priority = |alert: &Alert, series: &(AlertKind, u64)| {
             let rarity = Reverse(per_kind[&alert.kind]);
-            let is_flood = ctx.level >= CONTROLS_LEVEL && per_series[series] > SERIES_SHARE;
+            let is_flood = levels::evicts_floods_first(ctx.level) && per_series[series] > SERIES_SHARE;
             let urgency = (alert.severity > Severity::Note, !is_flood, alert.severity);
             (alert.acknowledged.is_none(), urgency, !alert.is_delivered(), rarity, alert.id)
         };
         let lowest = self.alerts.values().zip(self.series.values()).min_by_key(|(alert, series)| priority(alert, series));
         let Some(evicted) = lowest.map(|(alert, _)| Arc::clone(alert)) else { return };
-        if ctx.level >= EVIDENCE_LEVEL {
+        if levels::dates_evicted_alerts(ctx.level) {
             let until = self.incomplete_until().max(evicted.needs_response().then_some(evicted.last)).unwrap_or_default();
             self.dropped_until.put(until, digest);
         }

@@ -10,8 +10,8 @@ use super::ledger::KeyLedger;
 use super::run::{Phase, RotationCause, Run, RunStart, RunStep};
 use super::schedule::{Schedule, Target, When};
 use crate::ids::{EnvironmentName, SecretId, SecretPath, Stamp};
-use crate::operation::{CONTROLS_LEVEL, ROTATION_CANCEL_LEVEL};
 use crate::record::{Digest, DigestBuilder, ManualRows, RecordContext};
+use crate::stored::levels;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 use std::ops::Range;
@@ -132,7 +132,7 @@ impl RotationState {
                 self.begin_run(environment, *secret, start, ctx, digest)
             }
             RotationEvent::RunStepped { environment, secret, run, step, .. } => {
-                if *step == RunStep::Ended && ctx.level >= CONTROLS_LEVEL {
+                if *step == RunStep::Ended && levels::confirms_value_in_target(ctx.level) {
                     self.confirm_in_target(environment, *secret, digest);
                 }
                 self.apply_step(environment, *secret, *run, step, ctx.stamp, digest)
@@ -252,8 +252,8 @@ impl RotationState {
         ctx: &RecordContext<'_>,
         digest: &mut Digest,
     ) {
-        // Below `ROTATION_CANCEL_LEVEL`, a request also joins an aborted rotation, and is dropped with it.
-        let is_active = |run: &&Arc<Run>| !run.is_published() && (!run.is_given_up || ctx.level < ROTATION_CANCEL_LEVEL);
+        let is_active =
+            |run: &&Arc<Run>| !run.is_published() && !(run.is_given_up && levels::queues_request_during_abort(ctx.level));
         let existing = self.environment(environment).runs.get(&secret).filter(is_active);
         let row = match existing {
             Some(run) => {

@@ -11,7 +11,7 @@ use crate::event::Event;
 use crate::identity::{IdentityEvent, LoginSource, machine_principal, user_principal};
 use crate::ids::{PrincipalName, Stamp};
 use crate::limits;
-use crate::operation::DEPARTURES_LEVEL;
+use crate::stored::levels;
 use imbl::OrdMap;
 use serde::{Deserialize, Serialize};
 
@@ -62,7 +62,7 @@ impl State {
 
     /// Follows a decision whose events have been folded.
     pub(super) fn track_activity(&mut self, decision: &Decision) {
-        if self.members.level() < DEPARTURES_LEVEL {
+        if !levels::tracks_departures(self.members.level()) {
             return;
         }
         self.activity.since.get_or_insert(decision.stamp);

@@ -6,14 +6,16 @@
 use super::State;
 use crate::event::{Cause, Event};
 use crate::ids::{EnvironmentName, SecretPath};
-use crate::operation::COMPARISONS_LEVEL;
 use crate::record::RecordContext;
 use crate::rotation::{Emergency, RotationEvent, Target};
+use crate::stored::levels;
 
 impl State {
     /// Updates the pending emergency rotations for a record. Runs before the record itself is folded.
     pub(super) fn fold_pending_emergencies(&mut self, event: &Event, ctx: &RecordContext<'_>) {
-        let Some(environment) = changed_environment(event).filter(|_| ctx.level >= COMPARISONS_LEVEL) else { return };
+        let Some(environment) = changed_environment(event).filter(|_| levels::voids_emergency_approvals(ctx.level)) else {
+            return;
+        };
         let pending = self.rotation.environment(environment).emergencies.values();
         let affected = pending.filter(|pending| pending.paths.iter().any(|path| self.affects_rotation(event, environment, path)));
         let affected: Vec<Emergency> = affected.map(|pending| Emergency::clone(pending)).collect();

@@ -4,8 +4,8 @@ use super::{Environment, EnvironmentMetadata, State};
 use crate::areas::proxies::Proxy;
 use crate::ids::{EnvironmentName, SecretPath, Stamp};
 use crate::limits;
-use crate::operation::CREDENTIALS_LEVEL;
 use crate::record::{DigestBuilder, ManualRows};
+use crate::stored::levels;
 use std::sync::Arc;
 
 /// An environment's metadata is one row, beside its secrets.
@@ -65,7 +65,7 @@ impl State {
     pub(super) fn drop_environment(&mut self, name: &EnvironmentName, now: Stamp) -> Result<(), &'static str> {
         let mut deleted = self.environments.remove(name).ok_or("its environment does not exist")?;
         self.mount_index.default_environment.invalidate();
-        if self.members.level() >= CREDENTIALS_LEVEL {
+        if levels::compares_credentials(self.members.level()) {
             for secret in deleted.secrets.values() {
                 secret.versions.iter().for_each(|version| self.remember_pruned(secret.id, version, &[]));
             }

@@ -7,8 +7,8 @@ use crate::batch::Decision;
 use crate::event::Event;
 use crate::ids::{Revision, Stamp};
 use crate::limits;
-use crate::operation::FINAL_ANSWERS_LEVEL;
 use crate::rejection::Rejection;
+use crate::stored::levels;
 use imbl::{OrdMap, Vector};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -82,7 +82,7 @@ impl FinalAnswers {
 impl State {
     /// For a decision that was just applied and leaves no receipt.
     pub(super) fn remember_final_answer(&mut self, decision: &Decision) {
-        if decision.fingerprint == 0 || self.members.level() < FINAL_ANSWERS_LEVEL {
+        if decision.fingerprint == 0 || !levels::remembers_final_answers(self.members.level()) {
             return;
         }
         let refusal = match decision.events.first() {

@@ -12,16 +12,16 @@ use crate::event::Event;
 use crate::identity::{IdentityEvent, LoginSource, user_principal};
 use crate::ids::{EnvironmentName, IdentityName, LeaseName, PrincipalName, Stamp};
 use crate::members::MembersEvent;
-use crate::operation::DEPARTURES_LEVEL;
 use crate::policy::{ROOT, SYSTEM_PRINCIPAL};
 use crate::record::RecordContext;
+use crate::stored::levels;
 use std::collections::BTreeSet;
 
 impl State {
     /// Updates the holdings for a record. Runs before the record itself is folded.
     pub(super) fn fold_holdings(&mut self, event: &Event, ctx: &RecordContext<'_>) {
-        if ctx.level < DEPARTURES_LEVEL {
-            if matches!(event, Event::Members(MembersEvent::LevelRaised { level }) if *level >= DEPARTURES_LEVEL) {
+        if !levels::tracks_departures(ctx.level) {
+            if matches!(event, Event::Members(MembersEvent::LevelRaised { level }) if levels::tracks_departures(*level)) {
                 self.adopt_holdings(ctx);
             }
             return;

@@ -8,8 +8,8 @@ use crate::areas::offboarding::Leaver;
 use crate::event::Event;
 use crate::identity::{IdentityEvent, machine_principal, user_principal};
 use crate::ids::{PrincipalName, Stamp};
-use crate::operation::DEPARTURES_LEVEL;
 use crate::record::RecordContext;
+use crate::stored::levels;
 use crate::token::Token;
 use std::collections::BTreeSet;
 
@@ -63,7 +63,7 @@ impl State {
 
     /// The effects of a record on end dates and on a signed-out person's tokens. It runs before the record itself is folded.
     pub(super) fn fold_lifecycle(&mut self, event: &Event, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
-        if ctx.level < DEPARTURES_LEVEL {
+        if !levels::tracks_departures(ctx.level) {
             return Ok(());
         }
         match event {

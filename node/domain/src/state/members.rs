@@ -3,9 +3,9 @@
 use super::State;
 use crate::limits::READ_NODES_MAX;
 use crate::members::{MembersEvent, MembersState, READ_NODE_IDS, READ_NODES_LEVEL};
-use crate::operation::MAINTENANCE_LEVEL;
 use crate::record::RecordContext;
 use crate::rejection::Rejection;
+use crate::stored::levels;
 
 impl State {
     pub(crate) fn fold_members(&mut self, event: &MembersEvent, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
@@ -20,7 +20,7 @@ impl State {
 
     /// Lets the members that a recovery or a promotion has `lost` rejoin once.
     pub(crate) fn allow_rejoin(&mut self, lost: &[u64], ctx: &RecordContext<'_>) {
-        if ctx.level < MAINTENANCE_LEVEL {
+        if !levels::lets_lost_members_rejoin(ctx.level) {
             return;
         }
         self.members.change(&mut self.digest, |members| {

@@ -7,8 +7,8 @@ use crate::areas::offboarding::{ItemId, ItemKind, OffboardingEvent};
 use crate::event::Event;
 use crate::identity::{IdentityEvent, LoginSource, Wrapped, machine_principal, user_principal};
 use crate::ids::{Accessor, PrincipalName, Stamp};
-use crate::operation::{APPROVALS_LEVEL, CONTROLS_LEVEL};
 use crate::record::{Digest, RecordContext};
+use crate::stored::levels;
 use crate::token::Token;
 use std::collections::BTreeSet;
 
@@ -53,7 +53,7 @@ impl State {
 
     /// The effects of a record on owners and on a leaver's credentials. It runs before the record itself is folded.
     pub(super) fn fold_offboarding(&mut self, event: &Event, ctx: &RecordContext<'_>) -> Result<(), &'static str> {
-        if ctx.level < CONTROLS_LEVEL {
+        if !levels::tracks_owners(ctx.level) {
             return Ok(());
         }
         match event {
@@ -105,7 +105,7 @@ impl State {
     /// remain leavers until they have an enabled entity.
     fn track_readmissions(&mut self, changes: &[Change], ctx: &RecordContext<'_>) -> Result<(), &'static str> {
         let before = &self.areas.entities;
-        if ctx.level < APPROVALS_LEVEL || !before.has_disabled() {
+        if !levels::tracks_readmissions(ctx.level) || !before.has_disabled() {
             return Ok(());
         }
         let mut logins =

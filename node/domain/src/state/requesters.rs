@@ -10,8 +10,8 @@ use crate::areas::ssh::{SshEvent, authority_for};
 use crate::batch::Decision;
 use crate::event::Event;
 use crate::ids::{PrincipalName, Revision, Stamp};
-use crate::operation::DEPARTURES_LEVEL;
 use crate::record::RecordContext;
+use crate::stored::levels;
 use std::collections::BTreeSet;
 
 /// Who could have made a request.
@@ -26,7 +26,7 @@ pub(super) struct Requesters<'a> {
 impl State {
     /// `None` if the decision has nothing to attribute. Call it before folding any record, because a request can use up its token.
     pub(super) fn requesters<'a>(&self, decision: &'a Decision) -> Option<Requesters<'a>> {
-        let actor = decision.actor.as_ref().filter(|_| self.members.level() >= DEPARTURES_LEVEL)?;
+        let actor = decision.actor.as_ref().filter(|_| levels::tracks_departures(self.members.level()))?;
         let is_attributed = |event: &Event| set_up_until(event).is_some() || certificate_in(event, self.revision).is_some();
         if !decision.events.iter().any(is_attributed) {
             return None;

@@ -6,12 +6,12 @@ use super::State;
 use crate::identity::TokenAttributes;
 use crate::ids::{EnvironmentName, IdentityName, Stamp};
 use crate::mount_names::{APPROLE, BUILT_IN, USERPASS, name_in_mount};
-use crate::operation::ACL_LEVEL;
 use crate::policy::vault_settings::{
     AUTH_MOUNTS, AUTH_TYPE, BUILT_IN_MOUNTS, DATABASE, EXTERNAL_AUTH, EXTERNAL_ROLES, FOLDER, MACHINES, PKI, UNMOUNTED, USERS,
     VAULT_ENV,
 };
 use crate::rejection::Rejection;
+use crate::stored::levels;
 use crate::token::{Login, Token};
 use std::collections::BTreeMap;
 
@@ -239,7 +239,8 @@ impl State {
 
     /// The settings of the mount of `engine` that every environment has.
     fn built_in(&self, environment: &EnvironmentName, engine: &str) -> Option<&Settings> {
-        self.vault_setting(&format!("{BUILT_IN_MOUNTS}{environment}/{engine}")).filter(|_| self.members.level() >= ACL_LEVEL)
+        self.vault_setting(&format!("{BUILT_IN_MOUNTS}{environment}/{engine}"))
+            .filter(|_| levels::reads_built_in_mounts(self.members.level()))
     }
 
     pub(super) fn vault_setting(&self, path: &str) -> Option<&Settings> {

@@ -12,29 +12,31 @@ use crate::event::Event;
 use crate::identity::{IdentityEvent, LoginSource, user_principal};
 use crate::ids::{PrincipalName, Revision, Stamp};
 use crate::members::MembersEvent;
-use crate::operation::{APPROVALS_LEVEL, CREDENTIALS_LEVEL, DEPARTURES_LEVEL, MAINTENANCE_LEVEL};
 use crate::record::RecordContext;
 use crate::rotation::RotationEvent;
 use crate::state::State;
+use crate::stored::levels;
 use std::collections::BTreeSet;
 
 impl State {
     /// Updates the exposures for a record. Runs before the record itself is folded.
     pub(in crate::state) fn fold_exposures(&mut self, event: &Event, ctx: &RecordContext<'_>) {
-        if ctx.level < MAINTENANCE_LEVEL {
-            if matches!(event, Event::Members(MembersEvent::LevelRaised { level }) if *level >= MAINTENANCE_LEVEL) {
+        if !levels::tracks_exposures(ctx.level) {
+            if matches!(event, Event::Members(MembersEvent::LevelRaised { level }) if levels::tracks_exposures(*level)) {
                 self.adopt_exposures(ctx);
             }
             return;
         }
         match event {
-            Event::SecretVersionAdded { .. } if ctx.level < CREDENTIALS_LEVEL => self.link_version(event),
+            Event::SecretVersionAdded { .. } if !levels::compares_credentials(ctx.level) => self.link_version(event),
             Event::SecretVersionAdded { .. } => self.track_origin(event),
             Event::Rotation(RotationEvent::RunStepped { environment, secret, step, .. }) => {
                 self.confirm_revocations(environment, *secret, step);
             }
             // Earlier searches left out stored credentials and pruned versions.
-            Event::Members(MembersEvent::LevelRaised { level }) if (ctx.level + 1..=*level).contains(&CREDENTIALS_LEVEL) => {
+            Event::Members(MembersEvent::LevelRaised { level })
+                if !levels::compares_credentials(ctx.level) && levels::compares_credentials(*level) =>
+            {
                 self.search_all_leavers(ctx);
             }
             Event::Identity(IdentityEvent::UserDisabled { name }) => self.record_departure(&user_principal(name), ctx),
@@ -49,7 +51,7 @@ impl State {
                 }
             }
             Event::Area(AreaEvent::Offboarding(OffboardingEvent::TokensRevoked { principal })) => {
-                if ctx.level >= DEPARTURES_LEVEL && self.has_enabled_account(principal) {
+                if levels::tracks_departures(ctx.level) && self.has_enabled_account(principal) {
                     self.cancel_requests(principal, ctx);
                 } else {
                     self.record_departure(principal, ctx);
@@ -103,10 +105,10 @@ impl State {
         }
     }
 
-    /// The exposures that a sign-off covers: all open ones of its secret with one of `causes`. Below feature level 16, only those
-    /// of the named version.
+    /// The exposures that a sign-off covers: all open ones of its secret with one of `causes`. In a record from before credentials
+    /// were compared, only those of the named version.
     fn covered_by_sign_off(&self, version: VersionId, causes: &[ExposureCause]) -> Vec<(ValueId, ExposureCause)> {
-        if self.members.level() < CREDENTIALS_LEVEL {
+        if !levels::compares_credentials(self.members.level()) {
             return causes.iter().filter_map(|cause| Some((self.kept_values(version).pop()?, cause.clone()))).collect();
         }
         let Some((environment, secret)) = self.find_secret(version.secret) else { return Vec::new() };
@@ -159,7 +161,7 @@ impl State {
         !name.as_str().contains('/') || self.areas.people.profile(name).is_some()
     }
 
-    /// Links a new version to earlier ones with the same value, and to its source. Used for records below feature level 16.
+    /// Links a new version to earlier ones with the same value, and to its source. For records from before credentials were compared.
     fn link_version(&mut self, event: &Event) {
         let Event::SecretVersionAdded { environment, path, secret, version, sealed, .. } = event else { return };
         let value = ValueId { secret: *secret, fingerprint: sealed.reuse.whole().unwrap_or(sealed.seal.value_id) };
@@ -188,14 +190,14 @@ impl State {
 
     fn cancel_requests(&mut self, principal: &PrincipalName, ctx: &RecordContext<'_>) {
         self.areas.changes.cancel_all_of(principal, ctx, &mut self.digest);
-        if ctx.level >= APPROVALS_LEVEL {
+        if levels::cancels_promotions_of_leavers(ctx.level) {
             self.guard.promotions.cancel_all_of(principal, ctx, &mut self.digest);
         }
     }
 
     fn record_departure(&mut self, principal: &PrincipalName, ctx: &RecordContext<'_>) {
         self.cancel_requests(principal, ctx);
-        if ctx.level >= DEPARTURES_LEVEL {
+        if levels::tracks_departures(ctx.level) {
             self.areas.offboarding.mark_left(principal, ctx.stamp, &mut self.digest);
             self.end_unused_machine_access(principal, ctx);
         }
@@ -251,7 +253,7 @@ impl State {
         for (key, exposure) in &activity.exposures {
             let version = VersionId { secret: key.secret, number: key.version };
             let read = match exposure.fingerprint {
-                _ if ctx.level >= CREDENTIALS_LEVEL => self.values_of(version),
+                _ if levels::compares_credentials(ctx.level) => self.values_of(version),
                 Some(fingerprint) => vec![ValueId { secret: key.secret, fingerprint }],
                 None => self.kept_values(version),
             };

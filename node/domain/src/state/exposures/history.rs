@@ -6,16 +6,16 @@
 use crate::areas::exposures::{Revocation, ValueId};
 use crate::event::Event;
 use crate::ids::{EnvironmentName, SecretId};
-use crate::operation::CREDENTIALS_LEVEL;
 use crate::secret::fingerprints::{Fingerprints, GeneratedFor};
 use crate::secret::{Secret, Version, VersionState};
 use crate::state::State;
+use crate::stored::levels;
 
 impl State {
     /// Updates the credential history after each change of a secret.
     pub(in crate::state) fn track_credentials(&mut self, environment: &EnvironmentName, old: &Secret, new: &Secret) {
         let newest = |secret: &Secret| secret.versions.last().map(|version| (version.number, version.state));
-        let is_tracked = self.members.level() >= CREDENTIALS_LEVEL && newest(old) != newest(new);
+        let is_tracked = levels::compares_credentials(self.members.level()) && newest(old) != newest(new);
         let Some(previous) = old.versions.last().filter(|_| is_tracked) else { return };
         self.expect_revocations(environment, previous, new);
         self.remember_replaced(new, previous);

@@ -14,17 +14,17 @@ use super::State;
 use crate::areas::exposures::{ExposureCause, Fact, Revocation, ValueId, VersionId};
 use crate::event::{Cause, Event};
 use crate::ids::{EnvironmentName, PrincipalName, SecretId, Stamp};
-use crate::operation::{CREDENTIALS_LEVEL, EVIDENCE_LEVEL, MAINTENANCE_LEVEL};
 use crate::policy::vault_settings::{ADMINISTRATORS, PROVIDER_SECRETS, is_setting};
 use crate::secret::fingerprints::Fingerprint;
 use crate::secret::{Secret, Version};
+use crate::stored::levels;
 use std::collections::BTreeSet;
 
 impl State {
     /// Whether the leader has yet to find the credentials in values that an earlier release wrote.
     #[must_use]
     pub fn has_unparsed_values(&self) -> bool {
-        self.members.level() >= CREDENTIALS_LEVEL && self.reuse.unparsed > 0
+        levels::compares_credentials(self.members.level()) && self.reuse.unparsed > 0
     }
 
     /// Why equal credentials may be missed.
@@ -39,7 +39,7 @@ impl State {
     #[must_use]
     pub fn exposure_gap(&self) -> Option<&'static str> {
         let exposures = &self.areas.exposures;
-        if self.members.level() < MAINTENANCE_LEVEL {
+        if !levels::tracks_exposures(self.members.level()) {
             Some("exposures are tracked once every node runs this release")
         } else if exposures.unread().next().is_some() {
             Some("archived audit records cannot be read; `holdfast audit verify` names the files")
@@ -58,18 +58,19 @@ impl State {
     pub fn values_of(&self, version: VersionId) -> Vec<ValueId> {
         if let Some(kept) = self.kept_version(version) {
             // A version that was destroyed before the upgrade cannot be parsed, but its copies were.
-            let is_unparsed = self.members.level() >= CREDENTIALS_LEVEL && kept.reuse.kind().is_none() && !kept.is_unparsed();
+            let is_unparsed =
+                levels::compares_credentials(self.members.level()) && kept.reuse.kind().is_none() && !kept.is_unparsed();
             let copied = if is_unparsed { self.areas.exposures.possible_values(version) } else { Vec::new() };
             return ValueId::all_in(version.secret, kept).chain(copied).collect();
         }
-        let forgotten = (self.members.level() >= CREDENTIALS_LEVEL).then(|| ValueId::forgotten(version.secret));
+        let forgotten = (levels::compares_credentials(self.members.level())).then(|| ValueId::forgotten(version.secret));
         self.areas.exposures.possible_values(version).into_iter().chain(forgotten).collect()
     }
 
     /// A version by which a record can refer to this credential, preferably one in which every credential satisfies `is_known`.
     pub fn version_naming(&self, value: ValueId, is_known: impl Fn(&ValueId) -> bool) -> Option<VersionId> {
         let is_excluded = self.find_secret(value.secret).is_some() && self.locate(value).is_none();
-        if self.members.level() < CREDENTIALS_LEVEL || is_excluded {
+        if !levels::compares_credentials(self.members.level()) || is_excluded {
             return self.version_with(value).filter(|_| !is_excluded);
         }
         let kept = self.locate(value).into_iter().flat_map(ValueLocation::versions).map(|version| version.number);
@@ -90,7 +91,8 @@ impl State {
     #[must_use]
     pub fn is_exposed_by(&self, value: ValueId, cause: &ExposureCause) -> bool {
         let exposures = &self.areas.exposures;
-        let values = if self.members.level() < CREDENTIALS_LEVEL { exposures.linked_copies(value) } else { vec![value] };
+        let values =
+            if !levels::compares_credentials(self.members.level()) { exposures.linked_copies(value) } else { vec![value] };
         values.into_iter().any(|value| exposures.causes_of(value).any(|(other, _)| other == cause))
     }
 
@@ -175,14 +177,14 @@ impl State {
     /// Finds the secret that `value` refers to. Vault API settings are excluded, unless they store credentials.
     fn locate(&self, value: ValueId) -> Option<ValueLocation<'_>> {
         let (environment, secret) = self.find_secret(value.secret)?;
-        let is_credential = self.members.level() >= EVIDENCE_LEVEL
+        let is_credential = levels::exposes_stored_credentials(self.members.level())
             && [ADMINISTRATORS, PROVIDER_SECRETS].iter().any(|folder| secret.path.as_str().starts_with(folder));
         (is_credential || !is_setting(environment, &secret.path)).then_some(ValueLocation { environment, secret, value })
     }
 
     /// The secrets that have or had this credential. One may appear more than once.
     fn locations_of(&self, value: ValueId) -> impl Iterator<Item = ValueLocation<'_>> {
-        let is_compared = self.members.level() >= CREDENTIALS_LEVEL;
+        let is_compared = levels::compares_credentials(self.members.level());
         let own = if is_compared { vec![value] } else { self.areas.exposures.linked_copies(value) };
         let equal = self.secrets_that_had(value.fingerprint).take_while(move |_| is_compared);
         let equal = equal.filter(move |secret| *secret != value.secret).map(move |secret| ValueId { secret, ..value });

@@ -3,11 +3,11 @@
 use super::location::ValueLocation;
 use crate::areas::exposures::{Revocation, ValueId};
 use crate::ids::{EnvironmentName, SecretId};
-use crate::operation::CREDENTIALS_LEVEL;
 use crate::policy::SYSTEM_PRINCIPAL;
 use crate::rotation::{EnvironmentRotations, KeyLedger, RunStep};
 use crate::secret::{Secret, Version, VersionState};
 use crate::state::State;
+use crate::stored::levels;
 
 impl State {
     /// Whether the credential that the last rotation replaced is revoked. `None` without a rotation target, or if the current value was
@@ -122,8 +122,9 @@ impl State {
     /// While revocations are not recorded yet, a running rotation shows that one is pending.
     pub(super) fn is_being_revoked(&self, location: ValueLocation<'_>) -> bool {
         let run = self.rotation.environment(location.environment).runs.get(&location.secret.id);
-        let run =
-            run.filter(|run| self.members.level() < CREDENTIALS_LEVEL && run.beginning.account.is_some() && !run.is_given_up);
+        let run = run.filter(|run| {
+            !levels::compares_credentials(self.members.level()) && run.beginning.account.is_some() && !run.is_given_up
+        });
         run.is_some_and(|run| {
             location.secret.version(run.beginning.from).is_none_or(|old| old.credentials().contains(&location.value.fingerprint))
         })

@@ -7,10 +7,10 @@
 use super::location::ValueLocation;
 use crate::areas::exposures::{Exposure, ExposureCause, Revocation, SignOff, ValueId};
 use crate::ids::{EnvironmentName, PrincipalName};
-use crate::operation::CREDENTIALS_LEVEL;
 use crate::policy::{AccessContext, Capability};
 use crate::secret::{Secret, Version};
 use crate::state::State;
+use crate::stored::levels;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The exposures that one audience may see.
@@ -99,7 +99,7 @@ impl<'a> ExposureView<'a> {
         let mut searched = BTreeSet::new();
         let mut locations = BTreeMap::new();
         for value in self.exposed_values(&wanted) {
-            let is_new = searched.insert(value.fingerprint) || self.state.members.level() < CREDENTIALS_LEVEL;
+            let is_new = searched.insert(value.fingerprint) || !levels::compares_credentials(self.state.members.level());
             let found = if is_new { self.state.locations_of(value).collect() } else { Vec::from_iter(self.state.locate(value)) };
             locations.extend(found.into_iter().map(|location| (location.value, location)));
         }
