@@ -31,9 +31,8 @@ pub struct Decision {
     pub policies: Revision,
     /// The caller's request id.
     pub request: RequestId,
-    /// A keyed hash of the request's content, to tell a retry from a reused id. From `FINAL_ANSWERS_LEVEL` on, a decision without
-    /// a receipt (the stored result of a change) has a different value here: the key under which retries find its outcome, or 0
-    /// if a retry is to be decided again.
+    /// A keyed hash of the request's content, to tell a retry from a reused id. A decision without a receipt (the stored result of a
+    /// change) has a different value here: the key under which retries find its outcome, or 0 if a retry is to be decided again.
     pub fingerprint: u64,
     /// The caller's `node/address`. It is prefixed with a flag if the journal [masks role ids](role_ids) in the events.
     pub source: String,

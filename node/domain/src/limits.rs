@@ -300,7 +300,7 @@ pub const SCHEDULES_MAX: usize = 10_000;
 pub const ADDRESS_BYTES_MAX: usize = 2048;
 /// Longest user or database name in an external system, in bytes.
 pub const USER_BYTES_MAX: usize = 128;
-/// Longest name of a role for dynamic credentials, in bytes. Builds below level 8 read only [`IDENTITY_NAME_BYTES_MAX`].
+/// Longest name of a role for dynamic credentials, in bytes.
 pub const CREDS_ROLE_NAME_BYTES_MAX: usize = 128;
 /// Most bytes of the statements that grant a database user its privileges.
 pub const STATEMENTS_BYTES_MAX: usize = 2048;

@@ -4,7 +4,7 @@
 //! from old logs, and all must get the same bytes. The leader therefore flags each decision that is to be masked, and does so only when
 //! all members understand the flag. What [`masked`] returns for an event is part of the stored format and must not change.
 //!
-//! The flag, from feature level 7, is the byte 0x01 at the start of the decision's `source`. Audit records omit that byte.
+//! The flag is the byte 0x01 at the start of the decision's `source`. Audit records omit that byte.
 
 use crate::areas::AreaEvent;
 use crate::areas::entities::{Change, EntitiesEvent, EntryBody};

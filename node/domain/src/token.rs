@@ -50,7 +50,7 @@ pub enum Login {
     Certificate,
     /// A JWT from an external issuer, or an LDAP login.
     Jwt,
-    /// Like `Token`, for a read-only, names-only or use-only token. No release before feature level 19 can store it.
+    /// Like `Token`, for a read-only, names-only or use-only token.
     Scoped,
 }
 

@@ -124,19 +124,19 @@ pub enum IdentityCommand {
         issuer: Box<Issuer>,
         groups_claim: String,
     },
-    /// A renewal by Vault's rules: a periodic token gets its period, and any other the whole increment. It needs `CONTROLS_LEVEL`.
+    /// A renewal by Vault's rules: a periodic token gets its period, and any other the whole increment.
     ExtendToken {
         accessor: Option<Accessor>,
         increment_ms: u64,
     },
-    /// Creates or resets a user, who then chooses a password. It needs `RECOVERY_LEVEL`.
+    /// Creates or resets a user, who then chooses a password.
     Invite(Box<Invite>),
-    /// Sets whether a user's logins need a second factor. It needs `PEOPLE_LEVEL`.
+    /// Sets whether a user's logins need a second factor.
     RequireTotp {
         name: IdentityName,
         required: bool,
     },
-    /// Creates a read-only, names-only or use-only token. It needs `SCOPED_TOKENS_LEVEL`.
+    /// Creates a read-only, names-only or use-only token.
     CreateScopedToken {
         spec: Box<TokenSpec>,
         /// An encoded [`TokenScope`](crate::policy::TokenScope).

@@ -45,14 +45,14 @@ pub enum LoginCommand {
     Directory(Box<LdapLogin>),
     /// A CI job asks for a run of a pipeline.
     Pipeline(Box<BeginRun>),
-    /// An LDAP login of the account `name` that the directory did not confirm. Sent from feature level 10 on.
+    /// An LDAP login of the account `name` that the directory did not confirm.
     DirectoryRefused {
         issuer: IdentityName,
         version: u64,
         cause: LoginFailure,
         name: String,
     },
-    /// Accepts an invitation, or without `acceptance` only checks it. It needs `RECOVERY_LEVEL`.
+    /// Accepts an invitation, or without `acceptance` only checks it.
     Invitation {
         hash: TokenHash,
         acceptance: Option<Box<Acceptance>>,

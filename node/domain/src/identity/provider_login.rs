@@ -4,7 +4,7 @@
 use super::LoginCommand;
 use serde::{Deserialize, Serialize};
 
-/// A JWT, OIDC or LDAP login, with what the node learned from the provider. It needs `PEOPLE_LEVEL`.
+/// A JWT, OIDC or LDAP login, with what the node learned from the provider.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ProviderLogin {
     /// The login itself.

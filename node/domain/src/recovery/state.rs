@@ -109,7 +109,7 @@ impl RecoveryState {
         self.timelines.last().map_or(BOOTSTRAP_EPOCH, |timeline| timeline.epoch)
     }
 
-    /// How the newest timeline began. `None` for the initial one, and for one that began below feature level 10.
+    /// How the newest timeline began. `None` for the initial one, and for one that began before roles were recorded.
     #[must_use]
     pub fn fork(&self) -> Option<&Fork> {
         self.fork.as_deref()

@@ -12,9 +12,6 @@ use crate::policy::{AccessContext, Capability, ConditionContext, Conditions, Gra
 use crate::token::Token;
 use std::borrow::Cow;
 
-/// From this feature level on, child tokens record their inherited policies. Older members would show the record to clients.
-const INHERITED_POLICIES_LEVEL: u32 = 19;
-
 /// Separates the names in [`TokenAttributes::INHERITED`].
 const SEPARATOR: &str = "\n";
 
@@ -82,7 +79,7 @@ impl State {
     ///
     /// A policy that only denies is not listed, because losing it would widen the child's access.
     pub(crate) fn inheritance(&self, parent: &Token, policies: &[PolicyName]) -> Option<String> {
-        if self.members.level() < INHERITED_POLICIES_LEVEL || self.has_root(parent) {
+        if self.has_root(parent) {
             return None;
         }
         let by_entity = self.policies_by_entity(parent);

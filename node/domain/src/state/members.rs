@@ -2,7 +2,7 @@
 
 use super::State;
 use crate::limits::READ_NODES_MAX;
-use crate::members::{MembersEvent, MembersState, READ_NODE_IDS, READ_NODES_LEVEL};
+use crate::members::{MembersEvent, MembersState, READ_NODE_IDS};
 use crate::record::RecordContext;
 use crate::rejection::Rejection;
 use crate::stored::levels;
@@ -48,11 +48,6 @@ impl State {
     }
 
     fn check_read_node(&self, node: u64) -> Result<(), Rejection> {
-        if self.members.level() < READ_NODES_LEVEL {
-            return Err(Rejection::invalid(
-                "read nodes cannot join until every member runs this release: finish the upgrade first",
-            ));
-        }
         let others = self.members.members().filter(|(other, _)| *other != node && READ_NODE_IDS.contains(other));
         if others.count() >= READ_NODES_MAX {
             return Err(Rejection::Limit(format!("a cluster can have at most {READ_NODES_MAX} read nodes")));

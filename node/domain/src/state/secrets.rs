@@ -157,7 +157,7 @@ impl State {
 
     pub(super) fn fold_moved(&mut self, event: &Event, stamp: Stamp) -> Result<(), &'static str> {
         let (environment, from, to) = match event {
-            // The legacy event, which leaves no tombstone.
+            // Only in old logs. It leaves no tombstone.
             Event::SecretMoved { environment, from, to, .. } => {
                 return self.fold_move(environment, from, to, stamp).map(drop);
             }

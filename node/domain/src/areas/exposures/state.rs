@@ -149,7 +149,7 @@ impl Exposures {
         self.holders.keys().any(|(_, holder)| matches!(holder, Holder::Named(name) if name == principal))
     }
 
-    /// The value itself, and the copies of it that were made below feature level 16.
+    /// The value itself, and the copies of it that were made before credentials were compared.
     pub(crate) fn linked_copies(&self, value: ValueId) -> Vec<ValueId> {
         if !self.lineages.contains_key(&value) {
             return vec![value];
@@ -282,7 +282,7 @@ impl Exposures {
         self.holders.set((value, holder), Some(access), digest);
     }
 
-    /// Below feature level 16, records that two versions, each given by its value and number, have the same value.
+    /// Links two versions with the same value, each given by its value and number. For records from before credentials were compared.
     pub(crate) fn link(&mut self, from: (ValueId, u64), to: (ValueId, u64), digest: &mut Digest) {
         let origin = self.lineages.get(&from.0).map_or(from.0.secret, |existing| existing.origin);
         if self.lineages.get(&to.0).is_some_and(|existing| existing.origin != origin) {

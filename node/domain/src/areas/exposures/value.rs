@@ -41,7 +41,7 @@ pub struct VersionId {
 /// The versions of a secret that had a credential.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Lineage {
-    /// Copies made below feature level 16 share one origin, which links them. From that level on, it is the secret's own id.
+    /// The secret's own id. Copies made before credentials were compared share one origin, which links them.
     pub origin: SecretId,
     /// The first version with the value. With `last`, it identifies the value in records about versions that are no longer kept.
     pub first: u64,

@@ -48,7 +48,7 @@ pub struct DistinctPair {
 pub struct RoleHistory {
     /// The role.
     pub issuer: IdentityName,
-    /// Who chose its provider; `None` if unknown. Unused from `APPROVALS_LEVEL` on, where [`ProviderChange`] replaces it.
+    /// Who chose its provider; `None` if unknown. Decisions read [`ProviderChange`] instead.
     pub authors: Option<Vec<PrincipalName>>,
     /// When the role was created, or its provider or keys last changed. Zero if that happened before its history was tracked.
     pub updated: Stamp,

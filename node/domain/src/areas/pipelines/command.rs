@@ -34,7 +34,7 @@ pub enum PipelinesCommand {
     ReadRun {
         id: u64,
     },
-    /// Like `Put`, for a pipeline whose runs may use these proxies. It needs `PROXIES_LEVEL`.
+    /// Like `Put`, for a pipeline whose runs may use these proxies.
     PutWithProxies {
         pipeline: Box<Pipeline>,
         proxies: Vec<IdentityName>,

@@ -25,7 +25,7 @@ words! {
         /// A newer value was pulled from the backup store during an outage, and the primary store has recovered with the older
         /// value.
         Behind "behind",
-        /// Someone has disabled the current version in the store. Needs feature level 9.
+        /// Someone has disabled the current version in the store.
         Disabled "disabled",
     }
 }

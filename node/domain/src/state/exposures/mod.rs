@@ -24,7 +24,7 @@ impl State {
     /// Whether the leader has yet to find the credentials in values that an earlier release wrote.
     #[must_use]
     pub fn has_unparsed_values(&self) -> bool {
-        levels::compares_credentials(self.members.level()) && self.reuse.unparsed > 0
+        self.reuse.unparsed > 0
     }
 
     /// Why equal credentials may be missed.
@@ -39,9 +39,7 @@ impl State {
     #[must_use]
     pub fn exposure_gap(&self) -> Option<&'static str> {
         let exposures = &self.areas.exposures;
-        if !levels::tracks_exposures(self.members.level()) {
-            Some("exposures are tracked once every node runs this release")
-        } else if exposures.unread().next().is_some() {
+        if exposures.unread().next().is_some() {
             Some("archived audit records cannot be read; `holdfast audit verify` names the files")
         } else if exposures.has_backlog() {
             Some("audit records from before the upgrade are still being searched")
@@ -63,15 +61,15 @@ impl State {
             let copied = if is_unparsed { self.areas.exposures.possible_values(version) } else { Vec::new() };
             return ValueId::all_in(version.secret, kept).chain(copied).collect();
         }
-        let forgotten = (levels::compares_credentials(self.members.level())).then(|| ValueId::forgotten(version.secret));
+        let forgotten = levels::compares_credentials(self.members.level()).then(|| ValueId::forgotten(version.secret));
         self.areas.exposures.possible_values(version).into_iter().chain(forgotten).collect()
     }
 
     /// A version by which a record can refer to this credential, preferably one in which every credential satisfies `is_known`.
     pub fn version_naming(&self, value: ValueId, is_known: impl Fn(&ValueId) -> bool) -> Option<VersionId> {
         let is_excluded = self.find_secret(value.secret).is_some() && self.locate(value).is_none();
-        if !levels::compares_credentials(self.members.level()) || is_excluded {
-            return self.version_with(value).filter(|_| !is_excluded);
+        if is_excluded {
+            return None;
         }
         let kept = self.locate(value).into_iter().flat_map(ValueLocation::versions).map(|version| version.number);
         let pruned = self.areas.exposures.lineage(value).into_iter().flat_map(|lineage| [lineage.first, lineage.last]);
@@ -92,7 +90,7 @@ impl State {
     pub fn is_exposed_by(&self, value: ValueId, cause: &ExposureCause) -> bool {
         let exposures = &self.areas.exposures;
         let values =
-            if !levels::compares_credentials(self.members.level()) { exposures.linked_copies(value) } else { vec![value] };
+            if levels::compares_credentials(self.members.level()) { vec![value] } else { exposures.linked_copies(value) };
         values.into_iter().any(|value| exposures.causes_of(value).any(|(other, _)| other == cause))
     }
 

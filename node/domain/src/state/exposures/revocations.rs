@@ -7,7 +7,6 @@ use crate::policy::SYSTEM_PRINCIPAL;
 use crate::rotation::{EnvironmentRotations, KeyLedger, RunStep};
 use crate::secret::{Secret, Version, VersionState};
 use crate::state::State;
-use crate::stored::levels;
 
 impl State {
     /// Whether the credential that the last rotation replaced is revoked. `None` without a rotation target, or if the current value was
@@ -117,17 +116,6 @@ impl State {
             };
             exposures.set_revocation(value, revocation, &mut self.digest);
         }
-    }
-
-    /// While revocations are not recorded yet, a running rotation shows that one is pending.
-    pub(super) fn is_being_revoked(&self, location: ValueLocation<'_>) -> bool {
-        let run = self.rotation.environment(location.environment).runs.get(&location.secret.id);
-        let run = run.filter(|run| {
-            !levels::compares_credentials(self.members.level()) && run.beginning.account.is_some() && !run.is_given_up
-        });
-        run.is_some_and(|run| {
-            location.secret.version(run.beginning.from).is_none_or(|old| old.credentials().contains(&location.value.fingerprint))
-        })
     }
 }
 

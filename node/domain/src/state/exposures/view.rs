@@ -10,7 +10,6 @@ use crate::ids::{EnvironmentName, PrincipalName};
 use crate::policy::{AccessContext, Capability};
 use crate::secret::{Secret, Version};
 use crate::state::State;
-use crate::stored::levels;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The exposures that one audience may see.
@@ -99,7 +98,7 @@ impl<'a> ExposureView<'a> {
         let mut searched = BTreeSet::new();
         let mut locations = BTreeMap::new();
         for value in self.exposed_values(&wanted) {
-            let is_new = searched.insert(value.fingerprint) || !levels::compares_credentials(self.state.members.level());
+            let is_new = searched.insert(value.fingerprint);
             let found = if is_new { self.state.locations_of(value).collect() } else { Vec::from_iter(self.state.locate(value)) };
             locations.extend(found.into_iter().map(|location| (location.value, location)));
         }
@@ -168,8 +167,8 @@ impl<'a> ExposureView<'a> {
         if !location.is_current() {
             return match self.state.areas.exposures.revocation(location.value) {
                 Some(Revocation::Confirmed) => CredentialStatus::Revoked,
-                None if !self.state.is_being_revoked(location) => CredentialStatus::Replaced,
-                _ => CredentialStatus::Unrevoked,
+                None => CredentialStatus::Replaced,
+                Some(_) => CredentialStatus::Unrevoked,
             };
         }
         // If the caller wrote this credential again and may not read the secret, report it as if they had written a different

@@ -4,7 +4,6 @@
 use super::names::LoginNames;
 use crate::ids::PrincipalName;
 use crate::limits;
-use crate::operation::PEOPLE_LEVEL;
 use crate::state::State;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -24,10 +23,6 @@ impl State {
     /// Why the people with these logins are probably one. `None` if nothing suggests it, they are linked, or someone has separated them.
     #[must_use]
     pub fn duplicate_reason(&self, one: &PrincipalName, other: &PrincipalName) -> Option<String> {
-        // Below this level, false matches could not be marked as distinct people.
-        if self.members.level() < PEOPLE_LEVEL {
-            return None;
-        }
         let own = self.areas.entities.all_logins_of(one);
         let others = self.areas.entities.all_logins_of(other);
         let pairs = || own.iter().flat_map(|one| others.iter().map(move |other| (one, other)));
