@@ -30,8 +30,9 @@ impl Marker {
         Ok(Some(Marker { reason: reason.to_owned(), revocation: serde_json::from_str(rest).ok() }))
     }
 
+    /// The epoch that fenced the node.
     pub(super) fn successor(&self) -> Option<u32> {
-        successor_epoch(&self.reason)
+        self.revocation.as_ref().map(|revocation| revocation.epoch).or_else(|| successor_epoch(&self.reason))
     }
 }
 
@@ -69,6 +70,7 @@ pub(super) fn lift(disk: &dyn Disk, data: &Path, successor: u32) -> io::Result<(
     }
 }
 
+/// The previous release finds the successor after [`BEFORE_SUCCESSOR`], if the operator goes back to it.
 pub(super) fn reason(epoch: u32, successor: &Succession) -> String {
     format!(
         "this node is fenced: it holds data of epoch {epoch}, which was {BEFORE_SUCCESSOR}{} after record {}. Use the nodes of that \
@@ -76,4 +78,25 @@ pub(super) fn reason(epoch: u32, successor: &Succession) -> String {
          instead (see operate/region-loss.md#a-node-is-fenced)",
         successor.epoch, successor.revision
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn successor_in(marker: &str) -> Option<u32> {
+        let data = tempfile::tempdir().unwrap();
+        std::fs::write(data.path().join(MARKER), marker).unwrap();
+        Marker::read(data.path()).unwrap().unwrap().successor()
+    }
+
+    #[test]
+    fn the_successor_does_not_depend_on_the_wording_of_the_reason() {
+        assert_eq!(successor_in("fenced\n{\"cluster\":\"07\",\"epoch\":3,\"signer\":\"k\"}\n"), Some(3));
+    }
+
+    #[test]
+    fn a_marker_of_one_line_has_its_successor_in_the_reason() {
+        assert_eq!(successor_in("it holds data of epoch 1, which was superseded by epoch 2 after record 9\n"), Some(2));
+    }
 }
